@@ -148,13 +148,16 @@ void StateDirectory::write_next() {
   });
 }
 
-void StateDirectory::save_cluster(ClusterInfo cluster, Catalogue::Content content) {
-  cache_thread_.post([path = cache_file(directory_), cluster = std::move(cluster),
+void StateDirectory::save_cluster(ClusterInfo cluster, Catalogue::Content content,
+                                  std::function<void()> done) {
+  cache_thread_.post([this, done = std::move(done), path = cache_file(directory_),
+                      cluster = std::move(cluster),
                       content = std::make_shared<const Catalogue::Content>(std::move(content))] {
     Pace pace;
     const Bytes file = encode_cache(cluster, *content, [&pace] { pace.rest_when_due(); });
     const Status written = write_file_atomic(path, as_text(file));
     if (!written) log::warn("state", "{}", written.error().message);
+    strand_.post(done);
   });
 }
 

@@ -86,7 +86,8 @@ class StateDirectory final : public Disk {
   static void remove(const std::string& directory);
 
   void save(PersistedState state, std::function<void(Status)> done) override;
-  void save_cluster(ClusterInfo cluster, Catalogue::Content content) override;
+  void save_cluster(ClusterInfo cluster, Catalogue::Content content,
+                    std::function<void()> done) override;
 
  private:
   using Dones = std::vector<std::function<void(Status)>>;
@@ -98,7 +99,7 @@ class StateDirectory final : public Disk {
   bool writing_ = false;
   std::optional<PersistedState> waiting_;
   Dones waiting_dones_;
-  // Beside the other: an attach waits for the attachments, nobody for the cache.
+  // Beside the other: an attach waits for the attachments, not for the cache.
   WorkThread cache_thread_;
   WorkThread thread_;  // last: they are joined first
 };

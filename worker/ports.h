@@ -111,9 +111,10 @@ class Disk {
   virtual ~Disk() = default;
   // Outlives this process when `done` is called with ok.
   virtual void save(PersistedState state, std::function<void(Status)> done) = 0;
-  // What the managers said last, to start from while they are away. Written before what a later
-  // save() writes.
-  virtual void save_cluster(ClusterInfo cluster, Catalogue::Content content) = 0;
+  // What the managers said last, to start from while they are away. Written in the order of the
+  // calls; `done` when that is over. What cannot be written is logged.
+  virtual void save_cluster(ClusterInfo cluster, Catalogue::Content content,
+                            std::function<void()> done) = 0;
 };
 
 struct Ports {

@@ -290,8 +290,9 @@ bool Worker::network_in_use(const NetworkId& network) const {
 void Worker::follow_services(const Assignments& news) {
   std::function<void()> part_done;
   if (news.services_round != 0) {
-    // Names and VIPs; published ports, when somebody keeps them.
-    part_done = in_place_.begin(news.services_round, ports_.on_change ? 2 : 1);
+    // The cache; names and VIPs; published ports, when somebody keeps them.
+    part_done = in_place_.begin(news.services_round, ports_.on_change ? 3 : 2);
+    when_cached(part_done);
     if (ports_.on_change) ports_awaited_.insert_or_assign(news.services_round, part_done);
   }
   services_.follow(catalogue_, news, part_done ? guarded(part_done) : part_done);

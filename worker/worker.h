@@ -9,12 +9,13 @@
 //
 // Invariants
 //   - a lease is asked for only when its endpoint id is on disk; an id leaves the disk only when
-//   its
-//     lease is held by an attachment or a manager said that it is gone. So no crash leaks a lease.
+//     its lease is held by an attachment or a manager said that it is gone. So no crash leaks one.
 //   - what the managers assign and this host does not know is given back; what this host has and a
 //     complete assignment (of a session opened later than the lease) does not name is removed here.
 //   - a task's endpoint has its lease from the managers, made and released with the task. This host
 //     takes it when the task's container attaches, and never asks for it or gives it back.
+//   - the managers hear that services are followed only when the cache has them too: the next
+//     process starts from it, and must not lead to a task that was stopped on this one's word.
 //   - nothing the managers' or other nodes' absence causes touches what is attached.
 //
 // Thread rule: the strand owns it; every callback comes on the strand.
@@ -125,11 +126,11 @@ class Worker final : private gossip::Observer {
   // Attached endpoints of this node.
   std::vector<manager::Endpoint> endpoints() const;
   std::vector<Attachment> attachments() const;  // of the same
-  // Endpoints of other nodes on that network.
   // Nodes that gossip misses.
   const std::set<NodeId>& missing() const { return services_.missing(); }
   // What others have not told by now is not there any more.
   bool knows_peers() const { return adopted_; }
+  // Endpoints of other nodes on that network.
   std::vector<EndpointRecord> peers(const NetworkId& network) const {
     return peers_.records(network);
   }
@@ -218,6 +219,8 @@ class Worker final : private gossip::Observer {
   void save(std::function<void(Status)> done);
   void cache_soon();
   void cache_now();
+  // `done` when the cache has what the catalogue has now. Calls during a write share the next one.
+  void when_cached(std::function<void()> done);
   void remember();
   // The managers' and those that are remembered, for a node that is alone.
   std::vector<HostPort> seeds() const;
@@ -246,8 +249,10 @@ class Worker final : private gossip::Observer {
   // then.
   std::map<EndpointId, Attachment> departed_;
   uint64_t epoch_ = 0;
-  bool epoch_written_ = false;             // or refused: the disk has answered
-  std::set<NetworkId> uncached_networks_;  // told since the cache was written
+  bool epoch_written_ = false;                         // or refused: the disk has answered
+  std::set<NetworkId> uncached_networks_;              // told since the cache was written
+  size_t cache_writes_ = 0;                            // under way
+  std::vector<std::function<void()>> awaiting_cache_;  // the next write
 
   Serial serial_;
   Sandboxes sandboxes_;

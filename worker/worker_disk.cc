@@ -45,7 +45,17 @@ void Worker::cache_now() {
   uncached_networks_.clear();
   ClusterInfo cluster = *cluster_;
   cluster.gossip_seeds = seeds();
-  ports_.disk.save_cluster(std::move(cluster), catalogue_.content());
+  ++cache_writes_;
+  auto written = guarded([this, awaiting = std::exchange(awaiting_cache_, {})] {
+    for (const auto& done : awaiting) done();
+    if (--cache_writes_ == 0 && !awaiting_cache_.empty()) cache_now();
+  });
+  ports_.disk.save_cluster(std::move(cluster), catalogue_.content(), std::move(written));
+}
+
+void Worker::when_cached(std::function<void()> done) {
+  awaiting_cache_.push_back(std::move(done));
+  if (cache_writes_ == 0) cache_now();
 }
 
 // Managers may all have moved by the next start, and the others with them, but hardly all.

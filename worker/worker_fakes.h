@@ -323,7 +323,13 @@ class FakeDisk final : public Disk {
     }
     loop_.post([done] { done(ok_status()); });
   }
-  void save_cluster(ClusterInfo info, Catalogue::Content content) override {
+  void save_cluster(ClusterInfo info, Catalogue::Content content,
+                    std::function<void()> done) override {
+    if (hold_cluster) {
+      held.push_back([=, this] { save_cluster(info, content, done); });
+      return;
+    }
+    loop_.post(std::move(done));
     cluster = std::move(info);
     assignments = {};
     for (const auto& network : content.networks) assignments.networks.push_back(*network);
@@ -337,7 +343,8 @@ class FakeDisk final : public Disk {
   std::optional<ClusterInfo> cluster;
   Assignments assignments;
   std::optional<Error> error;
-  bool hold = false;  // a slow disk: answers wait in `held`
+  bool hold = false;          // a slow disk: answers wait in `held`
+  bool hold_cluster = false;  // writes of the cache wait there
   std::vector<std::function<void()>> held;
 
  private:

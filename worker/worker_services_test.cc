@@ -95,6 +95,24 @@ TEST_F(ServicesOfAWorker, GossipLeavesOutWhoIsMissed) {
   EXPECT_EQ(led().size(), 2U);
 }
 
+TEST_F(ServicesOfAWorker, AreInPlaceOnlyWhenTheNextProcessWouldFollowToo) {
+  ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
+  say({web()}, 1);
+  host_.disk.hold_cluster = true;
+  say({web()}, 2);
+  ServiceView smaller = web();
+  smaller.backends.pop_back();
+  say({smaller}, 3);
+  EXPECT_EQ(led(), std::vector{kHere}) << "the kernel does not wait for the disk";
+  EXPECT_EQ(host_.managers.rounds, std::vector<uint64_t>{1});
+  ASSERT_EQ(host_.disk.held.size(), 1U) << "one write at a time";
+  host_.disk.hold_cluster = false;
+  host_.disk.held.front()();
+  host_.loop.run();
+  EXPECT_EQ(host_.managers.rounds, (std::vector<uint64_t>{1, 2, 3}));
+  EXPECT_EQ(host_.disk.assignments.services, std::vector{smaller});
+}
+
 TEST_F(ServicesOfAWorker, ARestartGoesOnFromTheCache) {
   ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
   say({web()}, 1);

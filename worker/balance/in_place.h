@@ -1,5 +1,5 @@
-// InPlace: tells when all parts of this node (names and VIPs, published ports) follow what the
-// managers said of services. They wait for that before a task gets its stop signal.
+// InPlace: tells when all parts of this node (names and VIPs, published ports, the cache) follow
+// what the managers said of services. They wait for that before a task gets its stop signal.
 //
 // A part takes what it is told in order, so a round that is in place says the same of those before.
 // Used on the strand only.

@@ -48,7 +48,7 @@ class Ingress {
   // What failed is tried again.
   static constexpr Duration kRetry = std::chrono::seconds(1);
   // After a start, for the managers to say what there is. Until then the kernel keeps what an
-  // earlier process left there: it is newer than what that wrote down.
+  // earlier process left there: what that wrote down may be lost.
   static constexpr Duration kPatience = std::chrono::seconds(2);
   // The managers wait for every node before they stop a task. One whose packet filter refuses is a
   // warning of its own, and not to hold up the others for ever.
