@@ -35,7 +35,8 @@ struct Side {
   std::string match() const { return v4() ? "    meta nfproto ipv4 " : "    meta nfproto ipv6 "; }
   std::string header() const { return v4() ? "ip" : "ip6"; }
   std::string to_open() const {
-    return header() + " daddr . meta l4proto . th dport @open" + suffix() + " accept\n";
+    // Why not "meta l4proto": ports_table.cc.
+    return header() + " daddr . ct protocol . th dport @open" + suffix() + " accept\n";
   }
 
   Family family;

@@ -75,8 +75,11 @@ std::string map_text(std::string_view name, const std::string& elements) {
 std::string lead_rule(std::string_view name) {
   const std::string family = name.back() == '4' ? "ip" : "ip6";
   const bool at = name.find("at") != name.npos;
+  // In a key of intervals nftables 1.0.6 has the kernel swap the order of the one byte of
+  // "meta l4proto", which Linux 7.3 refuses.
+  const char* const protocol = name.starts_with("range") ? "ct protocol" : "meta l4proto";
   return "    meta nfproto " + std::string(name.back() == '4' ? "ipv4" : "ipv6") + " dnat " +
-         family + " to " + (at ? family + " daddr . " : "") + "meta l4proto . th dport map @" +
+         family + " to " + (at ? family + " daddr . " : "") + protocol + " . th dport map @" +
          std::string(name) + "\n";
 }
 
