@@ -31,9 +31,9 @@ struct GcmAead::Key {
 };
 
 bool GcmAead::usable() {
-  if (!__builtin_cpu_supports("vaes") || !__builtin_cpu_supports("vpclmulqdq")) return false;
+  if (!__builtin_cpu_supports("aes") || !__builtin_cpu_supports("pclmul")) return false;
   const IMB_MGR* const manager = functions();
-  return manager != nullptr && (manager->features & IMB_FEATURE_VAES) != 0 &&
+  return manager != nullptr && (manager->features & IMB_FEATURE_AESNI) != 0 &&
          manager->gcm256_enc != nullptr;
 }
 

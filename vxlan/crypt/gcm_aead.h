@@ -1,5 +1,6 @@
-// GcmAead: AES-256-GCM by Intel's multi-buffer library, on processors that compute several blocks
-// at once (VAES): four times as fast as OpenSSL 3.0, which does not know those instructions.
+// GcmAead: AES-256-GCM by Intel's multi-buffer library. On processors that compute several blocks
+// at once (VAES) four times as fast as OpenSSL 3.0, which does not know those instructions; with
+// AES-NI alone one and a half times, as OpenSSL looks up parameters by name for each packet.
 #pragma once
 
 #include <memory>
