@@ -7,6 +7,8 @@
                              prints how many
   inject.py keys COUNT       there too: ends when one host sealed packets with that many keys, one
                              after the other
+  inject.py esp TO COUNT     there too: says "ready", waits for an ESP packet to that address, and
+                             sends COUNT each of it again, with a later number, and in clear
   inject.py hear IFNAME      in an endpoint's: says "ready", and prints at SIGTERM how many IPv4
                              packets came in
 """
@@ -21,6 +23,7 @@ ETH_P_ALL = 3              # linux/if_ether.h
 SO_RCVBUFFORCE = 33        # asm-generic/socket.h
 BUFFER = 64 << 20
 TUNNEL = struct.pack("!H", 7947)
+ESP_VXLAN = 7948
 LONGEST = 1 << 17
 AT_ONCE, PAUSE = 64, 0.002  # what a receiver can take: forged packets must be counted, not lost
 
@@ -98,9 +101,22 @@ def keys(count):
                 return
 
 
+def esp(to, count):
+    frame = next(frame for frame in frames() if frame[12:14] == b"\x08\x00" and
+                 frame[23] == socket.IPPROTO_ESP and frame[30:34] == socket.inet_aton(to))
+    later = frame[:38] + struct.pack("!I", 1 << 20) + frame[42:]
+    clear = frame[:14] + udp(socket.inet_ntoa(frame[26:30]), to, (ESP_VXLAN, ESP_VXLAN), bytes(64))
+    with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as wire:
+        wire.bind(("fabric", 0))
+        for forged in (frame, later, clear) * int(count):
+            time.sleep(PAUSE)
+            wire.send(forged)
+
+
 def hear(ifname):
     print(sum(frame[12:14] == b"\x08\x00" for frame in frames(ifname)))
 
 
 if __name__ == "__main__":
-    {"record": record, "send": send, "keys": keys, "hear": hear}[sys.argv[1]](*sys.argv[2:])
+    COMMANDS = {"record": record, "send": send, "keys": keys, "esp": esp, "hear": hear}
+    COMMANDS[sys.argv[1]](*sys.argv[2:])

@@ -167,6 +167,27 @@ TEST_P(EspTraffic, IsOfEveryKindAndNothingOfItIsSeenInClear) {
   EXPECT_FALSE(hears_an_intruder());
 }
 
+TEST_P(EspTraffic, NothingIsSealedForAUserOfTheHost) {
+  make();
+  ASSERT_TRUE(connected());
+  lab_.stop(1);
+  const auto is_heard = [&] {
+    Ear ear(lab_.space("e2"), ip("10.0.1.2"), 9);
+    const Bytes packet =
+        vxlan_packet(topology_->networks[0].vni,
+                     datagram_frame(Mac({2, 0, 0, 0, 0, 2}), ip("10.0.1.2"), 9, "forged"));
+    const vxlan::UniqueFd user = open_socket(lab_.space("h1"), topology_->vtep(2), SOCK_DGRAM, 0);
+    SocketAddress own = to_sockaddr(topology_->vtep(1), vxlan::kEspPort);
+    EXPECT_NE(bind(user.get(), own.get(), own.size), 0);
+    SocketAddress to = to_sockaddr(topology_->vtep(2), vxlan::kEspPort);
+    (void)sendto(user.get(), packet.data(), packet.size(), 0, to.get(), to.size);
+    return !ear.hear(500).empty();
+  };
+  EXPECT_FALSE(is_heard());
+  lab_.in("h1", "nft delete table inet shoal-esp");
+  EXPECT_TRUE(eventually(is_heard)) << "the test can tell";
+}
+
 TEST_P(EspTraffic, AConnectionOutlivesNewKeys) {
   lab_.set_rekey(std::chrono::seconds(4));
   make();

@@ -94,14 +94,6 @@ bool is_vxlan(std::string_view frame) {
   return (at(udp + 2) << 8 | at(udp + 3)) == kVxlanPort;
 }
 
-Bytes vxlan_packet(Vni vni, const Bytes& frame) {
-  ByteWriter out;
-  out.u32(0x08000000);  // the VNI counts
-  out.u32(vni.value << 8);
-  out.raw(frame);
-  return out.take();
-}
-
 void must_send(const vxlan::UniqueFd& socket, const Bytes& packet, const Ip& to, uint16_t port) {
   SocketAddress address = to_sockaddr(to, port);
   const auto size = static_cast<ssize_t>(packet.size());
@@ -111,6 +103,14 @@ void must_send(const vxlan::UniqueFd& socket, const Bytes& packet, const Ip& to,
 }
 
 }  // namespace
+
+Bytes vxlan_packet(Vni vni, const Bytes& frame) {
+  ByteWriter out;
+  out.u32(0x08000000);  // the VNI counts
+  out.u32(vni.value << 8);
+  out.raw(frame);
+  return out.take();
+}
 
 Bytes datagram_frame(const Mac& mac, const Ip& ip, uint16_t port, const std::string& text) {
   const Ip from = ip.plus(64);  // of the same network: else its kernel would not take it

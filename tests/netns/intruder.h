@@ -12,6 +12,8 @@ namespace shoal::testing {
 
 // A datagram to an endpoint's `ip` and `port`, alone in an Ethernet frame.
 Bytes datagram_frame(const Mac& mac, const Ip& ip, uint16_t port, const std::string& text);
+// That frame behind a VXLAN header.
+Bytes vxlan_packet(Vni vni, const Bytes& frame);
 
 class Intruder {
  public:

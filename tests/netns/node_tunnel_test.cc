@@ -117,6 +117,41 @@ INSTANTIATE_TEST_SUITE_P(Underlay, NodeTunnelTraffic, ::testing::Values(Family::
                            return info.param == Family::kV4 ? "V4Underlay" : "V6Underlay";
                          });
 
+TEST_F(NodeTunnelTest, ANodeBehindNatIsReachedOnceItHasCalled) {
+  // As its router would: it is seen under another address and port, and nobody gets in unasked.
+  lab_.in("h2", "ip addr add 192.168.90.99/24 dev eth0");
+  lab_.in("h2",
+          "nft 'table ip router { chain out { type nat hook postrouting priority 100; "
+          "meta l4proto udp snat to 192.168.90.99:20000-30000; }; "
+          "chain in { type filter hook input priority 0; ct state new drop; }; }'");
+  connect(Family::kV4, seconds(1));
+  ASSERT_TRUE(eventually([&] { return ping(inside(1), inner(2)); }));
+  TcpFlow flow(inside(1), inside(2), inner(2));
+  std::set<std::optional<WallTime>> keys;
+  EXPECT_TRUE(eventually(
+      [&] {
+        EXPECT_TRUE(flow.carry(100'000));
+        keys.insert(nodes_[1]->status().peers.at(0).keys_since);
+        return keys.size() > 3;
+      },
+      seconds(30)));
+  EXPECT_EQ(nodes_[1]->status().peers.at(0).address->ip, ip("192.168.90.99"));
+}
+
+TEST_F(NodeTunnelTest, WhoAnsweredOnceAndDoesNoMoreIsKnown) {
+  connect();
+  const auto is_silent = [&] {
+    return nodes_[1]->status().peers.at(0).unanswered_since.has_value();
+  };
+  ASSERT_TRUE(ping(inside(1), inner(2)));
+  EXPECT_TRUE(eventually([&] { return !is_silent(); }));
+  lab_.in("h2", "nft 'table ip closed { chain in { type filter hook input priority 0; drop; }; }'");
+  nodes_[1]->renew({identity(2).public_key});
+  EXPECT_TRUE(eventually(is_silent));
+  lab_.in("h2", "nft delete table ip closed");
+  EXPECT_TRUE(eventually([&] { return !is_silent(); }, seconds(30)));
+}
+
 TEST_F(NodeTunnelTest, NewKeysUnderTrafficCutNoConnection) {
   connect(Family::kV4, seconds(1));
   TcpFlow flow(inside(1), inside(2), inner(2));

@@ -1,10 +1,14 @@
 #!/usr/bin/env python3
 """Encrypted overlays between virtual machines, whose kernel has ESP: nothing of them passes in
 clear, come what may."""
+import subprocess
+
 from machines import COMMAND_SECONDS, UP_SECONDS, MachineTest, main, wait_until
+from lab import SOURCE
 from workload import Workload
 
 TUNNEL, ESP = "safe", "sealed"
+FORGED = 200  # of each kind
 OPTIONS = {TUNNEL: (), ESP: ("-o", "encryption=esp")}
 
 
@@ -14,6 +18,8 @@ class Encrypted(MachineTest):
             self.network(network, "--ipv6", "--opt", "encrypted", *options)
         self.client = Workload(self, "h1", "client")
         self.web = Workload(self, "h2", "web")
+
+    def attach_both(self):
         for network in OPTIONS:
             self.client.attach(network)
         self.attach_web()
@@ -35,6 +41,7 @@ class Encrypted(MachineTest):
         self.addCleanup(self.back)
         with self.lab.frames("udp port 4789 or udp port 7947 or udp port 7948 or "
                              "ip proto 50 or ip6 proto 50") as frames:
+            self.attach_both()
             self.talks_to_web(*OPTIONS)
             self.lab("kill", "h2")
             self.talks_to_web(ESP)  # by the kernel alone
@@ -54,6 +61,26 @@ class Encrypted(MachineTest):
         clear = [line for line in frames
                  if any(sign in line for sign in ("VXLAN", ".4789", ".7948", "10.0."))]
         self.assertEqual(clear, [])
+
+    def test_what_is_forged_of_esp_is_dropped_and_counted(self):
+        self.attach_both()
+        self.talks_to_web(ESP)
+        command = self.lab.in_fabric(SOURCE / "tests/cluster/inject.py", "esp",
+                                     self.lab.env("h2")["ADDRESS"], FORGED)
+        with subprocess.Popen(command, text=True, stdout=subprocess.PIPE) as forger:
+            try:
+                self.assertEqual(forger.stdout.readline(), "ready\n")
+                self.talks_to_web(ESP)
+                self.assertEqual(forger.wait(COMMAND_SECONDS), 0)
+            finally:
+                forger.kill()
+
+        def counted():
+            counters = self.lab.json("h2", "status", "--json")["Counters"]
+            return all(counters.get(f"encrypted_dropped_esp_{reason}_total", 0) >= FORGED
+                       for reason in ("replayed", "forged", "in_clear"))
+        wait_until(counted, "each is counted", COMMAND_SECONDS)
+        self.talks_to_web(ESP)
 
     def test_esp_on_one_machine(self):
         """The cases of tests/netns that a kernel without ESP passes over."""

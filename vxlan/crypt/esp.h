@@ -79,6 +79,8 @@ struct EspSeen {
     Ip source;
     uint64_t packets = 0;
     uint64_t bytes = 0;
+    uint32_t replayed = 0;  // packets that were dropped, as these two
+    uint32_t forged = 0;
   };
   std::map<EspStateId, State> states;
   std::set<EspPolicy> policies;  // that say what ours say

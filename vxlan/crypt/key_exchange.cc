@@ -146,8 +146,14 @@ void KeyExchange::arm(const Peer& peer) {
   }
 }
 
+std::optional<Instant> KeyExchange::unanswered_since(const PublicKey& key) const {
+  const auto found = peers_.find(key);
+  return found == peers_.end() ? std::nullopt : found->second.unanswered_since;
+}
+
 void KeyExchange::start(Peer& peer, Instant now) {
   if (peer.attempt || !peer.address) return;
+  if (!peer.unanswered_since) peer.unanswered_since = now;
   peer.attempt.emplace();
   peer.attempt->give_up = now + kGiveUp;
   send_initiation(peer, now);
@@ -233,6 +239,7 @@ void KeyExchange::revoke(Peer& peer, uint32_t index) {
 }
 
 void KeyExchange::heard(Peer& peer, Session& session, const HostPort& from, Instant now) {
+  peer.unanswered_since.reset();
   session.pings = 0;
   session.ping_at = Instant::max();
   session.silent_since = Instant::max();

@@ -116,6 +116,8 @@ class KeyExchange {
   void want(const PublicKey& key, Instant now);
   // New keys, whatever there is. Until they come the old ones are used.
   void renew(const PublicKey& key, Instant now);
+  // Since when it was called for keys and has not been heard; nothing when it was not, or has.
+  std::optional<Instant> unanswered_since(const PublicKey& key) const;
 
   // All that comes to the tunnel's port but records, which are the data path's.
   TunnelDrop receive(const HostPort& from, ByteView packet, Instant now);
@@ -168,6 +170,7 @@ class KeyExchange {
     std::vector<Session> sessions;    // oldest first
     uint32_t current = 0;             // index of the one that seals; 0: none
     std::optional<Attempt> attempt;
+    std::optional<Instant> unanswered_since;
     std::optional<Mac16> cookie;
     Instant cookie_until;
     bool behind_nat = false;

@@ -254,6 +254,7 @@ TunnelStatus NodeTunnel::status() {
     for (const uint32_t session : peer.sessions) all.add(tunnel_->traffic(session));
     TunnelPeerStatus& one = status.peers.emplace_back();
     one.key = key;
+    one.unanswered_since = core_.unanswered_since(key);
     one.address = peer.known.address;
     if (peer.current != 0) {
       one.address = peer.address;

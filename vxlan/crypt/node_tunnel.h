@@ -36,7 +36,8 @@ struct TunnelPeerStatus {
   PublicKey key{};
   std::optional<HostPort> address;     // where it was heard last; before that, where it should be
   std::optional<WallTime> keys_since;  // none: there are no keys to seal with
-  uint64_t packets_sent = 0;           // since it became a peer
+  std::optional<Instant> unanswered_since;  // as KeyExchange's
+  uint64_t packets_sent = 0;                // since it became a peer
   uint64_t packets_received = 0;
   uint64_t bytes_sent = 0;  // as on the underlay, without IP and UDP headers
   uint64_t bytes_received = 0;

@@ -32,8 +32,12 @@ std::string esp_table_text() {
          " meta ipsec 0 counter name clear_in drop\n"
          "  }\n"
          "  chain output {\n    type filter hook output priority -350; policy accept;\n" +
-         to_port + " rt ipsec 0" + drop + "    icmp type 3 @th,240,16 " + quoted + drop +
-         "    icmpv6 type 1 @th,400,16 " + quoted + drop + "  }\n}\n";
+         to_port + " rt ipsec 0" + drop + to_port + " udp sport != " + std::to_string(kEspPort) +
+         " udp length > 16" + drop + "    icmp type 3 @th,240,16 " + quoted + drop +
+         "    icmpv6 type 1 @th,400,16 " + quoted + drop +
+         "  }\n"
+         "  chain forward {\n    type filter hook forward priority -350; policy accept;\n" +
+         to_port + drop + "  }\n}\n";
 }
 
 // As nft lists it. The VNI is 12 bytes from the start of the UDP header.

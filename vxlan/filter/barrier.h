@@ -17,7 +17,11 @@
 //     input    to that port: dropped and counted unless it came by ESP
 //     output   to that port: dropped and counted unless it leaves by ESP; so is what would quote to
 //              its sender a packet that was opened for a port where nobody listens any more
-// Pure.
+//     forward  to that port: dropped and counted
+//
+// IPsec would seal whatever is sent to that port, by any user of the host or through it, and the
+// other host would believe it. So a frame leaves only from that same port, which the VXLAN devices
+// hold; from others passes a VXLAN header alone, the daemon's greeting. Pure.
 #pragma once
 
 #include <cstdint>

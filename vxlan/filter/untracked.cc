@@ -17,12 +17,15 @@ std::string render_untracked(const std::set<uint16_t>& ports) {
   // Named first, so that removing it is no error when it is not there.
   const std::string removal = name + "\ndelete " + name + "\n";
   if (ports.empty()) return removal;
-  std::string rules;
+  std::string in;
+  std::string out;
   for (const uint16_t port : ports) {
-    rules += "    udp dport " + std::to_string(port) + " notrack\n";
+    const std::string to_port = "    udp dport " + std::to_string(port);
+    in += to_port + " fib daddr type local notrack\n";
+    out += to_port + " notrack\n";
   }
-  return removal + name + " {\n" + chain("input", "prerouting", rules) +
-         chain("output", "output", rules) + "}\n";
+  return removal + name + " {\n" + chain("input", "prerouting", in) +
+         chain("output", "output", out) + "}\n";
 }
 
 }  // namespace shoal::vxlan

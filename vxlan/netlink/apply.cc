@@ -69,6 +69,12 @@ class Applier {
         message.put_u32(IFLA_VXLAN_ID, config.vni.value);
         message.put_ip(config.local.is_v4() ? IFLA_VXLAN_LOCAL : IFLA_VXLAN_LOCAL6, config.local);
         message.put_u16(IFLA_VXLAN_PORT, htons(config.port));
+        if (config.source_port != 0) {
+          // Its end is not in it.
+          const ifla_vxlan_port_range range{htons(config.source_port),
+                                            htons(static_cast<uint16_t>(config.source_port + 1))};
+          message.put(IFLA_VXLAN_PORT_RANGE, &range, sizeof range);
+        }
         message.put_u8(IFLA_VXLAN_LEARNING, config.learning ? 1 : 0);
         message.put_u8(IFLA_VXLAN_PROXY, config.proxy ? 1 : 0);
         message.put_u8(IFLA_VXLAN_DF, static_cast<uint8_t>(config.df));

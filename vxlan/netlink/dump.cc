@@ -12,6 +12,7 @@
 #include <linux/rtnetlink.h>
 #include <linux/veth.h>
 
+#include <bit>
 #include <map>
 #include <set>
 
@@ -28,6 +29,9 @@ VxlanConfig parse_vxlan(const Attributes& data) {
   if (auto local = data.ip(IFLA_VXLAN_LOCAL)) config.local = *local;
   if (auto local = data.ip(IFLA_VXLAN_LOCAL6)) config.local = *local;
   config.port = ntohs(data.number<uint16_t>(IFLA_VXLAN_PORT).value_or(0));
+  const auto range = std::bit_cast<ifla_vxlan_port_range>(
+      data.number<uint32_t>(IFLA_VXLAN_PORT_RANGE).value_or(0));
+  if (ntohs(range.high) == ntohs(range.low) + 1) config.source_port = ntohs(range.low);
   config.learning = data.number<uint8_t>(IFLA_VXLAN_LEARNING).value_or(0) != 0;
   config.proxy = data.number<uint8_t>(IFLA_VXLAN_PROXY).value_or(0) != 0;
   config.df = static_cast<DfMode>(data.number<uint8_t>(IFLA_VXLAN_DF).value_or(0));

@@ -167,7 +167,8 @@ Result<EspSeen> EspSocket::list() {
         const auto info = header_of<xfrm_usersa_info>(message);
         if (!info || info->reqid != kEspMark || info->id.proto != IPPROTO_ESP) return;
         seen.states[{ip_of(info->id.daddr, info->family), ntohl(info->id.spi)}] = {
-            ip_of(info->saddr, info->family), info->curlft.packets, info->curlft.bytes};
+            ip_of(info->saddr, info->family), info->curlft.packets, info->curlft.bytes,
+            info->stats.replay + info->stats.replay_window, info->stats.integrity_failed};
       },
       [&] { seen.states.clear(); }));
   Message policies(XFRM_MSG_GETPOLICY, 0);

@@ -122,7 +122,7 @@ Engine::Prepared Engine::prepare_encrypted(const Reconciled& wanted, bool everyw
     const std::vector<Error> unheard = esp_end_.find_problems();
     silent_.insert(silent_.end(), unheard.begin(), unheard.end());
   }
-  if (everywhere && !wanted.tunnels.empty()) tell_drops();
+  if (everywhere && !(wanted.tunnels.empty() && wanted.esp.networks.empty())) tell_drops();
   result.problems.insert(result.problems.end(), silent_.begin(), silent_.end());
   if (!barrier.ok()) tunnel = barrier.error().wrap("no encrypted network works on this host");
   if (esp.ok()) esp = tunnel;
@@ -133,6 +133,7 @@ void Engine::tell_drops() {
   if (!options_.on_drops) return;
   std::map<std::string, uint64_t> drops;
   for (const auto& [reason, count] : tunnel_end_.drops()) drops["tunnel_" + reason] = count;
+  for (const auto& [reason, count] : esp_end_.drops()) drops["esp_" + reason] = count;
   drops["in_clear"] = barrier_.intruders();
   options_.on_drops(std::move(drops));
 }

@@ -9,6 +9,7 @@
 #include "base/runtime/log.h"
 #include "base/runtime/system_ports.h"
 #include "vxlan/crypt/udp.h"
+#include "vxlan/filter/barrier.h"
 #include "vxlan/filter/filter.h"
 #include "vxlan/netlink/errno_error.h"
 
@@ -85,6 +86,7 @@ Result<size_t> EspEnd::stand(const WorkerState& state, bool complete, bool look)
   }
   gone_ = false;
   if (!socket_) socket_.emplace(SHOAL_TRY(vxlan::EspSocket::open(host_)));
+  if (!filter_) filter_.emplace(SHOAL_TRY(vxlan::NetfilterSocket::open(host_)));
   if (local_ != state.data_path_address) {
     local_ = state.data_path_address;
     given_.clear();
@@ -150,10 +152,22 @@ void EspEnd::count(const vxlan::EspSeen& seen) {
     return state == seen.states.end() ? 0 : state->second.packets;
   };
   packets_.clear();
-  for (const auto& [index, given] : given_) {
+  for (auto& [index, given] : given_) {
     const Packets& of_session = packets_[index] = {packets(given.out), packets(given.in)};
-    if (of_session.received > 0) hosts_[given.peer].heard = true;
+    if (of_session.received > 0) hosts_[given.peer].unheard_since.reset();
+    const vxlan::EspSeen::State& in = seen.states.at(given.in);  // else it was forgotten
+    replayed_ += in.replayed - std::exchange(given.replayed, in.replayed);
+    forged_ += in.forged - std::exchange(given.forged, in.forged);
   }
+}
+
+std::map<std::string, uint64_t> EspEnd::drops() {
+  const std::lock_guard lock(guard_);
+  if (!on_) return {};
+  std::map<std::string, uint64_t> out = {{"replayed", replayed_}, {"forged", forged_}};
+  const Result<uint64_t> clear = filter_->count(vxlan::kEspTable, vxlan::kClearIn);
+  if (clear.ok()) out["in_clear"] = *clear;
+  return out;
 }
 
 std::vector<TunnelKey> EspEnd::find_keyless(const std::set<TunnelKey>& hosts) {
@@ -167,12 +181,14 @@ std::vector<TunnelKey> EspEnd::find_keyless(const std::set<TunnelKey>& hosts) {
     keyed.insert(given.peer);
     Host& host = hosts_[given.peer];
     host.address = given.out.destination;
-    if (!host.sealed_since) host.sealed_since = now;
+    if (!host.unheard_since) host.unheard_since = now;
   }
   std::vector<TunnelKey> keyless;
   for (const TunnelKey& key : hosts) {
     Host& host = hosts_[key];
-    if (keyed.contains(key) || now < host.asked + kAskAgain) continue;
+    if (keyed.contains(key)) continue;
+    host.unheard_since.reset();
+    if (now < host.asked + kAskAgain) continue;
     host.asked = now;
     keyless.push_back(key);
   }
@@ -223,7 +239,7 @@ std::vector<Error> EspEnd::find_problems() {
   }
   const Instant now = SystemClock().now();
   for (const auto& [key, host] : hosts_) {
-    if (host.heard || !host.sealed_since || now - *host.sealed_since < kPatience) continue;
+    if (!host.unheard_since || now - *host.unheard_since < kPatience) continue;
     problems.push_back(unavailable(
         "nothing arrives that the node at " + host.address.str() +
         " encrypts by ESP, though keys are agreed on: a firewall between drops IP protocol 50; let "

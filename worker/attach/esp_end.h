@@ -11,10 +11,12 @@
 #include <mutex>
 #include <optional>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "base/types/time.h"
 #include "vxlan/crypt/node_tunnel.h"
+#include "vxlan/filter/elements.h"
 #include "vxlan/netlink/generation.h"
 #include "vxlan/netlink/xfrm.h"
 #include "worker/reconcile/reconcile.h"
@@ -35,9 +37,11 @@ class EspEnd final : public vxlan::EspKeeper {
   // Those of `hosts`, which are all that are needed, that lack keys here.
   std::vector<TunnelKey> find_keyless(const std::set<TunnelKey>& hosts);
   // To be called now and then. Plants a packet in clear, which must not leave. Greets hosts that
-  // have new keys, and tells of which nothing ever came, though they do the same; and why the
+  // have new keys, and tells of which nothing comes, though they do the same; and why the
   // kernel takes no keys.
   std::vector<Error> find_problems();
+  // Packets that came and were dropped, by reason; none while no overlay is carried.
+  std::map<std::string, uint64_t> drops();
 
   void install(const Session& session) override;
   void use(uint32_t index) override;
@@ -52,12 +56,13 @@ class EspEnd final : public vxlan::EspKeeper {
     std::optional<vxlan::EspKey> send;  // until it is used
     Instant expires;
     int greetings = 0;
+    uint32_t replayed = 0;  // as the kernel counted at the last look
+    uint32_t forged = 0;
   };
   struct Host {
-    Instant asked{INT64_MIN};  // for keys
-    std::optional<Instant> sealed_since;
+    Instant asked{INT64_MIN};              // for keys
+    std::optional<Instant> unheard_since;  // there are keys, and nothing came by any of them
     Ip address;
-    bool heard = false;
   };
 
   Result<size_t> stand_rules(bool look);
@@ -82,6 +87,9 @@ class EspEnd final : public vxlan::EspKeeper {
   std::map<TunnelKey, Host> hosts_;
   std::optional<Error> refused_;  // the last keys, by the kernel
   UniqueFd greeter_;
+  std::optional<vxlan::NetfilterSocket> filter_;
+  uint64_t replayed_ = 0;
+  uint64_t forged_ = 0;
 };
 
 }  // namespace shoal::worker

@@ -1,7 +1,5 @@
 #include "worker/attach/tunnel_end.h"
 
-#include <algorithm>
-#include <iterator>
 #include <set>
 
 #include "base/runtime/system_ports.h"
@@ -44,8 +42,6 @@ Status TunnelEnd::start(const Ip& local) {
   local_ = local;
   hosts_.clear();
   esp_hosts_.clear();
-  called_.clear();
-  met_.clear();
   return ok_status();
 }
 
@@ -112,24 +108,15 @@ std::map<std::string, uint64_t> TunnelEnd::drops() {
 
 std::vector<Error> TunnelEnd::find_silent() {
   std::vector<Error> silent;
-  std::set<TunnelKey> strangers;
-  std::set_difference(esp_hosts_.begin(), esp_hosts_.end(), met_.begin(), met_.end(),
-                      std::inserter(strangers, strangers.end()));
+  if (tunnel_ == nullptr) return silent;
+  std::set<TunnelKey> needed = esp_hosts_;
   for (const auto& [vni, carried] : carried_) {
     if (!carried.forwarding) continue;
-    std::set_difference(carried.forwarding->peers.begin(), carried.forwarding->peers.end(),
-                        met_.begin(), met_.end(), std::inserter(strangers, strangers.end()));
+    needed.insert(carried.forwarding->peers.begin(), carried.forwarding->peers.end());
   }
-  std::erase_if(called_, [&](const auto& called) { return !strangers.contains(called.first); });
-  if (strangers.empty()) return silent;
   const Instant now = SystemClock().now();
   for (const vxlan::TunnelPeerStatus& peer : tunnel_->status().peers) {
-    if (!strangers.contains(peer.key)) continue;
-    const Instant since = called_.try_emplace(peer.key, now).first->second;
-    if (peer.keys_since) {
-      met_.insert(peer.key);
-      called_.erase(peer.key);
-    } else if (now - since >= kPatience) {
+    if (needed.contains(peer.key) && now - peer.unanswered_since.value_or(now) >= kPatience) {
       const std::string at = peer.address ? peer.address->str() : "an unknown address";
       silent.push_back(unavailable("the node at " + at +
                                    " does not answer calls for encrypted networks: its shoald is "

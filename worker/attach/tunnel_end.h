@@ -34,7 +34,7 @@ class TunnelEnd {
   Status carry(const TunnelNetwork& network, const vxlan::NamespaceFd& space);
   // Lets go of the network whose overlay's namespace this is, if there is one; before that goes.
   void release(const vxlan::NamespaceIdentity& space);
-  // Hosts of the networks that never answered, though they had the time.
+  // Hosts of the networks that do not answer, though they had the time.
   std::vector<Error> find_silent();
   // Packets and frames dropped since it runs, by reason.
   std::map<std::string, uint64_t> drops();
@@ -53,10 +53,8 @@ class TunnelEnd {
   EspEnd& esp_;
   std::map<Vni, Carried> carried_;
   Ip local_;
-  std::vector<TunnelHost> hosts_;        // as told last
-  std::set<TunnelKey> esp_hosts_;        // of them, so too
-  std::map<TunnelKey, Instant> called_;  // hosts that have not answered yet
-  std::set<TunnelKey> met_;              // those that have
+  std::vector<TunnelHost> hosts_;  // as told last
+  std::set<TunnelKey> esp_hosts_;  // of them, so too
   std::unique_ptr<vxlan::NodeTunnel> tunnel_;
 };
 

@@ -53,6 +53,7 @@ vxlan::Link way_out(const OverlayNetwork& network, const WorkerState& state) {
     link.name = vxlan::kVxlanName;
     link.kind = vxlan::LinkKind::kVxlan;
     link.vxlan = vxlan::VxlanConfig{network.vni, state.data_path_address, port};
+    if (network.encrypted) link.vxlan->source_port = port;  // see vxlan/filter/barrier.h
     return link;
   }
   link.name = vxlan::kTunnelName;
