@@ -51,6 +51,10 @@ class Predefined(ClusterTest):
         self.assertEqual(client.traffic("say", address, 8080, "tcp")["result"], "ok")
         self.assertEqual(client.resolve("web"), [])
         self.assertEqual(client.resolve("web.bridge"), [])
+        linked = Workload(self, "h1", "linked").attach("bridge", "--link", "web:www")
+        self.assertEqual([linked.resolve(name) for name in ("web", "www", "client")],
+                         [[web.ip4()], [web.ip4()], []])
+        linked.detach("bridge")
         # With one of the user's own it has names there.
         self.lab.shoal("h1", "network", "create", "-d", "bridge", "front")
         self.addCleanup(self.lab.shoal, "h1", "network", "rm", "front")

@@ -224,6 +224,26 @@ TEST_F(Bridges, TheHostForwardsNothingItDidNotForwardBefore) {
   EXPECT_EQ(lab_.in("h1", "sysctl -n net.ipv4.ip_forward"), "1\n");
 }
 
+TEST_F(Bridges, ARuntimeThatComesLaterHasItsWayOutAndKeepsIt) {
+  add_network(1);
+  apply();
+  lab_.add_namespace("x");
+  lab_.in("x", "ip link add eth0 up type veth peer name tox netns " + lab_.path("h1"));
+  lab_.in("h1", "ip link add docker0 up type bridge");
+  lab_.in("h1", "ip link set tox master docker0 up");
+  lab_.in("h1", "ip addr add 203.0.113.1/24 dev docker0");
+  lab_.in("x", "ip addr add 203.0.113.2/24 dev eth0");
+  lab_.in("x", "ip route add default via 203.0.113.1");
+  lab_.in("h2", "ip route add 203.0.113.0/24 via 192.168.90.11");
+  EXPECT_TRUE(eventually([&] { return ping(lab_.space("x"), ip("192.168.90.12")); }));
+  EXPECT_FALSE(ping(lab_.space("h2"), ip("203.0.113.2"), 84, kNotReached));
+  networks_.clear();
+  apply();
+  EXPECT_TRUE(ping(lab_.space("x"), ip("192.168.90.12")));
+  lab_.in("h1", "ip link del docker0");
+  EXPECT_TRUE(eventually([&] { return lab_.in("h1", "sysctl -n net.ipv4.ip_forward") == "0\n"; }));
+}
+
 TEST_F(Bridges, RoutersAreListenedToAsBefore) {
   lab_.in("h1", "ip link add other type bridge");
   lab_.in("h1", "sysctl -qw net.ipv6.conf.other.accept_ra=0");

@@ -25,10 +25,30 @@ std::string guard(std::string_view family) {
          " iifname != @bridges oifname != @bridges drop\n";
 }
 
+std::string foreign_sets(const HostTable& table) {
+  if (table.foreign_bridges.empty()) return {};
+  std::set<std::string> switched;
+  std::set<std::string> runtimes;
+  for (const std::string& name : table.foreign_bridges) {
+    if (name.find_first_of("\"\\*") != name.npos) continue;  // nft cannot say it
+    switched.insert(quoted(name) + " . " + quoted(name));
+    if (table.runtime_bridges.contains(name)) runtimes.insert(quoted(name));
+  }
+  return set("switched", "type ifname . ifname", switched) +
+         set("runtimes", "type ifname", runtimes);
+}
+
+constexpr const char* kForeignRules =
+    "    iifname . oifname @switched accept\n"
+    "    iifname @runtimes oifname != @bridges accept\n"
+    "    oifname @runtimes ct state established,related accept\n"
+    "    oifname @runtimes ct status dnat accept\n";
+
 // Beside bridges, ports that services publish need the host to forward.
 std::string guards(const HostTable& table) {
   if (!table.guard_v4 && !table.guard_v6) return {};
   return "    iifname \"" + std::string(kIngressLink) + "\" ct state established,related accept\n" +
+         (table.foreign_bridges.empty() ? "" : kForeignRules) +
          (table.guard_v4 ? guard("ipv4") : "") + (table.guard_v6 ? guard("ipv6") : "");
 }
 
@@ -118,7 +138,7 @@ std::string render_host_table(const HostTable& table) {
          set("masquerade6", "type ipv6_addr; flags interval", masquerade_v6) +
          set("home4", "type ifname . ipv4_addr; flags interval", home_v4) +
          set("home6", "type ifname . ipv6_addr; flags interval", home_v6) + direct_sets(table) +
-         forward_chain(table) +
+         foreign_sets(table) + forward_chain(table) +
          "  chain loopback {\n"
          "    type filter hook prerouting priority raw; policy accept;\n" +
          "    ip saddr 127.0.0.0/8 iifname @bridges drop\n"

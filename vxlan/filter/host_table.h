@@ -20,6 +20,7 @@
 #include <compare>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -58,6 +59,10 @@ struct HostTable {
   // services publish: it goes on so for whatever is neither from nor to one of them.
   bool guard_v4 = false;
   bool guard_v6 = false;
+  // Bridges of others, which the guard is not to close: what they switch passes (with br_netfilter
+  // it comes by here). Some of them also have their way out and their published ports.
+  std::set<std::string> foreign_bridges;
+  std::set<std::string> runtime_bridges;
 
   friend bool operator==(const HostTable&, const HostTable&) = default;
 };

@@ -17,7 +17,18 @@ namespace shoal::worker {
 namespace {
 
 constexpr size_t kSysctlSize = 64;  // a number
+constexpr char kEarlier[] = ".earlier";
 constexpr char kConf[] = "/proc/sys/net/ipv6/conf";
+
+// By its name: of Docker, Podman, CNI, libvirt, LXC or Incus.
+bool is_runtime_bridge(std::string_view name) {
+  for (const char* prefix : {"docker", "podman", "cni", "virbr", "lxcbr", "lxdbr", "incusbr"}) {
+    if (name.starts_with(prefix)) return true;
+  }
+  // Docker's, with twelve digits of the network's id.
+  return name.starts_with("br-") && name.size() == 15 &&
+         name.find_first_not_of("0123456789abcdef", 3) == name.npos;
+}
 
 std::string accept_ra_of(const std::string& interface) {
   return "net/ipv6/conf/" + interface + "/accept_ra";
@@ -70,6 +81,7 @@ Forwarding::Forwarding(std::string run_dir, Family family, bool allowed)
       marker_(run_dir + (family == Family::kV4 ? "/forwards-ipv4" : "/forwards-ipv6")) {
   std::error_code error;
   ours_ = std::filesystem::exists(marker_, error);
+  if (Result<std::string> names = read_file(marker_ + kEarlier)) earlier_ = *std::move(names);
 }
 
 Result<bool> Forwarding::read_state(const vxlan::NamespaceFd& host) {
@@ -90,9 +102,15 @@ Result<bool> Forwarding::read_state(const vxlan::NamespaceFd& host) {
   return value.front() != '0';
 }
 
-Status Forwarding::decide(const vxlan::NamespaceFd& host, bool needed) {
+Status Forwarding::decide(const vxlan::NamespaceFd& host, bool needed,
+                          const std::set<std::string>& bridges) {
   on_ = SHOAL_TRY(read_state(host));
-  needed_ = needed && allowed_;
+  dependants_.clear();
+  for (const std::string& name : bridges) {
+    const bool came_later = ours_ && earlier_.find("\n" + name + "\n") == earlier_.npos;
+    if (came_later && is_runtime_bridge(name)) dependants_.insert(name);
+  }
+  needed_ = (needed || !dependants_.empty()) && allowed_;
   if (needed && !allowed_ && (!on_ || ours_)) {
     return unavailable(std::string("this host does not forward ") +
                        (family_ == Family::kV4 ? "IPv4" : "IPv6") +
@@ -100,6 +118,9 @@ Status Forwarding::decide(const vxlan::NamespaceFd& host, bool needed) {
                        "endpoints of bridges reach nothing beyond this host");
   }
   if (!needed_ || on_ || ours_) return ok_status();
+  earlier_ = "\n";
+  for (const std::string& name : bridges) earlier_ += name + "\n";
+  SHOAL_TRY(write_file_atomic(marker_ + kEarlier, earlier_, 0600, Outlives::kProcess));
   SHOAL_TRY(write_file_atomic(marker_, "", 0600, Outlives::kProcess));
   ours_ = true;
   return ok_status();
@@ -113,7 +134,8 @@ Status Forwarding::turn_off(const vxlan::NamespaceFd& host) {
   }));
   on_ = false;
   ours_ = false;
-  return remove_file(marker_);
+  SHOAL_TRY(remove_file(marker_));
+  return remove_file(marker_ + kEarlier);
 }
 
 Status Forwarding::turn_on(const vxlan::NamespaceFd& host) {

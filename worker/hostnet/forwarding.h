@@ -8,9 +8,13 @@
 // those interfaces get 2, so that the host keeps its own routers, and 1 again afterwards. The file
 // names them, a line each.
 //
+// A container runtime that comes later finds forwarding on and relies on it: it stays on for the
+// bridges of such. A second file names those that were there before, and did without.
+//
 // Used on the thread of the host's plane.
 #pragma once
 
+#include <set>
 #include <string>
 
 #include "base/runtime/unique_fd.h"
@@ -26,8 +30,10 @@ class Forwarding {
   Forwarding(std::string run_dir, Family family, bool allowed);
 
   // Whether we turned it on, or are about to. kUnavailable: it is off, needed, and not allowed.
-  // kInternal and the like: it cannot be told.
-  Status decide(const vxlan::NamespaceFd& host, bool needed);
+  // kInternal and the like: it cannot be told. `bridges`: those of others.
+  Status decide(const vxlan::NamespaceFd& host, bool needed, const std::set<std::string>& bridges);
+  // Those of them that rely on what we turned on.
+  const std::set<std::string>& dependants() const { return dependants_; }
   // Before the guard goes, and after it stands. Nothing when it is as decided.
   Status turn_off(const vxlan::NamespaceFd& host);
   Status turn_on(const vxlan::NamespaceFd& host);
@@ -42,6 +48,8 @@ class Forwarding {
   const bool allowed_;
   const std::string marker_;  // there: we turned it on
   UniqueFd state_;            // of the key: open, it stays its namespace's
+  std::string earlier_;       // the second file: a line for each bridge, after an empty one
+  std::set<std::string> dependants_;
   bool ours_ = false;
   bool needed_ = false;
   bool on_ = false;

@@ -249,7 +249,23 @@ bool HostEngine::leads_ingress() const {
   return ioctl(probe_.get(), SIOCGIFINDEX, &request) == 0;
 }
 
+bool HostEngine::note_foreign_bridges(const vxlan::NamespaceState& seen) {
+  std::set<std::string> names;
+  for (const vxlan::Link& link : seen.links) {
+    if (link.kind == vxlan::LinkKind::kBridge && !vxlan::carries_mark(link)) {
+      names.insert(link.name);
+    }
+  }
+  // Ours stay so when somebody takes their mark off.
+  for (const auto& network : *state_->networks) names.erase(network.bridge.name);
+  return std::exchange(foreign_bridges_, names) != names;
+}
+
 void HostEngine::decide_forwarding(HostPass& result) {
+  if (!foreign_bridges_) {
+    const Result<vxlan::NamespaceState> seen = vxlan::dump_marked(socket_);
+    note_foreign_bridges(seen ? *seen : vxlan::NamespaceState());
+  }
   const bool ingress = leads_ingress();
   for (auto* forwarding : {&forwarding_v4_, &forwarding_v6_}) {
     const Family family = forwarding == &forwarding_v4_ ? Family::kV4 : Family::kV6;
@@ -257,7 +273,7 @@ void HostEngine::decide_forwarding(HostPass& result) {
                                                [&](const auto& network) {
                                                  return needs_forwarding(network, family);
                                                });
-    const Status decided = forwarding->decide(host_, needed);
+    const Status decided = forwarding->decide(host_, needed, *foreign_bridges_);
     if (!decided.ok()) result.problems.push_back(decided.error().wrap("forwarding"));
   }
 }
@@ -288,6 +304,11 @@ Status HostEngine::ensure_table(bool look, HostPass& result) {
   wanted.accepted = options_.accepted;
   wanted.guard_v4 = forwarding_v4_.is_ours();
   wanted.guard_v6 = forwarding_v6_.is_ours();
+  for (const Forwarding* each : {&forwarding_v4_, &forwarding_v6_}) {
+    if (!each->is_ours() || !foreign_bridges_) continue;
+    wanted.foreign_bridges = *foreign_bridges_;
+    wanted.runtime_bridges.insert(each->dependants().begin(), each->dependants().end());
+  }
   const bool same = table_ == wanted;
   const bool due = rules_changed_ || (look && rules_moved());
   others_due_ = others_due_ || due || !same;
@@ -306,7 +327,8 @@ Status HostEngine::ensure_table(bool look, HostPass& result) {
   table_.reset();
   SHOAL_TRY(vxlan::keep_user_table(host_, !wanted.bridges.empty()));
   listing_ = SHOAL_TRY(vxlan::replace_host_table(host_, wanted));
-  ++result.ops;
+  // To follow the ingress or others' bridges is no repair, and nothing to warn of.
+  if (same || !log_.repairing()) ++result.ops;
   // Our own change is no reason to look again.
   if (rules_) rules_->drain();
   table_ = wanted;
@@ -335,6 +357,10 @@ std::optional<HostSight> HostEngine::pass_networks(bool look, HostPass& result) 
   if (!seen) {
     result.problems.push_back(seen.error());
     return {};
+  }
+  if (note_foreign_bridges(*seen)) {
+    decide_forwarding(result);
+    pass_rules(false, result);
   }
   std::set<std::string> kept;
   for (const auto& network : *state_->networks) {

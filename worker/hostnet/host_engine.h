@@ -83,6 +83,8 @@ class HostEngine {
   bool leads_ingress() const;
   void decide_forwarding(HostPass& result);
   void pass_rules(bool look, HostPass& result);
+  // Whether they are others than before.
+  bool note_foreign_bridges(const vxlan::NamespaceState& seen);
   Status ensure_table(bool look, HostPass& result);
   // Whether somebody changed rules without our being told. Every so many looks, else false.
   bool rules_moved();
@@ -139,6 +141,7 @@ class HostEngine {
   PortRules port_rules_;
   Forwarding forwarding_v4_;
   Forwarding forwarding_v6_;
+  std::optional<std::set<std::string>> foreign_bridges_;  // at the last look
   EndpointSet endpoints_{watches_};
   bool stirred_ = false;  // a notification came from the host's namespace
   // Full passes look into some namespaces each, in turns: those left of this turn.

@@ -134,6 +134,9 @@ class LoopbackRelay::Impl {
     drop(id);
     for (Listener& listener : listeners) {
       const int fd = listener.socket.get();
+      // Or connections that have ended keep the port from its next holder for a minute.
+      const int one = 1;
+      setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
       const int flags = fcntl(fd, F_GETFL);
       if (fcntl(fd, F_SETFL, flags | O_NONBLOCK) != 0 || listen(fd, kBacklog) != 0 ||
           !watch(fd, EPOLLIN)) {

@@ -116,6 +116,20 @@ TEST_F(LoopbackRelayTest, WhatIsSaidArrivesBothWaysAndEndsWhereItEnds) {
   answers.join();
 }
 
+TEST_F(LoopbackRelayTest, ConnectionsThatEndedDoNotKeepThePortFromItsNextHolder) {
+  const PortRequest same{PortProtocol::kTcp, {kLoopback}, PortRange{port_, port_}, {80, 80}};
+  {
+    const UniqueFd client = connect_soon();
+    accept_one();  // and closed: the relay's side ends first, and waits
+    EXPECT_EQ(read_all(client), "");
+  }
+  EXPECT_FALSE(Reservations().take(kId, "other", {{same}}).ok());
+  relay_->drop(kId);
+  reservations_.release(kId);
+  EXPECT_TRUE(reservations_.take(kId, "web", {{same}}).ok());
+  EXPECT_FALSE(Reservations().take(kId, "other", {{same}}).ok());
+}
+
 TEST_F(LoopbackRelayTest, ManyAtOnceAreKeptApart) {
   std::vector<UniqueFd> clients;
   std::vector<UniqueFd> peers;

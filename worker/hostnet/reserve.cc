@@ -70,7 +70,18 @@ int bind_port(const PortBinding& binding, uint16_t port, UniqueFd& out) {
     in.sin_port = htons(port);
     std::memcpy(&in.sin_addr, binding.host_ip.bytes().data(), sizeof in.sin_addr);
   }
-  if (bind(fd.get(), reinterpret_cast<const sockaddr*>(&address), size) != 0) return errno;
+  const auto* const raw = reinterpret_cast<const sockaddr*>(&address);
+  if (bind(fd.get(), raw, size) != 0) {
+    if (errno != EADDRINUSE || binding.protocol != PortProtocol::kTcp) return errno;
+    // Maybe by nothing but connections of a server that has ended (TIME_WAIT). The option goes
+    // again, or the next server could share the port with us.
+    const int off = 0;
+    if (setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &one, sizeof one) != 0 ||
+        bind(fd.get(), raw, size) != 0 ||
+        setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &off, sizeof off) != 0) {
+      return errno;
+    }
+  }
   out = std::move(fd);
   return 0;
 }

@@ -280,7 +280,8 @@ void LocalNetworks::leave_space(const Local& local) {
   if (--on_default_bridge_ == 0) note_networks();
 }
 
-const LocalNetworks::Local* LocalNetworks::way_out(const std::vector<EndpointId>& endpoints) const {
+const LocalNetworks::Local* LocalNetworks::way_out(const std::vector<EndpointId>& endpoints,
+                                                   std::optional<Family> family) const {
   const Local* out = nullptr;
   const auto priority = [](const Local& local) {
     return local.record.endpoint.spec.gateway_priority;
@@ -288,17 +289,21 @@ const LocalNetworks::Local* LocalNetworks::way_out(const std::vector<EndpointId>
   for (const EndpointId& id : endpoints) {
     const Local& local = locals_.at(id);
     if (!leads_out(local)) continue;
+    const auto is_of_family = [&](const Prefix& own) { return own.ip.family() == family; };
+    if (family && std::ranges::none_of(local.record.endpoint.addresses, is_of_family)) continue;
     if (out == nullptr || priority(local) > priority(*out)) out = &local;
   }
   return out;
 }
 
-std::shared_ptr<const HostEndpoint> LocalNetworks::wanted_of(const Local& local,
-                                                             bool gateway) const {
+std::shared_ptr<const HostEndpoint> LocalNetworks::wanted_of(
+    const Local& local, const std::vector<EndpointId>& here) const {
+  const auto leads = [&](std::optional<Family> family) { return way_out(here, family) == &local; };
+  const bool gateway = leads(Family::kV4) || leads(Family::kV6);
   const Attachment& record = local.record;
   const manager::Network& network = *book_->network(record.endpoint.network_id);
   manager::Endpoint endpoint = record.endpoint;
-  if (gateway) {
+  if (leads(std::nullopt)) {
     const auto overlays = gwbridge_.ports_of(space_key(record.space));
     endpoint.ports.insert(endpoint.ports.end(), overlays.begin(), overlays.end());
   }
@@ -323,6 +328,7 @@ std::shared_ptr<const HostEndpoint> LocalNetworks::wanted_of(const Local& local,
     wanted.desired.addresses.push_back(address);
   }
   add_answer(record.endpoint.id, gateway, wanted.desired);
+  std::erase_if(wanted.desired.gateways, [&](const Ip& ip) { return !leads(ip.family()); });
   if (local.wanted != nullptr && *local.wanted == wanted) return local.wanted;
   return std::make_shared<const HostEndpoint>(std::move(wanted));
 }
@@ -343,10 +349,9 @@ Status LocalNetworks::sync_space(const NamespaceRef& space) {
     add_names(names, endpoint, *book_->network(network));
   }
   Status served = sandboxes_.sync(space, std::move(networks), may_forward, std::move(names));
-  const Local* const out = way_out(here);
   for (const EndpointId& id : here) {
     Local& local = locals_.at(id);
-    local.wanted = wanted_of(local, &local == out);
+    local.wanted = wanted_of(local, here);
   }
   gwbridge_.review(space_key(space));
   return served;
@@ -382,9 +387,9 @@ std::vector<std::string> LocalNetworks::problems() const {
 
 void LocalNetworks::announce(const Local& local) {
   const manager::Endpoint& endpoint = local.record.endpoint;
-  // The default bridge has no names: its endpoints' resolver only asks others.
-  if (endpoint.network_id == default_bridge_ || endpoint.addresses.empty()) return;
+  if (endpoint.addresses.empty()) return;
   dns::NameEntry entry;
+  entry.by_link_only = endpoint.network_id == default_bridge_;
   entry.network = endpoint.network_id;
   entry.network_name = book_->network(endpoint.network_id)->spec.name;
   entry.key = endpoint.id.str();

@@ -171,9 +171,12 @@ class LocalNetworks {
   // should be follows.
   Status sync_space(const NamespaceRef& space);
   // Of those on networks that lead out the one of the highest gateway priority, the first of
-  // equals; null when there is none.
-  const Local* way_out(const std::vector<EndpointId>& endpoints) const;
-  std::shared_ptr<const HostEndpoint> wanted_of(const Local& local, bool gateway) const;
+  // equals; null when there is none. `family`: of those that have it.
+  const Local* way_out(const std::vector<EndpointId>& endpoints,
+                       std::optional<Family> family = {}) const;
+  // `here`: all endpoints of its namespace.
+  std::shared_ptr<const HostEndpoint> wanted_of(const Local& local,
+                                                const std::vector<EndpointId>& here) const;
   void enter_space(const Local& local);
   void leave_space(const Local& local);
   Local& add_local(Attachment record);

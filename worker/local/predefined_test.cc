@@ -70,7 +70,10 @@ TEST_F(PredefinedTest, TheDefaultBridgeIsInTheKernelWhileSomebodyIsOnIt) {
 
 TEST_F(PredefinedTest, TheDefaultBridgeHasAResolverAndNoNames) {
   ASSERT_TRUE(attach("bridge", "web", "/web").ok());
-  EXPECT_EQ(resolvers_.names().size(), 0U);
+  dns::Answer answer;
+  const std::vector networks = {kernel_.state.networks->front().network};
+  resolvers_.names().lookup(networks, *dns::Name::from_text("web"), true, true, 0, answer);
+  EXPECT_THAT(answer.addresses, IsEmpty());
   ASSERT_THAT(resolvers_.served, SizeIs(1));
   EXPECT_TRUE(resolvers_.served.begin()->second.may_forward);
 }

@@ -98,9 +98,17 @@ void NameFileStore::write_now(const NamespaceRef& space, const SpaceNames& names
   // Workloads read these files as whoever they are.
   chmod(directory.c_str(), 0755);
   const std::string host = text_of(places_.resolv_conf);
+  // A container that starts again has the same directory, and begins afresh.
+  const bool same_space = text_of(directory + "/netns") == place_of(space);
+  const auto renew = [&](const std::string& path, const std::string& next, const auto& merge) {
+    const std::string before = same_space ? text_of(path + ".ours") : "";
+    if (before == next) return;
+    write_in_place(path, before.empty() ? next : merge(before, text_of(path), next));
+    write_in_place(path + ".ours", next);
+  };
+  renew(directory + "/resolv.conf", render_resolv_conf(names, host), merge_resolv_conf);
+  renew(directory + "/hosts", render_hosts(names), merge_hosts);
   write_in_place(directory + "/netns", place_of(space));
-  write_in_place(directory + "/resolv.conf", render_resolv_conf(names, host));
-  write_in_place(directory + "/hosts", render_hosts(names));
   write_in_place(directory + "/hostname", names.hostname.empty() ? "" : names.hostname + "\n");
 
   const std::string name = name_of(space.path);

@@ -2,6 +2,7 @@
 //
 //     RUN_DIR/names/DEVICE-INODE/     of the namespace, for whoever starts a workload in it
 //         resolv.conf hosts hostname  written in place: what is bind-mounted follows
+//         resolv.conf.ours hosts.ours the same without what the workload changed, which is kept
 //         netns                       where the namespace is, to see at a start whether it still is
 //         made                        that /etc/netns/NAME is ours to remove
 //     /etc/netns/NAME/resolv.conf     link to the above for a namespace of /run/netns/NAME: what

@@ -58,6 +58,26 @@ class NameFileStoreTest : public ::testing::Test {
   std::optional<NameFileStore> store_;
 };
 
+TEST_F(NameFileStoreTest, WhatAWorkloadWritesStaysUntilItStartsAgain) {
+  const NamespaceRef web = space("/first");
+  const std::string hosts = directory(web) + "/hosts";
+  const std::string resolv_conf = directory(web) + "/resolv.conf";
+  store_->write(web, {.hosts = {{*Ip::parse("10.0.0.7"), "web"}}});
+  settle();
+  std::ofstream(root_ + hosts, std::ios::app) << "10.1.1.1 mine";
+  std::ofstream(root_ + resolv_conf) << "nameserver 10.1.1.1\n";
+  SpaceNames moved{.hosts = {{*Ip::parse("10.0.0.8"), "web"}}};
+  moved.search = {"shop"};
+  store_->write(web, moved);
+  settle();
+  EXPECT_TRUE(text(hosts).ends_with("allrouters\n10.0.0.8\tweb\n10.1.1.1 mine\n")) << text(hosts);
+  EXPECT_EQ(text(resolv_conf), "nameserver 10.1.1.1\n");
+  store_->write(space("/second"), moved);
+  settle();
+  EXPECT_TRUE(text(hosts).ends_with("web\n"));
+  EXPECT_NE(text(resolv_conf).find("127.0.0.11"), std::string::npos);
+}
+
 TEST_F(NameFileStoreTest, ANamedNamespaceHasItsFilesInEtcUntilItLeaves) {
   const NamespaceRef web = space("/run/netns/web");
   store_->write(web, {});

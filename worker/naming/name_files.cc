@@ -28,6 +28,13 @@ std::vector<std::string> words(std::string_view line) {
   }
 }
 
+// The first, without its end; `text` is the rest afterwards.
+std::string_view take_line(std::string_view& text) {
+  const std::string_view line = text.substr(0, text.find('\n'));
+  text.remove_prefix(std::min(line.size() + 1, text.size()));
+  return line;
+}
+
 struct Lists {
   std::vector<std::string> search;
   std::vector<std::string> options;
@@ -37,9 +44,7 @@ struct Lists {
 Lists read(std::string_view text) {
   Lists out;
   while (!text.empty()) {
-    const size_t end = std::min(text.find('\n'), text.size());
-    std::vector<std::string> line = words(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
+    std::vector<std::string> line = words(take_line(text));
     if (line.empty()) continue;
     const std::string keyword = line.front();
     line.erase(line.begin());
@@ -81,6 +86,22 @@ std::string render_resolv_conf(const SpaceNames& names, std::string_view host) {
 std::string render_hosts(const SpaceNames& names) {
   std::string out(kLoopback);
   for (const HostsLine& line : names.hosts) out += line.ip.str() + "\t" + line.names + "\n";
+  return out;
+}
+
+std::string merge_resolv_conf(const std::string& before, const std::string& now,
+                              const std::string& next) {
+  return now == before || now.empty() ? next : now;
+}
+
+std::string merge_hosts(const std::string& before, const std::string& now,
+                        const std::string& next) {
+  const std::string ours = "\n" + before + next;
+  std::string out = next;
+  for (std::string_view rest = now; !rest.empty();) {
+    const std::string line = std::string(take_line(rest)) + "\n";
+    if (ours.find("\n" + line) == ours.npos) out += line;
+  }
   return out;
 }
 

@@ -14,4 +14,11 @@ std::string render_resolv_conf(const SpaceNames& names, std::string_view host);
 // Loopback, the hosts asked for, and the hostname at the endpoints' addresses.
 std::string render_hosts(const SpaceNames& names);
 
+// What is to be in a file that holds `now`, where we wrote `before` and want `next`. As with
+// Docker, a resolv.conf that the workload changed is its own, and lines that it added to hosts
+// stay.
+std::string merge_resolv_conf(const std::string& before, const std::string& now,
+                              const std::string& next);
+std::string merge_hosts(const std::string& before, const std::string& now, const std::string& next);
+
 }  // namespace shoal::worker
