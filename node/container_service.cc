@@ -1,7 +1,7 @@
 #include "node/container_service.h"
 
 #include "base/rpc/status.h"
-#include "worker/tasks/task_container.h"
+#include "worker/runtime/container_spec.h"
 
 namespace shoal::node {
 namespace {

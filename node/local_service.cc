@@ -65,7 +65,7 @@ grpc::ServerUnaryReactor* LocalService::Attach(grpc::CallbackServerContext* cont
                                                const control::AttachRequest* request,
                                                control::AttachResponse* response) {
   auto* reactor = context->DefaultReactor();
-  node_.attach(*request, context->deadline(), finish(reactor, response));
+  node_.containers().connect(*request, context->deadline(), finish(reactor, response));
   return reactor;
 }
 
@@ -73,7 +73,7 @@ grpc::ServerUnaryReactor* LocalService::Detach(grpc::CallbackServerContext* cont
                                                const control::DetachRequest* request,
                                                control::DetachResponse* response) {
   auto* reactor = context->DefaultReactor();
-  node_.detach(*request, finish(reactor, response));
+  node_.containers().disconnect(*request, finish(reactor, response));
   return reactor;
 }
 

@@ -94,6 +94,7 @@ Status add_networks(const RunFlags& flags, containers::ContainerSpec& spec) {
                               "them out");
     }
     spec.set_network_mode(flags.networks.front());
+    put_names(flags.names, *spec.mutable_names());
     return ok_status();
   }
   for (const std::string& name : flags.networks) {

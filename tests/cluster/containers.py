@@ -29,19 +29,26 @@ class Containerd:
         # Not below /run, which every host of the lab has for itself.
         self.directory = Path(tempfile.mkdtemp(prefix="shoal-containerd-", dir="/var/lib"))
         self.socket = self.directory / "containerd.sock"
-        config = self.directory / "config.toml"
-        config.write_text('version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]\n')
+        self.config = self.directory / "config.toml"
+        self.config.write_text('version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]\n')
         self.log = open(self.directory / "log", "wb")
+        self.start()
+
+    def start(self):
         self.process = subprocess.Popen(
-            ["containerd", "--config", config, "--root", self.directory / "root",
+            ["containerd", "--config", self.config, "--root", self.directory / "root",
              "--state", self.directory / "state", "--address", self.socket],
             stdin=subprocess.DEVNULL, stdout=self.log, stderr=self.log, start_new_session=True)
         wait_until(self.socket.exists, "containerd listens")
 
-    def stop(self):
-        """The lab took its containers along before."""
+    def end(self):
+        """Its containers go on."""
         self.process.send_signal(signal.SIGTERM)
         self.process.wait(timeout=30)
+
+    def stop(self):
+        """The lab took its containers along before."""
+        self.end()
         self.log.close()
         shutil.rmtree(self.directory)
 
@@ -67,7 +74,7 @@ class Registry:
     def __init__(self, test, host):
         self.lab, self.host = test.lab, host
         self.directory = test.files / "registry"
-        self.directory.mkdir()
+        self.directory.mkdir(exist_ok=True)
         config = self.directory / "config.yml"
         config.write_text(f"version: 0.1\nlog: {{level: error}}\n"
                           f"storage: {{filesystem: {{rootdirectory: {self.directory}}}}}\n"
@@ -86,11 +93,12 @@ class Registry:
         return whole
 
 
-def saved_image(path, root, name):
+def saved_image(path, root, name, **settings):
     """What `docker save` would write of an image with that one layer."""
     layer = Path(root).read_bytes()
     diff = "sha256:" + hashlib.sha256(layer).hexdigest()
-    config = json.dumps({"architecture": "amd64", "os": "linux", "config": {"Cmd": ["sh"]},
+    config = json.dumps({"architecture": "amd64", "os": "linux",
+                         "config": {"Cmd": ["sh"], **settings},
                          "rootfs": {"type": "layers", "diff_ids": [diff]}}).encode()
     manifest = json.dumps([{"Config": "config.json", "RepoTags": [name],
                             "Layers": ["layer.tar"]}]).encode()

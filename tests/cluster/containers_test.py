@@ -122,10 +122,110 @@ class Containers(ContainerdTest):
         self.assertEqual(inside("cat", "/data/file").stdout, "from the host\n")
         self.assertNotEqual(inside("touch", "/data/file2").returncode, 0)
         self.assertNotEqual(inside("touch", "/file").returncode, 0)
+        limit = inside("cat", "/sys/fs/cgroup/memory.max",
+                       "/sys/fs/cgroup/memory/memory.limit_in_bytes")
+        self.assertEqual(int(limit.stdout), 32 << 20)
         health = lambda: self.status("well")["State"]["Health"]["Status"]
         wait_until(lambda: health() == "unhealthy", "it is found unhealthy")
         self.assertEqual(inside("touch", "/scratch/ok").returncode, 0)
         wait_until(lambda: health() == "healthy", "it is found healthy")
+
+    def test_health_is_not_judged_while_containerd_is_away(self):
+        self.box("-d", "--name", "well", "--health-cmd", "test ! -e /tmp/ill",
+                 "--health-interval", "50ms", "--health-retries", "2", "box", "sleep", "1000")
+        health = lambda: self.status("well")["State"]["Health"]["Status"]
+        wait_until(lambda: health() == "healthy", "it is found healthy")
+        self.containerd.end()
+        try:
+            self.assertEqual({health() for _ in range(40)}, {"healthy"})
+        finally:
+            self.containerd.start()
+        wait_until(lambda: self.lab.shoal("h1", "exec", "well", "touch", "/tmp/ill"), "it is back")
+        wait_until(lambda: health() == "unhealthy", "it is checked again")
+
+    def test_what_an_image_says_of_health_signals_and_labels(self):
+        archive = self.files / "says.tar"
+        saved_image(archive, self.root, "says:1", StopSignal="SIGRTMIN+3",
+                    Healthcheck={"Test": ["CMD", "false"], "Interval": 10**8},
+                    Labels={"own": "yes", "com.docker.swarm.task.id": "a" * 25})
+        self.lab.shoal("h1", "load", "-i", archive)
+        self.box("-d", "--name", "says", "says:1", "sh", "-c", "trap 'exit 5' 37; sleep 999 & wait")
+        self.assertEqual(self.status("says")["Config"]["Labels"], {"own": "yes"})
+        wait_until(lambda: self.status("says")["State"]["Health"]["Status"] == "unhealthy",
+                   "the image's check fails")
+        self.lab.shoal("h1", "stop", "says")
+        self.assertEqual(self.status("says")["State"]["ExitCode"], 5)
+
+    def test_what_programs_may_as_in_docker(self):
+        self.box("--rm", "-u", "web", "box", "httpd", "-p", "80")
+        self.assertEqual(self.box("--rm", "-u", "7:8", "box", "grep", "Groups", "/proc/self/status")
+                         .stdout.split(), ["Groups:", "8"])
+        self.box("--rm", "box", "test", "!", "-e", "/dev/net/tun")
+        self.box("--rm", "--privileged", "box", "test", "-c", "/dev/net/tun")
+        self.box("--rm", "-v", f"{self.files}:/data/inner", "--tmpfs", "/data", "box",
+                 "test", "-e", "/data/inner/root.tar")
+
+    def test_who_shares_a_namespace_shares_its_names(self):
+        self.network("shop")
+        self.box("-d", "--name", "main", "--network", "shop", "box", "sleep", "1000")
+        beside = ("--rm", "--network", "container:main")
+        self.assertIn("127.0.0.11", self.box(*beside, "box", "cat", "/etc/resolv.conf").stdout)
+        self.assertIn("conflicting options",
+                      self.box(*beside, "--dns", "192.0.2.1", "box", check=False).stderr)
+        self.lab.shoal("h1", "kill", "main")
+        self.assertEqual(self.lab.shoal("h1", "wait", "main").stdout, "137\n")
+
+    def test_connect_and_disconnect_outlast_restarts(self):
+        self.network("shop")
+        shoal = lambda *words: self.lab.shoal("h1", *words).stdout
+        shoal("network", "create", "-d", "bridge", "--ipv6", "dual")
+        self.addCleanup(shoal, "network", "rm", "dual")
+        self.box("-d", "--name", "app", "--add-host", "db:192.0.2.9", "-p", "8080:80",
+                 "box", *SERVER)
+
+        def is_on(*networks):
+            self.assertEqual(tuple(self.status("app")["NetworkSettings"]["Networks"]), networks)
+            for network in ("bridge", "dual", "shop"):
+                self.assertEqual("app" in self.lab.endpoint_names("h1", network),
+                                 network in networks, network)
+            self.assertIn("192.0.2.9\tdb", shoal("exec", "app", "cat", "/etc/hosts"))
+
+        shoal("network", "connect", "dual", "app")
+        self.assertIn("default", shoal("exec", "app", "ip", "-6", "route"), "which bridge has not")
+        shoal("network", "connect", "shop", "app")
+        shoal("network", "disconnect", "dual", "app")
+        is_on("bridge", "shop")
+        shoal("network", "disconnect", "bridge", "app")
+        is_on("shop")
+        self.lab("restart", "h1")
+        shoal("stop", "-t", "0", "app")
+        shoal("network", "disconnect", "shop", "app")
+        shoal("start", "app")
+        is_on("none")
+        shoal("network", "connect", "dual", "app")
+        shoal("restart", "-t", "0", "app")
+        is_on("dual")
+        wait_until(lambda: self.lab.on("h1", "curl", "-sf", "127.0.0.1:8080"), "its port answers")
+
+    def test_a_service_that_is_updated_gets_a_tag_that_was_pushed_again(self):
+        registry = Registry(self, "h1")
+
+        def push(release):
+            saved_image(self.files / "app.tar", self.root, "app:1", Env=[f"RELEASE={release}"])
+            return registry.push(f"docker-archive:{self.files}/app.tar", "app:latest")
+
+        def release():
+            task = self.lab.shoal("h1", "ps", "-q").stdout.strip()
+            return self.lab.shoal("h1", "exec", task, "sh", "-c", "echo $RELEASE").stdout.strip()
+
+        self.addCleanup(wait_until, lambda: not self.lab.shoal("h1", "ps", "-aq").stdout, "all go")
+        self.lab.shoal("h1", "service", "create", "--name", "app", "--update-monitor", "1s",
+                       "--init", "--constraint", "node.hostname==h1", push("one"), "sleep", "1000")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "app")
+        push("two")
+        self.assertEqual(release(), "one")
+        self.lab.shoal("h1", "service", "update", "--force", "app")
+        self.assertEqual(release(), "two")
 
     def test_images_by_archive_and_registry(self):
         archive = self.files / "saved.tar"

@@ -14,6 +14,9 @@
 
 namespace shoal::worker {
 
+// While containerd is away, it is asked this often for the end of a process.
+inline constexpr std::chrono::seconds kWatchAgain{1};
+
 // How long something takes, and how much of it containerd.
 class Took {
  public:

@@ -16,6 +16,7 @@ constexpr char kPath[] = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin
 constexpr size_t kMostName = 63;           // it is a name on networks, too
 constexpr int64_t kLeastMemory = 6 << 20;  // Docker's: less does not start
 constexpr uint32_t kHighestSignal = 64;
+constexpr uint32_t kFirstRealTime = 34;  // as glibc and Docker count
 
 constexpr std::array<std::pair<std::string_view, int>, 31> kSignals = {
     {{"HUP", SIGHUP},   {"INT", SIGINT},       {"QUIT", SIGQUIT}, {"ILL", SIGILL},
@@ -116,6 +117,13 @@ Status check_network(const containers::ContainerSpec& spec) {
     return invalid_argument("conflicting options: --network " + mode +
                             " and another network: a container has either");
   }
+  const common::NameSettings& names = spec.names();
+  if (names.servers_size() + names.search_size() + names.options_size() + names.hosts_size() > 0) {
+    return invalid_argument(
+        "conflicting options: --network " + mode +
+        " with --dns, --dns-search, --dns-option or added hosts: leave them out, "
+        "or mount a file at /etc/resolv.conf or /etc/hosts");
+  }
   if (!spec.hostname().empty() && mode.starts_with("container:")) {
     return invalid_argument(
         "conflicting options: hostname and the network mode: the other container's is its own");
@@ -139,6 +147,11 @@ Result<uint32_t> parse_signal(const std::string& text) {
   if (name.starts_with("SIG")) name = name.substr(3);
   for (const auto& [known, signal] : kSignals) {
     if (known == name) return static_cast<uint32_t>(signal);
+  }
+  for (uint32_t offset = 0; offset <= kHighestSignal - kFirstRealTime; ++offset) {
+    const std::string digits = std::to_string(offset);
+    if (name == (offset == 0 ? "RTMIN" : "RTMIN+" + digits)) return kFirstRealTime + offset;
+    if (name == (offset == 0 ? "RTMAX" : "RTMAX-" + digits)) return kHighestSignal - offset;
   }
   return invalid_argument("Invalid signal: " + text.substr(0, 32) +
                           ": give a name such as TERM, or a number");
@@ -229,6 +242,11 @@ OciContainer container_of(const containers::ContainerSpec& spec, OciProcess proc
   out.pids = limits.pids();
   out.cpuset_cpus = limits.cpuset_cpus();
   out.shm_bytes = static_cast<uint64_t>(std::max<int64_t>(0, limits.shm_bytes()));
+  // Docker's: any user may listen on port 80, and ping. Not in a namespace that is another's.
+  if (spec.network_mode().empty() || spec.network_mode() == "none") {
+    out.sysctls = {{"net.ipv4.ip_unprivileged_port_start", "0"},
+                   {"net.ipv4.ping_group_range", "0 2147483647"}};
+  }
   for (const auto& [key, value] : spec.sysctls()) out.sysctls.emplace_back(key, value);
   for (const char* file : {"resolv.conf", "hosts", "hostname"}) {
     out.mounts.push_back(
@@ -281,6 +299,22 @@ containers::Health health_of(const containers::ContainerSpec& spec, const ImageC
   if (out.timeout() <= 0) out.set_timeout(kUsual);
   if (out.retries() == 0) out.set_retries(3);
   return out;
+}
+
+void inherit(const ImageConfig& image, containers::ContainerSpec& spec) {
+  if (spec.publish_all() && !spec.networks().empty()) {
+    for (const std::string& port : image.exposed) {
+      spec.mutable_networks(0)->mutable_spec()->add_ports(port);
+    }
+  }
+  for (const auto& [key, value] : image.labels) {
+    if (!key.starts_with(kTaskLabels)) spec.mutable_labels()->insert({key, value});
+  }
+  // With one that is none it could not be stopped.
+  if (spec.stop_signal().empty() && parse_signal(image.stop_signal).ok()) {
+    spec.set_stop_signal(image.stop_signal);
+  }
+  *spec.mutable_health() = health_of(spec, image);
 }
 
 RestartPolicy policy_of(const containers::RestartPolicy& policy) {

@@ -12,6 +12,9 @@
 
 namespace shoal::worker {
 
+// Labels that begin so are for containers of tasks alone: by them these are found.
+inline constexpr char kTaskLabels[] = "com.docker.swarm.";
+
 // kInvalidArgument: what is wrong, whatever the image.
 Status check_container_spec(const containers::ContainerSpec& spec);
 
@@ -30,6 +33,8 @@ OciContainer container_of(const containers::ContainerSpec& spec, OciProcess proc
 // What is checked, and how: the user's, else the image's. An empty test: nothing is.
 containers::Health health_of(const containers::ContainerSpec& spec, const ImageConfig& image);
 
+// Adds what the spec leaves to its image: ports for -P, labels, the stop signal, the health check.
+void inherit(const ImageConfig& image, containers::ContainerSpec& spec);
 RestartPolicy policy_of(const containers::RestartPolicy& policy);
 
 // "KILL", "SIGKILL", "kill", "9". kInvalidArgument.

@@ -156,6 +156,8 @@ TEST(Health, IsTheUsersElseTheImagesElseNothing) {
 }
 
 TEST(Signals, ByNameAndNumber) {
+  EXPECT_EQ(*parse_signal("SIGRTMIN+3"), 37U);
+  EXPECT_EQ(*parse_signal("rtmax"), 64U);
   for (const char* text : {"KILL", "SIGKILL", "kill", "9"}) EXPECT_EQ(*parse_signal(text), 9U);
   for (const char* text : {"", "0", "65", "9x", "SIG"})
     EXPECT_FALSE(parse_signal(text).ok()) << text;

@@ -296,14 +296,7 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
 Status Containers::make(const Ptr& of, const Images::Found& image) {
   containers::Container record = of->record;
   containers::ContainerSpec& spec = *record.mutable_spec();
-  if (spec.publish_all() && !spec.networks().empty()) {
-    for (const std::string& port : image.config->exposed) {
-      spec.mutable_networks(0)->mutable_spec()->add_ports(port);
-    }
-  }
-  for (const auto& [key, value] : image.config->labels) spec.mutable_labels()->insert({key, value});
-  if (spec.stop_signal().empty()) spec.set_stop_signal(image.config->stop_signal);
-  *spec.mutable_health() = health_of(spec, *image.config);
+  inherit(*image.config, spec);
   record.set_image_digest(image.image.id());
   OciProcess process = SHOAL_TRY(process_of(spec, *image.config));
   process.capabilities =
@@ -336,7 +329,7 @@ Status Containers::make(const Ptr& of, const Images::Found& image) {
   (*made.mutable_labels())["shoal.name"] = spec.name();
   made.set_image(SHOAL_TRY(whole_image_name(image.image.name())));
   made.mutable_runtime()->set_name(kRuntime);
-  *made.mutable_spec() = oci_spec_of(record, process, "");
+  *made.mutable_spec() = oci_spec_of(record, process, "", of);
   made.set_snapshotter(kSnapshotter);
   made.set_snapshot_key(of->id());
   pack_record(record, made);
@@ -351,12 +344,12 @@ Status Containers::make(const Ptr& of, const Images::Found& image) {
 }
 
 google::protobuf::Any Containers::oci_spec_of(const containers::Container& record,
-                                              const OciProcess& process,
-                                              const std::string& netns) const {
-  OciContainer container =
-      container_of(record.spec(), process, places_.directory + "/" + record.id() + "/names");
+                                              const OciProcess& process, const std::string& netns,
+                                              const Ptr& names_of) const {
+  OciContainer container = container_of(record.spec(), process, directory_of(names_of) + "/names");
   use_host(record.spec(), container);
   container.netns = netns;
+  if (container.privileged) container.devices = host_devices();
   container.cgroup_path = "/" + containerd_.space() + "/" + record.id();
   container.cgroup_namespace = has_unified_cgroups();
   container.counts_swap = counts_swap();

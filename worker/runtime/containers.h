@@ -128,6 +128,12 @@ class Containers {
   // Answers once it has ended; that may be at once.
   void wait(const containers::WaitRequest& request, Done<containers::WaitResponse> done);
 
+  // A user's attach and detach. Those that name a container (`network connect` and `disconnect`)
+  // change which networks it is on, for its next starts too; all others are Networks' alone.
+  void connect(control::AttachRequest request, std::chrono::system_clock::time_point deadline,
+               Done<control::AttachResponse> done);
+  void disconnect(control::DetachRequest request, Done<control::DetachResponse> done);
+
   // The log of a container, which is not removed while one of these is there.
   class LogView {
    public:
@@ -163,7 +169,7 @@ class Containers {
   Status make(const Ptr& of, const Images::Found& image);
   // `netns`: path of its network namespace; empty: a new one.
   google::protobuf::Any oci_spec_of(const containers::Container& record, const OciProcess& process,
-                                    const std::string& netns) const;
+                                    const std::string& netns, const Ptr& names_of) const;
   void save(const Ptr& of);
   Status remove_now(const Ptr& of);
   void remove_if_unwanted(const Ptr& of);
@@ -180,10 +186,6 @@ class Containers {
   Status begin(const Ptr& of, const std::vector<GivenFile>& files = {});
   Status begin_task(const Ptr& of, const std::vector<GivenFile>& files);
   Result<uint32_t> create_task(const Ptr& of);
-  Status attach_all(const Ptr& of, uint32_t pid);
-  void detach_all(const Ptr& of);
-  Status link_names(const Ptr& of, uint32_t pid) const;
-  Status use_space(const Ptr& of);
   void end_task(const Ptr& of);
   void watch(const Ptr& of, uint64_t run);
   void ended(const Ptr& of, uint64_t run, int32_t exit_code);
@@ -191,6 +193,20 @@ class Containers {
   void tell_waiters(const Ptr& of);
   Status signal(const Ptr& of, const std::string& exec, uint32_t signal, bool all);
   bool wait_for_end(const Ptr& of, uint64_t run, Duration time);
+
+  // containers_networks.cc
+  Status attach_all(const Ptr& of, uint32_t pid);
+  void detach_all(const Ptr& of);
+  Status link_names(const Ptr& of, uint32_t pid) const;
+  Status use_space(const Ptr& of);
+  Result<control::AttachResponse> attach_one(control::AttachRequest request,
+                                             std::chrono::system_clock::time_point deadline);
+  Result<control::DetachResponse> detach_one(control::DetachRequest request);
+  Ptr connectable(const std::string& reference);
+  Result<control::AttachResponse> connect_now(const Ptr& of, const control::AttachRequest& request,
+                                              std::chrono::system_clock::time_point deadline);
+  Result<control::DetachResponse> disconnect_now(const Ptr& of,
+                                                 const control::DetachRequest& request);
 
   // containers_health.cc
   void check_later(const Ptr& of, uint64_t run);

@@ -104,6 +104,10 @@ Result<containers::StartExecResponse> Containers::start_exec(
 
 void Containers::watch_exec(const Ptr& of, const std::string& exec) {
   containerd_.wait(of->id(), exec, [this, of, exec](const Result<containerd::WaitResponse>& ended) {
+    if (!ended && ended.error().code == ErrorClass::kUnavailable) {
+      crew_.after(kWatchAgain, [this, of, exec] { watch_exec(of, exec); });
+      return;
+    }
     const int32_t code = ended ? static_cast<int32_t>(ended->exit_status()) : kLostExitCode;
     crew_.post([this, of, exec, code] { exec_ended(of, exec, code); });
   });

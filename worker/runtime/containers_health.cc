@@ -42,9 +42,14 @@ void Containers::check_health(const Ptr& of, uint64_t run) {
   }
   request.set_container(of->id());
   request.set_detach(true);
+  // That containerd is away says nothing of the container.
+  const auto not_run = [this, of, run](const Error& error) {
+    if (error.code == ErrorClass::kUnavailable) return check_later(of, run);
+    checked(of, run, false);
+  };
   containers::ExecResponse response;
   const auto exec = prepare_exec(of, request, response);
-  if (!exec) return checked(of, run, false);
+  if (!exec) return not_run(exec.error());
   {
     const std::lock_guard lock(mutex_);
     of->execs[*exec].waiters.emplace_back(
@@ -53,7 +58,7 @@ void Containers::check_health(const Ptr& of, uint64_t run) {
   containers::StartExecRequest start;
   start.set_container(of->id());
   start.set_exec(*exec);
-  if (!start_exec(start)) return checked(of, run, false);
+  if (const auto started = start_exec(start); !started) return not_run(started.error());
   // Whose time is over fails by its end.
   crew_.after(timeout, [this, of, exec = *exec] {
     {

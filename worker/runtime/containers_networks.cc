@@ -2,11 +2,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <future>
 
 #include "base/runtime/log.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
 
 namespace shoal::worker {
@@ -14,9 +16,15 @@ namespace {
 
 constexpr char kLog[] = "containers";
 constexpr char kDefaultNetwork[] = "bridge";
+// In the place of the last network that a container left, with its ports and settings of names.
+constexpr char kNoNetwork[] = "none";
+constexpr std::string_view kByEndpoint = "endpoint:";  // control::AttachRequest::netns
+constexpr size_t kShortestId = 12;  // or a name such as "db" would be taken for one
 // Managers may be electing, and a port may become free.
 constexpr std::chrono::seconds kAttachTime{20};
 constexpr std::chrono::milliseconds kLookForStop{100};
+
+Error stopping() { return unavailable("shoald is stopping: try again when it runs"); }
 
 // Waits for an answer that comes from another thread; given up when the daemon stops.
 template <typename T>
@@ -28,7 +36,7 @@ class Answer {
   Result<T> wait(const std::stop_token& stop) {
     auto future = promise_->get_future();
     while (future.wait_for(kLookForStop) != std::future_status::ready) {
-      if (stop.stop_requested()) return unavailable("shoald is stopping: try again when it runs");
+      if (stop.stop_requested()) return stopping();
     }
     return future.get();
   }
@@ -38,12 +46,57 @@ class Answer {
       std::make_shared<std::promise<Result<T>>>();
 };
 
+using Attachments = std::vector<containers::Attachment>;
+
+// One at least.
+Attachments attachments_of(const containers::ContainerSpec& spec) {
+  Attachments out(spec.networks().begin(), spec.networks().end());
+  if (out.empty()) out.emplace_back().set_network(kDefaultNetwork);
+  return out;
+}
+
+// What the first attachment says of names is the container's, but for links and for the address of
+// the host, which are of one network.
+void share_names(const containers::Attachment& first, common::EndpointSpec& to) {
+  common::NameSettings names = first.spec().names();
+  *names.mutable_links() = to.names().links();
+  names.clear_hosts();
+  for (const std::string& host : first.spec().names().hosts()) {
+    if (!host.ends_with("host-gateway")) names.add_hosts(host);
+  }
+  *to.mutable_names() = std::move(names);
+}
+
+// The next one inherits from the first.
+void take_out(Attachments& all, size_t index) {
+  if (all.size() == 1) all.emplace_back().set_network(kNoNetwork);
+  if (index == 0) {
+    share_names(all[0], *all[1].mutable_spec());
+    all[1].mutable_spec()->mutable_ports()->MergeFrom(all[0].spec().ports());
+  }
+  all.erase(all.begin() + static_cast<ptrdiff_t>(index));
+}
+
+control::AttachRequest request_of(const containers::ContainerSpec& spec, const Attachments& all,
+                                  size_t index, uint32_t pid) {
+  control::AttachRequest request;
+  request.set_network(all[index].network());
+  request.set_pid(pid);
+  request.set_endpoint_id(all[index].endpoint_id());
+  *request.mutable_spec() = all[index].spec();
+  if (index > 0) share_names(all[0], *request.mutable_spec());
+  request.mutable_spec()->set_name(spec.name());
+  request.mutable_spec()->mutable_names()->set_hostname(spec.hostname());
+  return request;
+}
+
 }  // namespace
 
 // A namespace that is not its own is known only now.
 Status Containers::use_space(const Ptr& of) {
   const std::string& mode = of->spec().network_mode();
   std::string path;
+  Ptr names_of = of;
   if (mode == "host") {
     // This daemon's, wherever containerd is.
     path = "/proc/" + std::to_string(getpid()) + "/ns/net";
@@ -51,12 +104,14 @@ Status Containers::use_space(const Ptr& of) {
     const Ptr other = SHOAL_TRY(running(mode.substr(mode.find(':') + 1)));
     const std::lock_guard lock(mutex_);
     path = "/proc/" + std::to_string(other->record.status().pid()) + "/ns/net";
+    names_of = other;
   } else {
     return ok_status();
   }
   containerd::UpdateContainerRequest request;
   request.mutable_container()->set_id(of->id());
-  *request.mutable_container()->mutable_spec() = oci_spec_of(of->record, of->process, path);
+  *request.mutable_container()->mutable_spec() =
+      oci_spec_of(of->record, of->process, path, names_of);
   request.mutable_update_mask()->add_paths("spec");
   SHOAL_TRY(containerd_.call(kUpdateContainer, request));
   return ok_status();
@@ -82,26 +137,28 @@ Status Containers::link_names(const Ptr& of, uint32_t pid) const {
                : ok_status();
 }
 
+Result<control::AttachResponse> Containers::attach_one(
+    control::AttachRequest request, std::chrono::system_clock::time_point deadline) {
+  Answer<control::AttachResponse> answer;
+  networks_.attach(std::move(request), deadline, answer.taker());
+  return answer.wait(stopping_.get_token());
+}
+
+Result<control::DetachResponse> Containers::detach_one(control::DetachRequest request) {
+  Answer<control::DetachResponse> answer;
+  networks_.detach(std::move(request), answer.taker());
+  return answer.wait(stopping_.get_token());
+}
+
 Status Containers::attach_all(const Ptr& of, uint32_t pid) {
-  if (!of->spec().network_mode().empty()) return ok_status();
+  const Attachments wanted = attachments_of(of->spec());
+  if (!of->spec().network_mode().empty() || wanted[0].network() == kNoNetwork) return ok_status();
   SHOAL_TRY(link_names(of, pid));
-  std::vector<containers::Attachment> wanted(of->spec().networks().begin(),
-                                             of->spec().networks().end());
-  if (wanted.empty()) wanted.emplace_back().set_network(kDefaultNetwork);
   std::vector<common::Endpoint> endpoints;
   // One after the other: the first is eth0.
-  for (containers::Attachment& each : wanted) {
-    control::AttachRequest request;
-    request.set_network(each.network());
-    request.set_pid(pid);
-    request.set_endpoint_id(each.endpoint_id());
-    *request.mutable_spec() = std::move(*each.mutable_spec());
-    request.mutable_spec()->set_name(of->spec().name());
-    request.mutable_spec()->mutable_names()->set_hostname(of->spec().hostname());
-    Answer<control::AttachResponse> answer;
-    networks_.attach(std::move(request), std::chrono::system_clock::now() + kAttachTime,
-                     answer.taker());
-    auto attached = answer.wait(stopping_.get_token());
+  for (size_t i = 0; i < wanted.size(); ++i) {
+    auto attached = attach_one(request_of(of->spec(), wanted, i, pid),
+                               std::chrono::system_clock::now() + kAttachTime);
     if (!attached) {
       const std::lock_guard lock(mutex_);
       of->record.mutable_status()->mutable_endpoints()->Assign(endpoints.begin(), endpoints.end());
@@ -136,6 +193,105 @@ void Containers::detach_all(const Ptr& of) {
     if (detached || detached.error().code == ErrorClass::kNotFound) continue;
     log::info(kLog, "container {}: {}", of->id(), detached.error().message);
   }
+}
+
+// Null for what is no container with networks of its own; those of a task are its service's.
+Containers::Ptr Containers::connectable(const std::string& reference) {
+  const std::lock_guard lock(mutex_);
+  for (const auto& [id, of] : containers_) {
+    const bool by_id = reference.size() >= kShortestId && id.starts_with(reference);
+    if (!by_id && of->spec().name() != reference) continue;
+    const bool is_task =
+        std::any_of(of->spec().labels().begin(), of->spec().labels().end(),
+                    [](const auto& label) { return label.first.starts_with(kTaskLabels); });
+    return is_task || !of->spec().network_mode().empty() ? nullptr : of;
+  }
+  return nullptr;
+}
+
+void Containers::connect(control::AttachRequest request,
+                         std::chrono::system_clock::time_point deadline,
+                         Done<control::AttachResponse> done) {
+  const bool by_name = request.netns().starts_with(kByEndpoint) && request.spec().name().empty();
+  const Ptr of = by_name ? connectable(request.netns().substr(kByEndpoint.size())) : nullptr;
+  if (of == nullptr) return networks_.attach(std::move(request), deadline, std::move(done));
+  if (!callers_.post([=, this] { done(connect_now(of, request, deadline)); })) done(stopping());
+}
+
+void Containers::disconnect(control::DetachRequest request, Done<control::DetachResponse> done) {
+  const Ptr of = connectable(request.endpoint());
+  if (of == nullptr) return networks_.detach(std::move(request), std::move(done));
+  if (!callers_.post([=, this] { done(disconnect_now(of, request)); })) done(stopping());
+}
+
+Result<control::AttachResponse> Containers::connect_now(
+    const Ptr& of, const control::AttachRequest& request,
+    std::chrono::system_clock::time_point deadline) {
+  const std::lock_guard turn(of->turn);
+  std::unique_lock lock(mutex_);
+  const containers::Container before = of->record;
+  lock.unlock();
+  if (request.network() == kNoNetwork || request.network() == "host") {
+    return invalid_argument("a container is on " + request.network() +
+                            " from its making or never: give `run --network " + request.network() +
+                            "`");
+  }
+  const Error already = already_exists("container " + before.spec().name() +
+                                       " is on that network already: see `shoal inspect`");
+  Attachments all = attachments_of(before.spec());
+  if (std::ranges::count(all, request.network(), &containers::Attachment::network) > 0)
+    return already;
+  all.emplace_back().set_network(request.network());
+  *all.back().mutable_spec() = request.spec();
+  if (all[0].network() == kNoNetwork) take_out(all, 0);
+  control::AttachResponse response;
+  if (const uint32_t pid = before.status().pid(); pid != 0) {
+    if (all.size() == 1) SHOAL_TRY(link_names(of, pid));
+    control::AttachRequest own = request_of(before.spec(), all, all.size() - 1, pid);
+    own.set_ifname(request.ifname());
+    response = SHOAL_TRY(attach_one(std::move(own), deadline));
+    for (const common::Endpoint& endpoint : before.status().endpoints()) {
+      if (endpoint.id() == response.endpoint().id()) return already;
+    }
+  }
+  lock.lock();
+  of->record.mutable_spec()->mutable_networks()->Assign(all.begin(), all.end());
+  if (response.has_endpoint()) *of->record.mutable_status()->add_endpoints() = response.endpoint();
+  lock.unlock();
+  save(of);
+  return response;
+}
+
+Result<control::DetachResponse> Containers::disconnect_now(const Ptr& of,
+                                                           const control::DetachRequest& request) {
+  const std::lock_guard turn(of->turn);
+  std::unique_lock lock(mutex_);
+  const containers::Container before = of->record;
+  lock.unlock();
+  Attachments all = attachments_of(before.spec());
+  if (request.network().empty() && all.size() > 1) return detach_one(request);  // which asks which
+  for (size_t i = 0; i < all.size(); ++i) {
+    const int at = static_cast<int>(i);
+    const bool attached = at < before.status().endpoints_size();
+    bool meant = all[i].network() == request.network();
+    if (attached) {
+      // Networks know whether the one that is named otherwise is this endpoint's.
+      control::DetachRequest own = request;
+      own.set_endpoint(before.status().endpoints(at).id());
+      const auto detached = detach_one(std::move(own));
+      if (!detached && detached.error().code != ErrorClass::kNotFound) return detached;
+      meant = meant || detached.ok();
+    }
+    if (!meant) continue;
+    take_out(all, i);
+    lock.lock();
+    of->record.mutable_spec()->mutable_networks()->Assign(all.begin(), all.end());
+    if (attached) of->record.mutable_status()->mutable_endpoints()->DeleteSubrange(at, 1);
+    lock.unlock();
+    save(of);
+    return control::DetachResponse();
+  }
+  return detach_one(request);
 }
 
 }  // namespace shoal::worker

@@ -19,7 +19,6 @@ namespace {
 constexpr char kLog[] = "containers";
 constexpr std::chrono::milliseconds kLookAgain{100};
 constexpr std::chrono::seconds kKillTime{10};  // from KILL to the end
-constexpr std::chrono::seconds kWatchAgain{1};
 constexpr std::chrono::seconds kReaderTime{10};
 constexpr uint32_t kStopSeconds = 10;  // Docker's
 constexpr uint64_t kLogBytes = 10U << 20;

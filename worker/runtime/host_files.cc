@@ -4,6 +4,7 @@
 #include <linux/openat2.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <array>
@@ -71,6 +72,25 @@ bool counts_swap() {
   if (!own || !own->starts_with(kUnified)) return false;
   const std::string path = own->substr(kUnified.size(), own->find('\n') - kUnified.size());
   return access(("/sys/fs/cgroup" + path + "/memory.swap.max").c_str(), F_OK) == 0;
+}
+
+std::vector<OciDevice> host_devices() {
+  std::vector<OciDevice> out;
+  std::error_code error;
+  for (std::filesystem::recursive_directory_iterator at("/dev", error), end; at != end;
+       at.increment(error)) {
+    const std::string path = at->path();
+    const bool is_own = path == "/dev/pts" || path == "/dev/shm" || path == "/dev/mqueue" ||
+                        path == "/dev/console" || path == "/dev/ptmx";
+    struct stat found {};
+    if (is_own || lstat(path.c_str(), &found) != 0) {
+      at.disable_recursion_pending();
+    } else if (S_ISCHR(found.st_mode) || S_ISBLK(found.st_mode)) {
+      out.push_back({path, S_ISBLK(found.st_mode), major(found.st_rdev), minor(found.st_rdev),
+                     found.st_mode & 0777, found.st_uid, found.st_gid});
+    }
+  }
+  return out;
 }
 
 Status make_container_directory(const std::string& directory, const std::string& hostname,

@@ -7,6 +7,7 @@
 
 #include "base/types/result.h"
 #include "proto/containerd.pb.h"
+#include "worker/runtime/oci_spec.h"
 
 namespace shoal::worker {
 
@@ -18,6 +19,8 @@ int64_t start_of_process(uint32_t pid);  // 0: there is none
 uint64_t bounding_capabilities();
 bool has_unified_cgroups();  // version 2 alone
 bool counts_swap();          // control groups can bound it
+// What is below /dev, but for terminals and what else a container has of its own.
+std::vector<OciDevice> host_devices();
 
 // DIRECTORY with names/ (as a namespace without networks has them), log/ and io/.
 Status make_container_directory(const std::string& directory, const std::string& hostname,

@@ -128,11 +128,6 @@ std::string digest_of(std::string_view text) {
   return "sha256:" + to_hex(crypto::sha256(as_bytes(text)));
 }
 
-Result<std::vector<Blob>> parse_image_index(std::string_view text) {
-  const json::object index = SHOAL_TRY(document(text, "index"));
-  return blobs_of(index, "manifests", "index");
-}
-
 Result<ImageManifest> parse_image_manifest(std::string_view text) {
   const json::object manifest = SHOAL_TRY(document(text, "manifest"));
   ImageManifest out;

@@ -52,9 +52,6 @@ struct ImageConfig {
   std::string created;                // RFC 3339, as written
 };
 
-// An image of a layout, with its name where one is annotated. Lists of images for several
-// architectures are none of ours: skopeo chooses.
-Result<std::vector<Blob>> parse_image_index(std::string_view text);
 // kInvalidArgument for what is no such document, or has more than 128 layers (overlayfs's bound).
 Result<ImageManifest> parse_image_manifest(std::string_view text);
 Result<ImageConfig> parse_image_config(std::string_view text);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/types/ip.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -95,6 +97,13 @@ std::string short_image_name(std::string_view whole) {
     if (whole.starts_with(prefix)) return std::string(whole.substr(prefix.size()));
   }
   return std::string(whole);
+}
+
+bool is_of_local_registry(std::string_view whole) {
+  const std::string_view host = whole.starts_with('[') ? whole.substr(1, whole.find(']') - 1)
+                                                       : whole.substr(0, whole.find_first_of(":/"));
+  const Result<Ip> address = Ip::parse(host);
+  return address.ok() ? address->is_loopback() : host == "localhost";
 }
 
 }  // namespace shoal::worker

@@ -12,5 +12,7 @@ namespace shoal::worker {
 Result<std::string> whole_image_name(std::string_view text);
 // As people write it: the inverse.
 std::string short_image_name(std::string_view whole);
+// Whether the registry of that whole name is this host: "localhost", or a loopback address.
+bool is_of_local_registry(std::string_view whole);
 
 }  // namespace shoal::worker

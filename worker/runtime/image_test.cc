@@ -103,5 +103,15 @@ TEST(Accounts, WhoIsNotThereIsRefused) {
   EXPECT_FALSE(resolve_user("99999999999", kPasswd, kGroup).ok());
 }
 
+TEST(LocalRegistry, IsNoHostThatOnlyBeginsLikeOne) {
+  for (const char* name :
+       {"localhost/a:1", "localhost:5000/a:1", "127.0.0.2:80/a:1", "[::1]:80/a:1"}) {
+    EXPECT_TRUE(is_of_local_registry(name)) << name;
+  }
+  for (const char* name : {"localhost.example.com/a:1", "127.example.com/a:1", "10.0.0.1/a:1"}) {
+    EXPECT_FALSE(is_of_local_registry(name)) << name;
+  }
+}
+
 }  // namespace
 }  // namespace shoal::worker

@@ -29,12 +29,19 @@ namespace fs = std::filesystem;
 namespace json = boost::json;
 
 constexpr std::chrono::minutes kTransferTime{60};
+// For a registry to say what a tag is, while a task waits that could start.
+constexpr std::chrono::seconds kAskTime{10};
 constexpr size_t kPiece = 1U << 20;
 constexpr size_t kMostConfigs = 1024;
 constexpr size_t kShortestId = 4;
+constexpr char kManifestFile[] = "/manifest.json";
+constexpr char kDockerManifestType[] = "application/vnd.docker.distribution.manifest.v2+json";
 constexpr char kConfigLabel[] = "shoal.config";
 constexpr char kSnapshotLabel[] = "shoal.snapshot";
 constexpr char kCreatedLabel[] = "shoal.created";
+constexpr char kOriginLabel[] = "shoal.origin";
+constexpr char kRegistry[] = "registry";
+constexpr char kInsecureRegistry[] = "insecure-registry";
 constexpr char kBytesLabel[] = "shoal.bytes";
 
 int64_t wall_now() {
@@ -132,8 +139,10 @@ Result<Archive> open_layer(const std::string& path) {
   return out;
 }
 
+// skopeo copies an image to "dir:": manifest.json, and each blob under its digest. To "oci:" it
+// would convert one of Docker's, which loses its health check and its id.
 std::string path_of(const std::string& layout, const Blob& blob) {
-  return layout + "/blobs/sha256/" + blob.digest.substr(blob.digest.find(':') + 1);
+  return layout + "/" + blob.digest.substr(blob.digest.find(':') + 1);
 }
 
 // A document of a layout, which is what its digest says.
@@ -187,10 +196,6 @@ Result<std::vector<Saved>> saved_images(const std::string& manifest, const std::
     out.push_back(std::move(saved));
   }
   return out;
-}
-
-bool is_loopback(const std::string& name) {
-  return name.starts_with("localhost") || name.starts_with("127.") || name.starts_with("[::1]");
 }
 
 }  // namespace
@@ -275,7 +280,8 @@ Result<std::string> Images::unpack(const Layer& layer, const std::string& lease)
   return committed.error();
 }
 
-Result<containers::Image> Images::record(const std::string& name, const ImageManifest& manifest,
+Result<containers::Image> Images::record(const std::string& name, const std::string& origin,
+                                         const ImageManifest& manifest,
                                          const std::string& manifest_text,
                                          const std::string& config_text, const std::string& lease) {
   const ImageConfig config = SHOAL_TRY(parse_image_config(config_text));
@@ -292,8 +298,8 @@ Result<containers::Image> Images::record(const std::string& name, const ImageMan
     labels["containerd.io/gc.ref.content.l." + std::to_string(i)] = manifest.layers[i].digest;
     bytes += manifest.layers[i].size;
   }
-  const Blob target{kManifestType, digest_of(manifest_text),
-                    static_cast<int64_t>(manifest_text.size())};
+  const Blob target{manifest.config.type == kConfigType ? kManifestType : kDockerManifestType,
+                    digest_of(manifest_text), static_cast<int64_t>(manifest_text.size())};
   SHOAL_TRY(containerd_.write_blob(target, manifest_text, labels, lease));
 
   containerd::CreateImageRequest create;
@@ -303,6 +309,7 @@ Result<containers::Image> Images::record(const std::string& name, const ImageMan
   (*image.mutable_labels())[kConfigLabel] = manifest.config.digest;
   (*image.mutable_labels())[kSnapshotLabel] = snapshot;
   (*image.mutable_labels())[kCreatedLabel] = std::to_string(wall_now());
+  if (!origin.empty()) (*image.mutable_labels())[kOriginLabel] = origin;
   (*image.mutable_labels())[kBytesLabel] = std::to_string(bytes);
   const auto created = containerd_.call(kCreateImage, create, Containerd::kCallTime, lease);
   if (created) return image_of(image);
@@ -313,11 +320,9 @@ Result<containers::Image> Images::record(const std::string& name, const ImageMan
   return image_of(image);
 }
 
-Result<containers::Image> Images::load_layout(const std::string& directory,
-                                              const std::string& name) {
-  const auto index = SHOAL_TRY(parse_image_index(SHOAL_TRY(read_file(directory + "/index.json"))));
-  if (index.size() != 1) return invalid_argument("an OCI layout with one image is needed");
-  const std::string manifest_text = SHOAL_TRY(read_document(directory, index.front()));
+Result<containers::Image> Images::load_layout(const std::string& directory, const std::string& name,
+                                              const std::string& origin) {
+  const std::string manifest_text = SHOAL_TRY(read_file(directory + kManifestFile));
   const ImageManifest manifest = SHOAL_TRY(parse_image_manifest(manifest_text));
   const std::string config_text = SHOAL_TRY(read_document(directory, manifest.config));
   const ImageConfig config = SHOAL_TRY(parse_image_config(config_text));
@@ -334,7 +339,7 @@ Result<containers::Image> Images::load_layout(const std::string& directory,
     SHOAL_TRY(
         unpack({manifest.layers[i], config.diff_ids[i], i == 0 ? "" : chains[i - 1]}, lease.id()));
   }
-  return record(name, manifest, manifest_text, config_text, lease.id());
+  return record(name, origin, manifest, manifest_text, config_text, lease.id());
 }
 
 Result<std::vector<containers::Image>> Images::load(const std::string& path) {
@@ -351,8 +356,7 @@ Result<std::vector<containers::Image>> Images::load(const std::string& path) {
   for (const Saved& each : saved) {
     const std::string layout = work.path() + "/" + std::to_string(out.size());
     const auto copied =
-        run({"skopeo", "--insecure-policy", "copy", "--quiet",
-             "--dest-oci-accept-uncompressed-layers", each.source, "oci:" + layout});
+        run({"skopeo", "--insecure-policy", "copy", "--quiet", each.source, "dir:" + layout});
     if (!copied) {
       if (copied.error().code != ErrorClass::kInternal) return copied.error();
       return invalid_argument("this is no archive of images (" + copied.error().message +
@@ -361,12 +365,11 @@ Result<std::vector<containers::Image>> Images::load(const std::string& path) {
     std::vector<std::string> names = each.names;
     if (names.empty()) {
       // Docker keeps such an image without a name; here it has one, by which it can be removed.
-      const auto index = SHOAL_TRY(parse_image_index(SHOAL_TRY(read_file(layout + "/index.json"))));
-      if (index.empty()) return invalid_argument("the archive has no image");
-      names.push_back("loaded:" + index.front().digest.substr(7, 12));
+      const std::string digest = digest_of(SHOAL_TRY(read_file(layout + kManifestFile)));
+      names.push_back("loaded:" + digest.substr(7, 12));
     }
     for (const std::string& name : names) {
-      out.push_back(SHOAL_TRY(load_layout(layout, SHOAL_TRY(whole_image_name(name)))));
+      out.push_back(SHOAL_TRY(load_layout(layout, SHOAL_TRY(whole_image_name(name)), "")));
     }
   }
   return out;
@@ -387,7 +390,7 @@ Result<containers::Image> Images::import(const containers::ImportImageRequest& r
   ImageManifest manifest;
   manifest.config = {kConfigType, digest_of(config_text), static_cast<int64_t>(config_text.size())};
   manifest.layers = {archive.blob};
-  return record(name, manifest, render_image_manifest(manifest), config_text, lease.id());
+  return record(name, "", manifest, render_image_manifest(manifest), config_text, lease.id());
 }
 
 Result<containers::Image> Images::pull(const containers::PullImageRequest& request) {
@@ -395,7 +398,8 @@ Result<containers::Image> Images::pull(const containers::PullImageRequest& reque
   const WorkDirectory work = SHOAL_TRY(WorkDirectory::make(work_dir_));
   std::vector<std::string> command = {"skopeo", "--insecure-policy", "copy", "--quiet"};
   // As Docker: a registry on this host needs no certificate.
-  if (request.insecure() || is_loopback(name)) command.emplace_back("--src-tls-verify=false");
+  const bool insecure = request.insecure() || is_of_local_registry(name);
+  if (insecure) command.emplace_back("--src-tls-verify=false");
   // skopeo takes a tag or a digest, and the digest says more.
   std::string source = name;
   if (const size_t at = name.find('@'); at != name.npos) {
@@ -404,13 +408,24 @@ Result<containers::Image> Images::pull(const containers::PullImageRequest& reque
     source = name.substr(0, tagged ? colon : at) + name.substr(at);
   }
   command.push_back("docker://" + source);
-  command.push_back("oci:" + work.path() + "/0");
+  command.push_back("dir:" + work.path() + "/0");
   const auto copied = run(std::move(command));
   if (!copied) {
     if (copied.error().code != ErrorClass::kInternal) return copied.error();
     return not_found("cannot pull " + short_image_name(name) + ": " + copied.error().message);
   }
-  return load_layout(work.path() + "/0", name);
+  return load_layout(work.path() + "/0", name, insecure ? kInsecureRegistry : kRegistry);
+}
+
+Status Images::refresh(const Found& image) {
+  if (!image.pulled_by) return ok_status();
+  const std::string& name = image.pulled_by->name();
+  if (name.find('@') != name.npos) return ok_status();
+  std::vector<std::string> command = {"skopeo", "inspect", "--config", "--raw", "docker://" + name};
+  if (image.pulled_by->insecure()) command.insert(command.end() - 1, "--tls-verify=false");
+  const std::string config = SHOAL_TRY(run_program(command, kAskTime, stop_));
+  if (digest_of(config) != image.image.id()) SHOAL_TRY(pull(*image.pulled_by));
+  return ok_status();
 }
 
 Result<std::shared_ptr<const ImageConfig>> Images::config_of(const std::string& digest) {
@@ -454,6 +469,10 @@ Result<Images::Found> Images::find(const std::string& reference) {
                     " was not brought by Shoal: `shoal load` or `shoal pull` it");
   }
   out.snapshot = snapshot->second;
+  if (const auto origin = found->labels().find(kOriginLabel); origin != found->labels().end()) {
+    out.pulled_by.emplace().set_name(found->name());
+    out.pulled_by->set_insecure(origin->second == kInsecureRegistry);
+  }
   out.config = SHOAL_TRY(config_of(out.image.id()));
   return out;
 }

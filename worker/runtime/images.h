@@ -1,7 +1,7 @@
 // Images: from archives, registries and root file systems into containerd, unpacked, and found
 // again by name.
 //
-// skopeo turns whatever there is into an OCI layout; only layouts are read. Each layer becomes a
+// skopeo turns whatever there is into a directory; only such are read. Each layer becomes a
 // snapshot once, when it comes, so that a container starts without unpacking. Digests are compared:
 // by containerd for what it stores, here for what was unpacked.
 //
@@ -30,6 +30,7 @@ class Images {
     containers::Image image;
     std::string snapshot;  // of all its layers
     std::shared_ptr<const ImageConfig> config;
+    std::optional<containers::PullImageRequest> pulled_by;
   };
 
   // `work_dir`: for what lies there while an image comes. A program under way ends with `stop`.
@@ -43,6 +44,9 @@ class Images {
   Result<std::vector<containers::Image>> load(const std::string& path);
   Result<containers::Image> import(const containers::ImportImageRequest& request);
   Result<containers::Image> pull(const containers::PullImageRequest& request);
+  // Pulls a tag again that was pulled, if its registry has another image by now. What was loaded or
+  // imported is left as it is.
+  Status refresh(const Found& image);
   // Takes the name away; what no other name and no container needs goes with it.
   Status remove(const std::string& whole_name);
 
@@ -54,12 +58,14 @@ class Images {
     std::string parent;   // chain id
   };
 
-  Result<containers::Image> load_layout(const std::string& directory, const std::string& name);
+  // `origin`: how it came, for refresh(); empty: from a file.
+  Result<containers::Image> load_layout(const std::string& directory, const std::string& name,
+                                        const std::string& origin);
   // The chain id, and the digest of what was unpacked.
   Result<std::string> unpack(const Layer& layer, const std::string& lease);
-  Result<containers::Image> record(const std::string& name, const ImageManifest& manifest,
-                                   const std::string& manifest_text, const std::string& config_text,
-                                   const std::string& lease);
+  Result<containers::Image> record(const std::string& name, const std::string& origin,
+                                   const ImageManifest& manifest, const std::string& manifest_text,
+                                   const std::string& config_text, const std::string& lease);
   Result<std::shared_ptr<const ImageConfig>> config_of(const std::string& digest);
   Result<std::string> run(std::vector<std::string> arguments) const;
 

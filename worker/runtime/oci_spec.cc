@@ -99,9 +99,11 @@ std::string plain(std::string_view name) {
 
 json::object process_of(const OciProcess& process) {
   json::object user{{"uid", process.user.uid}, {"gid", process.user.gid}};
+  // Its own too, or a set-group-ID program would shed it (CVE-2022-36109).
   json::array groups;
+  groups.emplace_back(process.user.gid);
   for (const uint32_t group : process.user.groups) groups.emplace_back(group);
-  if (!groups.empty()) user["additionalGids"] = std::move(groups);
+  user["additionalGids"] = std::move(groups);
   const json::array held = strings(process.capabilities);
   json::object capabilities;
   for (const char* set : {"bounding", "effective", "permitted"}) capabilities[set] = held;
@@ -127,6 +129,12 @@ json::object mount_of(const OciMount& mount) {
           {"options", strings(mount.options)}};
 }
 
+size_t depth_of(std::string_view path) {
+  size_t depth = 0;
+  for (size_t i = 1; i < path.size(); ++i) depth += path[i - 1] == '/' && path[i] != '/' ? 1 : 0;
+  return depth;
+}
+
 json::array mounts_of(const OciContainer& container) {
   const std::string shm = std::to_string(container.shm_bytes ? container.shm_bytes : kShmBytes);
   const std::string access = container.privileged ? "rw" : "ro";
@@ -149,7 +157,10 @@ json::array mounts_of(const OciContainer& container) {
                     [&](const OciMount& other) { return other.target == mount.target; });
     if (!replaced) out.emplace_back(mount_of(mount));
   }
-  for (const OciMount& mount : container.mounts) out.emplace_back(mount_of(mount));
+  // A directory before what is mounted in it, which it would hide.
+  std::vector<OciMount> own = container.mounts;
+  std::ranges::stable_sort(own, {}, [](const OciMount& mount) { return depth_of(mount.target); });
+  for (const OciMount& mount : own) out.emplace_back(mount_of(mount));
   return out;
 }
 
@@ -207,6 +218,16 @@ json::object linux_of(const OciContainer& container) {
     out["maskedPaths"] = strings(kMasked);
     out["readonlyPaths"] = strings(kReadOnly);
     out["seccomp"] = seccomp_profile(container.process.capabilities);
+  }
+  json::array& devices = out["devices"].emplace_array();
+  for (const OciDevice& device : container.devices) {
+    devices.emplace_back(json::object{{"path", device.path},
+                                      {"type", device.block ? "b" : "c"},
+                                      {"major", device.major},
+                                      {"minor", device.minor},
+                                      {"fileMode", device.mode},
+                                      {"uid", device.uid},
+                                      {"gid", device.gid}});
   }
   if (!container.sysctls.empty()) {
     json::object sysctls;
@@ -328,6 +349,7 @@ OciProcess parse_oci_process(std::string_view spec) {
   const json::value* groups = find_json(user->get_object(), "additionalGids");
   if (groups == nullptr || !groups->is_array()) return out;
   for (const json::value& group : groups->get_array()) out.user.groups.push_back(id(&group));
+  std::erase(out.user.groups, out.user.gid);
   return out;
 }
 

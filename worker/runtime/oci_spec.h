@@ -51,13 +51,24 @@ struct OciMount {
   std::vector<std::string> options;
 };
 
+struct OciDevice {
+  std::string path;
+  bool block = false;
+  uint32_t major = 0;
+  uint32_t minor = 0;
+  uint32_t mode = 0;  // permission bits
+  uint32_t uid = 0;
+  uint32_t gid = 0;
+};
+
 struct OciContainer {
   OciProcess process;
   std::string hostname;
-  std::string netns;             // path; empty: a new one
-  std::string cgroup_path;       // "/shoal/ID"
-  std::vector<OciMount> mounts;  // beyond those that every container has
-  std::vector<std::pair<std::string, std::string>> sysctls;
+  std::string netns;               // path; empty: a new one
+  std::string cgroup_path;         // "/shoal/ID"
+  std::vector<OciMount> mounts;    // beyond those that every container has
+  std::vector<OciDevice> devices;  // so too
+  std::vector<std::pair<std::string, std::string>> sysctls;  // of a key, the last counts
   bool read_only = false;
   bool privileged = false;
   bool cgroup_namespace = false;  // the host has version 2 of control groups

@@ -27,7 +27,7 @@ constexpr std::string_view kForAll =
     "getrlimit getrusage getsid getsockname getsockopt gettid gettimeofday getuid getuid32 "
     "getxattr inotify_add_watch inotify_init inotify_init1 inotify_rm_watch io_cancel "
     "io_destroy io_getevents io_pgetevents io_pgetevents_time64 io_setup io_submit "
-    "io_uring_enter io_uring_register io_uring_setup ioctl ioprio_get ioprio_set ipc kill "
+    "ioctl ioprio_get ioprio_set ipc kill "
     "landlock_add_rule landlock_create_ruleset landlock_restrict_self lchown lchown32 "
     "lgetxattr link linkat listen listxattr llistxattr lremovexattr lseek lsetxattr lstat "
     "lstat64 madvise membarrier memfd_create memfd_secret mincore mkdir mkdirat mknod mknodat "
@@ -49,7 +49,7 @@ constexpr std::string_view kForAll =
     "setgid setgid32 setgroups setgroups32 setitimer setpgid setpriority setregid setregid32 "
     "setresgid setresgid32 setresuid setresuid32 setreuid setreuid32 setrlimit setsid "
     "setsockopt setuid setuid32 setxattr shmat shmctl shmdt shmget shutdown sigaltstack "
-    "signalfd signalfd4 sigprocmask sigreturn socket socketcall socketpair splice stat stat64 "
+    "signalfd signalfd4 sigprocmask sigreturn socketcall socketpair splice stat stat64 "
     "statfs statfs64 statx symlink symlinkat sync sync_file_range syncfs sysinfo tee tgkill "
     "time timer_create timer_delete timer_getoverrun timer_gettime timer_gettime64 "
     "timer_settime timer_settime64 timerfd_create timerfd_gettime timerfd_gettime64 "
@@ -94,6 +94,8 @@ constexpr std::array kGrants = {
 
 // Every CLONE_NEW* flag: a new namespace gives what the container was not given.
 constexpr int64_t kNewNamespaces = 0x7e020000;
+// AF_VSOCK leads to the hypervisor, whatever the namespace.
+constexpr int kVsock = 40;
 constexpr int kNoSuchCall = 38;  // ENOSYS: the C library goes on with clone
 // Those that programs ask for: as they are, Linux 2.6's uname, and to be told which.
 constexpr std::array<int64_t, 5> kPersonalities = {0, 0x8, 0x20000, 0x20008, 0xffffffff};
@@ -122,6 +124,7 @@ json::object seccomp_profile(const std::vector<std::string>& capabilities) {
   for (const int64_t persona : kPersonalities) {
     calls.emplace_back(allow_if("personality", {{"value", persona}, {"op", "SCMP_CMP_EQ"}}));
   }
+  calls.emplace_back(allow_if("socket", {{"value", kVsock}, {"op", "SCMP_CMP_NE"}}));
   for (const Grant& grant : kGrants) {
     const auto held = std::find(capabilities.begin(), capabilities.end(), grant.capability);
     if (held != capabilities.end()) calls.emplace_back(rule(grant.calls, "SCMP_ACT_ALLOW"));

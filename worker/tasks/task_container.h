@@ -15,8 +15,7 @@
 namespace shoal::worker {
 
 // As Docker's, by which its tools know a task's container, too. Nobody else's container may have
-// one of them.
-inline constexpr char kTaskLabels[] = "com.docker.swarm.";
+// one of them (kTaskLabels).
 inline constexpr char kTaskLabel[] = "com.docker.swarm.task.id";
 
 struct TaskPlace {

@@ -11,10 +11,27 @@ namespace {
 
 constexpr char kLog[] = "tasks";
 
-// As Docker: what is here is taken, else a registry is asked.
-Result<std::string> fetch(Containers& containers, const std::string& image) {
+// Whether a task wants that image whose revision has had no container on this node.
+bool begins_revision(const Catalogue& catalogue, const std::string& image) {
+  std::map<std::pair<ServiceId, uint64_t>, bool> begun;
+  for (const auto& [id, assigned] : catalogue.tasks()) {
+    const manager::Task& task = assigned.task;
+    const bool has_container = !task.status.container.empty();
+    if (assigned.spec.image != image || (task.is_over() && !has_container)) continue;
+    begun[{task.service_id, task.revision}] |= has_container;
+  }
+  return std::ranges::any_of(begun, [](const auto& revision) { return !revision.second; });
+}
+
+// What is here is taken, else a registry is asked. `anew`: its tag may have been pushed again.
+Result<std::string> fetch(Containers& containers, const std::string& image, bool anew) {
   const auto found = containers.images().find(image);
-  if (found) return std::string();
+  if (found) {
+    const Status refreshed = anew ? containers.images().refresh(*found) : ok_status();
+    if (!refreshed)
+      log::warn(kLog, "image {} is taken as it is here: {}", image, refreshed.error().message);
+    return std::string();
+  }
   if (found.error().code != ErrorClass::kNotFound) return found.error();
   containers::PullImageRequest pull;
   pull.set_name(image);
@@ -148,7 +165,9 @@ void TaskRunner::carry_out(const TaskStep& step) {
       return look();
     case TaskStep::Kind::kFetch:
       return run_step(fetches_, step,
-                      [&containers, subject] { return fetch(containers, subject); });
+                      [&containers, subject, anew = begins_revision(catalogue_, subject)] {
+                        return fetch(containers, subject, anew);
+                      });
     case TaskStep::Kind::kMake:
       return make(step);
     case TaskStep::Kind::kStart:
