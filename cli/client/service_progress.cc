@@ -30,6 +30,21 @@ std::optional<Error> failure_of(const services::Service& service, bool rollback)
   }
 }
 
+// A service that shrank keeps any of its slots: those beyond `wanted` get the lines of the others.
+std::map<uint32_t, uint32_t> lines_of_slots(const std::vector<control::ListedTask>& tasks,
+                                            uint32_t wanted) {
+  std::map<uint32_t, uint32_t> out;
+  for (const control::ListedTask& task : tasks) {
+    if (task.task().desired() <= kRunning) out.emplace(task.task().slot(), task.task().slot());
+  }
+  uint32_t vacant = 1;
+  for (auto beyond = out.upper_bound(wanted); beyond != out.end(); ++beyond) {
+    while (out.contains(vacant)) ++vacant;
+    beyond->second = vacant++;
+  }
+  return out;
+}
+
 // "2/3: running", with why it does not run.
 void add_tasks(const control::ServiceState& state, const std::vector<control::ListedTask>& tasks,
                std::vector<std::string>& lines) {
@@ -40,11 +55,12 @@ void add_tasks(const control::ServiceState& state, const std::vector<control::Li
   for (uint32_t slot = 1; !global && slot <= state.wanted(); ++slot) {
     places.push_back(std::to_string(slot) + "/" + std::to_string(state.wanted()));
   }
+  const std::map<uint32_t, uint32_t> line_of = lines_of_slots(tasks, state.wanted());
   for (const control::ListedTask& task : tasks) {
     if (task.task().desired() > kRunning) continue;
-    const std::string place =
-        global ? task.node()
-               : std::to_string(task.task().slot()) + "/" + std::to_string(state.wanted());
+    const std::string place = global ? task.node()
+                                     : std::to_string(line_of.at(task.task().slot())) + "/" +
+                                           std::to_string(state.wanted());
     const control::ListedTask*& shown = newest[place];
     if (global && shown == nullptr) places.push_back(place);
     if (shown == nullptr || shown->task().created_at() <= task.task().created_at()) shown = &task;

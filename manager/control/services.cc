@@ -75,6 +75,30 @@ ServiceView view_of(const Store& store, const Service& service) {
   return out;
 }
 
+// What of its service's ports a task gets when it is made: those of its host, and whether it is on
+// the ingress network.
+std::pair<std::set<ServicePort>, bool> ports_of_tasks(const ServiceSpec& spec) {
+  std::set<ServicePort> of_host;
+  bool on_ingress = false;
+  for (const ServicePort& port : spec.ports) {
+    if (port.mode == PublishMode::kHost) {
+      of_host.insert(port);
+    } else {
+      on_ingress = true;
+    }
+  }
+  return {of_host, on_ingress};
+}
+
+// TaskSpec::force of `spec`, such that tasks are replaced when their ports would be others. It
+// never falls, so that the same change asked for again is none.
+uint64_t force_for_ports(const Service& before, const ServiceSpec& spec) {
+  uint64_t force = std::max(spec.task.force, before.spec.task.force);
+  if (ports_of_tasks(spec) == ports_of_tasks(before.spec)) return force;
+  for (const auto& [revision, task] : before.former) force = std::max(force, task.force);
+  return force + 1;
+}
+
 }  // namespace
 
 Result<NetworkId> service_network(const Store& store, std::string_view network) {
@@ -121,7 +145,10 @@ Result<Command> update_service_once(const Store& store, const Request& request,
                                     ServiceChange change, Draw draw) {
   const Service* found = SHOAL_TRY(store.find_service(change.service));
   UpdateService op{found->id, change.spec_version, {}, !change.spec};
-  if (change.spec) op.spec = SHOAL_TRY(normalise(std::move(*change.spec)));
+  if (change.spec) {
+    op.spec = SHOAL_TRY(normalise(std::move(*change.spec)));
+    op.spec.task.force = force_for_ports(*found, op.spec);
+  }
   const bool changed_since = request.since != 0 && found->spec_version > request.since;
   const UpdateState state = found->update.state;
   const bool went_back = state == UpdateState::kRollingBack || state == UpdateState::kRolledBack ||

@@ -19,20 +19,23 @@ bool is_pending(const Task& task, const Service& service) {
          task.revision == service.revision;
 }
 
+std::vector<Constraint> constraints_of(const TaskSpec& spec) {
+  std::vector<Constraint> out;
+  for (const std::string& text : spec.placement.constraints) {
+    if (auto constraint = Constraint::parse(text)) out.push_back(*std::move(constraint));
+  }
+  return out;
+}
+
 }  // namespace
 
 void Orchestrator::become_leader() {
   step_down();
   leading_ = true;
-  for (const Node* node : store_.nodes()) {
-    scheduler_.set_node(*node, {node->description.nano_cpus, node->description.memory});
-  }
+  for (const Node* node : store_.nodes()) note_node(*node, false);
   for (const Service* service : store_.services()) note_service(*service);
   for (const Node* node : store_.nodes()) {
-    for (const Task* task : store_.tasks_of_node(node->id)) {
-      recount(task->id);
-      dirty_.insert(task->service_id);  // also of a service that is gone
-    }
+    for (const Task* task : store_.tasks_of_node(node->id)) recount(task->id);
   }
 }
 
@@ -41,6 +44,7 @@ void Orchestrator::step_down() {
   scheduler_ = Scheduler();
   counted_.clear();
   services_.clear();
+  down_.clear();
   dirty_.clear();
   proposed_.clear();
   later_.clear();
@@ -84,17 +88,28 @@ void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
     } else if (const auto* task = std::get_if<Task>(&change.object)) {
       note_task(*task, change.removed, now);
     } else if (const auto* node = std::get_if<Node>(&change.object)) {
-      if (change.removed) {
-        scheduler_.remove_node(node->id);
-        look_at_all();
-        continue;
-      }
-      const Node* before = scheduler_.node(node->id);
-      const bool same = before != nullptr && is_same_ground(*before, *node);
-      scheduler_.set_node(*node, {node->description.nano_cpus, node->description.memory});
-      if (!same) look_at_all();
+      note_node(*node, change.removed);
     }
   }
+}
+
+void Orchestrator::note_node(const Node& node, bool removed) {
+  if (!removed && node.status.state == NodeState::kDown) {
+    down_.try_emplace(node.id);
+  } else {
+    down_.erase(node.id);
+  }
+  if (removed) {
+    scheduler_.remove_node(node.id);
+    return look_at_all();
+  }
+  const Node* before = scheduler_.node(node.id);
+  const bool same = before != nullptr && is_same_ground(*before, node);
+  scheduler_.set_node(node, {node.description.nano_cpus, node.description.memory});
+  if (same) return;
+  look_at_all();
+  // Also at services that are gone.
+  for (const Task* task : store_.tasks_of_node(node.id)) dirty_.insert(task->service_id);
 }
 
 void Orchestrator::note_task(const Task& task, bool removed, WallTime now) {
@@ -134,17 +149,20 @@ void Orchestrator::recount(const TaskId& id) {
 }
 
 Surroundings Orchestrator::surroundings(const Service& service) const {
-  std::vector<Constraint> constraints;
-  for (const std::string& text : service.spec.task.placement.constraints) {
-    if (auto constraint = Constraint::parse(text)) constraints.push_back(*std::move(constraint));
-  }
+  std::map<uint64_t, std::vector<Constraint>> former;
+  for (const auto& [revision, spec] : service.former) former[revision] = constraints_of(spec);
   Surroundings around;
-  around.keeps = [this, constraints = std::move(constraints)](const NodeId& id) {
+  around.keeps = [this, wanted = constraints_of(service.spec.task), former = std::move(former)](
+                     const NodeId& id, uint64_t revision) {
     const Node* node = store_.node(id);
-    return node != nullptr && node->status.state != NodeState::kDown &&
-           node->spec.availability != Availability::kDrain &&
-           std::all_of(constraints.begin(), constraints.end(),
-                       [node](const Constraint& constraint) { return constraint.allows(*node); });
+    if (node == nullptr || node->status.state == NodeState::kDown ||
+        node->spec.availability == Availability::kDrain) {
+      return false;
+    }
+    const auto allows = [node](const Constraint& constraint) { return constraint.allows(*node); };
+    const auto own = former.find(revision);
+    return std::ranges::all_of(wanted, allows) ||
+           (own != former.end() && std::ranges::all_of(own->second, allows));
   };
   around.answers = [this](const NodeId& id) {
     const Node* node = store_.node(id);
@@ -159,11 +177,31 @@ Surroundings Orchestrator::surroundings(const Service& service) const {
     // Whether it has room is looked at when the task is placed there.
     const bool open =
         node->status.state == NodeState::kReady && node->spec.availability == Availability::kActive;
-    if ((open || inhabited.contains(node->id)) && around.keeps(node->id)) {
+    if ((open || inhabited.contains(node->id)) && around.keeps(node->id, service.revision)) {
       around.eligible.push_back(node->id);
     }
   }
   return around;
+}
+
+ReportTasks Orchestrator::orphans(const ServiceId& id, WallTime now) {
+  ReportTasks out;
+  if (down_.empty()) return out;
+  for (const Task* task : store_.tasks_of(id)) {
+    const auto down = down_.find(task->node_id);
+    if (down == down_.end() || task->is_over() || task->status.state == TaskState::kPending)
+      continue;
+    if (!down->second) down->second = now;
+    if (const WallTime due = *down->second + kOrphanedAfter; due > now) {
+      look_later(id, due);
+    } else if (out.node.empty() || out.node == task->node_id) {
+      out.node = task->node_id;
+      out.reports.push_back(
+          {task->id, {TaskState::kOrphaned, now, {}, "its node has been down for a day", 0, {}}});
+      if (out.reports.size() == kMaxTasksAtOnce) break;
+    }
+  }
+  return out;
 }
 
 ChangeTasks Orchestrator::forget_left_over(const ServiceId& id) const {
@@ -242,6 +280,7 @@ void Orchestrator::place(const Service& service, const std::vector<NewTask>& fre
 }
 
 std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
+  if (ReportTasks lost = orphans(id, now); !lost.reports.empty()) return Operation(std::move(lost));
   const Service* service = store_.service(id);
   if (service == nullptr) {
     ChangeTasks change = forget_left_over(id);
@@ -264,6 +303,11 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   change.stop = std::move(plan.stop);
   change.remove = std::move(plan.remove);
   change.forget = std::move(plan.forget);
+  // A node that is removed takes its slot along.
+  for (const Task* task : tasks) {
+    if (service->is_global() && store_.node(task->node_id) == nullptr)
+      change.forget.push_back(task->id);
+  }
   change.update = std::move(plan.update);
   place(*service, plan.create, now, change);
   const bool nothing = change.create.empty() && change.stop.empty() && change.remove.empty() &&

@@ -30,6 +30,9 @@ inline constexpr size_t kMaxTasksAtOnce = 2000;
 inline constexpr Duration kPendingAgain = std::chrono::seconds(1);
 // After a proposal that was refused or lost.
 inline constexpr Duration kRefusedAgain = std::chrono::milliseconds(100);
+// Tasks of a node that has been down for so long are orphaned, which frees their addresses.
+// Swarm's; as there, a new leader counts anew.
+inline constexpr Duration kOrphanedAfter = std::chrono::hours(24);
 
 class Orchestrator {
  public:
@@ -64,10 +67,13 @@ class Orchestrator {
   void look_at_all();
   void look_later(const ServiceId& service, WallTime time);
   void note_service(const Service& service);
+  void note_node(const Node& node, bool removed);
   void note_task(const Task& task, bool removed, WallTime now);
   void count(const TaskId& id, const NodeId& node, const ServiceId& service, uint64_t revision);
   void recount(const TaskId& id);
   std::optional<Operation> plan(const ServiceId& id, WallTime now);
+  // Of one node; no reports when no task of the service is due.
+  ReportTasks orphans(const ServiceId& id, WallTime now);
   ChangeTasks forget_left_over(const ServiceId& id) const;
   void place(const Service& service, const std::vector<NewTask>& fresh, WallTime now,
              ChangeTasks& change);
@@ -79,6 +85,7 @@ class Orchestrator {
   Scheduler scheduler_;
   std::unordered_map<TaskId, Counted> counted_;
   std::unordered_map<ServiceId, std::shared_ptr<const Service>> services_;
+  std::map<NodeId, std::optional<WallTime>> down_;  // since the first plan that knew of it
   std::set<ServiceId> dirty_;
   std::map<ServiceId, std::vector<TaskId>> proposed_;  // and whom they place
   std::set<std::pair<WallTime, ServiceId>> later_;

@@ -204,6 +204,34 @@ TEST_F(OrchestratorTest, AnUpdateReplacesTheTasksOneByOne) {
   }
 }
 
+TEST_F(OrchestratorTest, ANewConstraintIsAnUpdateLikeAnyOther) {
+  create(spec(3));
+  pass(2);
+  ServiceSpec next = spec(3);
+  next.task.placement.constraints = {"node.hostname==mistyped"};
+  update(next);
+  pass(20);
+  EXPECT_EQ(running().size(), 2U) << "one waits for a node, the others for that one";
+  next.task.placement.constraints = {"node.hostname==h2"};
+  update(next);
+  pass(20);
+  EXPECT_EQ(running(), (Nodes{{"h2", 3}}));
+}
+
+TEST_F(OrchestratorTest, ANodeThatStaysDownGivesBackItsAddressesAfterADay) {
+  create(spec(3));
+  pass(2);
+  set_state("h3", NodeState::kDown);
+  apply(RemoveService{id_of<ServiceId>("web")});
+  pass(2);
+  now_ = now_ + (kOrphanedAfter - seconds(5));
+  pass();
+  EXPECT_EQ(store_.endpoint_count(), 1U) << "it may still run there";
+  pass(5);
+  EXPECT_EQ(store_.endpoint_count(), 0U);
+  EXPECT_EQ(store_.task_count(), 0U);
+}
+
 TEST_F(OrchestratorTest, AGlobalServiceIsOnEveryNodeThatMayHaveIt) {
   ServiceSpec agent = spec(0);
   agent.mode = ServiceMode::kGlobal;
@@ -216,6 +244,9 @@ TEST_F(OrchestratorTest, AGlobalServiceIsOnEveryNodeThatMayHaveIt) {
   propose();
   pass();
   EXPECT_EQ(running().size(), 4U);
+  apply(RemoveNode{id_of<NodeId>("h4"), true});
+  propose();
+  EXPECT_EQ(store_.task_count(), 3U);
 }
 
 TEST_F(OrchestratorTest, AGlobalServiceSaysWhichNodeCannotHaveItAndWhy) {
@@ -239,7 +270,8 @@ TEST_F(OrchestratorTest, AGlobalServiceSaysWhichNodeCannotHaveItAndWhy) {
   ASSERT_EQ(on_h2.size(), 1U);
   EXPECT_EQ(on_h2[0]->status.state, TaskState::kPending);
   EXPECT_EQ(on_h2[0]->status.message,
-            "node h2 cannot take it: it is without 512 MiB of memory to reserve");
+            "node h2 cannot take it: it is without 512 MiB of memory to reserve (reserve less, or "
+            "add a node)");
   EXPECT_EQ(store_.endpoint_count(), 3U) << "no address for what does not run, and the VIP";
   now_ = now_ + seconds(2);
   EXPECT_EQ(propose(), 0U) << "to say the same again is no news";

@@ -72,28 +72,6 @@ void choose_slots(const Service& service, const Surroundings& around, Slots& slo
   }
 }
 
-// The successor of a task that ended by itself: when, if ever.
-std::optional<WallTime> restart_at(const Service& service, const Task& last) {
-  const Restart& policy = service.spec.task.restart;
-  const bool same = last.revision == service.revision;
-  const bool on_failure = policy.condition == RestartCondition::kOnFailure || service.is_job();
-  if (same && policy.condition == RestartCondition::kNone) return std::nullopt;
-  if (same && on_failure && !has_failed(last)) return std::nullopt;
-  if (same && policy.most_attempts != 0 && last.attempt >= policy.most_attempts) {
-    return std::nullopt;
-  }
-  return last.status.at + policy.delay;
-}
-
-// Counts from the last run that was longer than the window.
-uint32_t next_attempt(const Service& service, const Task& last) {
-  if (last.revision != service.revision) return 0;
-  const Duration window = service.spec.task.restart.window;
-  const bool lasted = window != Duration() && last.status.running_at != WallTime() &&
-                      last.status.at - last.status.running_at >= window;
-  return lasted ? 1 : last.attempt + 1;
-}
-
 void fill(const Service& service, const Slots& slots, WallTime now, ServicePlan& plan) {
   size_t at_work = std::count_if(slots.begin(), slots.end(),
                                  [](const auto& item) { return item.second.is_inhabited(); });
@@ -117,6 +95,26 @@ void fill(const Service& service, const Slots& slots, WallTime now, ServicePlan&
 }
 
 }  // namespace
+
+std::optional<WallTime> restart_at(const Service& service, const Task& last) {
+  const Restart& policy = service.spec.task.restart;
+  const bool same = last.revision == service.revision;
+  const bool on_failure = policy.condition == RestartCondition::kOnFailure || service.is_job();
+  if (same && policy.condition == RestartCondition::kNone) return std::nullopt;
+  if (same && on_failure && !has_failed(last)) return std::nullopt;
+  if (same && policy.most_attempts != 0 && last.attempt >= policy.most_attempts) {
+    return std::nullopt;
+  }
+  return last.status.at + policy.delay;
+}
+
+uint32_t next_attempt(const Service& service, const Task& last) {
+  if (last.revision != service.revision) return 0;
+  const Duration window = service.spec.task.restart.window;
+  const bool lasted = window != Duration() && last.status.running_at != WallTime() &&
+                      last.status.at - last.status.running_at >= window;
+  return lasted ? 1 : last.attempt + 1;
+}
 
 Slots find_slots(const Service& service, std::span<const Task* const> tasks,
                  const Surroundings& around, ServicePlan& plan) {
@@ -142,8 +140,8 @@ Slots find_slots(const Service& service, std::span<const Task* const> tasks,
     if (task->is_over()) {
       slot.over.push_back(task);
     } else if (task->desired != TaskState::kRunning) {
-      slot.leaves = slot.leaves || (answers && around.keeps(task->node_id));
-    } else if (placed && !around.keeps(task->node_id)) {
+      slot.leaves = slot.leaves || (answers && around.keeps(task->node_id, task->revision));
+    } else if (placed && !around.keeps(task->node_id, task->revision)) {
       plan.stop.push_back(task->id);
     } else if (const Task*& place = task->revision == service.revision ? slot.fresh : slot.old;
                place == nullptr) {
@@ -162,11 +160,9 @@ ServicePlan plan_tasks(const Service& service, std::span<const Task* const> task
   choose_slots(service, around, slots, plan);
   fill(service, slots, now, plan);
   if (!service.is_job()) plan_update(service, slots, now, plan);
-  const bool updating = service.update.state == UpdateState::kUpdating ||
-                        service.update.state == UpdateState::kRollingBack;
   for (const auto& [key, slot] : slots) {
-    // An update counts the failures of its tasks, and a job what it has done.
-    if (updating || is_done(service, slot) || slot.over.size() <= kTaskHistory) continue;
+    // A job counts what it has done.
+    if (is_done(service, slot) || slot.over.size() <= kTaskHistory) continue;
     for (size_t i = 0; i + kTaskHistory < slot.over.size(); ++i) {
       plan.forget.push_back(slot.over[i]->id);
     }

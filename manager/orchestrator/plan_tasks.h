@@ -26,8 +26,9 @@ inline constexpr size_t kTaskHistory = 5;
 
 // What the service's tasks stand on.
 struct Surroundings {
-  // Whether tasks may stay on a node: it is not lost, drained, or against a constraint.
-  std::function<bool(const NodeId&)> keeps;
+  // Whether a task of that revision may stay on a node: it is not lost, drained, or against a
+  // constraint. One that only the wanted revision has is for the update to bring about.
+  std::function<bool(const NodeId&, uint64_t revision)> keeps;
   // Whether a node can be expected to carry out and report that a task is stopped.
   std::function<bool(const NodeId&)> answers;
   std::vector<NodeId> eligible;  // of a global service: where a task is to be

@@ -23,7 +23,7 @@ class PlanTasksTest : public testing::Test {
   ServicePlan plan() const {
     std::vector<const Task*> tasks;
     for (const Task& task : tasks_) tasks.push_back(&task);
-    const auto works = [this](const NodeId& node) { return nodes_.contains(node); };
+    const auto works = [this](const NodeId& node, uint64_t) { return nodes_.contains(node); };
     const auto answers = [this](const NodeId& node) { return !lost_.contains(node); };
     const Surroundings around{works, answers, {nodes_.begin(), nodes_.end()}};
     return plan_tasks(service_, tasks, around, now_);
@@ -65,7 +65,7 @@ class PlanTasksTest : public testing::Test {
     if (task.desired != TaskState::kRunning) {
       status = {TaskState::kShutdown, now_, status.running_at, "", 0, ""};
     } else if (status.state != TaskState::kRunning) {
-      const bool broken = broken_.contains(task.revision);
+      const bool broken = broken_.contains(task.revision) || task.slot == broken_slot_;
       status = {broken ? TaskState::kFailed : TaskState::kRunning,
                 now_,
                 broken ? WallTime() : now_,
@@ -120,7 +120,8 @@ class PlanTasksTest : public testing::Test {
   std::deque<Task> tasks_;
   std::set<NodeId> nodes_;
   std::set<NodeId> lost_;
-  std::set<uint64_t> broken_;  // revisions whose tasks end at once
+  std::set<uint64_t> broken_;            // revisions whose tasks end at once
+  std::optional<uint32_t> broken_slot_;  // and of this slot
   WallTime now_{1'000'000'000'000'000'000};
   uint64_t made_ = 0;
 };
@@ -263,6 +264,53 @@ TEST_F(PlanTasksTest, SomeFailuresCanBeBorne) {
   run(40);
   EXPECT_EQ(running(1), 0U);
   EXPECT_EQ(service_.update.state, UpdateState::kCompleted);
+}
+
+TEST_F(PlanTasksTest, ASlotThatKeepsFailingIsOneFailure) {
+  service_.spec.update.most_failures = 0.4;
+  service_.spec.update.delay = seconds(20);
+  run(10);
+  change_image();
+  broken_slot_ = 1;
+  run(80);
+  EXPECT_EQ(service_.update.state, UpdateState::kCompleted);
+  EXPECT_EQ(running(2), 2U);
+}
+
+TEST_F(PlanTasksTest, StartFirstTriesAgainAsTheRestartPolicySays) {
+  service_.spec.update.order = UpdateOrder::kStartFirst;
+  service_.spec.update.on_failure = FailureAction::kContinue;
+  service_.spec.task.restart = {.delay = seconds(9), .most_attempts = 11};
+  run(10);
+  change_image();
+  broken_ = {2};
+  EXPECT_EQ(run(100), 3U) << "the old ones run on";
+  EXPECT_EQ(made_, 3U + 3 * 10);
+  EXPECT_EQ(tasks_.size(), 3 * (1 + kTaskHistory));
+  run(100);
+  EXPECT_EQ(made_, 3U + 3 * 12);
+  EXPECT_EQ(service_.update.state, UpdateState::kPaused);
+}
+
+TEST_F(PlanTasksTest, APausedStartFirstLeavesNoReplicaTooMany) {
+  service_.spec.update.order = UpdateOrder::kStartFirst;
+  service_.spec.update.parallelism = 2;
+  run(10);
+  change_image();
+  broken_slot_ = 1;
+  run(10);
+  EXPECT_EQ(service_.update.state, UpdateState::kPaused);
+  EXPECT_EQ(running(), 3U);
+}
+
+TEST_F(PlanTasksTest, AGlobalJobRunsOnceOnEachNode) {
+  service_.spec.mode = ServiceMode::kGlobalJob;
+  run(20);
+  EXPECT_EQ(made_, 3U);
+  nodes_.insert(NodeId(std::string(kIdLength, 'd')));
+  run(20);
+  EXPECT_EQ(made_, 4U);
+  EXPECT_EQ(running(), 0U);
 }
 
 TEST_F(PlanTasksTest, AGlobalServiceHasOneOnEachNode) {

@@ -7,20 +7,21 @@
 namespace shoal::manager {
 namespace {
 
-// So far the update was bad luck for this many tasks.
+// Whether this update made it, and it ended by itself.
+bool ended_in_update(const Service& service, const Task& task) {
+  return task.is_over() && task.revision == service.revision &&
+         task.desired == TaskState::kRunning && task.created_at >= service.update.started_at;
+}
+
+// Slots in which a task of this update ended too soon, however often.
 size_t count_failures(const Service& service, const Slots& slots, const UpdateConfig& how) {
-  size_t failures = 0;
-  for (const auto& [key, slot] : slots) {
-    failures += static_cast<size_t>(
-        std::count_if(slot.over.begin(), slot.over.end(), [&](const Task* task) {
-          const TaskStatus& status = task->status;
-          const bool early =
-              status.running_at == WallTime() || status.at - status.running_at < how.monitor;
-          return task->revision == service.revision && task->desired == TaskState::kRunning &&
-                 task->created_at >= service.update.started_at && early;
-        }));
-  }
-  return failures;
+  const auto failed = [&](const Task* task) {
+    const TaskStatus& status = task->status;
+    return ended_in_update(service, *task) &&
+           (status.running_at == WallTime() || status.at - status.running_at < how.monitor);
+  };
+  return static_cast<size_t>(std::ranges::count_if(
+      slots, [&](const auto& item) { return std::ranges::any_of(item.second.over, failed); }));
 }
 
 void fail(const Service& service, const UpdateConfig& how, size_t failures, bool back, WallTime now,
@@ -38,9 +39,55 @@ void fail(const Service& service, const UpdateConfig& how, size_t failures, bool
   plan.update = std::move(status);
 }
 
+// How far an update is.
+struct Progress {
+  std::vector<const Slot*> due;  // whose old task may be replaced now
+  size_t busy = 0;               // slots that count against the parallelism
+  bool waits = false;            // for a new task to be trusted, or to be tried again
+  size_t given_up = 0;           // slots that keep their old task: the restart policy says no more
+};
+
+Progress progress_of(const Service& service, const Slots& slots, const UpdateConfig& how,
+                     WallTime now, ServicePlan& plan) {
+  Progress out;
+  const auto is_ahead = [&](WallTime time) {
+    if (time > now) look_at(plan, time);
+    return time > now;
+  };
+  for (const auto& [key, slot] : slots) {
+    if (slot.old != nullptr && slot.fresh == nullptr) {
+      const std::optional<WallTime> when =
+          ended_in_update(service, *slot.last) ? restart_at(service, *slot.last) : now;
+      if (!when) {
+        ++out.given_up;
+      } else if (is_ahead(*when)) {
+        out.waits = true;
+      } else {
+        out.due.push_back(&slot);
+      }
+    } else if (slot.runs()) {
+      if (slot.fresh->created_at < service.update.started_at) continue;
+      const WallTime since = slot.fresh->status.running_at;
+      if (is_ahead(since + how.delay)) ++out.busy;
+      if (is_ahead(since + how.monitor)) out.waits = true;
+    } else {
+      // A slot whose new task ended waits for its restart, which is no reason to wait for it.
+      const bool ended = slot.fresh == nullptr && !slot.leaves && slot.last != nullptr &&
+                         slot.last->revision == service.revision && slot.last->is_over();
+      if (!ended) ++out.busy;
+    }
+  }
+  return out;
+}
+
 }  // namespace
 
 void plan_update(const Service& service, const Slots& slots, WallTime now, ServicePlan& plan) {
+  // Of start-first; also when the update was paused since the new one was made.
+  for (const auto& [key, slot] : slots) {
+    if (slot.old != nullptr && slot.fresh != nullptr && slot.runs())
+      plan.stop.push_back(slot.old->id);
+  }
   const bool back = service.update.state == UpdateState::kRollingBack;
   if (service.update.state != UpdateState::kUpdating && !back) return;
   const UpdateConfig& how = back ? service.spec.rollback : service.spec.update;
@@ -50,55 +97,29 @@ void plan_update(const Service& service, const Slots& slots, WallTime now, Servi
     return fail(service, how, failures, back, now, plan);
   }
 
-  size_t busy = 0;
-  bool watched = false;  // a new one has not run for long enough to be trusted
-  std::vector<const Slot*> due;
-  for (const auto& [key, slot] : slots) {
-    const Task* fresh = slot.fresh;
-    const bool runs = fresh != nullptr && fresh->status.state == TaskState::kRunning;
-    if (slot.old != nullptr && runs) plan.stop.push_back(slot.old->id);  // start-first
-    if (slot.old != nullptr && fresh == nullptr) {
-      due.push_back(&slot);
-      continue;
-    }
-    if (runs) {
-      const WallTime next = fresh->status.running_at + how.delay;
-      const WallTime trusted = fresh->status.running_at + how.monitor;
-      const bool of_this = fresh->created_at >= service.update.started_at;
-      if (of_this && next > now) {
-        ++busy;
-        look_at(plan, next);
-      }
-      if (of_this && trusted > now) {
-        watched = true;
-        look_at(plan, trusted);
-      }
-    } else if (fresh != nullptr || slot.leaves || !slot.is_inhabited()) {
-      // A slot whose new task ended waits for its restart, which is no reason to wait for it.
-      const bool ended = fresh == nullptr && !slot.leaves && slot.last != nullptr &&
-                         slot.last->revision == service.revision && slot.last->is_over();
-      if (!ended) ++busy;
-    }
-  }
-  if (due.empty() && busy == 0 && !watched) {
+  auto [due, busy, waits, given_up] = progress_of(service, slots, how, now, plan);
+  if (due.empty() && busy == 0 && !waits) {
+    if (given_up > 0) return fail(service, how, given_up, back, now, plan);
     plan.update = service.update;
     plan.update->state = back ? UpdateState::kRolledBack : UpdateState::kCompleted;
     plan.update->completed_at = now;
     plan.update->message = back ? "rollback completed" : "update completed";
     return;
   }
-  // What does not run is no loss.
-  std::stable_partition(due.begin(), due.end(), [](const Slot* slot) { return !slot->runs(); });
+  // What does not run is no loss; and a slot that keeps failing is not to hold up the others.
+  std::ranges::stable_sort(due, {}, [&](const Slot* slot) {
+    return std::pair(ended_in_update(service, *slot->last), slot->runs());
+  });
   const size_t most = how.parallelism == 0 ? slots.size() : how.parallelism;
   for (const Slot* slot : due) {
-    if (busy >= most) break;
-    ++busy;
+    if (busy++ >= most) break;
     if (how.order == UpdateOrder::kStopFirst) {
       plan.stop.push_back(slot->old->id);
-    } else {
-      plan.create.push_back(
-          {slot->old->slot, service.is_global() ? slot->old->node_id : NodeId(), 0});
+      continue;
     }
+    const bool again = ended_in_update(service, *slot->last);
+    plan.create.push_back({slot->old->slot, service.is_global() ? slot->old->node_id : NodeId(),
+                           again ? next_attempt(service, *slot->last) : 0});
   }
 }
 

@@ -38,6 +38,11 @@ inline bool has_failed(const Task& task) {
          task.status.state == TaskState::kOrphaned;
 }
 
+// The successor of a task that ended by itself: when, if ever, and which attempt it is. Attempts
+// count from the last run that was longer than the restart policy's window.
+std::optional<WallTime> restart_at(const Service& service, const Task& last);
+uint32_t next_attempt(const Service& service, const Task& last);
+
 inline void look_at(ServicePlan& plan, WallTime time) {
   if (!plan.look_again || time < *plan.look_again) plan.look_again = time;
 }

@@ -109,20 +109,22 @@ std::string Scheduler::why_not(const Load& load, const Service& service, const T
   }
   for (const std::string& text : spec.placement.constraints) {
     const auto constraint = Constraint::parse(text);
-    if (!constraint || !constraint->allows(node)) return "not " + printable(text);
+    if (!constraint || !constraint->allows(node))
+      return "not " + printable(text) + " (change the constraint, or the node)";
   }
   const Resources& wanted = spec.reserved;
   const Resources& has = load.capacity;
   if (has.memory != 0 && load.reserved.memory + wanted.memory > has.memory) {
-    return "without " + megabytes(wanted.memory) + " to reserve";
+    return "without " + megabytes(wanted.memory) + " to reserve (reserve less, or add a node)";
   }
   if (has.nano_cpus != 0 && load.reserved.nano_cpus + wanted.nano_cpus > has.nano_cpus) {
-    return "without " + processors(wanted.nano_cpus) + " to reserve";
+    return "without " + processors(wanted.nano_cpus) + " to reserve (reserve less, or add a node)";
   }
   const auto own = load.of_service.find(service.id);
   if (spec.placement.most_per_node != 0 && own != load.of_service.end() &&
       own->second >= spec.placement.most_per_node) {
-    return "full: " + std::to_string(spec.placement.most_per_node) + " tasks of it are the most";
+    return "full: " + std::to_string(spec.placement.most_per_node) +
+           " tasks of it are the most (raise --replicas-max-per-node, or add a node)";
   }
   const auto& features = node.description.features;  // none: not known
   const bool sctp = features.empty() ||
@@ -132,7 +134,8 @@ std::string Scheduler::why_not(const Load& load, const Service& service, const T
       return "without SCTP (load the module sctp and start shoald again)";
     }
     if (port.mode == PublishMode::kHost && load.ports.contains({port.protocol, port.published})) {
-      return "without port " + std::to_string(port.published) + ", which another task holds";
+      return "without port " + std::to_string(port.published) +
+             ", which another task holds (publish another, or add a node)";
     }
   }
   return "";

@@ -113,8 +113,9 @@ TEST_F(SchedulerTest, SaysOfEachNodeWhyNot) {
   web.spec.task.reserved = {500'000'000, 200 * kMiB};
   EXPECT_EQ(place(web, 3), "a2");
   EXPECT_EQ(refusal_,
-            "no node can take it: 1 is drained; 1 is not node.labels.zone==east; 1 is not ready; 1 "
-            "is without 200 MiB of memory to reserve");
+            "no node can take it: 1 is drained; 1 is not node.labels.zone==east (change the "
+            "constraint, or the node); 1 is not ready; 1 "
+            "is without 200 MiB of memory to reserve (reserve less, or add a node)");
   web.spec.task.reserved = {1'500'000'000, 0};
   EXPECT_EQ(place(web, 1), "");
   EXPECT_NE(refusal_.find("1 is without 1.5 processors to reserve"), std::string::npos);
@@ -137,11 +138,15 @@ TEST_F(SchedulerTest, PortsOfTheHostAndPlacesAreBounded) {
   Service web = service("web");
   web.spec.ports = {{80, 8080, Protocol::kTcp, PublishMode::kHost, {}}};
   EXPECT_EQ(place(web, 3), "a1 b1");
-  EXPECT_EQ(refusal_, "no node can take it: 2 are without port 8080, which another task holds");
+  EXPECT_EQ(refusal_,
+            "no node can take it: 2 are without port 8080, which another task holds (publish "
+            "another, or add a node)");
   Service api = service("api");
   api.spec.task.placement.most_per_node = 2;
   EXPECT_EQ(place(api, 9), "a2 b2");
-  EXPECT_EQ(refusal_, "no node can take it: 2 are full: 2 tasks of it are the most");
+  EXPECT_EQ(refusal_,
+            "no node can take it: 2 are full: 2 tasks of it are the most (raise "
+            "--replicas-max-per-node, or add a node)");
 }
 
 TEST_F(SchedulerTest, WhereItKeepsFailingIsTakenLast) {

@@ -138,8 +138,9 @@ Result<Store::Plan> Store::plan(const ReportTasks& op, const Context& context) c
     // It only ever goes on; a running one may have something new to say.
     const TaskStatus& was = task.status;
     if (task.is_over() || report.status.state < was.state || report.status == was) continue;
+    const WallTime running_at = was.running_at;
     task.status = report.status;
-    if (task.status.running_at == WallTime()) task.status.running_at = was.running_at;
+    if (task.status.running_at == WallTime()) task.status.running_at = running_at;
     task.version = context.index;
   }
   Plan result;
