@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """deploy/quickstart, twice in a row: each step has a result and a time, the second keeps all; no
-request of the client's fails while the shop is scaled, updated and moved."""
+request of the client's fails while the shop is scaled, updated and moved, and when a host is lost
+only those that it was answering."""
 import re
 import subprocess
 import unittest
@@ -35,10 +36,10 @@ class Quickstart(unittest.TestCase):
             self.assertRegex(page, r"You are [\d.]+\.250")
             watched = re.findall(r"meanwhile (\d+) requests, (\d+) of them failed",
                                  "".join(steps.values()))
-            self.assertEqual(len(watched), 3)
-            for requests, failed in watched:
+            self.assertEqual(len(watched), 4)
+            for (requests, failed), under_way in zip(watched, (0, 0, 0, 2)):
                 self.assertGreater(int(requests), 10)
-                self.assertEqual(int(failed), 0, steps)
+                self.assertLessEqual(int(failed), under_way, steps)
             self.assertRegex(steps["The cluster"], r"Leader[^§]*frontend[^§]*alive")
         self.assertIn("in a cluster already", second["h2: shoal join"])
 
