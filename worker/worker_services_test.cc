@@ -84,6 +84,19 @@ TEST_F(ServicesOfAWorker, AnAttachWaitsForWhatLeadsToThem) {
   EXPECT_TRUE(answered);
 }
 
+TEST_F(ServicesOfAWorker, ATaskHasAPlaceForEachShareAndOneAddressInNames) {
+  ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
+  ServiceView service = web();
+  say({service}, 1);
+  service.backends[0].weight = 3;
+  say({service}, 2);
+  EXPECT_EQ(led(), (std::vector{kHere, kThere, kHere, kHere}));
+  EXPECT_EQ(resolve("tasks.web").size(), 2U);
+  service.backends[0].weight = 2;
+  say({service}, 3);
+  EXPECT_EQ(led(), (std::vector{kHere, kThere, kHere}));
+}
+
 TEST_F(ServicesOfAWorker, GossipLeavesOutWhoIsMissed) {
   ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
   say({web()}, 1);

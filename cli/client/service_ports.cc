@@ -1,5 +1,6 @@
 #include <charconv>
 
+#include "base/types/ip.h"
 #include "cli/client/fields.h"
 #include "cli/client/service_spec.h"
 
@@ -64,7 +65,7 @@ Status add_long(const std::string& text, google::protobuf::RepeatedPtrField<serv
     } else if (key == "traffic" && (value == "local" || value == "cluster")) {
       like.set_prefer_local(value == "local");
     } else if (key == "ip") {
-      like.set_address(value);
+      like.set_address(SHOAL_TRY(Ip::parse(value)).str());
     } else {
       return false;
     }
@@ -72,7 +73,7 @@ Status add_long(const std::string& text, google::protobuf::RepeatedPtrField<serv
   };
   SHOAL_TRY(for_each_field(text,
                            "published=8080,target=80,protocol=tcp,mode=ingress,traffic=local is "
-                           "possible, and mode=host,ip=ADDRESS",
+                           "possible, and mode=host, and ip=ADDRESS",
                            take));
   if (target.first == 0) {
     return invalid_argument("\"" + text + "\" does not say what it leads to: give target=80");
@@ -90,12 +91,12 @@ Status add_ports(const std::string& text, google::protobuf::RepeatedPtrField<ser
   const std::string ports = text.substr(0, slash);
   const size_t colon = ports.rfind(':');
   if (colon == ports.npos) return add_range({}, SHOAL_TRY(range_of(ports)), like, to);
-  const std::string published = ports.substr(0, colon);
-  if (published.find(':') != published.npos) {
-    return invalid_argument("\"" + text +
-                            "\" names an address, and a service's port answers on "
-                            "all nodes: leave it out, or give published=8080,target=80,mode=host,"
-                            "ip=ADDRESS");
+  std::string published = ports.substr(0, colon);
+  if (const size_t end = published.rfind(':'); end != published.npos) {
+    const bool bracketed = published.starts_with('[') && published[end - 1] == ']';
+    const std::string address = bracketed ? published.substr(1, end - 2) : published.substr(0, end);
+    like.set_address(SHOAL_TRY(Ip::parse(address)).str());
+    published.erase(0, end + 1);
   }
   const Range target = SHOAL_TRY(range_of(ports.substr(colon + 1)));
   return add_range(SHOAL_TRY(range_of(published)), target, like, to);

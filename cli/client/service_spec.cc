@@ -4,6 +4,7 @@
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 
 #include <algorithm>
+#include <cctype>
 #include <functional>
 
 #include "cli/client/container_spec.h"
@@ -109,12 +110,19 @@ Status change_ulimits(const ListFlag& flag, containers::ContainerSpec& spec) {
   return ok_status();
 }
 
+// One spelling for "net_admin" and "CAP_NET_ADMIN".
+std::string capability(std::string name) {
+  for (char& c : name) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+  return name.starts_with("CAP_") ? name.substr(4) : name;
+}
+
 // To have one is not to lack it.
 void change_capabilities(const ServiceFlags& flags, containers::ContainerSpec& spec) {
   const auto move = [](const std::vector<std::string>& names, Texts& to, Texts& from) {
     change_list({names, {}}, to, 0);
     for (const std::string& name : names) {
-      remove_if(from, [&](const std::string& item) { return item == name; });
+      remove_if(from,
+                [&](const std::string& item) { return capability(item) == capability(name); });
     }
   };
   move(flags.cap_add, *spec.mutable_cap_add(), *spec.mutable_cap_drop());

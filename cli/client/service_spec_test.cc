@@ -42,6 +42,8 @@ TEST(ServiceSpecFlags, PortsInBothForms) {
   EXPECT_EQ(shorter[0].protocol(), services::UDP);
   EXPECT_EQ(shorter[0].mode(), services::INGRESS);
   EXPECT_EQ(ports("80")[0].published(), 0U) << "drawn";
+  EXPECT_EQ(ports("127.0.0.1:8080:80")[0].address(), "127.0.0.1");
+  EXPECT_EQ(ports("[fd00::1]:8080:80")[0].address(), "fd00::1");
   const auto range = ports("8000-8002:80-82");
   ASSERT_THAT(range, SizeIs(3));
   EXPECT_EQ(range[2].published(), 8002U);
@@ -55,7 +57,8 @@ TEST(ServiceSpecFlags, PortsInBothForms) {
 }
 
 TEST(ServiceSpecFlags, PortsThatCannotBeSayWhy) {
-  EXPECT_THAT(refused_port("127.0.0.1:8080:80"), HasSubstr("mode=host"));
+  EXPECT_THAT(refused_port("here:8080:80"), HasSubstr("here"));
+  EXPECT_NE(refused_port("target=80,ip="), "") << "it would be published everywhere";
   EXPECT_THAT(refused_port("8000-8001:80"), HasSubstr("as many ports"));
   EXPECT_THAT(refused_port("published=8080"), HasSubstr("target=80"));
   EXPECT_THAT(refused_port("target=80,mode=both"), HasSubstr("mode=both"));
@@ -75,6 +78,17 @@ TEST(ServiceSpecFlags, ANewServiceHasDockersDefaults) {
   EXPECT_EQ(spec.update().monitor(), 5'000'000'000);
   EXPECT_EQ(spec.task().restart().delay(), 5'000'000'000);
   EXPECT_EQ(spec.task().container(), "") << "all as the image says";
+}
+
+TEST(ServiceSpecFlags, ACapabilityIsDroppedHoweverItIsSpelt) {
+  ServiceFlags flags;
+  flags.image = "busybox";
+  flags.cap_add = {"SYS_ADMIN"};
+  services::ServiceSpec spec = made(flags);
+  ServiceFlags change;
+  change.cap_drop = {"cap_sys_admin"};
+  ASSERT_TRUE(apply_flags(change, spec).ok());
+  EXPECT_TRUE(container_of(spec.task())->cap_add().empty());
 }
 
 TEST(ServiceSpecFlags, ThatEachClientHasOneTaskIsSaidAndTakenBack) {

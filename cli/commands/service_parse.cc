@@ -83,8 +83,8 @@ class FlagAdder {
     list("--network", flags_.networks,
          "Network, or name=NETWORK,alias=NAME, or host for the nodes' own");
     list("-p,--publish", flags_.ports,
-         "Port on all nodes: PORT:TARGET[/tcp|udp|sctp], or published=PORT,target=PORT,"
-         "protocol=tcp,mode=ingress|host,traffic=cluster|local");
+         "Port on all nodes: [ADDRESS:]PORT:TARGET[/tcp|udp|sctp], or published=PORT,target=PORT,"
+         "protocol=tcp,mode=ingress|host,traffic=cluster|local,ip=ADDRESS");
     app_->add_option("--endpoint-mode", flags_.endpoint_mode,
                      "What its name is: vip, one address for all, or dnsrr, those of its tasks")
         ->check(CLI::IsMember({"vip", "dnsrr"}));

@@ -1,5 +1,8 @@
 #include "manager/dispatcher/service_messages.h"
 
+#include <algorithm>
+
+#include "manager/model/weight.h"
 #include "manager/wire/checks.h"
 #include "manager/wire/common_wire.h"
 #include "manager/wire/service_wire.h"
@@ -22,6 +25,7 @@ Result<ServiceView::Backend> from_wire(const dispatch::ServiceView::Backend& bac
   ServiceView::Backend out;
   out.task = SHOAL_TRY(TaskId::parse(backend.task_id()));
   out.node = SHOAL_TRY(NodeId::parse(backend.node_id()));
+  out.weight = std::clamp(backend.weight(), 1U, kMostWeight);
   SHOAL_TRY(count(static_cast<size_t>(backend.addresses_size()), "a task's networks", kMaxList));
   for (const auto& of : backend.addresses()) {
     const NetworkId network = SHOAL_TRY(NetworkId::parse(of.network_id()));
@@ -80,6 +84,7 @@ dispatch::ServiceView to_wire(const ServiceView& service) {
     auto& one = *out.add_backends();
     one.set_task_id(backend.task.str());
     one.set_node_id(backend.node.str());
+    one.set_weight(backend.weight);
     for (const auto& [network, ips] : backend.addresses) {
       auto& of = *one.add_addresses();
       of.set_network_id(network.str());

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "manager/model/weight.h"
+
 namespace shoal::manager {
 namespace {
 
@@ -13,6 +15,12 @@ std::vector<Ip> ips_of(const Endpoint& endpoint) {
   std::vector<Ip> out;
   for (const Prefix& address : endpoint.addresses) out.push_back(address.ip);
   return out;
+}
+
+uint32_t weight_on(const Node* node) {
+  if (node == nullptr) return 1;
+  const Result<uint32_t> weight = weight_of(node->spec.labels);
+  return weight.ok() ? *weight : 1;
 }
 
 // Where it is among them, or would be.
@@ -53,6 +61,11 @@ void ServiceViews::note(const Change& change) {
     // Somebody may have detached it while its task runs.
     if (change.removed && !endpoint->task_id.empty()) {
       changed_[endpoint->service_id].tasks.insert(endpoint->task_id);
+    }
+  } else if (const auto* node = std::get_if<Node>(&change.object)) {
+    // Its weight may be another.
+    for (const Task* there : store_.tasks_of_node(node->id)) {
+      if (leads_to(*there)) changed_[there->service_id].tasks.insert(there->id);
     }
   }
 }
@@ -130,7 +143,7 @@ bool ServiceViews::renew_backend(const TaskId& id, Told& told, News& news) const
     backends.erase(place);
     return true;
   }
-  ServiceView::Backend after{id, task->node_id, {}};
+  ServiceView::Backend after{id, task->node_id, {}, weight_on(store_.node(task->node_id))};
   for (const Endpoint* endpoint : store_.endpoints_of_task(id)) {
     after.addresses[endpoint->network_id] = ips_of(*endpoint);
   }

@@ -57,6 +57,7 @@ struct ServiceView {
     TaskId task;
     NodeId node;
     std::map<NetworkId, std::vector<Ip>> addresses;
+    uint32_t weight = 1;  // its node's (manager/model/weight.h)
     friend bool operator==(const Backend&, const Backend&) = default;
   };
   ServiceId id;

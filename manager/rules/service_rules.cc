@@ -22,10 +22,12 @@ Status check_ports(const ServiceSpec& spec) {
           "a service whose name has the addresses of its tasks (endpoint mode dnsrr) cannot have "
           "ports on all nodes: publish with mode=host, or take endpoint mode vip");
     }
-    if (port.mode == PublishMode::kIngress && port.address) {
+    // It is reached by way of 127.0.0.1 (worker/ingress/port_leads.cc).
+    const bool at_loopback6 = port.address && port.address->is_v6() && port.address->is_loopback();
+    if (port.mode == PublishMode::kIngress && at_loopback6) {
       return invalid_argument("port " + text_of(port) +
-                              " is published on all nodes and can have no address of one: leave "
-                              "the address out, or publish with mode=host");
+                              " cannot be published at ::1 alone on all nodes: take 127.0.0.1, or "
+                              "publish with mode=host");
     }
     if (port.mode == PublishMode::kHost && port.prefer_local) {
       return invalid_argument("port " + text_of(port) +

@@ -5,12 +5,13 @@ drained, and services scaled and updated at random.
     python3 tests/cluster/chaos.py --seconds 900 --seed 1
 
 At the end, when all is well again: every service has exactly its replicas, every host the
-containers of its tasks and no other, every address one owner, every VIP leads to the tasks that
-run; and once the services are removed nothing of them is left.
+containers of its tasks and no other, every address one owner, every VIP and published port
+leads to the tasks that run; and once the services are removed nothing of them is left.
 """
 import argparse
 import json
 import random
+import re
 import sys
 import tempfile
 import time
@@ -154,6 +155,22 @@ class Chaos:
                 backends = {addresses[task] for task, _ in tasks if task.startswith(f"{service}.")}
                 if led.get(addresses[service], set()) != backends:
                     return f"{name} on {host} is led to {led} by {service}, not to {backends}"
+        return self.problem_of_ports(dict(tasks))
+
+    def problem_of_ports(self, tasks):
+        endpoints = self.lab.json(HOSTS[0], "endpoint", "ls", "ingress", "--json")
+        names = sorted(row["Name"] for row in endpoints if not row["Name"].startswith("ingress-"))
+        if names != sorted(tasks):
+            return f"on the ingress network are {names}"
+        backends = sorted(address for row in endpoints if row["Name"] in tasks
+                          for address in re.findall(r"([\w.:]+)/", row["Addresses"]))
+        for host in HOSTS:
+            listed = self.lab.on(host, "nft", "-j", "list", "table", "inet", "shoal-ingress").stdout
+            led = sorted(to["concat"][0] for item in json.loads(listed)["nftables"]
+                         if item.get("map", {}).get("name") in ("lot4", "lot6")
+                         for _, to in item["map"].get("elem", []))
+            if led != backends:
+                return f"ports of {host} lead to {led}, not to {backends}"
         return None
 
     def led(self, host, container):

@@ -46,6 +46,35 @@ class Ingress(ShopTest):
         self.assertEqual({self.asked("h1")[1][:2] for _ in range(20)}, {"h2", "h3"})
         self.assertEqual(self.lab.shoal("h1", "service", "ps", "-q", "web").stdout, tasks)
 
+    def test_ports_come_and_go_while_a_service_runs(self):
+        self.who("web", "--constraint", "node.hostname==h2", "--stop-grace-period", "1s",
+                 "--update-monitor", "1s")
+        self.update("web", "--publish-add", "8080:80")
+        self.answers_at(*self.hosts)
+        self.update("web", "--publish-add", f"{self.addresses['h3']}:8080:80")
+        self.answers_at("h3")
+        self.update("web", "--publish-rm", "80",
+                    "--publish-add", "published=8080,target=80,mode=host")
+        self.answers_at("h2")
+        self.update("web", "--publish-rm", "target=80,mode=host")
+        self.answers_at()
+
+    def test_tasks_are_asked_by_their_nodes_weights(self):
+        self.who("web", "-p", "8080:80", "--mode", "global", "--constraint", "node.role==worker")
+        label = ("h1", "node", "update", "h3", "--label-add")
+        self.assertIn("1 to 16", self.lab.shoal(*label, "shoal.weight=0", check=False).stderr)
+        self.lab.shoal(*label, "shoal.weight=9")
+        self.addCleanup(self.lab.shoal, "h1", "node", "update", "h3", "--label-rm", "shoal.weight")
+        urls = [f"http://{self.addresses['h1']}:8080/"] * 200
+        wait_until(lambda: 160 < self.outside("curl", "-sS", *urls).stdout.count("h3-") < 200,
+                   "nine of ten are led to h3")
+
+    def answers_at(self, *hosts):
+        def answers(host):
+            return self.outside("curl", "-sf", "--max-time", "3",
+                                f"http://{self.addresses[host]}:8080/", check=False).returncode == 0
+        wait_until(lambda: tuple(filter(answers, self.hosts)) == hosts, f"answers at {hosts} alone")
+
     def update(self, name, *flags):
         self.lab.shoal("h1", "service", "update", *flags, name)
 

@@ -57,6 +57,50 @@ TEST_F(Ingress, AClientHasOneTaskByWhicheverHost) {
   for (const auto& [client, said] : first) EXPECT_EQ(ask(client, 3), said);
 }
 
+TEST_F(Ingress, APortWithAnAddressAnswersThereAlone) {
+  const Task four(lab_.space("e4"), "four");
+  publish({4});
+  const auto publish_at = [&](const std::string& address) {
+    PublishedService service = *state_.services.find("web");
+    for (worker::IngressPort& port : service.ports) port.address = ip(address);
+    state_.services.put(std::move(service));
+    apply();
+  };
+  using Addresses = std::set<std::string>;
+  const auto answering = [&](int type) {
+    Addresses out;
+    for (const std::string to :
+         {"127.0.0.1", "192.168.90.11", "192.168.90.12", "fd90::11", "fd90::12"}) {
+      const auto& from = to == "127.0.0.1" ? lab_.space("h1") : outside();
+      const std::string said = Client(from, ip(to), type).hear();
+      if (said.starts_with("four")) out.insert(to);
+    }
+    return out;
+  };
+  for (const std::string host : {"h1", "h2"}) {
+    lab_.in(host, "sysctl -qw net.ipv4.icmp_ratelimit=0 net.ipv6.icmp.ratelimit=0");
+  }
+  for (const std::string address : {"127.0.0.1", "192.168.90.12", "fd90::11"}) {
+    publish_at(address);
+    for (const int type : {SOCK_STREAM, SOCK_DGRAM}) EXPECT_EQ(answering(type), Addresses{address});
+  }
+  publish_at("::");
+  EXPECT_EQ(answering(SOCK_STREAM), (Addresses{"fd90::11", "fd90::12"}));
+
+  // One that comes to a host later; at the others, the port is for whoever wants it.
+  publish_at("192.168.90.50");
+  lab_.in("h3", "ip addr add 192.168.90.50/24 dev eth0");
+  EXPECT_TRUE(Client(outside(), ip("192.168.90.50"), SOCK_STREAM).hear().starts_with("four"));
+  const Ip own = ip(host_address(3, Family::kV4));
+  const vxlan::UniqueFd other = open_socket(lab_.space("h3"), own, SOCK_STREAM | SOCK_NONBLOCK, 0);
+  SocketAddress address = to_sockaddr(own, kPublished);
+  ASSERT_EQ(bind(other.get(), address.get(), address.size), 0);
+  ASSERT_EQ(listen(other.get(), 1), 0);
+  const Client client(outside(), own, SOCK_STREAM);
+  EXPECT_TRUE(
+      eventually([&] { return vxlan::UniqueFd(accept(other.get(), nullptr, nullptr)).valid(); }));
+}
+
 TEST_F(Ingress, AHostPrefersItsOwnTasksWhereItIsTold) {
   const Task four(lab_.space("e4"), "four");
   const Task five(lab_.space("e5"), "five");

@@ -1,5 +1,6 @@
 #include "vxlan/filter/client_lots.h"
 
+#include <map>
 #include <utility>
 
 namespace shoal::vxlan {
@@ -18,8 +19,9 @@ using Weighed = std::vector<std::pair<uint64_t, Ip>>;
 Weighed weigh(std::span<const Ip> backends) {
   Weighed out;
   out.reserve(backends.size());
+  std::map<Ip, uint64_t> shares;  // so far
   for (const Ip& backend : backends) {
-    uint64_t number = 0;
+    uint64_t number = shares[backend]++ << 8;  // above the address's first byte
     for (const uint8_t byte : backend.bytes()) number = mix(number ^ byte);
     out.emplace_back(number, backend);
   }

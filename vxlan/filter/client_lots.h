@@ -14,7 +14,8 @@
 
 namespace shoal::vxlan {
 
-// `client`: any number that is its own. `backends`: one at least, in any order.
+// `client`: any number that is its own. `backends`: one at least, in any order; one that is there
+// twice has twice the clients.
 Ip backend_of(uint64_t client, std::span<const Ip> backends);
 
 // Which backend each of so many groups of clients has.

@@ -2,14 +2,11 @@
 
 #include <algorithm>
 #include <map>
-#include <set>
 
 #include "vxlan/filter/client_lots.h"
 
 namespace shoal::vxlan {
 namespace {
-
-constexpr std::string_view kMaps[] = {"size4", "size6", "lot4", "lot6", "held"};
 
 std::string number(uint64_t value) { return std::to_string(value); }
 
@@ -57,12 +54,20 @@ std::string draw_by_client(size_t lots) {
 
 std::string map_text(std::string_view map, std::span<const IngressElement> elements) {
   const std::string address = map.back() == '4' ? "ipv4_addr" : "ipv6_addr";
-  std::string text = "  map " + std::string(map) + " {\n    type inet_proto . inet_service";
-  if (map == "held") text = "  set held {\n    type inet_proto . inet_service";
+  const bool has_values = map.starts_with("size") || map.starts_with("lot");
+  std::string text = (has_values ? "  map " : "  set ") + std::string(map) + " {\n    type " +
+                     (map.starts_with("at") ? address + " . " : "") + "inet_proto . inet_service";
   if (map.starts_with("size")) text += " : mark";
   if (map.starts_with("lot")) text += " . mark : " + address + " . inet_service";
   return text + "\n" + elements_text(map, elements) + "  }\n";
 }
+
+// At other addresses than its own a port is nothing to this table.
+constexpr char kElsewhere[] =
+    "    meta nfproto ipv4 meta l4proto . th dport @bound4"
+    " ip daddr . meta l4proto . th dport != @at4 accept\n"
+    "    meta nfproto ipv6 meta l4proto . th dport @bound6"
+    " ip6 daddr . meta l4proto . th dport != @at6 accept\n";
 
 // Marks in the packet are this table's until it leaves the host, whatever gave them.
 constexpr std::string_view kChains =
@@ -74,42 +79,43 @@ constexpr std::string_view kChains =
 }  // namespace
 
 std::vector<Ip> spread_lots(const std::vector<Ip>& before, std::span<const Ip> backends) {
-  std::map<Ip, size_t> missing;  // lots, to have `share`
+  if (backends.empty()) return {};
+  backends = backends.first(std::min(backends.size(), kMostLots));
+  std::vector<Ip> out(lots_for(backends.size()));
+  struct Claim {
+    size_t due = 0;     // lots that it must still get
+    size_t extras = 0;  // and may, of those that do not divide
+  };
+  std::map<Ip, Claim> claims;
   for (const Ip& backend : backends) {
-    if (missing.size() < kMostLots) missing.emplace(backend, 0);
+    Claim& claim = claims[backend];
+    claim.due += out.size() / backends.size();
+    ++claim.extras;
   }
-  std::vector<Ip> out(lots_for(missing.size()));
-  if (missing.empty()) return out;
-  const size_t share = out.size() / missing.size();
-  size_t extras = out.size() % missing.size();
-  for (auto& [backend, lots] : missing) lots = share;
-  std::vector<bool> taken(out.size());
-  std::set<Ip> extra;  // have one more
-  for (size_t i = 0; i < std::min(before.size(), out.size()); ++i) {
-    const auto found = missing.find(before[i]);
-    if (found == missing.end()) continue;
-    if (found->second > 0) {
-      --found->second;
-    } else if (extras > 0 && extra.insert(before[i]).second) {
-      --extras;
-    } else {
-      continue;
+  size_t extras = out.size() % backends.size();
+  const auto grant = [&](Claim& claim) {
+    if (claim.due > 0) {
+      --claim.due;
+      return true;
     }
-    out[i] = before[i];
-    taken[i] = true;
-  }
-  auto next = missing.begin();
-  auto bonus = missing.begin();
+    if (extras == 0 || claim.extras == 0) return false;
+    --extras;
+    --claim.extras;
+    return true;
+  };
+  std::vector<size_t> vacant;
   for (size_t i = 0; i < out.size(); ++i) {
-    if (taken[i]) continue;
-    while (next != missing.end() && next->second == 0) ++next;
-    if (next != missing.end()) {
-      --next->second;
-      out[i] = next->first;
-      continue;
+    const auto holder = i < before.size() ? claims.find(before[i]) : claims.end();
+    if (holder != claims.end() && grant(holder->second)) {
+      out[i] = before[i];
+    } else {
+      vacant.push_back(i);
     }
-    while (!extra.insert(bonus->first).second) ++bonus;
-    out[i] = bonus->first;
+  }
+  auto next = claims.begin();
+  for (const size_t i : vacant) {
+    while (!grant(next->second)) ++next;
+    out[i] = next->first;
   }
   return out;
 }
@@ -140,6 +146,16 @@ IngressElement held_element(uint8_t protocol, uint16_t port) {
   return IngressElement::make("held", Fields().protocol(protocol).port(port));
 }
 
+std::vector<IngressElement> bound_elements(uint8_t protocol, uint16_t port, const Ip& address) {
+  const bool v4 = address.is_v4();
+  const Fields key = Fields().protocol(protocol).port(port);
+  const IngressElement other_family = IngressElement::make(v4 ? "bound6" : "bound4", key);
+  if (address.is_unspecified()) return {other_family};
+  return {
+      other_family, IngressElement::make(v4 ? "bound4" : "bound6", key),
+      IngressElement::make(v4 ? "at4" : "at6", Fields().ip(address).protocol(protocol).port(port))};
+}
+
 std::string render_ingress_removal() {
   // Named first, so that removing it is no error when it is not there.
   const std::string name = "table inet " + std::string(kIngressTable);
@@ -151,7 +167,7 @@ std::string render_ingress_table(std::span<const IngressElement> elements) {
   const std::string link = "\"" + std::string(kIngressLink) + "\"";
   const std::string is_ours = "ct mark & " + number(kIngressMask) + " == " + mark;
   std::string text = render_ingress_removal() + "table inet " + std::string(kIngressTable) + " {\n";
-  for (const std::string_view map : kMaps) text += map_text(map, elements);
+  for (const std::string_view map : kIngressMaps) text += map_text(map, elements);
   text += kChains;
   std::string chains;
   for (const size_t size : sizes()) {
@@ -163,8 +179,7 @@ std::string render_ingress_table(std::span<const IngressElement> elements) {
     chains += number(mark_of(size) | kByClient) + " : goto client" + number(size) + ", ";
   }
   const std::string draw = "    meta l4proto { tcp, udp, sctp } fib daddr type local goto draw\n";
-  return text +
-         "  chain draw {\n"
+  return text + "  chain draw {\n" + kElsewhere +
          "    meta nfproto ipv4 meta mark set meta l4proto . th dport map @size4\n"
          "    meta nfproto ipv6 meta mark set meta l4proto . th dport map @size6\n"
          "    meta mark vmap { " +
@@ -209,7 +224,8 @@ std::string render_ingress_table(std::span<const IngressElement> elements) {
          // [::1] is relayed (worker/hostnet/loopback_relay.h).
          "  chain input {\n"
          "    type filter hook input priority filter; policy accept;\n"
-         "    ct state != new accept\n"
+         "    ct state != new accept\n" +
+         kElsewhere +
          "    ip6 daddr ::1 meta l4proto tcp accept\n"
          "    meta l4proto tcp meta l4proto . th dport @held reject with tcp reset\n"
          "    meta l4proto . th dport @held reject with icmpx type port-unreachable\n"

@@ -10,8 +10,10 @@
 //
 //     map       key                      leads to         elements
 //     size4,6   protocol . port          mark             one a port that has backends
-//     lot4,6   protocol . port . mark   address . port   one a backend; more, where they are many
+//     lot4,6    protocol . port . mark   address . port   one a backend; more, where they are many
 //     held      protocol . port          (a set)          one a published port
+//     bound4,6  protocol . port          (a set)          ports that are not at all addresses
+//     at4,6     address . protocol . port                 where these are
 //
 // The mark of `size` says which chain draws: each draws among another number of lots. So nothing
 // but elements changes when backends do, and their number is that of the changed ones. Who reads
@@ -33,6 +35,8 @@
 namespace shoal::vxlan {
 
 inline constexpr std::string_view kIngressTable = "shoal-ingress";
+inline constexpr std::string_view kIngressMaps[] = {"size4",  "size6",  "lot4", "lot6", "held",
+                                                    "bound4", "bound6", "at4",  "at6"};
 // The host's interface on the ingress network.
 inline constexpr std::string_view kIngressLink = "shoal_ingress";
 // Of packets and of connections; below the mask there is more: a lot on the host, a gate's number
@@ -48,7 +52,7 @@ inline constexpr size_t kManyBackends = 512;
 inline constexpr size_t kMostLots = 32768;  // and backends of a port; more get nothing
 
 // Which backend has which lot. Those of `before` keep theirs as far as the number of lots and an
-// even spread allow. `backends`: of one family.
+// even spread allow. `backends`: of one family; one that is there twice counts as two.
 std::vector<Ip> spread_lots(const std::vector<Ip>& before, std::span<const Ip> backends);
 
 // Of a service whose clients each have one backend: so many lots, which leave a few percent of
@@ -72,6 +76,8 @@ struct IngressLead {
 // Of `size` and `lot`.
 std::vector<IngressElement> elements_of(const IngressLead& lead);
 IngressElement held_element(uint8_t protocol, uint16_t port);
+// Of `bound` and `at`: the port is published at this address alone; unspecified: in its family.
+std::vector<IngressElement> bound_elements(uint8_t protocol, uint16_t port, const Ip& address);
 
 // A script that replaces the table, elements included, in one transaction.
 std::string render_ingress_table(std::span<const IngressElement> elements);

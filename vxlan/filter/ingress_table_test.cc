@@ -51,10 +51,19 @@ TEST(IngressLots, ABackendMoreOrLessMovesNoOthers) {
   EXPECT_LE(differences(hundred, spread_lots(hundred, backends(1, 101))), 60U);
 }
 
-TEST(IngressLots, TwiceTheSameIsOnce) {
-  std::vector<Ip> twice = backends(1, 2);
-  twice.push_back(twice.front());
-  EXPECT_EQ(spread_lots({}, twice).size(), 2U);
+TEST(IngressLots, ABackendHasLotsForEachOfItsShares) {
+  const auto part = [](const std::vector<Ip>& lots, const Ip& of) {
+    return static_cast<double>(std::ranges::count(lots, of)) / static_cast<double>(lots.size());
+  };
+  for (const uint32_t count : {2U, 62U, 63U, 100U}) {
+    std::vector<Ip> shares = backends(1, count);
+    const std::vector<Ip> even = spread_lots({}, shares);
+    const Ip heavy = shares.front();
+    shares.insert(shares.end(), 2, heavy);
+    EXPECT_NEAR(part(spread_lots(even, shares), heavy) * (count + 2), 3, 0.08) << count;
+  }
+  const Ip one = Ip::v4(1);
+  EXPECT_NEAR(part(spread_clients(std::vector{one, Ip::v4(2), one, one}), one), 0.75, 0.07);
 }
 
 TEST(ClientLots, ABackendThatLeavesMovesItsOwnClientsAlone) {

@@ -8,8 +8,9 @@
 //     refuse        TCP is reset, others get "port unreachable"
 //
 // So a service costs a connection three look-ups, however many there are, and another backend costs
-// two elements and, where none of the namespace's services had as many, a chain. Each backend is
-// drawn as often as any other. The source stays as it is: backends see the client.
+// two elements and, where none of the namespace's services had as many, a chain. Each place is
+// drawn as often as any other; a backend may have several. The source stays as it is: backends see
+// the client.
 //
 // Written as messages, not text: libnftables would take milliseconds for each namespace. `nft`
 // lists it in words that it can read again. Bytes alone: no IO.

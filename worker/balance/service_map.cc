@@ -29,25 +29,33 @@ TaskAddresses addresses_of(const ServiceView& service, const NetworkId& network,
   for (const ServiceView::Backend& task : tasks) {
     const auto addresses = task.addresses.find(network);
     if (addresses == task.addresses.end()) continue;
-    std::vector<Ip>& to = is_missing(task) && !all ? out.missing : out.led_to;
-    to.insert(to.end(), addresses->second.begin(), addresses->second.end());
+    for (const Ip& ip : addresses->second) {
+      if (is_missing(task) && !all) {
+        out.missing.push_back(ip);
+      } else {
+        out.led_to.push_back(ip);
+        out.shares.insert(out.shares.end(), task.weight, ip);
+      }
+    }
   }
   return out;
 }
 
 std::vector<Ip> keep_places(const std::vector<Ip>& before, std::vector<Ip> now) {
   std::sort(now.begin(), now.end());
-  now.erase(std::unique(now.begin(), now.end()), now.end());
   std::vector<Ip> sorted = before;
   std::sort(sorted.begin(), sorted.end());
   std::vector<Ip> fresh;
   std::set_difference(now.begin(), now.end(), sorted.begin(), sorted.end(),
                       std::back_inserter(fresh));
-  const auto stays = [&](const Ip& ip) { return std::binary_search(now.begin(), now.end(), ip); };
+  std::multiset<Ip> leaving;
+  std::set_difference(sorted.begin(), sorted.end(), now.begin(), now.end(),
+                      std::inserter(leaving, leaving.end()));
   std::vector<Ip> out = before;
   auto next = fresh.begin();
   for (size_t i = 0; i < out.size();) {
-    if (stays(out[i])) {
+    const bool stays = leaving.extract(out[i]).empty();
+    if (stays) {
       ++i;
     } else if (next != fresh.end()) {
       out[i++] = *next++;
@@ -168,7 +176,7 @@ void ServiceMap::put(const ServiceView::Network& network, Known& service) {
   }
   for (const Ip& vip : network.vips) {
     std::vector<Ip> to;
-    for (const Ip& ip : tasks.led_to) {
+    for (const Ip& ip : tasks.shares) {
       if (ip.family() == vip.family()) to.push_back(ip);
     }
     const auto before = was.vips.find(vip);

@@ -25,7 +25,8 @@
 
 namespace shoal::worker {
 
-// In an order that a change keeps as far as it can: who stays has the same place.
+// In an order that a change keeps as far as it can: who stays has the same place. A task is there
+// as often as its weight says.
 using Backends = std::shared_ptr<const std::vector<Ip>>;
 
 struct VipChange {
@@ -45,6 +46,7 @@ struct ServiceChanges {
 // Addresses of a service's tasks on one network, and those of tasks that are left out.
 struct TaskAddresses {
   std::vector<Ip> led_to;
+  std::vector<Ip> shares;  // the same, each as often as its weight says
   std::vector<Ip> missing;
 };
 TaskAddresses addresses_of(const ServiceView& service, const NetworkId& network,

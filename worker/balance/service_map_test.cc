@@ -217,7 +217,7 @@ TEST(KeepPlaces, WhoStaysStaysWhereItIs) {
   EXPECT_EQ(keep_places(before, ips({"10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.1"})),
             ips({"10.0.0.4", "10.0.0.2", "10.0.0.1", "10.0.0.3"}));
   EXPECT_EQ(keep_places(before, ips({"10.0.0.2", "10.0.0.3"})), ips({"10.0.0.3", "10.0.0.2"}));
-  EXPECT_EQ(keep_places({}, ips({"10.0.0.2", "10.0.0.2"})), ips({"10.0.0.2"}));
+  EXPECT_EQ(keep_places({}, ips({"10.0.0.2", "10.0.0.2"})).size(), 2U) << "two shares";
   EXPECT_TRUE(keep_places(before, {}).empty());
 }
 

@@ -235,13 +235,13 @@ void Ingress::publish(const ServiceView& told, const NetworkId& network) {
   PublishedService made;
   made.id = told.id.str();
   made.name = told.name;
-  made.backends = std::move(tasks.led_to);
+  made.backends = std::move(tasks.shares);
   made.missing = std::move(tasks.missing);
   made.client_affinity = told.client_affinity;
   bool prefers_local = false;
   for (const manager::ServicePort& port : told.ports) {
-    made.ports.push_back(
-        {static_cast<uint8_t>(port.protocol), port.published, port.target, port.prefer_local});
+    made.ports.push_back({static_cast<uint8_t>(port.protocol), port.published, port.target,
+                          port.prefer_local, port.address});
     prefers_local = prefers_local || port.prefer_local;
   }
   if (prefers_local) made.local = addresses_on(self_, told, network);

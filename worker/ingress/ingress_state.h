@@ -26,7 +26,8 @@ struct IngressPort {
   uint8_t protocol = 0;  // IPPROTO_TCP, _UDP, _SCTP
   uint16_t published = 0;
   uint16_t target = 0;
-  bool prefer_local = false;  // to backends of this host alone, where there are any
+  bool prefer_local = false;       // to backends of this host alone, where there are any
+  std::optional<Ip> address = {};  // of the host; none: all; unspecified: all of its family
 
   friend auto operator<=>(const IngressPort&, const IngressPort&) = default;
 };
@@ -35,7 +36,7 @@ struct PublishedService {
   std::string id;
   std::string name;
   std::vector<IngressPort> ports;
-  std::vector<Ip> backends;  // of both families, on the ingress network
+  std::vector<Ip> backends;  // of both families, on the ingress network; once for each share
   std::vector<Ip> missing;   // those that are left out, as their nodes are missed
   std::vector<Ip> local;     // those of this host; said only when a port prefers them
   bool client_affinity = false;

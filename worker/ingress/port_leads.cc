@@ -15,7 +15,6 @@ using vxlan::ElementChange;
 using vxlan::IngressElement;
 
 constexpr const char* kComponent = "ingress";
-constexpr std::string_view kMaps[] = {"size4", "size6", "lot4", "lot6", "held"};
 const std::vector<std::string> kTables = {"inet " + std::string(vxlan::kIngressTable)};
 
 // A port in one family, as a name for its reservation.
@@ -63,6 +62,11 @@ void PortLeads::want(PublishedServices services) {
       const Key key{each.protocol, each.published};
       auto known = gone_.extract(key);
       Port& port = known.empty() ? ports_[key] : ports_.insert(std::move(known)).position->second;
+      if (port.held && port.address != each.address) {
+        release(key);
+        port.held = false;
+      }
+      port.address = each.address;
       if (key.first == IPPROTO_UDP) {
         if (!port.held) begun_.insert(key);
         left_.insert(port.backends.begin(), port.backends.end());
@@ -85,7 +89,9 @@ void PortLeads::want(PublishedServices services) {
 }
 
 void PortLeads::hold(const Key& key, Port& port) {
-  const auto take = [&](const Ip& ip) -> std::optional<Error> {
+  const auto take = [&](const Ip& any) -> std::optional<Error> {
+    const Ip ip = port.address.value_or(any);
+    if (ip.family() != any.family()) return std::nullopt;
     const auto protocol = static_cast<PortProtocol>(key.first);
     const PortRange range{key.second, key.second};
     const std::vector<PortRequest> requests = {{protocol, {ip}, range, range}};
@@ -93,6 +99,8 @@ void PortLeads::hold(const Key& key, Port& port) {
                                           "service " + port.owner, requests);
     // What this kernel lacks nobody else can have either.
     if (taken.ok() || taken.error().code == ErrorClass::kUnimplemented) return std::nullopt;
+    // The address is another host's now. It is led all the same, as it may move here.
+    if (port.address && taken.error().code == ErrorClass::kInvalidArgument) return std::nullopt;
     return taken.error().wrap("service " + port.owner + " is not published on this host");
   };
   if (!port.held || port.taken4) port.taken4 = take(Ip());
@@ -103,7 +111,7 @@ void PortLeads::hold(const Key& key, Port& port) {
   } else {
     taken_.erase(key);
   }
-  if (key.first == IPPROTO_TCP && !port.taken6) relay(key);
+  if (key.first == IPPROTO_TCP && !port.taken6 && !port.address) relay(key);
 }
 
 // The kernel leads nothing from [::1]; by way of 127.0.0.1 it is led.
@@ -146,6 +154,10 @@ std::vector<IngressElement> PortLeads::elements_of(const Key& key, Port& port, b
   }
   // What another program has here is that one's.
   if (!port.taken4 && !port.taken6) out.push_back(vxlan::held_element(key.first, key.second));
+  if (port.address) {
+    std::ranges::move(vxlan::bound_elements(key.first, key.second, *port.address),
+                      std::back_inserter(out));
+  }
   std::sort(out.begin(), out.end());
   return out;
 }
@@ -236,7 +248,7 @@ Result<bool> PortLeads::is_as_believed(const vxlan::NamespaceFd& host) {
     for (const IngressElement& each : port.elements) wanted.push_back(each.element);
   }
   std::vector<vxlan::MapElement> there;
-  for (const std::string_view map : kMaps) {
+  for (const std::string_view map : vxlan::kIngressMaps) {
     auto elements = SHOAL_TRY(SHOAL_TRY(socket(host))->list(vxlan::kIngressTable, map));
     std::move(elements.begin(), elements.end(), std::back_inserter(there));
   }

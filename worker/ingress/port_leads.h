@@ -44,6 +44,7 @@ class PortLeads {
   struct Port {
     std::string owner;  // the service's name
     uint16_t target = 0;
+    std::optional<Ip> address;  // as IngressPort's
     std::vector<Ip> backends;
     bool by_client = false;  // each client has one of them
     // Of each family: what is led, and why it is not held.
