@@ -2,11 +2,13 @@
 """Networks of one host: bridges, without a cluster, beside one, over the daemon's death."""
 import ipaddress
 import json
+import re
 from pathlib import Path
 
 from lab import ClusterTest, main, wait_until
 from workload import TRAFFIC, Workload
 
+OPTION = "com.docker.network.bridge."
 # Holds a port for a while.
 HOLD = """
 import socket, sys, time
@@ -130,7 +132,7 @@ class LocalNetworks(ClusterTest):
                                                  "-p", "9000-9009:9000-9009", "-p", "127.0.0.1::80")
         web.serve("echo", 80)
         client = Workload(self, "h1", "client").attach("front")
-        shown = self.lab.json("h1", "endpoint", "inspect", "web")[0]["Ports"]
+        shown = self.published("web")
         self.assertIn("0.0.0.0:8080:80/tcp", shown)
         self.assertIn("[::]:8080:80/udp", shown)
         self.assertIn("[::]:9000-9009:9000-9009/tcp", shown)
@@ -178,7 +180,48 @@ class LocalNetworks(ClusterTest):
         self.assertEqual(holder.stdout.readline(), "held\n")
         self.refused(4, "in use by python3", *attach, "-p", "8081:80")
         web.attach("front", "-P", "--expose", "80-81")
-        self.assertEqual(len(self.lab.json("h1", "endpoint", "inspect", "web")[0]["Ports"]), 2)
+        self.assertEqual(sorted(re.sub(r":\d{5}:", " ", port) for port in self.published("web")),
+                         ["0.0.0.0 80/tcp", "0.0.0.0 81/tcp", "[::1] 80/tcp", "[::1] 81/tcp"])
+
+    def test_localhost_answers_by_both_families_for_an_endpoint_without_ipv6(self):
+        self.bridge("front")
+        web = Workload(self, "h1", "web").attach("front", "-p", "8080:80", "-p", "0.0.0.0:8081:80")
+        web.serve("echo", 80)
+        self.assertEqual([self.say("::1", 8080), self.say("::1", 8081)], ["ok", "lost"])
+        self.lab("restart", "h1")
+        wait_until(lambda: self.say("::1", 8080) == "ok", "it is relayed again")
+        web.detach("front")
+        self.assertEqual(self.say("::1", 8080), "lost")
+        # A host without IPv6 does without.
+        self.lab.on("h1", "sysctl", "net.ipv6.conf.lo.disable_ipv6=1")
+        self.addCleanup(self.lab.on, "h1", "sysctl", "net.ipv6.conf.lo.disable_ipv6=0")
+        web.attach("front", "-p", "8080:80")
+        self.assertEqual(self.published("web"), ["0.0.0.0:8080:80/tcp"])
+        self.assertEqual(self.say("127.0.0.1", 8080), "ok")
+
+    def test_a_network_says_where_its_ports_are_published(self):
+        host = self.lab.env("h1")
+        everywhere = ("127.0.0.1", "::1", host["ADDRESS"], host["ADDRESS6"])
+        web = Workload(self, "h1", "web")
+        web.serve("echo", 80)
+        for name, bound, answer in (("four", "127.0.0.1", ["127.0.0.1"]),
+                                    ("six", "::", ["::1", host["ADDRESS6"]])):
+            self.bridge(name, "--ipv6", "-o", f"{OPTION}host_binding_ipv4={bound}")
+            web.attach(name, "-p", "8080:80")
+            self.assertEqual([to for to in everywhere if self.say(to, 8080) == "ok"], answer)
+            web.detach(name)
+
+    def test_a_bridge_without_an_ipv4_address_joins_its_endpoints_and_not_the_host(self):
+        self.bridge("front", "--ipv6", "-o", f"{OPTION}inhibit_ipv4=true")
+        web = Workload(self, "h1", "web").attach("front")
+        client = Workload(self, "h1", "client").attach("front")
+        self.assertEqual(client.resolve("web"), [web.ip4()])
+        for address in (web.ip4(), web.ip6(), self.gateway("front", 6)):
+            self.assertTrue(client.reaches(address), address)
+        self.assertFalse(client.reaches(self.gateway("front", 4)))
+
+    def published(self, name):
+        return self.lab.json("h1", "endpoint", "inspect", name)[0]["Ports"]
 
     def say(self, address, port, protocol="tcp"):
         """From the host itself to what echoes."""

@@ -29,6 +29,7 @@ constexpr size_t kChunk = 256U << 10;  // of one splice(2)
 // Of one connection before the next has its turn.
 constexpr int kTurns = 16;
 constexpr int kEvents = 64;
+constexpr uint64_t kMappedV4 = 0xffffULL << 32;  // ::ffff:0.0.0.0
 
 // One way of a connection.
 struct Way {
@@ -100,7 +101,10 @@ UniqueFd begin_connect(const Ip& to, uint16_t port) {
   sockaddr_in6 address{};
   address.sin6_family = AF_INET6;
   address.sin6_port = htons(port);
-  std::memcpy(&address.sin6_addr, to.bytes().data(), sizeof address.sin6_addr);
+  const Ip mapped = to.is_v6() ? to : Ip::from_number(Family::kV6, kMappedV4 + to.number());
+  std::memcpy(&address.sin6_addr, mapped.bytes().data(), sizeof address.sin6_addr);
+  const int off = 0;  // whatever net.ipv6.bindv6only says
+  setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
   const int done = connect(fd.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address);
   if (done != 0 && errno != EINPROGRESS) return {};
   return fd;

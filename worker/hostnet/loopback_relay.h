@@ -28,7 +28,7 @@ class LoopbackRelay {
 
   struct Listener {
     UniqueFd socket;  // bound; of TCP and IPv6
-    Ip to;
+    Ip to;            // of either family
     uint16_t port = 0;
   };
 

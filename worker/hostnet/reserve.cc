@@ -6,6 +6,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <tuple>
 
 #include "vxlan/netlink/errno_error.h"
 #include "worker/hostnet/port_owner.h"
@@ -134,6 +135,10 @@ Status Reservations::take_at(const PortRequest& request, uint16_t first, Holding
     while (holding.sockets.size() > sockets) holding.sockets.pop_back();
     holding.bindings.resize(bindings);
     return bound;
+  }
+  if (request.also_loopback6) {
+    const PortRequest beside{request.protocol, {Ip::v6({}).plus(1)}, request.host, request.port};
+    std::ignore = take_at(beside, first, holding);  // the bindings say whether it could be had
   }
   return ok_status();
 }

@@ -43,9 +43,6 @@ void add_changes(const std::vector<IngressElement>& before,
   for (IngressElement& each : difference) out.push_back({true, std::move(each.element)});
 }
 
-// ::ffff:127.0.0.1, as the relay's sockets are IPv6's.
-Ip mapped_loopback() { return Ip::v6({0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 127, 0, 0, 1}); }
-
 }  // namespace
 
 void PortLeads::want(PublishedServices services) {
@@ -119,7 +116,7 @@ void PortLeads::relay(const Key& key) {
   const EndpointId id = holding(key.first, key.second, Family::kV6);
   std::vector<LoopbackRelay::Listener> listeners;
   for (auto& [socket, port] : reservations_.loopback_sockets(id)) {
-    listeners.push_back({std::move(socket), mapped_loopback(), port});
+    listeners.push_back({std::move(socket), Ip::v4({127, 0, 0, 1}), port});
   }
   if (listeners.empty()) return;
   if (relay_ == nullptr) {

@@ -94,7 +94,7 @@ void HostPortsAdapter::relay(const EndpointId& id, const Ip& to) {
 }
 
 void HostPortsAdapter::serve_loopback(const EndpointId& id, const Ip& to) {
-  if (!to.is_v6()) return;
+  if (to.is_unspecified()) return;
   std::vector<LoopbackRelay::Listener> listeners;
   for (auto& [socket, port] : reservations_.loopback_sockets(id)) {
     listeners.push_back({std::move(socket), to, port});

@@ -42,8 +42,8 @@ class LocalDisk {
 };
 
 // The host's own ports that are published (worker/hostnet/reserve.h); answers in the order of
-// calls. `to`: the endpoint's IPv6 address, which [::1] is relayed to (loopback_relay.h); of
-// another family: none.
+// calls. `to`: the endpoint's address that [::1] is relayed to (loopback_relay.h); unspecified:
+// none.
 class HostPorts {
  public:
   virtual ~HostPorts() = default;

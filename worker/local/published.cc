@@ -55,7 +55,8 @@ std::vector<vxlan::OpenPorts> open_ports_of(const manager::Endpoint& endpoint) {
 }
 
 Ip relayed_to(const manager::Endpoint& endpoint) {
-  const Ip* const to = address_of(endpoint, Family::kV6);
+  const Ip* to = address_of(endpoint, Family::kV6);
+  if (to == nullptr) to = address_of(endpoint, Family::kV4);
   return to == nullptr ? Ip() : *to;
 }
 

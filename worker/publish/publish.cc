@@ -79,12 +79,16 @@ bool overlap(const PortRange& a, const PortRange& b) {
   return a.first <= b.last && b.first <= a.last;
 }
 
+bool is_on_every_address(const PortSpec& spec, const PublishGround& ground) {
+  return !spec.host_ip && ground.default_ip == Ip();
+}
+
 // The addresses that one spec means.
 Result<std::vector<Ip>> host_ips(const std::string& text, const PortSpec& spec,
                                  const PublishGround& ground) {
   const Ip all_v6 = Ip::v6({});
   std::vector<Ip> out;
-  if (!spec.host_ip && ground.default_ip == Ip()) {
+  if (is_on_every_address(spec, ground)) {
     if (ground.has_v4) out.emplace_back();
     if (ground.has_v6) out.push_back(all_v6);
     return out;
@@ -206,6 +210,8 @@ Result<std::vector<PortRequest>> plan_ports(const std::vector<std::string>& spec
     }
     std::vector<Ip> ips = SHOAL_TRY(host_ips(text, spec, ground));
     PortRequest request{spec.protocol, std::move(ips), spec.host, spec.port};
+    request.also_loopback6 =
+        spec.protocol == PortProtocol::kTcp && is_on_every_address(spec, ground) && !ground.has_v6;
     if (request.host) {
       SHOAL_TRY(check_apart(out, request, text));
       out.push_back(std::move(request));

@@ -4,8 +4,10 @@
 //
 //     80                    a port of the host's choice, on every address
 //     8080:80               on every address, IPv4 and IPv6
-//     127.0.0.1:8080:80     [::1]:8080:80   0.0.0.0:8080:80 (IPv4 alone)   [::]:8080:80 (IPv6
-//     alone) 8000-8009:9000-9009   one to one 8000-8009:80          the first that is free
+//     127.0.0.1:8080:80     on that address; [::1]:8080:80
+//     0.0.0.0:8080:80       on those of IPv4; [::]:8080:80
+//     8000-8009:9000-9009   one to one
+//     8000-8009:80          the first that is free
 //
 // What is published is told in the same form, with everything said: 0.0.0.0:8080:80/tcp. Of a
 // routed network, which needs no port of the host: 0.0.0.0::80/tcp.
@@ -78,6 +80,9 @@ struct PortRequest {
   std::vector<Ip> host_ips;
   std::optional<PortRange> host;  // as many as `port` has; more: the first that is free; none: any
   PortRange port;
+  // On [::1] too, unless that is somebody else's or the host has no IPv6: "localhost" is to answer
+  // by either family, also for an endpoint that has IPv4 alone.
+  bool also_loopback6 = false;
 
   friend bool operator==(const PortRequest&, const PortRequest&) = default;
 };
