@@ -5,6 +5,7 @@ import sys
 
 from containers import ContainerdTest, missing, root_file_system
 from lab import SKIPPED, main, wait_until
+from workload import Workload
 
 SERVER = ("httpd", "-f", "-h", "/www")
 ON_H2 = ("--constraint", "node.hostname==h2", "--restart-delay", "100ms",
@@ -22,7 +23,12 @@ class Tasks(ContainerdTest):
     def service(self, name, *flags, command=SERVER, wait=True):
         self.lab.shoal("h1", "service", "create", *([] if wait else ["-d"]), "--name", name,
                        *ON_H2, *flags, "box", *command)
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", name, check=False)
+        self.addCleanup(self.remove, name)
+
+    def remove(self, name):
+        self.lab.shoal("h1", "service", "rm", name, check=False)
+        wait_until(lambda: f"{name}." not in self.lab.shoal("h2", "ps", "-a").stdout,
+                   f"the containers of {name} are gone")
 
     def running(self):
         """Process of each container that runs on h2, by its id."""
@@ -66,6 +72,44 @@ class Tasks(ContainerdTest):
         for name in ("late", "page"):
             self.lab.shoal("h1", "service", "rm", name)
         wait_until(lambda: self.lab.endpoint_names("h1", "shop") == [], "its address is free")
+
+    def test_without_a_vip_its_name_is_its_tasks(self):
+        self.network("shop")
+        client = Workload(self, "h1", "client").attach("shop")
+        self.service("page", "--network", "shop", "--endpoint-mode", "dnsrr", "--replicas", "2")
+        wait_until(lambda: len(client.resolve("page")) == 2, "both are named")
+        self.assertEqual(client.resolve("page"), client.resolve("tasks.page"))
+        for address in client.resolve("page"):
+            self.assertEqual(client.run("curl", "-s", address).stdout, "the page\n")
+        self.remove("page")
+        wait_until(lambda: self.lab.endpoint_names("h1", "shop") == ["client"], "they are gone")
+
+    def test_an_update_that_fails_is_rolled_back(self):
+        self.service("web", "--replicas", "2", "--update-failure-action", "rollback",
+                     "--rollback-monitor", "100ms",
+                     command=("sh", "-c", f'test -z "$BROKEN" && exec {" ".join(SERVER)}'))
+        before = self.running()
+        self.lab.shoal("h1", "service", "update", "-d", "--env-add", "BROKEN=1", "web")
+
+        def shown():
+            return self.lab.json("h1", "service", "inspect", "web")[0]
+        wait_until(lambda: "rollback_completed" in str(shown().get("UpdateStatus")), "it is undone")
+        self.assertNotIn("BROKEN", str(shown()["Spec"]))
+        after = wait_until(lambda: len(self.running()) == 2 and self.running(), "both run")
+        self.assertEqual(len(before.keys() & after.keys()), 1, "the second was never touched")
+
+    def test_a_paused_node_keeps_its_tasks_and_gets_no_more(self):
+        self.service("web")
+        before = self.running()
+        node = self.lab.json("h2", "status", "--json")["NodeID"]
+        availability = ("node", "update", node, "--availability")
+        self.lab.shoal("h1", *availability, "pause")
+        self.addCleanup(self.lab.shoal, "h1", *availability, "active")
+        self.lab.shoal("h1", "service", "scale", "-d", "web=2")
+        wait_until(lambda: "no suitable node" in self.said("web"), "the second waits")
+        self.assertEqual(self.running(), before)
+        self.lab.shoal("h1", *availability, "active")
+        wait_until(lambda: len(self.running()) == 2, "and then runs")
 
     def test_a_node_that_leaves_takes_them_along(self):
         token = self.lab.shoal("h1", "join-token", "worker", "-q").stdout.strip()
