@@ -14,7 +14,9 @@ DISK = "2G"      # sparse
 BOOT_SECONDS = 180    # three seconds when nothing else runs, with emulated processors
 ACCELERATORS = {"tcg": ["-accel", "tcg,tb-size=256", "-cpu", "qemu64"],
                 "kvm": ["-accel", "kvm", "-cpu", "host"]}
-KERNEL_ARGUMENTS = "console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests"
+# norandmaps: QEMU finds what it has translated by its address, so that a program which lies
+# elsewhere at each start would be translated anew each time.
+KERNEL_ARGUMENTS = "console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests norandmaps"
 
 
 class Machine:
