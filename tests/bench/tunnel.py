@@ -10,13 +10,14 @@ import shutil
 import subprocess
 
 from measure import (CLIENT_CPU, Place, Series, go_first, ratio, run, say, servers, tcp_gbps,
-                     tcp_latency_us)
+                     tcp_latency_us, verdict_row)
 
 PORT, VNI = 7947, 77
 FABRIC = "shoalb-fabric"
 # The largest super-frame whose records fit into one datagram: more would go in two. The kernel
 # keeps 321 bytes of it for headers.
 GSO = 45 * 1378 + 321
+UDP_PRECISION, UDP_LEAST = 0.15, 1e6  # where the search for a rate ends: a part of it; bit/s
 
 
 def ip(*words, check=True):
@@ -119,11 +120,26 @@ def wireguard(stack):
 
 
 def udp_gbps(client, server, seconds):
-    """What arrives of datagrams of 1,400 bytes, sent as fast as they are made."""
-    report = json.loads(client.run(*CLIENT_CPU, "iperf3", "-J", "-u", "-b", "0", "-l", "1400", "-c",
-                                   server.address, "-t", str(seconds), timeout=seconds + 30))
-    end = report["end"]["sum"]
-    return end["bits_per_second"] * (1 - end["lost_percent"] / 100) / 1e9
+    """The highest rate of datagrams of 1,400 bytes at which none is lost, searched by halves as in
+    RFC 2544."""
+    def send(rate):
+        end = json.loads(client.run(*CLIENT_CPU, "iperf3", "-J", "-u", "-b", int(rate), "-l", 1400,
+                                    "-w", buffer, "-c", server.address, "-t", seconds,
+                                    timeout=seconds + 30))["end"]["sum"]
+        return end["bits_per_second"], end["lost_packets"]
+
+    # As large as may be, or it is the server that loses them.
+    buffer = min(map(int, run("sysctl", "-n", "net.core.rmem_max", "net.core.wmem_max").split()))
+    high, lost = send(0)  # as fast as they are made
+    low = 0 if lost else high
+    while high - low > max(UDP_PRECISION * high, UDP_LEAST):
+        middle = (low + high) / 2
+        sent, lost = send(middle)
+        if lost or sent < middle * (1 - UDP_PRECISION / 4):
+            high = middle
+        else:
+            low = sent
+    return low / 1e9
 
 
 def rate_khz(client, server, seconds):
@@ -159,12 +175,13 @@ def rounds(options, systems, measure, unit="Gb/s"):
     return series
 
 
-def report(what, series, bar):
-    for name in series:
-        if name in ("vxlan", "tunnel"):
-            continue
-        yield (f"| {what} | {series['tunnel'].text()} | {name} {series[name].text()} "
-               f"| {ratio(series['tunnel'], series[name])[0]:.1f} | | |")
+def report(what, series, bar, wireguard_bar=None):
+    theirs = series.get("wireguard-go")
+    if theirs and wireguard_bar:
+        yield verdict_row(what, series["tunnel"], ("wireguard-go", theirs), wireguard_bar)
+    elif theirs:
+        yield (f"| {what} | {series['tunnel'].text()} | wireguard-go {theirs.text()} "
+               f"| {ratio(series['tunnel'], theirs)[0]:.1f} | | |")
     middle, low, high = ratio(series["tunnel"], series["vxlan"])
     yield (f"| {what} | {series['tunnel'].text()} | plain VXLAN {series['vxlan'].text()} "
            f"| {middle:.3f} ({low:.3f} to {high:.3f}) | >= {bar} "
@@ -201,8 +218,9 @@ def measure(options, program):
             tcp_gbps(client, server, 1)  # warm: caches, neighbours, windows
         lines = ["| what | tunnel | against | ratio (median, min to max) | bar | |",
                  "|---|---|---|---|---|---|"]
-        lines += report("TCP, one stream", rounds(options, systems, tcp_gbps), 0.42)
-        lines += report("UDP, 1,400 B", rounds(options, systems, udp_gbps), 0.3)
+        lines += report("TCP, one stream", rounds(options, systems, tcp_gbps), 0.42, 12)
+        lines += report("UDP, 1,400 B, none lost", rounds(
+            options, {name: systems[name] for name in ("vxlan", "tunnel")}, udp_gbps), 0.3)
         # A rate, so that more is better here too.
         lines += report("TCP, request and response",
                         rounds(options, systems, rate_khz, "kHz"), 0.67)
