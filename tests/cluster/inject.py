@@ -7,8 +7,9 @@
                              prints how many
   inject.py keys COUNT       there too: ends when one host sealed packets with that many keys, one
                              after the other
-  inject.py esp TO COUNT     there too: says "ready", waits for an ESP packet to that address, and
-                             sends COUNT each of it again, with a later number, and in clear
+  inject.py esp TO COUNT HEX there too: says "ready", waits for a large ESP packet to that address,
+                             and sends COUNT each of it again, with a later number, cut short, and
+                             with an SPI that is unknown like a removed node's; and of HEX in clear
   inject.py hear IFNAME      in an endpoint's: says "ready", and prints at SIGTERM how many IPv4
                              packets came in
 """
@@ -25,6 +26,7 @@ BUFFER = 64 << 20
 TUNNEL = struct.pack("!H", 7947)
 ESP_VXLAN = 7948
 LONGEST = 1 << 17
+LARGE = 1000               # bytes: more than any packet has that nodes send by themselves
 AT_ONCE, PAUSE = 64, 0.002  # what a receiver can take: forged packets must be counted, not lost
 
 
@@ -35,16 +37,28 @@ def checksum(header):
     return ~total & 0xffff
 
 
+def ipv4(source, destination, protocol, payload):
+    head = struct.pack("!BBHHHBBH4s4s", 0x45, 0, 20 + len(payload), 0, 0, 64, protocol, 0,
+                       socket.inet_aton(source), socket.inet_aton(destination))
+    return head[:10] + struct.pack("!H", checksum(head)) + head[12:] + payload
+
+
 def udp(source, destination, ports, payload):
     """An IPv4 packet; a checksum of 0 is none."""
-    head = struct.pack("!BBHHHBBH4s4s", 0x45, 0, 28 + len(payload), 0, 0, 64, socket.IPPROTO_UDP, 0,
-                       socket.inet_aton(source), socket.inet_aton(destination))
-    head = head[:10] + struct.pack("!H", checksum(head)) + head[12:]
-    return head + struct.pack("!HHHH", *ports, 8 + len(payload), 0) + payload
+    return ipv4(source, destination, socket.IPPROTO_UDP,
+                struct.pack("!HHHH", *ports, 8 + len(payload), 0) + payload)
 
 
 def ethernet(destination, source, packet):
     return bytes.fromhex((destination + source).replace(":", "")) + b"\x08\x00" + packet
+
+
+def vxlan_for(workload, network):
+    """A frame for that endpoint, in clear."""
+    vni = workload.lab.json("h1", "network", "inspect", network)[0]["VNI"]
+    inner = ethernet(workload.link(network)["address"], "02:00:00:00:00:99",
+                     udp("10.9.9.9", workload.ip4(network), (9, 9), b"in clear"))
+    return struct.pack("!II", 0x08000000, vni << 8) + inner
 
 
 def frames(ifname=None):
@@ -101,14 +115,17 @@ def keys(count):
                 return
 
 
-def esp(to, count):
-    frame = next(frame for frame in frames() if frame[12:14] == b"\x08\x00" and
-                 frame[23] == socket.IPPROTO_ESP and frame[30:34] == socket.inet_aton(to))
+def esp(to, count, vxlan):
+    frame = next(frame for frame in frames() if len(frame) > LARGE and frame[12:14] == b"\x08\x00"
+                 and frame[23] == socket.IPPROTO_ESP and frame[30:34] == socket.inet_aton(to))
+    source = socket.inet_ntoa(frame[26:30])
     later = frame[:38] + struct.pack("!I", 1 << 20) + frame[42:]
-    clear = frame[:14] + udp(socket.inet_ntoa(frame[26:30]), to, (ESP_VXLAN, ESP_VXLAN), bytes(64))
+    short = frame[:14] + ipv4(source, to, socket.IPPROTO_ESP, later[34:LARGE // 2])
+    keyless = later[:37] + bytes([later[37] ^ 1]) + later[38:]
+    clear = frame[:14] + udp(source, to, (ESP_VXLAN, ESP_VXLAN), bytes.fromhex(vxlan))
     with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as wire:
         wire.bind(("fabric", 0))
-        for forged in (frame, later, clear) * int(count):
+        for forged in (frame, later, short, keyless, clear) * int(count):
             time.sleep(PAUSE)
             wire.send(forged)
 

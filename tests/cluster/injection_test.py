@@ -8,7 +8,7 @@ import signal
 import struct
 import subprocess
 
-from inject import ethernet, udp
+from inject import ethernet, udp, vxlan_for
 from lab import SOURCE, ClusterTest, Refused, main, run, wait_until
 from workload import Workload
 
@@ -61,13 +61,6 @@ class Injection(ClusterTest):
                     total[reason] = total.get(reason, 0) + count
         return total
 
-    def vxlan(self, network, to):
-        """A frame for that endpoint, in clear."""
-        vni = self.lab.json("h1", "network", "inspect", network)[0]["VNI"]
-        inner = ethernet(to.link()["address"], "02:00:00:00:00:99",
-                         udp("10.9.9.9", to.ip4(), (9, 9), b"in clear"))
-        return struct.pack("!II", 0x08000000, vni << 8) + inner
-
     def setUp(self):
         self.addresses = {host: self.lab.env(host)["ADDRESS"] for host in self.hosts}
         self.macs = {host: json.loads(self.lab.on(host, "ip", "-j", "link", "show", "eth0").stdout)
@@ -108,7 +101,7 @@ class Injection(ClusterTest):
 
         # What is heard here is heard there: the same frame on a network in clear.
         ear = self.hear(bare)
-        self.inject([("h2", "h1", (VXLAN, VXLAN), self.vxlan("open", bare))])
+        self.inject([("h2", "h1", (VXLAN, VXLAN), vxlan_for(bare, "open"))])
         self.assertEqual(self.ended(ear), 1)
 
         chance = random.Random(1)
@@ -148,7 +141,7 @@ class Injection(ClusterTest):
                 chance.randbytes(len(payload) - RECORD_HEADER)
 
         records = [packet for packet in live if packet[3][0] & 0x80]
-        clear = [(by, to, (VXLAN, VXLAN), self.vxlan("safe", end))
+        clear = [(by, to, (VXLAN, VXLAN), vxlan_for(end, "safe"))
                  for by, to, end in (("h2", "h1", ends[0]), ("h1", "h2", ends[1]))]
         return {
             "in clear": list(taken(clear)),

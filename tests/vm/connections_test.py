@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Connections on encrypted overlays between virtual machines, by the tunnel and by ESP, outlive
-their keys, the daemons and a partition, and nothing of them passes in clear meanwhile."""
+their keys, the daemons, a node that comes and goes and a partition, and nothing of them passes in
+clear meanwhile."""
 import signal
 import subprocess
 
@@ -26,6 +27,16 @@ class Connections(MachineTest):
                        f"that on {network} goes on", COMMAND_SECONDS)
             self.assertIsNone(stream.poll())
 
+    def a_third_comes_and_goes(self, web):
+        """A new machine joins, has an endpoint that talks to `web`, and leaves."""
+        self.lab.up(3)
+        self.addCleanup(self.lab.power_off, "h3")
+        guest = Workload(self, "h3", "lasting3")
+        for network in NETWORKS:
+            guest.attach(network).wait_to_reach(web.ip4(network), deadline=COMMAND_SECONDS)
+        guest.endpoints.clear()
+        self.lab.leave("h3")
+
     def test_they_outlive_keys_daemons_and_a_partition(self):
         self.addCleanup(self.configure, f"rm {SETTINGS}")
         self.configure(f"mkdir -p /etc/shoal; "
@@ -41,8 +52,7 @@ class Connections(MachineTest):
         for network in NETWORKS:
             client.wait_to_reach(web.ip4(network), deadline=COMMAND_SECONDS)
         self.addCleanup(self.lab, "heal")
-        with self.lab.frames("udp port 4789 or udp port 7947 or udp port 7948 or "
-                             "ip proto 50") as frames:
+        with self.all_is_sealed() as frames:
             streams = {network: client.stream(web.ip4(network), 7) for network in NETWORKS}
             for stream in streams.values():
                 self.assertEqual(stream.stdout.readline(), "ready\n")
@@ -50,6 +60,8 @@ class Connections(MachineTest):
                                               REKEYS + 1), check=True, timeout=COMMAND_SECONDS)
             self.go_on(client, streams)
             self.lab("restart", "h2")
+            self.go_on(client, streams)
+            self.a_third_comes_and_goes(web)
             self.go_on(client, streams)
             self.lab("cut", "h1", "h2")
             for network in NETWORKS:
@@ -60,12 +72,8 @@ class Connections(MachineTest):
             for stream in streams.values():
                 stream.send_signal(signal.SIGTERM)
                 self.assertGreater(finish(stream)["lines"], 0)
-        self.assertGreater(sum(".7947: UDP" in line for line in frames), 20)
         states = {line.split("ESP(spi=")[1].split(",")[0] for line in frames if "ESP(spi=" in line}
         self.assertGreater(len(states), REKEYS, "keys that ESP sealed with")
-        clear = [line for line in frames
-                 if any(sign in line for sign in ("VXLAN", ".4789", ".7948", "10.0."))]
-        self.assertEqual(clear, [])
 
 
 if __name__ == "__main__":

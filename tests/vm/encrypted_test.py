@@ -2,13 +2,16 @@
 """Encrypted overlays between virtual machines, whose kernel has ESP: nothing of them passes in
 clear, come what may."""
 import subprocess
+from collections import Counter
 
 from machines import COMMAND_SECONDS, UP_SECONDS, MachineTest, main, wait_until
+from inject import LARGE, vxlan_for
 from lab import SOURCE
-from workload import Workload
+from workload import Workload, finish
 
 TUNNEL, ESP = "safe", "sealed"
-FORGED = 200  # of each kind
+INJECT = SOURCE / "tests/cluster/inject.py"
+FORGED = 2000  # of each of five kinds
 OPTIONS = {TUNNEL: (), ESP: ("-o", "encryption=esp")}
 
 
@@ -39,8 +42,7 @@ class Encrypted(MachineTest):
 
     def test_only_sealed_packets_pass_whatever_becomes_of_a_machine(self):
         self.addCleanup(self.back)
-        with self.lab.frames("udp port 4789 or udp port 7947 or udp port 7948 or "
-                             "ip proto 50 or ip6 proto 50") as frames:
+        with self.all_is_sealed():
             self.attach_both()
             self.talks_to_web(*OPTIONS)
             self.lab("kill", "h2")
@@ -56,31 +58,34 @@ class Encrypted(MachineTest):
             self.become_another_node("h2")
             self.attach_web()
             self.talks_to_web(*OPTIONS)
-        self.assertGreater(sum(".7947: UDP" in line for line in frames), 20)
-        self.assertGreater(sum("ESP(spi=" in line for line in frames), 20)
-        clear = [line for line in frames
-                 if any(sign in line for sign in ("VXLAN", ".4789", ".7948", "10.0."))]
-        self.assertEqual(clear, [])
 
-    def test_what_is_forged_of_esp_is_dropped_and_counted(self):
+    def test_what_is_forged_of_esp_reaches_nobody_and_is_counted(self):
         self.attach_both()
-        self.talks_to_web(ESP)
-        command = self.lab.in_fabric(SOURCE / "tests/cluster/inject.py", "esp",
-                                     self.lab.env("h2")["ADDRESS"], FORGED)
+        self.client.wait_to_reach(self.web.ip4(ESP), deadline=COMMAND_SECONDS)
+        ear = self.web.start("python3", "-B", INJECT, "hear", self.web.ifname(ESP))
+        self.assertEqual(ear.stdout.readline(), "ready\n")
+        before = self.dropped()
+        command = self.lab.in_fabric(
+            INJECT, "esp", self.lab.env("h2")["ADDRESS"], FORGED, vxlan_for(self.web, ESP).hex())
         with subprocess.Popen(command, text=True, stdout=subprocess.PIPE) as forger:
             try:
                 self.assertEqual(forger.stdout.readline(), "ready\n")
-                self.talks_to_web(ESP)
+                self.assertEqual(self.client.ping(self.web.ip4(ESP), LARGE), "ok")
                 self.assertEqual(forger.wait(COMMAND_SECONDS), 0)
             finally:
                 forger.kill()
-
-        def counted():
-            counters = self.lab.json("h2", "status", "--json")["Counters"]
-            return all(counters.get(f"encrypted_dropped_esp_{reason}_total", 0) >= FORGED
-                       for reason in ("replayed", "forged", "in_clear"))
-        wait_until(counted, "each is counted", COMMAND_SECONDS)
+        sent = Counter(replayed=FORGED, forged=2 * FORGED, in_clear=FORGED, keyless=FORGED)
+        wait_until(lambda: self.dropped() - before >= sent, "each is counted", COMMAND_SECONDS)
+        ear.terminate()
+        self.assertEqual(finish(ear), 1, "the ping that they were forged from")
         self.talks_to_web(ESP)
+
+    def dropped(self):
+        counters = self.lab.json("h2", "status", "--json")["Counters"]
+        kernels = self.lab.on("h2", "grep", "XfrmInNoStates", "/proc/net/xfrm_stat").stdout
+        return Counter({reason: counters.get(f"encrypted_dropped_esp_{reason}_total", 0)
+                        for reason in ("replayed", "forged", "in_clear")},
+                       keyless=int(kernels.split()[1]))
 
     def test_esp_on_one_machine(self):
         """The cases of tests/netns that a kernel without ESP passes over."""
@@ -90,12 +95,8 @@ class Encrypted(MachineTest):
 
     def become_another_node(self, host):
         """It leaves the cluster and joins it."""
-        node = self.lab.json(host, "status", "--json")["NodeID"]
         self.web.endpoints.clear()
-        self.lab.shoal(host, "leave", "--force")
-        wait_until(lambda: self.lab.shoal("h1", "node", "rm", "--force", node,
-                                          check=False).returncode == 0, f"{host} is removed",
-                   COMMAND_SECONDS)
+        self.lab.leave(host)
         token = self.lab.shoal("h1", "join-token", "worker", "-q").stdout.strip()
         self.lab.shoal(host, "join", "--token", token, f"{self.lab.env('h1')['ADDRESS']}:2377")
 

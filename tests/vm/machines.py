@@ -11,6 +11,7 @@ import shutil
 import subprocess
 import sys
 import threading
+import time
 import unittest
 from contextlib import contextmanager
 from pathlib import Path
@@ -22,6 +23,11 @@ from lab import SKIPPED, SOURCE, ClusterTest, Lab, wait_until  # noqa: E402
 HOSTS = 2
 COMMAND_SECONDS = 240  # for a command in a machine, and for a change to be seen by another
 UP_SECONDS = 600
+SEALED = (".7947: UDP", "ESP(spi=")  # in tcpdump's lines
+# Managers and gossip; that nobody listens for gossip or the tunnel; neighbours and groups.
+OWN_TALK = ("tcp port 2377 or port 7946 or "
+            "(icmp[0] == 3 and (icmp[30:2] == 7946 or icmp[30:2] == 7947)) or "
+            "arp or igmp or dst net ff02::/16 or icmp6[0] == 135 or icmp6[0] == 136")
 
 
 class Machines(Lab):
@@ -64,6 +70,13 @@ class Machines(Lab):
         self("power", host, "on")
         wait_until(lambda: self.connected(host), f"{host} has a manager", COMMAND_SECONDS)
 
+    def leave(self, host):
+        """It leaves the cluster, and is removed from it."""
+        node = self.json(host, "status", "--json")["NodeID"]
+        self.shoal(host, "leave", "--force")
+        wait_until(lambda: self.shoal("h1", "node", "rm", "--force", node), f"{host} is removed",
+                   COMMAND_SECONDS)
+
     def connected(self, host):
         managers = self.json(host, "status", "--json")["Managers"]
         return any(manager["Connected"] for manager in managers)
@@ -75,7 +88,7 @@ class Machines(Lab):
         fabric = self.env("h1")["FABRIC"]
         watcher = subprocess.Popen(
             ["nsenter", f"--net={fabric}", "tcpdump", "-nn", "-e", "-l", "-t",
-             "--immediate-mode", "-i", "fabric", " ".join(expression)],
+             "--immediate-mode", "-s", "256", "-B", "32768", "-i", "fabric", " ".join(expression)],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         seen = []
         while "listening on" not in watcher.stderr.readline():
@@ -90,7 +103,10 @@ class Machines(Lab):
             watcher.wait()
             reader.join()
             watcher.stdout.close()
-            watcher.stderr.close()
+            with watcher.stderr:
+                summary = watcher.stderr.read()
+        if "\n0 packets dropped by kernel" not in summary:
+            raise AssertionError(f"not all was seen: {summary}")
 
 
 _SHARED = []
@@ -109,6 +125,23 @@ class MachineTest(ClusterTest):
     def setUpClass(cls):
         cls.lab = shared()
         cls.hosts = [f"h{i}" for i in range(1, HOSTS + 1)]
+
+    @contextmanager
+    def all_is_sealed(self):
+        """Both back ends carry something meanwhile, and nothing else passes between the machines
+        but the cluster's own talk. Yields the frames."""
+        with self.lab.frames(f"not ({OWN_TALK})") as frames:
+            yield frames
+        for sign in SEALED:
+            self.assertGreater(sum(sign in line for line in frames), 20, sign)
+        self.assertEqual([line for line in frames
+                          if line.strip() and not any(sign in line for sign in SEALED)], [])
+
+    def run(self, result=None):
+        begun = time.monotonic()
+        done = super().run(result)
+        print(f"  {time.monotonic() - begun:.0f} s", file=sys.stderr)
+        return done
 
 
 def lacking():
