@@ -53,6 +53,7 @@ std::vector<TunnelHost> tunnel_hosts_of(const std::map<NodeId, manager::Node>& n
     const std::string& key = node.description.tunnel_key;
     TunnelHost host;
     if (id == self || !node.addresses.data_path || key.size() != host.key.size()) continue;
+    host.node = id;
     host.vtep = *node.addresses.data_path;
     std::copy(key.begin(), key.end(), host.key.begin());
     out.push_back(host);

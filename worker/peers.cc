@@ -105,7 +105,7 @@ std::vector<RemoteEndpoint> Peers::remotes() const {
   std::vector<RemoteEndpoint> out;
   for (const auto& [network, table] : networks_) {
     for (const auto& [key, known] : table) {
-      out.push_back({network, known.record.ips, known.record.mac, known.record.vtep});
+      out.push_back({network, known.record.ips, known.record.mac, known.record.vtep, known.owner});
     }
   }
   return out;

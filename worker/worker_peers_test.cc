@@ -19,6 +19,7 @@ TEST(Worker, PeersComeAndGoWithGossip) {
   host.loop.run();
   ASSERT_EQ(host.kernel.state.remote.size(), 1U);
   EXPECT_EQ(host.kernel.state.remote[0].vtep, kOtherVtep);
+  EXPECT_EQ(host.kernel.state.remote[0].node, kOther);
   EXPECT_EQ(host.resolvers.names().size(), 2U);
   host.gossip.observer->on_entry(front, key, kOther, Bytes{1, 2, 3});
   host.gossip.observer->on_entry_removed(front, key, kSelf);

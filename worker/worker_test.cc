@@ -65,7 +65,7 @@ TEST(Worker, TellsTheDataPlaneWhoseTunnelsThereAre) {
   host.worker->on_assignments(all, host.loop.now());
   ASSERT_TRUE(host.attach("front", "/ns/a", "web").ok());
   ASSERT_TRUE(host.attach("back", "/ns/a", "db").ok());
-  TunnelHost other{kOtherVtep, {}};
+  TunnelHost other{kOtherVtep, {}, kOther};
   other.key.fill('o');
   EXPECT_EQ(host.kernel.state.tunnel_hosts, std::vector{other});
   ASSERT_EQ(host.kernel.state.networks.size(), 2U);

@@ -149,12 +149,12 @@ class Encrypted(ClusterTest):
         self.assert_sealed(capture.read(), self.vni("long"))
 
     def move_out_and_in(self, host, end):
-        """The host leaves the cluster and joins it as another node."""
+        """The host leaves the cluster and joins it as another node, beside the one that it was."""
         node = self.lab.json(host, "status", "--json")["NodeID"]
         end.endpoints.clear()
         self.lab.shoal(host, "leave", "--force")
-        wait_until(lambda: self.lab.shoal("h1", "node", "rm", "--force", node,
-                                          check=False).returncode == 0, f"{host} is removed")
+        self.addCleanup(wait_until, lambda: self.lab.shoal("h1", "node", "rm", "--force", node),
+                        f"what {host} was is removed")
         token = self.lab.shoal("h1", "join-token", "worker", "-q").stdout.strip()
         self.lab.shoal(host, "join", "--token", token, f"{self.lab.env('h1')['ADDRESS']}:2377")
         end.attach("long")

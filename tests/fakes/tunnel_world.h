@@ -97,7 +97,8 @@ class TunnelNode {
  public:
   // The same `number` is the same identity.
   TunnelNode(TunnelWorld& world, uint8_t number, WallTime wall = {1'700'000'000'000'000'000},
-             const TunnelTerms& terms = {1, Cipher::kAes256Gcm});
+             const TunnelTerms& terms = {1, Cipher::kAes256Gcm},
+             Duration rekey = KeyExchange::kRekey);
 
   static KeyPair identity(uint8_t number) {
     crypto::Key secret{};
@@ -205,12 +206,12 @@ class TunnelWorld {
 };
 
 inline TunnelNode::TunnelNode(TunnelWorld& world, uint8_t number, WallTime wall,
-                              const TunnelTerms& terms)
+                              const TunnelTerms& terms, Duration rekey)
     : address(address_of(number)),
       world_(world),
       self_(identity(number)),
       rng_(world.draw()),
-      core(self_, as_bytes(kTunnelContext), rng_, world.now(), wall, terms) {
+      core(self_, as_bytes(kTunnelContext), rng_, world.now(), wall, terms, rekey) {
   world.join(*this);
 }
 

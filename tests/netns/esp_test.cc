@@ -90,6 +90,34 @@ TEST_P(EspTest, PoliciesAndRulesEachKeepItFromBeingSpokenInClear) {
   EXPECT_TRUE(leaks());
 }
 
+TEST_P(EspTest, RulesAloneLetNothingInOrOutOrThrough) {
+  make();
+  for (const int host : {1, 2}) {
+    lab_.stop(host);
+    lab_.in(lab_.host_name(host), "ip xfrm policy flush");
+  }
+  EXPECT_FALSE(hears_an_intruder());
+  EXPECT_FALSE(leaks());
+  lab_.in("h2", "nft delete table inet shoal-esp");
+  lab_.in("h1", "sysctl net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1");
+  lab_.in("h3", "ip route add " + topology_->vtep(2).str() + " via " + topology_->vtep(1).str());
+  EXPECT_FALSE(hears_an_intruder()) << "by way of the first host";
+  lab_.in("h1", "nft delete table inet shoal-esp");
+  EXPECT_TRUE(eventually([&] { return hears_an_intruder(); })) << "the test can tell";
+}
+
+TEST_P(EspTest, ItIsRefusedWhileAnotherHasThePortThatIsBelieved) {
+  make();
+  const vxlan::UniqueFd user = open_socket(lab_.space("h1"), topology_->vtep(2), SOCK_DGRAM, 0);
+  SocketAddress own = to_sockaddr(topology_->vtep(1), vxlan::kEspSourcePort);
+  EXPECT_NE(bind(user.get(), own.get(), own.size), 0);
+  lab_.stop(1);
+  ASSERT_EQ(bind(user.get(), own.get(), own.size), 0);
+  const auto errors = set_state(lab_.start(1), topology_->state_of(1)).endpoint_errors;
+  ASSERT_EQ(errors.size(), 1U);
+  EXPECT_NE(errors.begin()->second.message.find(":50/udp"), std::string::npos);
+}
+
 TEST_P(EspTest, WhatIsTakenAwayIsPutBackAndTheOtherKeepsItMeanwhile) {
   make();
   const auto rules = [&] { return lab_.in("h2", "nft -s list table inet shoal-esp"); };
@@ -171,6 +199,7 @@ TEST_P(EspTraffic, NothingIsSealedForAUserOfTheHost) {
   make();
   ASSERT_TRUE(connected());
   lab_.stop(1);
+  lab_.in_overlay(1, network_, "ip link del vxlan0");  // its port is anybody's now
   const auto is_heard = [&] {
     Ear ear(lab_.space("e2"), ip("10.0.1.2"), 9);
     const Bytes packet =
@@ -178,7 +207,7 @@ TEST_P(EspTraffic, NothingIsSealedForAUserOfTheHost) {
                      datagram_frame(Mac({2, 0, 0, 0, 0, 2}), ip("10.0.1.2"), 9, "forged"));
     const vxlan::UniqueFd user = open_socket(lab_.space("h1"), topology_->vtep(2), SOCK_DGRAM, 0);
     SocketAddress own = to_sockaddr(topology_->vtep(1), vxlan::kEspPort);
-    EXPECT_NE(bind(user.get(), own.get(), own.size), 0);
+    EXPECT_TRUE(eventually([&] { return bind(user.get(), own.get(), own.size) == 0; }));
     SocketAddress to = to_sockaddr(topology_->vtep(2), vxlan::kEspPort);
     (void)sendto(user.get(), packet.data(), packet.size(), 0, to.get(), to.size);
     return !ear.hear(500).empty();

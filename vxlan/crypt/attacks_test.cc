@@ -69,9 +69,10 @@ TEST_F(Attack, ImpersonationOfAResponder) {
   EXPECT_EQ(a.take(b.address, forged), TunnelDrop::kMac);
   const Mac16 sum = mac(mac1_key(a.key()), ByteView(forged).first(kResponseSize - kMacSize));
   std::ranges::copy(sum, forged.end() - kMacSize);
-  for (int i = 0; i < KeyExchange::kMostForged - 1; ++i) {
-    EXPECT_EQ(a.take(b.address, forged), TunnelDrop::kForged);
+  for (int i = 0; i < KeyExchange::kMostForged + Door::kBurst; ++i) {
+    ASSERT_EQ(a.take(b.address, forged), TunnelDrop::kForged);
   }
+  EXPECT_EQ(a.take(b.address, forged), TunnelDrop::kRateLimited);
   EXPECT_EQ(a.installed, 0U);
   world.run(milliseconds(100));
   EXPECT_TRUE(a.ready(b)) << "the real response still counts";

@@ -70,6 +70,8 @@ void KeyExchange::note_traffic(uint32_t index, const Traffic& traffic, Instant n
   const bool sent = traffic.sent > session->traffic.sent;
   const bool received = traffic.received > session->traffic.received;
   session->traffic = traffic;
+  // When it was time for new keys, these had not been used.
+  const bool overdue = !session->used && (sent || received) && session->rekey_at == Instant::max();
   session->used = session->used || sent || received;
   if (received) {
     heard(*peer, *session, traffic.from.value_or(session->from), now);
@@ -77,7 +79,7 @@ void KeyExchange::note_traffic(uint32_t index, const Traffic& traffic, Instant n
     session->silent_since = std::min(session->silent_since, now);
     if (now - session->silent_since >= kSilence) ping(*peer, *session, now);
   }
-  if (traffic.sent >= kRekeyPackets && index == peer->current) start(*peer, now);
+  if ((overdue || traffic.sent >= kRekeyPackets) && index == peer->current) start(*peer, now);
   arm(*peer);
 }
 
@@ -91,7 +93,11 @@ void KeyExchange::tick(Instant now) {
 
 void KeyExchange::advance(Peer& peer, Instant now) {
   for (size_t i = peer.sessions.size(); i-- > 0;) {
-    if (peer.sessions[i].expires <= now) revoke(peer, peer.sessions[i].index);
+    Session& session = peer.sessions[i];
+    if (now < session.expires) continue;
+    // The peer may keep its keys for longer, and would seal with them in vain.
+    if (session.index == peer.current) send_control(peer, session, Control::kEnd);
+    revoke(peer, session.index);
   }
   if (peer.attempt && peer.attempt->next_try <= now) {
     if (peer.attempt->give_up <= now) {

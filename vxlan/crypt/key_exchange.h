@@ -97,7 +97,7 @@ class KeyExchange {
   // so often whether it is there, by which it speaks, too.
   static constexpr Duration kBehindNat = std::chrono::seconds(25);
   static constexpr Duration kConfirmWithin = std::chrono::seconds(10);
-  // Responses to one initiation that do not open; more are not tried.
+  // So many responses to one initiation are tried in any case; more, at the rate of the Door.
   static constexpr int kMostForged = 16;
 
   // `context`: what both must agree on besides, the cluster's id. `wall` is the civil time at
@@ -131,7 +131,7 @@ class KeyExchange {
   uint64_t dropped(TunnelDrop drop) const { return dropped_[static_cast<size_t>(drop)]; }
 
  private:
-  enum class Control : uint8_t { kPing = 1, kPong = 2 };
+  enum class Control : uint8_t { kPing = 1, kPong = 2, kEnd = 3 };
 
   struct Session {
     uint32_t index = 0;
@@ -219,6 +219,7 @@ class KeyExchange {
   const Duration rekey_;
   uint64_t last_timestamp_ = 0;
   Door door_;
+  RateLimit doubtful_{Door::kPerSecond, Door::kBurst};  // responses beyond kMostForged
   std::map<PublicKey, Peer> peers_;
   std::unordered_map<uint32_t, PublicKey> indexes_;  // of sessions and attempts
   Deadlines<PublicKey> deadlines_;

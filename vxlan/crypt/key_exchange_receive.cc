@@ -107,7 +107,7 @@ TunnelDrop KeyExchange::take_response(const HostPort& from, uint32_t index, Byte
     return TunnelDrop::kUnknownIndex;
   }
   Attempt& attempt = *peer->attempt;
-  if (attempt.forged == kMostForged) return TunnelDrop::kForged;
+  if (attempt.forged >= kMostForged && !doubtful_.allow(now)) return TunnelDrop::kRateLimited;
   std::array<uint8_t, kResponsePayload> payload{};
   const auto keys = attempt.noise->read(packet.subspan(kTunnelHeader, kResponseNoise), payload);
   const auto remote_index = static_cast<uint32_t>(number_at(payload, 0, kIndexSize));
@@ -155,8 +155,14 @@ TunnelDrop KeyExchange::take_control(const HostPort& from, uint32_t index, ByteV
   const std::optional<uint8_t> what = open_control(packet, session->receive);
   if (!what) return TunnelDrop::kForged;
   session->next = counter + 1;
-  heard(*peer, *session, from, now);
-  if (*what == static_cast<uint8_t>(Control::kPing)) send_control(*peer, *session, Control::kPong);
+  if (*what == static_cast<uint8_t>(Control::kEnd)) {
+    revoke(*peer, index);
+  } else {
+    heard(*peer, *session, from, now);
+    if (*what == static_cast<uint8_t>(Control::kPing)) {
+      send_control(*peer, *session, Control::kPong);
+    }
+  }
   arm(*peer);
   return TunnelDrop::kNone;
 }

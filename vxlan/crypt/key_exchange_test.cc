@@ -137,6 +137,32 @@ TEST(KeyExchange, ARekeyLosesNoFrame) {
   }
 }
 
+TEST(KeyExchange, KeysThatAreFirstUsedLateAreRenewedBeforeTheyEnd) {
+  Pair pair;
+  pair.connect();
+  pair.world.run(seconds(160));
+  for (int i = 0; i < 60; ++i) {
+    ASSERT_TRUE(pair.a.send(pair.b, "x")) << i;
+    pair.world.run(seconds(1));
+  }
+  EXPECT_EQ(pair.b.frames.size(), 60U);
+}
+
+TEST(KeyExchange, NothingIsSealedWithKeysThatThePeerKeptLessLong) {
+  TunnelWorld world;
+  TunnelNode a{world, 1, WallTime{1'700'000'000'000'000'000}, {}, seconds(30)};
+  TunnelNode b{world, 2};
+  a.meet(b);
+  b.meet(a);
+  b.send(a, "");
+  world.run(seconds(60));
+  EXPECT_FALSE(b.send(a, "waits for keys"));
+  world.run(milliseconds(100));
+  EXPECT_TRUE(b.send(a, "arrives"));
+  world.run(milliseconds(100));
+  EXPECT_EQ(a.frames, std::vector<std::string>{"arrives"});
+}
+
 TEST(KeyExchange, RekeysByVolume) {
   Pair pair;
   pair.connect();
@@ -194,8 +220,10 @@ TEST(KeyExchange, WhoIsIdleSaysNothingAndForgets) {
   Pair pair;
   pair.connect();
   const size_t heard = pair.world.heard.size();
-  pair.world.run(minutes(30));
+  pair.world.run(seconds(178));
   EXPECT_EQ(pair.world.heard.size(), heard);
+  pair.world.run(minutes(30));
+  EXPECT_EQ(pair.world.heard.size(), heard + 1) << "but that the keys have ended";
   EXPECT_TRUE(pair.a.sessions.empty() && pair.b.sessions.empty());
   EXPECT_EQ(pair.a.core.next_deadline(), Instant::max());
 }

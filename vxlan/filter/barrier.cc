@@ -23,21 +23,19 @@ std::string esp_table_text() {
   const std::string quoted = "0x" + std::string(hex.begin(), end);
   const std::string to_port = "    udp dport " + std::to_string(kEspPort);
   const std::string drop = " counter name clear_out drop\n";
-  return esp_table_name() +
-         " {\n"
-         "  counter clear_in {\n  }\n"
-         "  counter clear_out {\n  }\n"
-         "  chain input {\n    type filter hook input priority -350; policy accept;\n" +
-         to_port +
-         " meta ipsec 0 counter name clear_in drop\n"
-         "  }\n"
-         "  chain output {\n    type filter hook output priority -350; policy accept;\n" +
-         to_port + " rt ipsec 0" + drop + to_port + " udp sport != " + std::to_string(kEspPort) +
-         " udp length > 16" + drop + "    icmp type 3 @th,240,16 " + quoted + drop +
-         "    icmpv6 type 1 @th,400,16 " + quoted + drop +
-         "  }\n"
-         "  chain forward {\n    type filter hook forward priority -350; policy accept;\n" +
-         to_port + drop + "  }\n}\n";
+  const std::string came_in_clear = to_port + " meta ipsec 0 counter name clear_in drop\n";
+  const std::string goes_in_clear = to_port + " rt ipsec 0" + drop;
+  const std::string of_a_user = to_port + " udp sport != " + std::to_string(kEspSourcePort) + drop;
+  const std::string quotes = "    icmp type 3 @th,240,16 " + quoted + drop +
+                             "    icmpv6 type 1 @th,400,16 " + quoted + drop;
+  const std::string passes_through = to_port + drop;
+  const auto chain = [](const std::string& hook, const std::string& rules) {
+    return "  chain " + hook + " {\n    type filter hook " + hook +
+           " priority -350; policy accept;\n" + rules + "  }\n";
+  };
+  return esp_table_name() + " {\n  counter clear_in {\n  }\n  counter clear_out {\n  }\n" +
+         chain("input", came_in_clear) + chain("output", goes_in_clear + of_a_user + quotes) +
+         chain("forward", passes_through) + "}\n";
 }
 
 // As nft lists it. The VNI is 12 bytes from the start of the UDP header.

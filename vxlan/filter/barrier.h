@@ -20,8 +20,8 @@
 //     forward  to that port: dropped and counted
 //
 // IPsec would seal whatever is sent to that port, by any user of the host or through it, and the
-// other host would believe it. So a frame leaves only from that same port, which the VXLAN devices
-// hold; from others passes a VXLAN header alone, the daemon's greeting. Pure.
+// other host would believe it. So a packet leaves only from kEspSourcePort, which the daemon holds.
+// Pure.
 #pragma once
 
 #include <cstdint>

@@ -3,8 +3,7 @@
 // so each is the first one for ever, and costs a search and a place in the table all the same.
 //
 //     input, output   to one of these ports: connection tracking lets it be. What only passes
-//     through
-//                     the host is tracked, as it may need translating
+//                     through the host is tracked, as it may need translating
 //
 // Connections inside overlays are not the host's, and are tracked where they are. Pure.
 #pragma once

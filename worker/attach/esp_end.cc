@@ -91,7 +91,7 @@ Result<size_t> EspEnd::stand(const WorkerState& state, bool complete, bool look)
     local_ = state.data_path_address;
     given_.clear();
     greeter_ = UniqueFd();
-    stands_ = false;
+    on_ = stands_ = false;
   }
   const bool stood = stands_;
   size_t changes = SHOAL_TRY(stand_rules(look));
@@ -99,6 +99,8 @@ Result<size_t> EspEnd::stand(const WorkerState& state, bool complete, bool look)
     stands_ = false;
     changes += SHOAL_TRY(stand_states(state, complete));
   }
+  // Before any key is taken: whoever has that port could have frames of their own sealed.
+  SHOAL_TRY(open_greeter());
   stands_ = on_ = true;
   return changes;
 }
@@ -199,9 +201,9 @@ Status EspEnd::open_greeter() {
   if (greeter_.valid()) return ok_status();
   return vxlan::run_in_namespace(host_, [&]() -> Status {
     UniqueFd made(socket(local_.is_v4() ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-    vxlan::SocketAddress from = vxlan::SocketAddress::of({local_, 0});
+    vxlan::SocketAddress from = vxlan::SocketAddress::of({local_, vxlan::kEspSourcePort});
     if (!made.valid() || bind(made.get(), from.get(), from.size) != 0) {
-      return vxlan::errno_error(errno, "open a socket");
+      return vxlan::errno_error(errno, "hold " + from.host_port().str() + "/udp");
     }
     greeter_ = std::move(made);
     return ok_status();
@@ -220,10 +222,6 @@ std::vector<Error> EspEnd::find_problems() {
   std::vector<Error> problems;
   if (!on_) return problems;
   if (refused_) problems.push_back(*refused_);
-  if (const Status opened = open_greeter(); !opened.ok()) {
-    problems.push_back(opened.error().wrap("what ESP encrypts is not tested"));
-    return problems;
-  }
   // IPsec has no part in what a host says to itself: this is in clear.
   if (stands_ && greet(local_)) {
     problems.push_back(internal_error(

@@ -33,7 +33,8 @@ struct Building {
   std::set<Ip> keyless;  // hosts that it would reach if they had a key
 };
 
-using TunnelKeys = std::map<Ip, TunnelKey>;  // by VTEP
+// Not by VTEP alone: a host that has left and joined again is two nodes, until one is removed.
+using TunnelKeys = std::map<std::pair<NodeId, Ip>, TunnelKey>;
 
 bool has_tunnel(const OverlayNetwork& network) { return network.encrypted && !network.esp; }
 
@@ -53,7 +54,7 @@ vxlan::Link way_out(const OverlayNetwork& network, const WorkerState& state) {
     link.name = vxlan::kVxlanName;
     link.kind = vxlan::LinkKind::kVxlan;
     link.vxlan = vxlan::VxlanConfig{network.vni, state.data_path_address, port};
-    if (network.encrypted) link.vxlan->source_port = port;  // see vxlan/filter/barrier.h
+    if (network.encrypted) link.vxlan->source_port = vxlan::kEspSourcePort;
     return link;
   }
   link.name = vxlan::kTunnelName;
@@ -160,7 +161,7 @@ void add_remote(const RemoteEndpoint& remote, const Ip& local, const TunnelKeys&
   }
   std::string answering(vxlan::kVxlanName);
   if (building.network->encrypted) {
-    const auto key = keys.find(remote.vtep);
+    const auto key = keys.find({remote.node, remote.vtep});
     if (key == keys.end()) {
       building.keyless.insert(remote.vtep);
       return;
@@ -274,7 +275,7 @@ Reconciled reconcile(const WorkerState& state, uint32_t link_mtu,
     }
   }
   TunnelKeys keys;
-  for (const TunnelHost& host : state.tunnel_hosts) keys.emplace(host.vtep, host.key);
+  for (const TunnelHost& host : state.tunnel_hosts) keys[{host.node, host.vtep}] = host.key;
   for (const RemoteEndpoint& remote : state.remote) {
     const auto found = buildings.find(remote.network);
     if (found == buildings.end() || !found->second.used) continue;

@@ -94,6 +94,16 @@ TEST(Reconcile, AnEncryptedOverlayHasATunnelInPlaceOfVxlan) {
   EXPECT_NE(result.problems[0].message.find("192.0.2.3 has no key"), std::string::npos);
 }
 
+TEST(Reconcile, FramesAreSealedForTheEndpointsNodeAndNotForAnotherOfItsAddress) {
+  const auto node = [](char letter) { return NodeId(std::string(25, letter)); };
+  WorkerState state = state_with({local(kFirst, 1)});
+  state.networks[0].encrypted = true;
+  state.remote = {{kNetwork, {v4(8)}, mac(8), vtep(2), node('b')}};
+  state.tunnel_hosts = {
+      {vtep(2), {1}, node('a')}, {vtep(2), {2}, node('b')}, {vtep(2), {3}, node('c')}};
+  EXPECT_EQ(reconcile(state, 1500).tunnels.at(kNetwork).hosts.at(mac(8)), TunnelKey{2});
+}
+
 TEST(Reconcile, AnOverlayThatEspSealsIsVxlanToAPortOfItsOwn) {
   WorkerState state = state_with({local(kFirst, 1)});
   state.networks[0].encrypted = state.networks[0].esp = true;

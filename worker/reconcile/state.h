@@ -83,6 +83,7 @@ struct RemoteEndpoint {
   std::vector<Ip> ips;
   Mac mac;
   Ip vtep;
+  NodeId node;
 
   friend bool operator==(const RemoteEndpoint&, const RemoteEndpoint&) = default;
 };
@@ -91,6 +92,7 @@ struct RemoteEndpoint {
 struct TunnelHost {
   Ip vtep;
   std::array<uint8_t, 32> key{};  // X25519, of the node's record
+  NodeId node;
 
   friend bool operator==(const TunnelHost&, const TunnelHost&) = default;
 };
