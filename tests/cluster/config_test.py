@@ -96,7 +96,7 @@ default-address-pools = [{base = "10.77.0.0/16", size = 24}]
 [default-network-opts.bridge]
 "com.docker.network.driver.mtu" = "1400"
 """)
-        self.assertEqual(self.subnet("one"), "10.77.0.0/24")
+        self.assertEqual(self.subnet("one"), "10.77.1.0/24", "after the default bridge's")
         client = Workload(self, "h1", "client").attach("one")
         self.assertEqual(client.resolve("somewhere.example"), ["192.0.2.77"])
         self.assertIn("mtu 1400", client.run("ip", "link").stdout)
@@ -106,7 +106,7 @@ default-address-pools = [{base = "10.77.0.0/16", size = 24}]
     def test_sighup_reads_it_anew_and_a_wrong_file_changes_nothing(self):
         pools = "default-address-pools = [{base = '10.%d.0.0/16', size = 24}]\n"
         self.start(pools % 77)
-        self.assertEqual(self.subnet("one"), "10.77.0.0/24")
+        self.assertEqual(self.subnet("one"), "10.77.1.0/24", "after the default bridge's")
         self.file.write_text(pools % 78 + "ip-forward = false\n")
         os.kill(self.pid(), signal.SIGHUP)
         made = []

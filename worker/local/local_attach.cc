@@ -340,10 +340,12 @@ void LocalNetworks::take_down(const EndpointId& id, std::function<void()> done) 
   if (!synced) log::warn(kLog, "{}", synced.error().message);
   const auto intent = departed_.emplace(id, local.record).first;
   intent->second.phase = Attachment::Phase::kIntent;
-  refresh_kernel([this, id, done = std::move(done)](const HostPass&) {
+  const bool on_default = local.record.endpoint.network_id == default_bridge_;
+  refresh_kernel([this, id, on_default, done = std::move(done)](const HostPass&) {
     erase_local(id);
     book_->release(id);
     ports_.host_ports.release(id);
+    if (on_default && !bridge_problem_.empty()) review_default_bridge([] {});
     for (const auto& op : attaching_) {
       if (op->after != id) continue;
       op->after = {};

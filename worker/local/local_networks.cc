@@ -72,17 +72,20 @@ Status LocalNetworks::start(const LocalRecords& records, const LocalAttachments&
 }
 
 std::vector<LocalPool> LocalNetworks::all_pools() const {
-  std::vector<LocalPool> pools = settings_.pools.empty() ? default_local_pools() : settings_.pools;
-  const bool has_v6 = std::any_of(pools.begin(), pools.end(),
-                                  [](const LocalPool& pool) { return pool.base.ip.is_v6(); });
-  if (!has_v6) pools.push_back({pool_v6_, 64});
+  const auto is_v6 = [](const LocalPool& pool) { return pool.base.ip.is_v6(); };
+  std::vector<LocalPool> pools;
+  if (std::ranges::all_of(settings_.pools, is_v6)) pools = default_local_pools();
+  pools.insert(pools.end(), settings_.pools.begin(), settings_.pools.end());
+  if (std::ranges::none_of(pools, is_v6)) pools.push_back({pool_v6_, 64});
   return pools;
 }
 
 void LocalNetworks::configure(LocalSettings settings) {
   settings_ = std::move(settings);
   gwbridge_.configure(settings_.gwbridge);
-  if (book_) book_->set_pools(all_pools());
+  if (!book_ || stopping_) return;
+  book_->set_pools(all_pools());
+  review_default_bridge([] {});
 }
 
 void LocalNetworks::take_ports_again(std::function<void()> done) {
@@ -138,6 +141,7 @@ void LocalNetworks::create_at(const NetworkId& id, const manager::NetworkSpec& s
   }
   std::vector<Prefix> avoid = ports_.cluster_subnets();
   avoid.insert(avoid.end(), routes.begin(), routes.end());
+  avoid.insert(avoid.end(), settings_.gwbridge.subnets.begin(), settings_.gwbridge.subnets.end());
   const Result<manager::Network> network = book_->create(spec, id, ports_.clock.wall(), avoid);
   if (!network && !spec.config_from.empty()) {
     return done(network.error().wrap("with the configuration of \"" + spec.config_from + "\""));
@@ -200,6 +204,7 @@ void LocalNetworks::remove(const std::string& network,
     log::info(kLog, "removed network={} name={}", gone.id.str(), gone.spec.name);
     note_networks();
     refresh_kernel([this, gone, done](const HostPass&) {
+      if (!bridge_problem_.empty()) review_default_bridge([] {});
       plugins_->end(gone.id, guarded([gone, done](const Status&) { done(gone.id); }));
     });
   }));
@@ -381,6 +386,7 @@ Gwbridge::Home LocalNetworks::gwbridge_home() {
 
 std::vector<std::string> LocalNetworks::problems() const {
   std::vector<std::string> out = problems_;
+  if (!bridge_problem_.empty()) out.push_back(bridge_problem_);
   if (!gwbridge_.problem().empty()) out.push_back(gwbridge_.problem());
   return out;
 }

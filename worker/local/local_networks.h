@@ -32,7 +32,7 @@ namespace shoal::worker {
 
 // What the operator of this host chose, for networks that are made from then on.
 struct LocalSettings {
-  std::vector<LocalPool> pools;  // empty: Docker's; without one of IPv6 the host's own ULA is used
+  std::vector<LocalPool> pools;  // without one of IPv4 Docker's, of IPv6 the host's own ULA
   // By driver, for what a create does not say.
   std::map<std::string, std::map<std::string, std::string>> default_options;
   // Published ports are reached at endpoints' own addresses, from outside, on every network. Read
@@ -61,8 +61,8 @@ class LocalNetworks {
   // Of namespaces on overlays.
   Gwbridge& gwbridge() { return gwbridge_; }
   // Goes on from what is on disk. kDataLoss when it cannot be: the daemon must not run on it.
-  // `routes`: of this host, which the default bridge keeps off. Errors as Book::create's for a
-  // default bridge that cannot be as configured.
+  // `routes`: of this host, which the default bridge keeps off. One that cannot be as configured
+  // is among problems().
   Status start(const LocalRecords& records, const LocalAttachments& attachments,
                const std::vector<Prefix>& routes = {});
   // Answers what is in flight: kUnavailable where nothing will be left of it, else
@@ -109,7 +109,8 @@ class LocalNetworks {
   // Networks that every host has (local_predefined.cc).
   Status predefine(const LocalRecords& records, const LocalAttachments& attachments,
                    const std::vector<Prefix>& routes);
-  bool renew_default_bridge(const std::vector<Prefix>& avoid);
+  bool renew_default_bridge(std::vector<Prefix> avoid);
+  void review_default_bridge(std::function<void()> done);
   void prepare_network(const NetworkId& network, std::function<void()> done);
   Status may_join(const manager::Network& network, const NamespaceRef& space) const;
   void check_space(const AttachRequest& request, const std::string& ifname,
@@ -206,7 +207,9 @@ class LocalNetworks {
   bool stopping_ = false;
   std::unique_ptr<Book> book_;
   Prefix pool_v6_;
-  NetworkId default_bridge_;  // empty: there is none
+  NetworkId default_bridge_;                           // not in the book while there is none
+  std::optional<manager::NetworkSpec> wanted_bridge_;  // as the settings were at the start
+  std::string bridge_problem_;                         // why it is not so; empty: it is
   // Endpoints that the kernel should have on it: without one it is not made.
   size_t on_default_bridge_ = 0;
   std::map<EndpointId, Local> locals_;

@@ -2,10 +2,13 @@
 //
 // The default bridge is in the kernel while somebody is on it: a host that does not use it has no
 // interface, rule or forwarding for it. Its subnets are drawn at the first start and kept; when
-// nobody is on it and something else of the host has them by now, they are drawn anew.
+// nobody is on it and something else of the host has them by now, or no pool has, they are drawn
+// anew. It becomes what the configuration said at the start as soon as nobody is on it. Where that
+// cannot be it stays as it was, or away, and that is a problem: the rest of the host needs none.
 #include <algorithm>
 
 #include "base/runtime/log.h"
+#include "base/types/check.h"
 #include "worker/local/local_networks.h"
 #include "worker/local/templates.h"
 
@@ -22,6 +25,20 @@ bool has_endpoint(const LocalAttachments& attachments, const NetworkId& network)
   });
 }
 
+// Whether a subnet that was drawn for it would not be drawn now. Who names a subnet knows why.
+bool is_misplaced(const manager::Network& network, const std::vector<LocalPool>& pools,
+                  const std::vector<Prefix>& avoid) {
+  return std::ranges::any_of(network.subnets, [&](const manager::Subnet& subnet) {
+    const auto names = [&](const auto& asked) { return asked.subnet == subnet.prefix; };
+    const auto holds = [&](const LocalPool& pool) { return pool.base.contains(subnet.prefix); };
+    const auto takes = [&](const Prefix& other) {
+      return manager::route_takes_addresses(other) && other.overlaps(subnet.prefix);
+    };
+    return std::ranges::none_of(network.spec.subnets, names) &&
+           (std::ranges::none_of(pools, holds) || std::ranges::any_of(avoid, takes));
+  });
+}
+
 }  // namespace
 
 Status LocalNetworks::predefine(const LocalRecords& records, const LocalAttachments& attachments,
@@ -32,28 +49,24 @@ Status LocalNetworks::predefine(const LocalRecords& records, const LocalAttachme
         std::find_if(records.networks.begin(), records.networks.end(),
                      [name](const manager::Network& network) { return network.spec.name == name; });
     const bool known = stored != records.networks.end();
-    std::optional<manager::NetworkSpec> wanted = predefined_spec(name);
-    if (name == kDefaultBridge) wanted = settings_.default_bridge;
-    const bool same = known && stored->spec == wanted;
-    NetworkId id = known ? stored->id : draw_id<NetworkId>();
-    if (same || (known && has_endpoint(attachments, id))) {
-      if (!same) {
-        log::warn(kLog,
-                  "the default bridge stays as it was, as endpoints are on it: it is made as "
-                  "configured at the first start without them");
-      }
+    const NetworkId id = known ? stored->id : draw_id<NetworkId>();
+    if (known) {
       SHOAL_TRY(book_->restore(*stored));
-    } else if (wanted) {
-      const auto made = book_->predefine(*wanted, id, ports_.clock.wall(), routes);
-      if (!made) return made.error().wrap("the default bridge cannot be as configured");
+    } else if (name != kDefaultBridge) {
+      SHOAL_TRY(book_->predefine(predefined_spec(name), id, ports_.clock.wall(), routes));
       changed = true;
-    } else {
-      changed = changed || known;
-      continue;
     }
     if (name == kDefaultBridge) default_bridge_ = id;
   }
-  const bool used = has_endpoint(attachments, default_bridge_);
+  wanted_bridge_ = settings_.default_bridge;
+  const manager::Network* const bridge = book_->network(default_bridge_);
+  const bool used = bridge != nullptr && has_endpoint(attachments, default_bridge_);
+  if (used && bridge->spec != wanted_bridge_) {
+    bridge_problem_ =
+        "the default bridge stays as it was, as endpoints are on it: it is made as configured when "
+        "the last has left";
+    log::warn(kLog, "{}", bridge_problem_);
+  }
   if ((!used && renew_default_bridge(routes)) || changed) {
     save_networks(guarded([](const Status& saved) {
       if (!saved) log::error(kLog, "{}", saved.error().message);
@@ -62,35 +75,41 @@ Status LocalNetworks::predefine(const LocalRecords& records, const LocalAttachme
   return ok_status();
 }
 
-// True when its subnets are others now.
-bool LocalNetworks::renew_default_bridge(const std::vector<Prefix>& avoid) {
-  const manager::Network* const found = book_->network(default_bridge_);
-  if (found == nullptr || book_->in_use(default_bridge_)) return false;
-  const manager::Network before = *found;
-  // Who names a subnet knows why.
-  const auto is_asked_for = [&](const manager::Subnet& subnet) {
-    return std::any_of(before.spec.subnets.begin(), before.spec.subnets.end(),
-                       [&](const auto& asked) { return asked.subnet == subnet.prefix; });
-  };
-  const auto is_taken = [&](const manager::Subnet& subnet) {
-    return !is_asked_for(subnet) &&
-           std::any_of(avoid.begin(), avoid.end(), [&](const Prefix& other) {
-             return manager::route_takes_addresses(other) && other.overlaps(subnet.prefix);
-           });
-  };
-  if (std::none_of(before.subnets.begin(), before.subnets.end(), is_taken)) return false;
-  const Status removed = book_->remove(default_bridge_);
-  const auto made = book_->predefine(before.spec, before.id, before.created_at, avoid);
-  if (removed && made) return true;
-  log::warn(kLog, "the default bridge overlaps routes of this host: {}", made.error().message);
-  const Status restored = book_->restore(before);
+// True when it is another now.
+bool LocalNetworks::renew_default_bridge(std::vector<Prefix> avoid) {
+  if (book_->in_use(default_bridge_)) return false;
+  bridge_problem_.clear();
+  avoid.insert(avoid.end(), settings_.gwbridge.subnets.begin(), settings_.gwbridge.subnets.end());
+  std::optional<manager::Network> before;
+  if (const manager::Network* const found = book_->network(default_bridge_)) {
+    if (found->spec == wanted_bridge_ && !is_misplaced(*found, book_->pools(), avoid)) return false;
+    before = *found;
+    const Status removed = book_->remove(default_bridge_);
+    SHOAL_CHECK(removed.ok(), "nobody is on it");
+  }
+  if (!wanted_bridge_) return before.has_value();
+  const WallTime created = before ? before->created_at : ports_.clock.wall();
+  const auto made = book_->predefine(*wanted_bridge_, default_bridge_, created, avoid);
+  if (made) return true;
+  bridge_problem_ =
+      std::string(before ? "the default bridge stays as it was" : "there is no default bridge") +
+      ", as it cannot be as configured (bip, default-address-pools): " + made.error().message;
+  log::warn(kLog, "{}", bridge_problem_);
+  const Status restored = before ? book_->restore(*before) : ok_status();
   if (!restored) log::error(kLog, "{}", restored.error().message);
   return false;
 }
 
 // Before an endpoint gets its lease.
 void LocalNetworks::prepare_network(const NetworkId& network, std::function<void()> done) {
-  if (network != default_bridge_ || book_->in_use(network)) return done();
+  if (network != default_bridge_ || on_default_bridge_ > 0) return done();
+  if (bridge_problem_.empty()) return review_default_bridge(std::move(done));
+  // Those who leave, as all do after a reboot, hold their leases till the kernel has had its pass.
+  refresh_kernel([this, done = std::move(done)](const HostPass&) { review_default_bridge(done); });
+}
+
+void LocalNetworks::review_default_bridge(std::function<void()> done) {
+  if (book_->in_use(default_bridge_)) return done();
   ports_.kernel.host_routes(
       guarded([this, done = std::move(done)](const Result<std::vector<Prefix>>& routes) {
         std::vector<Prefix> avoid = ports_.cluster_subnets();

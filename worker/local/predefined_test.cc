@@ -172,5 +172,69 @@ TEST_F(PredefinedTest, TheConfigurationsBridgeIsMadeWhenNobodyIsOnTheOldOne) {
   EXPECT_THAT(disk_.networks.networks, SizeIs(2));
 }
 
+TEST_F(PredefinedTest, TheConfigurationsBridgeIsMadeWhenTheLastHasLeft) {
+  ASSERT_TRUE(attach("bridge", "web", "/web").ok());
+  settings_.default_bridge->options["com.docker.network.bridge.enable_icc"] = "false";
+  start();
+  EXPECT_THAT(local_->problems(), ElementsAre(HasSubstr("endpoints are on it")));
+  local_->configure({});  // its keys are read at the start only
+  detach("web");
+  EXPECT_EQ(network("bridge").spec, *settings_.default_bridge);
+  EXPECT_THAT(disk_.networks.networks, testing::Contains(network("bridge")));
+  EXPECT_THAT(local_->problems(), IsEmpty());
+}
+
+TEST_F(PredefinedTest, WhoReturnsAfterARebootIsOnTheConfigurationsBridge) {
+  ASSERT_TRUE(attach("bridge", "web", "/web").ok());
+  settings_.default_bridge->subnets = {{*Prefix::parse("10.9.0.0/24"), {}, {}, {}, {}}};
+  kernel_.gone = {"/web"};
+  start();
+  const auto web = attach("bridge", "web", "/again");
+  ASSERT_TRUE(web.ok()) << web.error().message;
+  EXPECT_EQ(web->endpoint.addresses.at(0).str(), "10.9.0.2/24");
+}
+
+TEST_F(PredefinedTest, AHostWithoutRoomForTheDefaultBridgeGoesWithout) {
+  disk_.networks = {};
+  kernel_.routes = {*Prefix::parse("172.16.0.0/12"), *Prefix::parse("192.168.0.0/16")};
+  start();
+  ASSERT_THAT(local_->problems(), ElementsAre(HasSubstr("there is no default bridge")));
+  EXPECT_EQ(attach("bridge", "web", "/web").error().code, ErrorClass::kNotFound);
+  EXPECT_TRUE(attach("none", "api", "/api").ok());
+  kernel_.routes.clear();
+  local_->configure(settings_);
+  loop_.run();
+  EXPECT_THAT(local_->problems(), IsEmpty());
+  EXPECT_TRUE(attach("bridge", "web", "/web").ok());
+}
+
+TEST_F(PredefinedTest, TheDefaultBridgeStaysWhileAnotherNetworkHasItsNewSubnet) {
+  const Prefix taken = create("mine")->subnets.at(0).prefix;
+  const manager::Network before = network("bridge");
+  settings_.default_bridge->subnets = {{taken, {}, {}, {}, {}}};
+  start();
+  ASSERT_THAT(local_->problems(), ElementsAre(HasSubstr("\"mine\"")));
+  EXPECT_EQ(network("bridge"), before);
+  EXPECT_TRUE(remove("mine").ok());
+  EXPECT_EQ(network("bridge").subnets.at(0).prefix, taken);
+  EXPECT_THAT(local_->problems(), IsEmpty());
+}
+
+TEST_F(PredefinedTest, TheDefaultBridgeFollowsThePools) {
+  settings_.pools = {{*Prefix::parse("10.77.0.0/16"), 24}};
+  start();
+  EXPECT_EQ(network("bridge").subnets.at(0).prefix.str(), "10.77.0.0/24");
+  settings_.pools = {{*Prefix::parse("fd00:1::/48"), 64}};
+  start();
+  EXPECT_EQ(network("bridge").subnets.at(0).prefix.str(), "172.17.0.0/16") << "the built-in ones";
+}
+
+TEST_F(PredefinedTest, TheSubnetOfTheGwbridgeIsDrawnForNoOther) {
+  settings_.gwbridge.subnets = {*Prefix::parse("172.17.0.0/22")};
+  start();
+  EXPECT_EQ(network("bridge").subnets.at(0).prefix.str(), "172.18.0.0/16");
+  EXPECT_EQ(create("mine")->subnets.at(0).prefix.str(), "172.19.0.0/16");
+}
+
 }  // namespace
 }  // namespace shoal::worker
