@@ -180,10 +180,16 @@ TEST_F(Macvlan, PassthruTakesItsParentForOneEndpoint) {
   lab_.in("fabric", "ip link add pnic type veth peer name nic1 netns " + lab_.path("h1"));
   lab_.in("fabric", "ip link set pnic master fab mtu 1500 up");
   lab_.in("h1", "ip link set nic1 up");
+  const std::string own = mac_of("h1", "nic1");
   add_network(1, {{"parent", "nic1"}, {"macvlan_mode", "passthru"}});
   add_endpoint(2, 1);
   apply();
   EXPECT_TRUE(on_the_lan(2));
+  plane_.reset();
+  start();  // which looks at everything
+  apply();
+  EXPECT_EQ(mac_of("h1", "nic1"), own);
+  EXPECT_EQ(mac_of("e2", "eth0"), own);
   add_endpoint(3, 1);
   const HostPass second = pass();
   ASSERT_EQ(second.endpoint_errors.size(), 1U);

@@ -244,7 +244,10 @@ Status ParentDriver::may_publish(const manager::Network& network) const {
 }
 
 bool ParentDriver::has_macs(const manager::Network& network) const {
-  return kind_ != LinkKind::kIpvlan || options_of(network).parent.empty();
+  const ParentOptions options = options_of(network);
+  if (options.parent.empty()) return true;
+  // The kernel gives the MAC that is set on a passthru link to its parent.
+  return kind_ == LinkKind::kMacvlan && options.macvlan != MacvlanMode::kPassthru;
 }
 
 std::vector<std::string> ParentDriver::explain(const manager::Network& network) const {
