@@ -118,6 +118,12 @@ Status ParentDriver::complete(manager::Network& network) const {
   if (options.parent.empty()) network.spec.internal = true;
   if (!options.host_shim) return ok_status();
   for (manager::Subnet& subnet : network.subnets) {
+    // Not in validate(), which networks that are on disk must pass too.
+    if (subnet.ip_range == subnet.prefix) {
+      return invalid_argument(
+          std::string(kShim) + " needs an --ip-range that is smaller than subnet " +
+          subnet.prefix.str() + ": else the host's own route to the subnet wins");
+    }
     const std::string name(kHostAddress);
     if (subnet.aux_addresses.contains(name)) continue;
     subnet.aux_addresses[name] = SHOAL_TRY(choose_host_address(subnet));

@@ -209,5 +209,13 @@ TEST(ParentDriverTest, NoPortIsPublished) {
   EXPECT_EQ(kIpvlan.may_publish(network(kIpvlan, {})).error().code, ErrorClass::kInvalidArgument);
 }
 
+TEST(ParentDriverTest, AShimsRangeIsNotTheWholeSubnet) {
+  manager::Network lan = network(kMacvlan, {{"parent", "eth0"}, {"shoal.host_shim", "1"}});
+  lan.subnets[0].ip_range = lan.subnets[0].prefix;
+  const Status completed = kMacvlan.complete(lan);
+  ASSERT_FALSE(completed.ok());
+  EXPECT_THAT(completed.error().message, HasSubstr("smaller than subnet 192.168.1.0/24"));
+}
+
 }  // namespace
 }  // namespace shoal::worker
