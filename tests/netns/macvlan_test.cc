@@ -369,6 +369,20 @@ TEST_F(Macvlan, ATaggedParentIsMadeSharedAndRemoved) {
   EXPECT_NE(lab_.in("h1", "ip link show eth0.100"), "");
 }
 
+TEST_F(Macvlan, ATaggedParentStaysWhileAnotherIsUponIt) {
+  if (!has("vlan id 100")) GTEST_SKIP() << "this kernel has no 802.1q";
+  add_network(1, {{"parent", "eth0.100"}});
+  apply();
+  add_network(2, {{"parent", "eth0.100.200"}});
+  apply();
+  networks_.erase(1);
+  apply();
+  EXPECT_NE(lab_.in("h1", "ip -o link show type vlan").find("eth0.100.200"), std::string::npos);
+  networks_.clear();
+  apply();
+  EXPECT_EQ(lab_.in("h1", "ip -o link show type vlan"), "");
+}
+
 TEST_F(Macvlan, IpvlanL2IsOnThePhysicalNetworkWithItsParentsMac) {
   if (!has("ipvlan")) GTEST_SKIP() << "this kernel has no ipvlan";
   add_network(1, {{"parent", "eth0"}, {"shoal.host_shim", "true"}}, "ipvlan");

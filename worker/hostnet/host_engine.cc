@@ -366,6 +366,8 @@ std::optional<HostSight> HostEngine::pass_networks(bool look, HostPass& result) 
   for (const auto& network : *state_->networks) {
     kept.insert(network.parent ? network.parent->name : network.bridge.name);
     if (network.parent && network.parent->shim) kept.insert(network.parent->shim->name);
+    // The kernel removes eth0.100.200 with eth0.100.
+    if (network.parent) kept.insert(network.parent->base);
   }
   for (const auto& endpoint : state_->endpoints) {
     kept.insert(vxlan::port_name(endpoint->desired.id));
