@@ -30,8 +30,8 @@ Result<std::string> driver_of(const NetworkCreateCommand& command) {
         "networks of driver overlay are the cluster's: leave out --scope, or take --driver bridge");
   }
   return unimplemented("networks of driver " + command.driver +
-                       " are of one host, and --scope swarm is for services, which are not there "
-                       "yet: leave it out and create the network on each host");
+                       " are of one host, and only overlays have --scope swarm: leave it out and "
+                       "create the network on each host");
 }
 
 }  // namespace
