@@ -9,6 +9,7 @@
 #include "manager/allocator/subnet_index.h"
 #include "node/config/default_bridge.h"
 #include "node/config/docker_keys.h"
+#include "worker/dns/policy/forwarder.h"
 #include "worker/drivers/bridge_options.h"
 #include "worker/naming/space_names.h"
 
@@ -144,7 +145,8 @@ Result<uint32_t> seconds_of(const Value& value, std::string_view key) {
 Result<std::vector<Ip>> upstreams_of(const Value& value, std::string_view key) {
   const List list = SHOAL_TRY(as<List>(value, key, "a list of addresses"));
   if (list.size() > kMaxUpstreams) {
-    return wrong(value, key, "at most " + std::to_string(kMaxUpstreams) + " resolvers are asked");
+    return wrong(value, key,
+                 "at most " + std::to_string(kMaxUpstreams) + " resolvers are possible");
   }
   std::vector<Ip> out;
   for (const Value& each : list) {
@@ -160,6 +162,13 @@ Result<std::vector<Ip>> upstreams_of(const Value& value, std::string_view key) {
 Result<Prefix> subnet_of(const Value& value, std::string_view key, std::string_view text) {
   const Result<Prefix> prefix = Prefix::parse(text);
   if (!prefix) return wrong(value, key, told(text) + " is no subnet");
+  for (const char* const special : {"0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/4",
+                                    "::/127", "fe80::/10", "ff00::/8"}) {
+    if (!prefix->network().overlaps(*Prefix::parse(special))) continue;
+    return wrong(value, key,
+                 told(text) + " overlaps " + special +
+                     ", which is for this-host, loopback, multicast or link-local use");
+  }
   if (*prefix == prefix->network()) return *prefix;
   return wrong(value, key,
                told(text) + " has host bits set: " + prefix->network().str() + " is the subnet");
@@ -371,11 +380,37 @@ Error unknown(const Value& value, std::string_view name, Dialect dialect) {
   return wrong(value, told(name), "unknown key; " + told(close) + " is the nearest that is known");
 }
 
+// Docker has default options for every driver. Who asks for encryption must not go without.
+Status pass_over_other_drivers(Table& root, std::vector<std::string>& notes) {
+  const auto found = root.find("default-network-opts");
+  if (found == root.end() || !std::holds_alternative<Table>(found->second.held)) return ok_status();
+  Table& drivers = std::get<Table>(found->second.held);
+  std::erase_if(drivers, [](const auto& item) { return is_empty_text(item.second); });
+  for (const auto& [driver, given] : drivers) {
+    if (driver == "bridge") continue;
+    const Table options = SHOAL_TRY(as<Table>(given, found->first, "a table for each driver"));
+    if (options.contains(manager::kEncryptedOption)) {
+      return wrong(given, found->first,
+                   "no network is encrypted by default: take that out, and give -o encrypted to "
+                   "each `network create`");
+    }
+    notes.push_back("default-network-opts of driver " + told(driver) +
+                    " are passed over: give them to `network create` with -o");
+  }
+  std::erase_if(drivers, [](const auto& item) { return item.first != "bridge"; });
+  return ok_status();
+}
+
 }  // namespace
 
 Result<Config> interpret(const Table& root, Dialect dialect) {
   Config out;
-  for (const auto& [name, value] : root) {
+  Table said = root;
+  if (dialect == Dialect::kDocker) {
+    out.notes = adapt_docker_values(said);
+    SHOAL_TRY(pass_over_other_drivers(said, out.notes));
+  }
+  for (const auto& [name, value] : said) {
     const auto known = std::find_if(keys().begin(), keys().end(),
                                     [&name = name](const Key& key) { return key.name == name; });
     const bool taken = known != keys().end() && (dialect == Dialect::kShoal || known->docker);
@@ -392,6 +427,10 @@ Result<Config> interpret(const Table& root, Dialect dialect) {
     }
   }
   SHOAL_TRY(default_bridge_of(out));
+  constexpr size_t kAsked = worker::dns::Forwarder::kMaxUpstreams;
+  if (out.dns && out.dns->size() > kAsked) {
+    out.notes.push_back("dns: only the first " + std::to_string(kAsked) + " resolvers are asked");
+  }
   return out;
 }
 

@@ -168,7 +168,7 @@ TEST(Config, ErrorsSayWhereAndWhat) {
   EXPECT_THAT(refusal(json("[]")), HasSubstr("object"));
   EXPECT_THAT(refusal(json("")), HasSubstr("line 1"));
   EXPECT_THAT(refusal(json("{} {}")), HasSubstr("follows"));
-  EXPECT_THAT(refusal(json("{\"dns\": null}")), HasSubstr("null"));
+  EXPECT_THAT(refusal(json("{\"dsn\": null}")), HasSubstr("unknown key"));
 }
 
 TEST(Config, PoolsAreSubnetsThatAreApart) {
@@ -231,6 +231,45 @@ TEST(Config, WhatNeedsARestartIsNamed) {
       "detection-time = 2");
   EXPECT_THAT(fixed_differences(running, wanted),
               ElementsAre("state-dir", "ip-forward", "encryption-rekey", "detection-time"));
+}
+
+TEST(Config, WhatDockerTakesStopsNoDaemon) {
+  const auto config = json(R"({"log-level": "fatal", "bridge": "none", "mtu": 1400, "icc": false,
+    "dns": null, "log-opts": {"tag": null}, "default-network-opts": {"bridge": null,
+    "overlay": {"com.docker.network.driver.mtu": "1400"}}})");
+  ASSERT_TRUE(config) << config.error().message;
+  EXPECT_EQ(config->log_level, "error");
+  EXPECT_FALSE(config->dns || config->mtu || config->icc);
+  EXPECT_THAT(config->notes, ElementsAre(HasSubstr("fatal"), HasSubstr("icc"), HasSubstr("mtu"),
+                                         HasSubstr("overlay"), HasSubstr("log-opts")));
+  EXPECT_THAT(refusal(toml("bridge = 'none'\nmtu = 1400")), HasSubstr("take them out"));
+  EXPECT_THAT(refusal(toml("log-level = 'fatal'")), HasSubstr("none of"));
+}
+
+TEST(Config, EncryptionIsNeverPassedOver) {
+  for (const std::string value : {"\"\"", "\"true\"", "null"}) {
+    const auto config =
+        json(R"({"default-network-opts": {"overlay": {"encrypted": )" + value + "}}}");
+    EXPECT_THAT(refusal(config), HasSubstr("-o encrypted")) << value;
+  }
+}
+
+TEST(Config, ResolversThatAreNotAskedAreToldOf) {
+  EXPECT_TRUE(toml("dns = ['::1', '::2', '::3']")->notes.empty());
+  EXPECT_THAT(toml("dns = ['::1', '::2', '::3', '::4']")->notes, ElementsAre(HasSubstr("first 3")));
+}
+
+TEST(Config, SubnetsThatNoNetworkCanHaveAreRefused) {
+  for (const std::string subnet :
+       {"169.254.0.0/16", "127.0.0.0/8", "239.1.0.0/16", "fe80::/16", "ff02::/16"}) {
+    EXPECT_THAT(refusal(toml("gwbridge-subnets = ['" + subnet + "']")), HasSubstr("link-local"));
+    EXPECT_THAT(refusal(toml("default-address-pools = [{base = '" + subnet + "', size = 24}]")),
+                HasSubstr("link-local"));
+  }
+  const std::string bip = "bip = '10.9.0.1/24'\n";
+  EXPECT_THAT(refusal(toml(bip + "gwbridge-subnets = ['10.9.0.0/22']")),
+              HasSubstr("overlaps 10.9.0.0/24"));
+  EXPECT_EQ(refusal(toml(bip + "gwbridge-subnets = ['10.9.4.0/22', 'fd00::/64']")), "accepted");
 }
 
 }  // namespace

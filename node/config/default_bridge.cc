@@ -61,6 +61,13 @@ Result<std::optional<manager::NetworkSpec>> default_bridge_of(const Config& conf
   if (const Status possible = manager::check_subnet_specs(out); !possible) {
     return possible.error().wrap("the default bridge cannot be as its keys say");
   }
+  for (const Prefix& other : config.gwbridge_subnets.value_or(std::vector<Prefix>())) {
+    for (const manager::SubnetSpec& own : out.subnets) {
+      if (!own.subnet->overlaps(other)) continue;
+      return invalid_argument("gwbridge-subnets: " + other.str() + " overlaps " +
+                              own.subnet->str() + " of the default bridge");
+    }
+  }
   const auto set = [&out](const char* option, std::string value) {
     out.options["com.docker.network." + std::string(option)] = std::move(value);
   };

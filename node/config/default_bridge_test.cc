@@ -66,7 +66,7 @@ TEST(DefaultBridge, KeysThatDoNotGoTogetherAreRefused) {
       {R"({"mtu": 20})", "68"},
       {R"({"ip": "front"})", "no IP address"},
       {R"({"bridge": "br0"})", "takes over none"},
-      {R"({"bridge": "none", "mtu": 1400})", "take them out"}};
+      {R"({"bridge": "none", "bip": "192.168.1.5/24"})", "take them out"}};
   for (const auto& [text, part] : bad) EXPECT_THAT(refusal(text), HasSubstr(part)) << text;
 }
 

@@ -106,4 +106,29 @@ std::optional<PassedOver> docker_key(std::string_view key, const Value& value) {
   return std::nullopt;
 }
 
+std::vector<std::string> adapt_docker_values(Table& root) {
+  std::vector<std::string> notes;
+  const auto says = [&root](const char* name, std::string_view word) {
+    const auto found = root.find(name);
+    if (found == root.end()) return false;
+    const auto* const said = std::get_if<std::string>(&found->second.held);
+    return said != nullptr && *said == word;
+  };
+  for (const auto& [theirs, ours] : {std::pair<std::string, std::string>{"trace", "debug"},
+                                     {"warning", "warn"},
+                                     {"fatal", "error"},
+                                     {"panic", "error"}}) {
+    if (!says("log-level", theirs)) continue;
+    root.at("log-level").held = ours;
+    notes.push_back("log-level " + theirs + " is taken as " + ours);
+  }
+  // Not bip and bip6, which Docker refuses beside it too.
+  for (const char* const name : {"default-gateway", "default-gateway-v6", "fixed-cidr",
+                                 "fixed-cidr-v6", "icc", "ip", "ip-masq", "ipv6", "mtu"}) {
+    if (!says("bridge", "none") || root.erase(name) == 0) continue;
+    notes.push_back(std::string(name) + " is passed over: there is no default bridge");
+  }
+  return notes;
+}
+
 }  // namespace shoal::node

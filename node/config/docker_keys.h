@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "node/config/document.h"
 
@@ -19,5 +20,9 @@ struct PassedOver {
 
 // Null: no such key (of Docker's documentation of dockerd, version 29).
 std::optional<PassedOver> docker_key(std::string_view key, const Value& value);
+
+// Replaces log levels that only Docker has, and takes out the keys of a default bridge that is
+// turned off. Returns a note for each.
+std::vector<std::string> adapt_docker_values(Table& root);
 
 }  // namespace shoal::node

@@ -100,7 +100,8 @@ Result<Value> from_json(const boost::json::value& node) {
     case boost::json::kind::null:
       break;
   }
-  return invalid_argument("null has no meaning here: leave the key out");
+  out.held = std::string();
+  return out;
 }
 
 }  // namespace
