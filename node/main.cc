@@ -128,10 +128,11 @@ sigset_t block_signals() {
 
 // A file that is wrong changes nothing.
 void reload(const Options& options, Node& node) {
-  if (options.config_file.empty()) {
-    return log::info(kLog, "SIGHUP: there was no configuration file at the start");
+  const std::string file = options.config_file.empty() ? kDefaultConfigFile : options.config_file;
+  const Result<Config> config = load_config(file);
+  if (!config && options.config_file.empty() && config.error().code == ErrorClass::kNotFound) {
+    return log::info(kLog, "SIGHUP: nothing is changed: there is no {}", file);
   }
-  const Result<Config> config = load_config(options.config_file);
   if (!config) {
     return log::error(kLog, "SIGHUP: nothing is changed: {}", config.error().message);
   }
@@ -144,7 +145,7 @@ void reload(const Options& options, Node& node) {
   for (const std::string& note : config->notes) log::info(kLog, "{}", note);
   node.configure(*config);
   if (!options.log_level_given) log::set_level(log_level_of(*config));
-  log::info(kLog, "SIGHUP: {} is in effect", options.config_file);
+  log::info(kLog, "SIGHUP: {} is in effect", file);
 }
 
 // Serves until it is told to stop. The caller says the error: all threads have ended by then, and

@@ -46,8 +46,10 @@ class Configuration(ClusterTest):
 
     def start(self, text):
         self.file.write_text(text)
-        daemon = self.lab.start("h1", "sh", "-c",
-                                f"exec shoald --config-file {self.file} 2>{self.log}")
+        self.start_by("sh", "-c", f"exec shoald --config-file {self.file} 2>{self.log}")
+
+    def start_by(self, *command):
+        daemon = self.lab.start("h1", *command)
         self.addCleanup(daemon.communicate)
         self.addCleanup(lambda: os.kill(self.pid(), signal.SIGTERM))
         wait_until(lambda: self.lab.shoal("h1", "status", check=False).returncode == 0, "a daemon")
@@ -120,6 +122,16 @@ default-address-pools = [{base = "10.77.0.0/16", size = 24}]
         wait_until(lambda: f"nothing is changed: {self.file}" in self.log.read_text(), "a refusal")
         self.assertIn("ip-forward has changed: it is read at the start", self.log.read_text())
         self.assertTrue(self.subnet("three").startswith("10.78."))
+
+    def test_sighup_reads_a_default_file_that_came_after_the_start(self):
+        etc = self.file.parent / "etc"
+        (etc / "shoal").mkdir(parents=True)
+        self.start_by("unshare", "--mount", "sh", "-c",
+                      f"mount --bind {etc} /etc && exec shoald 2>{self.log}")
+        (etc / "shoal/shoald.toml").write_text("log-level = 'info'\n")
+        os.kill(self.pid(), signal.SIGHUP)
+        wait_until(lambda: "/etc/shoal/shoald.toml is in effect" in self.log.read_text(),
+                   "the file is read")
 
     def test_forwarding_is_left_alone_when_told(self):
         key = "/proc/sys/net/ipv4/ip_forward"
