@@ -5,6 +5,7 @@ import threading
 from lab import SOURCE, Refused, wait_until
 
 TRAFFIC = SOURCE / "tests/cluster/traffic.py"
+RUN_TRAFFIC = ("python3", "-SB", TRAFFIC)  # -S: it needs no packages, and starts sooner without
 
 
 class Workload:
@@ -88,12 +89,12 @@ class Workload:
     # --- traffic: traffic.py at both ends ---
 
     def traffic(self, *arguments, timeout=None, check=True):
-        done = self.run("python3", "-B", TRAFFIC, *arguments, timeout=timeout, check=check)
+        done = self.run(*RUN_TRAFFIC, *arguments, timeout=timeout, check=check)
         return json.loads(done.stdout) if done.stdout else None
 
     def serve(self, kind, port):
         """Starts a server of traffic.py; returns when it says that it listens."""
-        process = self.start("python3", "-B", TRAFFIC, kind, port)
+        process = self.start(*RUN_TRAFFIC, kind, port)
         line = process.stdout.readline()
         if line != "ready\n":
             raise Refused(f"{kind} on {self.name} did not start: {line}{process.stderr.read()}")
@@ -101,7 +102,7 @@ class Workload:
 
     def stream(self, address, port, *arguments):
         """Starts a client of traffic.py that goes on by itself; ends with finish()."""
-        return self.start("python3", "-B", TRAFFIC, "stream", address, port, *arguments)
+        return self.start(*RUN_TRAFFIC, "stream", address, port, *arguments)
 
     def probe(self, address, port=9, seconds=1):
         """How a TCP connection fares: "open", "refused" (reached) or "lost"."""
