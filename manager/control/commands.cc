@@ -8,6 +8,7 @@
 #include "manager/control/encryption.h"
 #include "manager/control/network_spec.h"
 #include "manager/control/queries.h"
+#include "manager/model/weight.h"
 
 namespace shoal::manager::control {
 namespace {
@@ -140,7 +141,11 @@ Result<Command> update_node(const Store& store, std::string_view node, const Nod
   op.spec = found.spec;
   if (change.role) op.spec->role = *change.role;
   if (change.availability) op.spec->availability = *change.availability;
-  if (change.labels) op.spec->labels = *change.labels;
+  if (change.labels) {
+    // Not when it is applied: to older managers it is a label like any other.
+    SHOAL_TRY(weight_of(*change.labels));
+    op.spec->labels = *change.labels;
+  }
   return propose(store, std::move(op), draw);
 }
 

@@ -190,5 +190,13 @@ TEST_F(ControlTest, Queries) {
   EXPECT_EQ(inspect_node(store_, "self", NodeId()).error().code, ErrorClass::kNotFound);
 }
 
+TEST_F(ControlTest, AWeightIsCheckedBeforeItIsProposedAndNotWhenItIsApplied) {
+  const Labels labels{{"shoal.weight", "heavy"}};
+  EXPECT_FALSE(update_node(store_, "h2", h1_, {.labels = labels}, draw()).ok());
+  UpdateNode of_older_leader{.id = h2_, .spec = store_.node(h2_)->spec};
+  of_older_leader.spec->labels = labels;
+  EXPECT_TRUE(run(of_older_leader).answer.ok());
+}
+
 }  // namespace
 }  // namespace shoal::manager::control

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "manager/control/queries.h"
+#include "manager/model/bound_port.h"
 #include "manager/rules/rules.h"
 #include "manager/scheduler/constraint.h"
 
@@ -99,6 +100,23 @@ uint64_t force_for_ports(const Service& before, const ServiceSpec& spec) {
   return force + 1;
 }
 
+// An older node would open a bound port at all of its addresses. One that the service has already
+// is no reason to refuse another change.
+Status check_bound_ports(const Store& store, const ServiceSpec& spec,
+                         const std::vector<ServicePort>& before) {
+  const auto is_new = [&](const ServicePort& port) {
+    return is_bound_port(port) && std::ranges::count(before, port) == 0;
+  };
+  if (std::ranges::none_of(spec.ports, is_new)) return ok_status();
+  for (const Node* node : store.nodes()) {
+    if (node->description.state_version >= kBoundPortsVersion) continue;
+    return unimplemented("node " + store.node_name(node->id) +
+                         " is of an older shoald, which would publish the port at all of its "
+                         "addresses: upgrade or remove it first, or publish with mode=host");
+  }
+  return ok_status();
+}
+
 }  // namespace
 
 Result<NetworkId> service_network(const Store& store, std::string_view network) {
@@ -134,6 +152,7 @@ Result<Command> create_service_once(const Store& store, const Request& request, 
   } else {
     if (op.spec.name.empty()) op.spec.name = request.id.substr(0, kMadeUpName);
     op.spec = SHOAL_TRY(normalise(std::move(op.spec)));
+    SHOAL_TRY(check_bound_ports(store, op.spec, {}));
     command = SHOAL_TRY(propose(store, std::move(op), draw));
   }
   command.request = request.id;
@@ -147,6 +166,7 @@ Result<Command> update_service_once(const Store& store, const Request& request,
   UpdateService op{found->id, change.spec_version, {}, !change.spec};
   if (change.spec) {
     op.spec = SHOAL_TRY(normalise(std::move(*change.spec)));
+    SHOAL_TRY(check_bound_ports(store, op.spec, found->spec.ports));
     op.spec.task.force = force_for_ports(*found, op.spec);
   }
   const bool changed_since = request.since != 0 && found->spec_version > request.since;

@@ -224,5 +224,24 @@ TEST_F(ServicesTest, AGlobalServiceIsWantedWhereItMayBe) {
   EXPECT_EQ(inspect_service(store_, "agent")->running, 1U);
 }
 
+TEST_F(ServicesTest, APortAtOneAddressWaitsUntilAllNodesHeedIt) {
+  ServiceSpec bound = spec("web");
+  bound.ports = {port(8080)};
+  EXPECT_EQ(version_of(CreateService{{}, bound}), 4U);
+  bound.ports[0].address = *Ip::parse("127.0.0.1");
+  EXPECT_EQ(version_of(CreateService{{}, bound}), 6U);
+  EXPECT_EQ(version_of(UpdateService{{}, 0, bound, false}), 6U);
+  std::vector<UpdateNode> upgrades;
+  for (const Node* node : store_.nodes()) {
+    upgrades.push_back({.id = node->id, .description = node->description});
+    upgrades.back().description->state_version = state_version();
+  }
+  for (const UpdateNode& upgrade : upgrades) {
+    EXPECT_THAT(refused(bound), HasSubstr("older shoald"));
+    ASSERT_TRUE(run(upgrade).answer.ok());
+  }
+  EXPECT_EQ(refused(bound), "");
+}
+
 }  // namespace
 }  // namespace shoal::manager::control

@@ -1,4 +1,3 @@
-#include "manager/model/weight.h"
 #include "manager/rules/rules.h"
 #include "manager/store/store.h"
 
@@ -30,7 +29,6 @@ Status check_description(const NodeDescription& description) {
 
 Status Store::check_node_update(const Node& before, const Node& after) const {
   SHOAL_TRY(check_labels("node labels", after.spec.labels));
-  SHOAL_TRY(weight_of(after.spec.labels));
   SHOAL_TRY(check_description(after.description));
   if (after.status.message.size() > kMaxTextLength) {
     return invalid_argument("the status of node " + node_name(after.id) + " is too long: " +
