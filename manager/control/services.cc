@@ -93,8 +93,12 @@ std::pair<std::set<ServicePort>, bool> ports_of_tasks(const ServiceSpec& spec) {
 
 // TaskSpec::force of `spec`, such that tasks are replaced when their ports would be others. It
 // never falls, so that the same change asked for again is none.
-uint64_t force_for_ports(const Service& before, const ServiceSpec& spec) {
+uint64_t force_of(const Service& before, const ServiceSpec& spec) {
   uint64_t force = std::max(spec.task.force, before.spec.task.force);
+  if (force > before.spec.task.force) {
+    // Or after a rollback it would be a revision that nodes have had, and pull nothing for.
+    for (const auto& [revision, task] : before.former) force = std::max(force, task.force + 1);
+  }
   if (ports_of_tasks(spec) == ports_of_tasks(before.spec)) return force;
   for (const auto& [revision, task] : before.former) force = std::max(force, task.force);
   return force + 1;
@@ -167,7 +171,7 @@ Result<Command> update_service_once(const Store& store, const Request& request,
   if (change.spec) {
     op.spec = SHOAL_TRY(normalise(std::move(*change.spec)));
     SHOAL_TRY(check_bound_ports(store, op.spec, found->spec.ports));
-    op.spec.task.force = force_for_ports(*found, op.spec);
+    op.spec.task.force = force_of(*found, op.spec);
   }
   const bool changed_since = request.since != 0 && found->spec_version > request.since;
   const UpdateState state = found->update.state;

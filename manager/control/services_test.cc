@@ -243,5 +243,24 @@ TEST_F(ServicesTest, APortAtOneAddressWaitsUntilAllNodesHeedIt) {
   EXPECT_EQ(refused(bound), "");
 }
 
+TEST_F(ServicesTest, ForceAfterARollbackMakesANewRevision) {
+  const Service made = create(spec("web"));
+  const auto update = [&](std::optional<ServiceSpec> to) {
+    ServiceChange change;
+    change.service = "web";
+    change.spec = std::move(to);
+    accept(update_service_once(store_, request("update"), change, draw()));
+    return store_.service(made.id)->revision;
+  };
+  ServiceSpec forced = made.spec;
+  forced.task.force = 1;
+  const uint64_t failed = update(forced);
+  start(made, {"h1"});
+  update(std::nullopt);
+  const uint64_t anew = update(forced);
+  EXPECT_GT(anew, failed);
+  EXPECT_EQ(update(forced), anew) << "the same again is no change";
+}
+
 }  // namespace
 }  // namespace shoal::manager::control
