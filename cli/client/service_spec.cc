@@ -243,15 +243,22 @@ Status remove_ports(const std::string& text, services::ServiceSpec& spec) {
 }
 
 // What was published the same way before is said anew.
-Status publish(const std::string& text, services::ServiceSpec& spec) {
+Status publish(const std::vector<std::string>& texts, services::ServiceSpec& spec) {
   google::protobuf::RepeatedPtrField<services::Port> added;
-  SHOAL_TRY(add_ports(text, added));
-  for (services::Port& port : added) {
-    remove_if(*spec.mutable_ports(), [&](const services::Port& there) {
+  for (const std::string& text : texts) SHOAL_TRY(add_ports(text, added));
+  for (const services::Port& port : added) {
+    const auto is_same = [&](const services::Port& there) {
       return there.target() == port.target() && there.published() == port.published() &&
              there.protocol() == port.protocol();
-    });
-    *spec.add_ports() = std::move(port);
+    };
+    for (const services::Port& other : added) {
+      if (!is_same(other) || other.address() == port.address()) continue;
+      return invalid_argument("port " + std::to_string(port.target()) +
+                              " is published twice but for the address: give each address a port "
+                              "of its own, or name none for all");
+    }
+    remove_if(*spec.mutable_ports(), is_same);
+    *spec.add_ports() = port;
   }
   return ok_status();
 }
@@ -364,7 +371,7 @@ Status apply_flags(const ServiceFlags& flags, services::ServiceSpec& spec) {
   SHOAL_TRY(change_update(flags.update, *spec.mutable_update()));
   SHOAL_TRY(change_update(flags.rollback, *spec.mutable_rollback()));
   for (const std::string& text : flags.ports.remove) SHOAL_TRY(remove_ports(text, spec));
-  for (const std::string& text : flags.ports.add) SHOAL_TRY(publish(text, spec));
+  SHOAL_TRY(publish(flags.ports.add, spec));
 
   containers::ContainerSpec container = SHOAL_TRY(container_of(task));
   SHOAL_TRY(change_container(flags, container));

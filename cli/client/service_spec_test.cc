@@ -210,5 +210,13 @@ TEST(ServiceSpecFlags, WhatDoesNotFitIsSaid) {
   EXPECT_THAT(refusal(flags), HasSubstr("80 or 80/udp"));
 }
 
+TEST(ServiceSpecFlags, OnePortAtTwoAddressesIsRefused) {
+  ServiceFlags flags;
+  flags.ports.add = {"127.0.0.1:8080:80", "10.0.0.5:8080:80"};
+  EXPECT_THAT(refusal(flags), HasSubstr("published twice"));
+  flags.ports.add = {"127.0.0.1:8080:80", "10.0.0.5:8081:80"};
+  EXPECT_THAT(made(flags).ports(), SizeIs(2));
+}
+
 }  // namespace
 }  // namespace shoal::cli
