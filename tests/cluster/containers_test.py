@@ -207,6 +207,18 @@ class Containers(ContainerdTest):
         is_on("dual")
         wait_until(lambda: self.lab.on("h1", "curl", "-sf", "127.0.0.1:8080"), "its port answers")
 
+    def test_names_are_as_asked_for_on_host_and_none(self):
+        for network in ("host", "none"):
+            lines = self.box("--rm", "--network", network, "--dns", "192.0.2.1", "--dns-search",
+                             "corp.example", "--dns-option", "ndots:2", "--add-host",
+                             "db:192.0.2.9", "--add-host", "here:host-gateway", "box", "cat",
+                             "/etc/resolv.conf", "/etc/hosts").stdout.splitlines()
+            self.assertEqual(
+                [line for line in lines if line.startswith(("nameserver", "search", "options"))],
+                ["nameserver 192.0.2.1", "search corp.example", "options ndots:2"])
+            self.assertIn("192.0.2.9\tdb", lines)
+            self.assertEqual("127.0.0.1\there" in lines, network == "host")
+
     def test_a_service_that_is_updated_gets_a_tag_that_was_pushed_again(self):
         registry = Registry(self, "h1")
 

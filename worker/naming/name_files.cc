@@ -83,6 +83,25 @@ std::string render_resolv_conf(const SpaceNames& names, std::string_view host) {
   return out;
 }
 
+std::string render_direct_resolv_conf(const SpaceNames& names, std::string_view host) {
+  std::string out;
+  while (!host.empty()) {
+    const std::string_view line = take_line(host);
+    const std::vector<std::string> said = words(line);
+    const std::string keyword = said.empty() ? "" : said.front();
+    if (keyword == "nameserver" && !names.resolver.servers.empty()) continue;
+    if ((keyword == "search" || keyword == "domain") && !names.search.empty()) continue;
+    if (keyword == "options" && !names.options.empty()) continue;
+    out.append(line).push_back('\n');
+  }
+  for (const Ip& server : names.resolver.servers) add_line(out, "nameserver", {server.str()});
+  if (std::count(names.search.begin(), names.search.end(), ".") == 0) {
+    add_line(out, "search", names.search);
+  }
+  add_line(out, "options", names.options);
+  return out;
+}
+
 std::string render_hosts(const SpaceNames& names) {
   std::string out(kLoopback);
   for (const HostsLine& line : names.hosts) out += line.ip.str() + "\t" + line.names + "\n";

@@ -11,6 +11,9 @@ namespace shoal::worker {
 // The resolver at 127.0.0.11; search list and options of the endpoints, else of `host`, the host's
 // own resolv.conf; ndots:0 unless the endpoints say another.
 std::string render_resolv_conf(const SpaceNames& names, std::string_view host);
+// Of a namespace without that resolver: `host`, but for the servers, search list and options that
+// `names` has.
+std::string render_direct_resolv_conf(const SpaceNames& names, std::string_view host);
 // Loopback, the hosts asked for, and the hostname at the endpoints' addresses.
 std::string render_hosts(const SpaceNames& names);
 

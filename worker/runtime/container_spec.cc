@@ -117,6 +117,10 @@ Status check_network(const containers::ContainerSpec& spec) {
     return invalid_argument("conflicting options: --network " + mode +
                             " and another network: a container has either");
   }
+  if (!mode.starts_with("container:")) {
+    SHOAL_TRY(first_names_of(spec));
+    return ok_status();
+  }
   const common::NameSettings& names = spec.names();
   if (names.servers_size() + names.search_size() + names.options_size() + names.hosts_size() > 0) {
     return invalid_argument(
@@ -124,7 +128,7 @@ Status check_network(const containers::ContainerSpec& spec) {
         " with --dns, --dns-search, --dns-option or added hosts: leave them out, "
         "or mount a file at /etc/resolv.conf or /etc/hosts");
   }
-  if (!spec.hostname().empty() && mode.starts_with("container:")) {
+  if (!spec.hostname().empty()) {
     return invalid_argument(
         "conflicting options: hostname and the network mode: the other container's is its own");
   }
@@ -179,6 +183,27 @@ Status check_container_spec(const containers::ContainerSpec& spec) {
   if (spec.working_dir().empty() || spec.working_dir().starts_with('/')) return ok_status();
   return invalid_argument("the working directory '" + spec.working_dir() +
                           "' is invalid, it needs to be an absolute path");
+}
+
+Result<SpaceNames> first_names_of(const containers::ContainerSpec& spec) {
+  SpaceNames out;
+  out.hostname = spec.hostname();
+  if (!out.hostname.empty()) out.hosts.push_back({*Ip::parse("127.0.1.1"), out.hostname});
+  if (spec.network_mode().empty()) return out;
+  const common::NameSettings& said = spec.names();
+  manager::Endpoint endpoint;
+  manager::NameSettings& names = endpoint.spec.names;
+  for (const std::string& text : said.servers()) {
+    const Ip server = SHOAL_TRY(Ip::parse(text));
+    names.servers.push_back(server);
+  }
+  names.search.assign(said.search().begin(), said.search().end());
+  names.options.assign(said.options().begin(), said.options().end());
+  names.hosts.assign(said.hosts().begin(), said.hosts().end());
+  SHOAL_TRY(check_names(names, true));
+  add_names(out, endpoint, {});
+  if (spec.network_mode() == "host") add_defaults(out, {{}, {}, {*Ip::parse("127.0.0.1")}});
+  return out;
 }
 
 std::vector<std::string> merge_env(std::vector<std::string> base,

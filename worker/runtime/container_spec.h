@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "proto/containers.pb.h"
+#include "worker/naming/space_names.h"
 #include "worker/runtime/image_config.h"
 #include "worker/runtime/oci_spec.h"
 #include "worker/runtime/restart.h"
@@ -17,6 +18,10 @@ inline constexpr char kTaskLabels[] = "com.docker.swarm.";
 
 // kInvalidArgument: what is wrong, whatever the image.
 Status check_container_spec(const containers::ContainerSpec& spec);
+
+// What its files of names say while no network writes them: on "host" and "none" for good.
+// kInvalidArgument.
+Result<SpaceNames> first_names_of(const containers::ContainerSpec& spec);
 
 // The image's with the user's in its place: entrypoint, command, environment, directory. All but
 // the user. kInvalidArgument when nothing says what to run.

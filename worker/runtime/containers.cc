@@ -305,7 +305,8 @@ Status Containers::make(const Ptr& of, const Images::Found& image) {
 
   // Its snapshot is named by the record, so that containerd's collector never finds it alone.
   const std::string directory = directory_of(of);
-  SHOAL_TRY(make_container_directory(directory, spec.hostname(), places_.resolv_conf));
+  const SpaceNames names = SHOAL_TRY(first_names_of(spec));
+  SHOAL_TRY(make_container_directory(directory, names, places_.resolv_conf));
   if (spec.open_stdin()) SHOAL_TRY(make_pipe(directory + "/io/stdin"));
   if (spec.interactive()) {
     for (const char* pipe : {"stdout", "stderr"}) SHOAL_TRY(make_pipe(directory + "/io/" + pipe));

@@ -93,7 +93,7 @@ std::vector<OciDevice> host_devices() {
   return out;
 }
 
-Status make_container_directory(const std::string& directory, const std::string& hostname,
+Status make_container_directory(const std::string& directory, const SpaceNames& names,
                                 const std::string& resolv_conf) {
   SHOAL_TRY(make_directories(directory));
   for (const char* each : {"/names", "/log", "/io"}) {
@@ -103,12 +103,10 @@ Status make_container_directory(const std::string& directory, const std::string&
   // Programs of any user read these, by mounts.
   for (const char* each : {"", "/names"}) chmod((directory + each).c_str(), 0755);
   const auto resolvers = read_file(resolv_conf);
-  SpaceNames names;
-  names.hostname = hostname;
-  if (!hostname.empty()) names.hosts.push_back({*Ip::parse("127.0.1.1"), hostname});
-  SHOAL_TRY(write_file(directory + "/names/resolv.conf", resolvers ? *resolvers : ""));
+  SHOAL_TRY(write_file(directory + "/names/resolv.conf",
+                       render_direct_resolv_conf(names, resolvers ? *resolvers : "")));
   SHOAL_TRY(write_file(directory + "/names/hosts", render_hosts(names)));
-  return write_file(directory + "/names/hostname", hostname + "\n");
+  return write_file(directory + "/names/hostname", names.hostname + "\n");
 }
 
 std::string read_in_root(const std::string& root, const std::string& path) {

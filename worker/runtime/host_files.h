@@ -7,6 +7,7 @@
 
 #include "base/types/result.h"
 #include "proto/containerd.pb.h"
+#include "worker/naming/space_names.h"
 #include "worker/runtime/oci_spec.h"
 
 namespace shoal::worker {
@@ -23,7 +24,7 @@ bool counts_swap();          // control groups can bound it
 std::vector<OciDevice> host_devices();
 
 // DIRECTORY with names/ (as a namespace without networks has them), log/ and io/.
-Status make_container_directory(const std::string& directory, const std::string& hostname,
+Status make_container_directory(const std::string& directory, const SpaceNames& names,
                                 const std::string& resolv_conf);
 
 // A file of a root file system that is not mounted, or of the root of a process ("/proc/PID/root").
