@@ -219,6 +219,14 @@ class Containers(ContainerdTest):
             self.assertIn("192.0.2.9\tdb", lines)
             self.assertEqual("127.0.0.1\there" in lines, network == "host")
 
+    def test_a_privileged_one_has_the_devices_of_each_start(self):
+        device = f"/dev/shoal-test-{os.getpid()}"
+        self.box("-d", "--name", "mighty", "--privileged", "box", "sleep", "1000")
+        self.lab.on("h1", "mknod", device, "c", "1", "3")
+        self.addCleanup(self.lab.on, "h1", "rm", device)
+        self.lab.shoal("h1", "restart", "-t", "0", "mighty")
+        self.lab.shoal("h1", "exec", "mighty", "test", "-c", device)
+
     def test_a_service_that_is_updated_gets_a_tag_that_was_pushed_again(self):
         registry = Registry(self, "h1")
 

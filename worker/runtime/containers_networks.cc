@@ -92,7 +92,7 @@ control::AttachRequest request_of(const containers::ContainerSpec& spec, const A
 
 }  // namespace
 
-// A namespace that is not its own is known only now.
+// A namespace that is not its own is known only now, and the host's devices may be others by now.
 Status Containers::use_space(const Ptr& of) {
   const std::string& mode = of->spec().network_mode();
   std::string path;
@@ -106,7 +106,9 @@ Status Containers::use_space(const Ptr& of) {
     path = "/proc/" + std::to_string(other->record.status().pid()) + "/ns/net";
     names_of = other;
   } else {
-    return ok_status();
+    const std::lock_guard lock(mutex_);
+    // This daemon made it, and it has not been started since.
+    if (!of->rootfs.empty()) return ok_status();
   }
   containerd::UpdateContainerRequest request;
   request.mutable_container()->set_id(of->id());
