@@ -254,7 +254,7 @@ Result<OciProcess> process_of(const containers::ContainerSpec& spec, const Image
 }
 
 OciContainer container_of(const containers::ContainerSpec& spec, OciProcess process,
-                          const std::string& files) {
+                          const std::string& files, bool all_groups) {
   OciContainer out;
   out.process = std::move(process);
   out.hostname = spec.hostname();
@@ -269,8 +269,9 @@ OciContainer container_of(const containers::ContainerSpec& spec, OciProcess proc
   out.shm_bytes = static_cast<uint64_t>(std::max<int64_t>(0, limits.shm_bytes()));
   // Docker's: any user may listen on port 80, and ping. Not in a namespace that is another's.
   if (spec.network_mode().empty() || spec.network_mode() == "none") {
-    out.sysctls = {{"net.ipv4.ip_unprivileged_port_start", "0"},
-                   {"net.ipv4.ping_group_range", "0 2147483647"}};
+    out.sysctls = {{"net.ipv4.ip_unprivileged_port_start", "0"}};
+    // The kernel refuses a range whose ends are no groups here.
+    if (all_groups) out.sysctls.emplace_back("net.ipv4.ping_group_range", "0 2147483647");
   }
   for (const auto& [key, value] : spec.sysctls()) out.sysctls.emplace_back(key, value);
   for (const char* file : {"resolv.conf", "hosts", "hostname"}) {

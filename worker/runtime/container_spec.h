@@ -31,9 +31,9 @@ std::vector<std::string> merge_env(std::vector<std::string> base,
                                    const std::vector<std::string>& env);
 
 // Mounts, limits and privileges. `files`: the directory with the container's resolv.conf, hosts and
-// hostname.
+// hostname. `all_groups`: see has_all_groups().
 OciContainer container_of(const containers::ContainerSpec& spec, OciProcess process,
-                          const std::string& files);
+                          const std::string& files, bool all_groups = true);
 
 // What is checked, and how: the user's, else the image's. An empty test: nothing is.
 containers::Health health_of(const containers::ContainerSpec& spec, const ImageConfig& image);

@@ -171,5 +171,11 @@ TEST(StartError, IsWhatRuncSaid) {
   EXPECT_EQ(error.code, ErrorClass::kInvalidArgument);
 }
 
+TEST(ContainerSysctls, NoRangeForPingWhereTheHostHasOnlySomeGroups) {
+  const auto has_range = Contains(testing::Key("net.ipv4.ping_group_range"));
+  EXPECT_THAT(container_of({}, {}, "/names", true).sysctls, has_range);
+  EXPECT_THAT(container_of({}, {}, "/names", false).sysctls, Not(has_range));
+}
+
 }  // namespace
 }  // namespace shoal::worker

@@ -347,7 +347,8 @@ Status Containers::make(const Ptr& of, const Images::Found& image) {
 google::protobuf::Any Containers::oci_spec_of(const containers::Container& record,
                                               const OciProcess& process, const std::string& netns,
                                               const Ptr& names_of) const {
-  OciContainer container = container_of(record.spec(), process, directory_of(names_of) + "/names");
+  OciContainer container =
+      container_of(record.spec(), process, directory_of(names_of) + "/names", has_all_groups());
   use_host(record.spec(), container);
   container.netns = netns;
   if (container.privileged) container.devices = host_devices();

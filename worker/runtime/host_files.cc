@@ -93,6 +93,11 @@ std::vector<OciDevice> host_devices() {
   return out;
 }
 
+bool has_all_groups() {
+  const auto map = read_file("/proc/self/gid_map");
+  return !map || map->ends_with(" 4294967295\n");  // how many are mapped
+}
+
 Status make_container_directory(const std::string& directory, const SpaceNames& names,
                                 const std::string& resolv_conf) {
   SHOAL_TRY(make_directories(directory));

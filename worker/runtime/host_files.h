@@ -20,6 +20,7 @@ int64_t start_of_process(uint32_t pid);  // 0: there is none
 uint64_t bounding_capabilities();
 bool has_unified_cgroups();  // version 2 alone
 bool counts_swap();          // control groups can bound it
+bool has_all_groups();       // a host in a user namespace has only some
 // What is below /dev, but for terminals and what else a container has of its own.
 std::vector<OciDevice> host_devices();
 
