@@ -88,6 +88,9 @@ class Secrets(ContainerdTest):
             last = [line.split() for line in mounts if line.split()[1] == target][-1]
             self.assertEqual(last[2], "tmpfs")
             self.assertIn("ro", last[3].split(","))
+            if self.lab.on("h2", "unshare", "-m", "mount", "-t", "tmpfs", "-o", "noswap", "probe",
+                           "/tmp", check=False).returncode == 0:
+                self.assertIn("noswap", last[3].split(","))
         self.assertTrue(self.files_with("/run/secrets/password", "h2"), "its path is in the clear")
         for host in self.hosts:
             for content in (SECRET, CONFIG):

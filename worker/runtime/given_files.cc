@@ -42,7 +42,11 @@ Status write_one(const std::string& path, const GivenFile& file) {
 Status give(int container, const std::vector<GivenFile>& files) {
   if (unshare(CLONE_NEWNS) != 0) return failed("a namespace of mounts");
   if (mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0) return failed("mounts");
-  if (mount("shoal", kStage, "tmpfs", kFlags, "mode=0700") != 0) return failed("a tmpfs");
+  // noswap is of Linux 6.4, and not for user namespaces.
+  if (mount("shoal", kStage, "tmpfs", kFlags, "mode=0700,noswap") != 0 &&
+      mount("shoal", kStage, "tmpfs", kFlags, "mode=0700") != 0) {
+    return failed("a tmpfs");
+  }
   const auto path_of = [](size_t i) { return std::string(kStage) + "/" + std::to_string(i); };
   for (size_t i = 0; i < files.size(); ++i) SHOAL_TRY(write_one(path_of(i), files[i]));
   if (mount(nullptr, kStage, nullptr, MS_REMOUNT | MS_RDONLY | kFlags, nullptr) != 0) {
