@@ -101,6 +101,16 @@ void Node::start_containers() {
           },
           [this](control::DetachRequest request, Done<control::DetachResponse> done) {
             detach(std::move(request), std::move(done));
+          },
+          [this](std::string network, Done<worker::Containers::FoundNetwork> done) {
+            strand_.post([this, network = std::move(network), done = std::move(done)] {
+              const auto found = find_network(network);
+              if (!found) return done(found.error());
+              const manager::NetworkSpec& spec = found->spec;
+              const bool routed = spec.driver == "bridge" || spec.driver == "overlay";
+              done(worker::Containers::FoundNetwork{found->id.str(), routed && !spec.internal,
+                                                    host_known(network)});
+            });
           }});
 }
 

@@ -148,6 +148,7 @@ class Node {
   // On the strand: what concerns the cluster can be asked for here.
   Status require_cluster() const;
   bool is_local(const std::string& network) const;
+  Result<manager::Network> find_network(const std::string& network) const;
   // Whether "host-gateway" means something to its endpoints.
   bool host_known(const std::string& network) const;
   // "endpoint:NAME" in place of a path: the namespace of that endpoint of this host, and its name

@@ -137,6 +137,15 @@ bool Node::is_local(const std::string& network) const {
   return found.ok() || found.error().code != ErrorClass::kNotFound;
 }
 
+Result<manager::Network> Node::find_network(const std::string& network) const {
+  SHOAL_TRY(require_running());
+  if (local_view_ != nullptr && (worker_view_ == nullptr || is_local(network))) {
+    return *SHOAL_TRY(local_view_->book().find_network(network));
+  }
+  SHOAL_TRY(require_cluster());
+  return worker_view_->worker().catalogue().find_network(network);
+}
+
 bool Node::host_known(const std::string& network) const {
   if (host_view_ != nullptr && host_view_->host_gateway_known()) return true;
   if (local_view_ == nullptr) return false;

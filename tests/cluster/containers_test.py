@@ -227,6 +227,24 @@ class Containers(ContainerdTest):
         self.lab.shoal("h1", "restart", "-t", "0", "mighty")
         self.lab.shoal("h1", "exec", "mighty", "test", "-c", device)
 
+    def test_ports_and_the_host_wait_for_a_network_that_can_have_them(self):
+        shoal = lambda *words: self.lab.shoal("h1", *words).stdout
+        refusal = lambda *words: self.lab.shoal("h1", *words, check=False).stderr
+        inner = shoal("network", "create", "-d", "bridge", "--internal", "inner").strip()
+        self.addCleanup(shoal, "network", "rm", "inner")
+        self.box("-d", "--name", "app", "--add-host", "here:host-gateway", "-p", "8080:80",
+                 "box", *SERVER)
+        shoal("network", "connect", "inner", "app")
+        shoal("network", "disconnect", "bridge", "app")
+        shoal("restart", "-t", "0", "app")
+        self.assertIn("\there", shoal("exec", "app", "cat", "/etc/hosts"))
+        shoal("stop", "-t", "0", "app")
+        self.assertIn("nowhere", refusal("network", "connect", "nowhere", "app"))
+        self.assertIn("already", refusal("network", "connect", inner, "app"))
+        shoal("network", "connect", "bridge", "app")
+        shoal("start", "app")
+        wait_until(lambda: self.lab.on("h1", "curl", "-sf", "127.0.0.1:8080"), "its port answers")
+
     def test_a_service_that_is_updated_gets_a_tag_that_was_pushed_again(self):
         registry = Registry(self, "h1")
 

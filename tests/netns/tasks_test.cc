@@ -99,7 +99,8 @@ class TasksTest : public testing::Test {
         [](const control::AttachRequest&, auto, const auto& done) {
           done(control::AttachResponse());
         },
-        [](const control::DetachRequest&, const auto& done) { done(control::DetachResponse()); }};
+        [](const control::DetachRequest&, const auto& done) { done(control::DetachResponse()); },
+        [](const std::string&, const auto& done) { done(Containers::FoundNetwork()); }};
     containers_ = std::make_unique<Containers>(
         Containers::Places{containerd_->socket, directory_ + "/containers", directory_ + "/run",
                            "/etc/resolv.conf", SHOAL_LOG_PROGRAM},

@@ -361,20 +361,24 @@ google::protobuf::Any Containers::oci_spec_of(const containers::Container& recor
   return out;
 }
 
-void Containers::save(const Ptr& of) {
+Status Containers::save(const Ptr& of) {
   containerd::UpdateContainerRequest request;
   {
     const std::lock_guard lock(mutex_);
-    if (of->gone) return;
+    if (of->gone) return ok_status();
     request.mutable_container()->set_id(of->id());
     pack_record(of->record, *request.mutable_container());
   }
   request.mutable_update_mask()->add_paths(std::string("extensions.") + kExtension);
   const auto saved = containerd_.call(kUpdateContainer, request);
-  if (!saved && !stopping_.stop_requested()) {
+  if (saved) return ok_status();
+  if (!stopping_.stop_requested()) {
     log::warn(kLog, "what became of container {} is not saved: {}", of->id(),
               saved.error().message);
   }
+  return Error{saved.error().code,
+               "the change is made, but not saved, and may be lost when shoald restarts: " +
+                   saved.error().message};
 }
 
 Result<containers::RemoveResponse> Containers::remove(const containers::RemoveRequest& request) {

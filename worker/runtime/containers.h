@@ -57,6 +57,11 @@ class Containers {
   // More starts at once would only make each slower.
   static constexpr size_t kMostJobs = 32;
 
+  struct FoundNetwork {
+    std::string id;
+    bool publishes = false;  // ports can be published by it
+    bool has_host = false;   // "host-gateway" means something on it
+  };
   // How a container gets onto networks, as the daemon does it for any workload. Answered on any
   // thread.
   struct Networks {
@@ -64,6 +69,7 @@ class Containers {
                        Done<control::AttachResponse>)>
         attach;
     std::function<void(control::DetachRequest, Done<control::DetachResponse>)> detach;
+    std::function<void(std::string network, Done<FoundNetwork>)> find;
   };
   struct Places {
     std::string socket;       // containerd's
@@ -170,7 +176,7 @@ class Containers {
   // `netns`: path of its network namespace; empty: a new one.
   google::protobuf::Any oci_spec_of(const containers::Container& record, const OciProcess& process,
                                     const std::string& netns, const Ptr& names_of) const;
-  void save(const Ptr& of);
+  Status save(const Ptr& of);  // logs its error, too
   Status remove_now(const Ptr& of);
   void remove_if_unwanted(const Ptr& of);
   std::string directory_of(const Ptr& of) const;
@@ -202,6 +208,11 @@ class Containers {
   Result<control::AttachResponse> attach_one(control::AttachRequest request,
                                              std::chrono::system_clock::time_point deadline);
   Result<control::DetachResponse> detach_one(control::DetachRequest request);
+  Result<FoundNetwork> find_network(const std::string& network);
+  bool is_same_network(const std::string& one, const std::string& other);
+  std::vector<containers::Attachment> share_out(std::vector<containers::Attachment> all,
+                                                bool has_run);
+  bool after_adoption(std::function<void()> job);
   Ptr connectable(const std::string& reference);
   Result<control::AttachResponse> connect_now(const Ptr& of, const control::AttachRequest& request,
                                               std::chrono::system_clock::time_point deadline);

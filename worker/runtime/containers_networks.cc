@@ -55,15 +55,13 @@ Attachments attachments_of(const containers::ContainerSpec& spec) {
   return out;
 }
 
-// What the first attachment says of names is the container's, but for links and for the address of
-// the host, which are of one network.
+bool is_gateway(const std::string& host) { return host.ends_with("host-gateway"); }
+
+// What the first attachment says of names is the container's, but for links, which are of one
+// network.
 void share_names(const containers::Attachment& first, common::EndpointSpec& to) {
   common::NameSettings names = first.spec().names();
   *names.mutable_links() = to.names().links();
-  names.clear_hosts();
-  for (const std::string& host : first.spec().names().hosts()) {
-    if (!host.ends_with("host-gateway")) names.add_hosts(host);
-  }
   *to.mutable_names() = std::move(names);
 }
 
@@ -84,7 +82,6 @@ control::AttachRequest request_of(const containers::ContainerSpec& spec, const A
   request.set_pid(pid);
   request.set_endpoint_id(all[index].endpoint_id());
   *request.mutable_spec() = all[index].spec();
-  if (index > 0) share_names(all[0], *request.mutable_spec());
   request.mutable_spec()->set_name(spec.name());
   request.mutable_spec()->mutable_names()->set_hostname(spec.hostname());
   return request;
@@ -152,9 +149,59 @@ Result<control::DetachResponse> Containers::detach_one(control::DetachRequest re
   return answer.wait(stopping_.get_token());
 }
 
+Result<Containers::FoundNetwork> Containers::find_network(const std::string& network) {
+  Answer<FoundNetwork> answer;
+  networks_.find(network, answer.taker());
+  return answer.wait(stopping_.get_token());
+}
+
+bool Containers::is_same_network(const std::string& one, const std::string& other) {
+  if (one == other) return true;
+  const auto first = find_network(one);
+  const auto second = find_network(other);
+  return first.ok() && second.ok() && first->id == second->id;
+}
+
+// What each network is asked for. The first attachment keeps the container's ports and names of
+// the host; they go to the first network that can have them. Where none can, a container that has
+// run does without, and a new one is refused by its first network.
+Attachments Containers::share_out(Attachments all, bool has_run) {
+  const auto first_that = [&](bool FoundNetwork::*can) -> size_t {
+    if (all.size() == 1 && !has_run) return 0;
+    for (size_t i = 0; i < all.size(); ++i) {
+      const auto found = find_network(all[i].network());
+      if (!found || (*found).*can) return i;  // what is wrong with it is the attach's to say
+    }
+    return has_run ? all.size() : 0;
+  };
+  const containers::Attachment first = all[0];
+  // The networks of a task are chosen already.
+  const bool chosen = !first.endpoint_id().empty();
+  const bool has_ports = !chosen && !first.spec().ports().empty();
+  const bool has_gateway = !chosen && std::ranges::any_of(first.spec().names().hosts(), is_gateway);
+  const size_t with_ports = has_ports ? first_that(&FoundNetwork::publishes) : 0;
+  const size_t with_gateway = has_gateway ? first_that(&FoundNetwork::has_host) : 0;
+  all[0].mutable_spec()->clear_ports();
+  for (size_t i = 0; i < all.size(); ++i) {
+    common::EndpointSpec& spec = *all[i].mutable_spec();
+    if (i == with_ports) spec.mutable_ports()->MergeFrom(first.spec().ports());
+    share_names(first, spec);
+    if (i == with_gateway) continue;
+    auto& hosts = *spec.mutable_names()->mutable_hosts();
+    hosts.erase(std::remove_if(hosts.begin(), hosts.end(), is_gateway), hosts.end());
+  }
+  return all;
+}
+
 Status Containers::attach_all(const Ptr& of, uint32_t pid) {
-  const Attachments wanted = attachments_of(of->spec());
+  Attachments wanted = attachments_of(of->spec());
   if (!of->spec().network_mode().empty() || wanted[0].network() == kNoNetwork) return ok_status();
+  bool has_run = false;
+  {
+    const std::lock_guard lock(mutex_);
+    has_run = of->record.status().started_at() != 0;
+  }
+  wanted = share_out(std::move(wanted), has_run);
   SHOAL_TRY(link_names(of, pid));
   std::vector<common::Endpoint> endpoints;
   // One after the other: the first is eth0.
@@ -197,6 +244,19 @@ void Containers::detach_all(const Ptr& of) {
   }
 }
 
+// A daemon that has just started does not know its containers yet. False: it is stopping.
+bool Containers::after_adoption(std::function<void()> job) {
+  std::error_code error;
+  if (adopted_ || !std::filesystem::exists(places_.directory, error)) {
+    job();
+    return true;
+  }
+  return callers_.post([this, job = std::move(job)] {
+    (void)ready();  // other workloads need no containerd
+    job();
+  });
+}
+
 // Null for what is no container with networks of its own; those of a task are its service's.
 Containers::Ptr Containers::connectable(const std::string& reference) {
   const std::lock_guard lock(mutex_);
@@ -215,15 +275,22 @@ void Containers::connect(control::AttachRequest request,
                          std::chrono::system_clock::time_point deadline,
                          Done<control::AttachResponse> done) {
   const bool by_name = request.netns().starts_with(kByEndpoint) && request.spec().name().empty();
-  const Ptr of = by_name ? connectable(request.netns().substr(kByEndpoint.size())) : nullptr;
-  if (of == nullptr) return networks_.attach(std::move(request), deadline, std::move(done));
-  if (!callers_.post([=, this] { done(connect_now(of, request, deadline)); })) done(stopping());
+  if (!by_name) return networks_.attach(std::move(request), deadline, std::move(done));
+  const auto job = [=, this] {
+    const Ptr of = connectable(request.netns().substr(kByEndpoint.size()));
+    if (of == nullptr) return networks_.attach(request, deadline, done);
+    if (!callers_.post([=, this] { done(connect_now(of, request, deadline)); })) done(stopping());
+  };
+  if (!after_adoption(job)) done(stopping());
 }
 
 void Containers::disconnect(control::DetachRequest request, Done<control::DetachResponse> done) {
-  const Ptr of = connectable(request.endpoint());
-  if (of == nullptr) return networks_.detach(std::move(request), std::move(done));
-  if (!callers_.post([=, this] { done(disconnect_now(of, request)); })) done(stopping());
+  const auto job = [=, this] {
+    const Ptr of = connectable(request.endpoint());
+    if (of == nullptr) return networks_.detach(request, done);
+    if (!callers_.post([=, this] { done(disconnect_now(of, request)); })) done(stopping());
+  };
+  if (!after_adoption(job)) done(stopping());
 }
 
 Result<control::AttachResponse> Containers::connect_now(
@@ -241,15 +308,18 @@ Result<control::AttachResponse> Containers::connect_now(
   const Error already = already_exists("container " + before.spec().name() +
                                        " is on that network already: see `shoal inspect`");
   Attachments all = attachments_of(before.spec());
-  if (std::ranges::count(all, request.network(), &containers::Attachment::network) > 0)
-    return already;
+  if (before.status().pid() == 0) SHOAL_TRY(find_network(request.network()));
+  for (const containers::Attachment& each : all) {
+    if (is_same_network(each.network(), request.network())) return already;
+  }
   all.emplace_back().set_network(request.network());
   *all.back().mutable_spec() = request.spec();
   if (all[0].network() == kNoNetwork) take_out(all, 0);
   control::AttachResponse response;
   if (const uint32_t pid = before.status().pid(); pid != 0) {
     if (all.size() == 1) SHOAL_TRY(link_names(of, pid));
-    control::AttachRequest own = request_of(before.spec(), all, all.size() - 1, pid);
+    control::AttachRequest own =
+        request_of(before.spec(), share_out(all, true), all.size() - 1, pid);
     own.set_ifname(request.ifname());
     response = SHOAL_TRY(attach_one(std::move(own), deadline));
     for (const common::Endpoint& endpoint : before.status().endpoints()) {
@@ -260,7 +330,7 @@ Result<control::AttachResponse> Containers::connect_now(
   of->record.mutable_spec()->mutable_networks()->Assign(all.begin(), all.end());
   if (response.has_endpoint()) *of->record.mutable_status()->add_endpoints() = response.endpoint();
   lock.unlock();
-  save(of);
+  SHOAL_TRY(save(of));
   return response;
 }
 
@@ -275,7 +345,7 @@ Result<control::DetachResponse> Containers::disconnect_now(const Ptr& of,
   for (size_t i = 0; i < all.size(); ++i) {
     const int at = static_cast<int>(i);
     const bool attached = at < before.status().endpoints_size();
-    bool meant = all[i].network() == request.network();
+    bool meant = is_same_network(all[i].network(), request.network());
     if (attached) {
       // Networks know whether the one that is named otherwise is this endpoint's.
       control::DetachRequest own = request;
@@ -290,7 +360,7 @@ Result<control::DetachResponse> Containers::disconnect_now(const Ptr& of,
     of->record.mutable_spec()->mutable_networks()->Assign(all.begin(), all.end());
     if (attached) of->record.mutable_status()->mutable_endpoints()->DeleteSubrange(at, 1);
     lock.unlock();
-    save(of);
+    SHOAL_TRY(save(of));
     return control::DetachResponse();
   }
   return detach_one(request);

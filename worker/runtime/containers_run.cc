@@ -102,7 +102,7 @@ Status Containers::begin(const Ptr& of, const std::vector<GivenFile>& files) {
   // Not in the way of who waits for the start.
   crew_.post([this, of] {
     const std::lock_guard turn(of->turn);
-    save(of);
+    (void)save(of);
   });
   return begun;
 }
@@ -267,7 +267,7 @@ void Containers::ended(const Ptr& of, uint64_t run, int32_t exit_code) {
     crew_.post([this, of] { remove_if_unwanted(of); });
     return;
   }
-  save(of);
+  (void)save(of);
 }
 
 void Containers::restart_later(const Ptr& of, uint64_t run, Duration delay) {
@@ -341,7 +341,7 @@ Result<containers::StopResponse> Containers::stop(const containers::StopRequest&
   if (waits) {
     tell(of);
     tell_waiters(of);
-    save(of);
+    (void)save(of);
     return containers::StopResponse();
   }
   const uint32_t seconds = request.has_timeout()           ? request.timeout()
