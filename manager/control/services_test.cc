@@ -262,5 +262,18 @@ TEST_F(ServicesTest, ForceAfterARollbackMakesANewRevision) {
   EXPECT_EQ(update(forced), anew) << "the same again is no change";
 }
 
+TEST_F(ServicesTest, WhenNoPortIsLeftToDrawTheRefusalSaysWhatToDo) {
+  ServiceSpec greedy = spec("greedy");
+  for (uint16_t number = 30000; number < 32767; ++number) greedy.ports.push_back(port(number));
+  greedy.ports.push_back(port(0));
+  EXPECT_EQ(create(greedy).ports.back().published, 32767);
+  ServiceSpec late = spec("late");
+  late.ports = {port(0)};
+  EXPECT_THAT(refused(late), HasSubstr("no port from 30000 to 32767 is left"));
+  EXPECT_THAT(refused(late), HasSubstr("name one outside"));
+  late.ports = {port(8080)};
+  EXPECT_EQ(refused(late), "");
+}
+
 }  // namespace
 }  // namespace shoal::manager::control

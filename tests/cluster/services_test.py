@@ -103,16 +103,30 @@ class Services(ShopTest):
                           "published=9999,target=80,mode=host"], "shop", "without port 9999"),
             "crashing": (["--restart-delay", "1s", "--entrypoint", "false"], "shop", "exit code 1"),
         }
+        advice = {
+            "missing": "`shoal load` it", "silent": "`shoal load` the image",
+            "nowhere": "change the constraint", "large": "reserve less",
+            "everywhere": "reserve less", "unhealthy": "try that command",
+            "sick": "check more often", "worse": "try that command",
+            "addressless": "a larger --subnet", "portless": "publish another",
+            "crashing": "`shoal service logs ",
+        }
+
+        def said(name, reason):
+            errors = self.lab.shoal("h1", "service", "ps", "--no-trunc", "--format", "{{.Error}}",
+                                    name).stdout
+            return next((line for line in errors.splitlines() if reason in line), None)
+
         for name, (flags, image, reason) in cases.items():
             with self.subTest(name):
                 self.lab.shoal("h1", "service", "create", "-d", "--name", name, *flags, image,
                                "frontend")
                 watch = Stopwatch()
                 self.addCleanup(self.lab.shoal, "h1", "service", "rm", name)
-                wait_until(lambda name=name, reason=reason: reason in self.lab.shoal(
-                    "h1", "service", "ps", "--no-trunc", "--format", "{{.Error}}", name).stdout,
-                           f"{name} says {reason}", deadline=BUSY_SECONDS)
+                sentence = wait_until(lambda name=name, reason=reason: said(name, reason),
+                                      f"{name} says {reason}", deadline=BUSY_SECONDS)
                 self.assertLess(watch.seconds(), REASON_SECONDS)
+                self.assertIn(advice[name], sentence)
 
     def test_a_host_that_is_cut_off_is_asked_no_more(self):
         self.service("web", "--replicas", "4", "--constraint", "node.role==worker", "-p", "8080:80",

@@ -113,7 +113,7 @@ std::string why_unready(const containers::Health& health, uint32_t failures) {
   std::ostringstream seconds;
   seconds << std::chrono::duration<double>(Duration(health.interval())).count();
   return "its health check has not passed yet: the next is within " + seconds.str() +
-         " s (--health-interval)";
+         " s: wait for it, or check more often (--health-interval)";
 }
 
 }  // namespace
