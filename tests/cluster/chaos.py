@@ -19,6 +19,7 @@ from collections import Counter
 from pathlib import Path
 
 from containers import Containerd, missing
+from kernel import overlays, same
 from lab import SKIPPED, SOURCE, Lab, run, wait_until
 
 HOSTS = ["h1", "h2", "h3", "h4", "h5"]
@@ -42,6 +43,7 @@ class Chaos:
         self.away = {}     # host: what was done to it
         self.drained = set()
         self.acts = Counter()
+        self.bare = []     # what the hosts held before there were services
 
     def shoal(self, *arguments, check=True):
         """On a manager that answers; a change may have to wait for a leader."""
@@ -57,6 +59,7 @@ class Chaos:
             run(SOURCE / "deploy/shop/image", image)
             for host in HOSTS:
                 self.lab.shoal(host, "import", "-c", 'ENTRYPOINT ["/shop/run"]', image, "shop")
+        self.bare = [self.held(host) for host in HOSTS]
         self.shoal("network", "create", "-d", "overlay", NETWORK)
         for name, replicas in SERVICES.items():
             self.shoal("service", "create", "-d", "--name", name, "--network", NETWORK,
@@ -112,12 +115,24 @@ class Chaos:
                    self.random.randint(0, 3), "--env-add", f"N={self.random.random()}", name,
                    check=False)
 
+    def do(self, deed, host):
+        self.acts[deed.__name__] += 1
+        deed(host)
+        time.sleep(self.random.uniform(*PAUSE))
+
+    def each_once(self):
+        """Whatever the seed, and however short the run."""
+        killed, drained = self.random.sample(HOSTS[:MANAGERS], 2)
+        cut = self.random.choice(HOSTS[MANAGERS:])
+        for deed, host in ((self.kill, killed), (self.cut, cut), (self.update, None),
+                           (self.drain, drained), (self.scale, None), (self.bring_back, killed),
+                           (self.activate, drained)):
+            self.do(deed, host)
+
     def act(self):
         deeds = (self.kill, self.cut, self.bring_back, self.bring_back, self.bring_back, self.drain,
                  self.activate, self.activate, self.scale, self.update)
-        deed = self.random.choice(deeds)
-        self.acts[deed.__name__] += 1
-        deed(self.random.choice(HOSTS))
+        self.do(self.random.choice(deeds), self.random.choice(HOSTS))
 
     # --- what is, and what should be ---
 
@@ -184,6 +199,16 @@ class Chaos:
                 out.setdefault(key["concat"][0], set()).add(address)
         return out
 
+    def held(self, host):
+        """Links, namespaces and elements of nftables."""
+        links = json.loads(self.lab.on(host, "ip", "-j", "link").stdout)
+        rules = json.loads(self.lab.on(host, "nft", "-j", "list", "ruleset").stdout)["nftables"]
+        elements = [f"{of['table']} {of['name']} {element}" for item in rules
+                    for of in item.values() for element in of.get("elem", [])]
+        return {f"links of {host}": sorted(link["ifname"] for link in links),
+                f"namespaces of {host}": overlays(self.lab, host),
+                f"elements of {host}": sorted(elements)}
+
     def settle(self):
         last = []
 
@@ -199,9 +224,9 @@ class Chaos:
         self.set_up()
         say(f"{self.seconds} s of it")
         end = time.monotonic() + self.seconds
+        self.each_once()
         while time.monotonic() < end:
             self.act()
-            time.sleep(self.random.uniform(*PAUSE))
         say("enough: " + ", ".join(f"{name} {count}" for name, count in self.acts.items()))
         for host in list(self.away):
             self.bring_back(host)
@@ -215,6 +240,8 @@ class Chaos:
                    "no container is left", deadline=SETTLED)
         wait_until(lambda: self.shoal("network", "rm", NETWORK, check=False).returncode == 0,
                    "no address is left", deadline=SETTLED)
+        wait_until(lambda: same(self.bare, [self.held(host) for host in HOSTS]),
+                   "nothing is left in the kernel", deadline=SETTLED)
 
 
 def main():

@@ -10,6 +10,7 @@ hosts may fail for as long as these take to miss it, and are not sent there afte
 import argparse
 import json
 import random
+import re
 import sys
 import tempfile
 import time
@@ -43,6 +44,7 @@ class Load:
         self.events = []  # name, begin, end
         self.dead = None  # host whose daemon does not run
         self.cut_off = (None, 0.0, 0.0)  # host, when it was, when it came back
+        self.misled = []  # hosts that led to its tasks after the window
 
     def shoal(self, *arguments, check=True):
         host = next(host for host in self.hosts[:self.managers] if host != self.dead)
@@ -113,10 +115,26 @@ class Load:
     def last_with_tasks(self):
         return next(host for host in reversed(self.hosts) if self.tasks_of(host))
 
+    def led_to(self, host):
+        """The addresses that the host's published ports lead to."""
+        listed = self.lab.on(host, "nft", "-j", "list", "table", "inet", "shoal-ingress").stdout
+        return {to["concat"][0] for item in json.loads(listed)["nftables"]
+                if item.get("map", {}).get("name") in ("lot4", "lot6")
+                for _, to in item["map"].get("elem", [])}
+
     def lose_power(self, host):
+        names = self.lab.shoal(host, "ps", "--format", "{{.Names}}").stdout.split()
+        endpoints = json.loads(self.shoal("endpoint", "ls", "ingress", "--json").stdout)
+        lost = {address for row in endpoints if row["Name"] in names
+                for address in re.findall(r"([\w.:]+)/", row["Addresses"])}
+        others = [other for other in self.hosts if other != host]
+        wait_until(lambda: all(lost & self.led_to(other) for other in others),
+                   f"all lead to tasks of {host}")
         begun = time.monotonic()
         self.lab("cut", host)
-        time.sleep(WINDOW + QUIET_AFTER)
+        time.sleep(WINDOW)
+        self.misled = [other for other in others if lost & self.led_to(other)]
+        time.sleep(QUIET_AFTER)
         wait_until(lambda: not self.tasks_of(host), "its tasks are elsewhere", deadline=SETTLED)
         self.lab("heal")
         self.cut_off = (host, begun, time.monotonic())
@@ -134,7 +152,7 @@ class Load:
         """Prints a line for each event; returns what should not have been."""
         print(f"{'event':34}{'requests':>9}{'failed':>8}{'slowest':>9}")
         host, cut, back = self.cut_off
-        wrong = []
+        wrong = [f"{other} led to tasks of {host} after {WINDOW} s" for other in self.misled]
         for name, begin, end in self.events:
             during = [one for one in requests if begin <= one.at < end]
             if begin < back and cut < end:
