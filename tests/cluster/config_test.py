@@ -3,27 +3,15 @@
 import ipaddress
 import os
 import signal
+import subprocess
 import tempfile
 from pathlib import Path
 
-from lab import ClusterTest, main, wait_until
-from workload import Workload
-
-# Answers every question with one address.
-RESOLVER = """
-import socket, sys
-s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-s.bind((sys.argv[1], 53))
-print("ready", flush=True)
-while True:
-    query, sender = s.recvfrom(4096)
-    end = 12
-    while query[end]:
-        end += query[end] + 1
-    question = query[12:end + 5]
-    answer = b"\\xc0\\x0c\\0\\1\\0\\1\\0\\0\\0\\1\\0\\4" + socket.inet_aton(sys.argv[2])
-    s.sendto(query[:2] + b"\\x81\\x80\\0\\1\\0\\1\\0\\0\\0\\0" + question + answer, sender)
-"""
+from gwbridge_test import ASK, MIRROR, MIRROR_PORT
+from lab import ClusterTest, main, run, wait_until
+from names_test import UPSTREAM
+from web import Outside
+from workload import TRAFFIC, Workload
 
 
 class Configuration(ClusterTest):
@@ -57,8 +45,8 @@ class Configuration(ClusterTest):
     def pid(self):
         return int((Path(self.lab.env("h1")["STATE_DIR"]) / "lock").read_text().split()[0])
 
-    def bridge(self, name):
-        self.lab.shoal("h1", "network", "create", "-d", "bridge", name)
+    def bridge(self, name, *flags):
+        self.lab.shoal("h1", "network", "create", "-d", "bridge", *flags, name)
         self.addCleanup(self.lab.shoal, "h1", "network", "rm", name)
 
     def subnet(self, name):
@@ -87,12 +75,15 @@ class Configuration(ClusterTest):
         self.assertIn("/nowhere/x.toml", absent.stderr)
 
     def test_pools_options_and_resolvers(self):
-        resolver = self.lab.start("h1", "python3", "-c", RESOLVER, "127.0.0.77", "192.0.2.77")
-        self.addCleanup(resolver.communicate)
-        self.addCleanup(resolver.terminate)
-        self.assertEqual(resolver.stdout.readline().strip(), "ready")
+        for arguments in (("127.0.0.77", "192.0.2.77", "six=REFUSED"),
+                          ("::1", "192.0.2.6", "somewhere=REFUSED")):
+            resolver = self.lab.start("h1", "python3", "-c", UPSTREAM, *arguments)
+            self.addCleanup(resolver.communicate)
+            self.addCleanup(resolver.terminate)
+            self.assertEqual(resolver.stdout.readline().strip(), "ready")
         self.start("""
-dns = ["127.0.0.77"]
+dns = ["127.0.0.77", "::1"]
+dns-opts = ["ndots:2"]
 dns-search = ["corp.example"]
 default-address-pools = [{base = "10.77.0.0/16", size = 24}]
 [default-network-opts.bridge]
@@ -104,6 +95,10 @@ default-address-pools = [{base = "10.77.0.0/16", size = 24}]
         self.assertIn("mtu 1400", client.run("ip", "link").stdout)
         files = self.lab.on("h1", "ip", "netns", "exec", "client", "cat", "/etc/resolv.conf").stdout
         self.assertIn("search corp.example\n", files)
+        self.assertIn("options ndots:2\n", files)
+        self.assertEqual(client.resolve("six.example"), ["192.0.2.6"])
+        found = self.lab.on("h1", "ip", "netns", "exec", "client", "getent", "ahostsv4", "six.a")
+        self.assertIn("six.a.corp.example", found.stdout, "one dot is too few to be asked as it is")
 
     def test_sighup_reads_it_anew_and_a_wrong_file_changes_nothing(self):
         pools = "default-address-pools = [{base = '10.%d.0.0/16', size = 24}]\n"
@@ -172,6 +167,57 @@ default-address-pools = [{base = "10.77.0.0/16", size = 24}]
         self.assertIn("10.77.0.9", web.run("ip", "route", "show", "default").stdout)
         bridge = self.lab.on("h1", "ip", "-o", "addr", "show", "dev", "shoal0").stdout
         self.assertIn("10.77.0.5/24", bridge)
+        self.assertTrue(web.reaches("10.77.0.5"))
+
+    def test_the_default_bridge_is_as_its_keys_of_ipv6_say(self):
+        self.start('ipv6 = true\nbip6 = "fd77::5/64"\nfixed-cidr-v6 = "fd77::100/120"\n'
+                   'default-gateway-v6 = "fd77::9"\nmtu = 1400\n')
+        web, client = (Workload(self, "h1", name).attach("bridge") for name in ("web", "client"))
+        self.assertIn(ipaddress.ip_address(web.ip6()), ipaddress.ip_network("fd77::100/120"))
+        self.assertIn("via fd77::9 ", web.run("ip", "-6", "route", "show", "default").stdout)
+        self.assertTrue(web.reaches("fd77::5"))
+        client.assert_mtu(1400, web)
+
+    def seen_outside(self, workload):
+        """Who it is, in each family, to a neighbour of the host that has a route to it."""
+        outside, host = Outside(self.lab, self.hosts), self.lab.env("h1")
+        for own, way in ((workload.ip4(), host["ADDRESS"]), (workload.ip6(), host["ADDRESS6"])):
+            run(*outside.enter, "ip", "route", "replace", own, "via", way)
+        with subprocess.Popen(self.lab.in_fabric("-c", MIRROR, MIRROR_PORT), text=True,
+                              stdout=subprocess.PIPE) as mirror:
+            try:
+                self.assertEqual(mirror.stdout.readline(), "ready\n")
+                return [workload.run("python3", "-c", ASK, address, MIRROR_PORT).stdout.strip()
+                        for address in (outside.v4, outside.v6)]
+            finally:
+                mirror.kill()
+
+    def test_the_default_bridge_leads_out_under_the_hosts_address_and_another_need_not(self):
+        self.start("ipv6 = true\n")
+        self.bridge("plain", "--ipv6", "-o", "com.docker.network.bridge.enable_ip_masquerade=false")
+        host = self.lab.env("h1")
+        web = Workload(self, "h1", "web").attach("bridge")
+        self.assertEqual(self.seen_outside(web), [host["ADDRESS"], host["ADDRESS6"]])
+        other = Workload(self, "h1", "other").attach("plain")
+        self.assertEqual(self.seen_outside(other), [other.ip4(), other.ip6()])
+
+    def test_ip_icc_and_ip_masq_are_of_the_default_bridge(self):
+        self.start('ipv6 = true\nip = "127.0.0.1"\nicc = false\nip-masq = false\n')
+        web = Workload(self, "h1", "web").attach("bridge", "-p", "8080:80")
+        client = Workload(self, "h1", "client").attach("bridge")
+        web.serve("echo", 80)
+        self.assertEqual(self.seen_outside(web), [web.ip4(), web.ip6()])
+        self.assertEqual([client.probe(to, 80) for to in (web.ip4(), web.ip6())], ["lost"] * 2)
+        host = self.lab.env("h1")
+        for to in ("127.0.0.1", "::1", host["ADDRESS"], host["ADDRESS6"]):
+            said = self.lab.on("h1", "python3", "-B", TRAFFIC, "probe", to, 8080, 5).stdout
+            self.assertIn("open" if to == "127.0.0.1" else "refused", said, to)
+
+    def test_the_default_bridge_can_be_turned_off(self):
+        self.start('bridge = "none"\n')
+        names = self.lab.shoal("h1", "network", "ls", "--format", "{{.Name}}").stdout.split()
+        self.assertEqual(sorted(names), ["host", "none"])
+        self.assertNotIn("shoal0", self.lab.on("h1", "ip", "link").stdout)
 
 
 if __name__ == "__main__":

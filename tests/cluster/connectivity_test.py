@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Two endpoints of one network on two hosts: names, both families, both protocols, exact MTU."""
+from encryption_test import Capture
 from lab import ClusterTest, main
 from workload import Workload
 
@@ -16,7 +17,7 @@ class Connectivity(ClusterTest):
         self.client = Workload(self, "h2", "client").attach("shop")
 
     def test_names_and_aliases_in_both_families(self):
-        for name in ("web", "www", "web.shop", "WEB"):
+        for name in ("web", "www", "web.shop", "WEB", self.web.endpoints["shop"]["ID"][:12]):
             with self.subTest(name):
                 self.client.wait_for_name(name, [self.web.ip4()])
                 self.client.wait_for_name(name, [self.web.ip6()], kind="AAAA")
@@ -25,8 +26,9 @@ class Connectivity(ClusterTest):
 
     def test_a_name_is_found_the_other_way_round(self):
         self.client.wait_for_name("web", [self.web.ip4()])
-        answer = self.client.run("dig", "@127.0.0.11", "+short", "+time=2", "-x", self.web.ip4())
-        self.assertTrue(answer.stdout.startswith("web"), answer.stdout)
+        for address in (self.web.ip4(), self.web.ip6()):
+            answer = self.client.run("dig", "@127.0.0.11", "+short", "+time=2", "-x", address)
+            self.assertEqual(answer.stdout, "web.shop.\n", address)
 
     def test_a_name_nobody_has_is_not_found(self):
         self.client.wait_for_name("web", [self.web.ip4()])
@@ -46,9 +48,16 @@ class Connectivity(ClusterTest):
         self.assertEqual(self.client.endpoints["shop"]["MTU"], mtu)
         self.assertEqual(self.client.link()["mtu"], mtu)
         self.client.wait_to_reach(self.web.ip4())
-        for address in (self.web.ip4(), self.web.ip6()):
-            self.assertEqual(self.client.ping(address, mtu), "ok", address)
-            self.assertEqual(self.client.ping(address, mtu + 1), "too big", address)
+        self.client.assert_mtu(mtu, self.web)
+
+    def test_an_overlay_has_the_mtu_and_the_vxlan_id_of_its_options(self):
+        self.network("own", "--ipv6", "-o", "com.docker.network.driver.mtu=1400",
+                     "-o", "com.docker.network.driver.overlay.vxlanid_list=70000")
+        near, far = (Workload(self, host, f"on-{host}").attach("own") for host in ("h1", "h2"))
+        near.wait_to_reach(far.ip4())
+        capture = Capture(self)
+        near.assert_mtu(1400 - OVERHEAD, far)
+        self.assertIn("70000", capture.read()["vnis"])
 
     def test_addresses_and_mac_are_as_told(self):
         told = self.client.endpoints["shop"]
@@ -92,12 +101,12 @@ class Connectivity(ClusterTest):
         other.wait_to_reach(self.web.ip4())
 
     def test_asked_for_addresses_are_given(self):
-        fixed = Workload(self, "h2", "fixed").attach("shop", "--ip", self.free_address())
-        self.assertEqual(fixed.ip4(), self.free_address())
-        self.web.wait_to_reach(fixed.ip4())
-
-    def free_address(self):
-        return self.web.ip4().rsplit(".", 1)[0] + ".200"
+        four = self.web.ip4().rsplit(".", 1)[0] + ".200"
+        six = self.web.ip6().rsplit(":", 1)[0] + ":200"
+        fixed = Workload(self, "h2", "fixed").attach("shop", "--ip", four, "--ip6", six)
+        self.assertEqual((fixed.ip4(), fixed.ip6()), (four, six))
+        for address in (four, six):
+            self.web.wait_to_reach(address)
 
     def test_a_detached_name_is_gone(self):
         late = Workload(self, "h1", "late").attach("shop")

@@ -169,9 +169,13 @@ class Containers(ContainerdTest):
         self.network("shop")
         self.box("-d", "--name", "main", "--network", "shop", "box", "sleep", "1000")
         beside = ("--rm", "--network", "container:main")
-        self.assertIn("127.0.0.11", self.box(*beside, "box", "cat", "/etc/resolv.conf").stdout)
-        self.assertIn("conflicting options",
-                      self.box(*beside, "--dns", "192.0.2.1", "box", check=False).stderr)
+        self.assertIn("127.0.0.11", self.box(*beside, "--expose", "80", "box", "cat",
+                                             "/etc/resolv.conf").stdout)
+        for flag in ("--dns=192.0.2.1", "--dns-search=example", "--dns-option=ndots:2",
+                     "--hostname=x", "--add-host=db:192.0.2.1", "--publish=80", "-P"):
+            self.assertIn("conflicting options", self.box(*beside, flag, "box", check=False).stderr)
+        refused = self.box(*beside, "--mac-address", "02:00:00:00:00:01", "box", check=False)
+        self.assertIn("--mac-address", refused.stderr)
         self.lab.shoal("h1", "kill", "main")
         self.assertEqual(self.lab.shoal("h1", "wait", "main").stdout, "137\n")
 

@@ -82,6 +82,7 @@ class Encrypted(ClusterTest):
         capture = Capture(self)
         ends = self.ends("safe", "--opt", "encrypted")
         self.all_reach_all(ends)
+        ends[0].assert_mtu(ends[0].endpoints["safe"]["MTU"], ends[1])
         for server in (ends[1].ip4(), ends[1].ip6()):
             stream = self.stream(ends[0], server)
             stream.send_signal(signal.SIGTERM)

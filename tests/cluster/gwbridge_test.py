@@ -80,6 +80,41 @@ class Gwbridge(ClusterTest):
         self.assertEqual(sorted(ends), ["other", "web"])
         self.assertNotIn("shoal_gwbridge", self.links("h2"), "nobody there needs it")
 
+    def answers(self, port, protocol="tcp", host="h2", at=None):
+        """Whether an echo is heard at each address of h1."""
+        said = [self.lab.on(host, "python3", "-B", TRAFFIC, "say", address, port, protocol,
+                            check=False).stdout for address in at or self.addresses("h1")]
+        return ['"ok"' in each for each in said]
+
+    def test_ports_of_an_overlays_endpoint_answer_on_its_host(self):
+        self.network("shop")
+        web = Workload(self, "h1", "web").attach("shop", "-p", "8080:80", "-p", "8080:80/udp",
+                                                 "-P", "--expose", "81")
+        web.serve("echo", 80)
+        self.assertEqual(web.start("python3", "-c", MIRROR, 81).stdout.readline(), "ready\n")
+        for protocol in ("tcp", "udp"):
+            self.assertEqual(self.answers(8080, protocol), [True, True], protocol)
+        self.assertEqual(self.answers(8080, host="h1", at=("127.0.0.1", "::1")), [True, True])
+        ports = web.endpoints["shop"]["Ports"]
+        (drawn,) = {port.split(":")[-2] for port in ports if port.endswith(":81/tcp")}
+        for own, outside in zip(self.addresses("h1"), self.addresses("h2"), strict=True):
+            seen = self.lab.on("h2", "python3", "-c", ASK, own, drawn).stdout.strip()
+            self.assertEqual(seen, outside)
+        web.detach("shop")
+        self.assertEqual(self.answers(8080), [False, False])
+
+    def test_the_users_own_drop_stands_in_each_family(self):
+        self.network("shop")
+        Workload(self, "h1", "web").attach("shop", "-p", "8080:80").serve("echo", 80)
+        chain = "inet shoal-user forward"
+        self.addCleanup(self.lab.on, "h1", "nft", f"flush chain {chain}")
+        for family, fares in (("ipv4", ["lost", "open"]), ("ipv6", ["open", "lost"])):
+            self.lab.on("h1", "nft",
+                        f"flush chain {chain}; add rule {chain} meta nfproto {family} drop")
+            said = [self.lab.on("h2", "python3", "-B", TRAFFIC, "probe", address, 8080, 1).stdout
+                    for address in self.addresses("h1")]
+            self.assertEqual([json.loads(each)["result"] for each in said], fares)
+
     def test_an_internal_network_leads_nowhere_and_a_bridge_needs_no_other(self):
         self.network("vault", "--internal")
         self.network("shop")

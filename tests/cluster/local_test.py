@@ -39,7 +39,7 @@ class LocalNetworks(ClusterTest):
         client = Workload(self, "h1", "client").attach("front")
         other = Workload(self, "h1", "other").attach("back")
         web.serve("echo", 7)
-        for name in ("web", "www", "web.front", "WEB"):
+        for name in ("web", "www", "web.front", "WEB", web.endpoints["front"]["ID"][:12]):
             self.assertEqual(client.resolve(name), [web.ip4()], name)
             self.assertEqual(client.resolve(name, "AAAA"), [web.ip6()], name)
         for address in ("web", web.ip4(), web.ip6()):
@@ -57,10 +57,14 @@ class LocalNetworks(ClusterTest):
         self.assertEqual(other.probe(web.ip4(), 7), "lost")
 
     def test_two_under_one_alias_answer_both(self):
-        self.bridge("front")
+        self.bridge("front", "--ipv6")
         ends = [Workload(self, "h1", name).attach("front", "--alias", "www") for name in "ab"]
         client = Workload(self, "h1", "client").attach("front")
         self.assertEqual(client.resolve("www"), sorted(end.ip4() for end in ends))
+        for kind, address in (("A", Workload.ip4), ("AAAA", Workload.ip6)):
+            said = client.run("dig", "@127.0.0.11", "+short", *["www", kind] * 40).stdout.split()
+            a, b = map(address, ends)
+            self.assertEqual(set(zip(said[::2], said[1::2])), {(a, b), (b, a)})
 
     def test_traffic_and_state_outlive_the_daemon(self):
         self.bridge("front", "--ipv6")
@@ -313,13 +317,17 @@ class LocalNetworks(ClusterTest):
 
     def test_a_template_of_the_physical_network(self):
         for name, flags in (("config", ("--config-only", "-o", "parent=eth0", "--subnet",
-                                        "192.168.77.0/24", "--ip-range", "192.168.77.64/27")),
+                                        "192.168.77.0/24", "--ip-range", "192.168.77.64/27",
+                                        "--ipv6", "--subnet", "fd77::/64")),
                             ("lan", ("-d", "macvlan", "--config-from", "config"))):
             self.lab.shoal("h1", "network", "create", *flags, name)
             self.addCleanup(self.lab.shoal, "h1", "network", "rm", name)
         web = Workload(self, "h1", "web").attach("lan")
         self.assertIn(" macvlan ", web.run("ip", "-d", "link", "show", web.ifname()).stdout)
         self.assertEqual(web.ip4(), "192.168.77.64")
+        client = Workload(self, "h1", "client").attach("lan")
+        for address in ("192.168.77.64", "fd77::2"):
+            self.assertTrue(client.reaches(address), address)
 
     def test_its_state_is_told_without_a_daemon(self):
         self.bridge("front", "--subnet", "10.77.0.0/24")
@@ -343,20 +351,25 @@ class LocalNetworks(ClusterTest):
 
     def test_connect_disconnect_filters_and_prune(self):
         self.bridge("front", "--label", "tier=1")
-        self.lab.shoal("h1", "network", "create", "-d", "bridge", "back")
+        self.lab.shoal("h1", "network", "create", "-d", "bridge", "--ipv6", "back")
         self.lab.shoal("h1", "network", "create", "-d", "bridge", "spare")
         web = Workload(self, "h1", "web").attach("front")
         other = Workload(self, "h1", "other").attach("back")
         web.serve("echo", 7)
         self.lab.shoal("h1", "network", "connect", "--alias", "www", "back", "web")
-        self.assertEqual(other.traffic("say", "www", 7, "tcp")["result"], "ok")
+
+        def answers(name):
+            return [other.traffic("say", address, 7, "tcp")["result"]
+                    for address in (name, *other.resolve(name), *other.resolve(name, "AAAA"))]
+
+        self.assertEqual(answers("www"), ["ok"] * 3)
         self.assertEqual(self.lab.endpoint_names("h1", "back"), ["other", "web"])
         self.lab.shoal("h1", "network", "disconnect", "back", "web")
         self.assertEqual(other.resolve("www"), [])
         self.assertEqual(self.lab.endpoint_names("h1", "front"), ["web"])
         self.refused(3, "nobody", "network", "connect", "back", "nobody")
         self.lab.shoal("h1", "attach", "back", "--netns", "container:web", "--name", "again")
-        self.assertEqual(other.traffic("say", "again", 7, "tcp")["result"], "ok")
+        self.assertEqual(answers("again"), ["ok"] * 3)
         self.lab.shoal("h1", "detach", "back", "again")
 
         def names(*filters):
@@ -438,7 +451,6 @@ class BesideACluster(ClusterTest):
         both.detach("shop")
         self.assertEqual(both.resolve("near"), [near.ip4()], "its resolver goes on")
         self.assertEqual(both.resolve("far"), [])
-
 
     def test_an_overlay_is_not_drawn_over_a_network_of_a_host(self):
         self.lab.shoal("h2", "network", "create", "-d", "bridge", "--subnet", "10.0.0.0/12", "wide")

@@ -1,14 +1,18 @@
 #!/usr/bin/env python3
 """What an endpoint wants of names: links, hosts, hostname, upstreams of its own; real questions."""
+import ipaddress
+
 from lab import ClusterTest, main, wait_until
 from workload import Workload
 
 # A name server on port 53 of ADDRESS: every name has the address ANSWER; "silent" answers nothing,
-# "peer" tells who asks.
+# "peer" tells who asks (the last four bytes). LABEL=STATUS: the error for names that begin so.
 UPSTREAM = """
 import socket, sys
-address, answer = sys.argv[1:]
-server = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+address, answer, *errors = sys.argv[1:]
+errors = dict(each.split("=") for each in errors)
+family = socket.AF_INET6 if ":" in address else socket.AF_INET
+server = socket.socket(family, socket.SOCK_DGRAM)
 server.bind((address, 53))
 print("ready", flush=True)
 while True:
@@ -16,7 +20,11 @@ while True:
     end = query.index(0, 12) + 5
     if answer == "silent":
         continue
-    told = socket.inet_aton(peer[0] if answer == "peer" else answer)
+    if error := errors.get(query[13:13 + query[12]].decode().lower()):
+        code = {"SERVFAIL": 2, "NXDOMAIN": 3, "REFUSED": 5}[error]
+        server.sendto(query[:2] + bytes([0x81, 0x80 | code, 0, 1]) + bytes(6) + query[12:end], peer)
+        continue
+    told = socket.inet_pton(family, peer[0])[-4:] if answer == "peer" else socket.inet_aton(answer)
     head = query[:2] + b"\\x81\\x80\\0\\1\\0\\1\\0\\0\\0\\0"
     server.sendto(head + query[12:end] + b"\\xc0\\x0c\\0\\1\\0\\1\\0\\0\\0\\x3c\\0\\4" + told, peer)
 """
@@ -63,8 +71,8 @@ class Names(ClusterTest):
         self.lab.on("h1", "sh", "-c", "echo nameserver 127.0.0.1 >/etc/resolv.conf")
         self.addCleanup(self.lab.on, "h1", "sh", "-c", "echo >/etc/resolv.conf")
 
-    def upstream_in(self, workload, answer):
-        process = workload.start("python3", "-c", UPSTREAM, "0.0.0.0", answer)
+    def upstream_in(self, workload, *answers):
+        process = workload.start("python3", "-c", UPSTREAM, "::", *answers)
         self.assertEqual(process.stdout.readline(), "ready\n")
 
     def test_links_hosts_and_the_hostname(self):
@@ -99,6 +107,29 @@ class Names(ClusterTest):
         self.assertEqual(plain.resolve("who.example"), ["198.51.100.1"])
         self.assertEqual(plain.resolve("single"), [], "ndots: a single label is not forwarded")
         self.assertEqual(plain.resolve("own"), [own.ip4()])
+        six = self.end("six", "--dns", server.ip6())
+        tail = ipaddress.ip_address(ipaddress.ip_address(six.ip6()).packed[-4:])
+        self.assertEqual(six.resolve("who.example"), [str(tail)])
+
+    def test_what_is_answered_here_and_which_upstream_has_the_last_word(self):
+        first, second = self.end("first"), self.end("second")
+        gone = ("first=NXDOMAIN", "four=NXDOMAIN", "_http=NXDOMAIN")
+        self.upstream_in(first, "192.0.2.1", "a=SERVFAIL", "b=REFUSED", "c=NXDOMAIN", *gone)
+        self.upstream_in(second, "192.0.2.2", "c=SERVFAIL", *gone)
+        self.lab.shoal("h1", "network", "create", "-d", "bridge", "back")
+        self.addCleanup(self.lab.shoal, "h1", "network", "rm", "back")
+        client = self.end("client", "--dns", first.ip6(), "--dns", second.ip4())
+        client.attach("back", "--alias", "four")
+        for name in ("a.example", "b.example"):
+            self.assertEqual(client.resolve(name), ["192.0.2.2"], name)
+        self.assertEqual(client.status_of("c.example"), "NXDOMAIN")
+        self.assertEqual(client.status_of("_http._tcp.first", "SRV"), "NXDOMAIN", "forwarded")
+        for question in (("first", "MX"), ("first", "SRV"), ("four", "AAAA")):
+            self.assertEqual((client.status_of(*question), client.resolve(*question)),
+                             ("NOERROR", []), question)
+        for kind, address in (("A", first.ip4()), ("AAAA", first.ip6())):
+            said = client.run("dig", "@127.0.0.11", "+noall", "+answer", "first", kind).stdout
+            self.assertEqual(said.split(), ["first.", "5", "IN", kind, address])
 
     def test_a_dead_upstream_and_a_flood_hurt_nobody_else(self):
         self.upstream_of_the_host("198.51.100.1")

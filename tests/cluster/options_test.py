@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """What Docker's flags ask of endpoints and networks: default route, interface, families."""
+import ipaddress
 import json
 
 from lab import ClusterTest, main, wait_until
@@ -7,6 +8,22 @@ from workload import TRAFFIC, Workload
 
 SYSCTLS = "com.docker.network.endpoint.sysctls"
 IFNAME = "com.docker.network.endpoint.ifname"
+
+# Waits until these addresses are announced: by gratuitous ARP, or an advertisement unasked for.
+LISTENER = """
+import socket, sys
+wire = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(3))
+wire.settimeout(30)
+print("ready", flush=True)
+left = set(sys.argv[1:])
+while left:
+    frame = wire.recv(2048)
+    if frame[12:14] == b"\\x08\\x06" and frame[28:32] == frame[38:42]:
+        left.discard(socket.inet_ntoa(frame[28:32]))
+    elif frame[12:14] == b"\\x86\\xdd" and frame[54] == 136 and not frame[58] & 0x40:
+        left.discard(socket.inet_ntop(socket.AF_INET6, frame[62:78]))
+print("heard")
+"""
 
 
 class Options(ClusterTest):
@@ -21,6 +38,62 @@ class Options(ClusterTest):
         done = self.lab.shoal("h1", *arguments, check=False)
         self.assertEqual(done.returncode, exit_code, done.stderr)
         self.assertIn(part, done.stderr)
+
+    def test_ranges_gateways_and_auxiliary_addresses_of_a_bridge(self):
+        flags = []
+        for family, stem, whole, part in ((4, "10.77.0.", 24, 28), (6, "fd77::", 64, 126)):
+            flags += ["--subnet", f"{stem}0/{whole}", "--ip-range", f"{stem}64/{part}",
+                      "--gateway", f"{stem}9", "--aux-address", f"printer{family}={stem}64",
+                      "--aux-address", f"DefaultGatewayIPv{family}={stem}7"]
+        self.bridge("front", "--ipv6", *flags)
+        web = Workload(self, "h1", "web").attach("front")
+        self.assertEqual((web.ip4(), web.ip6()), ("10.77.0.65", "fd77::65"))
+        router = Workload(self, "h1", "router").attach("front")
+        for stem, beyond in (("10.77.0.", "192.0.2.1"), ("fd77::", "2001:db8::1")):
+            self.assertTrue(web.reaches(f"{stem}9"), "the host")
+            # Only the router has what is beyond, and only it answers for the way out.
+            web.run("ip", "neigh", "replace", f"{stem}7", "dev", "eth0",
+                    "lladdr", router.endpoints["front"]["MacAddress"])
+            router.run("ip", "addr", "add", beyond, "dev", "lo")
+            web.wait_to_reach(beyond)
+
+    def test_sizes_of_subnets_and_packets_and_the_prefix_of_interfaces(self):
+        self.bridge("front", "--ipv6", "--subnet", "0.0.0.0/26", "--subnet", "::/80",
+                    "-o", "com.docker.network.driver.mtu=1400",
+                    "-o", "com.docker.network.container_iface_prefix=lan")
+        web, client = (Workload(self, "h1", name).attach("front") for name in ("web", "client"))
+        self.assertEqual(web.link()["ifname"], "lan0")
+        subnets = [ipaddress.ip_interface(a).network for a in web.endpoints["front"]["Addresses"]]
+        self.assertEqual([subnet.prefixlen for subnet in subnets], [26, 80])
+        for subnet in subnets:
+            self.assertTrue(client.reaches(subnet[1]), "the gateway is the first address")
+        client.assert_mtu(1400, web)
+
+    def test_who_connects_announces_the_addresses_it_asked_for(self):
+        web = Workload(self, "h1", "web").attach("bridge")
+        client = Workload(self, "h1", "client")
+        for make, name, number in ((self.bridge, "front", 77), (self.network, "shop", 78)):
+            make(name, "--ipv6", "--subnet", f"10.{number}.0.0/24", "--subnet", f"fd{number}::/64")
+            four, six = f"10.{number}.0.200", f"fd{number}::200"
+            client.attach(name)
+            self.addCleanup(client.detach, name)
+            listener = client.start("python3", "-c", LISTENER, four, six)
+            self.assertEqual(listener.stdout.readline(), "ready\n")
+            self.lab.shoal("h1", "network", "connect", "--ip", four, "--ip6", six, name, "web")
+            self.addCleanup(self.lab.shoal, "h1", "network", "disconnect", name, "web")
+            self.assertEqual(listener.stdout.readline(), "heard\n", name)
+            for address in (four, six):
+                self.assertTrue(client.reaches(address), address)
+
+    def test_a_name_on_both_is_the_overlays_before_the_bridges(self):
+        self.bridge("front", "--ipv6")
+        self.network("shop.eu", "--ipv6")
+        web, client = (Workload(self, "h1", name).attach("front").attach("shop.eu")
+                       for name in ("web.one", "client"))
+        for name, network in (("web.one", "shop.eu"), ("web.one.shop.eu", "shop.eu"),
+                              ("web.one.front", "front")):
+            client.wait_for_name(name, [web.ip4(network)])
+            self.assertEqual(client.resolve(name, "AAAA"), [web.ip6(network)], name)
 
     def test_the_default_route_follows_the_priority(self):
         for name in ("front", "back", "side"):

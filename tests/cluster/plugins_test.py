@@ -190,16 +190,19 @@ class Plugins(ClusterTest):
         self.assertEqual(pool["options"], {"row": "7"})
 
     def test_addresses_from_a_plugin_on_a_bridge_of_ours(self):
-        self.network_of("fair", "-d", "bridge", "--ipam-driver", "weaver", "--ipam-opt", "row=7")
-        (pool,) = self.held()["pools"].values()
-        self.assertEqual(pool["options"], {"row": "7"})
+        self.network_of("fair", "-d", "bridge", "--ipam-driver", "weaver", "--ipam-opt", "row=7",
+                        "--ipv6")
+        self.assertEqual([pool["options"] for pool in self.held()["pools"].values()],
+                         [{"row": "7"}] * 2)
         web = Workload(self, "h1", "web").attach("fair")
         client = Workload(self, "h1", "client").attach("fair", "--ip", "10.77.1.99")
         self.assertEqual((web.ip4(), client.ip4()), ("10.77.1.201", "10.77.1.99"))
         web.serve("echo", 7)
-        self.assertEqual(client.traffic("say", "web", 7, "tcp")["result"], "ok")
-        (pool,) = self.held()["pools"].values()
-        self.assertEqual(pool["held"], ["10.77.1.200", "10.77.1.201", "10.77.1.99"])
+        for address in ("web", "10.77.1.201", "fd77:2::201"):
+            self.assertEqual(client.traffic("say", address, 7, "tcp")["result"], "ok", address)
+        self.assertEqual([pool["held"] for pool in self.held()["pools"].values()],
+                         [["10.77.1.200", "10.77.1.201", "10.77.1.99"],
+                          ["fd77:2::200", "fd77:2::201", "fd77:2::202"]])
         for end in (web, client):
             end.detach("fair")
         self.lab.shoal("h1", "network", "rm", "fair")

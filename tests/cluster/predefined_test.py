@@ -77,6 +77,8 @@ class Predefined(ClusterTest):
         alone = Workload(self, "h1", "alone").attach("none")
         links = alone.run("ip", "-o", "link", "show", "up").stdout
         self.assertEqual([line.split()[1] for line in links.splitlines()], ["lo:"])
+        self.assertEqual(alone.probe("127.0.0.11", 53), "refused", "no resolver")
+        self.assertEqual(alone.probe("::1"), "refused", "loopback is there")
         attach = ("--netns", alone.netns, "--name", "alone")
         self.refused(5, "none", "attach", "bridge", *attach)
         other = Workload(self, "h1", "other")
@@ -94,6 +96,8 @@ class Predefined(ClusterTest):
         self.lab.shoal("h1", "attach", "host", "--pid", pid, "--name", "agent")
         self.lab.shoal("h1", "attach", "host", "--pid", other, "--name", "probe")
         self.assertEqual(self.lab.endpoint_names("h1", "host"), ["agent", "probe"])
+        asked = self.lab.on("h1", "dig", "@127.0.0.11", "+tries=1", "agent", check=False)
+        self.assertIn("connection refused", asked.stdout, "no resolver")
         self.refused(2, "listens on this host", "attach", "host", "--pid", pid, "--name", "x",
                      "-p", "80")
         apart = Workload(self, "h1", "apart")
@@ -108,7 +112,8 @@ class Predefined(ClusterTest):
         web = Workload(self, "h1", "web").attach("bridge")
         self.lab.shoal("h1", "network", "create", "-d", "bridge", "--ipv6", "front")
         self.addCleanup(self.lab.shoal, "h1", "network", "rm", "front")
-        self.lab.shoal("h1", "init")
+        self.lab.shoal("h1", "init", "--default-addr-pool", "10.66.0.0/16",
+                       "--default-addr-pool-mask-length", "26")
         self.addCleanup(self.lab.shoal, "h1", "leave", "--force")
         (node,) = self.lab.json("h1", "node", "inspect", "self")
         self.assertIn(self.lab.env("h1")["ADDRESS"], str(node))
@@ -120,6 +125,8 @@ class Predefined(ClusterTest):
         self.refused(5, "none", "attach", "shop", "--netns", web.netns, "--name", "web")
         web.detach("none")
         web.attach("shop")
+        self.assertEqual(web.endpoints["shop"]["Addresses"], ["10.66.0.2/26"], "of init's pool")
+        self.assertTrue(Workload(self, "h1", "client").attach("shop").reaches("10.66.0.2"))
         self.refused(5, "another network", "attach", "none", "--netns", web.netns, "--name", "web")
         web.detach("shop")
 

@@ -2,6 +2,7 @@
 INVALID, NOT_FOUND, EXISTS, CONFLICT = 2, 3, 4, 5
 UNAUTHENTICATED, DENIED, EXHAUSTED, UNAVAILABLE = 6, 7, 8, 9
 CREATE = ("network", "create", "-d", "overlay", "--attachable")
+SERVICE = ("service", "create", "-d")
 WRONG_TOKEN = "SWMTKN-1-" + "0" * 50 + "-" + "0" * 25
 IDLE = ("--netns", "/run/netns/idle")
 NAME = "1 to 63 letters"
@@ -37,6 +38,9 @@ ASKED_OF_A_MANAGER = [
      (*CREATE, "--subnet", "10.77.0.0/24", "--subnet", "10.77.0.128/25", "x")),
     (INVALID, "10.77.0.0/24",
      (*CREATE, "--subnet", "10.77.0.0/24", "--subnet", "10.77.0.0/24", "x")),
+    (INVALID, "neither attachable nor internal", (*CREATE, "--ingress", "x")),
+    (INVALID, "published twice", (*SERVICE, "-p", "8080:80", "-p", "8080:81", "box")),
+    (INVALID, "publish with mode=host", (*SERVICE, "--endpoint-mode", "dnsrr", "-p", "80", "box")),
     (CONFLICT, "overlaps subnet 10.99.0.0/24 of network \"shop\"",
      (*CREATE, "--subnet", "10.99.0.0/25", "x")),
     (CONFLICT, "overlaps", (*CREATE, "--subnet", "10.0.0.0/8", "x")),

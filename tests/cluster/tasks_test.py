@@ -1,15 +1,16 @@
 """What a node does about its tasks: they outlive its daemon, what that missed is told, their ports
 are their host's, what is removed by hand is replaced, and a node that leaves takes them along."""
 import os
+import re
 import sys
+from unittest import mock
 
 from containers import ContainerdTest, missing, root_file_system
-from lab import SKIPPED, main, wait_until
+from lab import SKIPPED, main, run, wait_until
 from workload import Workload
 
 SERVER = ("httpd", "-f", "-h", "/www")
-ON_H2 = ("--constraint", "node.hostname==h2", "--restart-delay", "100ms",
-         "--stop-grace-period", "0s")
+ON_H2 = ("--constraint", "node.hostname==h2", "--restart-delay", "100ms")
 
 
 class Tasks(ContainerdTest):
@@ -20,9 +21,10 @@ class Tasks(ContainerdTest):
         root_file_system(root)
         cls.lab.shoal("h2", "import", "-c", 'CMD ["sh"]', root, "box")
 
-    def service(self, name, *flags, command=SERVER, wait=True):
+    def service(self, name, *flags, command=SERVER, wait=True, grace="0s", monitor="100ms"):
         self.lab.shoal("h1", "service", "create", *([] if wait else ["-d"]), "--name", name,
-                       *ON_H2, *flags, "box", *command)
+                       *ON_H2, "--stop-grace-period", grace, "--update-monitor", monitor,
+                       *flags, "box", *command)
         self.addCleanup(self.remove, name)
 
     def remove(self, name):
@@ -74,19 +76,92 @@ class Tasks(ContainerdTest):
         wait_until(lambda: self.lab.endpoint_names("h1", "shop") == [], "its address is free")
 
     def test_without_a_vip_its_name_is_its_tasks(self):
-        self.network("shop")
+        self.network("shop", "--ipv6")
         client = Workload(self, "h1", "client").attach("shop")
         self.service("page", "--network", "shop", "--endpoint-mode", "dnsrr", "--replicas", "2")
         wait_until(lambda: len(client.resolve("page")) == 2, "both are named")
-        self.assertEqual(client.resolve("page"), client.resolve("tasks.page"))
-        for address in client.resolve("page"):
-            self.assertEqual(client.run("curl", "-s", address).stdout, "the page\n")
+        for kind, url in (("A", "http://{}/"), ("AAAA", "http://[{}]/")):
+            addresses = client.resolve("page", kind)
+            self.assertEqual(addresses, client.resolve("tasks.page", kind))
+            pages = client.run("curl", "-s", *map(url.format, addresses)).stdout
+            self.assertEqual(pages, "the page\n" * 2)
         self.remove("page")
         wait_until(lambda: self.lab.endpoint_names("h1", "shop") == ["client"], "they are gone")
 
+    def inside(self, *command):
+        """What a program of this machine says in the network namespace of the only task."""
+        (pid,) = self.running().values()
+        return run("nsenter", f"--net=/proc/{pid}/ns/net", *command).stdout
+
+    def pages(self, port, host="h2"):
+        """What h1 gets from a port of a host, in each family."""
+        env = self.lab.env(host)
+        return [self.lab.on("h1", "curl", "-s", "-m", "5", f"{to}:{port}", check=False).stdout
+                for to in (env["ADDRESS"], f"[{env['ADDRESS6']}]")]
+
+    def test_a_task_is_named_from_its_health_until_it_is_told_to_stop(self):
+        self.network("shop", "--ipv6")
+        client = Workload(self, "h1", "client").attach("shop")
+        self.addCleanup(wait_until, lambda: self.lab.endpoint_names("h1", "shop") == ["client"],
+                        "its addresses are free")
+        script = "trap 'touch /told' TERM; httpd -h /www; until test -e /end; do sleep 0.1; done"
+        self.service("page", "--network", "name=shop,alias=www", "-p", "80",
+                     "--health-cmd", "test -e /well", "--health-interval", "300ms",
+                     "--health-retries", "1000", command=("sh", "-c", script), wait=False,
+                     grace="25s")
+        wait_until(lambda: "health check failed" in self.said("page"), "it runs")
+        task = self.lab.shoal("h2", "ps", "--no-trunc", "--format", "{{.Names}}").stdout.strip()
+        self.assertEqual(client.resolve("tasks.page"), [])
+        self.lab.shoal("h2", "exec", task, "touch", "/well")
+        wait_until(lambda: client.resolve("tasks.page"), "it is named")
+        for kind, family in (("A", "-4"), ("AAAA", "-6")):
+            (own,), (vip,) = client.resolve("tasks.page", kind), client.resolve("page", kind)
+            self.assertNotEqual(own, vip)
+            self.assertEqual([client.resolve(name, kind) for name in ("www", "tasks.www", task)],
+                             [[vip], [own], [own]])
+            wait_until(lambda f=family: client.run("curl", "-s", f, "www").stdout == "the page\n",
+                       "the VIP leads to it")
+            told = self.inside("dig", "@127.0.0.11", "+short", "page", kind, task, kind)
+            self.assertEqual(told.split(), [vip, own], "its own network comes before ingress")
+        self.lab.shoal("h1", "service", "scale", "-d", "page=0")
+        wait_until(lambda: self.lab.shoal("h2", "exec", task, "test", "-e", "/told"), "SIGTERM")
+        self.assertEqual([client.resolve("tasks.page", kind) for kind in ("A", "AAAA")], [[], []])
+        self.lab.shoal("h2", "exec", task, "touch", "/end", check=False)  # it ends with that
+
+    def test_ports_that_are_not_said_are_drawn(self):
+        self.service("page", "-p", "target=80")
+        self.network("shop")
+        self.addCleanup(wait_until, lambda: self.lab.endpoint_names("h1", "shop") == [],
+                        "its address is free")
+        self.service("near", "--network", "shop", "-p", "target=80,mode=host")
+        everywhere, own = (int(re.search(r":(\d+)->80", self.lab.shoal(*asked).stdout)[1])
+                           for asked in (("h1", "service", "ls"), ("h2", "ps")))
+        self.assertIn(everywhere, range(30000, 32768))
+        self.assertGreater(own, 32767)
+        for port, host in ((everywhere, "h1"), (everywhere, "h2"), (own, "h2")):
+            wait_until(lambda p=port, h=host: self.pages(p, h) == ["the page\n"] * 2, "it answers")
+
+    def test_on_the_networks_that_every_host_has(self):
+        config = self.files / "bridge.toml"
+        config.write_text('ipv6 = true\nip = "::"\n')
+        self.addCleanup(self.lab, "restart", "h2")
+        with mock.patch.dict(self.lab.environment, SHOAL_LAB_CONFIG=str(config)):
+            self.lab("restart", "h2")
+        self.service("alone", "--network", "none")
+        self.assertEqual(len(self.inside("ip", "-o", "link", "show", "up").splitlines()), 1)
+        self.assertEqual(self.inside("curl", "-s", "127.0.0.1", "[::1]"), "the page\n" * 2)
+        self.service("open", "--network", "host")
+        self.assertEqual(self.pages(80), ["the page\n"] * 2)
+        self.service("near", "--network", "bridge", "-p", "published=8080,target=80,mode=host")
+        self.assertEqual(len(self.lab.endpoint_names("h2", "bridge")), 1)
+        self.assertEqual(self.pages(8080), ["", "the page\n"], "where the bridge publishes")
+        self.service("wide", "-p", "8081:80")
+        self.assertEqual(self.pages(8081), ["the page\n"] * 2, "which is nothing to ingress")
+
     def test_an_update_that_fails_is_rolled_back(self):
+        """The broken one runs for a moment: without a delay the next would follow it."""
         self.service("web", "--replicas", "2", "--update-failure-action", "rollback",
-                     "--rollback-monitor", "100ms",
+                     "--rollback-monitor", "100ms", "--update-delay", "1m", monitor="5s",
                      command=("sh", "-c", f'test -z "$BROKEN" && exec {" ".join(SERVER)}'))
         before = self.running()
         self.lab.shoal("h1", "service", "update", "-d", "--env-add", "BROKEN=1", "web")
@@ -94,7 +169,7 @@ class Tasks(ContainerdTest):
         def shown():
             return self.lab.json("h1", "service", "inspect", "web")[0]
         wait_until(lambda: "rollback_completed" in str(shown().get("UpdateStatus")), "it is undone")
-        self.assertNotIn("BROKEN", str(shown()["Spec"]))
+        self.assertNotIn("BROKEN=1", str(shown()["Spec"]))
         after = wait_until(lambda: len(self.running()) == 2 and self.running(), "both run")
         self.assertEqual(len(before.keys() & after.keys()), 1, "the second was never touched")
 
@@ -106,7 +181,7 @@ class Tasks(ContainerdTest):
         self.lab.shoal("h1", *availability, "pause")
         self.addCleanup(self.lab.shoal, "h1", *availability, "active")
         self.lab.shoal("h1", "service", "scale", "-d", "web=2")
-        wait_until(lambda: "no suitable node" in self.said("web"), "the second waits")
+        wait_until(lambda: "1 is paused" in self.said("web"), "the second waits")
         self.assertEqual(self.running(), before)
         self.lab.shoal("h1", *availability, "active")
         wait_until(lambda: len(self.running()) == 2, "and then runs")

@@ -119,6 +119,12 @@ class Workload:
         """One echo request, an unfragmented IP packet of `size` bytes: "ok", "too big", "lost"."""
         return self.traffic("ping", address, size)["result"]
 
+    def assert_mtu(self, mtu, peer):
+        """Packets of that size reach the peer whole and no larger ones, in both families."""
+        for address in (peer.ip4(), peer.ip6()):
+            self.test.assertEqual([self.ping(address, mtu), self.ping(address, mtu + 1)],
+                                  ["ok", "too big"], address)
+
     def link(self, network=None):
         shown = self.run("ip", "-j", "-d", "link", "show", self.ifname(network)).stdout
         return json.loads(shown)[0]
