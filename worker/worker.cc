@@ -1,6 +1,7 @@
 #include "worker/worker.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "base/runtime/log.h"
 #include "worker/drivers/endpoint_options.h"
@@ -235,9 +236,17 @@ Status Worker::sync_sandbox(const NamespaceRef& space) {
   for (const auto& [id, local] : locals_) {
     if (local.plumbed && space_key(local.record.space) == space_key(space)) here.push_back(&local);
   }
-  std::sort(here.begin(), here.end(), [](const Local* a, const Local* b) {
-    return a->record.endpoint.created_at < b->record.endpoint.created_at;
-  });
+  // Names are looked for in this order. The ingress network is last: tasks do not reach each other
+  // there. A task's endpoints are made at once, and its interfaces numbered as they are attached.
+  const auto place = [this](const Local* local) {
+    const Attachment& record = local->record;
+    const auto network = catalogue_.networks().find(record.endpoint.network_id);
+    const bool ingress = network != catalogue_.networks().end() && network->second->spec.ingress;
+    return std::tuple(ingress, record.endpoint.created_at, record.ifname.empty(),
+                      record.ifname.size(), std::string_view(record.ifname));
+  };
+  std::sort(here.begin(), here.end(),
+            [&](const Local* a, const Local* b) { return place(a) < place(b); });
   std::vector<NetworkId> networks;
   std::map<NetworkId, std::string> named;
   std::vector<Prefix> subnets;

@@ -11,10 +11,10 @@ const manager::TaskId kTask(id_text("task"));
 class WorkerAssigned : public testing::Test {
  protected:
   // The managers make an endpoint for a task.
-  EndpointId make(const std::string& tail) {
+  EndpointId make(const std::string& tail, const std::string& on = "front") {
     manager::Endpoint endpoint;
     endpoint.id = EndpointId(id_text(tail));
-    endpoint.network_id = network("front").id;
+    endpoint.network_id = network(on).id;
     endpoint.node_id = kSelf;
     endpoint.task_id = kTask;
     endpoint.spec.name = "web.1." + tail;
@@ -28,10 +28,10 @@ class WorkerAssigned : public testing::Test {
     host_.worker->on_assignments(host_.complete(), host_.loop.now());
     host_.loop.run();
   }
-  void attach(const EndpointId& id, const std::string& space) {
+  void attach(const EndpointId& id, const std::string& space, const std::string& on = "front") {
     answer_.reset();
     AttachRequest request;
-    request.network = network("front").id.str();
+    request.network = network(on).id.str();
     request.space.path = space;
     request.endpoint_id = id;
     request.spec.name = "web.1." + id.str();
@@ -63,6 +63,22 @@ TEST_F(WorkerAssigned, TakesItsLeaseFromTheAssignments) {
   host_.managers.leases.clear();
   tell();
   host_.expect_clean();
+}
+
+TEST_F(WorkerAssigned, NamesAreLookedForInTheOrderOfAttachesAndOnIngressLast) {
+  manager::Network ingress = network("ingress");
+  ingress.spec.ingress = true;
+  host_.managers.networks.emplace("ingress", ingress);
+  for (const auto& [tail, on] :
+       {std::pair("e1", "ingress"), std::pair("e3", "front"), std::pair("e2", "back")}) {
+    const EndpointId id = make(tail, on);
+    tell();
+    attach(id, "/ns/a", on);
+    ASSERT_TRUE(answer_ && answer_->ok()) << on;
+  }
+  ASSERT_EQ(host_.resolvers.served.size(), 1U);
+  EXPECT_EQ(host_.resolvers.served.begin()->second.networks,
+            (std::vector{network("front").id, network("back").id, ingress.id}));
 }
 
 TEST_F(WorkerAssigned, WaitsAMomentForIt) {
