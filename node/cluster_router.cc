@@ -1,5 +1,7 @@
 #include "node/cluster_router.h"
 
+#include <map>
+
 #include "manager/api/log_stream.h"
 #include "manager/control/encryption.h"
 #include "manager/security/data_key.h"
@@ -83,6 +85,32 @@ Status inspect_endpoint(const worker::Worker& worker, const ClusterCall& call) {
   return not_here(worker);
 }
 
+// The managers do not know which ports a host published: their answer gets those of this one.
+void add_own_ports(const worker::Worker& worker, ClusterCall& call) {
+  const bool list = call.method == ClusterMethod::kListEndpoints;
+  if (!list && call.method != ClusterMethod::kInspectEndpoint) return;
+  // The call ends on any thread: what is added is copied here.
+  std::map<std::string, std::vector<std::string>> ports;
+  for (const manager::Endpoint& endpoint : worker.endpoints()) {
+    if (!endpoint.ports.empty()) ports.emplace(endpoint.id.str(), endpoint.ports);
+  }
+  call.done = [&call, list, ports = std::move(ports),
+               done = std::move(call.done)](const Status& status) {
+    const auto add = [&ports](common::Endpoint& endpoint) {
+      const auto own = ports.find(endpoint.id());
+      if (own == ports.end()) return;
+      for (const std::string& port : own->second) endpoint.add_ports(port);
+    };
+    if (status.ok() && list) {
+      auto& response = response_of<control::ListEndpointsResponse>(call);
+      for (common::Endpoint& endpoint : *response.mutable_endpoints()) add(endpoint);
+    } else if (status.ok()) {
+      add(*response_of<control::InspectEndpointResponse>(call).mutable_endpoint());
+    }
+    done(status);
+  };
+}
+
 }  // namespace
 
 Status answer_as_worker(const worker::Worker& worker, const ClusterCall& call) {
@@ -138,6 +166,7 @@ void ClusterRouter::handle(std::shared_ptr<ClusterCall> call) {
       add_local(*local_, *call);
     }
     if (manager_ != nullptr) {
+      if (worker_ != nullptr) add_own_ports(*worker_, *call);
       manager_->local_cluster().handle(call);
     } else if (locked_) {
       call->done(manager::locked_error());

@@ -100,6 +100,9 @@ class Gwbridge(ClusterTest):
         for own, outside in zip(self.addresses("h1"), self.addresses("h2"), strict=True):
             seen = self.lab.on("h2", "python3", "-c", ASK, own, drawn).stdout.strip()
             self.assertEqual(seen, outside)
+        self.assertEqual(self.lab.json("h1", "endpoint", "inspect", "web")[0]["Ports"], ports)
+        (row,) = self.lab.json("h1", "endpoint", "ls", "shop", "--json")
+        self.assertEqual(row["Ports"], ", ".join(ports))
         web.detach("shop")
         self.assertEqual(self.answers(8080), [False, False])
 
