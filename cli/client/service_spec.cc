@@ -249,7 +249,8 @@ Status publish(const std::vector<std::string>& texts, services::ServiceSpec& spe
   for (const services::Port& port : added) {
     const auto is_same = [&](const services::Port& there) {
       return there.target() == port.target() && there.published() == port.published() &&
-             there.protocol() == port.protocol();
+             there.protocol() == port.protocol() &&
+             (port.published() != 0 || there.mode() == port.mode());
     };
     for (const services::Port& other : added) {
       if (!is_same(other) || other.address() == port.address()) continue;

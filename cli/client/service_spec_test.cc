@@ -210,6 +210,12 @@ TEST(ServiceSpecFlags, WhatDoesNotFitIsSaid) {
   EXPECT_THAT(refusal(flags), HasSubstr("80 or 80/udp"));
 }
 
+TEST(ServiceSpecFlags, OneTargetHasADrawnPortInEachMode) {
+  ServiceFlags flags;
+  flags.ports.add = {"target=80", "target=80,mode=host"};
+  EXPECT_THAT(made(flags).ports(), SizeIs(2));
+}
+
 TEST(ServiceSpecFlags, OnePortAtTwoAddressesIsRefused) {
   ServiceFlags flags;
   flags.ports.add = {"127.0.0.1:8080:80", "10.0.0.5:8080:80"};
