@@ -24,9 +24,11 @@ HOSTS = 2
 COMMAND_SECONDS = 240  # for a command in a machine, and for a change to be seen by another
 UP_SECONDS = 600
 SEALED = (".7947: UDP", "ESP(spi=")  # in tcpdump's lines
-# Managers and gossip; that nobody listens for gossip or the tunnel; neighbours and groups.
+# Managers and gossip; that nobody listens for gossip or the tunnel; the echoes by which hosts find
+# their path's MTU; neighbours and groups.
 OWN_TALK = ("tcp port 2377 or port 7946 or "
             "(icmp[0] == 3 and (icmp[30:2] == 7946 or icmp[30:2] == 7947)) or "
+            "((icmp[0] == 0 or icmp[0] == 8) and src and dst net 192.168.90.0/24) or "
             "arp or igmp or dst net ff02::/16 or icmp6[0] == 135 or icmp6[0] == 136")
 
 
