@@ -45,6 +45,10 @@ TEST_P(Ciphers, SealWhatLibsodiumSeals) {
     sealing->seal(nonce, header, ByteView(plain).first(size - tail), ByteView(plain).last(tail),
                   sealed.data());
     ASSERT_EQ(sealed, seal_by_libsodium(GetParam(), key, nonce, header, plain)) << size;
+    const Bytes apart(plain.end() - static_cast<ptrdiff_t>(tail), plain.end());
+    Bytes again(sealed.size());
+    sealing->seal(nonce, header, ByteView(plain).first(size - tail), apart, again.data());
+    ASSERT_EQ(again, sealed) << size;
     Bytes opened(size);
     ASSERT_TRUE(opening->open(nonce, header, sealed, opened.data())) << size;
     ASSERT_EQ(opened, plain) << size;

@@ -34,6 +34,7 @@ bool Coalescer::add(size_t size, uint32_t source) {
   const ByteView headers(plain + payload.size(), headers_size);
   const auto layout = find_headers(headers);
   if (!layout || layout->size != headers_size) return false;
+  if (payload.empty() && supersedes_last(*layout, headers, vni, source)) --count_;
   if (!join(*layout, headers, payload, vni, source)) {
     Packet& packet = packets_[count_++];
     packet.vni = vni;
@@ -48,6 +49,15 @@ bool Coalescer::add(size_t size, uint32_t source) {
   }
   used_ += payload.size();
   return true;
+}
+
+bool Coalescer::supersedes_last(const HeaderLayout& layout, ByteView headers, Vni vni,
+                                uint32_t source) const {
+  if (count_ == 0) return false;
+  const Packet& last = packets_[count_ - 1];
+  return last.payload.empty() && last.vni == vni && last.source == source &&
+         last.layout == layout &&
+         supersedes(layout, &last.head[sizeof(VnetHeader)], headers.data());
 }
 
 bool Coalescer::join(const HeaderLayout& layout, ByteView headers, ByteView payload, Vni vni,

@@ -5,6 +5,8 @@
 // whole; a gap only ends it, and what comes after begins another. Nothing is kept from one flush to
 // the next: no timer, no bound to be attacked. All headers written out are made anew from the sizes
 // that arrived, so that what a peer says in them cannot mislead the kernel.
+//
+// Of bare TCP acknowledgements that arrive together and in a row, the last stands for all.
 #pragma once
 
 #include <array>
@@ -53,6 +55,8 @@ class Coalescer {
   std::span<const Packet> flush();
 
  private:
+  bool supersedes_last(const HeaderLayout& layout, ByteView headers, Vni vni,
+                       uint32_t source) const;
   bool join(const HeaderLayout& layout, ByteView headers, ByteView payload, Vni vni,
             uint32_t source);
   void finish(Packet& packet) const;

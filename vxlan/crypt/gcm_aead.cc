@@ -46,11 +46,11 @@ GcmAead::~GcmAead() = default;
 
 void GcmAead::seal(const AeadNonce& nonce, ByteView header, ByteView payload, ByteView tail,
                    uint8_t* out) {
-  uint8_t* const end =
-      std::copy(tail.begin(), tail.end(), std::copy(payload.begin(), payload.end(), out));
-  IMB_AES256_GCM_ENC(functions(), &key_->data, &key_->scratch, out, out,
-                     static_cast<uint64_t>(end - out), nonce.data(), header.data(), header.size(),
-                     end, kAeadTag);
+  const size_t size = payload.size() + tail.size();
+  const bool apart = payload.data() + payload.size() != tail.data();
+  if (apart) std::copy(tail.begin(), tail.end(), std::copy(payload.begin(), payload.end(), out));
+  IMB_AES256_GCM_ENC(functions(), &key_->data, &key_->scratch, out, apart ? out : payload.data(),
+                     size, nonce.data(), header.data(), header.size(), out + size, kAeadTag);
 }
 
 bool GcmAead::open(const AeadNonce& nonce, ByteView header, ByteView sealed, uint8_t* out) {

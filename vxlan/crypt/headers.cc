@@ -22,6 +22,7 @@ constexpr uint8_t kAck = 0x10;
 constexpr uint8_t kEce = 0x40;
 constexpr uint8_t kCwr = 0x80;
 constexpr size_t kTcpFlags = 13;
+constexpr uint32_t kTimestamps = 0x0101080a;  // how options begin that are no more: RFC 7323, A
 
 uint16_t get16(const uint8_t* at) { return static_cast<uint16_t>(at[0] << 8 | at[1]); }
 uint32_t get32(const uint8_t* at) { return static_cast<uint32_t>(get16(at)) << 16 | get16(at + 2); }
@@ -139,6 +140,23 @@ bool continues(const HeaderLayout& layout, const uint8_t* first, const uint8_t* 
   }
   same(transport + layout.checksum(), 2);
   return std::memcmp(first, copy, layout.size) == 0;
+}
+
+bool supersedes(const HeaderLayout& layout, const uint8_t* first, const uint8_t* next) {
+  const size_t tcp = layout.transport;
+  if (!layout.tcp || (get16(first + tcp + 12) & 0xfff) != kAck) return false;
+  const size_t options = layout.size - tcp - 20;
+  if (options != 0 && (options != 12 || get32(first + tcp + 20) != kTimestamps)) return false;
+  if (static_cast<int32_t>(get32(next + tcp + 8) - get32(first + tcp + 8)) <= 0) return false;
+  const auto equal = [&](size_t from, size_t to) {
+    return std::equal(first + from, first + to, next + from);
+  };
+  const size_t ip = layout.ip;
+  // All but identification, checksums, the acknowledgement, the window and the times.
+  const bool same_flow = layout.v4
+                             ? equal(0, ip + 4) && equal(ip + 6, ip + 10) && equal(ip + 12, tcp + 8)
+                             : equal(0, tcp + 8);
+  return same_flow && equal(tcp + 12, tcp + 14) && equal(tcp + 18, tcp + (options == 0 ? 20 : 24));
 }
 
 bool ends_frame(const HeaderLayout& layout, const uint8_t* headers) {

@@ -68,6 +68,12 @@ void set_part(const HeaderLayout& layout, uint8_t* headers, const Part& part);
 bool continues(const HeaderLayout& layout, const uint8_t* first, const uint8_t* next, size_t index,
                size_t offset);
 
+// Of two packets without payload: whether both are bare acknowledgements of one TCP connection, and
+// `next` acknowledges more, so that `first` tells nothing that `next` does not (RFC 3449, 5.2.1).
+// Never a duplicate, nor one with another flag or with an option but timestamps: these speak of
+// loss or congestion, or are not ours to understand.
+bool supersedes(const HeaderLayout& layout, const uint8_t* first, const uint8_t* next);
+
 // True when nothing may follow this packet in a super-frame: TCP flags other than ACK, ECE and CWR.
 bool ends_frame(const HeaderLayout& layout, const uint8_t* headers);
 // TCP flags to be found again in the super-frame's headers when its last packet had them.

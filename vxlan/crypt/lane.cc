@@ -29,6 +29,22 @@ constexpr int kEvents = 16;
 constexpr std::chrono::microseconds kLinger{100};
 // Meanwhile it looks only where the next packet should come from, and so often everywhere.
 constexpr std::chrono::microseconds kLookAround{25};
+// Less often while an endpoint is about to answer: to look would keep that from this core.
+constexpr std::chrono::microseconds kLookAroundAtLast{100};
+// A packet up to this size is put together and written: a gathering write costs more than the copy.
+constexpr size_t kSmallPacket = 2048;
+
+ssize_t write_packet(int queue, const Coalescer::Packet& packet) {
+  if (const size_t size = packet.head_size + packet.payload.size(); size <= kSmallPacket) {
+    uint8_t whole[kSmallPacket];
+    std::ranges::copy(packet.payload, std::copy_n(packet.head.data(), packet.head_size, whole));
+    return write(queue, whole, size);
+  }
+  // The kernel only reads them.
+  const iovec parts[] = {{const_cast<uint8_t*>(packet.head.data()), packet.head_size},
+                         {const_cast<uint8_t*>(packet.payload.data()), packet.payload.size()}};
+  return writev(queue, parts, 2);
+}
 
 }  // namespace
 
@@ -108,22 +124,23 @@ int Lane::wait(epoll_event* events) {
   for (;;) {
     const Next& next = after_[served_ == this];
     const Clock::time_point now = Clock::now();
-    // Who sends super-frames does not wait for an answer to each.
-    if (!next.soon || next.source == nullptr || moved_ >= kEnoughToSend) break;
-    if (now - idle_since > kLinger) break;
-    sched_yield();  // who makes the next packet may need this core
-    if (now - looked > kLookAround) {
+    // Who sends super-frames does not wait for an answer to each, and has use for this core.
+    if (carries_stream()) break;
+    if (!next.soon || next.source == nullptr || now - idle_since > kLinger) break;
+    if (now - looked > (served_ == this ? kLookAroundAtLast : kLookAround)) {
       const int count = epoll_wait(poll_.get(), events, kEvents, 0);
       if (count != 0) return count;
       looked = now;
-    } else if (serve(next.source)) {
-      idle_since = Clock::now();
     }
+    sched_yield();  // who makes the next packet may need this core
+    if (serve(next.source)) idle_since = Clock::now();
   }
   const int count = epoll_wait(poll_.get(), events, kEvents, -1);
   after_[served_ == this].soon = Clock::now() - idle_since < kLinger;
   return count;
 }
+
+bool Lane::carries_stream() const { return std::max(transmitted_, received_) >= kEnoughToSend; }
 
 bool Lane::serve(void* source) {
   const bool came = source == this ? receive() : transmit(*static_cast<Network*>(source));
@@ -136,9 +153,9 @@ bool Lane::serve(void* source) {
 
 bool Lane::transmit(Network& network) {
   // Where frames come one by one, asking for a second would only keep the first.
-  const int most = network.in_a_row || served_ == &network ? kTurn : 1;
+  const int most = network.in_a_row || served_ == &network || carries_stream() ? kTurn : 1;
   int frames = 0;
-  moved_ = 0;
+  transmitted_ = 0;
   for (; frames < most; ++frames) {
     const ssize_t size = read(network.queue.get(), frame_.get(), kFrameRoom);
     if (size < 0) {
@@ -148,7 +165,7 @@ bool Lane::transmit(Network& network) {
       }
       break;
     }
-    moved_ += static_cast<size_t>(size);
+    transmitted_ += static_cast<size_t>(size);
     VnetHeader vnet;
     if (static_cast<size_t>(size) < sizeof vnet + kEthernetHeader) continue;
     std::memcpy(&vnet, frame_.get(), sizeof vnet);
@@ -240,17 +257,24 @@ void Lane::release(PeerNumber peer) {
 }
 
 bool Lane::receive() {
-  moved_ = 0;
-  for (int i = 0; i < kTurn; ++i) {
-    const auto datagrams = incoming_.receive(socket_.get());
+  // What comes to a socket that was just seen empty is delivered before a second is asked for. Only
+  // then: taken one by one from a queue, packets would never be joined, and each be acknowledged.
+  const bool several = received_ != 0 || carries_stream();
+  const int batches = several ? kTurn : 1;
+  size_t most = several && received_ < kEnoughToSend ? ReceiveBatch::kDatagrams : 1;
+  received_ = 0;
+  for (int i = 0; i < batches; ++i) {
+    const auto datagrams = incoming_.receive(socket_.get(), most);
     for (const ReceiveBatch::Datagram& datagram : datagrams) {
       open(datagram);
-      moved_ += datagram.bytes.size();
+      received_ += datagram.bytes.size();
     }
     deliver();
-    if (datagrams.size() < ReceiveBatch::kDatagrams) break;
+    if (datagrams.size() < most) break;
+    // Super-frames one at a time: each is opened and delivered while it is in the cache.
+    most = datagrams.back().bytes.size() >= kEnoughToSend ? 1 : ReceiveBatch::kDatagrams;
   }
-  return moved_ != 0;
+  return received_ != 0;
 }
 
 void Lane::open(const ReceiveBatch::Datagram& datagram) {
@@ -328,10 +352,7 @@ void Lane::deliver() {
       ++counters_.foreign;
       continue;
     }
-    // The kernel only reads them.
-    const iovec parts[] = {{const_cast<uint8_t*>(packet.head.data()), packet.head_size},
-                           {const_cast<uint8_t*>(packet.payload.data()), packet.payload.size()}};
-    if (writev(network->queue.get(), parts, 2) < 0) ++counters_.not_taken;
+    if (write_packet(network->queue.get(), packet) < 0) ++counters_.not_taken;
   }
 }
 

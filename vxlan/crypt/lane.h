@@ -100,6 +100,8 @@ class Lane {
 
   // Until there are events, which it counts; serves meanwhile what it guesses to come next.
   int wait(epoll_event* events);
+  // Super-frames went one way or the other in its last turn.
+  bool carries_stream() const;
   // The socket, which is `this` in events, or a network's device. False when nothing was there.
   bool serve(void* source);
 
@@ -123,7 +125,8 @@ class Lane {
   UniqueFd poll_;
   UniqueFd wake_;
   void* served_ = nullptr;     // the last source that had something
-  size_t moved_ = 0;           // bytes that it had
+  size_t transmitted_ = 0;     // bytes, in the last turn of a device
+  size_t received_ = 0;        // and in that of the socket
   std::array<Next, 2> after_;  // after a device had something, and after the socket had
 
   std::unordered_map<uint32_t, std::unique_ptr<Session>> sessions_;  // by receive_id

@@ -77,6 +77,13 @@ TEST_P(SuperFrame, ArrivesWholeAndUnchanged) {
   EXPECT_EQ(packets[0].vni, kVni);
 }
 
+TEST_P(SuperFrame, IsTheSameForASecondReceiver) {
+  const Bytes sent = frame.frame;
+  const auto first = plaintexts(frame);
+  EXPECT_EQ(frame.frame, sent);
+  EXPECT_EQ(plaintexts(frame), first);
+}
+
 TEST_P(SuperFrame, ALostRecordCostsItsSegmentOnly) {
   const auto all = plaintexts(frame);
   ASSERT_EQ(all.size(), 47U);
@@ -167,6 +174,70 @@ TEST(CoalescerTest, DatagramsOfOneFlowAreWrittenTogetherWhereTheDeviceTakesIt) {
     EXPECT_EQ(coalescer.flush().size(), udp ? 1U : 10U);
   }
 }
+
+// Of IPv4, or not.
+class Acknowledgements : public ::testing::TestWithParam<bool> {
+ protected:
+  // The plaintext of a bare one, with timestamps.
+  Bytes of(uint32_t number) const {
+    TapFrame frame = make_frame(PacketSpec{GetParam(), true});
+    for (size_t i = 0; i < 4; ++i)
+      frame.frame[tcp + 8 + i] = static_cast<uint8_t>(number >> (24 - 8 * i));
+    std::ranges::copy(Bytes{1, 1, 8, 10}, &frame.frame[tcp + 20]);
+    return plaintexts(frame)[0];
+  }
+  std::vector<Bytes> delivered(const std::vector<Bytes>& arriving) {
+    for (const Bytes& plaintext : arriving) EXPECT_TRUE(add(coalescer, plaintext));
+    std::vector<Bytes> frames;
+    for (const auto& packet : coalescer.flush()) frames.push_back(written(packet).frame);
+    return frames;
+  }
+
+  const size_t tcp = GetParam() ? 34 : 54;  // where its header is
+  Coalescer coalescer{true};
+};
+
+TEST_P(Acknowledgements, TheLastOfARowStandsForAll) {
+  EXPECT_EQ(delivered({of(0xfffffff0), of(5), of(9000)}), delivered({of(9000)}));
+}
+
+TEST_P(Acknowledgements, DuplicatesAndLateOnesArrive) {
+  EXPECT_EQ(delivered({of(5), of(5), of(5), of(4), of(0xfffffff0)}).size(), 5U);
+}
+
+TEST_P(Acknowledgements, ThoseThatSayMoreArrive) {
+  // FIN, RST, ECE, CWR, AE; a SACK in place of the timestamps.
+  for (const auto& [at, value] : {std::pair<size_t, uint8_t>{13, 0x11},
+                                  {13, 0x14},
+                                  {13, 0x50},
+                                  {13, 0x90},
+                                  {12, 0x81},
+                                  {22, 5}}) {
+    std::vector<Bytes> both{of(5), of(9)};
+    for (Bytes& each : both) each[tcp + at] = value;
+    EXPECT_EQ(delivered(both).size(), 2U) << at << " " << int{value};
+  }
+  Bytes data = of(5);
+  data.insert(data.begin(), 'x');
+  EXPECT_EQ(delivered({of(1), data, of(9)}).size(), 3U);
+}
+
+TEST_P(Acknowledgements, NoneStandsForAnothers) {
+  ASSERT_TRUE(add(coalescer, of(5), 2));
+  EXPECT_EQ(delivered({of(9)}).size(), 2U) << "another peer";
+  for (size_t at = 0; at < of(9).size(); ++at) {
+    Bytes other = of(9);
+    other[at] ^= 4;
+    if (!add(coalescer, other)) continue;  // not the headers of a packet any more
+    coalescer.flush();
+    const auto in = [&](size_t from, size_t size) { return at >= from && at < from + size; };
+    const bool may_differ = (GetParam() && (in(18, 2) || in(24, 2))) || in(tcp + 8, 4) ||
+                            in(tcp + 14, 4) || in(tcp + 24, 8);
+    EXPECT_EQ(delivered({of(5), other}).size(), may_differ ? 1U : 2U) << at;
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Families, Acknowledgements, ::testing::Bool());
 
 TEST(CoalescerTest, OthersDoNotJoin) {
   PacketSpec spec;

@@ -7,7 +7,7 @@ namespace shoal::vxlan {
 FrameVerdict Segmenter::begin(VnetHeader& header, std::span<uint8_t> frame, Vni vni,
                               size_t max_size) {
   more_ = false;
-  offset_ = index_ = segment_ = 0;
+  offset_ = index_ = segment_ = covered_size_ = 0;
   if (frame.size() < 14) return FrameVerdict::kMalformed;
   const bool open = (header.flags & VnetHeader::kNeedsChecksum) != 0;
   const auto layout = open ? find_headers(frame) : std::nullopt;
@@ -38,7 +38,7 @@ FrameVerdict Segmenter::begin(VnetHeader& header, std::span<uint8_t> frame, Vni 
   return FrameVerdict::kTaken;
 }
 
-FrameVerdict Segmenter::begin_super_frame(const VnetHeader& header, ByteView frame,
+FrameVerdict Segmenter::begin_super_frame(const VnetHeader& header, std::span<uint8_t> frame,
                                           size_t max_size) {
   const uint8_t type = header.gso_type & static_cast<uint8_t>(~VnetHeader::kGsoEcn);
   const uint8_t tcp = layout_.v4 ? VnetHeader::kGsoTcpV4 : VnetHeader::kGsoTcpV6;
@@ -64,6 +64,7 @@ void Segmenter::set_trailer(size_t headers, Vni vni) {
 
 bool Segmenter::next(Plaintext& plaintext) {
   if (!more_) return false;
+  std::copy_n(covered_.begin(), covered_size_, payload_.subspan(offset_).begin());
   size_t size = payload_.size();
   if (segment_ != 0) {
     size = std::min(segment_, payload_.size() - offset_);
@@ -73,6 +74,14 @@ bool Segmenter::next(Plaintext& plaintext) {
   }
   plaintext = {payload_.subspan(offset_, size), {tail_.data(), tail_size_}};
   offset_ += size;
+  // In one piece it is sealed from where it lies.
+  const std::span<uint8_t> rest = payload_.subspan(offset_);
+  covered_size_ = rest.size() >= tail_size_ ? tail_size_ : 0;
+  if (covered_size_ != 0) {
+    std::copy_n(rest.begin(), tail_size_, covered_.begin());
+    std::copy_n(tail_.begin(), tail_size_, rest.begin());
+    plaintext.tail = rest.first(tail_size_);
+  }
   ++index_;
   more_ = offset_ < payload_.size();
   return true;

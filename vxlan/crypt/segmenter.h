@@ -31,12 +31,12 @@ class Segmenter {
  public:
   struct Plaintext {
     ByteView payload;
-    ByteView tail;  // valid until the next call
+    ByteView tail;  // valid until the next call; right behind the payload where there is room
 
     size_t size() const { return payload.size() + tail.size(); }
   };
 
-  // Takes a frame, which must stay as it is until all is taken out. An open checksum that the
+  // Takes a frame, which is ours, and not whole, until all is taken out. An open checksum that the
   // receiver could not complete is completed in it, and said so in `header`: so it may be taken
   // again, for another receiver. `max_size` bounds each plaintext.
   FrameVerdict begin(VnetHeader& header, std::span<uint8_t> frame, Vni vni, size_t max_size);
@@ -44,14 +44,18 @@ class Segmenter {
   bool next(Plaintext& plaintext);
 
  private:
-  FrameVerdict begin_super_frame(const VnetHeader& header, ByteView frame, size_t max_size);
+  FrameVerdict begin_super_frame(const VnetHeader& header, std::span<uint8_t> frame,
+                                 size_t max_size);
   void set_trailer(size_t headers, Vni vni);
 
   HeaderLayout layout_;
   std::array<uint8_t, kMaxHeaders> headers_;
   std::array<uint8_t, kMaxTail> tail_;
   size_t tail_size_ = 0;
-  ByteView payload_;
+  std::span<uint8_t> payload_;
+  // What the last tail took the place of, at the beginning of the next segment.
+  std::array<uint8_t, kMaxTail> covered_;
+  size_t covered_size_ = 0;
   size_t segment_ = 0;  // payload of each record but the last; 0: one record, headers as they are
   size_t offset_ = 0;
   size_t index_ = 0;

@@ -3,6 +3,8 @@
 #include <fcntl.h>
 #include <linux/ethtool.h>
 #include <linux/if_tun.h>
+#include <linux/pkt_sched.h>
+#include <linux/rtnetlink.h>
 #include <linux/sockios.h>
 #include <net/if.h>
 #include <sys/ioctl.h>
@@ -12,6 +14,7 @@
 #include <cstring>
 
 #include "vxlan/netlink/errno_error.h"
+#include "vxlan/netlink/socket.h"
 
 namespace shoal::vxlan {
 namespace {
@@ -68,6 +71,16 @@ Status set_mtu(ifreq request, size_t mtu) {
   return errno_error(errno, "set the MTU of " + name + " to " + std::to_string(mtu));
 }
 
+// The device has queues of its own. One that somebody chose for it stays.
+Status skip_qdisc(const std::string& name) {
+  tcmsg header{};
+  header.tcm_ifindex = static_cast<int>(if_nametoindex(name.c_str()));
+  header.tcm_parent = TC_H_ROOT;
+  Message message(RTM_NEWQDISC, NLM_F_ACK | NLM_F_CREATE | NLM_F_EXCL, header);
+  message.put_string(TCA_KIND, "noqueue");
+  return SHOAL_TRY(NetlinkSocket::open_here()).request(message, "take the qdisc from " + name);
+}
+
 Status bring_up(ifreq request) {
   const std::string name = request.ifr_name;
   const UniqueFd any = any_socket();
@@ -89,6 +102,7 @@ Result<Tap> open_tap(const NamespaceFd& space, const std::string& name, size_t q
       tap.queues.push_back(SHOAL_TRY(open_queue(request, i == 0, tap.udp)));
     }
     SHOAL_TRY(set_mtu(request, mtu));
+    (void)skip_qdisc(name);  // with one it is slower, no more
     SHOAL_TRY(bring_up(request));
     // Last: what failed before leaves nothing behind.
     if (ioctl(tap.queues[0].get(), TUNSETPERSIST, 1) == 0) return ok_status();

@@ -2,6 +2,7 @@
 
 #include <linux/filter.h>
 #include <netinet/udp.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -125,6 +126,17 @@ uint8_t* SendBatch::add(SocketAddress& to, size_t size) {
 }
 
 void SendBatch::send() {
+  // A record by itself is a request or an answer that somebody waits for: the shortest call.
+  if (count_ == 1 && messages_[0].count == 1) {
+    send_apart(0);
+  } else {
+    send_together();
+  }
+  count_ = 0;
+  used_ = 0;
+}
+
+void SendBatch::send_together() {
   for (size_t i = 0; i < count_; ++i) {
     Message& message = messages_[i];
     if (message.count < 2) continue;
@@ -144,6 +156,8 @@ void SendBatch::send() {
     if (done > 0) {
       sent += static_cast<size_t>(done);
     } else if (errno == EMSGSIZE && messages_[sent].count > 1) {
+      // The path has become narrower than a record, until overlays have followed that: the kernel
+      // cuts no datagram into such, but sends each in fragments.
       send_apart(sent++);
     } else if (errno != EINTR) {
       // EIO: the interface cannot compute checksums, and so not cut datagrams either. This one is
@@ -153,20 +167,17 @@ void SendBatch::send() {
       ++sent;
     }
   }
-  count_ = 0;
-  used_ = 0;
 }
 
-// The path has become narrower than a record, until overlays have followed that: the kernel cuts no
-// datagram into such, but sends each in fragments.
 void SendBatch::send_apart(size_t index) {
   const msghdr& header = headers_[index].msg_hdr;
   const Message& message = messages_[index];
+  const auto* const to = static_cast<const sockaddr*>(header.msg_name);
   const auto* const first = static_cast<const uint8_t*>(message.part.iov_base);
   for (size_t at = 0; at < message.part.iov_len; at += message.record) {
     const size_t size = std::min(message.record, message.part.iov_len - at);
-    const ssize_t sent = sendto(socket_, first + at, size, MSG_NOSIGNAL,
-                                static_cast<const sockaddr*>(header.msg_name), header.msg_namelen);
+    const ssize_t sent =
+        TEMP_FAILURE_RETRY(sendto(socket_, first + at, size, MSG_NOSIGNAL, to, header.msg_namelen));
     if (sent < 0) ++refused_;
   }
 }
@@ -175,12 +186,18 @@ ReceiveBatch::ReceiveBatch() : room_(new uint8_t[kDatagrams * kMaxDatagram]) {
   for (size_t i = 0; i < kDatagrams; ++i) parts_[i] = {&room_[i * kMaxDatagram], kMaxDatagram};
 }
 
-std::span<const ReceiveBatch::Datagram> ReceiveBatch::receive(int socket) {
-  for (size_t i = 0; i < kDatagrams; ++i) {
+std::span<const ReceiveBatch::Datagram> ReceiveBatch::receive(int socket, size_t most) {
+  most = std::min(most, kDatagrams);
+  for (size_t i = 0; i < most; ++i) {
     headers_[i].msg_hdr = {datagrams_[i].from.get(),  sizeof(sockaddr_in6),      &parts_[i], 1,
                            controls_[i].bytes.data(), controls_[i].bytes.size(), 0};
   }
-  const int count = recvmmsg(socket, headers_.data(), kDatagrams, MSG_DONTWAIT, nullptr);
+  int count = 0;
+  if (most > 1) {
+    count = recvmmsg(socket, headers_.data(), static_cast<unsigned>(most), MSG_DONTWAIT, nullptr);
+  } else if (const ssize_t size = recvmsg(socket, &headers_[0].msg_hdr, MSG_DONTWAIT); size >= 0) {
+    headers_[count++].msg_len = static_cast<unsigned>(size);
+  }
   for (int i = 0; i < count; ++i) {
     Datagram& datagram = datagrams_[i];
     msghdr& header = headers_[i].msg_hdr;

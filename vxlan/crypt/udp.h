@@ -58,6 +58,7 @@ class SendBatch {
     alignas(cmsghdr) std::array<uint8_t, CMSG_SPACE(sizeof(uint16_t))> control{};
   };
 
+  void send_together();
   void send_apart(size_t index);
 
   int socket_;
@@ -80,8 +81,9 @@ class ReceiveBatch {
   };
 
   ReceiveBatch();
-  // Takes what is there without waiting; valid until the next call.
-  std::span<const Datagram> receive(int socket);
+  // Takes what is there without waiting, `most` datagrams and no more than kDatagrams; valid until
+  // the next call.
+  std::span<const Datagram> receive(int socket, size_t most);
   static constexpr size_t kDatagrams = 8;
 
  private:
