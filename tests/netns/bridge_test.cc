@@ -308,7 +308,7 @@ TEST_F(Bridges, ANewPlaneAdoptsWhatItFindsWhileTrafficFlows) {
   EXPECT_TRUE(v4_flow.carry(100'000));
   start();
   const HostPass pass = apply();
-  EXPECT_LE(pass.ops, 1U) << "the table is replaced by its like";
+  EXPECT_LE(pass.ops, 2U) << "both tables, of bridges and of ports, are replaced by their like";
   EXPECT_TRUE(v4_flow.carry(100'000));
   EXPECT_TRUE(v6_flow.carry(100'000));
   EXPECT_TRUE(out.carry(100'000)) << "also through the replaced table";

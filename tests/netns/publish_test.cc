@@ -249,7 +249,9 @@ TEST_F(Published, WhatIsNoLongerPublishedStopsAnswering) {
     EXPECT_TRUE(web.is_silent(space("h1"), ip(to), 8080)) << to;
   }
   EXPECT_TRUE(web.is_silent(space("h2"), ip("192.168.90.11"), 8080));
-  EXPECT_EQ(lab_.in("h1", "nft list tables").find("shoal-ports"), std::string::npos);
+  const std::string table = lab_.in("h1", "nft list table inet shoal-ports");
+  EXPECT_NE(table.find("chain lead"), std::string::npos) << "it stands by";
+  EXPECT_EQ(table.find("elements"), std::string::npos);
   // The next that is published there is the one that answers.
   Server other(space("e3"), 80);
   publish_everywhere(3, 8080, 80);

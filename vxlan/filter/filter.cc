@@ -183,6 +183,11 @@ Result<std::string> list_ports_table(const NamespaceFd& host) {
   return list_table_in(host, ports_table(), kWithoutElements);
 }
 
+Status remove_ports_table(const NamespaceFd& host) {
+  SHOAL_TRY(replace_table(host, ports_table(), render_ports_removal(), kWithoutElements));
+  return ok_status();
+}
+
 Status replace_barrier(const NamespaceFd& host, uint16_t port, const std::set<Vni>& vnis) {
   const std::string listed =
       SHOAL_TRY(replace_table(host, barrier_table(), render_barrier(port, vnis), kRulesAlone));

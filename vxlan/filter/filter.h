@@ -30,6 +30,7 @@ Result<std::string> list_host_table(const NamespaceFd& host);
 Result<std::string> replace_ports_table(const NamespaceFd& host,
                                         std::span<const PortForward> forwards);
 Result<std::string> list_ports_table(const NamespaceFd& host);
+Status remove_ports_table(const NamespaceFd& host);
 
 // Puts the barrier (barrier.h) in place for exactly these VNIs, in one transaction, and reads it
 // back: success means that it stands. `port`: of the data path.

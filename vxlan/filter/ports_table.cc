@@ -103,14 +103,16 @@ std::vector<MapElement> elements_of(const PortForward& forward) {
   return out;
 }
 
-std::string render_ports_table(std::span<const PortForward> forwards) {
+std::string render_ports_removal() {
   const std::string name = "table inet " + std::string(kPortsTable);
   // Named first, so that removing it is no error when it is not there.
-  std::string text = name + "\ndelete " + name + "\n";
-  if (forwards.empty()) return text;
+  return name + "\ndelete " + name + "\n";
+}
+
+std::string render_ports_table(std::span<const PortForward> forwards) {
   std::map<std::string_view, std::string> elements;
   for (const PortForward& forward : forwards) put_texts(forward, elements[map_of(forward)]);
-  text += name + " {\n";
+  std::string text = render_ports_removal() + "table inet " + std::string(kPortsTable) + " {\n";
   for (const std::string_view map : kPortMaps) text += map_text(map, elements[map]);
   text += "  chain lead {\n";
   for (const std::string_view map : kPortMaps) text += lead_rule(map);

@@ -59,8 +59,8 @@ inline constexpr std::string_view kPortMaps[] = {"at4", "port4", "range_at4", "r
 
 std::vector<MapElement> elements_of(const PortForward& forward);
 
-// A script that replaces the table, elements included, in one transaction; that removes it when
-// nothing is led.
+// A script that replaces the table, elements included, in one transaction.
 std::string render_ports_table(std::span<const PortForward> forwards);
+std::string render_ports_removal();
 
 }  // namespace shoal::vxlan

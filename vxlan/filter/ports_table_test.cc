@@ -21,8 +21,8 @@ PortForward forward(const std::string& host, uint16_t first, uint16_t last, cons
   return {6, ip(host), first, last, ip(to), to_first};
 }
 
-TEST(PortsTableText, WithoutAPortItIsRemoved) {
-  EXPECT_EQ(render_ports_table({}), "table inet shoal-ports\ndelete table inet shoal-ports\n");
+TEST(PortsTableText, ItsRemovalIsNoErrorWhereItIsNot) {
+  EXPECT_EQ(render_ports_removal(), "table inet shoal-ports\ndelete table inet shoal-ports\n");
 }
 
 TEST(PortsTableText, ARangeIsOneElementAndTheRulesAsManyForAThousand) {

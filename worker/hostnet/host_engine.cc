@@ -96,6 +96,8 @@ void HostEngine::set_state(HostState state) {
     note_new_networks(*state_->networks, *state.networks);
   }
   state_ = std::move(state);
+  port_rules_.stand_by(
+      std::ranges::any_of(*state_->networks, [](const auto& network) { return !network.parent; }));
   for (const EndpointId& id : touched_) {
     const HostEndpoint* const endpoint = state_->endpoint(id);
     port_rules_.want(id, endpoint == nullptr

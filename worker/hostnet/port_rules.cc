@@ -42,18 +42,21 @@ void PortRules::want(const EndpointId& id, PublishedPorts ports) {
 Result<size_t> PortRules::apply(const vxlan::NamespaceFd& host, bool check, bool bridges_too) {
   size_t ops = 0;
   const bool changed = !before_.empty();
-  if (known_ && check && !changed && !SHOAL_TRY(is_as_wanted(host))) {
-    log::info(kComponent, "repair: the table inet {} was changed, it is put back", table());
+  if (!known_ || is_needed() == listing_.empty()) {
     known_ = false;
-  }
-  if (!known_) {
-    // A host that never published a port is left alone.
-    const bool none = wanted_.empty() && SHOAL_TRY(vxlan::list_ports_table(host)).empty();
+    listing_.clear();
+    // A host that never had a bridge is left alone.
+    const bool none = !is_needed() && SHOAL_TRY(vxlan::list_ports_table(host)).empty();
     if (!none) SHOAL_TRY(replace(host));
     ops += none ? 0 : 1;
-  } else if (changed) {
-    SHOAL_TRY(change(host));
-    ++ops;
+  } else {
+    if (changed) SHOAL_TRY(change(host));
+    const bool damaged = check && !SHOAL_TRY(is_as_wanted(host));
+    if (damaged) {
+      log::info(kComponent, "repair: the table inet {} was changed, it is put back", table());
+      SHOAL_TRY(replace(host));
+    }
+    ops += changed || damaged ? 1 : 0;
   }
   known_ = true;
   // What an earlier process led goes on.
@@ -74,13 +77,17 @@ std::vector<vxlan::PortForward> PortRules::forwards() const {
 
 Status PortRules::replace(const vxlan::NamespaceFd& host) {
   known_ = false;
-  listing_ = SHOAL_TRY(vxlan::replace_ports_table(host, forwards()));
+  if (is_needed()) {
+    listing_ = SHOAL_TRY(vxlan::replace_ports_table(host, forwards()));
+  } else {
+    SHOAL_TRY(vxlan::remove_ports_table(host));
+    listing_.clear();
+  }
   known_ = true;
   return ok_status();
 }
 
 Status PortRules::change(const vxlan::NamespaceFd& host) {
-  if (listing_.empty() || wanted_.empty()) return replace(host);
   std::vector<vxlan::ElementChange> changes;
   const auto add = [&](const PublishedPorts& ports, bool adding) {
     for (const vxlan::PortForward& forward : ports.forwards) {
@@ -94,6 +101,7 @@ Status PortRules::change(const vxlan::NamespaceFd& host) {
     const auto now = wanted_.find(id);
     if (now != wanted_.end()) add(now->second, true);
   }
+  if (changes.empty()) return ok_status();
   const Status changed = SHOAL_TRY(socket(host))->change(table(), changes);
   if (changed.ok()) return changed;
   log::info(kComponent, "{}: the table inet {} is written anew", changed.error().message, table());

@@ -34,6 +34,9 @@ class PortRules {
  public:
   // From now on; none: without forwards.
   void want(const EndpointId& id, PublishedPorts ports);
+  // Whether the table stands also without a port, as it does while the host has a bridge: to write
+  // it takes longer than all else of an attach.
+  void stand_by(bool wanted) { standing_by_ = wanted; }
   // Makes it so. `check`: somebody may have changed the table; `bridges_too`: some may be new.
   // Returns the number of changes made.
   Result<size_t> apply(const vxlan::NamespaceFd& host, bool check, bool bridges_too);
@@ -41,6 +44,7 @@ class PortRules {
   const std::map<EndpointId, PublishedPorts>& pending() const { return before_; }
 
  private:
+  bool is_needed() const { return standing_by_ || !wanted_.empty(); }
   Status replace(const vxlan::NamespaceFd& host);
   Status change(const vxlan::NamespaceFd& host);
   Result<bool> is_as_wanted(const vxlan::NamespaceFd& host);
@@ -53,9 +57,10 @@ class PortRules {
   std::map<EndpointId, PublishedPorts> before_;  // of what changed since the last apply()
   std::map<std::string, size_t> loopback_;       // bridges that route it, and for how many
   std::set<std::string> routing_;                // that were told to
-  bool known_ = false;                           // the kernel is believed to be as wanted
-  bool adopted_ = false;                         // the first apply() has been made
-  std::string listing_;                          // of the table without its elements
+  bool standing_by_ = false;
+  bool known_ = false;    // the kernel is believed to be as wanted
+  bool adopted_ = false;  // the first apply() has been made
+  std::string listing_;   // of the table without its elements
   std::optional<vxlan::NetfilterSocket> socket_;
 };
 
