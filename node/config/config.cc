@@ -391,8 +391,8 @@ Status pass_over_other_drivers(Table& root, std::vector<std::string>& notes) {
     const Table options = SHOAL_TRY(as<Table>(given, found->first, "a table for each driver"));
     if (options.contains(manager::kEncryptedOption)) {
       return wrong(given, found->first,
-                   "no network is encrypted by default: take that out, and give -o encrypted to "
-                   "each `network create`");
+                   "a host does not decide what is encrypted: take that out, and use `shoal init "
+                   "--encrypt-by-default`, or give -o encrypted to each `network create`");
     }
     notes.push_back("default-network-opts of driver " + told(driver) +
                     " are passed over: give them to `network create` with -o");
