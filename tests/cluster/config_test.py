@@ -168,6 +168,7 @@ default-address-pools = [{base = "10.77.0.0/16", size = 24}]
         bridge = self.lab.on("h1", "ip", "-o", "addr", "show", "dev", "shoal0").stdout
         self.assertIn("10.77.0.5/24", bridge)
         self.assertTrue(web.reaches("10.77.0.5"))
+        self.assert_leaves_by(web, "10.77.0.9", beyond="198.51.100.1")
 
     def test_the_default_bridge_is_as_its_keys_of_ipv6_say(self):
         self.start('ipv6 = true\nbip6 = "fd77::5/64"\nfixed-cidr-v6 = "fd77::100/120"\n'
@@ -177,6 +178,21 @@ default-address-pools = [{base = "10.77.0.0/16", size = 24}]
         self.assertIn("via fd77::9 ", web.run("ip", "-6", "route", "show", "default").stdout)
         self.assertTrue(web.reaches("fd77::5"))
         client.assert_mtu(1400, web)
+        self.assert_leaves_by(web, "fd77::9", beyond="2001:db8:77::1")
+
+    def assert_leaves_by(self, workload, gateway, beyond):
+        """`beyond` is behind another machine on the default bridge, once that is the gateway."""
+        self.lab.on("h1", "ip", "netns", "add", "router")
+        self.addCleanup(self.lab.on, "h1", "ip", "netns", "del", "router")
+        self.lab.on("h1", "ip", "link", "add", "router", "master", "shoal0", "up", "type", "veth",
+                    "peer", "name", "eth0", "netns", "router")
+        self.addCleanup(self.lab.on, "h1", "ip", "link", "del", "router")
+        own = f"{gateway}/64 nodad" if ":" in gateway else f"{gateway}/24"
+        for words in ("link set lo up", "link set eth0 up", f"address add {beyond} dev lo"):
+            self.lab.on("h1", "ip", "-n", "router", *words.split())
+        self.assertFalse(workload.reaches(beyond))
+        self.lab.on("h1", "ip", "-n", "router", "address", "add", *own.split(), "dev", "eth0")
+        workload.wait_to_reach(beyond)
 
     def seen_outside(self, workload):
         """Who it is, in each family, to a neighbour of the host that has a route to it."""
