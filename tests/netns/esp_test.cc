@@ -106,16 +106,38 @@ TEST_P(EspTest, RulesAloneLetNothingInOrOutOrThrough) {
   EXPECT_TRUE(eventually([&] { return hears_an_intruder(); })) << "the test can tell";
 }
 
+// The kernel chooses the source port by a hash of the flow.
+TEST_P(EspTest, NoFlowOfAnEndpointIsTakenForAUsers) {
+  make();
+  for (const int host : {1, 2}) {
+    lab_.stop(host);
+    // In clear, which every kernel can; the rule about source ports stays.
+    lab_.in(lab_.host_name(host),
+            "sh -c 'ip xfrm policy flush; { echo delete table inet shoal-esp; "
+            "nft list table inet shoal-esp | grep -v ipsec; } | nft -f -'");
+  }
+  EXPECT_NE(lab_.in("h1", "nft list table inet shoal-esp").find("sport"), std::string::npos);
+  for (uint16_t port = 1000; port < 1032; ++port) {
+    ASSERT_TRUE(udp_echo(lab_.space("e1"), lab_.space("e2"), ip("10.0.1.2"), port, port)) << port;
+  }
+}
+
 TEST_P(EspTest, ItIsRefusedWhileAnotherHasThePortThatIsBelieved) {
   make();
-  const vxlan::UniqueFd user = open_socket(lab_.space("h1"), topology_->vtep(2), SOCK_DGRAM, 0);
-  SocketAddress own = to_sockaddr(topology_->vtep(1), vxlan::kEspSourcePort);
-  EXPECT_NE(bind(user.get(), own.get(), own.size), 0);
-  lab_.stop(1);
-  ASSERT_EQ(bind(user.get(), own.get(), own.size), 0);
-  const auto errors = set_state(lab_.start(1), topology_->state_of(1)).endpoint_errors;
-  ASSERT_EQ(errors.size(), 1U);
-  EXPECT_NE(errors.begin()->second.message.find(":50/udp"), std::string::npos);
+  for (const uint16_t port : {vxlan::kEspSourcePort, vxlan::kEspSecondSourcePort}) {
+    vxlan::UniqueFd user = open_socket(lab_.space("h1"), topology_->vtep(2), SOCK_DGRAM, 0);
+    SocketAddress own = to_sockaddr(topology_->vtep(1), port);
+    EXPECT_NE(bind(user.get(), own.get(), own.size), 0);
+    lab_.stop(1);
+    ASSERT_EQ(bind(user.get(), own.get(), own.size), 0);
+    const auto errors = set_state(lab_.start(1), topology_->state_of(1)).endpoint_errors;
+    ASSERT_EQ(errors.size(), 1U);
+    EXPECT_NE(errors.begin()->second.message.find(":" + std::to_string(port) + "/udp"),
+              std::string::npos);
+    lab_.stop(1);
+    user = vxlan::UniqueFd();
+    start(1);
+  }
 }
 
 TEST_P(EspTest, WhatIsTakenAwayIsPutBackAndTheOtherKeepsItMeanwhile) {

@@ -29,9 +29,10 @@ namespace shoal::vxlan {
 
 inline constexpr uint32_t kEspMark = 0x73686f61;  // "shoa", in the field reqid
 inline constexpr uint32_t kSpiPrefix = 0x53000000;
-// What is sealed comes from this port alone (filter/barrier.h): one that takes privileges to bind,
-// and that no service has.
+// What is sealed comes from these ports alone (filter/barrier.h), which take privileges to bind and
+// which no service has. Two: not every kernel's VXLAN can be kept to one (VxlanConfig).
 inline constexpr uint16_t kEspSourcePort = 50;
+inline constexpr uint16_t kEspSecondSourcePort = kEspSourcePort + 1;
 
 constexpr uint32_t spi_of(uint32_t session) { return kSpiPrefix | session; }
 

@@ -25,7 +25,8 @@ std::string esp_table_text() {
   const std::string drop = " counter name clear_out drop\n";
   const std::string came_in_clear = to_port + " meta ipsec 0 counter name clear_in drop\n";
   const std::string goes_in_clear = to_port + " rt ipsec 0" + drop;
-  const std::string of_a_user = to_port + " udp sport != " + std::to_string(kEspSourcePort) + drop;
+  const std::string of_a_user = to_port + " udp sport != " + std::to_string(kEspSourcePort) + "-" +
+                                std::to_string(kEspSecondSourcePort) + drop;
   const std::string quotes = "    icmp type 3 @th,240,16 " + quoted + drop +
                              "    icmpv6 type 1 @th,400,16 " + quoted + drop;
   const std::string passes_through = to_port + drop;

@@ -20,8 +20,8 @@
 //     forward  to that port: dropped and counted
 //
 // IPsec would seal whatever is sent to that port, by any user of the host or through it, and the
-// other host would believe it. So a packet leaves only from kEspSourcePort, which the daemon holds.
-// Pure.
+// other host would believe it. So a packet leaves only from kEspSourcePort and the next, which the
+// daemon holds. Pure.
 #pragma once
 
 #include <cstdint>

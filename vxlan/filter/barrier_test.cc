@@ -72,7 +72,7 @@ TEST(Barrier, TheTableOfEspIsKnownAgain) {
 	chain output {
 		type filter hook output priority -350; policy accept;
 		udp dport 7948 rt ipsec 0 counter name "clear_out" drop
-		udp dport 7948 udp sport != 50 counter name "clear_out" drop
+		udp dport 7948 udp sport != 50-51 counter name "clear_out" drop
 		icmp type 3 @th,240,16 0x1f0c counter name "clear_out" drop
 		icmpv6 type 1 @th,400,16 0x1f0c counter name "clear_out" drop
 	}

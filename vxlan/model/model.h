@@ -93,7 +93,7 @@ struct VxlanConfig {
   bool proxy = true;
   DfMode df = DfMode::kInherit;
   bool has_default_destination = false;  // a group or remote was given: unknown MACs are flooded
-  uint16_t source_port = 0;              // 0: one for each flow
+  uint16_t source_port = 0;              // this or the next; 0: any, by the flow
 
   friend bool operator==(const VxlanConfig&, const VxlanConfig&) = default;
 };

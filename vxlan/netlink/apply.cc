@@ -70,7 +70,7 @@ class Applier {
         message.put_ip(config.local.is_v4() ? IFLA_VXLAN_LOCAL : IFLA_VXLAN_LOCAL6, config.local);
         message.put_u16(IFLA_VXLAN_PORT, htons(config.port));
         if (config.source_port != 0) {
-          // Its end is not in it.
+          // The narrowest that all kernels heed. Its end is in it on Linux 7.3, and not on 6.1.
           const ifla_vxlan_port_range range{htons(config.source_port),
                                             htons(static_cast<uint16_t>(config.source_port + 1))};
           message.put(IFLA_VXLAN_PORT_RANGE, &range, sizeof range);

@@ -90,7 +90,7 @@ Result<size_t> EspEnd::stand(const WorkerState& state, bool complete, bool look)
   if (local_ != state.data_path_address) {
     local_ = state.data_path_address;
     given_.clear();
-    greeter_ = UniqueFd();
+    sources_.clear();
     on_ = stands_ = false;
   }
   const bool stood = stands_;
@@ -99,8 +99,8 @@ Result<size_t> EspEnd::stand(const WorkerState& state, bool complete, bool look)
     stands_ = false;
     changes += SHOAL_TRY(stand_states(state, complete));
   }
-  // Before any key is taken: whoever has that port could have frames of their own sealed.
-  SHOAL_TRY(open_greeter());
+  // Before any key is taken: whoever has one of them could have frames of their own sealed.
+  SHOAL_TRY(hold_source_ports());
   stands_ = on_ = true;
   return changes;
 }
@@ -114,7 +114,7 @@ Result<size_t> EspEnd::take_away() {
   hosts_.clear();
   refused_.reset();
   rules_.reset();
-  greeter_ = UniqueFd();
+  sources_.clear();
   size_t changes = 0;
   if (!socket_) {
     // A kernel without IPsec holds nothing of it.
@@ -197,15 +197,19 @@ std::vector<TunnelKey> EspEnd::find_keyless(const std::set<TunnelKey>& hosts) {
   return keyless;
 }
 
-Status EspEnd::open_greeter() {
-  if (greeter_.valid()) return ok_status();
+Status EspEnd::hold_source_ports() {
+  if (!sources_.empty()) return ok_status();
   return vxlan::run_in_namespace(host_, [&]() -> Status {
-    UniqueFd made(socket(local_.is_v4() ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-    vxlan::SocketAddress from = vxlan::SocketAddress::of({local_, vxlan::kEspSourcePort});
-    if (!made.valid() || bind(made.get(), from.get(), from.size) != 0) {
-      return vxlan::errno_error(errno, "hold " + from.host_port().str() + "/udp");
+    std::vector<UniqueFd> held;
+    for (const uint16_t port : {vxlan::kEspSourcePort, vxlan::kEspSecondSourcePort}) {
+      UniqueFd made(socket(local_.is_v4() ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+      vxlan::SocketAddress from = vxlan::SocketAddress::of({local_, port});
+      if (!made.valid() || bind(made.get(), from.get(), from.size) != 0) {
+        return vxlan::errno_error(errno, "hold " + from.host_port().str() + "/udp");
+      }
+      held.push_back(std::move(made));
     }
-    greeter_ = std::move(made);
+    sources_ = std::move(held);
     return ok_status();
   });
 }
@@ -214,7 +218,8 @@ Status EspEnd::open_greeter() {
 bool EspEnd::greet(const Ip& host) {
   constexpr std::array<uint8_t, 8> kNoVni{};
   vxlan::SocketAddress to = vxlan::SocketAddress::of({host, vxlan::kEspPort});
-  return sendto(greeter_.get(), kNoVni.data(), kNoVni.size(), MSG_DONTWAIT, to.get(), to.size) >= 0;
+  return !sources_.empty() && sendto(sources_.front().get(), kNoVni.data(), kNoVni.size(),
+                                     MSG_DONTWAIT, to.get(), to.size) >= 0;
 }
 
 std::vector<Error> EspEnd::find_problems() {

@@ -70,7 +70,7 @@ class EspEnd final : public vxlan::EspKeeper {
   void forget_lost(const vxlan::EspSeen& seen);
   void count(const vxlan::EspSeen& seen);
   void forget(uint32_t index);
-  Status open_greeter();
+  Status hold_source_ports();
   bool greet(const Ip& host);
 
   const vxlan::NamespaceFd& host_;
@@ -85,8 +85,8 @@ class EspEnd final : public vxlan::EspKeeper {
   std::map<uint32_t, Given> given_;      // by session
   std::map<uint32_t, Packets> packets_;  // at the last look
   std::map<TunnelKey, Host> hosts_;
-  std::optional<Error> refused_;  // the last keys, by the kernel
-  UniqueFd greeter_;
+  std::optional<Error> refused_;   // the last keys, by the kernel
+  std::vector<UniqueFd> sources_;  // hold the source ports; greetings leave by the first
   std::optional<vxlan::NetfilterSocket> filter_;
   uint64_t replayed_ = 0;
   uint64_t forged_ = 0;
