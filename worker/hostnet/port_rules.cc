@@ -42,7 +42,8 @@ void PortRules::want(const EndpointId& id, PublishedPorts ports) {
 Result<size_t> PortRules::apply(const vxlan::NamespaceFd& host, bool check, bool bridges_too) {
   size_t ops = 0;
   const bool changed = !before_.empty();
-  if (!known_ || is_needed() == listing_.empty()) {
+  const bool stands = !listing_.empty();
+  if (!known_ || stands != is_needed()) {
     known_ = false;
     listing_.clear();
     // A host that never had a bridge is left alone.
