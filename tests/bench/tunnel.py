@@ -1,6 +1,6 @@
-"""The encrypted tunnel beside plain VXLAN, and wireguard-go where it is installed: between the same
-two hosts, endpoints behind a bridge as in an overlay. Also while the underlay loses one packet in a
-hundred, and with datagrams of 1,400 bytes. No lab: nothing of the daemon is in these paths."""
+"""An encrypted overlay between two hosts of the lab, beside a clear one, a VXLAN built by hand, and
+wireguard-go where it is installed. Also while the underlay loses one packet in a hundred, and with
+datagrams of 1,400 bytes."""
 
 import contextlib
 import json
@@ -9,88 +9,22 @@ import re
 import shutil
 import subprocess
 
-from measure import (CLIENT_CPU, Place, Series, go_first, ratio, run, say, servers, tcp_gbps,
+import handmade
+from measure import (CLIENT_CPU, Place, Series, ratio, run, say, servers, tcp_gbps,
                      tcp_latency_us, verdict_row)
 
-PORT, VNI = 7947, 77
-FABRIC = "shoalb-fabric"
-# The largest super-frame whose records fit into one datagram: more would go in two. The kernel
-# keeps 321 bytes of it for headers.
-GSO = 45 * 1378 + 321
+FABRIC = "shoal-fabric"
+UNDERLAY = {1: "192.168.90.11", 2: "192.168.90.12"}
+PLAIN = ("hand-built VXLAN", "clear overlay")
 UDP_PRECISION, UDP_LEAST = 0.15, 1e6  # where the search for a rate ends: a part of it; bit/s
 
 
-def ip(*words, check=True):
-    run("ip", *" ".join(words).split(), check=check)
+def ip(*words):
+    run("ip", *" ".join(words).split())
 
 
 def host(number):
-    return f"shoalb-h{number}"
-
-
-def remove(kinds):
-    for number in (1, 2):
-        for name in (host(number), *(f"shoalb-{kind}{number}{part}"
-                                     for kind in kinds for part in ("ov", "ep"))):
-            ip("netns del", name, check=False)
-    ip("netns del", FABRIC, check=False)
-
-
-def build_hosts():
-    ip("netns add", FABRIC)
-    ip("-n", FABRIC, "link add fab type bridge mcast_snooping 0")
-    ip("-n", FABRIC, "link set fab mtu 9000 up")
-    for number in (1, 2):
-        ip("netns add", host(number))
-        ip("-n", FABRIC, f"link add p{number} type veth peer name eth0 netns", host(number))
-        ip("-n", FABRIC, f"link set p{number} master fab mtu 1500 up")
-        ip("-n", host(number), f"addr add 192.168.90.{number}/24 dev eth0")
-        ip("-n", host(number), "link set eth0 up")
-
-
-def build_endpoint(kind, number, subnet, mtu):
-    """A namespace behind the bridge of its overlay's; what joins the hosts comes later."""
-    overlay, endpoint = f"shoalb-{kind}{number}ov", f"shoalb-{kind}{number}ep"
-    ip("netns add", overlay)
-    ip("netns add", endpoint)
-    ip("-n", overlay, "link add br0 type bridge mcast_snooping 0")
-    ip("-n", overlay, "link add ep type veth peer name eth0 netns", endpoint)
-    ip("-n", overlay, f"link set ep master br0 mtu {mtu} up")
-    ip("-n", overlay, f"link set br0 mtu {mtu} up")
-    ip("-n", endpoint, f"link set eth0 address 02:00:00:00:77:0{number} mtu {mtu} up")
-    ip("-n", endpoint, f"addr add {subnet}.{number}/24 dev eth0")
-    ip("-n", endpoint, "link set lo up")
-    return overlay, Place(["nsenter", f"--net=/run/netns/{endpoint}"], f"{subnet}.{number}")
-
-
-def vxlan():
-    places = []
-    for number in (1, 2):
-        overlay, place = build_endpoint("vx", number, "10.77.0", 1450)
-        ip("-n", host(number), f"link add vx0 type vxlan id {VNI} local 192.168.90.{number}",
-           f"remote 192.168.90.{3 - number} dstport 4789 nolearning")
-        ip("-n", host(number), "link set vx0 netns", overlay)
-        ip("-n", overlay, "link set vx0 master br0 mtu 1450 up")
-        places.append(place)
-    return places
-
-
-def tunnel(stack, program, lanes):
-    places = []
-    for number in (1, 2):
-        overlay, place = build_endpoint("tu", number, "10.78.0", 1430)
-        node = subprocess.Popen(
-            [program, str(number), f"/run/netns/{host(number)}", f"192.168.90.{number}:{PORT}",
-             f"192.168.90.{3 - number}:{PORT}", f"/run/netns/{overlay}", "tap0", str(lanes)],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        stack.callback(lambda node=node: say(node.communicate(timeout=10)[0].strip()))
-        if node.stdout.readline().strip() != "ready":
-            raise RuntimeError("the tunnel did not start")
-        go_first(node.pid)  # as plain VXLAN does, which is computed within client and server
-        ip("-n", overlay, "link set tap0 master br0")
-        ip("-n", f"shoalb-tu{number}ep", f"link set eth0 gso_max_size {GSO}")
-        places.append(place)
-    return places
+    return f"shoal-h{number}"
 
 
 def wireguard(stack):
@@ -112,7 +46,7 @@ def wireguard(stack):
         # Not put first: beside a client that sends all it can, nothing else would get through.
         subprocess.run([*enter, "wg", "set", name, "private-key", "/dev/stdin",
                         "listen-port", "51820", "peer", public[2 - number], "allowed-ips",
-                        "10.79.0.0/24", "endpoint", f"192.168.90.{3 - number}:51820"],
+                        "10.79.0.0/24", "endpoint", f"{UNDERLAY[3 - number]}:51820"],
                        input=keys[number - 1], text=True, check=True)
         ip("-n", host(number), f"addr add 10.79.0.{number}/24 dev {name}")
         ip("-n", host(number), f"link set {name} mtu 1420 up")
@@ -182,10 +116,11 @@ def report(what, series, bar, wireguard_bar=None):
     elif theirs:
         yield (f"| {what} | {series['tunnel'].text()} | wireguard-go {theirs.text()} "
                f"| {ratio(series['tunnel'], theirs)[0]:.1f} | | |")
-    middle, low, high = ratio(series["tunnel"], series["vxlan"])
-    yield (f"| {what} | {series['tunnel'].text()} | plain VXLAN {series['vxlan'].text()} "
-           f"| {middle:.3f} ({low:.3f} to {high:.3f}) | >= {bar} "
-           f"| {'met' if middle >= bar else 'MISSED'} |")
+    for name in PLAIN:
+        middle, low, high = ratio(series["tunnel"], series[name])
+        yield (f"| {what} | {series['tunnel'].text()} | {name} {series[name].text()} "
+               f"| {middle:.3f} ({low:.3f} to {high:.3f}) | >= {bar} "
+               f"| {'met' if middle >= bar else 'MISSED'} |")
 
 
 def peers(program):
@@ -203,13 +138,11 @@ def peers(program):
            f"| {'met' if idle < 1 else 'MISSED'} |")
 
 
-def measure(options, program):
-    kinds = ("vx", "tu")
-    remove(kinds)
+def measure(options, encrypted, clear):
+    """Lines of a table. `encrypted` and `clear`: an endpoint on each host, of such an overlay."""
     with contextlib.ExitStack() as stack:
-        stack.callback(remove, kinds)
-        build_hosts()
-        systems = {"vxlan": vxlan(), "tunnel": tunnel(stack, program, os.cpu_count())}
+        by_hand = stack.enter_context(handmade.overlay(UNDERLAY))
+        systems = {"tunnel": encrypted, **dict(zip(PLAIN, (by_hand, clear)))}
         if shutil.which("wireguard-go") and shutil.which("wg"):
             systems["wireguard-go"] = wireguard(stack)
         for _, server in systems.values():
@@ -220,11 +153,10 @@ def measure(options, program):
                  "|---|---|---|---|---|---|"]
         lines += report("TCP, one stream", rounds(options, systems, tcp_gbps), 0.42, 12)
         lines += report("UDP, 1,400 B, none lost", rounds(
-            options, {name: systems[name] for name in ("vxlan", "tunnel")}, udp_gbps), 0.3)
+            options, {name: systems[name] for name in ("tunnel", *PLAIN)}, udp_gbps), 0.3)
         # A rate, so that more is better here too.
         lines += report("TCP, request and response",
                         rounds(options, systems, rate_khz, "kHz"), 0.67)
         with loss():
             lines += report("TCP, 1 % of packets lost", rounds(options, systems, tcp_gbps), 0.4)
-    lines += peers(os.path.join(os.path.dirname(program), "tunnel_peers"))
-    return "\n".join(lines) + "\n"
+    return lines
