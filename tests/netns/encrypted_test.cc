@@ -200,7 +200,12 @@ TEST_F(EncryptedTest, ABarrierThatDoesNotStayIsNone) {
     (void)vxlan::run_in_namespace(lab_.space("h1"), [&]() -> Status {
       nft_ctx* const rules = nft_ctx_new(NFT_CTX_DEFAULT);
       nft_ctx_buffer_error(rules);
-      while (!over) nft_run_cmd_from_buffer(rules, "delete table inet shoal-encrypted");
+      // At changing paces: who is always at once is noticed by the writing, before the look after
+      // it.
+      for (int turn = 0; !over; ++turn) {
+        nft_run_cmd_from_buffer(rules, "delete table inet shoal-encrypted");
+        std::this_thread::sleep_for(std::chrono::microseconds(50 << (turn % 7)));
+      }
       nft_ctx_free(rules);
       return ok_status();
     }).ok();

@@ -135,7 +135,7 @@ TEST_F(Endpoints, AnInterfaceHasItsSettingsAndNoOtherDoes) {
   EXPECT_EQ(sysctl("net.ipv6.conf.eth0.accept_ra"), "2\n");
   plane_.reset();
   start();
-  EXPECT_LE(apply(1).ops, 1U) << "the table is replaced by its like";
+  EXPECT_LE(apply(1).ops, 2U) << "both tables, of bridges and of ports, are replaced by their like";
 }
 
 TEST_F(Endpoints, ASettingThatTheKernelHasNotIsTheEndpointsError) {
@@ -180,7 +180,7 @@ TEST_F(Endpoints, LinkLocalAddressesAnswerAndArePutBack) {
   EXPECT_TRUE(eventually(answers));
   plane_.reset();
   start();
-  EXPECT_LE(apply(1).ops, 1U) << "a start finds nothing to do but the table";
+  EXPECT_LE(apply(1).ops, 2U) << "a start finds nothing to do but the two tables";
 }
 
 }  // namespace
