@@ -48,8 +48,14 @@ void Node::fill_status(control::StatusResponse& out) const {
     counters["local_endpoints"] = local_view_->endpoints({}).size();
     add_dns(counters, host_view_->dns_counters());
   }
+  if (view_) {
+    out.set_cluster_id(view_->cluster.str());
+    out.mutable_node()->set_id(view_->node.str());
+  }
   if (worker_view_ == nullptr) {
-    out.set_membership(control::StatusResponse::INACTIVE);
+    // Who leaves has an identity until all is cleared away.
+    out.set_membership(view_ ? control::StatusResponse::PENDING
+                             : control::StatusResponse::INACTIVE);
     return;
   }
   const worker::Worker& worker = worker_view_->worker();
@@ -60,9 +66,6 @@ void Node::fill_status(control::StatusResponse& out) const {
     out.set_cluster_id(snapshot.cluster->cluster_id.str());
     *out.mutable_node() = manager::wire::to_wire(snapshot.cluster->node);
     out.set_encrypt_by_default(snapshot.cluster->encrypt_by_default);
-  } else if (view_) {
-    out.set_cluster_id(view_->cluster.str());
-    out.mutable_node()->set_id(view_->node.str());
   }
   fill_managers(out);
   for (const gossip::MemberInfo& member : snapshot.members) {
