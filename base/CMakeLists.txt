@@ -5,7 +5,7 @@ shoal_library(base_compress PURE SOURCES codec/compress.cc DEPS base_types base_
 shoal_library(base_crypto PURE SOURCES crypto/crypto.cc crypto/sealer.cc DEPS base_types base_codec shoal_sodium)
 shoal_library(base_ports PURE DEPS base_types)
 shoal_library(base_runtime SHELL
-  SOURCES runtime/log.cc runtime/strand.cc runtime/files.cc runtime/pace.cc runtime/real_time.cc runtime/system_ports.cc
+  SOURCES runtime/crew.cc runtime/log.cc runtime/strand.cc runtime/files.cc runtime/pace.cc runtime/real_time.cc runtime/system_ports.cc
   DEPS base_types base_ports base_crypto Boost::headers spdlog::spdlog fmt::fmt Threads::Threads)
 shoal_library(base_prompt SHELL SOURCES runtime/prompt.cc DEPS base_types)
 shoal_library(base_rpc SHELL SOURCES rpc/callback_threads.cc rpc/status.cc DEPS base_types shoal_grpc)
@@ -15,7 +15,7 @@ shoal_library(base_listener SHELL SOURCES rpc/listener.cc DEPS base_types base_r
 shoal_test(base_test
   SOURCES types/result_test.cc types/ip_test.cc types/id_test.cc types/deadlines_test.cc types/window_test.cc codec/bytes_test.cc
           codec/text_test.cc codec/json_test.cc codec/nearest_test.cc codec/compress_test.cc codec/call_frame_test.cc crypto/crypto_test.cc crypto/sealer_test.cc runtime/files_test.cc
-          runtime/pace_test.cc runtime/real_time_test.cc runtime/strand_test.cc
+          runtime/crew_test.cc runtime/pace_test.cc runtime/real_time_test.cc runtime/strand_test.cc
   DEPS base_types base_codec base_json base_compress base_crypto base_runtime)
 shoal_test(base_plain_calls_test SOURCES rpc/plain_calls_test.cc DEPS base_plain_calls)
 shoal_test(base_rpc_test SOURCES rpc/callback_threads_test.cc rpc/status_test.cc DEPS base_rpc)

@@ -1,4 +1,4 @@
-shoal_library(cli_render PURE SOURCES render/value.cc render/render.cc DEPS base_types)
+shoal_library(cli_render PURE SOURCES render/render.cc DEPS api_value)
 # Not PURE: CLI11, which it is made of, can read files and the environment (we never ask it to).
 shoal_library(cli_commands SHELL SOURCES commands/parse.cc commands/completion.cc commands/duration.cc
           commands/endpoint_flags.cc commands/until.cc
@@ -6,14 +6,14 @@ shoal_library(cli_commands SHELL SOURCES commands/parse.cc commands/completion.c
   ALONE commands/service_parse.cc commands/volume_parse.cc commands/file_parse.cc DEPS base_types)
 target_compile_definitions(cli_commands PRIVATE SHOAL_VERSION="${PROJECT_VERSION}")
 shoal_library(cli_client SHELL
-  SOURCES client/client.cc client/call.cc client/view.cc client/endpoint_spec.cc client/network_commands.cc client/network_filter.cc
+  SOURCES client/client.cc client/call.cc client/endpoint_spec.cc client/network_commands.cc client/network_filter.cc
           client/network_spec.cc client/raft_view.cc
           client/backup_file.cc client/execute.cc client/exit_code.cc
-  ALONE client/container_spec.cc client/container_commands.cc client/container_view.cc client/session.cc
-        client/service_spec.cc client/service_ports.cc client/service_view.cc client/service_progress.cc
+  ALONE client/container_spec.cc client/container_commands.cc client/session.cc
+        client/service_spec.cc client/service_ports.cc client/service_progress.cc
         client/service_commands.cc client/service_log.cc client/volume_commands.cc client/file_commands.cc
         client/file_uses.cc client/filters.cc
-  DEPS base_types base_codec base_prompt cli_commands cli_render proto_control_messages proto_containers_messages)
+  DEPS base_types base_codec base_prompt api_view cli_commands cli_render proto_control_messages proto_containers_messages)
 shoal_executable(shoal SOURCES main.cc DEPS cli_client)
 # Half of what is left of its start would be the dynamic linker's.
 if(NOT SHOAL_SANITIZE)

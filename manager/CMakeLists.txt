@@ -1,34 +1,23 @@
-shoal_library(manager_model PURE SOURCES model/services.cc ALONE model/version.cc DEPS base_types)
-
 shoal_library(manager_token PURE SOURCES security/token.cc DEPS base_types base_codec base_crypto)
-shoal_library(manager_policy PURE SOURCES security/policy.cc DEPS base_types manager_model)
-shoal_library(manager_x509 SHELL SOURCES security/x509.cc DEPS base_types manager_model OpenSSL::Crypto)
-shoal_library(manager_credentials SHELL SOURCES security/credentials.cc
-  DEPS base_types base_rpc manager_policy manager_x509 shoal_grpc)
 shoal_library(manager_tls_contexts SHELL SOURCES security/tls_contexts.cc
-  DEPS manager_credentials manager_x509 base_runtime base_ports Boost::headers OpenSSL::SSL OpenSSL::Crypto)
+  DEPS model_credentials model_x509 base_runtime base_ports Boost::headers OpenSSL::SSL OpenSSL::Crypto)
 shoal_library(manager_data_key SHELL SOURCES security/data_key.cc
   DEPS base_types base_codec base_crypto base_runtime shoal_sodium)
 shoal_test(manager_security_test
   SOURCES security/data_key_test.cc security/token_test.cc security/x509_test.cc security/credentials_test.cc security/tls_contexts_test.cc
-  DEPS manager_data_key manager_token manager_policy manager_x509 manager_credentials manager_tls_contexts base_runtime proto_ca)
-shoal_library(manager_allocator PURE
-  SOURCES allocator/interval_set.cc allocator/subnet_index.cc allocator/subnet_plan.cc
-          allocator/vni_pool.cc
-  ALONE allocator/address_space.cc
-  DEPS manager_model base_types base_ports)
-shoal_library(manager_rules PURE SOURCES rules/rules.cc rules/service_rules.cc ALONE rules/file_rules.cc DEPS manager_allocator manager_model base_types)
+  DEPS manager_data_key manager_token model_policy model_x509 model_credentials manager_tls_contexts base_runtime proto_ca)
+shoal_library(manager_allocator PURE SOURCES allocator/vni_pool.cc DEPS model_ipam)
 shoal_library(manager_store PURE
   SOURCES store/store.cc store/commit.cc store/reads.cc store/plan_network.cc store/plan_endpoint.cc
           store/plan_node.cc store/plan_cluster.cc store/refound.cc store/requests.cc
           store/plan_service.cc store/task_changes.cc
   ALONE store/plan_file.cc
-  DEPS manager_rules manager_allocator manager_model base_ports base_types)
+  DEPS model_rules manager_allocator model base_ports base_types)
 shoal_library(manager_scheduler PURE SOURCES scheduler/constraint.cc ALONE scheduler/scheduler.cc
-  DEPS manager_rules manager_model base_types)
+  DEPS model_rules model base_types)
 shoal_library(manager_orchestrator PURE
   SOURCES orchestrator/plan_tasks.cc orchestrator/plan_update.cc ALONE orchestrator/orchestrator.cc
-  DEPS manager_scheduler manager_store manager_model base_ports base_types)
+  DEPS manager_scheduler manager_store model base_ports base_types)
 shoal_test(manager_services_test
   SOURCES scheduler/constraint_test.cc ALONE scheduler/scheduler_test.cc orchestrator/plan_tasks_test.cc
         orchestrator/orchestrator_test.cc store/service_test.cc
@@ -42,17 +31,15 @@ shoal_library(manager_control PURE
   DEPS base_crypto base_codec manager_scheduler manager_store base_ports base_types)
 
 shoal_library(manager_wire SHELL
-  SOURCES wire/common_wire.cc wire/network_wire.cc wire/node_wire.cc wire/object_wire.cc wire/service_wire.cc
+  SOURCES wire/object_wire.cc
   ALONE wire/store_wire.cc wire/command_wire.cc
-  DEPS manager_model proto_common proto_services proto_store)
+  DEPS model_wire proto_store)
 shoal_test(manager_wire_test SOURCES wire/wire_test.cc DEPS manager_wire manager_store)
-shoal_library(manager_service_messages SHELL SOURCES dispatcher/service_messages.cc
-  DEPS manager_wire manager_model proto_dispatch)
 shoal_library(manager_dispatcher PURE
   SOURCES dispatcher/dispatcher.cc dispatcher/assignments.cc dispatcher/services.cc
           dispatcher/service_views.cc dispatcher/stop_gate.cc dispatcher/task_reports.cc
   ALONE dispatcher/log_book.cc
-  DEPS manager_store manager_model base_ports base_types)
+  DEPS manager_store model base_ports base_types)
 shoal_library(manager_tables SHELL SOURCES tables/tables.cc tables/tables_writer.cc tables/state_machine.cc
   DEPS manager_wire manager_store raft_driver raft_rocksdb_options base_types base_crypto base_runtime)
 shoal_test(manager_tables_test SOURCES tables/tables_test.cc
@@ -62,12 +49,8 @@ shoal_test(manager_dispatcher_test SOURCES dispatcher/dispatcher_test.cc dispatc
           dispatcher/services_test.cc dispatcher/stop_gate_test.cc
   ALONE dispatcher/log_book_test.cc dispatcher/files_test.cc
   DEPS manager_dispatcher manager_control)
-shoal_test(manager_allocator_test
-  SOURCES allocator/interval_set_test.cc allocator/subnet_index_test.cc allocator/vni_pool_test.cc
-  ALONE allocator/address_space_test.cc allocator/subnet_plan_test.cc
-  DEPS manager_allocator)
 shoal_test(manager_store_test
-  SOURCES rules/rules_test.cc store/network_test.cc store/endpoint_test.cc store/node_test.cc store/reads_test.cc
+  SOURCES allocator/vni_pool_test.cc store/network_test.cc store/endpoint_test.cc store/node_test.cc store/reads_test.cc
           store/refound_test.cc store/requests_test.cc
   ALONE store/file_test.cc
   DEPS manager_store)
@@ -80,12 +63,12 @@ shoal_library(manager_api SHELL
           api/raft_members.cc api/raft_status.cc
           api/ca_service.cc api/membership_service.cc
   ALONE api/service_calls.cc api/log_calls.cc api/log_stream.cc api/file_calls.cc
-  DEPS manager_control manager_store manager_wire manager_data_key manager_token manager_policy manager_x509 manager_credentials
+  DEPS manager_control manager_store manager_wire manager_data_key manager_token model_policy model_x509 model_credentials
        raft_driver base_runtime base_rpc base_crypto proto_control proto_ca)
 shoal_library(manager_dispatcher_server SHELL
   SOURCES dispatcher/wire.cc dispatcher/session_stream.cc dispatcher/server.cc
   ALONE dispatcher/log_broker.cc
-  DEPS manager_dispatcher manager_api manager_service_messages manager_wire proto_dispatch)
+  DEPS manager_dispatcher manager_api model_service_messages manager_wire proto_dispatch)
 shoal_library(manager_manager SHELL
   SOURCES manager.cc manager_impl.cc manager_raft.cc manager_refound.cc manager_status.cc joiner.cc
           raft_guard.cc raft_member_file.cc orchestrator_loop.cc
@@ -93,4 +76,4 @@ shoal_library(manager_manager SHELL
 shoal_test(manager_api_test SOURCES api/replica_test.cc api/leader_calls_test.cc
   ALONE api/call_stream_test.cc
   DEPS manager_api)
-shoal_test(manager_manager_test SOURCES manager_test.cc services_test.cc refound_test.cc raft_guard_test.cc DEPS manager_manager base_listener manager_token manager_x509 TIMEOUT 120)
+shoal_test(manager_manager_test SOURCES manager_test.cc services_test.cc refound_test.cc raft_guard_test.cc DEPS manager_manager base_listener manager_token model_x509 TIMEOUT 120)

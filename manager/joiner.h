@@ -14,7 +14,7 @@
 
 #include "base/runtime/strand.h"
 #include "manager/raft_member_file.h"
-#include "manager/security/credentials.h"
+#include "model/security/credentials.h"
 #include "proto/ca.grpc.pb.h"
 
 namespace shoal::manager {

@@ -32,8 +32,8 @@
 #include "base/types/result.h"
 #include "manager/api/cluster_call.h"
 #include "manager/dispatcher/life_signs.h"
-#include "manager/model/command.h"
-#include "manager/security/credentials.h"
+#include "model/command.h"
+#include "model/security/credentials.h"
 
 namespace shoal::manager {
 

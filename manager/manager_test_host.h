@@ -18,7 +18,7 @@
 #include "base/runtime/system_ports.h"
 #include "manager/api/cluster_service.h"
 #include "manager/manager.h"
-#include "manager/security/x509.h"
+#include "model/security/x509.h"
 #include "proto/ca.grpc.pb.h"
 #include "proto/dispatch.grpc.pb.h"
 #include "raft/transport/link.h"

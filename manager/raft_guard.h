@@ -18,9 +18,9 @@
 #include <unordered_set>
 #include <vector>
 
-#include "manager/model/command.h"
-#include "manager/security/policy.h"
 #include "manager/store/store.h"
+#include "model/command.h"
+#include "model/security/policy.h"
 
 namespace shoal::manager {
 

@@ -4,9 +4,9 @@ shoal_library(node_config PURE SOURCES config/config.cc config/default_bridge.cc
 shoal_library(node_config_file SHELL SOURCES config/syntax.cc config/load.cc
   DEPS node_config base_json base_types base_runtime Boost::headers)
 shoal_library(node_identity SHELL SOURCES identity.cc tunnel_key.cc
-  DEPS base_types base_codec base_crypto base_ports base_runtime worker_persist manager_credentials)
+  DEPS base_types base_codec base_crypto base_ports base_runtime worker_persist model_credentials)
 shoal_library(node_host SHELL SOURCES host.cc certificates.cc
-  DEPS node_addresses manager_wire manager_credentials manager_x509 manager_token worker_client vxlan_netlink proto_ca base_rpc)
+  DEPS node_addresses manager_wire model_credentials model_x509 manager_token worker_client vxlan_netlink proto_ca base_rpc)
 target_compile_definitions(node_host PRIVATE SHOAL_VERSION="${PROJECT_VERSION}")
 shoal_library(node_node SHELL
   SOURCES ingress_part.cc node.cc node_attach.cc node_init.cc node_lock.cc node_status.cc worker_part.cc

@@ -6,8 +6,8 @@
 #include <mutex>
 
 #include "manager/security/token.h"
-#include "manager/security/x509.h"
-#include "manager/wire/common_wire.h"
+#include "model/security/x509.h"
+#include "model/wire/common_wire.h"
 #include "proto/ca.grpc.pb.h"
 #include "worker/session/stream.h"
 

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "base/ports/ports.h"
-#include "manager/model/objects.h"
-#include "manager/security/credentials.h"
+#include "model/objects.h"
+#include "model/security/credentials.h"
 
 namespace shoal::node {
 

@@ -5,7 +5,7 @@
 #include "manager/api/log_stream.h"
 #include "manager/control/encryption.h"
 #include "manager/security/data_key.h"
-#include "manager/wire/common_wire.h"
+#include "model/wire/common_wire.h"
 #include "node/local_router.h"
 #include "proto/control.pb.h"
 

@@ -7,8 +7,8 @@
 #include "base/runtime/strand.h"
 #include "manager/api/cluster_call.h"
 #include "manager/manager.h"
-#include "worker/local/local_networks.h"
-#include "worker/worker.h"
+#include "worker/host/local/local_networks.h"
+#include "worker/overlay/worker.h"
 
 namespace shoal::node {
 

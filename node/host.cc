@@ -15,8 +15,8 @@
 #include <memory>
 #include <set>
 
-#include "manager/model/command.h"
 #include "manager/scheduler/scheduler.h"
+#include "model/command.h"
 #include "vxlan/netlink/dump.h"
 
 namespace shoal::node {

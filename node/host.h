@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/types/result.h"
-#include "manager/model/objects.h"
+#include "model/objects.h"
 #include "node/addresses.h"
 
 namespace shoal::node {

@@ -7,7 +7,7 @@
 #include "base/runtime/log.h"
 #include "base/types/check.h"
 #include "node/config/default_bridge.h"
-#include "worker/attach/host_route_watch.h"
+#include "worker/overlay/attach/host_route_watch.h"
 
 namespace shoal::node {
 namespace {

@@ -9,11 +9,11 @@
 
 #include "node/config/config.h"
 #include "node/paths.h"
-#include "worker/adapters.h"
-#include "worker/local/adapters.h"
-#include "worker/local/local_networks.h"
-#include "worker/local/plugin_shell.h"
-#include "worker/shared_resolvers.h"
+#include "worker/host/local/adapters.h"
+#include "worker/host/local/local_networks.h"
+#include "worker/host/local/plugin_shell.h"
+#include "worker/overlay/adapters.h"
+#include "worker/sandbox/shared_resolvers.h"
 
 namespace shoal::node {
 

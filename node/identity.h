@@ -1,17 +1,18 @@
 // Identity: who this node is, on disk.
 //
-// <state dir>/node.state, a frame (worker/state/frame.h), is the truth and the commit point of init
-// and join: a host that has it is a node. The PEM files beside it (node.crt, node.key, root.crt)
-// are written from it for gRPC, which follows them; they may be lost or half renewed without harm.
+// <state dir>/node.state, a frame (worker/sandbox/state/frame.h), is the truth and the commit point
+// of init and join: a host that has it is a node. The PEM files beside it (node.crt, node.key,
+// root.crt) are written from it for gRPC, which follows them; they may be lost or half renewed
+// without harm.
 #pragma once
 
 #include <string>
 #include <vector>
 
 #include "base/codec/bytes.h"
-#include "manager/model/objects.h"
-#include "manager/security/credentials.h"
-#include "worker/state/frame.h"
+#include "model/objects.h"
+#include "model/security/credentials.h"
+#include "worker/sandbox/state/frame.h"
 
 namespace shoal::node {
 

@@ -1,5 +1,5 @@
 // IngressPart: what an active node does for the ports that services publish, put together:
-// decisions (worker/ingress/ingress.h) and the plane that keeps them.
+// decisions (worker/service/ingress/ingress.h) and the plane that keeps them.
 //
 // Thread rule: start() and the destructor block and are not called on the strand; the rest is on
 // the strand. The kernel keeps what it has when this goes.
@@ -13,9 +13,9 @@
 
 #include "base/runtime/strand.h"
 #include "node/paths.h"
-#include "worker/ingress/ingress.h"
-#include "worker/ingress/ingress_plane.h"
-#include "worker/worker.h"
+#include "worker/overlay/worker.h"
+#include "worker/service/ingress/ingress.h"
+#include "worker/service/ingress/ingress_plane.h"
 
 namespace shoal::node {
 

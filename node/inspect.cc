@@ -12,11 +12,11 @@
 
 #include "manager/raft_member_file.h"
 #include "manager/security/data_key.h"
-#include "manager/security/x509.h"
 #include "manager/state_layout.h"
 #include "manager/store/store.h"
 #include "manager/tables/tables.h"
 #include "manager/wire/store_wire.h"
+#include "model/security/x509.h"
 #include "node/identity.h"
 #include "node/inspect_local.h"
 #include "node/paths.h"

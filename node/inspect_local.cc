@@ -2,9 +2,9 @@
 
 #include <filesystem>
 
-#include "worker/local/adapters.h"
-#include "worker/local/book.h"
-#include "worker/local/plugin_shell.h"
+#include "worker/host/local/adapters.h"
+#include "worker/host/local/book.h"
+#include "worker/host/local/plugin_shell.h"
 
 namespace shoal::node {
 namespace {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "manager/dispatcher/life_signs.h"
-#include "worker/worker.h"
+#include "worker/overlay/worker.h"
 
 namespace shoal::node {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "manager/wire/common_wire.h"
+#include "model/wire/common_wire.h"
 #include "proto/control.pb.h"
 
 namespace shoal::node {

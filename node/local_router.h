@@ -1,11 +1,11 @@
 // Which calls of control.Cluster are about this host's own networks, and their answers. Translation
-// only: worker/local decides. On the strand.
+// only: worker/host/local decides. On the strand.
 #pragma once
 
 #include <memory>
 
 #include "manager/api/cluster_call.h"
-#include "worker/local/local_networks.h"
+#include "worker/host/local/local_networks.h"
 
 namespace shoal::node {
 

@@ -21,7 +21,7 @@
 #include "node/container_service.h"
 #include "node/local_service.h"
 #include "node/options.h"
-#include "worker/attach/probe.h"
+#include "worker/overlay/attach/probe.h"
 
 namespace shoal::node {
 namespace {

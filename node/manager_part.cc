@@ -14,7 +14,7 @@ namespace {
 
 constexpr int kMaxMessageBytes = 16 << 20;
 constexpr int kStreamWindowBytes = 1 << 20;
-// Pings of clients (manager/security/credentials.cc) come every minute; they are not abuse.
+// Pings of clients (model/security/credentials.cc) come every minute; they are not abuse.
 constexpr int kMinPingIntervalMs = 1'000;
 // What the cluster port may hold for messages under way.
 constexpr size_t kMemoryQuota = 64U << 20;
@@ -55,7 +55,7 @@ Status ManagerPart::serve(const HostPort& listen, const manager::IdentityFiles& 
       manager::server_credentials(files));
   builder.AddChannelArgument(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS,
                              kMinPingIntervalMs);
-  // As the clients' (manager/security/credentials.cc).
+  // As the clients' (model/security/credentials.cc).
   builder.AddChannelArgument(GRPC_ARG_HTTP2_BDP_PROBE, 0);
   builder.AddChannelArgument(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, kStreamWindowBytes);
   builder.AddChannelArgument(GRPC_ARG_ENABLE_CHANNELZ, 0);  // counts every call, for nobody

@@ -2,10 +2,10 @@
 #include <algorithm>
 
 #include "manager/security/data_key.h"
-#include "manager/wire/common_wire.h"
+#include "model/wire/common_wire.h"
 #include "node/node.h"
-#include "worker/drivers/endpoint_options.h"
-#include "worker/sandboxes.h"
+#include "worker/host/drivers/endpoint_options.h"
+#include "worker/sandbox/sandboxes.h"
 
 namespace shoal::node {
 namespace {

@@ -3,15 +3,15 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
-#include "manager/allocator/subnet_plan.h"
-#include "manager/rules/rules.h"
 #include "manager/security/data_key.h"
 #include "manager/security/token.h"
-#include "manager/security/x509.h"
-#include "manager/wire/common_wire.h"
+#include "model/ipam/subnet_plan.h"
+#include "model/rules/rules.h"
+#include "model/security/x509.h"
+#include "model/wire/common_wire.h"
 #include "node/host.h"
 #include "node/node.h"
-#include "worker/attach/data_path_port.h"
+#include "worker/overlay/attach/data_path_port.h"
 
 namespace shoal::node {
 namespace {

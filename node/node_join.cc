@@ -4,7 +4,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "manager/security/token.h"
-#include "manager/wire/common_wire.h"
+#include "model/wire/common_wire.h"
 #include "node/certificates.h"
 #include "node/host.h"
 #include "node/node.h"

@@ -5,9 +5,9 @@
 #include "base/runtime/log.h"
 #include "manager/backup/backup.h"
 #include "manager/security/data_key.h"
-#include "manager/security/x509.h"
-#include "manager/wire/common_wire.h"
 #include "manager/wire/store_wire.h"
+#include "model/security/x509.h"
+#include "model/wire/common_wire.h"
 #include "node/host.h"
 #include "node/node.h"
 

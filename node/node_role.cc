@@ -3,7 +3,7 @@
 
 #include "base/runtime/log.h"
 #include "manager/security/data_key.h"
-#include "manager/security/x509.h"
+#include "model/security/x509.h"
 #include "node/certificates.h"
 #include "node/node.h"
 

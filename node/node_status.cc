@@ -1,6 +1,6 @@
 // status: what this node knows of itself and the cluster; see node.h.
 #include "manager/security/data_key.h"
-#include "manager/wire/common_wire.h"
+#include "model/wire/common_wire.h"
 #include "node/node.h"
 
 namespace shoal::node {

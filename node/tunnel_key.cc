@@ -4,7 +4,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
-#include "worker/state/frame.h"
+#include "worker/sandbox/state/frame.h"
 
 namespace shoal::node {
 namespace {

@@ -1,5 +1,5 @@
 // This node's identity in tunnels: the secret half of its X25519 key, in <state dir>/tunnel.key (a
-// frame, worker/state/frame.h). The others know the public half from the node's record.
+// frame, worker/sandbox/state/frame.h). The others know the public half from the node's record.
 //
 // It protects what is sent now and nothing that is stored, so a lost one costs no more than new
 // handshakes: another is made, and the managers tell it to all.

@@ -8,7 +8,7 @@
 #include "node/tunnel_key.h"
 #include "vxlan/crypt/noise.h"
 #include "vxlan/netlink/dump.h"
-#include "worker/balance/engine.h"
+#include "worker/service/balance/engine.h"
 
 namespace shoal::node {
 namespace {

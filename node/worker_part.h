@@ -16,12 +16,12 @@
 #include "node/identity.h"
 #include "node/ingress_part.h"
 #include "node/paths.h"
-#include "worker/adapters.h"
-#include "worker/attach/host_route_watch.h"
+#include "worker/overlay/adapters.h"
+#include "worker/overlay/attach/host_route_watch.h"
+#include "worker/overlay/worker.h"
 #include "worker/session/client.h"
 #include "worker/tasks/task_logs.h"
 #include "worker/tasks/task_runner.h"
-#include "worker/worker.h"
 
 namespace shoal::node {
 

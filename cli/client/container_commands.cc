@@ -10,9 +10,9 @@
 #include <cstring>
 #include <iostream>
 
+#include "api/view/container_view.h"
 #include "cli/client/container_methods.h"
 #include "cli/client/container_spec.h"
-#include "cli/client/container_view.h"
 #include "cli/client/session.h"
 #include "cli/commands/until.h"
 #include "cli/render/render.h"

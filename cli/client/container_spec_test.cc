@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "cli/client/container_view.h"
+#include "api/view/container_view.h"
 
 namespace shoal::cli {
 namespace {

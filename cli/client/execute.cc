@@ -3,6 +3,7 @@
 #include <iostream>
 #include <map>
 
+#include "api/view/view.h"
 #include "base/runtime/prompt.h"
 #include "base/types/time.h"
 #include "cli/client/backup_file.h"
@@ -13,7 +14,6 @@
 #include "cli/client/network_spec.h"
 #include "cli/client/raft_view.h"
 #include "cli/client/service_commands.h"
-#include "cli/client/view.h"
 #include "cli/client/volume_commands.h"
 #include "cli/render/render.h"
 

@@ -5,8 +5,8 @@
 #include <fstream>
 #include <iostream>
 
+#include "api/view/container_view.h"
 #include "base/codec/text.h"
-#include "cli/client/container_view.h"
 #include "cli/client/filters.h"
 #include "cli/render/render.h"
 

@@ -3,9 +3,9 @@
 
 #include <string>
 
+#include "api/view/value.h"
 #include "cli/client/client.h"
 #include "cli/commands/invocation.h"
-#include "cli/render/value.h"
 #include "proto/services.pb.h"
 
 namespace shoal::cli {

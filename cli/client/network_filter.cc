@@ -4,7 +4,7 @@
 #include <array>
 #include <string_view>
 
-#include "cli/client/view.h"
+#include "api/view/view.h"
 #include "cli/commands/until.h"
 
 namespace shoal::cli {

@@ -3,8 +3,8 @@
 
 #include <string>
 
+#include "api/view/value.h"
 #include "base/types/result.h"
-#include "cli/render/value.h"
 #include "proto/control.pb.h"
 
 namespace shoal::cli {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "api/view/service_view.h"
 #include "base/types/time.h"
-#include "cli/client/service_view.h"
 
 namespace shoal::cli {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <map>
 
-#include "cli/client/service_view.h"
+#include "api/view/service_view.h"
 
 namespace shoal::cli {
 namespace {

@@ -348,12 +348,6 @@ services::ServiceSpec new_service(const std::string& name, const std::string& mo
   return spec;
 }
 
-Result<containers::ContainerSpec> container_of(const services::TaskSpec& task) {
-  containers::ContainerSpec spec;
-  if (spec.ParseFromString(task.container())) return spec;
-  return data_loss("what its containers are cannot be read: was it made by another version?");
-}
-
 Status apply_flags(const ServiceFlags& flags, services::ServiceSpec& spec) {
   SHOAL_TRY(check_mode(flags, spec));
   services::TaskSpec& task = *spec.mutable_task();

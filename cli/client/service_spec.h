@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "api/view/service_view.h"
 #include "base/types/result.h"
 #include "cli/commands/service_commands.h"
 #include "proto/containers.pb.h"
@@ -19,8 +20,5 @@ Status apply_flags(const ServiceFlags& flags, services::ServiceSpec& spec);
 
 // "8080:80/udp", ranges, or "published=8080,target=80,protocol=udp,mode=host,ip=ADDRESS".
 Status add_ports(const std::string& text, google::protobuf::RepeatedPtrField<services::Port>& to);
-
-// What a task's container is beside image and networks.
-Result<containers::ContainerSpec> container_of(const services::TaskSpec& task);
 
 }  // namespace shoal::cli

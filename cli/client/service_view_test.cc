@@ -1,4 +1,4 @@
-#include "cli/client/service_view.h"
+#include "api/view/service_view.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "api/view/value.h"
 #include "base/types/result.h"
-#include "cli/render/value.h"
 
 namespace shoal::cli {
 

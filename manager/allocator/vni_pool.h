@@ -9,7 +9,7 @@
 
 #include "base/types/ip.h"
 #include "base/types/result.h"
-#include "manager/allocator/interval_set.h"
+#include "model/ipam/interval_set.h"
 
 namespace shoal::manager {
 

@@ -5,7 +5,7 @@
 #include "manager/api/call_context.h"
 #include "manager/control/commands.h"
 #include "manager/security/token.h"
-#include "manager/wire/common_wire.h"
+#include "model/wire/common_wire.h"
 
 namespace shoal::manager {
 namespace {

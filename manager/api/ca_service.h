@@ -17,7 +17,7 @@
 #include "base/types/rate_limit.h"
 #include "manager/api/leader_calls.h"
 #include "manager/api/replica.h"
-#include "manager/security/x509.h"
+#include "model/security/x509.h"
 #include "proto/ca.grpc.pb.h"
 
 namespace shoal::manager {

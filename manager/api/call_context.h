@@ -11,7 +11,7 @@
 
 #include "manager/api/cluster_service.h"
 #include "manager/api/replica.h"
-#include "manager/security/credentials.h"
+#include "model/security/credentials.h"
 
 namespace shoal::manager {
 

@@ -4,7 +4,7 @@
 #include "manager/control/encryption.h"
 #include "manager/control/queries.h"
 #include "manager/security/token.h"
-#include "manager/wire/common_wire.h"
+#include "model/wire/common_wire.h"
 #include "proto/control.grpc.pb.h"
 
 namespace shoal::manager {

@@ -1,7 +1,7 @@
 // Secrets and configs: made, removed and looked at; see cluster_api.h.
 #include "manager/api/cluster_api.h"
 #include "manager/control/files.h"
-#include "manager/wire/service_wire.h"
+#include "model/wire/service_wire.h"
 #include "proto/control.pb.h"
 
 namespace shoal::manager {

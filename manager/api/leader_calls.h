@@ -21,7 +21,7 @@
 
 #include "base/runtime/strand.h"
 #include "manager/api/replica.h"
-#include "manager/security/credentials.h"
+#include "model/security/credentials.h"
 
 namespace shoal::manager {
 

@@ -7,7 +7,7 @@
 #include "base/runtime/strand.h"
 #include "manager/api/raft_members.h"
 #include "manager/api/replica.h"
-#include "manager/security/policy.h"
+#include "model/security/policy.h"
 #include "proto/ca.grpc.pb.h"
 
 namespace shoal::manager {

@@ -9,9 +9,9 @@
 
 #include "base/ports/ports.h"
 #include "base/types/result.h"
-#include "manager/model/command.h"
-#include "manager/security/policy.h"
 #include "manager/store/store.h"
+#include "model/command.h"
+#include "model/security/policy.h"
 
 namespace shoal::control {
 class GetRaftStatusResponse;

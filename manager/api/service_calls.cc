@@ -3,8 +3,8 @@
 #include "manager/api/listed_task.h"
 #include "manager/control/files.h"
 #include "manager/control/services.h"
-#include "manager/wire/common_wire.h"
-#include "manager/wire/service_wire.h"
+#include "model/wire/common_wire.h"
+#include "model/wire/service_wire.h"
 #include "proto/control.pb.h"
 
 namespace shoal::manager {

@@ -8,7 +8,7 @@
 #include "manager/control/encryption.h"
 #include "manager/control/network_spec.h"
 #include "manager/control/queries.h"
-#include "manager/model/weight.h"
+#include "model/weight.h"
 
 namespace shoal::manager::control {
 namespace {

@@ -12,9 +12,9 @@
 
 #include "base/ports/ports.h"
 #include "base/types/result.h"
-#include "manager/allocator/subnet_plan.h"
-#include "manager/model/command.h"
 #include "manager/store/store.h"
+#include "model/command.h"
+#include "model/ipam/subnet_plan.h"
 
 namespace shoal::manager::control {
 

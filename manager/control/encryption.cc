@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "manager/rules/rules.h"
+#include "model/rules/rules.h"
 
 namespace shoal::manager::control {
 namespace {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/types/result.h"
-#include "manager/model/objects.h"
+#include "model/objects.h"
 
 namespace shoal::manager::control {
 

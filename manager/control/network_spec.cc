@@ -5,9 +5,9 @@
 #include <charconv>
 
 #include "base/codec/nearest.h"
-#include "manager/allocator/subnet_index.h"
 #include "manager/control/encryption.h"
-#include "manager/rules/rules.h"
+#include "model/ipam/subnet_index.h"
+#include "model/rules/rules.h"
 
 namespace shoal::manager::control {
 namespace {

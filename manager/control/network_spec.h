@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/types/result.h"
-#include "manager/allocator/subnet_plan.h"
-#include "manager/model/objects.h"
+#include "model/ipam/subnet_plan.h"
+#include "model/objects.h"
 
 namespace shoal::manager::control {
 

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "base/types/result.h"
-#include "manager/allocator/subnet_plan.h"
 #include "manager/store/store.h"
+#include "model/ipam/subnet_plan.h"
 
 namespace shoal::manager::control {
 

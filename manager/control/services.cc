@@ -4,9 +4,9 @@
 #include <set>
 
 #include "manager/control/queries.h"
-#include "manager/model/bound_port.h"
-#include "manager/rules/rules.h"
 #include "manager/scheduler/constraint.h"
+#include "model/bound_port.h"
+#include "model/rules/rules.h"
 
 namespace shoal::manager::control {
 namespace {

@@ -1,7 +1,7 @@
 #include "manager/control/services.h"
 
-#include "manager/model/ingress.h"
 #include "manager/store/store_fixture.h"
+#include "model/ingress.h"
 
 namespace shoal::manager::control {
 namespace {

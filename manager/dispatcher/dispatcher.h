@@ -44,11 +44,11 @@
 #include "base/ports/ports.h"
 #include "base/types/result.h"
 #include "manager/dispatcher/service_views.h"
-#include "manager/dispatcher/session_messages.h"
 #include "manager/dispatcher/stop_gate.h"
 #include "manager/dispatcher/task_reports.h"
-#include "manager/model/command.h"
 #include "manager/store/store.h"
+#include "model/command.h"
+#include "model/session_messages.h"
 
 namespace shoal::manager {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "manager/rules/rules.h"
+#include "model/rules/rules.h"
 
 namespace shoal::manager {
 namespace {

@@ -19,8 +19,8 @@
 #include <vector>
 
 #include "base/ports/ports.h"
-#include "manager/dispatcher/session_messages.h"
 #include "manager/store/store.h"
+#include "model/session_messages.h"
 
 namespace shoal::manager {
 

@@ -1,7 +1,7 @@
 #include "manager/dispatcher/log_broker.h"
 
 #include "manager/api/listed_task.h"
-#include "manager/dispatcher/service_messages.h"
+#include "model/wire/service_messages.h"
 
 namespace shoal::manager {
 namespace {

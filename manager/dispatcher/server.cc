@@ -2,10 +2,10 @@
 
 #include "manager/control/commands.h"
 #include "manager/control/encryption.h"
-#include "manager/dispatcher/service_messages.h"
 #include "manager/dispatcher/wire.h"
-#include "manager/security/credentials.h"
-#include "manager/wire/common_wire.h"
+#include "model/security/credentials.h"
+#include "model/wire/common_wire.h"
+#include "model/wire/service_messages.h"
 
 namespace shoal::manager {
 

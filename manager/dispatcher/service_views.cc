@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "manager/model/weight.h"
+#include "model/weight.h"
 
 namespace shoal::manager {
 namespace {

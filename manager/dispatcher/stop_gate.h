@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "base/ports/ports.h"
-#include "manager/model/services.h"
+#include "model/services.h"
 
 namespace shoal::manager {
 

@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "base/ports/ports.h"
-#include "manager/model/command.h"
 #include "manager/store/store.h"
+#include "model/command.h"
 
 namespace shoal::manager {
 

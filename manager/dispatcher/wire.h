@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/types/result.h"
-#include "manager/dispatcher/session_messages.h"
+#include "model/session_messages.h"
 #include "proto/dispatch.pb.h"
 
 namespace shoal::manager::wire {

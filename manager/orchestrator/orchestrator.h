@@ -17,10 +17,10 @@
 #include <vector>
 
 #include "base/ports/ports.h"
-#include "manager/model/command.h"
 #include "manager/orchestrator/plan_tasks.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/store.h"
+#include "model/command.h"
 
 namespace shoal::manager {
 

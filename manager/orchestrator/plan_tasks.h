@@ -18,7 +18,7 @@
 #include <string>
 #include <vector>
 
-#include "manager/model/services.h"
+#include "model/services.h"
 
 namespace shoal::manager {
 

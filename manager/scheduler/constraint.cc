@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "manager/rules/rules.h"
+#include "model/rules/rules.h"
 
 namespace shoal::manager {
 namespace {

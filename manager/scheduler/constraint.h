@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "base/types/result.h"
-#include "manager/model/objects.h"
+#include "model/objects.h"
 
 namespace shoal::manager {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <tuple>
 
-#include "manager/rules/rules.h"
 #include "manager/scheduler/constraint.h"
+#include "model/rules/rules.h"
 
 namespace shoal::manager {
 namespace {

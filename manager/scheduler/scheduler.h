@@ -14,7 +14,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "manager/model/services.h"
+#include "model/services.h"
 
 namespace shoal::manager {
 

@@ -1,5 +1,5 @@
 // mTLS over loopback with a real server: who gets in as whom.
-#include "manager/security/credentials.h"
+#include "model/security/credentials.h"
 
 #include <gtest/gtest.h>
 #include <stdlib.h>
@@ -8,7 +8,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/system_ports.h"
-#include "manager/security/x509.h"
+#include "model/security/x509.h"
 #include "proto/ca.grpc.pb.h"
 
 namespace shoal::manager {

@@ -7,7 +7,7 @@
 #include <boost/asio/ssl/context.hpp>
 
 #include "base/runtime/files.h"
-#include "manager/security/x509.h"
+#include "model/security/x509.h"
 
 namespace shoal::manager {
 namespace {

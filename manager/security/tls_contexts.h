@@ -11,7 +11,7 @@
 
 #include "base/ports/ports.h"
 #include "base/types/result.h"
-#include "manager/security/credentials.h"
+#include "model/security/credentials.h"
 
 namespace boost::asio::ssl {
 class context;

@@ -14,7 +14,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/system_ports.h"
-#include "manager/security/x509.h"
+#include "model/security/x509.h"
 #include "tests/fakes/virtual_time.h"
 
 namespace shoal::manager {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "manager/security/policy.h"
+#include "model/security/policy.h"
 
 namespace shoal::manager {
 namespace {

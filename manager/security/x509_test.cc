@@ -1,4 +1,4 @@
-#include "manager/security/x509.h"
+#include "model/security/x509.h"
 
 #include <gtest/gtest.h>
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "base/types/check.h"
-#include "manager/rules/rules.h"
 #include "manager/store/store.h"
+#include "model/rules/rules.h"
 
 namespace shoal::manager {
 namespace {

@@ -1,6 +1,6 @@
 // Secrets and configs in the store: their rules, their names, and who holds them.
-#include "manager/rules/file_rules.h"
 #include "manager/store/store_fixture.h"
+#include "model/rules/file_rules.h"
 
 namespace shoal::manager {
 namespace {

@@ -1,8 +1,8 @@
 #include <algorithm>
 
-#include "manager/allocator/subnet_plan.h"
-#include "manager/rules/rules.h"
 #include "manager/store/store.h"
+#include "model/ipam/subnet_plan.h"
+#include "model/rules/rules.h"
 
 namespace shoal::manager {
 namespace {

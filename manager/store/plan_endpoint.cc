@@ -1,7 +1,7 @@
 #include "base/ports/ports.h"
-#include "manager/model/ingress.h"
-#include "manager/rules/rules.h"
 #include "manager/store/store.h"
+#include "model/ingress.h"
+#include "model/rules/rules.h"
 
 namespace shoal::manager {
 

@@ -1,9 +1,9 @@
 // Secrets and configs: made, removed, and who holds them.
 #include <algorithm>
 
-#include "manager/rules/file_rules.h"
-#include "manager/rules/rules.h"
 #include "manager/store/store.h"
+#include "model/rules/file_rules.h"
+#include "model/rules/rules.h"
 
 namespace shoal::manager {
 namespace {

@@ -1,7 +1,7 @@
-#include "manager/allocator/subnet_plan.h"
-#include "manager/model/ingress.h"
-#include "manager/rules/rules.h"
 #include "manager/store/store.h"
+#include "model/ingress.h"
+#include "model/ipam/subnet_plan.h"
+#include "model/rules/rules.h"
 
 namespace shoal::manager {
 

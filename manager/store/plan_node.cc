@@ -1,5 +1,5 @@
-#include "manager/rules/rules.h"
 #include "manager/store/store.h"
+#include "model/rules/rules.h"
 
 namespace shoal::manager {
 namespace {

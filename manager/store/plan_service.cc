@@ -1,8 +1,8 @@
 #include <algorithm>
 
-#include "manager/rules/rules.h"
-#include "manager/rules/service_rules.h"
 #include "manager/store/store.h"
+#include "model/rules/rules.h"
+#include "model/rules/service_rules.h"
 
 namespace shoal::manager {
 namespace {

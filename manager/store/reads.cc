@@ -1,7 +1,7 @@
 #include <algorithm>
 
-#include "manager/rules/rules.h"
 #include "manager/store/store.h"
+#include "model/rules/rules.h"
 
 namespace shoal::manager {
 namespace {

@@ -24,11 +24,11 @@
 
 #include "base/ports/ports.h"
 #include "base/types/result.h"
-#include "manager/allocator/address_space.h"
-#include "manager/allocator/subnet_index.h"
 #include "manager/allocator/vni_pool.h"
-#include "manager/model/command.h"
-#include "manager/model/objects.h"
+#include "model/command.h"
+#include "model/ipam/address_space.h"
+#include "model/ipam/subnet_index.h"
+#include "model/objects.h"
 
 namespace shoal::manager {
 

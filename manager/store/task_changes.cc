@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <map>
 
-#include "manager/rules/rules.h"
 #include "manager/store/store.h"
+#include "model/rules/rules.h"
 
 namespace shoal::manager {
 

@@ -26,7 +26,7 @@
 
 #include "base/crypto/sealer.h"
 #include "base/types/result.h"
-#include "manager/model/command.h"
+#include "model/command.h"
 
 namespace shoal::manager {
 

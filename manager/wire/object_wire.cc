@@ -1,11 +1,11 @@
 #include <algorithm>
 #include <type_traits>
 
-#include "manager/wire/checks.h"
-#include "manager/wire/common_wire.h"
-#include "manager/wire/service_wire.h"
 #include "manager/wire/store_messages.h"
 #include "manager/wire/store_wire.h"
+#include "model/wire/checks.h"
+#include "model/wire/common_wire.h"
+#include "model/wire/service_wire.h"
 
 namespace shoal::manager::wire {
 namespace {

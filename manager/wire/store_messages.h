@@ -1,7 +1,7 @@
 // Model <-> the messages of proto/store.proto. Private to this folder; others use store_wire.h.
 #pragma once
 
-#include "manager/model/command.h"
+#include "model/command.h"
 #include "proto/store.pb.h"
 
 namespace shoal::manager::wire {

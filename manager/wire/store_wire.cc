@@ -6,9 +6,9 @@
 
 #include <cstring>
 
-#include "manager/wire/checks.h"
-#include "manager/wire/common_wire.h"
 #include "manager/wire/store_messages.h"
+#include "model/wire/checks.h"
+#include "model/wire/common_wire.h"
 
 namespace shoal::manager::wire {
 namespace {

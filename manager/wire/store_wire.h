@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/types/result.h"
-#include "manager/model/command.h"
+#include "model/command.h"
 
 namespace shoal::manager::wire {
 

@@ -7,8 +7,8 @@
 
 #include "base/ports/ports.h"
 #include "manager/store/store.h"
-#include "manager/wire/common_wire.h"
 #include "manager/wire/store_wire.h"
+#include "model/wire/common_wire.h"
 #include "proto/store.pb.h"
 
 namespace shoal::manager {

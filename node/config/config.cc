@@ -6,12 +6,12 @@
 #include <functional>
 
 #include "base/codec/nearest.h"
-#include "manager/allocator/subnet_index.h"
+#include "model/ipam/subnet_index.h"
 #include "node/config/default_bridge.h"
 #include "node/config/docker_keys.h"
 #include "worker/dns/policy/forwarder.h"
-#include "worker/drivers/bridge_options.h"
-#include "worker/naming/space_names.h"
+#include "worker/host/drivers/bridge_options.h"
+#include "worker/sandbox/naming/space_names.h"
 
 namespace shoal::node {
 namespace {

@@ -14,7 +14,7 @@
 #include "base/types/ip.h"
 #include "node/config/document.h"
 #include "vxlan/filter/host_table.h"
-#include "worker/local/pools.h"
+#include "worker/host/local/pools.h"
 
 namespace shoal::node {
 

@@ -1,8 +1,8 @@
 #include "node/config/default_bridge.h"
 
-#include "manager/allocator/subnet_plan.h"
-#include "worker/drivers/bridge.h"
-#include "worker/local/predefined.h"
+#include "model/ipam/subnet_plan.h"
+#include "worker/host/drivers/bridge.h"
+#include "worker/host/local/predefined.h"
 
 namespace shoal::node {
 namespace {

@@ -8,7 +8,7 @@
 
 #include <optional>
 
-#include "manager/model/objects.h"
+#include "model/objects.h"
 #include "node/config/config.h"
 
 namespace shoal::node {

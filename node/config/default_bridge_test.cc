@@ -4,8 +4,8 @@
 #include <gtest/gtest.h>
 
 #include "node/config/syntax.h"
-#include "worker/drivers/bridge.h"
-#include "worker/local/predefined.h"
+#include "worker/host/drivers/bridge.h"
+#include "worker/host/local/predefined.h"
 
 namespace shoal::node {
 namespace {

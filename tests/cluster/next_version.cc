@@ -1,6 +1,6 @@
-// Takes the place of manager/model/version.cc in a shoald of the next version, which brought a new
+// Takes the place of model/version.cc in a shoald of the next version, which brought a new
 // command: the rotation of a join token.
-#include "manager/model/command.h"
+#include "model/command.h"
 
 namespace shoal::manager {
 

@@ -1,8 +1,8 @@
 // Any text as the options of a bridge network, and of an endpoint: lines of KEY=VALUE.
 #include "tests/fuzz/options_text.h"
-#include "worker/drivers/bridge_options.h"
-#include "worker/drivers/driver.h"
-#include "worker/drivers/endpoint_options.h"
+#include "worker/host/drivers/bridge_options.h"
+#include "worker/host/drivers/driver.h"
+#include "worker/host/drivers/endpoint_options.h"
 
 namespace shoal::worker {
 namespace {

@@ -2,8 +2,8 @@
 #include <google/protobuf/stubs/logging.h>
 
 #include "base/types/check.h"
-#include "worker/local/book.h"
-#include "worker/local/records.h"
+#include "worker/host/local/book.h"
+#include "worker/host/local/records.h"
 
 namespace shoal::worker {
 namespace {

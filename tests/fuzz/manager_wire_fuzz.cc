@@ -6,8 +6,8 @@
 #include "base/types/check.h"
 #include "manager/dispatcher/wire.h"
 #include "manager/store/store.h"
-#include "manager/wire/common_wire.h"
 #include "manager/wire/store_wire.h"
+#include "model/wire/common_wire.h"
 #include "proto/dispatch.pb.h"
 
 namespace shoal::manager {

@@ -1,6 +1,6 @@
 // Any text as the options of a macvlan and of an ipvlan network: lines of KEY=VALUE.
 #include "tests/fuzz/options_text.h"
-#include "worker/drivers/parent_driver.h"
+#include "worker/host/drivers/parent_driver.h"
 
 namespace shoal::worker {
 namespace {

@@ -4,7 +4,7 @@
 #include <deque>
 
 #include "base/types/check.h"
-#include "worker/plugins/plugins.h"
+#include "worker/host/plugins/plugins.h"
 
 namespace shoal::worker::plugin {
 namespace {

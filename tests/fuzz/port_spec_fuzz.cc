@@ -1,6 +1,6 @@
 // Any text as what `-p` says: it is refused with a sentence, or means the same when it is shown.
 #include "base/types/check.h"
-#include "worker/publish/publish.h"
+#include "worker/host/publish/publish.h"
 
 namespace shoal::worker {
 namespace {

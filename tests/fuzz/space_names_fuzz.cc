@@ -3,7 +3,7 @@
 #include <array>
 
 #include "base/types/check.h"
-#include "worker/naming/name_files.h"
+#include "worker/sandbox/naming/name_files.h"
 
 namespace shoal::worker {
 namespace {

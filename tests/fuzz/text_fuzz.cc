@@ -5,7 +5,7 @@
 #include "base/types/id.h"
 #include "base/types/ip.h"
 #include "manager/security/token.h"
-#include "manager/security/x509.h"
+#include "model/security/x509.h"
 
 namespace shoal {
 namespace {

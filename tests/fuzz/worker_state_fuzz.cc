@@ -3,9 +3,9 @@
 #include <google/protobuf/stubs/logging.h>
 
 #include "base/types/check.h"
+#include "worker/sandbox/state/attachments.h"
 #include "worker/session/record.h"
 #include "worker/session/wire.h"
-#include "worker/state/attachments.h"
 
 namespace shoal::worker {
 namespace {

@@ -14,7 +14,7 @@
 
 #include "tests/netns/lab.h"
 #include "tests/netns/probe.h"
-#include "worker/ingress/ingress_plane.h"
+#include "worker/service/ingress/ingress_plane.h"
 
 namespace shoal::testing {
 

@@ -1,6 +1,6 @@
 // Ports that services publish: whoever asks whichever host, and what happens meanwhile.
 #include "tests/netns/ingress_lab.h"
-#include "worker/hostnet/host_plane.h"
+#include "worker/host/hostnet/host_plane.h"
 
 namespace shoal::testing {
 namespace {

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "vxlan/netlink/namespace.h"
-#include "worker/attach/data_plane.h"
+#include "worker/overlay/attach/data_plane.h"
 
 namespace shoal::testing {
 

@@ -8,8 +8,8 @@
 
 #include "tests/netns/lab.h"
 #include "tests/netns/probe.h"
-#include "worker/attach/data_path_port.h"
-#include "worker/attach/probe.h"
+#include "worker/overlay/attach/data_path_port.h"
+#include "worker/overlay/attach/probe.h"
 
 namespace shoal::testing {
 namespace {

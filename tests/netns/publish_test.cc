@@ -9,8 +9,8 @@
 
 #include "tests/netns/lab.h"
 #include "tests/netns/probe.h"
-#include "worker/drivers/driver.h"
-#include "worker/hostnet/host_plane.h"
+#include "worker/host/drivers/driver.h"
+#include "worker/host/hostnet/host_plane.h"
 
 namespace shoal::testing {
 namespace {

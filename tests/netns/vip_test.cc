@@ -11,7 +11,7 @@
 
 #include "tests/netns/lab.h"
 #include "tests/netns/probe.h"
-#include "worker/balance/balancer.h"
+#include "worker/service/balance/balancer.h"
 
 namespace shoal::testing {
 namespace {

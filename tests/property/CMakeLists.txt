@@ -6,8 +6,9 @@ shoal_test(gossip_merkle_property_test SOURCES gossip_merkle_property_test.cc DE
 
 # The store once more, with a hook in every basic block; nothing of the plain archives may be linked, or its
 # template instances would be taken instead.
-file(GLOB counted_sources ${CMAKE_SOURCE_DIR}/manager/allocator/*.cc ${CMAKE_SOURCE_DIR}/manager/rules/*.cc
-  ${CMAKE_SOURCE_DIR}/manager/store/*.cc ${CMAKE_SOURCE_DIR}/manager/model/services.cc)
+file(GLOB counted_sources ${CMAKE_SOURCE_DIR}/manager/allocator/*.cc ${CMAKE_SOURCE_DIR}/model/ipam/*.cc
+  ${CMAKE_SOURCE_DIR}/model/rules/*.cc
+  ${CMAKE_SOURCE_DIR}/manager/store/*.cc ${CMAKE_SOURCE_DIR}/model/services.cc)
 list(FILTER counted_sources EXCLUDE REGEX _test\\.cc$)
 shoal_test(store_scale_test
   SOURCES store_scale_test.cc edge_counter.cc ${counted_sources}

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "manager/model/command.h"
+#include "model/command.h"
 
 namespace shoal::manager {
 

@@ -85,10 +85,26 @@ class Planted(unittest.TestCase):
 
     def test_worker_may_use_the_model_but_not_the_store(self):
         self.plant("worker/README.md", README)
-        self.plant("worker/a.h", '#pragma once\n\n#include "manager/model/objects.h"\n')
+        self.plant("worker/a.h", '#pragma once\n\n#include "model/objects.h"\n')
         self.assertEqual(check.violations(self.root), [])
         self.plant("worker/a.h", '#pragma once\n\n#include "manager/store/store.h"\n')
         self.expect("worker/a.h", "may not include")
+
+    def test_layers(self):
+        for path, include in (("worker/a.h", "manager/wire/store_wire.h"),
+                              ("worker/a.h", "api/view/view.h"),
+                              ("worker/overlay/a.h", "model/ipam/address_space.h"),
+                              ("worker/kernel/a.h", "worker/host/drivers/driver.h"),
+                              ("model/a.h", "manager/store/store.h"),
+                              ("raft/a.h", "model/objects.h"),
+                              ("manager/a.h", "api/view/view.h"),
+                              ("api/a.h", "node/node.h"),
+                              ("api/view/a.h", "api/backend/backend.h"),
+                              ("cli/a.h", "api/backend/backend.h")):
+            with self.subTest(path=path, include=include):
+                self.plant(path, f'#pragma once\n\n#include "{include}"\n')
+                self.assertIn(f'{path}:3: may not include "{include}"',
+                              "\n".join(map(str, check.violations(self.root))))
 
     def test_pure_files(self):
         for include in ("thread", "mutex", "fstream", "random", "sys/socket.h", "spdlog/spdlog.h",

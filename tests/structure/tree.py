@@ -85,7 +85,7 @@ def _sort_headers(tree):
         neighbours = {p for p in known if os.path.dirname(p) == folder}
         if neighbours and neighbours <= tree.pure:
             tree.pure.add(path)
-        elif not neighbours and folder in ("base/ports", "manager/model"):
+        elif not neighbours and folder in ("base/ports", "model"):
             tree.pure.add(path)  # header-only PURE targets
     existing = set(tree.files)
     tree.pure &= existing

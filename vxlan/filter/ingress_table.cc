@@ -245,7 +245,7 @@ std::string render_ingress_table(std::span<const IngressElement> elements) {
          link +
          " ip saddr 127.0.0.0/8 masquerade\n"
          "  }\n"
-         // [::1] is relayed (worker/hostnet/loopback_relay.h).
+         // [::1] is relayed (worker/host/hostnet/loopback_relay.h).
          "  chain input {\n"
          "    type filter hook input priority filter; policy accept;\n"
          "    ct state != new accept\n" +

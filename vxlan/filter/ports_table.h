@@ -13,7 +13,7 @@
 // thousand, and a change is a change of elements (elements.h).
 //
 // What comes from outside and is addressed to 127.0.0.0/8 is led nowhere: a neighbour could write
-// such packets. [::1] is not led either: Linux routes no answer to it (worker/hostnet
+// such packets. [::1] is not led either: Linux routes no answer to it (worker/host/hostnet
 // relays it). Pure.
 #pragma once
 

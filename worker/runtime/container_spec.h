@@ -6,10 +6,10 @@
 #include <vector>
 
 #include "proto/containers.pb.h"
-#include "worker/naming/space_names.h"
 #include "worker/runtime/image_config.h"
 #include "worker/runtime/oci_spec.h"
 #include "worker/runtime/restart.h"
+#include "worker/sandbox/naming/space_names.h"
 
 namespace shoal::worker {
 

@@ -32,10 +32,10 @@
 #include <string>
 #include <vector>
 
+#include "base/runtime/crew.h"
 #include "proto/containers.pb.h"
 #include "proto/control.pb.h"
 #include "worker/runtime/containerd.h"
-#include "worker/runtime/crew.h"
 #include "worker/runtime/given_files.h"
 #include "worker/runtime/images.h"
 #include "worker/runtime/log_files.h"

@@ -17,7 +17,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/unique_fd.h"
 #include "base/types/time.h"
-#include "worker/naming/name_files.h"
+#include "worker/sandbox/naming/name_files.h"
 
 namespace shoal::worker {
 namespace {

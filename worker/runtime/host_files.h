@@ -7,8 +7,8 @@
 
 #include "base/runtime/unique_fd.h"
 #include "base/types/result.h"
-#include "worker/naming/space_names.h"
 #include "worker/runtime/oci_spec.h"
+#include "worker/sandbox/naming/space_names.h"
 
 namespace shoal::worker {
 

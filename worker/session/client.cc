@@ -3,8 +3,8 @@
 #include <set>
 
 #include "base/runtime/log.h"
-#include "manager/dispatcher/service_messages.h"
-#include "manager/wire/common_wire.h"
+#include "model/wire/common_wire.h"
+#include "model/wire/service_messages.h"
 #include "worker/session/stream.h"
 
 namespace shoal::worker {

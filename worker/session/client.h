@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "base/runtime/strand.h"
-#include "manager/security/credentials.h"
+#include "model/security/credentials.h"
 #include "proto/dispatch.pb.h"
-#include "worker/ports.h"
+#include "worker/overlay/ports.h"
 #include "worker/session/session.h"
 
 namespace shoal::worker {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "manager/model/objects.h"
+#include "model/objects.h"
 
 namespace shoal::worker {
 namespace {

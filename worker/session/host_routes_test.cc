@@ -2,7 +2,7 @@
 
 #include <gmock/gmock.h>
 
-#include "manager/model/objects.h"
+#include "model/objects.h"
 
 namespace shoal::worker {
 namespace {

@@ -1,7 +1,7 @@
 // What a leader tells a worker: the plain values of manager/dispatcher, under the worker's roof.
 #pragma once
 
-#include "manager/dispatcher/session_messages.h"
+#include "model/session_messages.h"
 
 namespace shoal::worker {
 

@@ -1,8 +1,8 @@
 #include "worker/session/wire.h"
 
-#include "manager/dispatcher/service_messages.h"
-#include "manager/wire/common_wire.h"
-#include "manager/wire/service_wire.h"
+#include "model/wire/common_wire.h"
+#include "model/wire/service_messages.h"
+#include "model/wire/service_wire.h"
 
 namespace shoal::worker {
 namespace {

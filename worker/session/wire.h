@@ -8,9 +8,9 @@
 
 #include "base/codec/bytes.h"
 #include "proto/dispatch.pb.h"
+#include "worker/sandbox/state/frame.h"
 #include "worker/session/catalogue.h"
 #include "worker/session/session.h"
-#include "worker/state/frame.h"
 
 namespace shoal::worker {
 

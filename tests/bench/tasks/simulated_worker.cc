@@ -2,8 +2,8 @@
 
 #include <chrono>
 
-#include "manager/model/command.h"
-#include "manager/model/services.h"
+#include "model/command.h"
+#include "model/services.h"
 
 namespace shoal::bench {
 namespace {

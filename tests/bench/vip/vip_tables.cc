@@ -9,7 +9,7 @@
 #include <cstdlib>
 #include <string>
 
-#include "worker/balance/engine.h"
+#include "worker/service/balance/engine.h"
 
 namespace shoal::worker {
 namespace {

@@ -16,8 +16,8 @@
 #include <vector>
 
 #include "base/ports/ports.h"
-#include "manager/model/command.h"
 #include "manager/store/store.h"
+#include "model/command.h"
 #include "tests/lin/checker.h"
 
 namespace shoal::sim {

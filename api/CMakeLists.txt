@@ -1,0 +1,4 @@
+shoal_library(api_value PURE SOURCES view/value.cc DEPS base_types)
+shoal_library(api_view SHELL SOURCES view/view.cc
+  ALONE view/container_view.cc view/service_view.cc
+  DEPS api_value base_codec proto_control_messages proto_containers_messages)

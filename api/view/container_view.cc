@@ -1,0 +1,251 @@
+#include "api/view/container_view.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdio>
+#include <map>
+
+namespace shoal::cli {
+namespace {
+
+using containers::ContainerStatus;
+
+constexpr size_t kShortId = 12;
+constexpr size_t kShortCommand = 20;
+
+template <typename List>
+Value list_value(const List& list) {
+  Value out = Value::array();
+  for (const auto& item : list) out.push(std::string(item));
+  return out;
+}
+
+template <typename Map>
+Value map_value(const Map& map) {
+  const std::map<std::string, std::string> sorted(map.begin(), map.end());
+  Value out = Value::object({});
+  for (const auto& [key, value] : sorted) out.set(key, value);
+  return out;
+}
+
+template <typename List>
+std::string joined(const List& list, const char* separator) {
+  std::string out;
+  for (const auto& item : list) out += (out.empty() ? "" : separator) + std::string(item);
+  return out;
+}
+
+// "0.0.0.0:8080->80/tcp", of "0.0.0.0:8080:80/tcp".
+std::string port_text(const std::string& port) {
+  const size_t colon = port.rfind(':');
+  return colon == port.npos ? port : port.substr(0, colon) + "->" + port.substr(colon + 1);
+}
+
+std::string status_text(const containers::Container& container, WallTime now) {
+  const ContainerStatus& status = container.status();
+  const auto since = [&](int64_t then) { return rough_duration(now - WallTime{then}); };
+  const std::string code = "(" + std::to_string(status.exit_code()) + ") ";
+  switch (status.state()) {
+    case ContainerStatus::RUNNING: {
+      const std::string health =
+          status.health() == "starting" ? "health: starting" : status.health();
+      return "Up " + since(status.started_at()) + (health.empty() ? "" : " (" + health + ")");
+    }
+    case ContainerStatus::RESTARTING:
+      return "Restarting " + code + since(status.finished_at()) + " ago";
+    case ContainerStatus::EXITED:
+      return "Exited " + code + since(status.finished_at()) + " ago";
+    default:
+      return "Created";
+  }
+}
+
+std::string time_text(int64_t time) {
+  return time == 0 ? "0001-01-01T00:00:00Z" : to_rfc3339({time});
+}
+
+Value networks_of(const containers::Container& container) {
+  Value out = Value::object({});
+  const auto& endpoints = container.status().endpoints();
+  for (int i = 0; i < container.spec().networks_size(); ++i) {
+    const containers::Attachment& network = container.spec().networks(i);
+    Value one = Value::object({{"Aliases", list_value(network.spec().aliases())}});
+    if (i < endpoints.size()) {
+      const common::Endpoint& endpoint = endpoints.Get(i);
+      one.set("NetworkID", endpoint.network_id());
+      one.set("EndpointID", endpoint.id());
+      for (const std::string& address : endpoint.addresses()) {
+        const bool v6 = address.find(':') != address.npos;
+        const std::string ip = address.substr(0, address.find('/'));
+        one.set(v6 ? "GlobalIPv6Address" : "IPAddress", ip);
+      }
+      one.set("MacAddress", endpoint.mac());
+    }
+    out.set(network.network(), std::move(one));
+  }
+  return out;
+}
+
+}  // namespace
+
+const char* state_text(const containers::Container& container) {
+  switch (container.status().state()) {
+    case ContainerStatus::RUNNING:
+      return "running";
+    case ContainerStatus::RESTARTING:
+      return "restarting";
+    case ContainerStatus::EXITED:
+      return "exited";
+    default:
+      return "created";
+  }
+}
+
+std::string rough_duration(Duration duration) {
+  const int64_t seconds = std::max<int64_t>(0, duration / std::chrono::seconds(1));
+  if (seconds < 1) return "Less than a second";
+  if (seconds == 1) return "1 second";
+  if (seconds < 60) return std::to_string(seconds) + " seconds";
+  const int64_t minutes = seconds / 60;
+  if (minutes == 1) return "About a minute";
+  if (minutes < 60) return std::to_string(minutes) + " minutes";
+  const int64_t hours = (minutes + 30) / 60;
+  if (hours == 1) return "About an hour";
+  if (hours < 48) return std::to_string(hours) + " hours";
+  if (hours < 24 * 14) return std::to_string(hours / 24) + " days";
+  if (hours < 24 * 60) return std::to_string(hours / 24 / 7) + " weeks";
+  if (hours < 24 * 365 * 2) return std::to_string(hours / 24 / 30) + " months";
+  return std::to_string(hours / 24 / 365) + " years";
+}
+
+std::string rough_size(uint64_t bytes) {
+  constexpr std::array kUnits = {"B", "kB", "MB", "GB", "TB"};
+  auto size = static_cast<double>(bytes);
+  size_t unit = 0;
+  while (size >= 1000 && unit + 1 < kUnits.size()) {
+    size /= 1000;
+    ++unit;
+  }
+  std::array<char, 32> text{};
+  std::snprintf(text.data(), text.size(), "%.3g%s", size, kUnits[unit]);
+  return text.data();
+}
+
+Value container_row(const containers::Container& container, WallTime now, bool full) {
+  const containers::ContainerSpec& spec = container.spec();
+  std::string command = joined(container.status().command(), " ");
+  if (!full && command.size() > kShortCommand) {
+    command = command.substr(0, kShortCommand - 3) + "...";
+  }
+  std::vector<std::string> ports;
+  for (const common::Endpoint& endpoint : container.status().endpoints()) {
+    for (const std::string& port : endpoint.ports()) ports.push_back(port_text(port));
+  }
+  std::vector<std::string> networks;
+  for (const auto& network : spec.networks()) networks.push_back(network.network());
+  if (!spec.network_mode().empty()) networks.push_back(spec.network_mode());
+  std::vector<std::string> labels;
+  for (const auto& [key, value] : spec.labels()) labels.push_back(key + "=" + value);
+  std::sort(labels.begin(), labels.end());
+  return Value::object(
+      {{"ID", full ? container.id() : container.id().substr(0, kShortId)},
+       {"Image", spec.image()},
+       {"Command", "\"" + command + "\""},
+       {"CreatedAt", to_rfc3339({container.created_at()})},
+       {"RunningFor", rough_duration(now - WallTime{container.created_at()}) + " ago"},
+       {"Status", status_text(container, now)},
+       {"State", state_text(container)},
+       {"Ports", joined(ports, ", ")},
+       {"Names", spec.name()},
+       {"Labels", joined(labels, ",")},
+       {"Networks", joined(networks, ",")}});
+}
+
+Value image_row(const containers::Image& image, WallTime now, bool full) {
+  const size_t at = image.name().find('@');
+  const size_t colon = image.name().rfind(':', at);
+  const bool tagged = colon != image.name().npos && image.name().find('/', colon) >= at;
+  const std::string id = image.id().substr(std::min<size_t>(7, image.id().size()));
+  return Value::object(
+      {{"Repository", image.name().substr(0, tagged ? colon : at)},
+       {"Tag", tagged ? image.name().substr(colon + 1, at - colon - 1) : "<none>"},
+       {"ID", full ? image.id() : id.substr(0, kShortId)},
+       {"Digest", image.digest()},
+       {"CreatedAt", to_rfc3339({image.created_at()})},
+       {"CreatedSince", rough_duration(now - WallTime{image.created_at()}) + " ago"},
+       {"Size", rough_size(image.bytes())}});
+}
+
+Value container_document(const containers::Container& container) {
+  const containers::ContainerSpec& spec = container.spec();
+  const ContainerStatus& status = container.status();
+  Value state = Value::object({{"Status", state_text(container)},
+                               {"Running", status.state() == ContainerStatus::RUNNING},
+                               {"Restarting", status.state() == ContainerStatus::RESTARTING},
+                               {"Pid", status.pid()},
+                               {"ExitCode", status.exit_code()},
+                               {"Error", status.error()},
+                               {"StartedAt", time_text(status.started_at())},
+                               {"FinishedAt", time_text(status.finished_at())}});
+  if (!status.health().empty()) {
+    state.set("Health", Value::object({{"Status", status.health()},
+                                       {"FailingStreak", status.failing_streak()}}));
+  }
+  Value mounts = Value::array();
+  for (const containers::Mount& mount : spec.mounts()) {
+    mounts.push(Value::object({{"Type", mount.type()},
+                               {mount.type() == "volume" ? "Name" : "Source", mount.source()},
+                               {"Destination", mount.target()},
+                               {"RW", !mount.read_only()},
+                               {"Propagation", mount.propagation()}}));
+  }
+  Value ports = Value::array();
+  for (const common::Endpoint& endpoint : status.endpoints()) {
+    for (const std::string& port : endpoint.ports()) ports.push(port);
+  }
+  Value ulimits = Value::array();
+  for (const containers::Ulimit& limit : spec.ulimits()) {
+    ulimits.push(
+        Value::object({{"Name", limit.name()}, {"Soft", limit.soft()}, {"Hard", limit.hard()}}));
+  }
+  constexpr std::array kPolicies = {"no", "on-failure", "always", "unless-stopped"};
+  const auto policy = static_cast<size_t>(spec.restart().condition());
+  return Value::object(
+      {{"Id", container.id()},
+       {"Created", to_rfc3339({container.created_at()})},
+       {"Name", spec.name()},
+       {"State", std::move(state)},
+       {"Image", container.image_digest()},
+       {"RestartCount", status.restarts()},
+       {"Mounts", std::move(mounts)},
+       {"Config", Value::object({{"Hostname", spec.hostname()},
+                                 {"User", spec.user()},
+                                 {"Tty", spec.tty()},
+                                 {"OpenStdin", spec.open_stdin()},
+                                 {"Env", list_value(spec.env())},
+                                 {"Cmd", list_value(status.command())},
+                                 {"Image", spec.image()},
+                                 {"WorkingDir", spec.working_dir()},
+                                 {"Labels", map_value(spec.labels())},
+                                 {"StopSignal", spec.stop_signal()}})},
+       {"HostConfig",
+        Value::object({{"NetworkMode", spec.network_mode().empty() && !spec.networks().empty()
+                                           ? spec.networks(0).network()
+                                           : spec.network_mode()},
+                       {"AutoRemove", spec.auto_remove()},
+                       {"Privileged", spec.privileged()},
+                       {"ReadonlyRootfs", spec.read_only()},
+                       {"Memory", spec.resources().memory()},
+                       {"NanoCpus", spec.resources().nano_cpus()},
+                       {"CpuShares", spec.resources().cpu_shares()},
+                       {"PidsLimit", spec.resources().pids()},
+                       {"Ulimits", std::move(ulimits)},
+                       {"Init", spec.init()},
+                       {"RestartPolicy",
+                        Value::object({{"Name", kPolicies[std::min(policy, kPolicies.size() - 1)]},
+                                       {"MaximumRetryCount", spec.restart().most_retries()}})}})},
+       {"NetworkSettings",
+        Value::object({{"Ports", std::move(ports)}, {"Networks", networks_of(container)}})}});
+}
+
+}  // namespace shoal::cli

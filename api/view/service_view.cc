@@ -1,0 +1,433 @@
+#include "api/view/service_view.h"
+
+#include <algorithm>
+#include <map>
+#include <tuple>
+
+#include "api/view/container_view.h"
+
+namespace shoal::cli {
+namespace {
+
+using services::ServiceSpec;
+
+constexpr size_t kShortId = 12;
+constexpr std::pair<uint32_t, const char*> kStates[] = {
+    {0, "new"},      {64, "pending"},   {192, "assigned"}, {256, "accepted"}, {320, "preparing"},
+    {384, "ready"},  {448, "starting"}, {512, "running"},  {576, "complete"}, {640, "shutdown"},
+    {704, "failed"}, {768, "rejected"}, {800, "remove"},   {832, "orphaned"}};
+
+std::string id_text(const std::string& id, bool full) { return full ? id : id.substr(0, kShortId); }
+
+std::string capitalised(std::string text) {
+  if (!text.empty()) text[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(text[0])));
+  return text;
+}
+std::string lowered(std::string text) {
+  if (!text.empty()) text[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(text[0])));
+  return text;
+}
+
+template <typename List>
+Value list_value(const List& list) {
+  Value out = Value::array();
+  for (const auto& item : list) out.push(std::string(item));
+  return out;
+}
+template <typename Map>
+Value map_value(const Map& map) {
+  const std::map<std::string, std::string> sorted(map.begin(), map.end());
+  Value out = Value::object({});
+  for (const auto& [key, value] : sorted) out.set(key, value);
+  return out;
+}
+
+const char* protocol_text(services::Protocol protocol) {
+  if (protocol == services::UDP) return "udp";
+  return protocol == services::SCTP ? "sctp" : "tcp";
+}
+
+const char* mode_text(services::Mode mode) {
+  constexpr const char* kModes[] = {"replicated", "global", "replicated job", "global job"};
+  return kModes[std::min<size_t>(mode, std::size(kModes) - 1)];
+}
+
+std::string replicas_text(const control::ServiceState& state) {
+  const ServiceSpec& spec = state.service().spec();
+  const auto share = [](uint32_t part, uint32_t all) {
+    return std::to_string(part) + "/" + std::to_string(all);
+  };
+  if (spec.mode() == services::REPLICATED_JOB || spec.mode() == services::GLOBAL_JOB) {
+    uint32_t at_once = state.wanted() - std::min(state.wanted(), state.completed());
+    if (spec.most_concurrent() != 0) at_once = std::min(at_once, spec.most_concurrent());
+    return share(state.running(), at_once) + " (" + share(state.completed(), state.wanted()) +
+           " completed)";
+  }
+  const uint32_t most = spec.task().placement().most_per_node();
+  return share(state.running(), state.wanted()) +
+         (most == 0 ? "" : " (max " + std::to_string(most) + " per node)");
+}
+
+Value port_value(const services::Port& port) {
+  Value out = Value::object({{"Protocol", protocol_text(port.protocol())},
+                             {"TargetPort", port.target()},
+                             {"PublishedPort", port.published()},
+                             {"PublishMode", port.mode() == services::HOST ? "host" : "ingress"}});
+  if (!port.address().empty()) out.set("Address", port.address());
+  if (port.prefer_local()) out.set("Traffic", "local");
+  return out;
+}
+template <typename Ports>
+Value ports_value(const Ports& ports) {
+  Value out = Value::array();
+  for (const services::Port& port : ports) out.push(port_value(port));
+  return out;
+}
+
+Value update_value(const services::UpdateConfig& config) {
+  constexpr const char* kActions[] = {"pause", "continue", "rollback"};
+  return Value::object(
+      {{"Parallelism", config.parallelism()},
+       {"Delay", config.delay()},
+       {"FailureAction", kActions[std::min<size_t>(config.on_failure(), std::size(kActions) - 1)]},
+       {"Monitor", config.monitor()},
+       {"MaxFailureRatio", config.most_failures()},
+       {"Order", config.start_first() ? "start-first" : "stop-first"}});
+}
+
+Value restart_value(const services::Restart& restart) {
+  constexpr const char* kConditions[] = {"any", "none", "on-failure"};
+  return Value::object(
+      {{"Condition",
+        kConditions[std::min<size_t>(restart.condition(), std::size(kConditions) - 1)]},
+       {"Delay", restart.delay()},
+       {"MaxAttempts", restart.most_attempts()},
+       {"Window", restart.window()}});
+}
+
+Value health_value(const containers::Health& health) {
+  Value test = Value::array();
+  if (health.none()) test.push("NONE");
+  if (!health.test().empty()) test.push(health.shell() ? "CMD-SHELL" : "CMD");
+  for (const std::string& word : health.test()) test.push(word);
+  return Value::object({{"Test", std::move(test)},
+                        {"Interval", health.interval()},
+                        {"Timeout", health.timeout()},
+                        {"StartPeriod", health.start_period()},
+                        {"Retries", health.retries()}});
+}
+
+// A list shows what can be shown.
+containers::ContainerSpec readable(const services::TaskSpec& task) {
+  auto spec = container_of(task);
+  return spec ? std::move(*spec) : containers::ContainerSpec();
+}
+
+Value files_value(const services::TaskSpec& task, services::FileKind kind) {
+  const std::string noun = kind == services::CONFIG ? "Config" : "Secret";
+  constexpr std::string_view kUsual = "/run/secrets/";
+  Value out = Value::array();
+  for (const services::FileUse& use : task.files()) {
+    if (use.kind() != kind) continue;
+    const bool usual = kind == services::SECRET && use.target().starts_with(kUsual);
+    out.push(Value::object(
+        {{"File",
+          Value::object({{"Name", usual ? use.target().substr(kUsual.size()) : use.target()},
+                         {"UID", std::to_string(use.uid())},
+                         {"GID", std::to_string(use.gid())},
+                         {"Mode", use.mode()}})},
+         {noun + "ID", use.file_id()},
+         {noun + "Name", use.name()}}));
+  }
+  return out;
+}
+
+Value container_value(const services::TaskSpec& task) {
+  const containers::ContainerSpec spec = readable(task);
+  Value mounts = Value::array();
+  for (const containers::Mount& mount : spec.mounts()) {
+    mounts.push(Value::object({{"Type", mount.type()},
+                               {"Source", mount.source()},
+                               {"Target", mount.target()},
+                               {"ReadOnly", mount.read_only()}}));
+  }
+  return Value::object(
+      {{"Image", task.image()},
+       {"Labels", map_value(spec.labels())},
+       {"Command", list_value(spec.entrypoint())},
+       {"Args", list_value(spec.command())},
+       {"Hostname", spec.hostname()},
+       {"Env", list_value(spec.env())},
+       {"Dir", spec.working_dir()},
+       {"User", spec.user()},
+       {"TTY", spec.tty()},
+       {"ReadOnly", spec.read_only()},
+       {"StopSignal", spec.stop_signal()},
+       {"StopGracePeriod",
+        int64_t{spec.has_stop_timeout() ? spec.stop_timeout() : 10} * 1'000'000'000},
+       {"Mounts", std::move(mounts)},
+       {"Healthcheck", health_value(spec.health())},
+       {"Hosts", list_value(spec.names().hosts())},
+       {"DNSConfig", Value::object({{"Nameservers", list_value(spec.names().servers())},
+                                    {"Search", list_value(spec.names().search())},
+                                    {"Options", list_value(spec.names().options())}})},
+       {"CapabilityAdd", list_value(spec.cap_add())},
+       {"CapabilityDrop", list_value(spec.cap_drop())},
+       {"Sysctls", map_value(spec.sysctls())},
+       {"Secrets", files_value(task, services::SECRET)},
+       {"Configs", files_value(task, services::CONFIG)}});
+}
+
+Value task_value(const services::TaskSpec& task) {
+  const auto container = readable(task);
+  Value networks = Value::array();
+  for (const services::NetworkUse& use : task.networks()) {
+    networks.push(Value::object({{"Target", use.network_id()},
+                                 {"Aliases", list_value(use.aliases())},
+                                 {"DriverOpts", map_value(use.driver_options())}}));
+  }
+  if (!container.network_mode().empty()) {
+    networks.push(Value::object({{"Target", container.network_mode()}}));
+  }
+  Value preferences = Value::array();
+  for (const std::string& label : task.placement().spread()) {
+    preferences.push(Value::object({{"Spread", Value::object({{"SpreadDescriptor", label}})}}));
+  }
+  const auto resources = [](int64_t cpus, int64_t memory) {
+    return Value::object({{"NanoCPUs", cpus}, {"MemoryBytes", memory}});
+  };
+  Value limits = resources(container.resources().nano_cpus(), container.resources().memory());
+  limits.set("Pids", container.resources().pids());
+  return Value::object(
+      {{"ContainerSpec", container_value(task)},
+       {"Resources", Value::object({{"Limits", std::move(limits)},
+                                    {"Reservations", resources(task.reserved_nano_cpus(),
+                                                               task.reserved_memory())}})},
+       {"RestartPolicy", restart_value(task.restart())},
+       {"Placement", Value::object({{"Constraints", list_value(task.placement().constraints())},
+                                    {"Preferences", std::move(preferences)},
+                                    {"MaxReplicas", task.placement().most_per_node()}})},
+       {"Networks", std::move(networks)},
+       {"ForceUpdate", task.force()}});
+}
+
+Value mode_value(const ServiceSpec& spec) {
+  switch (spec.mode()) {
+    case services::GLOBAL:
+      return Value::object({{"Global", Value::object({})}});
+    case services::GLOBAL_JOB:
+      return Value::object({{"GlobalJob", Value::object({})}});
+    case services::REPLICATED_JOB:
+      return Value::object(
+          {{"ReplicatedJob", Value::object({{"MaxConcurrent", spec.most_concurrent()},
+                                            {"TotalCompletions", spec.replicas()}})}});
+    default:
+      return Value::object({{"Replicated", Value::object({{"Replicas", spec.replicas()}})}});
+  }
+}
+
+Value endpoint_value(const ServiceSpec& spec) {
+  Value out = Value::object({{"Mode", spec.endpoint_mode() == services::DNSRR ? "dnsrr" : "vip"},
+                             {"Ports", ports_value(spec.ports())}});
+  if (spec.client_affinity()) out.set("ClientAffinity", true);
+  return out;
+}
+
+Value spec_value(const ServiceSpec& spec) {
+  return Value::object({{"Name", spec.name()},
+                        {"Labels", map_value(spec.labels())},
+                        {"TaskTemplate", task_value(spec.task())},
+                        {"Mode", mode_value(spec)},
+                        {"UpdateConfig", update_value(spec.update())},
+                        {"RollbackConfig", update_value(spec.rollback())},
+                        {"EndpointSpec", endpoint_value(spec)}});
+}
+
+const char* update_state_text(services::UpdateStatus::State state) {
+  constexpr const char* kNames[] = {"",
+                                    "updating",
+                                    "paused",
+                                    "completed",
+                                    "rollback_started",
+                                    "rollback_paused",
+                                    "rollback_completed"};
+  return kNames[std::min<size_t>(state, std::size(kNames) - 1)];
+}
+
+Value task_row(const control::ListedTask& listed, const std::string& name, WallTime now,
+               bool full) {
+  const services::TaskStatus& status = listed.task().status();
+  const std::string since = lowered(rough_duration(now - WallTime{status.at()}));
+  return Value::object(
+      {{"ID", id_text(listed.task().id(), full)},
+       {"Name", name},
+       {"Image", listed.image()},
+       {"Node", listed.node()},
+       {"DesiredState", capitalised(desired_name(listed.task()))},
+       {"CurrentState", capitalised(state_name(status.state())) + " " + since + " ago"},
+       {"Error", status.message()},
+       {"Ports", ports_text(listed.ports())}});
+}
+
+}  // namespace
+
+std::string state_name(uint32_t state) {
+  for (const auto& [number, name] : kStates) {
+    if (number == state) return name;
+  }
+  return std::to_string(state);
+}
+
+std::string desired_name(const services::Task& task) {
+  constexpr uint32_t kRunning = 512;
+  constexpr uint32_t kComplete = 576;
+  constexpr uint32_t kShutdown = 640;
+  const uint32_t state = task.status().state();
+  if (state <= kRunning || task.desired() > kRunning) return state_name(task.desired());
+  return state_name(state == kComplete ? kComplete : kShutdown);
+}
+
+std::string task_name(const control::ListedTask& task) {
+  const uint32_t slot = task.task().slot();
+  return task.service() + "." + (slot != 0 ? std::to_string(slot) : task.task().node_id());
+}
+
+Result<containers::ContainerSpec> container_of(const services::TaskSpec& task) {
+  containers::ContainerSpec spec;
+  if (spec.ParseFromString(task.container())) return spec;
+  return data_loss("what its containers are cannot be read: was it made by another version?");
+}
+
+std::string ports_text(const google::protobuf::RepeatedPtrField<services::Port>& ports) {
+  std::vector<services::Port> sorted(ports.begin(), ports.end());
+  std::sort(sorted.begin(), sorted.end(), [](const auto& a, const auto& b) {
+    return std::tuple(a.protocol(), a.published(), a.target()) <
+           std::tuple(b.protocol(), b.published(), b.target());
+  });
+  std::string out;
+  for (size_t first = 0, next = 0; first < sorted.size(); first = next) {
+    const services::Port& port = sorted[first];
+    const auto goes_on = [&](const services::Port& other, uint32_t by) {
+      return other.protocol() == port.protocol() && other.address() == port.address() &&
+             other.published() == port.published() + by && other.target() == port.target() + by;
+    };
+    for (next = first + 1; next < sorted.size(); ++next) {
+      if (!goes_on(sorted[next], static_cast<uint32_t>(next - first))) break;
+    }
+    const auto range = [&](uint32_t begin) {
+      const std::string text = std::to_string(begin);
+      return next - first == 1 ? text : text + "-" + std::to_string(begin + next - first - 1);
+    };
+    out += (out.empty() ? "" : ", ") + (port.address().empty() ? "*" : port.address()) + ":" +
+           range(port.published()) + "->" + range(port.target()) + "/" +
+           protocol_text(port.protocol());
+  }
+  return out;
+}
+
+Value service_row(const control::ServiceState& state, bool full) {
+  const services::Service& service = state.service();
+  google::protobuf::RepeatedPtrField<services::Port> everywhere;
+  for (const services::Port& port : service.ports()) {
+    if (port.mode() == services::INGRESS) *everywhere.Add() = port;
+  }
+  return Value::object({{"ID", id_text(service.id(), full)},
+                        {"Name", service.spec().name()},
+                        {"Mode", mode_text(service.spec().mode())},
+                        {"Replicas", replicas_text(state)},
+                        {"Image", service.spec().task().image()},
+                        {"Ports", ports_text(everywhere)}});
+}
+
+Value::Array task_rows(std::vector<control::ListedTask> tasks, WallTime now, bool full) {
+  const auto place = [](const control::ListedTask& item) {
+    return std::tuple(item.service(), item.task().slot(),
+                      item.task().slot() == 0 ? item.task().node_id() : std::string());
+  };
+  std::sort(tasks.begin(), tasks.end(), [&](const auto& a, const auto& b) {
+    if (place(a) != place(b)) return place(a) < place(b);
+    return std::pair(a.task().created_at(), a.task().version()) >
+           std::pair(b.task().created_at(), b.task().version());
+  });
+  Value::Array rows;
+  for (size_t i = 0; i < tasks.size(); ++i) {
+    const bool former = i > 0 && place(tasks[i]) == place(tasks[i - 1]);
+    rows.push_back(task_row(tasks[i], (former ? " \\_ " : "") + task_name(tasks[i]), now, full));
+  }
+  return rows;
+}
+
+Value service_document(const control::InspectServiceResponse& response) {
+  const services::Service& service = response.service().service();
+  Value vips = Value::array();
+  for (const common::Endpoint& vip : response.vips()) {
+    for (const std::string& address : vip.addresses()) {
+      vips.push(Value::object({{"NetworkID", vip.network_id()}, {"Addr", address}}));
+    }
+  }
+  Value document = Value::object({{"ID", service.id()},
+                                  {"Version", Value::object({{"Index", service.spec_version()}})},
+                                  {"CreatedAt", to_rfc3339({service.created_at()})},
+                                  {"UpdatedAt", to_rfc3339({service.updated_at()})},
+                                  {"Spec", spec_value(service.spec())}});
+  if (service.has_previous()) document.set("PreviousSpec", spec_value(service.previous()));
+  document.set("Endpoint", Value::object({{"Spec", endpoint_value(service.spec())},
+                                          {"Ports", ports_value(service.ports())},
+                                          {"VirtualIPs", std::move(vips)}}));
+  const services::UpdateStatus& update = service.update();
+  if (update.state() != services::UpdateStatus::NONE) {
+    Value status = Value::object({{"State", update_state_text(update.state())},
+                                  {"StartedAt", to_rfc3339({update.started_at()})}});
+    if (update.completed_at() != 0) status.set("CompletedAt", to_rfc3339({update.completed_at()}));
+    status.set("Message", update.message());
+    document.set("UpdateStatus", std::move(status));
+  }
+  document.set("ServiceStatus",
+               Value::object({{"RunningTasks", response.service().running()},
+                              {"DesiredTasks", response.service().wanted()},
+                              {"CompletedTasks", response.service().completed()}}));
+  return document;
+}
+
+std::string service_text(const control::InspectServiceResponse& response) {
+  const services::Service& service = response.service().service();
+  const ServiceSpec& spec = service.spec();
+  const services::TaskSpec& task = spec.task();
+  std::string out;
+  const auto line = [&out](const std::string& name, const std::string& value) {
+    if (!value.empty())
+      out += name + std::string(name.size() < 16 ? 16 - name.size() : 1, ' ') + value + "\n";
+  };
+  const auto joined = [](const auto& list) {
+    std::string text;
+    for (const std::string& item : list) text += (text.empty() ? "" : ", ") + item;
+    return text;
+  };
+  line("ID:", service.id());
+  line("Name:", spec.name());
+  const std::map<std::string, std::string> labels(spec.labels().begin(), spec.labels().end());
+  for (const auto& [key, value] : labels) line("Label:", key + "=" + value);
+  line("Service Mode:", capitalised(mode_text(spec.mode())));
+  line("Replicas:", replicas_text(response.service()));
+  if (service.update().state() != services::UpdateStatus::NONE) {
+    line("Update Status:", std::string(update_state_text(service.update().state())) + ": " +
+                               service.update().message());
+  }
+  line("Constraints:", joined(task.placement().constraints()));
+  line("Spread over:", joined(task.placement().spread()));
+  line("Image:", task.image());
+  const auto container = readable(task);
+  line("Args:", joined(container.command()));
+  line("Env:", joined(container.env()));
+  for (const services::FileUse& use : task.files()) {
+    line(use.kind() == services::CONFIG ? "Config:" : "Secret:",
+         use.name() + " at " + use.target());
+  }
+  line("Endpoint Mode:", spec.endpoint_mode() == services::DNSRR ? "dnsrr" : "vip");
+  if (spec.client_affinity()) line("Clients:", "each has one task");
+  for (const common::Endpoint& vip : response.vips()) line("Virtual IP:", joined(vip.addresses()));
+  line("Ports:", ports_text(service.ports()));
+  return out;
+}
+
+}  // namespace shoal::cli

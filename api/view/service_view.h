@@ -1,0 +1,36 @@
+// Services and tasks as output values, with Docker's field names.
+#pragma once
+
+#include <vector>
+
+#include "api/view/value.h"
+#include "base/types/result.h"
+#include "base/types/time.h"
+#include "proto/containers.pb.h"
+#include "proto/control.pb.h"
+
+namespace shoal::cli {
+
+// Rows of `service ls`, and of `service ps` and `node ps`: by slot, the newest first, those before
+// it marked as Docker does. `full` keeps ids whole.
+Value service_row(const control::ServiceState& state, bool full);
+Value::Array task_rows(std::vector<control::ListedTask> tasks, WallTime now, bool full);
+
+// Of `inspect`, and of `inspect --pretty`.
+Value service_document(const control::InspectServiceResponse& response);
+std::string service_text(const control::InspectServiceResponse& response);
+
+// "running", of Swarm's number.
+std::string state_name(uint32_t state);
+// What a task is to be, as Docker says it: one that is over is not to run again, another takes its
+// place.
+std::string desired_name(const services::Task& task);
+// "web.1"; of a global service with the node's id for a slot.
+std::string task_name(const control::ListedTask& task);
+// "*:8080->80/tcp, *:9000-9010->9000-9010/udp"
+std::string ports_text(const google::protobuf::RepeatedPtrField<services::Port>& ports);
+
+// What a task's container is beside image and networks.
+Result<containers::ContainerSpec> container_of(const services::TaskSpec& task);
+
+}  // namespace shoal::cli

@@ -1,0 +1,94 @@
+#include "base/runtime/crew.h"
+
+#include <pthread.h>
+
+namespace shoal::worker {
+namespace {
+
+// A thread is kept for the next job: starting a container is many of them.
+constexpr std::chrono::seconds kIdleTime{5};
+
+}  // namespace
+
+Crew::Crew(size_t most) : most_(most), clock_([this] { keep_time(); }) {
+  pthread_setname_np(clock_.native_handle(), "shoal-crew-time");
+}
+
+void Crew::stop() {
+  std::unique_lock lock(mutex_);
+  if (!stopping_) {
+    stopping_ = true;
+    for (auto& [when, job] : later_) begin(std::move(job));
+    later_.clear();
+    wake_.notify_all();
+    changed_.notify_all();
+  }
+  changed_.wait(lock, [this] { return threads_ == 0; });
+  lock.unlock();
+  if (clock_.joinable()) clock_.join();
+}
+
+bool Crew::post(std::function<void()> job) {
+  const std::lock_guard lock(mutex_);
+  if (stopping_) return false;
+  begin(std::move(job));
+  return true;
+}
+
+bool Crew::after(Duration delay, std::function<void()> job) {
+  const std::lock_guard lock(mutex_);
+  if (stopping_) return false;
+  later_.emplace(std::chrono::steady_clock::now() + delay, std::move(job));
+  changed_.notify_all();
+  return true;
+}
+
+void Crew::begin(std::function<void()> job) {
+  waiting_.push_back(std::move(job));
+  if (idle_ >= waiting_.size()) return wake_.notify_one();
+  if (threads_ == most_) return;
+  ++threads_;
+  std::thread([this] { work(); }).detach();
+}
+
+void Crew::work() {
+  pthread_setname_np(pthread_self(), "shoal-crew");
+  std::unique_lock lock(mutex_);
+  while (true) {
+    if (waiting_.empty() && !stopping_) {
+      ++idle_;
+      wake_.wait_for(lock, kIdleTime, [this] { return stopping_ || !waiting_.empty(); });
+      --idle_;
+    }
+    if (waiting_.empty()) break;
+    {
+      const std::function<void()> job = std::move(waiting_.front());
+      waiting_.pop_front();
+      lock.unlock();
+      job();
+    }
+    lock.lock();
+  }
+  --threads_;
+  // With the lock held: whoever waits for this cannot be gone before it is let go.
+  changed_.notify_all();
+}
+
+void Crew::keep_time() {
+  std::unique_lock lock(mutex_);
+  while (!stopping_) {
+    if (later_.empty()) {
+      changed_.wait(lock);
+      continue;
+    }
+    const Moment next = later_.begin()->first;
+    if (std::chrono::steady_clock::now() < next) {
+      changed_.wait_until(lock, next);
+      continue;
+    }
+    begin(std::move(later_.begin()->second));
+    later_.erase(later_.begin());
+  }
+}
+
+}  // namespace shoal::worker

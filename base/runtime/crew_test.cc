@@ -1,0 +1,64 @@
+#include "base/runtime/crew.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <atomic>
+#include <latch>
+#include <thread>
+
+namespace shoal::worker {
+namespace {
+
+TEST(Crew, JobsRunSideBySide) {
+  Crew crew(10);
+  std::latch all(10);
+  // None of them ends before all have begun.
+  for (int i = 0; i < 10; ++i) crew.post([&] { all.arrive_and_wait(); });
+  all.wait();
+}
+
+TEST(Crew, NoMoreThanItsMostRunAtATime) {
+  std::atomic<int> now{0};
+  std::atomic<int> most{0};
+  Crew crew(3);
+  for (int i = 0; i < 50; ++i) {
+    crew.post([&] {
+      most = std::max<int>(most, ++now);
+      std::this_thread::yield();
+      --now;
+    });
+  }
+  crew.stop();
+  EXPECT_LE(most, 3);
+}
+
+TEST(Crew, WhatIsForLaterComesInItsOrder) {
+  Crew crew(10);
+  std::atomic<int> last{0};
+  std::latch both(2);
+  crew.after(std::chrono::milliseconds(60), [&] {
+    last = 2;
+    both.count_down();
+  });
+  crew.after(std::chrono::milliseconds(10), [&] {
+    last = 1;
+    both.count_down();
+  });
+  both.wait();
+  EXPECT_EQ(last, 2);
+}
+
+TEST(Crew, ItsEndLeavesNobodyWithoutAnAnswer) {
+  Crew crew(10);
+  std::atomic<int> ran{0};
+  for (int i = 0; i < 200; ++i) crew.post([&] { ++ran; });
+  crew.after(std::chrono::hours(1), [&] { ++ran; });
+  crew.stop();
+  EXPECT_EQ(ran, 201);
+  EXPECT_FALSE(crew.post([] {}));
+  EXPECT_FALSE(crew.after({}, [] {}));
+}
+
+}  // namespace
+}  // namespace shoal::worker

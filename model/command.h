@@ -1,0 +1,182 @@
+// Command: one change of the replicated store, as a raft entry carries it. Outcome: what applying
+// it did.
+//
+// A command holds everything its application needs (ids, the proposer's clock, a seed), so that
+// every manager that applies it at the same index reaches the same state.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "base/types/result.h"
+#include "model/services.h"
+
+namespace shoal::manager {
+
+struct InitCluster {
+  Cluster cluster;
+  Node node;  // the first manager
+};
+// Idempotent by id: the same id and spec again answers with the network made before.
+struct CreateNetwork {
+  NetworkId id;
+  NetworkSpec spec;
+  std::vector<Prefix> avoid;  // routes of the hosts: no subnet drawn from the pools overlaps them
+};
+struct RemoveNetwork {
+  NetworkId id;
+};
+// Idempotent by id: the same id, network, node and spec again answers with the lease given before.
+struct AttachEndpoint {
+  EndpointId id;
+  NetworkId network_id;
+  NodeId node_id;
+  EndpointSpec spec;
+};
+// Detaching what is gone succeeds. With `node_id` set, only that node's endpoint is detached.
+struct DetachEndpoint {
+  EndpointId id;
+  NodeId node_id;
+};
+struct CreateNode {
+  Node node;
+};
+// Absent parts stay as they are.
+struct UpdateNode {
+  NodeId id;
+  std::optional<NodeSpec> spec;
+  std::optional<NodeDescription> description;
+  std::optional<NodeAddresses> addresses;
+  std::optional<NodeStatus> status;
+  std::optional<uint64_t> raft_id;  // 0 clears it
+  std::optional<Role> certified_role;
+};
+// Releases the node's endpoints too. A node that is ready needs `force`.
+struct RemoveNode {
+  NodeId id;
+  bool force = false;
+};
+struct RotateJoinToken {
+  Role role = Role::kWorker;
+  std::string secret;  // 16 bytes
+};
+struct RotateGossipKey {
+  GossipKey key;
+};
+
+// Empty: autolock is off.
+struct SetUnlockKey {
+  std::string key;  // 32 bytes
+};
+
+// From one sign of life of a node to the next.
+struct SetHeartbeat {
+  Duration period{};
+};
+
+// Idempotent by id: the same id and spec again answers with the service made before.
+struct CreateService {
+  ServiceId id;
+  ServiceSpec spec;
+};
+struct UpdateService {
+  ServiceId id;
+  uint64_t spec_version = 0;  // that the new spec was made from; 0: any
+  ServiceSpec spec;
+  bool rollback = false;  // to the spec before, whatever `spec` says
+};
+// Its tasks are told to go; they are there until their nodes say that they are over.
+struct RemoveService {
+  ServiceId id;
+};
+
+struct PlacedTask {
+  TaskId id;
+  uint32_t slot = 0;
+  uint32_t attempt = 0;
+  NodeId node;          // none: pending
+  std::string message;  // why
+
+  friend bool operator==(const PlacedTask&, const PlacedTask&) = default;
+};
+// What the leader wants to change about the tasks of one service, all at once.
+struct ChangeTasks {
+  ServiceId service;
+  uint64_t revision = 0;           // of what is created; refused when another is wanted by now
+  std::vector<PlacedTask> create;  // or place, when a task of that id is pending
+  std::vector<TaskId> stop;        // what is not to run any more, and is shown
+  std::vector<TaskId> remove;      // and is not
+  std::vector<TaskId> forget;      // what is over, or on no node
+  std::optional<UpdateStatus> update;
+};
+
+struct TaskReport {
+  TaskId id;
+  TaskStatus status;
+
+  friend bool operator==(const TaskReport&, const TaskReport&) = default;
+};
+// What a node says of its tasks. One that is over has no address any more. Tasks that are not the
+// node's, and news that are older than what is known, are passed over.
+struct ReportTasks {
+  NodeId node;
+  std::vector<TaskReport> reports;
+};
+
+// Idempotent by id. Name, labels and data are the user's, the rest is filled in.
+struct CreateFile {
+  TaskFile file;
+};
+// Refused while a service uses it.
+struct RemoveFile {
+  TaskFileId id;
+};
+
+using Operation =
+    std::variant<InitCluster, CreateNetwork, RemoveNetwork, AttachEndpoint, DetachEndpoint,
+                 CreateNode, UpdateNode, RemoveNode, RotateJoinToken, RotateGossipKey, SetUnlockKey,
+                 CreateService, UpdateService, RemoveService, ChangeTasks, ReportTasks, CreateFile,
+                 RemoveFile, SetHeartbeat>;
+
+// An operation is of the version that brought it; one whose effect changes is a new operation.
+// Nothing is proposed that a manager cannot apply.
+uint32_t version_of(const Operation& operation);
+// That of the newest operations that this program can apply.
+uint32_t state_version();
+
+struct Command {
+  WallTime proposed_at;
+  uint64_t seed = 0;
+  Operation operation;
+  // Of CreateNetwork (the network's id) and RemoveNetwork: whose wish it is. However often a
+  // request is tried, it takes effect once, and each try is answered as the one that did. Empty:
+  // nobody tries again.
+  std::string request;
+  // Of a request that was tried before: an index that was applied before the first try. 0: the
+  // first try.
+  uint64_t since = 0;
+};
+
+using Object = std::variant<Cluster, Network, Endpoint, Node, Quarantined, AddressCursor,
+                            HandledRequest, Service, Task, TaskFile>;
+
+// One record written or removed. For a removal `object` is the record as it was.
+struct Change {
+  Object object;
+  bool removed = false;
+
+  friend bool operator==(const Change&, const Change&) = default;
+};
+
+// What applying a command gave its proposer: the object it made or changed, if any. A file comes
+// without its data.
+using Answer = std::variant<std::monostate, Cluster, Network, Endpoint, Node, Service, TaskFile>;
+
+struct Outcome {
+  Result<Answer> answer = Answer{};
+  std::vector<Change> changes;  // empty when refused
+};
+
+}  // namespace shoal::manager

@@ -1,0 +1,76 @@
+#include "model/rules/file_rules.h"
+
+#include <algorithm>
+#include <set>
+
+#include "model/rules/rules.h"
+
+namespace shoal::manager {
+namespace {
+
+constexpr uint32_t kHighestMode = 07777;
+
+bool is_alnum(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+}
+
+bool is_file_name(std::string_view name) {
+  return !name.empty() && name.size() <= kMaxFileName && is_alnum(name.front()) &&
+         is_alnum(name.back()) && std::all_of(name.begin(), name.end(), [](char c) {
+           return is_alnum(c) || c == '_' || c == '.' || c == '-';
+         });
+}
+
+// "/etc/app/key": no empty name in it, none that leads elsewhere.
+bool is_target(std::string_view path) {
+  if (path.size() < 2 || path.size() > kMaxTarget || path.front() != '/') return false;
+  if (std::any_of(path.begin(), path.end(), [](char c) { return c >= 0 && c < ' '; })) return false;
+  for (size_t start = 1; start <= path.size();) {
+    const size_t end = std::min(path.find('/', start), path.size());
+    const std::string_view name = path.substr(start, end - start);
+    if (name.empty() || name == "." || name == "..") return false;
+    start = end + 1;
+  }
+  return true;
+}
+
+}  // namespace
+
+Status check_file(const TaskFile& file) {
+  const std::string noun = noun_of(file.kind);
+  if (!is_file_name(file.name)) {
+    return invalid_argument(noun + " name \"" + printable(file.name) +
+                            "\" is not possible: 1 to 64 letters, digits, \"_\", \".\" and \"-\", "
+                            "the first and the last one a letter or digit");
+  }
+  SHOAL_TRY(check_labels(noun + " labels", file.labels));
+  const size_t most = file.kind == FileKind::kSecret ? kMaxSecret : kMaxConfig;
+  if (!file.data.empty() && file.data.size() <= most) return ok_status();
+  return invalid_argument(noun + " \"" + file.name + "\" has " + std::to_string(file.data.size()) +
+                          " bytes: 1 to " + std::to_string(most) + " are possible");
+}
+
+Status check_file_uses(const std::vector<FileUse>& uses) {
+  if (uses.size() > kMostFileUses) {
+    return invalid_argument("a service can have " + std::to_string(kMostFileUses) +
+                            " secrets and configs at most");
+  }
+  std::set<std::string> targets;
+  for (const FileUse& use : uses) {
+    const std::string name = std::string(noun_of(use.kind)) + " \"" + printable(use.name) + "\"";
+    if (!is_target(use.target)) {
+      return invalid_argument(name + " cannot be at \"" + printable(use.target) +
+                              "\": the path of a file is needed, without \".\" and \"..\"");
+    }
+    if (use.mode > kHighestMode) {
+      return invalid_argument("the mode of " + name + " is none: four octal digits, as 0440");
+    }
+    if (targets.insert(use.target).second) continue;
+    return invalid_argument("two secrets or configs are to be at " + printable(use.target) +
+                            ": give one another target, or take one away (--secret-rm, "
+                            "--config-rm)");
+  }
+  return ok_status();
+}
+
+}  // namespace shoal::manager

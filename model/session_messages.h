@@ -1,0 +1,134 @@
+// What a leader says to a worker in a session, as plain values (proto/dispatch.proto translated in
+// dispatcher/wire.h).
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "model/command.h"
+
+namespace shoal::manager {
+
+struct Registered {
+  std::string session_id;
+  Duration heartbeat_period{};
+};
+
+// Whole, on every change.
+struct ClusterInfo {
+  ClusterId cluster_id;
+  Node node;  // the worker's own
+  std::vector<Node> managers;
+  GossipKeyRing gossip_keys;
+  uint16_t data_path_port = 0;
+  std::vector<HostPort> gossip_seeds;  // managers first
+  std::vector<NodeId> removed_nodes;   // the most recent ones
+  bool encrypt_by_default = false;
+
+  friend bool operator==(const ClusterInfo&, const ClusterInfo&) = default;
+};
+
+// What a node has to do about a task (proto/dispatch.proto, AssignedTask). Its endpoints come
+// beside it.
+struct AssignedTask {
+  Task task;
+  TaskSpec spec;  // of its revision; without an image when the task is only to go
+  std::string service_name;
+  Labels service_labels;
+  std::vector<ServicePort> host_ports;  // to publish on this host alone
+  bool stop = false;                    // it may get its stop signal
+
+  friend bool operator==(const AssignedTask&, const AssignedTask&) = default;
+};
+
+// What every node knows of a service.
+struct ServiceView {
+  struct Network {
+    NetworkId id;
+    std::vector<std::string> aliases;
+    std::vector<Ip> vips;  // none: the name has the addresses of the tasks
+    friend bool operator==(const Network&, const Network&) = default;
+  };
+  // A task that runs, is healthy and wanted.
+  struct Backend {
+    TaskId task;
+    NodeId node;
+    std::map<NetworkId, std::vector<Ip>> addresses;
+    uint32_t weight = 1;  // its node's (model/weight.h)
+    friend bool operator==(const Backend&, const Backend&) = default;
+  };
+  ServiceId id;
+  std::string name;
+  std::vector<ServicePort> ports;  // of mode ingress, with what was drawn
+  std::vector<Network> networks;
+  std::vector<Backend> backends;
+  bool client_affinity = false;  // of its VIPs and published ports
+
+  friend bool operator==(const ServiceView&, const ServiceView&) = default;
+};
+
+// Everything, or a change; either may come in several messages, of which all but the last say
+// `more`.
+struct Assignments {
+  bool complete = false;  // said by the first message
+  bool more = false;
+  uint64_t sequence = 0;  // of the message; from 1, without gaps
+  std::vector<Network> networks;
+  std::vector<NetworkId> removed_networks;
+  std::vector<Endpoint> endpoints;  // of the worker's node
+  std::vector<EndpointId> removed_endpoints;
+  std::vector<Node> nodes;  // id, hostname, addresses and tunnel key
+  std::vector<NodeId> removed_nodes;
+  std::vector<AssignedTask> tasks;  // of the worker's node
+  std::vector<TaskId> removed_tasks;
+  std::vector<ServiceView> services;  // all, on every worker
+  std::vector<ServiceId> removed_services;
+  // Of what is said of services so far. The worker answers with it when its names, VIPs and
+  // published ports follow. 0: nothing of them changed.
+  uint64_t services_round = 0;
+  std::vector<TaskFile> files;  // that tasks of the worker's node use
+  std::vector<TaskFileId> removed_files;
+};
+
+struct HeartbeatAck {};
+
+// How far the log of a task is read: to the `lines`th of its lines that are of this time.
+struct LogPosition {
+  TaskId task;
+  WallTime time;
+  uint32_t lines = 0;
+
+  friend bool operator==(const LogPosition&, const LogPosition&) = default;
+};
+
+// What these tasks of the node wrote is to be sent (proto/dispatch.proto, ReadLogs).
+struct ReadLogs {
+  struct Task {
+    TaskId id;
+    std::string container;
+    std::optional<LogPosition> read;  // none: nothing is yet
+  };
+  uint64_t errand = 0;
+  std::vector<Task> tasks;
+  bool follow = false;
+  std::optional<uint64_t> tail;  // lines from the end, of each that is not read yet
+  WallTime since;
+};
+
+using SessionMessage = std::variant<Registered, ClusterInfo, Assignments, HeartbeatAck, ReadLogs>;
+
+// What many sessions are told in the same words: lists of networks, nodes and services, nothing
+// else.
+using SharedNews = std::shared_ptr<const Assignments>;
+
+// One message of a session. `shared`, may be null and goes with Assignments alone: what it lists is
+// part of the message.
+struct Told {
+  SessionMessage message;
+  SharedNews shared;
+};
+
+}  // namespace shoal::manager

@@ -1,0 +1,38 @@
+// Alone in its file, so that tests can make a program of the next version of it.
+#include <algorithm>
+
+#include "model/bound_port.h"
+#include "model/command.h"
+
+namespace shoal::manager {
+namespace {
+
+const ServiceSpec* service_spec_in(const Operation& operation) {
+  if (const auto* create = std::get_if<CreateService>(&operation)) return &create->spec;
+  const auto* update = std::get_if<UpdateService>(&operation);
+  return update != nullptr ? &update->spec : nullptr;
+}
+
+}  // namespace
+
+// Version 2 brought encrypted networks: a manager that knows none would let nodes onto them that
+// send in the clear. Version 3 brought those by ESP: one that knows them not would let nodes onto
+// them that have only the tunnel, and reach nobody. Version 4 brought services, and the ingress
+// network. Version 5 brought secrets and configs, and another heartbeat for a running cluster.
+// Version 6 brought ports on all nodes at one address, which a manager before it refuses.
+uint32_t version_of(const Operation& operation) {
+  if (operation.index() >= Operation(CreateFile()).index()) return kFilesVersion;
+  if (const ServiceSpec* spec = service_spec_in(operation)) {
+    if (std::ranges::any_of(spec->ports, is_bound_port)) return kBoundPortsVersion;
+    if (!spec->task.files.empty()) return kFilesVersion;
+  }
+  if (operation.index() >= Operation(CreateService()).index()) return 4;
+  const auto* network = std::get_if<CreateNetwork>(&operation);
+  if (network != nullptr && network->spec.ingress) return 4;
+  if (network == nullptr || !is_encrypted(network->spec)) return 1;
+  return is_by_esp(network->spec) ? 3 : 2;
+}
+
+uint32_t state_version() { return kBoundPortsVersion; }
+
+}  // namespace shoal::manager

@@ -1,0 +1,176 @@
+#include "model/wire/service_messages.h"
+
+#include <algorithm>
+
+#include "model/weight.h"
+#include "model/wire/checks.h"
+#include "model/wire/common_wire.h"
+#include "model/wire/service_wire.h"
+
+namespace shoal::manager::wire {
+namespace {
+
+Result<std::vector<Ip>> addresses(const google::protobuf::RepeatedPtrField<std::string>& values) {
+  return list<Ip>(values, "addresses", kMaxList,
+                  [](const std::string& address) { return Ip::parse(address); });
+}
+
+Result<std::vector<ServicePort>> ports(
+    const google::protobuf::RepeatedPtrField<services::Port>& values) {
+  return list<ServicePort>(values, "ports", kMaxPublished,
+                           [](const services::Port& port) { return from_wire(port); });
+}
+
+Result<ServiceView::Backend> from_wire(const dispatch::ServiceView::Backend& backend) {
+  ServiceView::Backend out;
+  out.task = SHOAL_TRY(TaskId::parse(backend.task_id()));
+  out.node = SHOAL_TRY(NodeId::parse(backend.node_id()));
+  out.weight = std::clamp(backend.weight(), 1U, kMostWeight);
+  SHOAL_TRY(count(static_cast<size_t>(backend.addresses_size()), "a task's networks", kMaxList));
+  for (const auto& of : backend.addresses()) {
+    const NetworkId network = SHOAL_TRY(NetworkId::parse(of.network_id()));
+    out.addresses[network] = SHOAL_TRY(addresses(of.addresses()));
+  }
+  return out;
+}
+
+Result<ServiceView::Network> from_wire(const dispatch::ServiceView::Network& network) {
+  ServiceView::Network out;
+  out.id = SHOAL_TRY(NetworkId::parse(network.network_id()));
+  out.aliases = SHOAL_TRY(list<std::string>(
+      network.aliases(), "aliases", kMaxList,
+      [](const std::string& alias) { return text(alias, "an alias", kMaxText); }));
+  out.vips = SHOAL_TRY(addresses(network.vips()));
+  return out;
+}
+
+}  // namespace
+
+dispatch::AssignedTask to_wire(const AssignedTask& task) {
+  dispatch::AssignedTask out;
+  *out.mutable_task() = to_wire(task.task);
+  *out.mutable_spec() = to_wire(task.spec);
+  out.set_service_name(task.service_name);
+  out.mutable_service_labels()->insert(task.service_labels.begin(), task.service_labels.end());
+  for (const ServicePort& port : task.host_ports) *out.add_host_ports() = to_wire(port);
+  out.set_stop(task.stop);
+  return out;
+}
+
+Result<AssignedTask> from_wire(const dispatch::AssignedTask& task) {
+  AssignedTask out;
+  out.task = SHOAL_TRY(from_wire(task.task()));
+  out.spec = SHOAL_TRY(from_wire(task.spec()));
+  out.service_name = SHOAL_TRY(text(task.service_name(), "the service's name", kMaxText));
+  out.service_labels = SHOAL_TRY(labels(task.service_labels(), "labels"));
+  out.host_ports = SHOAL_TRY(ports(task.host_ports()));
+  out.stop = task.stop();
+  return out;
+}
+
+dispatch::ServiceView to_wire(const ServiceView& service) {
+  dispatch::ServiceView out;
+  out.set_id(service.id.str());
+  out.set_name(service.name);
+  out.set_client_affinity(service.client_affinity);
+  for (const ServicePort& port : service.ports) *out.add_ports() = to_wire(port);
+  for (const ServiceView::Network& network : service.networks) {
+    auto& of = *out.add_networks();
+    of.set_network_id(network.id.str());
+    for (const std::string& alias : network.aliases) of.add_aliases(alias);
+    for (const Ip& vip : network.vips) of.add_vips(vip.str());
+  }
+  for (const ServiceView::Backend& backend : service.backends) {
+    auto& one = *out.add_backends();
+    one.set_task_id(backend.task.str());
+    one.set_node_id(backend.node.str());
+    one.set_weight(backend.weight);
+    for (const auto& [network, ips] : backend.addresses) {
+      auto& of = *one.add_addresses();
+      of.set_network_id(network.str());
+      for (const Ip& ip : ips) of.add_addresses(ip.str());
+    }
+  }
+  return out;
+}
+
+Result<ServiceView> from_wire(const dispatch::ServiceView& service) {
+  ServiceView out;
+  out.id = SHOAL_TRY(ServiceId::parse(service.id()));
+  out.name = SHOAL_TRY(text(service.name(), "the service's name", kMaxText));
+  out.client_affinity = service.client_affinity();
+  out.ports = SHOAL_TRY(ports(service.ports()));
+  out.networks = SHOAL_TRY(list<ServiceView::Network>(
+      service.networks(), "the service's networks", kMaxList,
+      [](const dispatch::ServiceView::Network& network) { return from_wire(network); }));
+  out.backends = SHOAL_TRY(list<ServiceView::Backend>(
+      service.backends(), "the service's tasks", kMaxBackends,
+      [](const dispatch::ServiceView::Backend& backend) { return from_wire(backend); }));
+  return out;
+}
+
+dispatch::TaskReports to_wire(const std::vector<TaskReport>& reports) {
+  dispatch::TaskReports out;
+  for (const TaskReport& report : reports) {
+    auto& one = *out.add_reports();
+    one.set_task_id(report.id.str());
+    *one.mutable_status() = to_wire(report.status);
+  }
+  return out;
+}
+
+Result<std::vector<TaskReport>> from_wire(const dispatch::TaskReports& reports) {
+  return list<TaskReport>(reports.reports(), "reports", kMaxBackends,
+                          [](const dispatch::TaskReports::Report& report) -> Result<TaskReport> {
+                            TaskReport out{SHOAL_TRY(TaskId::parse(report.task_id())), {}};
+                            out.status = SHOAL_TRY(from_wire(report.status()));
+                            return out;
+                          });
+}
+
+services::LogPosition to_wire(const LogPosition& position) {
+  services::LogPosition out;
+  out.set_task_id(position.task.str());
+  out.set_time(position.time.nanoseconds);
+  out.set_lines(position.lines);
+  return out;
+}
+
+Result<LogPosition> from_wire(const services::LogPosition& position) {
+  return LogPosition{
+      SHOAL_TRY(TaskId::parse(position.task_id())), {position.time()}, position.lines()};
+}
+
+dispatch::ReadLogs to_wire(const ReadLogs& read) {
+  dispatch::ReadLogs out;
+  out.set_errand(read.errand);
+  for (const ReadLogs::Task& task : read.tasks) {
+    auto& one = *out.add_tasks();
+    one.set_id(task.id.str());
+    one.set_container(task.container);
+    if (task.read) *one.mutable_read() = to_wire(*task.read);
+  }
+  out.set_follow(read.follow);
+  if (read.tail) out.set_tail(*read.tail);
+  out.set_since(read.since.nanoseconds);
+  return out;
+}
+
+Result<ReadLogs> from_wire(const dispatch::ReadLogs& read) {
+  ReadLogs out;
+  out.errand = read.errand();
+  out.tasks = SHOAL_TRY(
+      list<ReadLogs::Task>(read.tasks(), "tasks", kMaxBackends,
+                           [](const dispatch::ReadLogs::Task& task) -> Result<ReadLogs::Task> {
+                             ReadLogs::Task one{SHOAL_TRY(TaskId::parse(task.id())), {}, {}};
+                             one.container = SHOAL_TRY(text(task.container(), "id", kMaxText));
+                             if (task.has_read()) one.read = SHOAL_TRY(from_wire(task.read()));
+                             return one;
+                           }));
+  out.follow = read.follow();
+  if (read.has_tail()) out.tail = read.tail();
+  out.since = {read.since()};
+  return out;
+}
+
+}  // namespace shoal::manager::wire

@@ -1,0 +1,24 @@
+// What sessions say of services and tasks <-> proto/dispatch.proto, for both ends of them, by the
+// rules of model/wire/common_wire.h.
+#pragma once
+
+#include "base/types/result.h"
+#include "model/session_messages.h"
+#include "proto/dispatch.pb.h"
+
+namespace shoal::manager::wire {
+
+inline constexpr size_t kMaxBackends = 1U << 16;  // of one service
+
+dispatch::AssignedTask to_wire(const AssignedTask& task);
+Result<AssignedTask> from_wire(const dispatch::AssignedTask& task);
+dispatch::ServiceView to_wire(const ServiceView& service);
+Result<ServiceView> from_wire(const dispatch::ServiceView& service);
+dispatch::TaskReports to_wire(const std::vector<TaskReport>& reports);
+Result<std::vector<TaskReport>> from_wire(const dispatch::TaskReports& reports);
+services::LogPosition to_wire(const LogPosition& position);
+Result<LogPosition> from_wire(const services::LogPosition& position);
+dispatch::ReadLogs to_wire(const ReadLogs& read);
+Result<ReadLogs> from_wire(const dispatch::ReadLogs& read);
+
+}  // namespace shoal::manager::wire

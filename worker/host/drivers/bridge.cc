@@ -1,0 +1,162 @@
+#include "worker/host/drivers/bridge.h"
+
+#include <algorithm>
+
+#include "base/types/check.h"
+#include "worker/host/drivers/bridge_options.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr uint32_t kSmallestMtuV6 = 1280;  // RFC 8200, section 5
+
+BridgeOptions options_of(const manager::Network& network) {
+  const Result<BridgeOptions> options = parse_bridge_options(network.spec.options);
+  SHOAL_CHECK(options.ok(), "a network is made of a spec that was validated");
+  return *options;
+}
+
+std::string name_of(const manager::Network& network, const BridgeOptions& options) {
+  return options.bridge_name.empty() ? vxlan::bridge_name(network.id) : options.bridge_name;
+}
+
+Ip gateway_of(const manager::Subnet& subnet) {
+  const std::string_view name = subnet.gateway.is_v4() ? kGatewayAddressV4 : kGatewayAddressV6;
+  const auto other = subnet.aux_addresses.find(std::string(name));
+  return other == subnet.aux_addresses.end() ? subnet.gateway : other->second;
+}
+
+bool has_v6(const manager::Network& network) {
+  return std::any_of(network.subnets.begin(), network.subnets.end(),
+                     [](const manager::Subnet& subnet) { return subnet.prefix.ip.is_v6(); });
+}
+
+}  // namespace
+
+Status BridgeDriver::validate(const manager::NetworkSpec& spec) const {
+  const BridgeOptions options = SHOAL_TRY(parse_bridge_options(spec.options));
+  if (spec.ingress) {
+    return invalid_argument(
+        "an ingress network is the cluster's: it cannot be of driver \"bridge\"");
+  }
+  size_t v4 = 0;
+  size_t v6 = 0;
+  for (const manager::SubnetSpec& subnet : spec.subnets) {
+    ++(subnet.subnet && subnet.subnet->ip.is_v6() ? v6 : v4);
+  }
+  if (v4 > 1 || v6 > 1) {
+    return invalid_argument("a bridge network has one IPv4 subnet and at most one IPv6 subnet: " +
+                            std::to_string(v4) + " and " + std::to_string(v6) + " were given");
+  }
+  const bool isolated = options.gateway.mode_v4 == vxlan::GatewayMode::kIsolated ||
+                        options.gateway.mode_v6 == vxlan::GatewayMode::kIsolated;
+  if (isolated && !spec.internal) {
+    return invalid_argument(
+        "gateway mode \"isolated\" is for internal networks only: create it with --internal");
+  }
+  if ((spec.ipv6 || v6 > 0) && options.mtu < kSmallestMtuV6) {
+    return invalid_argument("IPv6 needs an MTU of " + std::to_string(kSmallestMtuV6) +
+                            " bytes at least: " + std::to_string(options.mtu) + " was given");
+  }
+  return ok_status();
+}
+
+vxlan::DesiredHostNetwork BridgeDriver::network(const manager::Network& network) const {
+  const BridgeOptions options = options_of(network);
+  vxlan::DesiredHostNetwork out;
+  out.network = network.id;
+  out.bridge.name = name_of(network, options);
+  out.bridge.kind = vxlan::LinkKind::kBridge;
+  out.bridge.alias = vxlan::network_alias(network.id);
+  out.bridge.mac = vxlan::bridge_mac(network.id);
+  out.bridge.mtu = options.mtu;
+  // Any endpoint could pose as a router.
+  const bool apart = options.gateway.mode_v6 == vxlan::GatewayMode::kIsolated;
+  out.bridge.inet6 = vxlan::Inet6Config{!has_v6(network) || apart, false, true};
+  out.rules.bridge = out.bridge.name;
+  out.rules.internal = network.spec.internal;
+  out.rules.icc = options.icc;
+  for (const manager::Subnet& subnet : network.subnets) {
+    const vxlan::GatewayMode mode = options.gateway.mode(subnet.gateway.family());
+    const bool inhibited = options.inhibit_ipv4 && subnet.gateway.is_v4();
+    out.rules.subnets.push_back(subnet.prefix);
+    if (!inhibited && mode != vxlan::GatewayMode::kIsolated) {
+      out.addresses.push_back({subnet.gateway, subnet.prefix.length});
+    }
+    const bool translated = options.masquerade && mode != vxlan::GatewayMode::kRouted;
+    if (translated && !network.spec.internal) out.rules.masquerade.push_back(subnet.prefix);
+  }
+  const GatewayOptions& gateway = options.gateway;
+  out.rules.mode_v4 = gateway.mode_v4;
+  out.rules.mode_v6 = gateway.mode_v6;
+  out.rules.trusted = gateway.trusted;
+  if (gateway.source_v4) out.rules.sources.push_back(*gateway.source_v4);
+  if (gateway.source_v6) out.rules.sources.push_back(*gateway.source_v6);
+  return out;
+}
+
+vxlan::DesiredEndpoint BridgeDriver::endpoint(const manager::Network& network,
+                                              const Placement& placement) const {
+  const BridgeOptions options = options_of(network);
+  vxlan::DesiredEndpoint out;
+  out.id = placement.id;
+  out.network = network.id;
+  out.ifname = placement.ifname;
+  out.ifname_prefix = options.ifname_prefix;
+  out.mac = placement.mac;
+  out.mtu = options.mtu;
+  out.addresses = placement.addresses;
+  // A workload may have further MACs behind its own, as on Docker's bridges: the bridge learns.
+  out.port = {name_of(network, options), true, true, !options.icc, placement.published};
+  // The port only carries frames; the host makes no address of its own on it.
+  out.port_inet6 = vxlan::Inet6Config{true, false};
+  for (const manager::Subnet& subnet : network.subnets) {
+    out.subnets.push_back(subnet.prefix);
+    if (!placement.gateway || network.spec.internal) continue;
+    const bool has_family =
+        std::any_of(placement.addresses.begin(), placement.addresses.end(),
+                    [&](const Prefix& own) { return own.ip.family() == subnet.gateway.family(); });
+    if (has_family) out.gateways.push_back(gateway_of(subnet));
+  }
+  return out;
+}
+
+Ip BridgeDriver::publishes_at(const manager::Network& network) const {
+  return options_of(network).host_binding;
+}
+
+bool BridgeDriver::is_routed(const manager::Network& network, Family family) const {
+  return options_of(network).gateway.mode(family) == vxlan::GatewayMode::kRouted;
+}
+
+bool BridgeDriver::is_open(const manager::Network& network) const {
+  return is_routed(network, Family::kV4) || is_routed(network, Family::kV6) ||
+         !options_of(network).gateway.trusted.empty();
+}
+
+std::vector<std::string> BridgeDriver::explain(const manager::Network& network) const {
+  const BridgeOptions options = options_of(network);
+  std::vector<std::string> out = {"endpoints are ports of the bridge " + name_of(network, options) +
+                                  " of this host; other bridges do not reach them"};
+  if (!options.icc) out.emplace_back("its endpoints do not reach each other");
+  if (network.spec.internal) {
+    out.emplace_back("it is internal: there is no way out of it, but to this host");
+  } else if (options.masquerade) {
+    out.emplace_back("its endpoints reach the outside under this host's address");
+  } else {
+    out.emplace_back("its endpoints reach the outside under their own addresses");
+  }
+  for (const Family family : {Family::kV4, Family::kV6}) {
+    const vxlan::GatewayMode mode = options.gateway.mode(family);
+    if (mode == vxlan::GatewayMode::kNat) continue;
+    out.push_back(std::string(family == Family::kV4 ? "IPv4" : "IPv6") + " is " +
+                  std::string(to_string(mode)));
+  }
+  if (options.host_binding != Ip()) {
+    out.emplace_back("ports are published on " + options.host_binding.str() +
+                     " where no address is said");
+  }
+  return out;
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,93 @@
+#include "worker/host/drivers/bridge_options.h"
+
+#include <algorithm>
+#include <array>
+#include <string_view>
+#include <vector>
+
+#include "base/codec/nearest.h"
+#include "worker/host/drivers/option_values.h"
+
+namespace shoal::worker {
+namespace {
+
+// Docker's, whose meaning is not there yet.
+constexpr std::array<std::string_view, 1> kOthers = {"com.docker.network.bridge.default_bridge"};
+
+struct Known {
+  std::string_view key;
+  Status (*parse)(std::string_view key, std::string_view value, BridgeOptions& out);
+};
+
+constexpr std::array<Known, 7> kKnown = {{
+    {"com.docker.network.bridge.name",
+     [](std::string_view key, std::string_view value, BridgeOptions& out) -> Status {
+       out.bridge_name = SHOAL_TRY(parse_ifname_option(key, value, kLongestIfname));
+       return ok_status();
+     }},
+    {"com.docker.network.bridge.enable_ip_masquerade",
+     [](std::string_view key, std::string_view value, BridgeOptions& out) -> Status {
+       out.masquerade = SHOAL_TRY(parse_bool_option(key, value));
+       return ok_status();
+     }},
+    {"com.docker.network.bridge.enable_icc",
+     [](std::string_view key, std::string_view value, BridgeOptions& out) -> Status {
+       out.icc = SHOAL_TRY(parse_bool_option(key, value));
+       return ok_status();
+     }},
+    {"com.docker.network.bridge.inhibit_ipv4",
+     [](std::string_view key, std::string_view value, BridgeOptions& out) -> Status {
+       out.inhibit_ipv4 = SHOAL_TRY(parse_bool_option(key, value));
+       return ok_status();
+     }},
+    {"com.docker.network.bridge.host_binding_ipv4",
+     [](std::string_view key, std::string_view value, BridgeOptions& out) -> Status {
+       const Result<Ip> ip = Ip::parse(value);
+       if (!ip || ip->is_multicast()) {
+         return bad_option(key, value, "an address of this host is expected");
+       }
+       out.host_binding = *ip;
+       return ok_status();
+     }},
+    {"com.docker.network.driver.mtu",
+     [](std::string_view key, std::string_view value, BridgeOptions& out) -> Status {
+       const uint32_t mtu = SHOAL_TRY(parse_mtu_option(key, value));
+       if (mtu != 0) out.mtu = mtu;
+       return ok_status();
+     }},
+    {"com.docker.network.container_iface_prefix",
+     [](std::string_view key, std::string_view value, BridgeOptions& out) -> Status {
+       out.ifname_prefix = SHOAL_TRY(parse_ifname_option(key, value, kLongestIfnamePrefix));
+       return ok_status();
+     }},
+}};
+
+Error unknown(std::string_view key) {
+  std::vector<std::string_view> names(kGatewayOptions.begin(), kGatewayOptions.end());
+  for (const Known& known : kKnown) names.push_back(known.key);
+  return invalid_argument("unknown option " + told_option(key) + " of a bridge network: \"" +
+                          std::string(nearest(key, names)) + "\" is the nearest that is known");
+}
+
+}  // namespace
+
+Result<BridgeOptions> parse_bridge_options(const std::map<std::string, std::string>& options) {
+  BridgeOptions out;
+  for (const auto& [key, value] : options) {
+    const auto known = std::find_if(kKnown.begin(), kKnown.end(),
+                                    [&key = key](const Known& each) { return each.key == key; });
+    if (known != kKnown.end()) {
+      SHOAL_TRY(known->parse(key, value, out));
+    } else if (std::find(kGatewayOptions.begin(), kGatewayOptions.end(), key) !=
+               kGatewayOptions.end()) {
+      SHOAL_TRY(parse_gateway_option(key, value, out.gateway));
+    } else if (std::find(kOthers.begin(), kOthers.end(), key) != kOthers.end()) {
+      return unimplemented("option " + key + " is not supported yet: leave it out");
+    } else {
+      return unknown(key);
+    }
+  }
+  return out;
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,61 @@
+#include "worker/host/drivers/option_values.h"
+
+#include <algorithm>
+#include <charconv>
+
+namespace shoal::worker {
+namespace {
+
+constexpr uint32_t kSmallestMtu = 68;  // RFC 791
+constexpr uint32_t kLargestMtu = 65535;
+constexpr size_t kToldText = 64;  // of what came from outside, in a message
+
+bool is_ifname(std::string_view name, size_t longest) {
+  if (name.empty() || name.size() > longest || name == "." || name == "..") return false;
+  return std::all_of(name.begin(), name.end(), [](char c) {
+    return c > ' ' && c < 0x7f && c != '/' && c != ':' && c != '"' && c != '%';
+  });
+}
+
+}  // namespace
+
+std::string told_option(std::string_view text) {
+  std::string out;
+  for (const char c : text.substr(0, kToldText)) out += c >= ' ' && c != '"' && c < 0x7f ? c : '?';
+  return "\"" + out + "\"";
+}
+
+Error bad_option(std::string_view key, std::string_view value, const std::string& rule) {
+  return invalid_argument("option " + std::string(key) + "=" + told_option(value) +
+                          " is not possible: " + rule);
+}
+
+Result<bool> parse_bool_option(std::string_view key, std::string_view value) {
+  for (const char* yes : {"1", "t", "T", "TRUE", "true", "True"}) {
+    if (value == yes) return true;
+  }
+  for (const char* no : {"0", "f", "F", "FALSE", "false", "False"}) {
+    if (value == no) return false;
+  }
+  return bad_option(key, value, "true or false is expected");
+}
+
+Result<std::string> parse_ifname_option(std::string_view key, std::string_view value,
+                                        size_t longest) {
+  if (is_ifname(value, longest)) return std::string(value);
+  return bad_option(key, value,
+                    "1 to " + std::to_string(longest) +
+                        " characters are expected, without spaces, quotes, \"/\", \":\" and \"%\"");
+}
+
+Result<uint32_t> parse_mtu_option(std::string_view key, std::string_view value) {
+  uint32_t mtu = 0;
+  const auto [end, code] = std::from_chars(value.data(), value.data() + value.size(), mtu);
+  const bool number = code == std::errc() && end == value.data() + value.size();
+  if (number && (mtu == 0 || (mtu >= kSmallestMtu && mtu <= kLargestMtu))) return mtu;
+  return bad_option(
+      key, value,
+      std::to_string(kSmallestMtu) + " to " + std::to_string(kLargestMtu) + " bytes are possible");
+}
+
+}  // namespace shoal::worker

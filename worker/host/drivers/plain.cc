@@ -1,0 +1,37 @@
+#include "worker/host/drivers/plain.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr uint32_t kLoopbackMtu = 65536;  // the kernel's
+
+}  // namespace
+
+vxlan::DesiredHostNetwork PlainDriver::network(const manager::Network& network) const {
+  vxlan::DesiredHostNetwork out;
+  out.network = network.id;
+  return out;
+}
+
+vxlan::DesiredEndpoint PlainDriver::endpoint(const manager::Network& network,
+                                             const Placement& placement) const {
+  vxlan::DesiredEndpoint out;
+  out.id = placement.id;
+  out.network = network.id;
+  out.ifname = vxlan::kLoopbackName;
+  out.mtu = kLoopbackMtu;
+  out.port.bridge.clear();
+  return out;
+}
+
+std::vector<std::string> PlainDriver::explain(const manager::Network&) const {
+  if (kind_ == Kind::kTemplate) {
+    return {"it is a template: networks made with --config-from have its configuration"};
+  }
+  if (kind_ == Kind::kHost) {
+    return {"its endpoints are in this host's own namespace: they have its addresses and ports"};
+  }
+  return {"its endpoints have their loopback interface alone, and are on no other network"};
+}
+
+}  // namespace shoal::worker

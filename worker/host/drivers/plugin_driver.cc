@@ -1,0 +1,33 @@
+#include "worker/host/drivers/plugin_driver.h"
+
+namespace shoal::worker {
+
+Status PluginDriver::validate(const manager::NetworkSpec& spec) const {
+  if (!spec.ingress) return ok_status();
+  return invalid_argument("an ingress network is the cluster's: no plugin makes one");
+}
+
+vxlan::DesiredHostNetwork PluginDriver::network(const manager::Network& network) const {
+  vxlan::DesiredHostNetwork out;
+  out.network = network.id;
+  return out;
+}
+
+vxlan::DesiredEndpoint PluginDriver::endpoint(const manager::Network& network,
+                                              const Placement& placement) const {
+  vxlan::DesiredEndpoint out;
+  out.id = placement.id;
+  out.network = network.id;
+  out.ifname = placement.ifname;
+  out.mac = placement.mac;
+  out.addresses = placement.addresses;
+  for (const manager::Subnet& subnet : network.subnets) out.subnets.push_back(subnet.prefix);
+  return out;
+}
+
+std::vector<std::string> PluginDriver::explain(const manager::Network& network) const {
+  return {"its endpoints' interfaces are made by the network plugin \"" + network.spec.driver +
+          "\": who they reach is its business"};
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,153 @@
+#include "worker/host/hostnet/forwarding.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <filesystem>
+#include <sstream>
+#include <vector>
+
+#include "base/runtime/files.h"
+#include "base/runtime/log.h"
+#include "vxlan/netlink/errno_error.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr size_t kSysctlSize = 64;  // a number
+constexpr char kEarlier[] = ".earlier";
+constexpr char kConf[] = "/proc/sys/net/ipv6/conf";
+
+// By its name: of Docker, Podman, CNI, libvirt, LXC or Incus.
+bool is_runtime_bridge(std::string_view name) {
+  for (const char* prefix : {"docker", "podman", "cni", "virbr", "lxcbr", "lxdbr", "incusbr"}) {
+    if (name.starts_with(prefix)) return true;
+  }
+  // Docker's, with twelve digits of the network's id.
+  return name.starts_with("br-") && name.size() == 15 &&
+         name.find_first_not_of("0123456789abcdef", 3) == name.npos;
+}
+
+std::string accept_ra_of(const std::string& interface) {
+  return "net/ipv6/conf/" + interface + "/accept_ra";
+}
+
+// Nothing where somebody has removed the file.
+Result<std::string> read_marker(const std::string& marker) {
+  Result<std::string> names = read_file(marker);
+  if (!names && names.error().code == ErrorClass::kNotFound) return std::string();
+  return names;
+}
+
+// Interfaces that take router advertisements as a host that does not forward: 1 becomes 2.
+// `marker` says which, a line each, before the first is changed.
+Status keep_routers(const std::string& marker) {
+  std::string names = SHOAL_TRY(read_marker(marker));
+  std::vector<std::string> changed;
+  std::error_code error;
+  for (const auto& entry : std::filesystem::directory_iterator(kConf, error)) {
+    const std::string name = entry.path().filename().string();
+    if (name == "all" || name == "default") continue;
+    const Result<std::string> value = read_file(entry.path() / "accept_ra", kSysctlSize);
+    if (!value || *value != "1\n") continue;
+    changed.push_back(name);
+    names += name + "\n";
+  }
+  SHOAL_TRY(write_file_atomic(marker, names, 0600, Outlives::kProcess));
+  for (const std::string& name : changed) {
+    SHOAL_TRY(vxlan::write_sysctl(accept_ra_of(name), "2", true));
+  }
+  return ok_status();
+}
+
+// The reverse; what somebody else has changed since stays.
+Status release_routers(const std::string& marker) {
+  std::istringstream names(SHOAL_TRY(read_marker(marker)));
+  for (std::string name; std::getline(names, name);) {
+    const Result<std::string> value = read_file("/proc/sys/" + accept_ra_of(name), kSysctlSize);
+    if (value && *value == "2\n") SHOAL_TRY(vxlan::write_sysctl(accept_ra_of(name), "1", true));
+  }
+  return ok_status();
+}
+
+}  // namespace
+
+Forwarding::Forwarding(std::string run_dir, Family family, bool allowed)
+    : family_(family),
+      key_(family == Family::kV4 ? "net/ipv4/ip_forward" : "net/ipv6/conf/all/forwarding"),
+      allowed_(allowed),
+      marker_(run_dir + (family == Family::kV4 ? "/forwards-ipv4" : "/forwards-ipv6")) {
+  std::error_code error;
+  ours_ = std::filesystem::exists(marker_, error);
+  if (Result<std::string> names = read_file(marker_ + kEarlier)) earlier_ = *std::move(names);
+}
+
+Result<bool> Forwarding::read_state(const vxlan::NamespaceFd& host) {
+  const std::string path = "/proc/sys/" + key_;
+  if (!state_.valid()) {
+    SHOAL_TRY(vxlan::run_in_namespace(host, [&]() -> Status {
+      state_ = UniqueFd(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+      if (state_.valid() || errno == ENOENT) return ok_status();
+      return vxlan::errno_error(errno, "open " + path);
+    }));
+    // A kernel without that family forwards none of it.
+    if (!state_.valid()) return false;
+  }
+  std::array<char, kSysctlSize> value{};
+  if (pread(state_.get(), value.data(), value.size(), 0) < 0) {
+    return vxlan::errno_error(errno, "read " + path);
+  }
+  return value.front() != '0';
+}
+
+Status Forwarding::decide(const vxlan::NamespaceFd& host, bool needed,
+                          const std::set<std::string>& bridges) {
+  on_ = SHOAL_TRY(read_state(host));
+  dependants_.clear();
+  for (const std::string& name : bridges) {
+    const bool came_later = ours_ && earlier_.find("\n" + name + "\n") == earlier_.npos;
+    if (came_later && is_runtime_bridge(name)) dependants_.insert(name);
+  }
+  needed_ = (needed || !dependants_.empty()) && allowed_;
+  if (needed && !allowed_ && (!on_ || ours_)) {
+    return unavailable(std::string("this host does not forward ") +
+                       (family_ == Family::kV4 ? "IPv4" : "IPv6") +
+                       " and shoald is configured not to change that (ip-forward = false): "
+                       "endpoints of bridges reach nothing beyond this host");
+  }
+  if (!needed_ || on_ || ours_) return ok_status();
+  earlier_ = "\n";
+  for (const std::string& name : bridges) earlier_ += name + "\n";
+  SHOAL_TRY(write_file_atomic(marker_ + kEarlier, earlier_, 0600, Outlives::kProcess));
+  SHOAL_TRY(write_file_atomic(marker_, "", 0600, Outlives::kProcess));
+  ours_ = true;
+  return ok_status();
+}
+
+Status Forwarding::turn_off(const vxlan::NamespaceFd& host) {
+  if (needed_ || !ours_) return ok_status();
+  SHOAL_TRY(vxlan::run_in_namespace(host, [&]() -> Status {
+    SHOAL_TRY(vxlan::write_sysctl(key_, "0", true));
+    return release_routers(marker_);
+  }));
+  on_ = false;
+  ours_ = false;
+  SHOAL_TRY(remove_file(marker_));
+  return remove_file(marker_ + kEarlier);
+}
+
+Status Forwarding::turn_on(const vxlan::NamespaceFd& host) {
+  if (!needed_ || on_) return ok_status();
+  SHOAL_TRY(vxlan::run_in_namespace(host, [&]() -> Status {
+    if (family_ == Family::kV6) SHOAL_TRY(keep_routers(marker_));
+    return vxlan::write_sysctl(key_, "1", true);
+  }));
+  log::info("host_plane", "this host forwards {} from and to its bridges now",
+            family_ == Family::kV4 ? "IPv4" : "IPv6");
+  on_ = true;
+  return ok_status();
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,376 @@
+#include "worker/host/local/gwbridge.h"
+
+#include <algorithm>
+#include <array>
+
+#include "base/runtime/log.h"
+#include "model/ipam/subnet_index.h"
+#include "worker/host/local/published.h"
+#include "worker/sandbox/sandboxes.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr char kLog[] = "gwbridge";
+constexpr size_t kShortId = 12;
+
+void tell_disk(const Status& saved) {
+  if (!saved.ok()) log::error(kLog, "{}", saved.error().message);
+}
+
+// Docker's of its docker_gwbridge; the interface has a name of its own, so that the overlays'
+// are eth0, eth1 and so on, whoever is first.
+manager::NetworkSpec spec_of(const Gwbridge::Settings& settings) {
+  manager::NetworkSpec spec;
+  spec.name = kGwbridgeName;
+  spec.driver = "bridge";
+  spec.ipv6 = settings.ipv6;
+  spec.options = {{"com.docker.network.bridge.name", std::string(kGwbridgeName)},
+                  {"com.docker.network.bridge.enable_icc", "false"},
+                  {"com.docker.network.bridge.enable_ip_masquerade", "true"},
+                  {"com.docker.network.container_iface_prefix", "gw"}};
+  for (const Prefix& subnet : settings.subnets) spec.subnets.emplace_back().subnet = subnet;
+  return spec;
+}
+
+}  // namespace
+
+Gwbridge::Gwbridge(LocalPorts& ports, Home home)
+    : ports_(ports), home_(std::move(home)), timer_(ports.make_timer()) {}
+
+void Gwbridge::adopt() {
+  for (const manager::Network* network : home_.book().networks()) {
+    if (network->spec.name == kGwbridgeName) network_ = network->id;
+  }
+  recorded_ = !network_.empty();
+}
+
+bool Gwbridge::adopt(const Attachment& attachment) {
+  if (!is_leg(attachment.endpoint)) return false;
+  Space& space = spaces_[space_key(attachment.space)];
+  if (space.leg) {  // a crash between one and the next
+    home_.book().release(attachment.endpoint.id);
+    home_.depart(attachment);
+    return true;
+  }
+  space.ref = attachment.space;
+  space.leg = Leg{attachment, wanted_of(attachment)};
+  return true;
+}
+
+std::shared_ptr<const HostEndpoint> Gwbridge::wanted_of(const Attachment& record) const {
+  const manager::Endpoint& endpoint = record.endpoint;
+  const Placement placement{.id = endpoint.id,
+                            .mac = endpoint.mac,
+                            .addresses = endpoint.addresses,
+                            .ifname = {},
+                            .gateway = true,
+                            .published = !endpoint.ports.empty()};
+  const Book& book = home_.book();
+  return std::make_shared<const HostEndpoint>(
+      HostEndpoint{book.driver(network_).endpoint(*book.network(network_), placement), record.space,
+                   0, forwards_of(endpoint)});
+}
+
+std::vector<manager::Endpoint> Gwbridge::endpoints() const {
+  std::vector<manager::Endpoint> out;
+  for (const auto& [key, space] : spaces_) {
+    if (space.leg) out.push_back(space.leg->record.endpoint);
+  }
+  return out;
+}
+
+void Gwbridge::add_wanted(HostEndpoints& endpoints) const {
+  const auto by_id = [](const auto& a, const auto& b) { return a->desired.id < b->desired.id; };
+  const auto others = static_cast<std::ptrdiff_t>(endpoints.size());
+  for (const auto& [key, space] : spaces_) {
+    if (space.leg) endpoints.push_back(space.leg->wanted);
+  }
+  std::sort(endpoints.begin() + others, endpoints.end(), by_id);
+  std::inplace_merge(endpoints.begin(), endpoints.begin() + others, endpoints.end(), by_id);
+}
+
+void Gwbridge::lead(const NamespaceRef& space, bool wanted, const std::vector<Prefix>& overlays) {
+  const std::string key = space_key(space);
+  if (!wanted && !spaces_.contains(key)) return;
+  Space& led = spaces_[key];
+  led.ref = space;
+  led.wanted = wanted;
+  if (wanted && overlaps(overlays)) return move();
+  review(key);
+}
+
+void Gwbridge::when_led(const NamespaceRef& space, std::function<void(Status)> done) {
+  const std::string key = space_key(space);
+  const auto found = spaces_.find(key);
+  if (found == spaces_.end()) return done(ok_status());
+  found->second.waiting.push_back(std::move(done));
+  tell(key);
+}
+
+void Gwbridge::settle() {
+  settled_ = true;
+  review_all();
+  // What an earlier process published for endpoints that are gone.
+  for (auto& [key, space] : spaces_) {
+    if (space.leg && space.leg->record.endpoint.ports != ports_of(key)) ports_changed(space.ref);
+  }
+  rest();
+}
+
+void Gwbridge::close(std::function<void()> done) {
+  settled_ = true;
+  closing_.push_back(std::move(done));
+  for (auto& [key, space] : spaces_) space.wanted = false;
+  review_all();
+  rest();
+}
+
+bool Gwbridge::on_gone(const EndpointId& id) {
+  const auto found = std::find_if(spaces_.begin(), spaces_.end(), [&](const auto& item) {
+    return item.second.leg && item.second.leg->record.endpoint.id == id;
+  });
+  if (found == spaces_.end()) return false;
+  found->second.wanted = false;
+  take_leg(found->first, found->second);
+  return true;
+}
+
+bool Gwbridge::is_due(const std::string& key, const Space& space) const {
+  const bool wanted = space.wanted || (!settled_ && space.leg);
+  return wanted && !moving_ && home_.way_out(key) == nullptr;
+}
+
+void Gwbridge::review(const std::string& key) {
+  const auto found = spaces_.find(key);
+  if (found == spaces_.end()) return;
+  Space& space = found->second;
+  const bool due = is_due(key, space);
+  if (due && !space.leg && network_.empty()) {
+    make_network();
+  } else if (due && !space.leg && !changing_) {
+    put_leg(key, space);
+  } else if (!due && space.leg) {
+    take_leg(key, space);
+  }
+  relay_ports(key);
+}
+
+void Gwbridge::review_all() {
+  std::vector<std::string> keys;
+  for (const auto& [key, space] : spaces_) keys.push_back(key);
+  for (const std::string& key : keys) review(key);
+}
+
+void Gwbridge::put_leg(const std::string& key, Space& space) {
+  std::array<uint8_t, 16> random;
+  ports_.rng.fill(random);
+  const EndpointId id = EndpointId::from_random(random);
+  manager::EndpointSpec spec;
+  spec.name = "gateway_" + id.str().substr(0, kShortId);
+  const Result<manager::Endpoint> lease = home_.book().lease(
+      network_, id, spec, Mac::from_random(ports_.rng.next()), ports_.clock.wall());
+  if (!lease) {
+    space.last = lease.error();
+    return fail(lease.error());
+  }
+  Attachment record;
+  record.phase = Attachment::Phase::kAttached;
+  record.endpoint = *lease;
+  record.network_name = kGwbridgeName;
+  record.endpoint.ports = ports_of(key);
+  record.space = space.ref;
+  auto wanted = wanted_of(record);
+  space.leg = Leg{std::move(record), std::move(wanted)};
+  save_leg(*space.leg);
+  pass_soon(key);
+}
+
+// Beside the making: what a crash leaves of a leg that is not written down is found by its mark.
+void Gwbridge::save_leg(const Leg& leg) {
+  if (recorded_) ports_.disk.save_endpoint(leg.record, tell_disk);
+}
+
+void Gwbridge::take_leg(const std::string& key, Space& space) {
+  home_.depart(space.leg->record);
+  next_.taken.push_back(space.leg->record.endpoint.id);
+  space.leg.reset();
+  space.last = ok_status();
+  pass_soon(key);
+}
+
+// When who called has said all: one pass for whatever belongs together.
+void Gwbridge::pass_soon(const std::string& key) {
+  ++spaces_[key].passes;
+  next_.keys.push_back(key);
+  if (next_.keys.size() > 1) return;
+  ports_.post(guarded([this] {
+    home_.refresh_kernel(guarded(
+        [this, turn = std::exchange(next_, {})](const HostPass& pass) { passed(turn, pass); }));
+  }));
+}
+
+void Gwbridge::passed(const Turn& turn, const HostPass& pass) {
+  for (const EndpointId& id : turn.taken) home_.book().release(id);
+  for (const EndpointId& id : turn.withdrawn) ports_.host_ports.release(id);
+  const auto broken = pass.network_errors.find(network_);
+  for (const std::string& key : turn.keys) {
+    Space& space = spaces_.at(key);
+    --space.passes;
+    if (space.leg) {
+      const auto failed = pass.endpoint_errors.find(space.leg->record.endpoint.id);
+      if (failed != pass.endpoint_errors.end()) space.last = failed->second;
+      if (broken != pass.network_errors.end()) space.last = broken->second;
+    }
+  }
+  for (const std::string& key : turn.keys) tell(key);
+  const auto lacks = [this](const auto& item) {
+    return !item.second.leg && is_due(item.first, item.second);
+  };
+  if (!problem_.empty() && std::none_of(spaces_.begin(), spaces_.end(), lacks)) problem_.clear();
+  rest();
+}
+
+void Gwbridge::tell(const std::string& key) {
+  const auto found = spaces_.find(key);
+  if (found == spaces_.end()) return;
+  Space& space = found->second;
+  const bool coming = !space.leg && (changing_ || moving_) && space.wanted;
+  if (space.passes > 0 || coming) return;
+  const Status last = space.last;
+  const auto waiting = std::exchange(space.waiting, {});
+  if (!space.wanted && !space.leg) spaces_.erase(found);
+  for (const auto& done : waiting) done(last);
+}
+
+void Gwbridge::tell_all() {
+  std::vector<std::string> keys;
+  for (const auto& [key, space] : spaces_) keys.push_back(key);
+  for (const std::string& key : keys) tell(key);
+}
+
+void Gwbridge::make_network() {
+  if (changing_) return;
+  changing_ = true;
+  timer_->cancel();
+  ports_.kernel.host_routes(guarded([this](const Result<std::vector<Prefix>>& routes) {
+    const Result<NetworkId> made =
+        routes ? create_network(*routes) : Result<NetworkId>(routes.error());
+    changing_ = false;
+    if (made) {
+      network_ = *made;
+      record();
+      review_all();
+    } else {
+      for (auto& [key, space] : spaces_) space.last = made.error();
+      fail(made.error());
+    }
+    tell_all();
+    rest();
+  }));
+}
+
+Result<NetworkId> Gwbridge::create_network(const std::vector<Prefix>& routes) {
+  std::vector<Prefix> avoid = ports_.cluster_subnets();
+  avoid.insert(avoid.end(), routes.begin(), routes.end());
+  for (const Prefix& subnet : settings_.subnets) {
+    for (const Prefix& taken : avoid) {
+      if (!manager::route_takes_addresses(taken) || !taken.overlaps(subnet)) continue;
+      return conflict("the subnet " + subnet.str() + " that the configuration gives it overlaps " +
+                      taken.str() +
+                      ", a route of this host or a network of the cluster: give "
+                      "another with gwbridge-subnets, or none");
+    }
+  }
+  std::array<uint8_t, 16> random;
+  ports_.rng.fill(random);
+  const manager::Network network =
+      SHOAL_TRY(home_.book().create(spec_of(settings_), NetworkId::from_random(random),
+                                    ports_.clock.wall(), avoid, Book::Maker::kDaemon));
+  log::info(kLog, "made network={} subnet={}", network.id.str(),
+            network.subnets.front().prefix.str());
+  return network.id;
+}
+
+void Gwbridge::record() {
+  home_.networks_changed(guarded([this, network = network_](const Status& saved) {
+    tell_disk(saved);
+    if (!saved || network != network_) return;
+    recorded_ = true;
+    for (const auto& [key, space] : spaces_) {
+      if (space.leg) save_leg(*space.leg);
+    }
+  }));
+}
+
+void Gwbridge::remove_network() {
+  timer_->cancel();
+  if (const Status removed = home_.book().remove(network_); !removed) {
+    return log::error(kLog, "{}", removed.error().message);
+  }
+  log::info(kLog, "removed network={}", network_.str());
+  network_ = {};
+  recorded_ = false;
+  changing_ = true;
+  home_.networks_changed(tell_disk);
+  home_.refresh_kernel(guarded([this](const HostPass&) {
+    changing_ = false;
+    moving_ = false;
+    review_all();
+    tell_all();
+    rest();
+  }));
+}
+
+bool Gwbridge::overlaps(const std::vector<Prefix>& overlays) const {
+  if (network_.empty() || moving_) return false;
+  const auto& own = home_.book().network(network_)->subnets;
+  return std::any_of(overlays.begin(), overlays.end(), [&](const Prefix& overlay) {
+    return std::any_of(own.begin(), own.end(), [&](const manager::Subnet& subnet) {
+      return subnet.prefix.overlaps(overlay);
+    });
+  });
+}
+
+void Gwbridge::move() {
+  log::warn(kLog,
+            "an overlay that is used here overlaps {}: it moves to another subnet, and "
+            "connections that left by it end",
+            kGwbridgeName);
+  moving_ = true;
+  review_all();
+  rest();
+}
+
+void Gwbridge::rest() {
+  if (!is_idle()) return;
+  if (network_.empty()) {
+    for (const auto& done : std::exchange(closing_, {})) done();
+    return;
+  }
+  if (moving_ || !closing_.empty()) return remove_network();
+  const bool due = std::any_of(spaces_.begin(), spaces_.end(), [this](const auto& item) {
+    return is_due(item.first, item.second);
+  });
+  if (due) return;
+  timer_->wake_at(ports_.clock.now() + kLinger, guarded([this] {
+                    if (is_idle() && !network_.empty()) remove_network();
+                  }));
+}
+
+bool Gwbridge::is_idle() const {
+  return !changing_ && std::none_of(spaces_.begin(), spaces_.end(), [](const auto& item) {
+    return item.second.leg || item.second.passes > 0;
+  });
+}
+
+// Told in the status, and in the log when it is new.
+void Gwbridge::fail(const Error& error) {
+  const std::string problem = "namespaces on overlays have no way out of " +
+                              std::string(kGwbridgeName) + ": " + error.message;
+  if (problem != problem_) log::warn(kLog, "{}", problem);
+  problem_ = problem;
+  timer_->wake_at(ports_.clock.now() + kRetry, guarded([this] { review_all(); }));
+}
+
+}  // namespace shoal::worker

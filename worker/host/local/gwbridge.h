@@ -1,0 +1,165 @@
+// Gwbridge: the way out of namespaces that are on overlays. An overlay leads to its own endpoints
+// alone; so a namespace that is on one that is not internal, and on no other network that leads
+// out, gets a leg: an endpoint of the host's bridge "shoal_gwbridge", with the default routes of
+// both families. Legs do not reach each other, and nobody attaches or detaches them.
+//
+// What should be is a function of which namespaces the overlays want led and of what else those are
+// on; review() makes it so, whatever changed. The bridge is made for the first leg and goes
+// kLinger after the last. It is one of the book's networks; its subnets overlap no route of the
+// host, no overlay and no other network of it, and are drawn anew when one that comes later does.
+//
+// Thread rule: the strand.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "worker/host/local/book.h"
+#include "worker/host/local/ports.h"
+
+namespace shoal::worker {
+
+class Gwbridge final : public WaysOut {
+ public:
+  // Endpoints come and go together; the bridge need not.
+  static constexpr Duration kLinger = std::chrono::seconds(10);
+  // What cannot be made is tried again so often, and with the next that wants it.
+  static constexpr Duration kRetry = std::chrono::seconds(30);
+
+  // What it has in common with the host's other networks.
+  struct Home {
+    std::function<Book&()> book;
+    // What else this namespace is on that leads out; null: nothing.
+    std::function<const manager::Endpoint*(const std::string& space)> way_out;
+    // That one should have the ports_of() its namespace.
+    std::function<void(const NamespaceRef&)> ports_changed;
+    std::function<void(const Attachment&)> depart;  // out of the kernel, then off the disk
+    // The book's: to be written down, and `done` when they are.
+    std::function<void(std::function<void(Status)> done)> networks_changed;
+    std::function<void(std::function<void(const HostPass&)>)> refresh_kernel;
+  };
+  // Of the bridge, when it is made next.
+  struct Settings {
+    std::vector<Prefix> subnets;  // one of a family at most; what is missing is drawn
+    bool ipv6 = true;             // false: this host has none
+  };
+
+  Gwbridge(LocalPorts& ports, Home home);
+
+  void configure(Settings settings) { settings_ = std::move(settings); }
+
+  void lead(const NamespaceRef& space, bool wanted, const std::vector<Prefix>& overlays) override;
+  void when_led(const NamespaceRef& space, std::function<void(Status)> done) override;
+  void settle() override;
+  void publish(const EndpointId& id, const NamespaceRef& space, std::string owner,
+               std::vector<std::string> ports,
+               std::function<void(Result<std::vector<std::string>>)> done) override;
+  void publish_again(const EndpointId& id, const NamespaceRef& space, std::string owner,
+                     const std::vector<std::string>& bindings) override;
+  void withdraw(const EndpointId& id) override;
+  // Published by overlays, for the way out of that namespace; PortBinding's text.
+  std::vector<std::string> ports_of(const std::string& key) const;
+  // Takes everything away, at once.
+  void close(std::function<void()> done);
+
+  // What an earlier process left: the network is looked for in the book, then each leg is named
+  // (false: it is none). Those that nobody wants go with settle().
+  void adopt();
+  bool adopt(const Attachment& attachment);
+  // Something else that this namespace is on came or went.
+  void review(const std::string& key);
+  // The namespace of that endpoint is gone; false: it is none of its legs.
+  bool on_gone(const EndpointId& id);
+
+  bool is_leg(const manager::Endpoint& endpoint) const {
+    return !network_.empty() && endpoint.network_id == network_;
+  }
+  std::vector<manager::Endpoint> endpoints() const;  // the legs
+  // Puts the legs among what the kernel should hold, which is in the order of ids.
+  void add_wanted(HostEndpoints& endpoints) const;
+  // Why some have no way out; empty: all have.
+  const std::string& problem() const { return problem_; }
+
+ private:
+  struct Leg {
+    Attachment record;
+    std::shared_ptr<const HostEndpoint> wanted;
+  };
+  // Of an endpoint of an overlay.
+  struct Publication {
+    NamespaceRef space;
+    std::vector<std::string> bindings;
+    Ip relayed;  // where [::1] leads
+  };
+  struct Space {
+    NamespaceRef ref;
+    bool wanted = false;
+    std::optional<Leg> leg;
+    int passes = 0;  // of the kernel that it waits for
+    Status last = ok_status();
+    std::vector<std::function<void(Status)>> waiting;
+  };
+
+  std::shared_ptr<const HostEndpoint> wanted_of(const Attachment& record) const;
+  const manager::Endpoint* way_out(const std::string& key) const;
+  void take_ports(const EndpointId& id, const NamespaceRef& space, const std::string& owner,
+                  const std::vector<std::string>& ports,
+                  std::function<void(Result<std::vector<std::string>>)> done);
+  void ports_changed(const NamespaceRef& space);
+  void relay_ports(const std::string& key);
+  void save_leg(const Leg& leg);
+  bool is_due(const std::string& key, const Space& space) const;
+  void review_all();
+  void put_leg(const std::string& key, Space& space);
+  void take_leg(const std::string& key, Space& space);
+  void pass_soon(const std::string& key);
+  struct Turn {
+    std::vector<std::string> keys;
+    std::vector<EndpointId> taken;      // legs, whose leases end with it
+    std::vector<EndpointId> withdrawn;  // endpoints, whose ports do
+  };
+  void passed(const Turn& turn, const HostPass& pass);
+  void tell(const std::string& key);
+  void tell_all();
+
+  void make_network();
+  Result<NetworkId> create_network(const std::vector<Prefix>& routes);
+  void remove_network();
+  void record();
+  bool overlaps(const std::vector<Prefix>& overlays) const;
+  void move();
+  // After whatever may have left it without legs.
+  void rest();
+  bool is_idle() const;
+  void fail(const Error& error);
+
+  template <typename F>
+  auto guarded(F callback) {
+    return [alive = std::weak_ptr<int>(alive_), callback = std::move(callback)](auto&&... args) {
+      if (!alive.expired()) callback(std::forward<decltype(args)>(args)...);
+    };
+  }
+
+  LocalPorts& ports_;
+  const Home home_;
+  Settings settings_;
+  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  NetworkId network_;      // empty: there is none
+  bool recorded_ = false;  // it is on disk, and so are its legs
+  bool changing_ = false;  // it is being made or removed
+  bool moving_ = false;    // it goes as soon as no leg is left, to be made elsewhere
+  bool settled_ = false;
+  std::map<std::string, Space> spaces_;
+  // For the next pass, which is asked for when this turn of the strand is over.
+  Turn next_;
+  std::map<EndpointId, Publication> published_;
+  std::vector<std::function<void()>> closing_;
+  std::string problem_;
+  std::unique_ptr<Timer> timer_;  // to try again, or to remove the bridge
+};
+
+}  // namespace shoal::worker

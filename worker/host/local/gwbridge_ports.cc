@@ -1,0 +1,115 @@
+// Gwbridge: ports of this host that lead to namespaces on overlays; see gwbridge.h.
+#include <algorithm>
+
+#include "base/runtime/log.h"
+#include "worker/host/local/gwbridge.h"
+#include "worker/host/local/published.h"
+#include "worker/sandbox/sandboxes.h"
+
+namespace shoal::worker {
+
+const manager::Endpoint* Gwbridge::way_out(const std::string& key) const {
+  const auto found = spaces_.find(key);
+  if (found != spaces_.end() && found->second.leg) return &found->second.leg->record.endpoint;
+  return home_.way_out(key);
+}
+
+void Gwbridge::publish(const EndpointId& id, const NamespaceRef& space, std::string owner,
+                       std::vector<std::string> ports,
+                       std::function<void(Result<std::vector<std::string>>)> done) {
+  when_led(space, guarded([this, id, space, owner = std::move(owner), ports = std::move(ports),
+                           done = std::move(done)](const Status& led) {
+             if (!led) return done(led.error().wrap("nothing leads to the endpoint's ports"));
+             take_ports(id, space, owner, ports, done);
+           }));
+}
+
+void Gwbridge::take_ports(const EndpointId& id, const NamespaceRef& space, const std::string& owner,
+                          const std::vector<std::string>& ports,
+                          std::function<void(Result<std::vector<std::string>>)> done) {
+  const std::string key = space_key(space);
+  const manager::Endpoint* const out = way_out(key);
+  if (out == nullptr) return done(conflict("the namespace has no way out: nothing reaches it"));
+  const manager::Network& network = *home_.book().network(out->network_id);
+  const auto requests = plan_ports(ports, ground_of(network, Ip(), *out));
+  if (!requests) return done(requests.error());
+  ports_.host_ports.take(
+      id, owner, *requests, relayed_to(*out),
+      guarded([this, id, space, to = relayed_to(*out),
+               done = std::move(done)](const Result<std::vector<PortBinding>>& taken) {
+        if (!taken) return done(taken.error());
+        Publication& publication = published_[id];
+        publication = {space, {}, to};
+        for (const PortBinding& binding : *taken) publication.bindings.push_back(binding.str());
+        ports_changed(space);
+        when_led(space, [bindings = publication.bindings, done](const Status& led) {
+          if (!led) return done(led.error());
+          done(bindings);
+        });
+      }));
+}
+
+void Gwbridge::publish_again(const EndpointId& id, const NamespaceRef& space, std::string owner,
+                             const std::vector<std::string>& bindings) {
+  const std::string key = space_key(space);
+  if (!published_.emplace(id, Publication{space, bindings, {}}).second) return;
+  std::vector<PortBinding> held;
+  for (const std::string& text : bindings) {
+    if (const Result<PortBinding> binding = parse_port_binding(text)) held.push_back(*binding);
+  }
+  ports_.host_ports.take_again(id, std::move(owner), std::move(held), Ip(),
+                               [](const Status& taken) {
+                                 if (!taken) log::warn("gwbridge", "{}", taken.error().message);
+                               });
+  relay_ports(key);
+  // The leg has them from its own record till all is settled.
+  if (home_.way_out(key) != nullptr) ports_changed(space);
+}
+
+void Gwbridge::withdraw(const EndpointId& id) {
+  const auto found = published_.find(id);
+  if (found == published_.end()) return;
+  const NamespaceRef space = found->second.space;
+  published_.erase(found);
+  next_.withdrawn.push_back(id);
+  ports_changed(space);
+}
+
+std::vector<std::string> Gwbridge::ports_of(const std::string& key) const {
+  std::vector<std::string> out;
+  for (const auto& [id, publication] : published_) {
+    if (space_key(publication.space) != key) continue;
+    out.insert(out.end(), publication.bindings.begin(), publication.bindings.end());
+  }
+  return out;
+}
+
+void Gwbridge::ports_changed(const NamespaceRef& space) {
+  const std::string key = space_key(space);
+  Space& led = spaces_[key];
+  led.ref = space;
+  if (led.leg) {
+    led.leg->record.endpoint.ports = ports_of(key);
+    led.leg->wanted = wanted_of(led.leg->record);
+    save_leg(*led.leg);
+  } else {
+    home_.ports_changed(space);
+  }
+  relay_ports(key);
+  pass_soon(key);
+}
+
+// [::1] is led by nobody's rules: who relays it is told where to.
+void Gwbridge::relay_ports(const std::string& key) {
+  if (published_.empty()) return;
+  const manager::Endpoint* const out = way_out(key);
+  if (out == nullptr) return;
+  for (auto& [id, publication] : published_) {
+    const Ip to = relayed_to(*out);
+    if (space_key(publication.space) != key || publication.relayed == to) continue;
+    publication.relayed = to;
+    ports_.host_ports.relay(id, to);
+  }
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,160 @@
+// LocalNetworks: the networks that every host has; see predefined.h.
+//
+// The default bridge is in the kernel while somebody is on it: a host that does not use it has no
+// interface, rule or forwarding for it. Its subnets are drawn at the first start and kept; when
+// nobody is on it and something else of the host has them by now, or no pool has, they are drawn
+// anew. It becomes what the configuration said at the start as soon as nobody is on it. Where that
+// cannot be it stays as it was, or away, and that is a problem: the rest of the host needs none.
+#include <algorithm>
+
+#include "base/runtime/log.h"
+#include "base/types/check.h"
+#include "worker/host/local/local_networks.h"
+#include "worker/host/local/templates.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr char kLog[] = "local";
+
+bool has_endpoint(const LocalAttachments& attachments, const NetworkId& network) {
+  return std::any_of(attachments.begin(), attachments.end(), [&](const auto& item) {
+    const Attachment& attachment = item.second;
+    return attachment.phase == Attachment::Phase::kAttached &&
+           attachment.endpoint.network_id == network;
+  });
+}
+
+// Whether a subnet that was drawn for it would not be drawn now. Who names a subnet knows why.
+bool is_misplaced(const manager::Network& network, const std::vector<LocalPool>& pools,
+                  const std::vector<Prefix>& avoid) {
+  return std::ranges::any_of(network.subnets, [&](const manager::Subnet& subnet) {
+    const auto names = [&](const auto& asked) { return asked.subnet == subnet.prefix; };
+    const auto holds = [&](const LocalPool& pool) { return pool.base.contains(subnet.prefix); };
+    const auto takes = [&](const Prefix& other) {
+      return manager::route_takes_addresses(other) && other.overlaps(subnet.prefix);
+    };
+    return std::ranges::none_of(network.spec.subnets, names) &&
+           (std::ranges::none_of(pools, holds) || std::ranges::any_of(avoid, takes));
+  });
+}
+
+}  // namespace
+
+Status LocalNetworks::predefine(const LocalRecords& records, const LocalAttachments& attachments,
+                                const std::vector<Prefix>& routes) {
+  bool changed = false;
+  for (const std::string_view name : kPredefined) {
+    const auto stored =
+        std::find_if(records.networks.begin(), records.networks.end(),
+                     [name](const manager::Network& network) { return network.spec.name == name; });
+    const bool known = stored != records.networks.end();
+    const NetworkId id = known ? stored->id : draw_id<NetworkId>();
+    if (known) {
+      SHOAL_TRY(book_->restore(*stored));
+    } else if (name != kDefaultBridge) {
+      SHOAL_TRY(book_->predefine(predefined_spec(name), id, ports_.clock.wall(), routes));
+      changed = true;
+    }
+    if (name == kDefaultBridge) default_bridge_ = id;
+  }
+  wanted_bridge_ = settings_.default_bridge;
+  const manager::Network* const bridge = book_->network(default_bridge_);
+  const bool used = bridge != nullptr && has_endpoint(attachments, default_bridge_);
+  if (used && bridge->spec != wanted_bridge_) {
+    bridge_problem_ =
+        "the default bridge stays as it was, as endpoints are on it: it is made as configured when "
+        "the last has left";
+    log::warn(kLog, "{}", bridge_problem_);
+  }
+  if ((!used && renew_default_bridge(routes)) || changed) {
+    save_networks(guarded([](const Status& saved) {
+      if (!saved) log::error(kLog, "{}", saved.error().message);
+    }));
+  }
+  return ok_status();
+}
+
+// True when it is another now.
+bool LocalNetworks::renew_default_bridge(std::vector<Prefix> avoid) {
+  if (book_->in_use(default_bridge_)) return false;
+  bridge_problem_.clear();
+  avoid.insert(avoid.end(), settings_.gwbridge.subnets.begin(), settings_.gwbridge.subnets.end());
+  std::optional<manager::Network> before;
+  if (const manager::Network* const found = book_->network(default_bridge_)) {
+    if (found->spec == wanted_bridge_ && !is_misplaced(*found, book_->pools(), avoid)) return false;
+    before = *found;
+    const Status removed = book_->remove(default_bridge_);
+    SHOAL_CHECK(removed.ok(), "nobody is on it");
+  }
+  if (!wanted_bridge_) return before.has_value();
+  const WallTime created = before ? before->created_at : ports_.clock.wall();
+  const auto made = book_->predefine(*wanted_bridge_, default_bridge_, created, avoid);
+  if (made) return true;
+  bridge_problem_ =
+      std::string(before ? "the default bridge stays as it was" : "there is no default bridge") +
+      ", as it cannot be as configured (bip, default-address-pools): " + made.error().message;
+  log::warn(kLog, "{}", bridge_problem_);
+  const Status restored = before ? book_->restore(*before) : ok_status();
+  if (!restored) log::error(kLog, "{}", restored.error().message);
+  return false;
+}
+
+// Before an endpoint gets its lease.
+void LocalNetworks::prepare_network(const NetworkId& network, std::function<void()> done) {
+  if (network != default_bridge_ || on_default_bridge_ > 0) return done();
+  if (bridge_problem_.empty()) return review_default_bridge(std::move(done));
+  // Those who leave, as all do after a reboot, hold their leases till the kernel has had its pass.
+  refresh_kernel([this, done = std::move(done)](const HostPass&) { review_default_bridge(done); });
+}
+
+void LocalNetworks::review_default_bridge(std::function<void()> done) {
+  if (book_->in_use(default_bridge_)) return done();
+  ports_.kernel.host_routes(
+      guarded([this, done = std::move(done)](const Result<std::vector<Prefix>>& routes) {
+        std::vector<Prefix> avoid = ports_.cluster_subnets();
+        if (routes) avoid.insert(avoid.end(), routes->begin(), routes->end());
+        if (!renew_default_bridge(avoid)) return done();
+        save_networks(guarded([done](const Status& saved) {
+          if (!saved) log::error(kLog, "{}", saved.error().message);
+          done();
+        }));
+      }));
+}
+
+Status LocalNetworks::may_join(const manager::Network& network, const NamespaceRef& space) const {
+  if (network.spec.name != kNoNetwork) return ports_.lone_spaces.may_join(space);
+  if (!spaces_.contains(space_key(space)) && !ports_.on_overlay(space)) return ok_status();
+  return conflict(
+      "that namespace is on another network, and who is on \"none\" is on no other: detach it from "
+      "there first");
+}
+
+void LocalNetworks::check_space(const AttachRequest& request, const std::string& ifname,
+                                std::function<void(Result<NamespaceRef>)> done) {
+  const Result<const manager::Network*> network = book_->find_network(request.network);
+  if (!network || book_->driver((*network)->id).gives_addresses()) {
+    return ports_.kernel.check_namespace(request.space, ifname, std::move(done));
+  }
+  if (const Status possible = check_attachable((*network)->spec); !possible) {
+    return done(possible.error());
+  }
+  const std::string& name = (*network)->spec.name;
+  if (!request.ifname.empty()) {
+    return done(invalid_argument("an endpoint of network \"" + name +
+                                 "\" gets no interface: leave --ifname out"));
+  }
+  if (name == kHostNetwork) {
+    return ports_.kernel.check_host_namespace(request.space, std::move(done));
+  }
+  ports_.kernel.check_namespace(request.space, "", std::move(done));
+}
+
+// Whether the kernel should hold anything of it.
+bool LocalNetworks::is_made(const manager::Network& network) const {
+  if (network.id == default_bridge_) return on_default_bridge_ > 0;
+  // What plugins make is theirs.
+  return !is_plugin(network.spec.driver) && book_->driver(network.id).gives_addresses();
+}
+
+}  // namespace shoal::worker

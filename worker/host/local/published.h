@@ -1,0 +1,28 @@
+// Endpoints and their published ports, between what is kept of them and what is done with it. Pure.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "model/objects.h"
+#include "vxlan/filter/host_table.h"
+#include "vxlan/filter/ports_table.h"
+#include "worker/host/publish/publish.h"
+#include "worker/sandbox/state/attachments.h"
+
+namespace shoal::worker {
+
+PublishGround ground_of(const manager::Network& network, const Ip& default_ip,
+                        const manager::Endpoint& endpoint);
+// "web of network front": whose port it is, for refusals.
+std::string owner_text(const std::string& endpoint, const std::string& network);
+std::string owner_text(const Attachment& attachment);
+// Those that ports of the host lead to. What is unreadable is left out: it was ours to write.
+std::vector<PortBinding> bindings_of(const manager::Endpoint& endpoint);
+// All of them, as they are asked for at the endpoint's own address.
+std::vector<vxlan::OpenPorts> open_ports_of(const manager::Endpoint& endpoint);
+// Where [::1] leads: to its IPv6 address, else to that of IPv4; unspecified if it has none.
+Ip relayed_to(const manager::Endpoint& endpoint);
+std::vector<vxlan::PortForward> forwards_of(const manager::Endpoint& endpoint);
+
+}  // namespace shoal::worker

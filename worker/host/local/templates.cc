@@ -1,0 +1,78 @@
+#include "worker/host/local/templates.h"
+
+#include <string>
+
+#include "model/rules/rules.h"
+
+namespace shoal::worker {
+namespace {
+
+std::string told(std::string_view text) { return "\"" + manager::printable(text) + "\""; }
+
+// Flags that were given, for a sentence.
+class Given {
+ public:
+  void add(bool given, std::string_view flag) {
+    if (given) text_ += (text_.empty() ? "" : ", ") + std::string(flag);
+  }
+  const std::string& text() const { return text_; }
+
+ private:
+  std::string text_;
+};
+
+}  // namespace
+
+Result<manager::NetworkSpec> as_template(manager::NetworkSpec spec) {
+  if (!spec.config_from.empty()) {
+    return invalid_argument(
+        "a template cannot be made from another: leave out --config-from, or --config-only to make "
+        "a network");
+  }
+  Given given;
+  given.add(spec.attachable, "--attachable");
+  given.add(spec.ingress, "--ingress");
+  given.add(spec.internal, "--internal");
+  if (!given.text().empty()) {
+    return invalid_argument("a template has no " + given.text() +
+                            ": give that to the networks that are made --config-from it");
+  }
+  spec.driver = "null";
+  return spec;
+}
+
+Result<manager::NetworkSpec> from_template(manager::NetworkSpec spec,
+                                           const manager::NetworkSpec& from) {
+  Given given;
+  given.add(!spec.subnets.empty(), "--subnet");
+  given.add(spec.no_ipv4, "--ipv4=false");
+  given.add(spec.ipv6, "--ipv6");
+  given.add(!spec.ipam_driver.empty() && spec.ipam_driver != "default", "--ipam-driver");
+  given.add(!spec.ipam_options.empty(), "--ipam-opt");
+  given.add(!spec.options.empty(), "--opt");
+  given.add(!spec.labels.empty(), "--label");
+  if (!given.text().empty()) {
+    return invalid_argument("network " + told(spec.name) + " has its configuration from " +
+                            told(from.name) + ": leave out " + given.text() +
+                            ", or make another template that says it");
+  }
+  spec.subnets = from.subnets;
+  spec.no_ipv4 = from.no_ipv4;
+  spec.ipv6 = from.ipv6;
+  spec.ipam_driver = from.ipam_driver;
+  spec.ipam_options = from.ipam_options;
+  spec.options = from.options;
+  spec.labels = from.labels;
+  spec.config_from = from.name;
+  return spec;
+}
+
+Status check_attachable(const manager::NetworkSpec& network) {
+  if (!network.config_only) return ok_status();
+  return invalid_argument(told(network.name) +
+                          " is a template, and nobody can be on it: attach to a network that is "
+                          "made with --config-from " +
+                          manager::printable(network.name));
+}
+
+}  // namespace shoal::worker

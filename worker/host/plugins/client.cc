@@ -1,0 +1,182 @@
+#include "worker/host/plugins/client.h"
+
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/generic/stream_protocol.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/local/stream_protocol.hpp>
+#include <boost/asio/redirect_error.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <boost/beast/core/basic_stream.hpp>
+#include <boost/beast/core/flat_buffer.hpp>
+#include <boost/beast/http.hpp>
+#include <set>
+#include <thread>
+
+namespace shoal::worker::plugin {
+namespace {
+
+namespace asio = boost::asio;
+namespace beast = boost::beast;
+namespace http = boost::beast::http;
+using boost::system::error_code;
+
+// Docker's, version 1.2; plugins compare it.
+constexpr char kMediaType[] = "application/vnd.docker.plugins.v1.2+json";
+constexpr size_t kMaxHeader = 16U << 10;
+constexpr size_t kToldText = 256;  // of a plugin's words, in a message
+
+using Stream = beast::basic_stream<asio::generic::stream_protocol>;
+using Instant = std::chrono::steady_clock::time_point;
+
+auto into(error_code& error) { return asio::redirect_error(asio::use_awaitable, error); }
+
+Error failed(const error_code& error, const std::string& what) {
+  if (error == beast::error::timeout) {
+    return deadline_exceeded("it does not answer in time (" + what + ")");
+  }
+  if (error == http::error::body_limit || error == http::error::header_limit) {
+    return data_loss("its answer is too long");
+  }
+  const bool ended = error == http::error::end_of_stream || error == http::error::partial_message;
+  if (!ended && error.category() == http::make_error_code(http::error::bad_version).category()) {
+    return data_loss("its answer is no HTTP: " + error.message());
+  }
+  return unavailable("it takes no calls (" + what + "): " + error.message());
+}
+
+std::string told(const std::string& text) {
+  std::string out;
+  for (const char c : text.substr(0, kToldText)) out += c >= ' ' && c != 0x7f ? c : '?';
+  return out;
+}
+
+// What stands in an answer that is no success: Docker's plugins say why in "Err", old ones plainly.
+Error refusal(const http::response<http::string_body>& response, const std::string& method) {
+  if (response.result() == http::status::not_found) {
+    return unimplemented("it does not know " + method);
+  }
+  if (const Status done = parse_done(response.body());
+      !done && done.error().code == ErrorClass::kConflict) {
+    return done.error();
+  }
+  return conflict("it refused with status " + std::to_string(response.result_int()) + ": " +
+                  told(response.body()));
+}
+
+Result<Stream::endpoint_type> endpoint_of(const Address& address) {
+  if (address.path.empty()) {
+    const auto ip = asio::ip::make_address(address.tcp.ip.str());
+    return Stream::endpoint_type(asio::ip::tcp::endpoint(ip, address.tcp.port));
+  }
+  if (address.path.size() >= sizeof(sockaddr_un::sun_path)) {
+    return invalid_argument("its socket's path is too long: " + address.path);
+  }
+  return Stream::endpoint_type(asio::local::stream_protocol::endpoint(address.path));
+}
+
+asio::awaitable<Result<std::string>> post(const Address& address, const Call& call, Instant end) {
+  const Result<Stream::endpoint_type> endpoint = endpoint_of(address);
+  if (!endpoint) co_return endpoint.error();
+  Stream stream(co_await asio::this_coro::executor);
+  stream.expires_at(end);
+  error_code error;
+  co_await stream.async_connect(*endpoint, into(error));
+  const std::string where = address.path.empty() ? address.tcp.str() : address.path;
+  if (error) co_return failed(error, where);
+  http::request<http::string_body> request(http::verb::post, "/" + call.method, 11);
+  request.set(http::field::host, address.path.empty() ? where : "localhost");
+  request.set(http::field::accept, kMediaType);
+  request.set(http::field::content_type, kMediaType);
+  request.keep_alive(false);
+  request.body() = call.body;
+  request.prepare_payload();
+  co_await http::async_write(stream, request, into(error));
+  if (error) co_return failed(error, call.method);
+  beast::flat_buffer buffer;
+  http::response_parser<http::string_body> parser;
+  parser.header_limit(kMaxHeader);
+  parser.body_limit(kMaxAnswer);
+  co_await http::async_read(stream, buffer, parser, into(error));
+  if (error) co_return failed(error, call.method);
+  if (parser.get().result() != http::status::ok) co_return refusal(parser.get(), call.method);
+  co_return std::move(parser.get().body());
+}
+
+}  // namespace
+
+struct Client::Impl {
+  explicit Impl(Places where) : places(std::move(where)) {}
+
+  asio::awaitable<Status> introduce(const Address& address, const Call& call, Instant end) {
+    const Call handshake = activate(call.plugin);
+    const Result<std::string> answer = co_await post(address, handshake, end);
+    if (!answer) co_return answer.error();
+    const Result<Abilities> abilities = parse_activation(*answer);
+    if (!abilities) co_return abilities.error();
+    const bool networks = call.method.starts_with("NetworkDriver.");
+    const bool addresses = call.method.starts_with("IpamDriver.");
+    if ((networks && !abilities->networks) || (addresses && !abilities->addresses)) {
+      co_return invalid_argument(networks ? "it makes no networks" : "it gives no addresses");
+    }
+    known.insert(call.plugin);
+    co_return ok_status();
+  }
+
+  asio::awaitable<void> serve(Call call, Instant end,
+                              std::function<void(Result<std::string>)> done) {
+    Result<std::string> answer = co_await ask(std::move(call), end);
+    --calls;
+    done(std::move(answer));
+  }
+
+  asio::awaitable<Result<std::string>> ask(Call call, Instant end) {
+    const Result<Address> address = find_plugin(places, call.plugin);
+    if (!address) co_return address.error();
+    if (!known.contains(call.plugin)) {
+      const Status introduced = co_await introduce(*address, call, end);
+      if (!introduced) co_return introduced.error();
+    }
+    if (call.method == activate("").method) co_return std::string();
+    Result<std::string> answer = co_await post(*address, call, end);
+    // It may be another when it is back.
+    if (!answer && answer.error().code == ErrorClass::kUnavailable) known.erase(call.plugin);
+    co_return answer;
+  }
+
+  const Places places;
+  std::set<std::string> known;  // introduced; on the thread
+  size_t calls = 0;             // under way; on the thread
+  asio::io_context context{1};
+  asio::executor_work_guard<asio::io_context::executor_type> guard{context.get_executor()};
+  std::thread thread;
+};
+
+Client::Client(Places places) : impl_(std::make_unique<Impl>(std::move(places))) {
+  impl_->thread = std::thread([this] {
+    pthread_setname_np(pthread_self(), "shoal-plugins");
+    impl_->context.run();
+  });
+}
+
+Client::~Client() {
+  impl_->context.stop();
+  impl_->thread.join();
+}
+
+void Client::call(Call call, Duration patience, std::function<void(Result<std::string>)> done) {
+  const Instant end = std::chrono::steady_clock::now() + patience;
+  asio::post(impl_->context, [impl = impl_.get(), call = std::move(call), end,
+                              done = std::move(done)] {
+    if (impl->calls >= kMostCalls) {
+      return done(resource_exhausted("too many calls of plugins are under way"));
+    }
+    ++impl->calls;
+    asio::co_spawn(impl->context, impl->serve(call, end, done), [](const std::exception_ptr& bug) {
+      if (bug) std::rethrow_exception(bug);
+    });
+  });
+}
+
+}  // namespace shoal::worker::plugin

@@ -1,0 +1,384 @@
+#include "worker/host/plugins/messages.h"
+
+#include <algorithm>
+#include <boost/json/serialize.hpp>
+
+#include "base/codec/json.h"
+
+namespace shoal::worker::plugin {
+namespace {
+
+namespace json = boost::json;
+
+constexpr char kGeneric[] = "com.docker.network.generic";
+constexpr char kEnable4[] = "com.docker.network.enable_ipv4";
+constexpr char kEnable6[] = "com.docker.network.enable_ipv6";
+constexpr char kInternal[] = "com.docker.network.internal";
+constexpr char kExposed[] = "com.docker.network.endpoint.exposedports";
+constexpr char kPortMap[] = "com.docker.network.portmap";
+constexpr char kMacAddress[] = "com.docker.network.endpoint.macaddress";
+constexpr char kAddressType[] = "RequestAddressType";
+constexpr char kGateway[] = "com.docker.network.gateway";
+constexpr size_t kToldText = 256;      // of a plugin's words, in a message
+constexpr size_t kMaxText = 4096;      // of what is read of an answer
+constexpr size_t kLongestLink = 15;    // the kernel's IFNAMSIZ with its end
+constexpr size_t kLongestPrefix = 11;  // leaves room for a number
+// libnetwork's types.NEXTHOP; its other is CONNECTED, without a next hop.
+constexpr int64_t kNextHop = 0;
+
+// A plugin's words, fit to stand in a message.
+std::string told(std::string_view text) {
+  std::string out;
+  for (const char c : text.substr(0, kToldText)) out += c >= ' ' && c != 0x7f ? c : '?';
+  return text.size() > kToldText ? out + "..." : out;
+}
+
+Error wrong(const std::string& what) { return data_loss("its answer cannot be: " + what); }
+
+json::object strings(const std::map<std::string, std::string>& pairs) {
+  json::object out;
+  for (const auto& [key, value] : pairs) out[key] = value;
+  return out;
+}
+
+// The answer's fields, once it says that nothing went wrong.
+class Answer {
+ public:
+  static Result<Answer> parse(std::string_view text) {
+    if (text.size() > kMaxAnswer) return wrong("it is too long");
+    // Go's writers end with a line's end, and some answer nothing to what has no answer.
+    while (!text.empty() && static_cast<unsigned char>(text.back()) <= ' ') text.remove_suffix(1);
+    if (text.empty()) return Answer(json::object());
+    Result<json::value> value = parse_json(text);
+    if (!value) return wrong(value.error().message);
+    if (value->is_null()) return Answer(json::object());
+    if (!value->is_object()) return wrong("it is no object");
+    Answer out(std::move(value->get_object()));
+    for (const char* key : {"Err", "Error"}) {
+      const std::string refusal = SHOAL_TRY(out.text(key));
+      if (!refusal.empty()) return conflict("it refused: " + told(refusal));
+    }
+    return out;
+  }
+
+  // Empty when there is none.
+  Result<std::string> text(std::string_view key) const { return text_of(object_, key); }
+  // Null when there is none.
+  Result<const json::object*> object(std::string_view key) const {
+    const json::value* const found = find_json(object_, key);
+    if (found == nullptr || found->is_object()) {
+      return found == nullptr ? nullptr : &found->get_object();
+    }
+    return wrong(std::string(key) + " is no object");
+  }
+  Result<const json::array*> list(std::string_view key, size_t most) const {
+    const json::value* const found = find_json(object_, key);
+    if (found == nullptr) return nullptr;
+    if (!found->is_array()) return wrong(std::string(key) + " is no list");
+    if (found->get_array().size() > most) return wrong(std::string(key) + " is too long");
+    return &found->get_array();
+  }
+  static Result<std::string> text_of(const json::object& object, std::string_view key) {
+    const json::value* const found = find_json(object, key);
+    if (found == nullptr) return std::string();
+    if (!found->is_string()) return wrong(std::string(key) + " is no text");
+    const json::string& text = found->get_string();
+    if (text.size() > kMaxText) return wrong(std::string(key) + " is too long");
+    return std::string(text.data(), text.size());
+  }
+
+ private:
+  explicit Answer(json::object object) : object_(std::move(object)) {}
+  json::object object_;
+};
+
+json::object named(const NetworkId& network) { return {{"NetworkID", network.view()}}; }
+json::object named(const manager::Endpoint& endpoint) {
+  return {{"NetworkID", endpoint.network_id.view()}, {"EndpointID", endpoint.id.view()}};
+}
+
+Call call(const std::string& plugin, const char* method, const json::object& body) {
+  return {plugin, method, json::serialize(body)};
+}
+
+json::array subnets_of(const manager::Network& network, Family family) {
+  json::array out;
+  for (const manager::Subnet& subnet : network.subnets) {
+    if (subnet.prefix.ip.family() != family) continue;
+    const auto with_length = [&](const Ip& ip) { return Prefix{ip, subnet.prefix.length}.str(); };
+    json::object item{{"AddressSpace", "LocalDefault"},
+                      {"Pool", subnet.prefix.str()},
+                      {"Gateway", with_length(subnet.gateway)}};
+    json::object aux;
+    for (const auto& [name, ip] : subnet.aux_addresses) aux[name] = with_length(ip);
+    if (!aux.empty()) item["AuxAddresses"] = std::move(aux);
+    out.push_back(std::move(item));
+  }
+  return out;
+}
+
+// Docker's types.TransportPort and types.PortBinding.
+void put_ports(const std::vector<PortSpec>& ports, json::object& options) {
+  json::array exposed;
+  json::array mapped;
+  for (const PortSpec& port : ports) {
+    const int protocol = static_cast<int>(port.protocol);
+    for (size_t i = 0; i < port.port.size(); ++i) {
+      const size_t inside = port.port.first + i;
+      exposed.push_back(json::object{{"Proto", protocol}, {"Port", inside}});
+      json::object item{{"Proto", protocol}, {"IP", ""}, {"Port", inside}};
+      item["HostIP"] = port.host_ip ? port.host_ip->str() : "";
+      const bool each = port.host && port.host->size() == port.port.size();
+      item["HostPort"] = !port.host ? 0 : port.host->first + (each ? i : 0);
+      item["HostPortEnd"] = !port.host ? 0 : each ? port.host->first + i : port.host->last;
+      mapped.push_back(std::move(item));
+    }
+  }
+  options[kExposed] = std::move(exposed);
+  options[kPortMap] = std::move(mapped);
+}
+
+// Null when the endpoint has none of that family.
+const Prefix* address_of(const manager::Endpoint& endpoint, Family family) {
+  const auto found =
+      std::find_if(endpoint.addresses.begin(), endpoint.addresses.end(),
+                   [&](const Prefix& address) { return address.ip.family() == family; });
+  return found == endpoint.addresses.end() ? nullptr : &*found;
+}
+
+bool is_ifname(std::string_view name, size_t longest) {
+  return name.size() <= longest && name != "." && name != ".." &&
+         std::all_of(name.begin(), name.end(), [](char c) {
+           return c > ' ' && c < 0x7f && c != '/' && c != ':' && c != '"' && c != '%';
+         });
+}
+
+Status add_gateway(const Answer& answer, const char* key, Family family, JoinAnswer& out) {
+  const std::string text = SHOAL_TRY(answer.text(key));
+  if (text.empty()) return ok_status();
+  const Result<Ip> ip = Ip::parse(text);
+  if (!ip || ip->family() != family || ip->is_unspecified() || ip->is_multicast()) {
+    return wrong(std::string(key) + " \"" + told(text) + "\" is no gateway");
+  }
+  out.gateways.push_back(*ip);
+  return ok_status();
+}
+
+Result<vxlan::Way> way_of(const json::value& value) {
+  if (!value.is_object()) return wrong("a static route is no object");
+  const json::object& route = value.get_object();
+  const std::string destination = SHOAL_TRY(Answer::text_of(route, "Destination"));
+  const std::string next_hop = SHOAL_TRY(Answer::text_of(route, "NextHop"));
+  const Result<Prefix> prefix = Prefix::parse(destination);
+  // A default route is a gateway's business.
+  if (!prefix || prefix->length == 0) {
+    return wrong("\"" + told(destination) + "\" is no destination of a static route");
+  }
+  vxlan::Way out{prefix->network(), {}};
+  const json::value* const type = find_json(route, "RouteType");
+  if (type != nullptr && !type->is_int64()) return wrong("a RouteType is no number");
+  if ((type == nullptr ? kNextHop : type->get_int64()) != kNextHop) return out;
+  const Result<Ip> ip = Ip::parse(next_hop);
+  if (!ip || ip->family() != prefix->ip.family() || ip->is_unspecified() || ip->is_multicast()) {
+    return wrong("\"" + told(next_hop) + "\" is no next hop to " + prefix->str());
+  }
+  out.gateway = *ip;
+  return out;
+}
+
+}  // namespace
+
+Call activate(const std::string& plugin) { return {plugin, "Plugin.Activate", ""}; }
+
+Result<Abilities> parse_activation(std::string_view text) {
+  const Answer answer = SHOAL_TRY(Answer::parse(text));
+  const json::array* const list = SHOAL_TRY(answer.list("Implements", 64));
+  Abilities out;
+  for (size_t i = 0; list != nullptr && i < list->size(); ++i) {
+    out.networks = out.networks || (*list)[i] == "NetworkDriver";
+    out.addresses = out.addresses || (*list)[i] == "IpamDriver";
+  }
+  return out;
+}
+
+Call get_capabilities(const std::string& plugin) {
+  return call(plugin, "NetworkDriver.GetCapabilities", {});
+}
+
+Result<bool> parse_is_global(std::string_view text) {
+  const Answer answer = SHOAL_TRY(Answer::parse(text));
+  const std::string scope = SHOAL_TRY(answer.text("Scope"));
+  if (scope == "local" || scope == "global") return scope == "global";
+  return wrong("the scope \"" + told(scope) + "\" is neither local nor global");
+}
+
+Call create_network(const std::string& plugin, const manager::Network& network) {
+  json::object body = named(network.id);
+  body["Options"] = json::object{{kGeneric, strings(network.spec.options)},
+                                 {kEnable4, !network.spec.no_ipv4},
+                                 {kEnable6, network.spec.ipv6}};
+  if (network.spec.internal) body["Options"].get_object()[kInternal] = true;
+  body["IPv4Data"] = subnets_of(network, Family::kV4);
+  body["IPv6Data"] = subnets_of(network, Family::kV6);
+  return call(plugin, "NetworkDriver.CreateNetwork", body);
+}
+
+Call delete_network(const std::string& plugin, const NetworkId& network) {
+  return call(plugin, "NetworkDriver.DeleteNetwork", named(network));
+}
+
+Call create_endpoint(const std::string& plugin, const manager::Endpoint& endpoint,
+                     const std::vector<PortSpec>& ports) {
+  const auto text = [&](Family family) {
+    const Prefix* const address = address_of(endpoint, family);
+    return address == nullptr ? std::string() : address->str();
+  };
+  json::object body = named(endpoint);
+  body["Interface"] = json::object{{"Address", text(Family::kV4)},
+                                   {"AddressIPv6", text(Family::kV6)},
+                                   {"MacAddress", endpoint.mac.str()}};
+  json::object options = strings(endpoint.spec.driver_options);
+  put_ports(ports, options);
+  body["Options"] = std::move(options);
+  return call(plugin, "NetworkDriver.CreateEndpoint", body);
+}
+
+Status check_endpoint_answer(std::string_view text, const manager::Endpoint& endpoint) {
+  const Answer answer = SHOAL_TRY(Answer::parse(text));
+  const json::object* const interface = SHOAL_TRY(answer.object("Interface"));
+  if (interface == nullptr) return ok_status();
+  const auto same = [&](const std::string& said, Family family) {
+    const Prefix* const own = address_of(endpoint, family);
+    return said.empty() || (own != nullptr && said == own->str());
+  };
+  const std::string v4 = SHOAL_TRY(Answer::text_of(*interface, "Address"));
+  const std::string v6 = SHOAL_TRY(Answer::text_of(*interface, "AddressIPv6"));
+  const std::string mac = SHOAL_TRY(Answer::text_of(*interface, "MacAddress"));
+  const Result<Mac> parsed = Mac::parse(mac);
+  const bool same_mac = mac.empty() || (parsed.ok() && *parsed == endpoint.mac);
+  if (same(v4, Family::kV4) && same(v6, Family::kV6) && same_mac) return ok_status();
+  return wrong("it changes the interface's addresses, which were given");
+}
+
+Call endpoint_info(const std::string& plugin, const manager::Endpoint& endpoint) {
+  return call(plugin, "NetworkDriver.EndpointOperInfo", named(endpoint));
+}
+
+Call join(const std::string& plugin, const manager::Endpoint& endpoint,
+          const std::string& sandbox) {
+  json::object body = named(endpoint);
+  body["SandboxKey"] = sandbox;
+  body["Options"] = json::object();
+  return call(plugin, "NetworkDriver.Join", body);
+}
+
+Result<JoinAnswer> parse_join(std::string_view text) {
+  const Answer answer = SHOAL_TRY(Answer::parse(text));
+  JoinAnswer out;
+  out.ifname_prefix = "eth";
+  if (const json::object* const name = SHOAL_TRY(answer.object("InterfaceName"))) {
+    out.link = SHOAL_TRY(Answer::text_of(*name, "SrcName"));
+    const std::string prefix = SHOAL_TRY(Answer::text_of(*name, "DstPrefix"));
+    if (!prefix.empty()) out.ifname_prefix = prefix;
+  }
+  if (!is_ifname(out.link, kLongestLink) || !is_ifname(out.ifname_prefix, kLongestPrefix)) {
+    return wrong("\"" + told(out.link) + "\" and \"" + told(out.ifname_prefix) +
+                 "\" are no name and no beginning of one of an interface");
+  }
+  SHOAL_TRY(add_gateway(answer, "Gateway", Family::kV4, out));
+  SHOAL_TRY(add_gateway(answer, "GatewayIPv6", Family::kV6, out));
+  const json::array* const routes = SHOAL_TRY(answer.list("StaticRoutes", kMaxWays));
+  for (size_t i = 0; routes != nullptr && i < routes->size(); ++i) {
+    out.ways.push_back(SHOAL_TRY(way_of((*routes)[i])));
+  }
+  return out;
+}
+
+Call program_external(const std::string& plugin, const manager::Endpoint& endpoint,
+                      const std::vector<PortSpec>& ports) {
+  json::object body = named(endpoint);
+  json::object options;
+  put_ports(ports, options);
+  body["Options"] = std::move(options);
+  return call(plugin, "NetworkDriver.ProgramExternalConnectivity", body);
+}
+
+Call revoke_external(const std::string& plugin, const manager::Endpoint& endpoint) {
+  return call(plugin, "NetworkDriver.RevokeExternalConnectivity", named(endpoint));
+}
+
+Call leave(const std::string& plugin, const manager::Endpoint& endpoint) {
+  return call(plugin, "NetworkDriver.Leave", named(endpoint));
+}
+
+Call delete_endpoint(const std::string& plugin, const manager::Endpoint& endpoint) {
+  return call(plugin, "NetworkDriver.DeleteEndpoint", named(endpoint));
+}
+
+Call get_address_spaces(const std::string& plugin) {
+  return call(plugin, "IpamDriver.GetDefaultAddressSpaces", {});
+}
+
+Result<std::string> parse_local_space(std::string_view text) {
+  return SHOAL_TRY(Answer::parse(text)).text("LocalDefaultAddressSpace");
+}
+
+Call request_pool(const std::string& plugin, const std::string& space,
+                  const manager::SubnetSpec& asked, Family family,
+                  const std::map<std::string, std::string>& options) {
+  const bool given = asked.subnet && !asked.subnet->ip.is_unspecified();
+  return call(plugin, "IpamDriver.RequestPool",
+              {{"AddressSpace", space},
+               {"Pool", given ? asked.subnet->str() : ""},
+               {"SubPool", asked.ip_range ? asked.ip_range->str() : ""},
+               {"Options", strings(options)},
+               {"V6", family == Family::kV6}});
+}
+
+Result<Pool> parse_pool(std::string_view text, Family family) {
+  const Answer answer = SHOAL_TRY(Answer::parse(text));
+  Pool out;
+  out.id = SHOAL_TRY(answer.text("PoolID"));
+  if (out.id.empty() || out.id.size() > kMaxPoolId) return wrong("its pool has no possible id");
+  const std::string subnet = SHOAL_TRY(answer.text("Pool"));
+  const Result<Prefix> prefix = Prefix::parse(subnet);
+  if (!prefix || *prefix != prefix->network() || prefix->ip.family() != family) {
+    return wrong("\"" + told(subnet) + "\" is no subnet of the family asked for");
+  }
+  out.subnet = *prefix;
+  return out;
+}
+
+Call release_pool(const std::string& plugin, const Pool& pool) {
+  return call(plugin, "IpamDriver.ReleasePool", {{"PoolID", pool.id}});
+}
+
+Call request_address(const std::string& plugin, const Pool& pool, const std::optional<Ip>& asked,
+                     AddressUse use, const Mac& mac) {
+  json::object options;
+  if (use == AddressUse::kGateway) options[kAddressType] = kGateway;
+  if (use == AddressUse::kEndpoint) options[kMacAddress] = mac.str();
+  return call(plugin, "IpamDriver.RequestAddress",
+              {{"PoolID", pool.id},
+               {"Address", asked ? asked->str() : ""},
+               {"Options", std::move(options)}});
+}
+
+Result<Ip> parse_address(std::string_view text, const Pool& pool) {
+  const Answer answer = SHOAL_TRY(Answer::parse(text));
+  const std::string address = SHOAL_TRY(answer.text("Address"));
+  const Result<Prefix> prefix = Prefix::parse(address);
+  if (prefix && pool.subnet.contains(prefix->ip)) return prefix->ip;
+  return wrong("\"" + told(address) + "\" is no address of " + pool.subnet.str());
+}
+
+Call release_address(const std::string& plugin, const Pool& pool, const Ip& ip) {
+  return call(plugin, "IpamDriver.ReleaseAddress", {{"PoolID", pool.id}, {"Address", ip.str()}});
+}
+
+Status parse_done(std::string_view text) {
+  const Result<Answer> answer = Answer::parse(text);
+  return answer.ok() ? ok_status() : Status(answer.error());
+}
+
+}  // namespace shoal::worker::plugin

@@ -1,0 +1,99 @@
+// What a network plugin is asked and what it answers: libnetwork's remote driver and IPAM protocols
+// (moby: libnetwork/docs/remote.md, ipam.md) as values.
+//
+//     POST /<method>      { "NetworkID": ..., ... }
+//     200                 { "Err": "" } or { "Error": "" }, and what was asked for
+//
+// A plugin is hostile or broken until its answer is parsed: every list and text is bounded, and
+// what cannot be is refused here (kDataLoss), before anything is made of it. What the plugin
+// refuses is kConflict with its own words. Refusals are without its name: who calls adds that.
+// Pure.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/types/result.h"
+#include "model/objects.h"
+#include "worker/host/plugins/join_answer.h"
+#include "worker/host/publish/publish.h"
+
+namespace shoal::worker::plugin {
+
+inline constexpr size_t kMaxAnswer = 256 << 10;  // bytes; a join with 256 routes has 30 KB
+inline constexpr size_t kMaxWays = 256;          // of one endpoint, beside its network's own
+inline constexpr size_t kMaxPoolId = 1024;       // opaque, kept with the network
+
+struct Call {
+  std::string plugin;
+  std::string method;  // "NetworkDriver.Join"
+  std::string body;    // JSON
+
+  friend bool operator==(const Call&, const Call&) = default;
+};
+
+// An address pool of an IPAM plugin: one subnet of a network.
+struct Pool {
+  std::string id;  // the plugin's name for it
+  Prefix subnet;
+
+  friend bool operator==(const Pool&, const Pool&) = default;
+};
+
+// --- to any plugin ---
+
+struct Abilities {
+  bool networks = false;
+  bool addresses = false;
+};
+Call activate(const std::string& plugin);
+Result<Abilities> parse_activation(std::string_view answer);
+
+// --- NetworkDriver ---
+
+Call get_capabilities(const std::string& plugin);
+// Whether its networks are a whole cluster's, and not one host's.
+Result<bool> parse_is_global(std::string_view answer);
+
+Call create_network(const std::string& plugin, const manager::Network& network);
+Call delete_network(const std::string& plugin, const NetworkId& network);
+// `ports`: as `-p` says them; whether and how it publishes them is the plugin's business.
+Call create_endpoint(const std::string& plugin, const manager::Endpoint& endpoint,
+                     const std::vector<PortSpec>& ports);
+// A plugin may choose the addresses that it was not given; it was given all.
+Status check_endpoint_answer(std::string_view answer, const manager::Endpoint& endpoint);
+// Of the endpoint: what a person may want to know, as JSON.
+Call endpoint_info(const std::string& plugin, const manager::Endpoint& endpoint);
+Call join(const std::string& plugin, const manager::Endpoint& endpoint, const std::string& sandbox);
+Result<JoinAnswer> parse_join(std::string_view answer);
+Call program_external(const std::string& plugin, const manager::Endpoint& endpoint,
+                      const std::vector<PortSpec>& ports);
+Call revoke_external(const std::string& plugin, const manager::Endpoint& endpoint);
+Call leave(const std::string& plugin, const manager::Endpoint& endpoint);
+Call delete_endpoint(const std::string& plugin, const manager::Endpoint& endpoint);
+
+// --- IpamDriver ---
+
+Call get_address_spaces(const std::string& plugin);
+Result<std::string> parse_local_space(std::string_view answer);
+// `asked`: as NetworkSpec's; without a subnet, or of an unspecified one: any.
+Call request_pool(const std::string& plugin, const std::string& space,
+                  const manager::SubnetSpec& asked, Family family,
+                  const std::map<std::string, std::string>& options);
+Result<Pool> parse_pool(std::string_view answer, Family family);
+Call release_pool(const std::string& plugin, const Pool& pool);
+
+enum class AddressUse { kGateway, kAuxiliary, kEndpoint };
+Call request_address(const std::string& plugin, const Pool& pool, const std::optional<Ip>& asked,
+                     AddressUse use, const Mac& mac);
+Result<Ip> parse_address(std::string_view answer, const Pool& pool);
+Call release_address(const std::string& plugin, const Pool& pool, const Ip& ip);
+
+// --- all others ---
+
+// Nothing but whether it was done.
+Status parse_done(std::string_view answer);
+
+}  // namespace shoal::worker::plugin

@@ -1,0 +1,129 @@
+#include "worker/overlay/attach/tunnel_end.h"
+
+#include <set>
+
+#include "base/runtime/system_ports.h"
+#include "vxlan/model/model.h"
+
+namespace shoal::worker {
+namespace {
+
+// Three calls of a handshake, and what a busy host may take for an answer.
+constexpr Duration kPatience = std::chrono::seconds(20);
+// How often a host is spoken to whose keys must always be there. Far below the time after which
+// keys are renewed, which happens only where there was traffic.
+constexpr Duration kKeepKeys = std::chrono::seconds(30);
+
+vxlan::NodeTunnel::Forwarding forwarding_of(const TunnelNetwork& network) {
+  vxlan::NodeTunnel::Forwarding forwarding;
+  forwarding.hosts.insert(network.hosts.begin(), network.hosts.end());
+  forwarding.peers.assign(network.peers.begin(), network.peers.end());
+  return forwarding;
+}
+
+}  // namespace
+
+Status TunnelEnd::start(const Ip& local) {
+  if (!options_.tunnel_secret) {
+    return unavailable(
+        "this node has no key for encrypted networks yet: it gets one from its cluster's managers, "
+        "once it reaches them");
+  }
+  vxlan::NodeTunnel::Options options;
+  options.identity = vxlan::KeyPair::from_secret(*options_.tunnel_secret);
+  const ByteView cluster = as_bytes(options_.cluster_id);
+  options.context.assign(cluster.begin(), cluster.end());
+  options.local = {local, vxlan::kTunnelPort};
+  if (options_.tunnel_rekey) options.rekey = *options_.tunnel_rekey;
+  options.esp = &esp_;
+  auto started = vxlan::NodeTunnel::start(host_, std::move(options));
+  if (!started) return started.error().wrap("no encrypted network works on this host");
+  tunnel_ = *std::move(started);
+  local_ = local;
+  hosts_.clear();
+  esp_hosts_.clear();
+  return ok_status();
+}
+
+Status TunnelEnd::ensure(const WorkerState& state, const Reconciled& wanted) {
+  const bool idle = wanted.tunnels.empty() && wanted.esp.networks.empty() && carried_.empty();
+  if (idle || (tunnel_ != nullptr && local_ != state.data_path_address)) {
+    carried_.clear();
+    tunnel_.reset();
+  }
+  if (idle) return ok_status();
+  if (tunnel_ == nullptr) SHOAL_TRY(start(state.data_path_address));
+  const std::set<TunnelKey>& by_esp = wanted.esp.hosts;
+  if (hosts_ != state.tunnel_hosts || esp_hosts_ != by_esp) {
+    std::vector<vxlan::TunnelPeer> peers;
+    for (const TunnelHost& host : state.tunnel_hosts) {
+      peers.push_back({.key = host.key,
+                       .address = HostPort{host.vtep, vxlan::kTunnelPort},
+                       .keep_alive = by_esp.contains(host.key) ? kKeepKeys : Duration::zero()});
+    }
+    tunnel_->set_peers(std::move(peers));
+    hosts_ = state.tunnel_hosts;
+    esp_hosts_ = by_esp;
+  }
+  const std::vector<TunnelKey> keyless = esp_.find_keyless(by_esp);
+  if (!keyless.empty()) tunnel_->renew(keyless);
+  return ok_status();
+}
+
+Status TunnelEnd::make_device(const TunnelNetwork& network, const vxlan::NamespaceFd& space) {
+  const auto old = carried_.find(network.vni);
+  if (old != carried_.end() && old->second.space != space.identity()) {
+    tunnel_->remove_network(network.vni);
+  }
+  carried_.erase(network.vni);
+  SHOAL_TRY(tunnel_->add_network(network.vni, space, std::string(vxlan::kTunnelName), network.mtu));
+  carried_[network.vni] = {space.identity(), network.mtu, {}};
+  return ok_status();
+}
+
+Status TunnelEnd::carry(const TunnelNetwork& network, const vxlan::NamespaceFd& space) {
+  const auto found = carried_.find(network.vni);
+  if (found == carried_.end() || found->second.space != space.identity() ||
+      found->second.mtu != network.mtu) {
+    SHOAL_TRY(make_device(network, space));
+  }
+  Carried& carried = carried_.at(network.vni);
+  if (carried.forwarding == network) return ok_status();
+  tunnel_->set_forwarding(network.vni, forwarding_of(network));
+  carried.forwarding = network;
+  return ok_status();
+}
+
+void TunnelEnd::release(const vxlan::NamespaceIdentity& space) {
+  std::erase_if(carried_, [&](const auto& carried) {
+    const bool here = carried.second.space == space;
+    if (here) tunnel_->remove_network(carried.first);
+    return here;
+  });
+}
+
+std::map<std::string, uint64_t> TunnelEnd::drops() {
+  return tunnel_ == nullptr ? std::map<std::string, uint64_t>() : tunnel_->status().dropped;
+}
+
+std::vector<Error> TunnelEnd::find_silent() {
+  std::vector<Error> silent;
+  if (tunnel_ == nullptr) return silent;
+  std::set<TunnelKey> needed = esp_hosts_;
+  for (const auto& [vni, carried] : carried_) {
+    if (!carried.forwarding) continue;
+    needed.insert(carried.forwarding->peers.begin(), carried.forwarding->peers.end());
+  }
+  const Instant now = SystemClock().now();
+  for (const vxlan::TunnelPeerStatus& peer : tunnel_->status().peers) {
+    if (needed.contains(peer.key) && now - peer.unanswered_since.value_or(now) >= kPatience) {
+      const std::string at = peer.address ? peer.address->str() : "an unknown address";
+      silent.push_back(unavailable("the node at " + at +
+                                   " does not answer calls for encrypted networks: its shoald is "
+                                   "away, or a firewall between drops UDP to that port"));
+    }
+  }
+  return silent;
+}
+
+}  // namespace shoal::worker

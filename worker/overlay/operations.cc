@@ -1,0 +1,64 @@
+#include "worker/overlay/operations.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "worker/host/drivers/endpoint_options.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr char kMtuOption[] = "com.docker.network.driver.mtu";
+
+}  // namespace
+
+EndpointRecord record_of(const Attachment& attachment, const Ip& vtep) {
+  EndpointRecord out;
+  out.name = attachment.endpoint.spec.name;
+  out.aliases = further_names(attachment.endpoint.spec);
+  for (const Prefix& address : attachment.endpoint.addresses) out.ips.push_back(address.ip);
+  for (const Prefix& address : link_local_of(attachment.endpoint.spec)) {
+    out.ips.push_back(address.ip);
+  }
+  out.mac = attachment.endpoint.mac;
+  out.vtep = vtep;
+  return out;
+}
+
+OverlayNetwork overlay_of(const manager::Network& network) {
+  OverlayNetwork out;
+  out.id = network.id;
+  out.name = network.spec.name;
+  out.vni = network.vni;
+  for (const manager::Subnet& subnet : network.subnets) out.subnets.push_back(subnet.prefix);
+  out.driver = network.spec.driver;
+  out.internal = network.spec.internal;
+  out.encrypted = manager::is_encrypted(network.spec);
+  out.esp = manager::is_by_esp(network.spec);
+  const auto option = network.spec.options.find(kMtuOption);
+  if (option != network.spec.options.end()) {
+    const std::string& text = option->second;
+    // The managers checked it; what cannot be read leaves the path's own MTU.
+    uint32_t mtu = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), mtu);
+    if (error == std::errc() && end == text.data() + text.size()) out.underlay_mtu = mtu;
+  }
+  return out;
+}
+
+std::vector<TunnelHost> tunnel_hosts_of(const std::map<NodeId, manager::Node>& nodes,
+                                        const NodeId& self) {
+  std::vector<TunnelHost> out;
+  for (const auto& [id, node] : nodes) {
+    const std::string& key = node.description.tunnel_key;
+    TunnelHost host;
+    if (id == self || !node.addresses.data_path || key.size() != host.key.size()) continue;
+    host.node = id;
+    host.vtep = *node.addresses.data_path;
+    std::copy(key.begin(), key.end(), host.key.begin());
+    out.push_back(host);
+  }
+  return out;
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,456 @@
+#include "worker/overlay/worker.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include "base/runtime/log.h"
+#include "base/runtime/unanswered.h"
+#include "worker/host/drivers/endpoint_options.h"
+#include "worker/overlay/operations.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr char kLog[] = "worker";
+
+gossip::KeyRing gossip_keys(const manager::GossipKeyRing& ring) {
+  gossip::KeyRing out;
+  for (const manager::GossipKey& key : ring.keys) {
+    gossip::KeyRing::Entry entry;
+    entry.id = key.id;
+    // A key of another length leaves the entry short and the ring is refused by gossip.
+    if (key.key.size() == entry.key.size()) {
+      std::copy(key.key.begin(), key.key.end(), entry.key.begin());
+      out.keys.push_back(entry);
+    }
+  }
+  out.primary = ring.primary;
+  return out;
+}
+
+}  // namespace
+
+Worker::Worker(WorkerConfig config, Ports ports)
+    : config_(std::move(config)),
+      ports_(std::move(ports)),
+      serial_([this](std::function<void()> work) { ports_.post(guarded(std::move(work))); }),
+      sandboxes_(ports_.resolvers),
+      peers_(ports_.resolvers.names(), config_.data_path),
+      services_(ports_.resolvers.names(), ports_.balance),
+      in_place_([this](uint64_t round) { ports_.managers.tell_services_in_place(round); }),
+      adopt_timer_(ports_.make_timer()),
+      return_timer_(ports_.make_timer()),
+      release_timer_(ports_.make_timer()),
+      gossip_timer_(ports_.make_timer()),
+      cache_timer_(ports_.make_timer()),
+      remember_timer_(ports_.make_timer()) {}
+
+Worker::~Worker() { stop(); }
+
+void Worker::start(PersistedState state, std::optional<ClusterInfo> cluster,
+                   Assignments assignments) {
+  const auto wall_ms = static_cast<uint64_t>(ports_.clock.wall().nanoseconds / 1'000'000);
+  epoch_ = std::max(state.epoch + 1, wall_ms);
+  releases_ = std::move(state.releases);
+  assignments.complete = true;
+  catalogue_.apply(assignments);
+  for (auto& [id, attachment] : state.attachments) {
+    if (attachment.phase == Attachment::Phase::kIntent) {
+      log::info(kLog, "undoing the attach that was under way endpoint={}", id.str());
+      releases_.insert(id);
+      owed_.emplace(id, attachment.endpoint);
+      departed_.emplace(id, std::move(attachment));
+      continue;
+    }
+    Local local;
+    local.record = std::move(attachment);
+    local.plumbed = true;
+    local.leased = ports_.clock.now();
+    locals_.emplace(id, std::move(local));
+  }
+  for (const auto& [id, local] : locals_) {
+    const Attachment& record = local.record;
+    if (record.endpoint.ports.empty()) continue;
+    ports_.ways_out.publish_again(id, record.space,
+                                  record.endpoint.spec.name + " of network " + record.network_name,
+                                  record.endpoint.ports);
+  }
+  // Without the cache, services are as they were until the managers tell.
+  if (cluster) services_.follow(catalogue_, assignments, {});
+  for (const auto& [id, attachment] : departed_) {
+    const bool shared = std::any_of(locals_.begin(), locals_.end(), [&](const auto& local) {
+      return space_key(local.second.record.space) == space_key(attachment.space);
+    });
+    if (!shared && !attachment.space.is_host()) services_.lead(attachment.space, {});
+  }
+  sync_all_sandboxes();
+  for (const auto& [id, local] : locals_) {
+    ports_.resolvers.names().upsert(
+        name_entry(local.record.endpoint.network_id, network_name(local.record.endpoint.network_id),
+                   id.str(), record_of(local.record, config_.data_path)));
+  }
+  save(guarded([this](const Status& saved) {
+    if (!saved) log::error(kLog, "{}", saved.error().message);
+    epoch_written_ = true;
+    start_gossip();
+  }));
+  note_tasks();
+  if (cluster) {
+    remembered_ = cluster->gossip_seeds;
+    on_cluster(std::move(*cluster));
+  }
+  adopted_ = locals_.empty();
+  if (!adopted_) adopt_later();
+  kernel_dirty();
+}
+
+// A host that hears nobody cannot tell which peers are gone, so it keeps what it found.
+void Worker::adopt_later() {
+  adopt_timer_->wake_at(ports_.clock.now() + kAdoptGrace, guarded([this] {
+                          // Nor can it while it does not know the cluster (a lost cache).
+                          bool hears = cluster_ && catalogue_.nodes().size() == 1;
+                          if (gossip_) {
+                            for (const gossip::MemberInfo& member : gossip_->members()) {
+                              hears = hears || member.state == gossip::MemberState::kAlive;
+                            }
+                          }
+                          if (!hears) {
+                            adopt_later();
+                            return;
+                          }
+                          adopted_ = true;
+                          kernel_dirty();
+                        }));
+}
+
+void Worker::stop() {
+  if (stopping_) return;
+  if (cache_pending_) cache_now();
+  stopping_ = true;
+  alive_.reset();
+  for (const auto& timer : {adopt_timer_.get(), return_timer_.get(), release_timer_.get(),
+                            gossip_timer_.get(), cache_timer_.get(), remember_timer_.get()}) {
+    timer->cancel();
+  }
+  const Error stopping = unavailable("shoald is stopping: try again when it runs");
+  for (const auto& op : attaching_) {
+    // An intent is undone at the next start; what is being written down as attached may stay.
+    const auto local = locals_.find(op->id);
+    const bool made =
+        local != locals_.end() && local->second.record.phase == Attachment::Phase::kAttached;
+    op->done(made ? left_open() : stopping);
+  }
+  for (const auto& op : detaching_) {
+    const bool begun = op->over && !op->patience;
+    op->done(begun ? left_open() : stopping);
+  }
+  attaching_.clear();
+  detaching_.clear();
+  if (gossip_) gossip_->stop();
+  gossip_.reset();
+  sandboxes_.stop_all();
+}
+
+// What the kernel should hold.
+WorkerState Worker::desired() const {
+  WorkerState state;
+  state.data_path_address = config_.data_path;
+  if (cluster_ && cluster_->data_path_port != 0) state.data_path_port = cluster_->data_path_port;
+  std::set<NetworkId> networks;
+  for (const auto& [id, local] : locals_) {
+    if (!local.plumbed) continue;
+    const manager::Endpoint& endpoint = local.record.endpoint;
+    networks.insert(endpoint.network_id);
+    state.local.push_back({id,
+                           endpoint.network_id,
+                           endpoint.spec.name,
+                           local.record.ifname,
+                           endpoint.addresses,
+                           endpoint.mac,
+                           local.record.space,
+                           sandboxes_.port(local.record.space),
+                           {},
+                           {}});
+    // It was read when the attach was asked for.
+    auto options = parse_endpoint_options(endpoint.spec.driver_options);
+    if (options) state.local.back().sysctls = std::move(options->sysctls);
+    state.local.back().link_local = link_local_of(endpoint.spec);
+    state.local.back().gate = local.record.space.is_host();
+  }
+  for (const NetworkId& id : networks) {
+    const auto known = catalogue_.networks().find(id);
+    if (known == catalogue_.networks().end()) continue;
+    state.networks.push_back(overlay_of(*known->second));
+  }
+  state.remote = peers_.remotes();
+  state.tunnel_hosts = tunnel_hosts_of(catalogue_.nodes(), config_.self);
+  for (const auto& [id, attachment] : departed_) {
+    state.departed.push_back({id, attachment.endpoint.network_id, attachment.space});
+  }
+  state.complete = adopted_;
+  return state;
+}
+
+void Worker::kernel_dirty() {
+  if (kernel_dirty_ || stopping_) return;
+  kernel_dirty_ = true;
+  ports_.post(guarded([this] {
+    if (kernel_dirty_) refresh_kernel([](const PassResult&) {});
+  }));
+}
+
+void Worker::refresh_kernel(std::function<void(PassResult)> done) {
+  kernel_dirty_ = false;
+  if (ports_.on_change) ports_.on_change();
+  ports_.kernel.set_state(desired(),
+                          guarded([this, done = std::move(done)](const PassResult& pass) {
+                            kernel_problems_.clear();
+                            for (const Error& problem : pass.problems)
+                              kernel_problems_.push_back(problem.message);
+                            for (const auto& [id, error] : pass.endpoint_errors) {
+                              kernel_problems_.push_back(error.message);
+                            }
+                            forget_departed(pass.departed);
+                            done(pass);
+                            attach_awaiting();
+                          }));
+}
+
+void Worker::forget_departed(const std::set<EndpointId>& ids) {
+  bool on_disk = false;
+  for (const EndpointId& id : ids) {
+    const auto found = departed_.find(id);
+    if (found == departed_.end()) continue;
+    on_disk = on_disk || found->second.phase == Attachment::Phase::kIntent;
+    departed_.erase(found);
+  }
+  if (!on_disk) return;
+  save(guarded([](const Status& saved) {
+    if (!saved) log::error(kLog, "{}", saved.error().message);
+  }));
+}
+
+Status Worker::sync_sandbox(const NamespaceRef& space) {
+  if (space.is_host()) return ok_status();  // it has its own names and ways
+  std::vector<const Local*> here;
+  for (const auto& [id, local] : locals_) {
+    if (local.plumbed && space_key(local.record.space) == space_key(space)) here.push_back(&local);
+  }
+  // Names are looked for in this order. The ingress network is last: tasks do not reach each other
+  // there. A task's endpoints are made at once, and its interfaces numbered as they are attached.
+  const auto place = [this](const Local* local) {
+    const Attachment& record = local->record;
+    const auto network = catalogue_.networks().find(record.endpoint.network_id);
+    const bool ingress = network != catalogue_.networks().end() && network->second->spec.ingress;
+    return std::tuple(ingress, record.endpoint.created_at, record.ifname.empty(),
+                      record.ifname.size(), std::string_view(record.ifname));
+  };
+  std::sort(here.begin(), here.end(),
+            [&](const Local* a, const Local* b) { return place(a) < place(b); });
+  std::vector<NetworkId> networks;
+  std::map<NetworkId, std::string> named;
+  std::vector<Prefix> subnets;
+  bool leads_out = false;
+  bool known = true;
+  SpaceNames names;
+  for (const Local* local : here) {
+    const NetworkId& id = local->record.endpoint.network_id;
+    networks.push_back(id);
+    named.emplace(id, network_name(id));
+    const auto network = catalogue_.networks().find(id);
+    if (network == catalogue_.networks().end()) {
+      known = false;
+      continue;
+    }
+    leads_out = leads_out || !network->second->spec.internal;
+    for (const manager::Subnet& subnet : network->second->subnets) {
+      subnets.push_back(subnet.prefix);
+    }
+    add_names(names, local->record.endpoint, *network->second);
+  }
+  // Whether a network is internal that the cache lost is known when the managers say it.
+  if (leads_out || known) ports_.ways_out.lead(space, leads_out, subnets);
+  ways_known_ = ways_known_ && known;
+  services_.lead(space, std::move(named));
+  return sandboxes_.sync(space, std::move(networks), leads_out, std::move(names));
+}
+
+void Worker::sync_all_sandboxes() {
+  ways_known_ = true;
+  for (const auto& [id, local] : locals_) {
+    const Status served = sync_sandbox(local.record.space);
+    if (!served) log::warn(kLog, "no DNS for endpoint {}: {}", id.str(), served.error().message);
+  }
+  if (ways_known_) ports_.ways_out.settle();
+}
+
+std::string Worker::network_name(const NetworkId& network) const {
+  const auto known = catalogue_.networks().find(network);
+  return known == catalogue_.networks().end() ? network.str() : known->second->spec.name;
+}
+
+bool Worker::network_in_use(const NetworkId& network) const {
+  return std::any_of(locals_.begin(), locals_.end(), [&](const auto& item) {
+    return item.second.plumbed && item.second.record.endpoint.network_id == network;
+  });
+}
+
+// The managers hear of it when all parts of this node follow; each calls what begin() gives.
+void Worker::follow_services(const Assignments& news) {
+  std::function<void()> part_done;
+  if (news.services_round != 0) {
+    // The cache; names and VIPs; published ports, when somebody keeps them.
+    part_done = in_place_.begin(news.services_round, ports_.on_change ? 3 : 2);
+    when_cached(part_done);
+    if (ports_.on_change) ports_awaited_.insert_or_assign(news.services_round, part_done);
+  }
+  services_.follow(catalogue_, news, part_done ? guarded(part_done) : part_done);
+}
+
+void Worker::on_published_ports_follow(uint64_t round) {
+  const auto end = ports_awaited_.upper_bound(round);
+  for (auto it = ports_awaited_.begin(); it != end; ++it) it->second();
+  ports_awaited_.erase(ports_awaited_.begin(), end);
+}
+
+void Worker::announce(const Local& local) {
+  const manager::Endpoint& endpoint = local.record.endpoint;
+  const EndpointRecord record = record_of(local.record, config_.data_path);
+  ports_.resolvers.names().upsert(name_entry(endpoint.network_id, network_name(endpoint.network_id),
+                                             endpoint.id.str(), record));
+  if (!gossip_) return;
+  gossip_->join_network(endpoint.network_id);
+  const Status told =
+      gossip_->upsert(endpoint.network_id, endpoint.id.str(), encode_record(record));
+  if (!told) {
+    log::error(kLog, "endpoint {} is not announced: {}", endpoint.id.str(), told.error().message);
+  }
+}
+
+void Worker::withdraw(const Local& local) {
+  const manager::Endpoint& endpoint = local.record.endpoint;
+  ports_.resolvers.names().remove(endpoint.network_id, endpoint.id.str());
+  if (gossip_) gossip_->remove(endpoint.network_id, endpoint.id.str());
+}
+
+void Worker::start_gossip() {
+  if (gossip_ || stopping_ || !cluster_ || !epoch_written_) return;
+  auto started = ports_.start_gossip(gossip_keys(cluster_->gossip_keys), epoch_, *this);
+  if (!started) {
+    if (gossip_error_ != started.error().message) {
+      log::error(kLog, "gossip does not start: {}", started.error().message);
+    }
+    gossip_error_ = started.error().message;
+    gossip_timer_->wake_at(ports_.clock.now() + kGossipRetry, guarded([this] { start_gossip(); }));
+    return;
+  }
+  gossip_error_.clear();
+  gossip_ = std::move(*started);
+  gossip_->set_seeds(seeds());
+  for (const NodeId& node : cluster_->removed_nodes) gossip_->forget(node);
+  for (const auto& [id, local] : locals_) {
+    if (local.plumbed) announce(local);
+  }
+  remember_timer_->wake_at(ports_.clock.now() + kRememberInterval, guarded([this] { remember(); }));
+}
+
+void Worker::on_cluster(ClusterInfo cluster) {
+  const bool first = !cluster_;
+  const uint16_t port_before = cluster_ ? cluster_->data_path_port : 0;
+  cluster_ = std::move(cluster);
+  if (gossip_) {
+    const Status set = gossip_->set_keys(gossip_keys(cluster_->gossip_keys));
+    if (!set) log::error(kLog, "the managers' gossip keys are refused: {}", set.error().message);
+    gossip_->set_seeds(seeds());
+    for (const NodeId& node : cluster_->removed_nodes) gossip_->forget(node);
+  } else {
+    start_gossip();
+  }
+  for (const NodeId& node : cluster_->removed_nodes) {
+    if (peers_.drop_node(node)) kernel_dirty();
+    services_.set_missing(node, false);
+  }
+  if (cluster_->data_path_port != port_before) kernel_dirty();
+  // A node that has just joined finds the others again after a crash.
+  if (first) {
+    cache_now();
+  } else {
+    cache_soon();
+  }
+}
+
+void Worker::on_entry(const NetworkId& network, const std::string& key, const NodeId& owner,
+                      const Bytes& value) {
+  if (owner == config_.self) return;  // announce() told the names already
+  Result<EndpointRecord> record = decode_record(value);
+  if (!record) {
+    ++bad_records_;
+    log::warn(kLog, "node {} announces an endpoint that cannot be read", owner.str());
+    return;
+  }
+  if (peers_.upsert(network, network_name(network), key, owner, std::move(*record))) {
+    kernel_dirty();
+  }
+}
+
+void Worker::on_entry_removed(const NetworkId& network, const std::string& key,
+                              const NodeId& owner) {
+  if (owner == config_.self) return;
+  if (peers_.remove(network, key, owner)) kernel_dirty();
+}
+
+void Worker::on_member(const gossip::MemberInfo& member) {
+  if (ports_.on_change) ports_.on_change();
+  log::info(kLog, "node {} at {} is {}", member.id.str(), member.address.str(),
+            gossip::to_string(member.state));
+  switch (member.state) {
+    case gossip::MemberState::kAlive:
+      // After a long cut the session would wait some seconds for its next try.
+      ports_.managers.hurry();
+      services_.set_missing(member.id, false);
+      if (peers_.set_alive(member.id)) {
+        return_timer_->wake_at(ports_.clock.now() + kAdoptGrace, guarded([this] {
+                                 if (peers_.drop_hidden()) kernel_dirty();
+                               }));
+      }
+      break;
+    case gossip::MemberState::kFailed:
+      doubt(member.id);
+      peers_.set_failed(member.id);
+      services_.set_missing(member.id, true);
+      break;
+    case gossip::MemberState::kLeft:
+      services_.set_missing(member.id, true);
+      if (peers_.drop_node(member.id)) kernel_dirty();
+      break;
+    case gossip::MemberState::kSuspect:
+      doubt(member.id);
+      break;
+  }
+}
+
+// A manager that gossip misses may be gone with its connections unended.
+void Worker::doubt(const NodeId& node) {
+  if (!cluster_) return;
+  for (const manager::Node& manager : cluster_->managers) {
+    if (manager.id == node && manager.addresses.control) {
+      ports_.managers.doubt(*manager.addresses.control);
+    }
+  }
+}
+
+std::vector<manager::Endpoint> Worker::endpoints() const {
+  std::vector<manager::Endpoint> out;
+  for (const Attachment& each : attachments()) out.push_back(each.endpoint);
+  return out;
+}
+
+std::vector<Attachment> Worker::attachments() const {
+  std::vector<Attachment> out;
+  for (const auto& [id, local] : locals_) {
+    if (local.record.phase == Attachment::Phase::kAttached) out.push_back(local.record);
+  }
+  return out;
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,150 @@
+// Names and VIPs of services, as the managers tell of them and gossip doubts them.
+#include <gtest/gtest.h>
+
+#include "worker/overlay/worker_test_host.h"
+
+namespace shoal::worker {
+namespace {
+
+const NetworkId kFront(id_text("front"));
+const Ip kVip = Ip::v4(0x0a000102);
+const Ip kHere = Ip::v4(0x0a000105);
+const Ip kThere = Ip::v4(0x0a000106);
+
+ServiceView web() {
+  ServiceView out;
+  out.id = manager::ServiceId(id_text("web"));
+  out.name = "web";
+  out.networks = {{kFront, {}, {kVip}}};
+  out.backends = {{manager::TaskId(id_text("t1")), kSelf, {{kFront, {kHere}}}},
+                  {manager::TaskId(id_text("t2")), kOther, {{kFront, {kThere}}}}};
+  return out;
+}
+
+class ServicesOfAWorker : public ::testing::Test {
+ protected:
+  void say(std::vector<ServiceView> services, uint64_t round) {
+    Assignments news;
+    news.services = std::move(services);
+    news.services_round = round;
+    host_.worker->on_assignments(news, host_.loop.now());
+    host_.loop.run();
+  }
+  void member(const NodeId& node, gossip::MemberState state) {
+    gossip::MemberInfo info;
+    info.id = node;
+    info.state = state;
+    host_.gossip.observer->on_member(info);
+    host_.loop.run();
+  }
+  std::vector<Ip> resolve(const std::string& name) {
+    dns::Answer answer;
+    const std::vector<NetworkId> networks = {kFront};
+    host_.resolvers.names().lookup(networks, *dns::Name::from_text(name), true, true, 0, answer);
+    return answer.addresses;
+  }
+  std::vector<Ip> led() {
+    const auto found = host_.balance.vips.find({kFront, kVip});
+    return found == host_.balance.vips.end() ? std::vector<Ip>() : found->second;
+  }
+
+  Host host_;
+};
+
+TEST_F(ServicesOfAWorker, AreInPlaceWhenEveryNamespaceFollows) {
+  ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
+  EXPECT_EQ(host_.balance.led.at("/ns/a"), std::vector{kFront});
+  host_.balance.hold = true;
+  say({web()}, 7);
+  EXPECT_EQ(resolve("web"), std::vector{kVip});
+  EXPECT_EQ(led(), (std::vector{kHere, kThere}));
+  EXPECT_TRUE(host_.managers.rounds.empty());
+  host_.balance.release();
+  host_.loop.run();
+  EXPECT_EQ(host_.managers.rounds, std::vector<uint64_t>{7});
+  say({}, 0);
+  EXPECT_EQ(host_.managers.rounds.size(), 1U) << "nothing was said of services";
+  ASSERT_TRUE(host_.detach("client").ok());
+  host_.expect_clean();
+}
+
+TEST_F(ServicesOfAWorker, AnAttachWaitsForWhatLeadsToThem) {
+  say({web()}, 1);
+  host_.balance.hold = true;
+  bool answered = false;
+  AttachRequest request;
+  request.network = "front";
+  request.space.path = "/ns/a";
+  request.spec.name = "client";
+  host_.worker->attach(request, [&](const Result<Attached>& got) { answered = got.ok(); });
+  host_.loop.run();
+  EXPECT_FALSE(answered);
+  host_.balance.release();
+  host_.loop.run();
+  EXPECT_TRUE(answered);
+}
+
+TEST_F(ServicesOfAWorker, ATaskHasAPlaceForEachShareAndOneAddressInNames) {
+  ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
+  ServiceView service = web();
+  say({service}, 1);
+  service.backends[0].weight = 3;
+  say({service}, 2);
+  EXPECT_EQ(led(), (std::vector{kHere, kThere, kHere, kHere}));
+  EXPECT_EQ(resolve("tasks.web").size(), 2U);
+  service.backends[0].weight = 2;
+  say({service}, 3);
+  EXPECT_EQ(led(), (std::vector{kHere, kThere, kHere}));
+}
+
+TEST_F(ServicesOfAWorker, GossipLeavesOutWhoIsMissed) {
+  ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
+  say({web()}, 1);
+  host_.managers.up = false;
+  member(kOther, gossip::MemberState::kFailed);
+  EXPECT_EQ(led(), std::vector{kHere});
+  EXPECT_EQ(resolve("tasks.web"), std::vector{kHere});
+  member(kOther, gossip::MemberState::kAlive);
+  EXPECT_EQ(led().size(), 2U);
+}
+
+TEST_F(ServicesOfAWorker, AreInPlaceOnlyWhenTheNextProcessWouldFollowToo) {
+  ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
+  say({web()}, 1);
+  host_.disk.hold_cluster = true;
+  say({web()}, 2);
+  ServiceView smaller = web();
+  smaller.backends.pop_back();
+  say({smaller}, 3);
+  EXPECT_EQ(led(), std::vector{kHere}) << "the kernel does not wait for the disk";
+  EXPECT_EQ(host_.managers.rounds, std::vector<uint64_t>{1});
+  ASSERT_EQ(host_.disk.held.size(), 1U) << "one write at a time";
+  host_.disk.hold_cluster = false;
+  host_.disk.held.front()();
+  host_.loop.run();
+  EXPECT_EQ(host_.managers.rounds, (std::vector<uint64_t>{1, 2, 3}));
+  EXPECT_EQ(host_.disk.assignments.services, std::vector{smaller});
+}
+
+TEST_F(ServicesOfAWorker, ARestartGoesOnFromTheCache) {
+  ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
+  say({web()}, 1);
+  host_.loop.advance(Worker::kCacheDelay);
+  const PersistedState saved = host_.disk.saved;
+  host_.balance.vips.clear();
+  host_.balance.led.clear();
+  host_.boot(saved, false);
+  EXPECT_EQ(led().size(), 2U);
+  EXPECT_EQ(host_.balance.led.at("/ns/a"), std::vector{kFront});
+  // Without it, the namespaces are left as they are until the managers tell.
+  host_.balance.led.clear();
+  host_.disk.cluster.reset();
+  host_.disk.assignments = {};
+  host_.boot(saved, false);
+  EXPECT_TRUE(host_.balance.led.empty());
+  host_.connect();
+  EXPECT_TRUE(host_.balance.led.contains("/ns/a"));
+}
+
+}  // namespace
+}  // namespace shoal::worker

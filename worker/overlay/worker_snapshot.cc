@@ -1,0 +1,46 @@
+// What `status` and the metrics say of a worker; see worker.h.
+#include "worker/overlay/worker.h"
+
+namespace shoal::worker {
+
+WorkerSnapshot Worker::snapshot() const {
+  WorkerSnapshot out;
+  out.cluster = cluster_;
+  if (gossip_) out.members = gossip_->members();
+  out.networks = catalogue_.networks().size();
+  out.endpoints = endpoints().size();
+  out.peers = peers_.size();
+  out.releases = releases_.size();
+  if (!gossip_error_.empty()) out.warnings.push_back("gossip does not start: " + gossip_error_);
+  for (const auto* problems : {&kernel_problems_, &balance_problems_}) {
+    out.warnings.insert(out.warnings.end(), problems->begin(), problems->end());
+  }
+  out.counters = {{"worker_attaches_total", attaches_},
+                  {"worker_attach_failures_total", attach_failures_},
+                  {"worker_detaches_total", detaches_},
+                  {"worker_orphans_released_total", orphans_},
+                  {"worker_bad_records_total", bad_records_}};
+  for (const auto& [reason, count] : drops_) {
+    out.counters["encrypted_dropped_" + reason + "_total"] = count;
+  }
+  if (gossip_) {
+    const gossip::Counters counters = gossip_->counters();
+    out.counters["gossip_packets_sent_total"] = counters.packets_sent;
+    out.counters["gossip_packets_received_total"] = counters.packets_received;
+    out.counters["gossip_suspicions_total"] = counters.suspicions;
+    out.counters["gossip_failures_total"] = counters.failures;
+    out.counters["gossip_stalls_total"] = counters.stalls;
+    out.counters["gossip_suspicions_lapsed_total"] = counters.suspicions_lapsed;
+    out.counters["gossip_isolations_total"] = counters.isolations;
+    out.counters["gossip_entries_refused_total"] = counters.entries_refused;
+    out.counters["gossip_members_digest"] = counters.members_digest;
+    out.counters["gossip_tables_digest"] = counters.tables_digest;
+    for (size_t i = 1; i < counters.dropped.size(); ++i) {
+      const std::string reason(gossip::to_string(static_cast<gossip::DropReason>(i)));
+      out.counters["gossip_dropped_" + reason + "_total"] = counters.dropped[i];
+    }
+  }
+  return out;
+}
+
+}  // namespace shoal::worker

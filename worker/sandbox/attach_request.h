@@ -1,0 +1,33 @@
+// What is asked when a namespace is put on a network, and what is answered: the same for overlays
+// and for this host's own networks.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "base/types/time.h"
+#include "model/objects.h"
+#include "worker/overlay/reconcile/state.h"
+
+namespace shoal::worker {
+
+struct AttachRequest {
+  std::string network;  // name, id, or unique prefix of an id
+  NamespaceRef space;
+  // This host's gate of published ports: `space` is left empty, for it is in the host's own.
+  bool gate = false;
+  manager::EndpointSpec spec;
+  std::string ifname;  // empty: the first free ethN
+  // Of a task: the managers made it with the task, lease and all. Empty: one is asked for.
+  EndpointId endpoint_id;
+  // When the caller stops waiting: it should have been told by then why it is not attached.
+  Instant deadline = Instant::max();
+};
+
+struct Attached {
+  manager::Endpoint endpoint;
+  std::string ifname;
+  uint32_t mtu = 0;
+};
+
+}  // namespace shoal::worker

@@ -1,0 +1,77 @@
+// BalanceEngine: the tables of all namespaces of this host that are on networks with services.
+// Owned by the balancer's thread (worker/kernel/plane_loop.h), which tells it by calls what is new
+// and has it look at everything now and then.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "worker/kernel/handles.h"
+#include "worker/kernel/look.h"
+#include "worker/service/balance/space_table.h"
+
+namespace shoal::worker {
+
+class BalanceEngine {
+ public:
+  struct State {};  // all is told by calls
+  struct Pass {
+    size_t ops = 0;
+    bool interrupted = false;
+    std::set<std::string> problems;
+
+    bool failed() const { return !problems.empty(); }
+    std::set<std::string> failures() const { return problems; }
+  };
+
+  static Result<std::unique_ptr<BalanceEngine>> open();
+
+  // The networks that the namespace is on now. Without any, nothing of ours is left in it.
+  Status lead(const NamespaceRef& space, std::vector<NetworkId> networks);
+  // In every namespace on their networks.
+  void change(std::span<const VipChange> changes);
+
+  void set_state(State) {}
+  bool has_state() const { return !spaces_.empty(); }
+  // Repairs.
+  Pass pass(Look look, bool repairing);
+  void set_hurried(std::function<bool()> hurried) { hurried_ = std::move(hurried); }
+  bool handle_event(uint64_t) { return false; }
+  WatchSet& watches() { return watches_; }
+
+ private:
+  struct Space {
+    NamespaceRef ref;
+    std::vector<NetworkId> networks;
+    std::optional<SpaceTable> table;  // once there was something to lead to
+    bool looked = false;              // for what an earlier process left
+    bool due = false;                 // not as it should be
+  };
+
+  struct Vip {
+    Backends backends;
+    bool client_affinity = false;
+  };
+
+  BalanceEngine(WatchSet watches, uint64_t salt) : watches_(std::move(watches)), salt_(salt) {}
+  Backends backends_for(const Space& space, const Vip& vip) const;
+  SpaceTable::Vips wanted(const Space& space) const;
+  Result<size_t> make(Space& space);
+  Status take_away(Space& space);
+  void change(Space& space, std::span<const VipChange> changes);
+
+  WatchSet watches_;
+  std::function<bool()> hurried_;
+  const uint64_t salt_;  // of this host's clients: a namespace's inode is another's elsewhere
+  std::map<NetworkId, std::map<Ip, Vip>> networks_;
+  std::map<std::pair<uint64_t, uint64_t>, Space> spaces_;  // by device and inode
+};
+
+}  // namespace shoal::worker

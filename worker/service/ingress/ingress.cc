@@ -1,0 +1,256 @@
+#include "worker/service/ingress/ingress.h"
+
+#include <algorithm>
+
+#include "base/runtime/log.h"
+#include "model/ingress.h"
+#include "worker/service/balance/service_map.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr char kLog[] = "ingress";
+// An election and a session with its winner.
+constexpr Duration kAttachPatience = std::chrono::seconds(10);
+
+// The first of that family.
+std::optional<Ip> address_of(const std::vector<Prefix>& addresses, Family family) {
+  for (const Prefix& address : addresses) {
+    if (address.ip.family() == family) return address.ip;
+  }
+  return std::nullopt;
+}
+
+// Its number among gates is made of its address: IPv4's, where it has one.
+vxlan::IngressGate gate_of(const std::vector<Ip>& ips, const Mac& mac) {
+  const auto v4 = std::find_if(ips.begin(), ips.end(), [](const Ip& ip) { return ip.is_v4(); });
+  return {v4 == ips.end() ? ips.front() : *v4, mac};
+}
+
+std::vector<Ip> addresses_on(const NodeId& node, const ServiceView& service,
+                             const NetworkId& network) {
+  std::vector<Ip> out;
+  for (const ServiceView::Backend& task : service.backends) {
+    const auto addresses = task.addresses.find(network);
+    if (task.node != node || addresses == task.addresses.end()) continue;
+    out.insert(out.end(), addresses->second.begin(), addresses->second.end());
+  }
+  return out;
+}
+
+bool same(const IngressState& a, const IngressState& b) {
+  return a.network == b.network && a.subnets == b.subnets && a.own_gate == b.own_gate &&
+         a.neighbours == b.neighbours && a.services == b.services && a.gates == b.gates &&
+         a.tasks == b.tasks && a.complete == b.complete;
+}
+
+}  // namespace
+
+Ingress::Ingress(NodeId self, IngressPorts& ports, Clock& clock, std::unique_ptr<Timer> timer,
+                 std::function<void(uint64_t round)> on_followed)
+    : self_(self),
+      ports_(ports),
+      clock_(clock),
+      begun_(clock.now()),
+      timer_(std::move(timer)),
+      on_followed_(std::move(on_followed)) {}
+
+Ingress::~Ingress() { timer_->cancel(); }
+
+const manager::Network* Ingress::network() const {
+  for (const auto& [id, network] : ports_.catalogue().networks()) {
+    if (network->spec.ingress) return network.get();
+  }
+  return nullptr;
+}
+
+bool Ingress::is_published() const {
+  const auto& services = ports_.catalogue().services();
+  return std::any_of(services.begin(), services.end(),
+                     [](const auto& item) { return !item.second->ports.empty(); });
+}
+
+void Ingress::review() {
+  const uint64_t round = ports_.catalogue().services_round();
+  if (round == 0 && clock_.now() < begun_ + kPatience) {
+    return timer_->wake_at(begun_ + kPatience, guarded([this] { review(); }));
+  }
+  const manager::Network* const wanted = is_published() ? network() : nullptr;
+  const std::vector<Attachment> attachments = ports_.attachments();
+  keep_gate(wanted, attachments);
+  IngressState state = wanted == nullptr ? IngressState() : state_of(*wanted, attachments);
+  const bool changed = !state_ || !same(*state_, state);
+  const bool well = !changed && (tries_ == 0 || changing_gate_);
+  if (well && round == round_) return;
+  // Nothing of it is this plane's; but what came before may not be in place yet.
+  if (well && passing_ == 0) {
+    round_ = round;
+    if (round != 0 && (wanted == nullptr || state.own_gate)) on_followed_(round);
+    return;
+  }
+  round_ = round;
+  state_ = state;
+  ++passing_;
+  ports_.set_state(std::move(state),
+                   guarded([this, round](const IngressPass& pass) { passed(round, pass); }));
+}
+
+void Ingress::passed(uint64_t round, const IngressPass& pass) {
+  --passing_;
+  problems_.clear();
+  for (const std::string& failure : pass.failures()) problems_.push_back(failure);
+  const bool open = state_->network.empty() || state_->own_gate;
+  if (pass.errors.empty() && open) {
+    tries_ = 0;
+  } else if (++tries_ < kMostTries) {
+    return retry();
+  } else {
+    retry();
+  }
+  if (round != 0) on_followed_(round);
+}
+
+void Ingress::retry() {
+  timer_->wake_at(clock_.now() + kRetry, guarded([this] { review(); }));
+}
+
+// Attached while a service publishes, to the network that is the ingress' now.
+void Ingress::keep_gate(const manager::Network* wanted,
+                        const std::vector<Attachment>& attachments) {
+  if (changing_gate_) return;
+  const std::string name = manager::ingress_endpoint_name(self_);
+  const auto gate = std::find_if(attachments.begin(), attachments.end(),
+                                 [&](const auto& each) { return each.endpoint.spec.name == name; });
+  if (gate == attachments.end()) {
+    if (wanted != nullptr) attach_gate(wanted->id);
+    return;
+  }
+  // One of an older version was in a namespace of its own.
+  if (wanted != nullptr && gate->endpoint.network_id == wanted->id && gate->space.is_host()) {
+    gate_problem_.clear();
+    return;
+  }
+  changing_gate_ = true;
+  ports_.detach(gate->endpoint.id, guarded([this](const Status& detached) {
+                  changing_gate_ = false;
+                  if (!detached.ok()) {
+                    log::warn(kLog, "the ingress endpoint stays: {}", detached.error().message);
+                    return retry();
+                  }
+                  review();
+                }));
+}
+
+void Ingress::attach_gate(const NetworkId& network) {
+  changing_gate_ = true;
+  const auto failed = [this](const Error& error) {
+    changing_gate_ = false;
+    gate_problem_ = error.wrap("this node leads no published port").message;
+    log::warn(kLog, "{}", gate_problem_);
+    retry();
+  };
+  AttachRequest request;
+  request.network = network.str();
+  request.gate = true;
+  request.spec.name = manager::ingress_endpoint_name(self_);
+  request.ifname = vxlan::kIngressLink;
+  request.deadline = clock_.now() + kAttachPatience;
+  ports_.attach(std::move(request), guarded([this, failed](const Result<Attached>& attached) {
+                  if (!attached.ok()) return failed(attached.error());
+                  changing_gate_ = false;
+                  review();
+                }));
+}
+
+IngressState Ingress::state_of(const manager::Network& network,
+                               const std::vector<Attachment>& attachments) {
+  IngressState out;
+  out.network = network.id;
+  for (const manager::Subnet& subnet : network.subnets) out.subnets.push_back(subnet.prefix);
+  follow_services(network.id);
+  out.services = published_;
+  const std::string own = manager::ingress_endpoint_name(self_);
+  const bool has_tunnel = manager::is_encrypted(network.spec) && !manager::is_by_esp(network.spec);
+  for (const Attachment& each : attachments) {
+    const manager::Endpoint& endpoint = each.endpoint;
+    if (endpoint.network_id != network.id || endpoint.addresses.empty()) continue;
+    if (endpoint.spec.name == own) {
+      out.own_gate = OwnGate{endpoint.mac, has_tunnel};
+      std::vector<Ip> ips;
+      for (const Prefix& address : endpoint.addresses) ips.push_back(address.ip);
+      out.gates.push_back(gate_of(ips, endpoint.mac));
+      continue;
+    }
+    for (const Prefix& address : endpoint.addresses) {
+      out.neighbours.emplace_back(address.ip, endpoint.mac);
+    }
+    out.tasks.push_back({endpoint.id,
+                         each.space,
+                         {each.ifname, address_of(endpoint.addresses, Family::kV4),
+                          address_of(endpoint.addresses, Family::kV6)}});
+  }
+  for (const EndpointRecord& peer : ports_.peers(network.id)) {
+    if (peer.name.starts_with(manager::kIngressEndpointPrefix) && !peer.ips.empty()) {
+      out.gates.push_back(gate_of(peer.ips, peer.mac));
+    } else {
+      for (const Ip& address : peer.ips) out.neighbours.emplace_back(address, peer.mac);
+    }
+  }
+  // Two may say that they have one, for a moment: the first here is as good as the other.
+  std::sort(out.neighbours.begin(), out.neighbours.end());
+  const auto same_ip = [](const auto& a, const auto& b) { return a.first == b.first; };
+  out.neighbours.erase(std::unique(out.neighbours.begin(), out.neighbours.end(), same_ip),
+                       out.neighbours.end());
+  std::sort(out.gates.begin(), out.gates.end());
+  out.complete = ports_.knows_peers();
+  return out;
+}
+
+void Ingress::follow_services(const NetworkId& network) {
+  if (published_on_ != network || missing_ != ports_.missing()) {
+    for (auto& [id, told] : told_) told = nullptr;
+  }
+  published_on_ = network;
+  missing_ = ports_.missing();
+  // Side by side: to look up each of a thousand would cost more than all else.
+  auto known = told_.begin();
+  const auto forget = [&] {
+    published_.erase(known->first.view());
+    known = told_.erase(known);
+  };
+  for (const auto& [id, told] : ports_.catalogue().services()) {
+    while (known != told_.end() && known->first < id) forget();
+    if (known == told_.end() || id < known->first) known = told_.emplace_hint(known, id, nullptr);
+    if (known->second != told) publish(*told, network);
+    known->second = told;
+    ++known;
+  }
+  while (known != told_.end()) forget();
+}
+
+void Ingress::publish(const ServiceView& told, const NetworkId& network) {
+  if (told.ports.empty()) return published_.erase(told.id.view());
+  TaskAddresses tasks = addresses_of(told, network, missing_);
+  PublishedService made;
+  made.id = told.id.str();
+  made.name = told.name;
+  made.backends = std::move(tasks.shares);
+  made.missing = std::move(tasks.missing);
+  made.client_affinity = told.client_affinity;
+  bool prefers_local = false;
+  for (const manager::ServicePort& port : told.ports) {
+    made.ports.push_back({static_cast<uint8_t>(port.protocol), port.published, port.target,
+                          port.prefer_local, port.address});
+    prefers_local = prefers_local || port.prefer_local;
+  }
+  if (prefers_local) made.local = addresses_on(self_, told, network);
+  published_.put(std::move(made));
+}
+
+std::vector<std::string> Ingress::problems() const {
+  std::vector<std::string> out = problems_;
+  if (!gate_problem_.empty()) out.push_back(gate_problem_);
+  return out;
+}
+
+}  // namespace shoal::worker

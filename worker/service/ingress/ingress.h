@@ -1,0 +1,112 @@
+// Ingress: what this node does for the ports that services publish: decides what the plane should
+// keep, and keeps this node's gate, its own endpoint on the ingress network, attached while a
+// service publishes.
+//
+// What should be is a function of the catalogue, of what is attached here and of the gates that
+// gossip tells of; review() makes it so, whatever changed.
+//
+// Thread rule: the strand.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/ports/ports.h"
+#include "worker/sandbox/attach_request.h"
+#include "worker/sandbox/state/attachments.h"
+#include "worker/service/ingress/ingress_state.h"
+#include "worker/session/catalogue.h"
+#include "worker/session/record.h"
+
+namespace shoal::worker {
+
+// What it asks of the world; everything calls back on the strand, later.
+class IngressPorts {
+ public:
+  virtual ~IngressPorts() = default;
+  // The plane (ingress_plane.h).
+  virtual void set_state(IngressState state, std::function<void(IngressPass)> done) = 0;
+  // The worker.
+  virtual const Catalogue& catalogue() const = 0;
+  virtual std::vector<Attachment> attachments() const = 0;
+  // Whether this process has heard by now of the other nodes' endpoints.
+  virtual bool knows_peers() const = 0;
+  // Nodes that gossip misses.
+  virtual const std::set<NodeId>& missing() const = 0;
+  // Endpoints of other nodes on that network.
+  virtual std::vector<EndpointRecord> peers(const NetworkId& network) const = 0;
+  virtual void attach(AttachRequest request, std::function<void(Result<Attached>)> done) = 0;
+  virtual void detach(const EndpointId& id, std::function<void(Status)> done) = 0;
+};
+
+class Ingress {
+ public:
+  // What failed is tried again.
+  static constexpr Duration kRetry = std::chrono::seconds(1);
+  // After a start, for the managers to say what there is. Until then the kernel keeps what an
+  // earlier process left there: what that wrote down may be lost.
+  static constexpr Duration kPatience = std::chrono::seconds(2);
+  // The managers wait for every node before they stop a task. One whose packet filter refuses is a
+  // warning of its own, and not to hold up the others for ever.
+  static constexpr int kMostTries = 5;
+
+  // `on_followed`: published ports of this node follow Catalogue::services() up to that round.
+  Ingress(NodeId self, IngressPorts& ports, Clock& clock, std::unique_ptr<Timer> timer,
+          std::function<void(uint64_t round)> on_followed);
+  ~Ingress();
+
+  // Something changed of what it depends on; at most once a turn of the strand is enough.
+  void review();
+  // From the plane.
+  void on_problems(std::vector<std::string> problems) { problems_ = std::move(problems); }
+  // Sentences for `status`.
+  std::vector<std::string> problems() const;
+
+ private:
+  const manager::Network* network() const;
+  bool is_published() const;
+  void keep_gate(const manager::Network* wanted, const std::vector<Attachment>& attachments);
+  void attach_gate(const NetworkId& network);
+  IngressState state_of(const manager::Network& network,
+                        const std::vector<Attachment>& attachments);
+  // Makes published_ follow the catalogue.
+  void follow_services(const NetworkId& network);
+  void publish(const ServiceView& told, const NetworkId& network);
+  void passed(uint64_t round, const IngressPass& pass);
+  void retry();
+
+  template <typename F>
+  auto guarded(F callback) {
+    return [alive = std::weak_ptr<int>(alive_), callback = std::move(callback)](auto&&... args) {
+      if (!alive.expired()) callback(std::forward<decltype(args)>(args)...);
+    };
+  }
+
+  const NodeId self_;
+  IngressPorts& ports_;
+  Clock& clock_;
+  const Instant begun_;
+  std::unique_ptr<Timer> timer_;
+  const std::function<void(uint64_t)> on_followed_;
+  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+
+  PublishedServices published_;
+  // What it follows from: of each service what was told of it, the network that has its tasks'
+  // addresses, and the nodes whose tasks are left out.
+  std::map<ServiceId, ServicePtr> told_;
+  NetworkId published_on_;
+  std::set<NodeId> missing_;
+  std::optional<IngressState> state_;  // as set last
+  uint64_t round_ = 0;                 // as told last
+  int passing_ = 0;                    // states that the plane was given and did not answer yet
+  bool changing_gate_ = false;
+  int tries_ = 0;                      // that failed, in a row
+  std::string gate_problem_;           // why there is no gate
+  std::vector<std::string> problems_;  // of the plane
+};
+
+}  // namespace shoal::worker

@@ -1,0 +1,61 @@
+#include "worker/service/ingress/ingress_engine.h"
+
+#include "base/runtime/files.h"
+#include "base/runtime/system_ports.h"
+
+namespace shoal::worker {
+
+std::set<std::string> IngressPass::failures() const {
+  std::set<std::string> out;
+  for (const auto* errors : {&this->errors, &problems}) {
+    for (const Error& error : *errors) out.insert(error.message);
+  }
+  return out;
+}
+
+Result<std::unique_ptr<IngressEngine>> IngressEngine::open(const IngressPlaneOptions& options) {
+  SHOAL_TRY(make_directories(options.run_dir));
+  vxlan::NamespaceFd host =
+      SHOAL_TRY(options.host_namespace.empty() ? vxlan::NamespaceFd::open_own()
+                                               : vxlan::NamespaceFd::open(options.host_namespace));
+  WatchSet watches = SHOAL_TRY(WatchSet::make());
+  return std::unique_ptr<IngressEngine>(
+      new IngressEngine(options.run_dir, std::move(host), std::move(watches)));
+}
+
+IngressPass IngressEngine::pass(Look look, bool) {
+  const Instant start = SystemClock().now();
+  IngressPass result;
+  const bool everywhere = look == Look::kEverywhere || first_;
+  first_ = false;
+  pass_host(everywhere, result);
+  returns_.apply(*state_, everywhere, result);
+  result.elapsed = SystemClock().now() - start;
+  return result;
+}
+
+void IngressEngine::pass_host(bool look, IngressPass& result) {
+  const auto take = [&](const Result<size_t>& done) {
+    if (done.ok()) {
+      result.ops += *done;
+    } else {
+      result.errors.push_back(done.error().wrap("published ports"));
+    }
+    return done.ok();
+  };
+  if (state_->network.empty()) {
+    take(ports_.remove(host_, look));
+    take(passage_.remove(host_, look));
+    return;
+  }
+  // Nothing is led where there is no way yet.
+  bool open = false;
+  if (state_->own_gate) {
+    open = take(passage_.ensure(
+        host_, {state_->network, state_->subnets, *state_->own_gate, state_->neighbours}, look));
+  }
+  take(ports_.apply(host_, open, look));
+  result.problems = ports_.conflicts();
+}
+
+}  // namespace shoal::worker

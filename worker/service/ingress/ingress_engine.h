@@ -1,0 +1,55 @@
+// IngressEngine: one pass after another, each making the host as the newest IngressState says.
+// Single-threaded; the IngressPlane's thread owns it.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+
+#include "vxlan/netlink/namespace.h"
+#include "worker/kernel/handles.h"
+#include "worker/kernel/look.h"
+#include "worker/service/ingress/ingress_plane.h"
+#include "worker/service/ingress/passage.h"
+#include "worker/service/ingress/port_leads.h"
+#include "worker/service/ingress/return_paths.h"
+
+namespace shoal::worker {
+
+class IngressEngine {
+ public:
+  using State = IngressState;
+  using Pass = IngressPass;
+
+  static Result<std::unique_ptr<IngressEngine>> open(const IngressPlaneOptions& options);
+
+  void set_state(IngressState state) {
+    returns_.want(state.services);
+    // Thousands, which nobody else looks at.
+    ports_.want(std::move(state.services));
+    state_ = std::move(state);
+  }
+  bool has_state() const { return state_.has_value(); }
+  IngressPass pass(Look look, bool repairing);
+
+  // It watches nothing but its own thread's wake-up, and is never in the way for long.
+  WatchSet& watches() { return watches_; }
+  bool handle_event(uint64_t) { return false; }
+  void set_hurried(const std::function<bool()>&) {}
+
+ private:
+  IngressEngine(const std::string& run_dir, vxlan::NamespaceFd host, WatchSet watches)
+      : host_(std::move(host)), watches_(std::move(watches)), passage_(run_dir) {}
+
+  void pass_host(bool look, IngressPass& result);
+
+  vxlan::NamespaceFd host_;
+  WatchSet watches_;
+  std::optional<IngressState> state_;
+  bool first_ = true;
+  Passage passage_;
+  PortLeads ports_;
+  ReturnPaths returns_;
+};
+
+}  // namespace shoal::worker

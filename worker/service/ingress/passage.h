@@ -1,0 +1,76 @@
+// Passage: the host's own interface on the ingress network, its gate.
+//
+//     host                          the network's namespace
+//     shoal_ingress  - - upon - ->  br0 =========== tasks' endpoints
+//       rule: packets with          frames to the gate's MAC are
+//       kIngressMark go there, if   br0's own, and so come up here
+//       they are for its subnets
+//
+// It is a macvlan link, so a packet goes from the host's forwarding to the bridge without another
+// device, namespace or processor's queue between. The interface has no address, so nothing of the
+// host's own addresses changes; and it asks nobody for his: who has which is told. Its MTU is
+// the bridge's. Answers are exempt from the rule, as a client may have an address of those subnets.
+//
+// Used on the thread of the ingress' plane.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/types/id.h"
+#include "vxlan/model/model.h"
+#include "vxlan/netlink/namespace.h"
+#include "vxlan/netlink/socket.h"
+#include "worker/service/ingress/ingress_state.h"
+
+namespace shoal::worker {
+
+// Of the rule and its table, here and in tasks' namespaces: before the main table's rule (32766).
+inline constexpr uint32_t kIngressTableNumber = 8353;
+inline constexpr uint32_t kIngressPriority = 8353;
+
+class Passage {
+ public:
+  struct Wanted {
+    NetworkId network;
+    std::vector<Prefix> subnets;
+    OwnGate gate;
+    Neighbours neighbours;
+
+    friend bool operator==(const Wanted&, const Wanted&) = default;
+  };
+
+  // `run_dir`: as DataPlaneOptions'.
+  explicit Passage(std::string run_dir) : run_dir_(std::move(run_dir)) {}
+
+  // Makes it so; returns the number of changes. `look`: somebody may have changed it. kNotFound
+  // when the network's namespace is not there (yet).
+  Result<size_t> ensure(const vxlan::NamespaceFd& host, const Wanted& wanted, bool look);
+  // `look`: also what an earlier process left.
+  Result<size_t> remove(const vxlan::NamespaceFd& host, bool look);
+
+ private:
+  // The network's namespace, and its bridge.
+  struct Overlay {
+    vxlan::NamespaceFd space;
+    vxlan::NetlinkSocket socket;
+    vxlan::Link bridge;
+  };
+
+  Result<vxlan::NetlinkSocket*> socket(const vxlan::NamespaceFd& host);
+  Result<Overlay> open(const NetworkId& network) const;
+  Status make(const vxlan::NamespaceFd& host, const Wanted& wanted, Overlay& overlay);
+  Result<size_t> stand_table(const Overlay& overlay);
+  Status take_away(const vxlan::Link& link);
+  Status add_neighbours(const Neighbours& wanted);
+
+  const std::string run_dir_;
+  std::optional<vxlan::NetlinkSocket> socket_;  // of the host
+  std::optional<Wanted> applied_;               // what the kernel is believed to hold
+  std::string listing_;                         // of the table at the bridge
+  // As wanted last, and there. Others stay until somebody else has the address.
+  Neighbours neighbours_;
+};
+
+}  // namespace shoal::worker

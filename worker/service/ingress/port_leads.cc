@@ -1,0 +1,338 @@
+#include "worker/service/ingress/port_leads.h"
+
+#include <netinet/in.h>
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "base/runtime/log.h"
+#include "vxlan/filter/filter.h"
+
+namespace shoal::worker {
+namespace {
+
+using vxlan::ElementChange;
+using vxlan::IngressElement;
+
+constexpr const char* kComponent = "ingress";
+const std::vector<std::string> kTables = {"inet " + std::string(vxlan::kIngressTable)};
+
+// A port in one family, as a name for its reservation.
+EndpointId holding(uint8_t protocol, uint16_t port, Family family) {
+  return EndpointId((family == Family::kV4 ? "4." : "6.") + std::to_string(protocol) + "." +
+                    std::to_string(port));
+}
+
+std::vector<Ip> of_family(const std::vector<Ip>& ips, Family family) {
+  std::vector<Ip> out;
+  std::copy_if(ips.begin(), ips.end(), std::back_inserter(out),
+               [&](const Ip& ip) { return ip.family() == family; });
+  return out;
+}
+
+// Removals and additions that make `after` of `before`; both in order.
+void add_changes(const std::vector<IngressElement>& before,
+                 const std::vector<IngressElement>& after, std::vector<ElementChange>& out) {
+  std::vector<IngressElement> difference;
+  std::set_difference(before.begin(), before.end(), after.begin(), after.end(),
+                      std::back_inserter(difference));
+  for (IngressElement& each : difference) out.push_back({false, std::move(each.element)});
+  difference.clear();
+  std::set_difference(after.begin(), after.end(), before.begin(), before.end(),
+                      std::back_inserter(difference));
+  for (IngressElement& each : difference) out.push_back({true, std::move(each.element)});
+}
+
+}  // namespace
+
+void PortLeads::want(PublishedServices services) {
+  const auto [before, after] = PublishedServices::between(services_, services);
+  // A port may go from one service to another.
+  for (const auto& service : before) {
+    for (const IngressPort& port : service->ports) {
+      const auto found = ports_.find({port.protocol, port.published});
+      if (found != ports_.end()) gone_.insert(ports_.extract(found));
+    }
+  }
+  for (const auto& service : after) {
+    for (const IngressPort& each : service->ports) {
+      const Key key{each.protocol, each.published};
+      auto known = gone_.extract(key);
+      Port& port = known.empty() ? ports_[key] : ports_.insert(std::move(known)).position->second;
+      if (port.held && port.address != each.address) {
+        release(key);
+        port.held = false;
+      }
+      port.address = each.address;
+      if (key.first == IPPROTO_UDP) {
+        left_.insert(port.backends.begin(), port.backends.end());
+        for (const Ip& ip : service->backends) left_.erase(ip);
+      }
+      for (const Ip& ip : service->missing) {
+        const auto& before = port.backends;
+        if (std::find(before.begin(), before.end(), ip) != before.end()) missed_.insert(ip);
+      }
+      for (const Ip& ip : service->backends) missed_.erase(ip);
+      port.owner = service->name;
+      port.target = each.target;
+      const bool here = each.prefer_local && !service->local.empty();
+      port.backends = here ? service->local : service->backends;
+      port.by_client = service->client_affinity;
+      touched_.insert(key);
+    }
+  }
+  services_ = std::move(services);
+}
+
+void PortLeads::hold(const Key& key, Port& port) {
+  const auto take = [&](const Ip& any) -> std::optional<Error> {
+    const Ip ip = port.address.value_or(any);
+    if (ip.family() != any.family()) return std::nullopt;
+    const auto protocol = static_cast<PortProtocol>(key.first);
+    const PortRange range{key.second, key.second};
+    const std::vector<PortRequest> requests = {{protocol, {ip}, range, range}};
+    const auto taken = reservations_.take(holding(key.first, key.second, ip.family()),
+                                          "service " + port.owner, requests);
+    // What this kernel lacks nobody else can have either.
+    if (taken.ok() || taken.error().code == ErrorClass::kUnimplemented) return std::nullopt;
+    // The address is another host's now. It is led all the same, as it may move here.
+    if (port.address && taken.error().code == ErrorClass::kInvalidArgument) return std::nullopt;
+    return taken.error().wrap("service " + port.owner + " is not published on this host");
+  };
+  const auto held = [&] { return std::pair(port.held && !port.taken4, port.held && !port.taken6); };
+  const auto before = held();
+  if (!port.held || port.taken4) port.taken4 = take(Ip());
+  if (!port.held || port.taken6) port.taken6 = take(Ip::v6({}));
+  port.held = true;
+  if (key.first == IPPROTO_UDP && held() != before) begun_.insert(key);
+  if (port.taken4 || port.taken6) {
+    taken_.insert(key);
+  } else {
+    taken_.erase(key);
+  }
+  if (key.first == IPPROTO_TCP && !port.taken6 && !port.address) relay(key);
+}
+
+// The kernel leads nothing from [::1]; by way of 127.0.0.1 it is led.
+void PortLeads::relay(const Key& key) {
+  const EndpointId id = holding(key.first, key.second, Family::kV6);
+  std::vector<LoopbackRelay::Listener> listeners;
+  for (auto& [socket, port] : reservations_.loopback_sockets(id)) {
+    listeners.push_back({std::move(socket), Ip::v4({127, 0, 0, 1}), port});
+  }
+  if (listeners.empty()) return;
+  if (relay_ == nullptr) {
+    auto started = LoopbackRelay::start();
+    if (!started.ok()) return log::warn(kComponent, "{}", started.error().message);
+    relay_ = std::move(*started);
+  }
+  relay_->serve(id, std::move(listeners));
+}
+
+void PortLeads::release(const Key& key) {
+  taken_.erase(key);
+  for (const Family family : {Family::kV4, Family::kV6}) {
+    const EndpointId id = holding(key.first, key.second, family);
+    if (relay_ != nullptr) relay_->drop(id);
+    reservations_.release(id);
+  }
+}
+
+std::vector<IngressElement> PortLeads::elements_of(const Key& key, Port& port, bool lead) const {
+  std::vector<IngressElement> out;
+  for (const Family family : {Family::kV4, Family::kV6}) {
+    const bool v4 = family == Family::kV4;
+    std::vector<Ip>& lots = v4 ? port.lots4 : port.lots6;
+    const std::vector<Ip> backends = of_family(port.backends, family);
+    lots = port.by_client ? vxlan::spread_clients(backends) : vxlan::spread_lots(lots, backends);
+    if (!lead || (v4 ? port.taken4 : port.taken6)) continue;
+    for (IngressElement& each :
+         vxlan::elements_of({key.first, key.second, port.target, lots, port.by_client})) {
+      out.push_back(std::move(each));
+    }
+  }
+  // What another program has here is that one's.
+  if (!port.taken4 && !port.taken6) out.push_back(vxlan::held_element(key.first, key.second));
+  if (port.address) {
+    std::ranges::move(vxlan::bound_elements(key.first, key.second, *port.address),
+                      std::back_inserter(out));
+  }
+  std::sort(out.begin(), out.end());
+  return out;
+}
+
+Result<size_t> PortLeads::apply(const vxlan::NamespaceFd& host, bool lead, bool look) {
+  if (lead != leads_ || !known_) {
+    for (const auto& [key, port] : ports_) touched_.insert(key);
+  }
+  if (look) touched_.insert(taken_.begin(), taken_.end());
+  std::vector<Key> to_hold;
+  for (const Key& key : touched_) {
+    const auto found = ports_.find(key);
+    if (found == ports_.end()) continue;
+    if (!found->second.held || (look && taken_.contains(key))) to_hold.push_back(key);
+  }
+  leads_ = lead;
+  for (const auto& [key, port] : gone_) release(key);
+  if (!to_hold.empty()) {
+    // Sockets belong to the namespace they are made in.
+    SHOAL_TRY(vxlan::run_in_namespace(host, [&]() -> Status {
+      for (const Key& key : to_hold) hold(key, ports_.at(key));
+      return ok_status();
+    }));
+  }
+  std::vector<ElementChange> changes;
+  for (const auto& [key, port] : gone_) {
+    add_changes(port.elements, {}, changes);
+    if (key.first == IPPROTO_UDP) left_.insert(port.backends.begin(), port.backends.end());
+  }
+  for (const Key& key : touched_) {
+    const auto found = ports_.find(key);
+    if (found == ports_.end()) continue;
+    std::vector<IngressElement> elements = elements_of(key, found->second, lead);
+    add_changes(found->second.elements, elements, changes);
+    found->second.elements = std::move(elements);
+  }
+  gone_.clear();
+  touched_.clear();
+  if (listing_.empty()) SHOAL_TRY(adopt_flows(host));
+  if (known_ && changes.empty() && look && !SHOAL_TRY(is_as_believed(host))) {
+    log::info(kComponent, "repair: the {} was changed, it is put back", "table " + kTables.front());
+    known_ = false;
+    for (const auto& [key, port] : ports_) {
+      if (key.first == IPPROTO_UDP) begun_.insert(key);
+    }
+  }
+  if (known_ && changes.empty()) return 0U;
+  SHOAL_TRY(change(host, changes));
+  forget_flows(host);
+  return 1U;
+}
+
+// What an earlier process led goes on, as long as its task is one of the port's.
+Status PortLeads::adopt_flows(const vxlan::NamespaceFd& host) {
+  for (const char* const map : {"lot4", "lot6"}) {
+    const auto lots = SHOAL_TRY(socket(host))->list(vxlan::kIngressTable, map);
+    if (!lots.ok()) {
+      return lots.error().code == ErrorClass::kNotFound ? ok_status() : Status(lots.error());
+    }
+    for (const vxlan::MapElement& element : *lots) {
+      const auto lot = vxlan::parse_lot(element);
+      if (!lot || lot->protocol != IPPROTO_UDP) continue;
+      begun_.erase({lot->protocol, lot->port});
+      left_.insert(lot->backend);
+    }
+  }
+  for (const auto& [key, port] : ports_) {
+    if (key.first != IPPROTO_UDP) continue;
+    for (const Ip& ip : port.backends) left_.erase(ip);
+  }
+  return ok_status();
+}
+
+Status PortLeads::change(const vxlan::NamespaceFd& host,
+                         const std::vector<ElementChange>& changes) {
+  if (!known_) return replace(host);
+  const Status changed = SHOAL_TRY(socket(host))->change(vxlan::kIngressTable, changes);
+  if (changed.ok()) return changed;
+  log::info(kComponent, "{}: it is written anew", changed.error().message);
+  return replace(host);
+}
+
+Status PortLeads::replace(const vxlan::NamespaceFd& host) {
+  known_ = false;
+  std::vector<IngressElement> all;
+  for (const auto& [key, port] : ports_) {
+    all.insert(all.end(), port.elements.begin(), port.elements.end());
+  }
+  listing_ = SHOAL_TRY(vxlan::run_rules(host, vxlan::render_ingress_table(all), kTables));
+  known_ = true;
+  return ok_status();
+}
+
+Result<bool> PortLeads::is_as_believed(const vxlan::NamespaceFd& host) {
+  if (!rules_) {
+    SHOAL_TRY(vxlan::run_in_namespace(host, [&]() -> Status {
+      rules_.emplace(SHOAL_TRY(vxlan::NetlinkMonitor::open_rules_here()));
+      return ok_status();
+    }));
+  }
+  // To list ten thousand elements takes long, to ask whether any rule changed does not.
+  if (!generation_.moved(*rules_)) return true;
+  if (SHOAL_TRY(vxlan::list_rules(host, kTables)) != listing_) return false;
+  std::vector<vxlan::MapElement> wanted;
+  for (const auto& [key, port] : ports_) {
+    for (const IngressElement& each : port.elements) wanted.push_back(each.element);
+  }
+  std::vector<vxlan::MapElement> there;
+  for (const std::string_view map : vxlan::kIngressMaps) {
+    auto elements = SHOAL_TRY(SHOAL_TRY(socket(host))->list(vxlan::kIngressTable, map));
+    std::move(elements.begin(), elements.end(), std::back_inserter(there));
+  }
+  std::sort(wanted.begin(), wanted.end());
+  std::sort(there.begin(), there.end());
+  return wanted == there;
+}
+
+Result<vxlan::NetfilterSocket*> PortLeads::socket(const vxlan::NamespaceFd& host) {
+  if (!socket_) socket_.emplace(SHOAL_TRY(vxlan::NetfilterSocket::open(host)));
+  return &*socket_;
+}
+
+void PortLeads::forget_flows(const vxlan::NamespaceFd& host) {
+  const std::set<Ip> left = std::exchange(left_, {});
+  const std::set<Ip> missed = std::exchange(missed_, {});
+  const std::set<Key> begun = std::exchange(begun_, {});
+  if (left.empty() && missed.empty() && begun.empty()) return;
+  const auto opened = socket(host);
+  if (!opened.ok()) return log::warn(kComponent, "{}", opened.error().message);
+  const auto tell = [](const Status& done) {
+    if (!done.ok() && done.error().code != ErrorClass::kNotFound) {
+      log::warn(kComponent, "{}", done.error().message);
+    }
+  };
+  const auto flows = begun.empty() ? (*opened)->led_flows() : (*opened)->all_flows();
+  if (!flows.ok()) return tell(flows.error());
+  for (const vxlan::LedFlow& flow : *flows) {
+    const bool orphaned = flow.protocol == IPPROTO_UDP && left.contains(flow.answered);
+    // Who waits for an answer of a lost task asks again, and is led to another. So is whoever uses
+    // the same port next, for the two minutes that the kernel would remember the first question.
+    const bool waits = !flow.settled && missed.contains(flow.answered);
+    // Only its first packet could be led.
+    const bool early = begun.contains({flow.protocol, flow.port});
+    if (flow.led ? orphaned || waits : early) tell((*opened)->forget(flow));
+  }
+}
+
+Result<size_t> PortLeads::remove(const vxlan::NamespaceFd& host, bool look) {
+  want({});
+  for (const auto& [key, port] : gone_) {
+    release(key);
+    if (key.first == IPPROTO_UDP) left_.insert(port.backends.begin(), port.backends.end());
+  }
+  gone_.clear();
+  touched_.clear();
+  relay_.reset();
+  const bool there = known_ || (look && !SHOAL_TRY(vxlan::list_rules(host, kTables)).empty());
+  const bool earlier = listing_.empty();
+  known_ = false;
+  listing_.clear();
+  if (!there) return 0U;
+  if (earlier) SHOAL_TRY(adopt_flows(host));
+  SHOAL_TRY(vxlan::run_rules(host, vxlan::render_ingress_removal(), {}));
+  forget_flows(host);
+  return 1U;
+}
+
+std::vector<Error> PortLeads::conflicts() const {
+  std::vector<Error> out;
+  for (const Key& key : taken_) {
+    // Who has both families' is told of once.
+    const Port& port = ports_.at(key);
+    out.push_back(port.taken4 ? *port.taken4 : *port.taken6);
+  }
+  return out;
+}
+
+}  // namespace shoal::worker

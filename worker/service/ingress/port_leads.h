@@ -1,0 +1,90 @@
+// PortLeads: the host's published ports: held, and led to the tasks of their services on whatever
+// node ("table inet shoal-ingress", vxlan/filter/ingress_table.h).
+//
+// What changed is sent to the kernel, service by service, in one transaction; the whole table is
+// written when nothing is known of it, or somebody else changed it. Connections stay where they
+// are, so that a task that leaves drains; flows of UDP have no end and are forgotten with their
+// task. A port that another program has on this host is not led here, and tried again in every full
+// pass.
+//
+// Used on the thread of the ingress' plane.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "vxlan/filter/elements.h"
+#include "vxlan/filter/ingress_table.h"
+#include "vxlan/netlink/generation.h"
+#include "worker/host/hostnet/loopback_relay.h"
+#include "worker/host/hostnet/reserve.h"
+#include "worker/service/ingress/ingress_state.h"
+
+namespace shoal::worker {
+
+class PortLeads {
+ public:
+  // From now on, on this host.
+  void want(PublishedServices services);
+  // Makes it so. `lead` false: ports are held, and all refused. `look`: somebody may have changed
+  // the table, or a port that was in use is free. Returns the number of changes.
+  Result<size_t> apply(const vxlan::NamespaceFd& host, bool lead, bool look);
+  // Releases all ports and removes the table; `look`: also an earlier process's.
+  Result<size_t> remove(const vxlan::NamespaceFd& host, bool look);
+  // Ports that others have, a sentence each.
+  std::vector<Error> conflicts() const;
+
+ private:
+  using Key = std::pair<uint8_t, uint16_t>;  // protocol, port
+  struct Port {
+    std::string owner;  // the service's name
+    uint16_t target = 0;
+    std::optional<Ip> address;  // as IngressPort's
+    std::vector<Ip> backends;
+    bool by_client = false;  // each client has one of them
+    // Of each family: what is led, and why it is not held.
+    std::vector<Ip> lots4;
+    std::vector<Ip> lots6;
+    std::optional<Error> taken4;
+    std::optional<Error> taken6;
+    bool held = false;                            // tried to be
+    std::vector<vxlan::IngressElement> elements;  // as the table has them, by order
+  };
+
+  void hold(const Key& key, Port& port);
+  void release(const Key& key);
+  void relay(const Key& key);
+  std::vector<vxlan::IngressElement> elements_of(const Key& key, Port& port, bool lead) const;
+  Status replace(const vxlan::NamespaceFd& host);
+  Status change(const vxlan::NamespaceFd& host, const std::vector<vxlan::ElementChange>& changes);
+  Result<bool> is_as_believed(const vxlan::NamespaceFd& host);
+  Result<vxlan::NetfilterSocket*> socket(const vxlan::NamespaceFd& host);
+  Status adopt_flows(const vxlan::NamespaceFd& host);
+  // As left_, missed_ and begun_ say, which are empty then.
+  void forget_flows(const vxlan::NamespaceFd& host);
+
+  PublishedServices services_;
+  std::map<Key, Port> ports_;
+  std::set<Key> touched_;  // since the last apply()
+  std::set<Key> taken_;    // of ports_, that others have in a family
+  // Removed since then; the table still has them.
+  std::map<Key, Port> gone_;
+  std::set<Ip> left_;    // backends of UDP ports that are none any more
+  std::set<Ip> missed_;  // backends that are left out since then, as their nodes are missed
+  std::set<Key> begun_;  // UDP ports that are led since then
+  bool leads_ = false;   // as told last
+  bool known_ = false;   // the kernel is believed to have the ports' elements
+  std::string listing_;  // of the table without its elements
+  Reservations reservations_;
+  std::unique_ptr<LoopbackRelay> relay_;
+  std::optional<vxlan::NetfilterSocket> socket_;
+  std::optional<vxlan::NetlinkMonitor> rules_;
+  vxlan::RulesGeneration generation_;
+};
+
+}  // namespace shoal::worker

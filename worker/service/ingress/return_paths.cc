@@ -1,0 +1,212 @@
+#include "worker/service/ingress/return_paths.h"
+
+#include <netinet/in.h>
+
+#include <algorithm>
+
+#include "base/runtime/log.h"
+#include "vxlan/filter/elements.h"
+#include "vxlan/filter/filter.h"
+#include "vxlan/netlink/dump.h"
+#include "vxlan/netlink/marked_route.h"
+#include "worker/kernel/namespace_check.h"
+#include "worker/service/ingress/passage.h"
+
+namespace shoal::worker {
+namespace {
+
+using vxlan::ElementChange;
+using vxlan::IngressGate;
+
+// After the rule of the default table (32767): what finds no other way. Without it the kernel
+// refuses an answer of UDP before the packet filter could tell its way.
+constexpr uint32_t kLastPriority = 33000;
+// Nobody has it: egress puts in the gate's.
+const Mac kNobody({0x02, 0x53, 0, 0, 0, 0});
+const std::vector<std::string> kTables = {"inet " + std::string(vxlan::kIngressTable),
+                                          "netdev " + std::string(vxlan::kIngressTable)};
+
+// What each namespace has for an answer to be routed. Here, in the namespace.
+Status set_sysctls(const vxlan::ReturnTables& tables) {
+  // Whether a client is where a packet came from is asked with the packet's mark.
+  SHOAL_TRY(vxlan::write_sysctl("net/ipv4/conf/" + tables.ifname + "/src_valid_mark", "1", false));
+  // Connections that are taken, and refusals, carry it.
+  SHOAL_TRY(vxlan::write_sysctl("net/ipv4/tcp_fwmark_accept", "1", false));
+  SHOAL_TRY(vxlan::write_sysctl("net/ipv4/fwmark_reflect", "1", false));
+  return vxlan::write_sysctl("net/ipv6/fwmark_reflect", "1", true);
+}
+
+Status put_routes(const vxlan::NamespaceFd& space, const vxlan::ReturnTables& tables) {
+  vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open(space));
+  const int link = SHOAL_TRY(vxlan::get_link(socket, tables.ifname)).index;
+  for (const std::optional<Ip>& address : {tables.v4, tables.v6}) {
+    if (!address) continue;
+    const Family family = address->family();
+    const Ip& via = vxlan::return_via(family);
+    const Prefix all{family == Family::kV4 ? Ip() : Ip::v6({}), 0};
+    SHOAL_TRY(vxlan::put_neighbour(socket, link, via, kNobody));
+    SHOAL_TRY(vxlan::put_route(socket, kIngressTableNumber, all, via, link));
+    SHOAL_TRY(vxlan::put_rule(socket, {family, kIngressPriority, kIngressTableNumber,
+                                       vxlan::kIngressMark, vxlan::kIngressMask}));
+    SHOAL_TRY(vxlan::put_rule(socket, {family, kLastPriority, kIngressTableNumber, 0, 0}));
+  }
+  return ok_status();
+}
+
+// Of all its tables.
+Result<std::string> list_tables(const vxlan::NamespaceFd& space) {
+  std::string out = SHOAL_TRY(vxlan::list_rules(space, kTables));
+  vxlan::NetfilterSocket socket = SHOAL_TRY(vxlan::NetfilterSocket::open(space));
+  for (const auto& [chain, rules] : SHOAL_TRY(socket.rules(vxlan::kHeardTable))) {
+    out += chain;
+    for (const Bytes& rule : rules) out.append(rule.begin(), rule.end());
+  }
+  return out;
+}
+
+std::vector<IngressGate> values_of(const std::map<Ip, IngressGate>& gates) {
+  std::vector<IngressGate> out;
+  for (const auto& [address, gate] : gates) out.push_back(gate);
+  return out;
+}
+
+}  // namespace
+
+void ReturnPaths::want(const PublishedServices& services) {
+  if (datagrams_) return;
+  const auto [before, after] = PublishedServices::between(services_, services);
+  for (const auto& service : after) {
+    for (const IngressPort& port : service->ports) {
+      datagrams_ = datagrams_ || port.protocol != IPPROTO_TCP;
+    }
+  }
+  services_ = datagrams_ ? PublishedServices() : services;
+}
+
+bool ReturnPaths::is_kept(const IngressTask& task) {
+  if (kept_.contains(task.id)) return true;
+  const auto space = open_namespace(task.space);
+  const auto listing =
+      space.ok() ? vxlan::list_rules(space->fd, kTables) : Result<std::string>(space.error());
+  if (!listing.ok() || listing->empty()) return false;
+  kept_.insert(task.id);
+  return true;
+}
+
+Status ReturnPaths::set_up(const IngressTask& task, std::string& listing) {
+  const OpenedNamespace space = SHOAL_TRY(open_namespace(task.space));
+  SHOAL_TRY(vxlan::run_in_namespace(space.fd, [&] { return set_sysctls(task.tables); }));
+  SHOAL_TRY(put_routes(space.fd, task.tables));
+  const std::string script =
+      vxlan::render_return_tables(task.tables, values_of(gates_), datagrams_);
+  SHOAL_TRY(vxlan::run_rules(space.fd, script, {}));
+  listing = SHOAL_TRY(list_tables(space.fd));
+  return ok_status();
+}
+
+Status ReturnPaths::change_gates(const IngressTask& task, const Gates& now) const {
+  std::vector<ElementChange> arrivals;
+  std::vector<ElementChange> departures;
+  const auto add = [&](const IngressGate& gate, bool adding) {
+    for (auto& each : vxlan::arrival_elements(gate)) {
+      arrivals.push_back({adding, std::move(each.element)});
+    }
+    departures.push_back({adding, vxlan::departure_element(gate).element});
+  };
+  for (const auto& [address, gate] : gates_) {
+    const auto found = now.find(address);
+    if (found == now.end() || found->second != gate) add(gate, false);
+  }
+  for (const auto& [address, gate] : now) {
+    const auto found = gates_.find(address);
+    if (found == gates_.end() || found->second != gate) add(gate, true);
+  }
+  const OpenedNamespace space = SHOAL_TRY(open_namespace(task.space));
+  vxlan::NetfilterSocket socket = SHOAL_TRY(vxlan::NetfilterSocket::open(space.fd));
+  SHOAL_TRY(socket.change(vxlan::kIngressTable, departures, vxlan::TableFamily::kNetdev));
+  return socket.change(vxlan::kIngressTable, arrivals);
+}
+
+Status ReturnPaths::take_down(const IngressTask& task) {
+  const OpenedNamespace space = SHOAL_TRY(open_namespace(task.space));
+  vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open(space.fd));
+  for (const std::optional<Ip>& address : {task.tables.v4, task.tables.v6}) {
+    if (!address) continue;
+    SHOAL_TRY(vxlan::delete_rule(socket, {address->family(), kIngressPriority, kIngressTableNumber,
+                                          vxlan::kIngressMark, vxlan::kIngressMask}));
+    SHOAL_TRY(
+        vxlan::delete_rule(socket, {address->family(), kLastPriority, kIngressTableNumber, 0, 0}));
+  }
+  const auto removed = vxlan::run_rules(space.fd, vxlan::render_return_removal(), {});
+  return removed.ok() ? ok_status() : Status(removed.error());
+}
+
+Status ReturnPaths::look_at(Task& task, IngressPass& pass) {
+  const OpenedNamespace space = SHOAL_TRY(open_namespace(task.wanted.space));
+  if (SHOAL_TRY(list_tables(space.fd)) == task.listing) {
+    return put_routes(space.fd, task.wanted.tables);
+  }
+  log::info("ingress", "repair: the way back of endpoint {} was changed, it is put back",
+            task.wanted.id.str());
+  ++pass.ops;
+  return set_up(task.wanted, task.listing);
+}
+
+// What all namespaces have in common. Those that cannot be changed are set up anew.
+void ReturnPaths::follow(const IngressState& state, IngressPass& pass) {
+  Gates gates;
+  for (const IngressGate& gate : state.gates) gates.emplace(gate.address, gate);
+  const bool same = gates == gates_;
+  for (auto task = tasks_.begin(); task != tasks_.end();) {
+    const bool fits = task->second.datagrams == datagrams_;
+    if (same && fits) {
+      ++task;
+      continue;
+    }
+    ++pass.ops;
+    const bool changed = fits && change_gates(task->second.wanted, gates).ok();
+    task = changed ? std::next(task) : tasks_.erase(task);
+  }
+  gates_ = std::move(gates);
+}
+
+void ReturnPaths::apply(const IngressState& state, bool look, IngressPass& pass) {
+  const auto judge = [&](const IngressTask& task, const Status& done) {
+    if (done.ok() || done.error().code == ErrorClass::kNotFound) return;
+    pass.errors.push_back(
+        done.error().wrap("endpoint " + task.id.str() + " cannot answer what comes by ingress"));
+  };
+  std::map<EndpointId, const IngressTask*> wanted;
+  for (const IngressTask& task : state.tasks) wanted.emplace(task.id, &task);
+  for (auto task = tasks_.begin(); task != tasks_.end();) {
+    const auto found = wanted.find(task->first);
+    if (found != wanted.end() && *found->second == task->second.wanted) {
+      ++task;
+      continue;
+    }
+    judge(task->second.wanted, take_down(task->second.wanted));
+    task = tasks_.erase(task);
+    ++pass.ops;
+  }
+  follow(state, pass);
+  if (state.complete) kept_.clear();
+  for (const auto& [id, task] : wanted) {
+    if (tasks_.contains(id) || (!state.complete && is_kept(*task))) continue;
+    Task made{*task, {}, datagrams_};
+    const Status done = set_up(*task, made.listing);
+    judge(*task, done);
+    ++pass.ops;
+    // One that is gone is not looked for again.
+    if (done.ok() || done.error().code == ErrorClass::kNotFound)
+      tasks_.emplace(id, std::move(made));
+  }
+  if (!look) return;
+  auto next = tasks_.upper_bound(looked_);
+  for (size_t i = 0; i < std::min(kLooksPerPass, tasks_.size()); ++i, ++next) {
+    if (next == tasks_.end()) next = tasks_.begin();
+    looked_ = next->first;
+    judge(next->second.wanted, look_at(next->second, pass));
+  }
+}
+
+}  // namespace shoal::worker

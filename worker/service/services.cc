@@ -1,0 +1,85 @@
+#include "worker/service/services.h"
+
+#include <algorithm>
+
+#include "worker/sandbox/sandboxes.h"
+
+namespace shoal::worker {
+
+void Services::follow(const Catalogue& catalogue, const Assignments& news,
+                      std::function<void()> done) {
+  map_.follow(catalogue, news);
+  apply(std::move(done));
+  if (std::exchange(known_, true)) return;
+  for (const auto& [key, space] : spaces_) tell(key);
+}
+
+void Services::set_missing(const NodeId& node, bool missing) {
+  map_.set_missing(node, missing);
+  apply({});
+}
+
+void Services::lead(const NamespaceRef& space, std::map<NetworkId, std::string> networks) {
+  const std::string key = space_key(space);
+  const auto [at, is_new] = spaces_.try_emplace(key);
+  Space& here = at->second;
+  here.ref = space;
+  std::vector<NetworkId> now;
+  for (const auto& [id, name] : networks) now.push_back(id);
+  const std::vector<NetworkId> before = std::exchange(here.networks, now);
+  for (const auto& [id, name] : networks) {
+    if (!std::binary_search(before.begin(), before.end(), id)) ++users_[id];
+    map_.join(id, name);
+  }
+  // The VIPs are known before the namespace that is led to them, and as long.
+  apply({});
+  if (known_ && (is_new || before != now)) tell(key);
+  for (const NetworkId& id : before) {
+    if (networks.contains(id) || --users_[id] != 0) continue;
+    users_.erase(id);
+    map_.leave(id);
+  }
+  apply({});
+}
+
+void Services::when_led(const NamespaceRef& space, std::function<void(Status)> done) {
+  const auto here = spaces_.find(space_key(space));
+  const bool waits = here != spaces_.end() && here->second.pending > 0 &&
+                     (here->second.networks.empty() ||
+                      std::any_of(here->second.networks.begin(), here->second.networks.end(),
+                                  [this](const NetworkId& id) { return map_.has_vips(id); }));
+  if (waits) {
+    here->second.waiting.push_back(std::move(done));
+  } else {
+    done(here == spaces_.end() ? ok_status() : here->second.last);
+  }
+}
+
+void Services::tell(const std::string& key) {
+  Space& here = spaces_.at(key);
+  ++here.pending;
+  balance_.lead(here.ref, here.networks, [this, key, alive = std::weak_ptr(alive_)](Status status) {
+    if (!alive.expired()) told(key, std::move(status));
+  });
+}
+
+void Services::told(const std::string& key, Status status) {
+  Space& here = spaces_.at(key);
+  here.last = std::move(status);
+  if (--here.pending > 0) return;
+  const auto waiting = std::exchange(here.waiting, {});
+  const Status last = here.last;
+  if (here.networks.empty()) spaces_.erase(key);
+  for (const auto& done : waiting) done(last);
+}
+
+void Services::apply(std::function<void()> done) {
+  ServiceChanges changes = map_.take();
+  for (const auto& [network, key] : changes.removed_names) names_.remove(network, key);
+  for (dns::NameEntry& entry : changes.names) names_.upsert(std::move(entry));
+  // Also without any: what was told before may be under way.
+  if (changes.vips.empty() && !done) return;
+  balance_.change(std::move(changes.vips), std::move(done));
+}
+
+}  // namespace shoal::worker

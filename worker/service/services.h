@@ -1,0 +1,55 @@
+// Services: the names and VIPs of the cluster's services, on the networks that this host is on: the
+// names in the name table, the VIPs in the namespaces that are on those networks (Balance). Used on
+// the strand only.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "worker/overlay/ports.h"
+#include "worker/service/balance/service_map.h"
+
+namespace shoal::worker {
+
+class Services {
+ public:
+  Services(dns::NameTable& names, Balance& balance) : names_(names), balance_(balance) {}
+
+  // What the catalogue has now, changed by `news`. `done` (may be empty) when names and VIPs
+  // follow. Until the first call, which needs all that there is, no namespace is touched: what an
+  // earlier process left in them goes on.
+  void follow(const Catalogue& catalogue, const Assignments& news, std::function<void()> done);
+  // Gossip misses that node, or not any more.
+  void set_missing(const NodeId& node, bool missing);
+  const std::set<NodeId>& missing() const { return map_.missing(); }
+  // That namespace is on these networks, by their names, and no others.
+  void lead(const NamespaceRef& space, std::map<NetworkId, std::string> networks);
+  // Called at once, or when services are reached from there as was asked last; else why not.
+  void when_led(const NamespaceRef& space, std::function<void(Status)> done);
+
+ private:
+  struct Space {
+    NamespaceRef ref;
+    std::vector<NetworkId> networks;
+    size_t pending = 0;  // calls that were not answered
+    Status last = ok_status();
+    std::vector<std::function<void(Status)>> waiting;
+  };
+
+  void tell(const std::string& key);
+  void told(const std::string& key, Status status);
+  void apply(std::function<void()> done);
+
+  dns::NameTable& names_;
+  Balance& balance_;
+  ServiceMap map_;
+  bool known_ = false;
+  std::map<std::string, Space> spaces_;  // by space_key()
+  std::map<NetworkId, size_t> users_;    // namespaces on it
+  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+};
+
+}  // namespace shoal::worker
