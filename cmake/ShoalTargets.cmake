@@ -2,29 +2,56 @@
 #
 #   shoal_library(base_types PURE SOURCES a.cc DEPS other_pure)   a [P] target
 #   shoal_library(base_runtime SHELL SOURCES b.cc DEPS base_types Boost::headers)   a [S] target
-#   shoal_test(base_types_test SOURCES a_test.cc DEPS base_types [LABELS netns] [ROOT])
+#   shoal_test(base_types_test SOURCES a_test.cc DEPS base_types [LABELS netns] [ROOT] [OPTIMIZED])
+#   shoal_benchmark(dns_bench SOURCES a.cc DEPS base_types)   built by the target `benchmarks` only
 #
 # PURE targets may depend on PURE targets (and on libsodium and zstd, which compute without IO) only. That is
 # checked here at configure time for what is declared and by the layer link test for what is used: every
 # PURE archive is linked whole with an empty main against nothing but its declared PURE dependencies.
 # Labels of tests: unit (default), style, netns (needs root and network namespaces), cluster (the lab).
 #
-# The release preset compiles the sources of a target in unity builds, several in one go, which shortens a
-# clean build. Those that cannot share a translation unit, as both have an own function of one name, say so: they are
-# listed after ALONE rather than SOURCES. The other presets compile each source by itself.
+# Tests are compiled at -O0, which takes less than half the time, and link the optimized libraries.
+# A test that spends its time in its own code or in templates says OPTIMIZED.
+#
+# All presets but dev use unity builds, which compile several sources of a target as one. When two
+# sources define the same file-local name, list that name after LOCAL_NAMES: a macro then makes it
+# unique in each source. If a header uses the name too, list one of the sources after ALONE instead.
+
+include(${CMAKE_CURRENT_LIST_DIR}/ShoalPrecompiledHeaders.cmake)
 
 set(SHOAL_PURE_EXTERNALS shoal_sodium shoal_zstd)
 define_property(GLOBAL PROPERTY SHOAL_PURE_TARGETS BRIEF_DOCS "names of all PURE targets")
 
-function(shoal_library name)
-  cmake_parse_arguments(arg "PURE;SHELL" "" "SOURCES;ALONE;DEPS" ${ARGN})
+add_custom_target(benchmarks)
+
+# Applies the caller's ALONE and LOCAL_NAMES arguments to a target.
+function(shoal_unity target)
   set_source_files_properties(${arg_ALONE} PROPERTIES SKIP_UNITY_BUILD_INCLUSION TRUE)
+  if(NOT arg_LOCAL_NAMES)
+    return()
+  endif()
+  list(TRANSFORM arg_LOCAL_NAMES REPLACE "(.+)" "#define \\1 SHOAL_LOCAL(\\1_, SHOAL_SOURCE_ID)"
+    OUTPUT_VARIABLE macros)
+  list(JOIN macros "\n" macros)
+  set_target_properties(${target} PROPERTIES UNITY_BUILD_UNIQUE_ID SHOAL_SOURCE_ID
+    UNITY_BUILD_CODE_BEFORE_INCLUDE
+    "#define SHOAL_PASTE(a, b) a##b\n#define SHOAL_LOCAL(a, b) SHOAL_PASTE(a, b)\n${macros}")
+endfunction()
+
+function(shoal_library name)
+  cmake_parse_arguments(arg "PURE;SHELL" "" "SOURCES;ALONE;LOCAL_NAMES;DEPS" ${ARGN})
   list(APPEND arg_SOURCES ${arg_ALONE})
   if(arg_PURE EQUAL arg_SHELL)
     message(FATAL_ERROR "${name}: say PURE or SHELL")
   endif()
   if(arg_SOURCES)
     add_library(${name} STATIC ${arg_SOURCES})
+    shoal_unity(${name})
+    if(arg_PURE)
+      shoal_precompiled_headers(${name} pure)
+    else()
+      shoal_precompiled_headers(${name} shell)
+    endif()
     set(scope PUBLIC)
   else()
     add_library(${name} INTERFACE)
@@ -53,16 +80,22 @@ function(shoal_library name)
 endfunction()
 
 function(shoal_executable name)
-  cmake_parse_arguments(arg "" "" "SOURCES;ALONE;DEPS" ${ARGN})
-  set_source_files_properties(${arg_ALONE} PROPERTIES SKIP_UNITY_BUILD_INCLUSION TRUE)
+  cmake_parse_arguments(arg "" "" "SOURCES;ALONE;LOCAL_NAMES;DEPS" ${ARGN})
   add_executable(${name} ${arg_SOURCES} ${arg_ALONE})
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR})
   target_link_libraries(${name} PRIVATE ${arg_DEPS})
+  shoal_unity(${name})
+  shoal_precompiled_headers(${name} shell)
+endfunction()
+
+function(shoal_benchmark name)
+  shoal_executable(${name} ${ARGN})
+  set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL TRUE)
+  add_dependencies(benchmarks ${name})
 endfunction()
 
 function(shoal_test name)
-  cmake_parse_arguments(arg "ROOT" "TIMEOUT" "SOURCES;ALONE;DEPS;LABELS;ARGS" ${ARGN})
-  set_source_files_properties(${arg_ALONE} PROPERTIES SKIP_UNITY_BUILD_INCLUSION TRUE)
+  cmake_parse_arguments(arg "ROOT;OPTIMIZED" "TIMEOUT" "SOURCES;ALONE;LOCAL_NAMES;DEPS;LABELS;ARGS" ${ARGN})
   if(NOT arg_LABELS)
     set(arg_LABELS unit)
   endif()
@@ -71,8 +104,12 @@ function(shoal_test name)
   endif()
   add_executable(${name} ${arg_SOURCES} ${arg_ALONE})
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR})
-  # What is tested is optimized as it is shipped; the test around it compiles a quarter faster so.
-  target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O1>)
+  shoal_unity(${name})
+  if(arg_OPTIMIZED)
+    shoal_precompiled_headers(${name} optimized_test)
+  else()
+    shoal_precompiled_headers(${name} test)
+  endif()
   target_link_libraries(${name} PRIVATE ${arg_DEPS} GTest::gmock GTest::gtest_main)
   add_test(NAME ${name} COMMAND ${name} ${arg_ARGS})
   set_tests_properties(${name} PROPERTIES LABELS "${arg_LABELS}" TIMEOUT ${arg_TIMEOUT})
@@ -84,9 +121,10 @@ endfunction()
 # The link test of every PURE target; called once, after all targets are declared.
 function(shoal_layer_link_tests)
   get_property(targets GLOBAL PROPERTY SHOAL_PURE_TARGETS)
-  file(WRITE ${CMAKE_BINARY_DIR}/empty_main.cc "int main() {}\n")
+  file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/empty_main.cc CONTENT "int main() {}\n")
+  add_library(empty_main OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/empty_main.cc)
   foreach(target IN LISTS targets)
-    add_executable(layer_${target} EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/empty_main.cc)
+    add_executable(layer_${target} EXCLUDE_FROM_ALL $<TARGET_OBJECTS:empty_main>)
     # --as-needed must not hide an undefined symbol: the whole archive is linked, and nothing else is offered.
     target_link_libraries(layer_${target} PRIVATE
       -Wl,--whole-archive $<TARGET_FILE:${target}> -Wl,--no-whole-archive

@@ -2,7 +2,10 @@
 find_program(SHOAL_CCACHE ccache)
 if(SHOAL_CCACHE)
   # Relative paths and no directory in the hash: checkouts side by side share one cache.
-  set(launcher ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1 ${SHOAL_CCACHE})
+  # ccache caches precompiled headers only with pch_defines and time_macros, and the two
+  # include_file settings let it cache a checkout that was made a moment ago.
+  set(launcher ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1
+    CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime ${SHOAL_CCACHE})
   set(CMAKE_C_COMPILER_LAUNCHER ${launcher})
   set(CMAKE_CXX_COMPILER_LAUNCHER ${launcher})
 endif()
@@ -17,6 +20,9 @@ set(CMAKE_C_FLAGS_DEV "-O1 -g1" CACHE STRING "" FORCE)
 set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g1" CACHE STRING "" FORCE)
 
 add_compile_options(-Wall -Wextra -Werror -Wno-maybe-uninitialized -Wno-missing-field-initializers)
+# Unity builds include sources by absolute path. Without this option, that path would reach __FILE__,
+# and a checkout in another directory would miss the cache.
+add_compile_options(-ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
 add_link_options(-Wl,--as-needed)
 set(SHOAL_SANITIZE "" CACHE STRING "Sanitizers to build with, as -fsanitize takes them")
 if(SHOAL_SANITIZE)

@@ -9,14 +9,14 @@ shoal_test(manager_security_test
 shoal_library(manager_allocator PURE SOURCES allocator/vni_pool.cc DEPS model_ipam)
 shoal_library(manager_store PURE
   SOURCES store/store.cc store/commit.cc store/reads.cc store/plan_network.cc store/plan_endpoint.cc
-          store/plan_node.cc store/plan_cluster.cc store/refound.cc store/requests.cc
-          store/plan_service.cc store/task_changes.cc
-  ALONE store/plan_file.cc
+          store/plan_node.cc store/plan_cluster.cc store/refound.cc store/requests.cc store/plan_service.cc
+          store/task_changes.cc store/plan_file.cc
   DEPS model_rules manager_allocator model base_ports base_types)
-shoal_library(manager_scheduler PURE SOURCES scheduler/constraint.cc ALONE scheduler/scheduler.cc
+shoal_library(manager_scheduler PURE
+  SOURCES scheduler/constraint.cc scheduler/scheduler.cc
   DEPS model_rules model base_types)
 shoal_library(manager_orchestrator PURE
-  SOURCES orchestrator/plan_tasks.cc orchestrator/plan_update.cc ALONE orchestrator/orchestrator.cc
+  SOURCES orchestrator/plan_tasks.cc orchestrator/plan_update.cc orchestrator/orchestrator.cc
   DEPS manager_scheduler manager_store model base_ports base_types)
 shoal_test(manager_services_test
   SOURCES scheduler/constraint_test.cc ALONE scheduler/scheduler_test.cc orchestrator/plan_tasks_test.cc
@@ -26,8 +26,8 @@ shoal_library(manager_quorum PURE SOURCES quorum.cc DEPS base_types)
 shoal_library(manager_backup PURE SOURCES backup/backup.cc DEPS base_types base_codec base_crypto)
 shoal_test(manager_backup_test SOURCES backup/backup_test.cc quorum_test.cc DEPS manager_backup manager_quorum)
 shoal_library(manager_control PURE
-  SOURCES control/commands.cc control/encryption.cc control/network_spec.cc control/queries.cc
-  ALONE control/services.cc control/files.cc
+  SOURCES control/commands.cc control/encryption.cc control/network_spec.cc control/queries.cc control/services.cc
+          control/files.cc
   DEPS base_crypto base_codec manager_scheduler manager_store base_ports base_types)
 
 shoal_library(manager_wire SHELL
@@ -36,9 +36,8 @@ shoal_library(manager_wire SHELL
   DEPS model_wire proto_store)
 shoal_test(manager_wire_test SOURCES wire/wire_test.cc DEPS manager_wire manager_store)
 shoal_library(manager_dispatcher PURE
-  SOURCES dispatcher/dispatcher.cc dispatcher/assignments.cc dispatcher/services.cc
-          dispatcher/service_views.cc dispatcher/stop_gate.cc dispatcher/task_reports.cc
-  ALONE dispatcher/log_book.cc
+  SOURCES dispatcher/dispatcher.cc dispatcher/assignments.cc dispatcher/services.cc dispatcher/service_views.cc
+          dispatcher/stop_gate.cc dispatcher/task_reports.cc dispatcher/log_book.cc
   DEPS manager_store model base_ports base_types)
 shoal_library(manager_tables SHELL SOURCES tables/tables.cc tables/tables_writer.cc tables/state_machine.cc
   DEPS manager_wire manager_store raft_driver raft_rocksdb_options base_types base_crypto base_runtime)
@@ -59,15 +58,13 @@ shoal_test(manager_control_test
   ALONE control/services_test.cc control/files_test.cc
   DEPS manager_control)
 shoal_library(manager_api SHELL
-  SOURCES api/replica.cc api/leader_calls.cc api/call_stream.cc api/cluster_service.cc api/cluster_api.cc api/autolock.cc
-          api/raft_members.cc api/raft_status.cc
-          api/ca_service.cc api/membership_service.cc
-  ALONE api/service_calls.cc api/log_calls.cc api/log_stream.cc api/file_calls.cc
-  DEPS manager_control manager_store manager_wire manager_data_key manager_token model_policy model_x509 model_credentials
-       raft_driver base_runtime base_rpc base_crypto proto_control proto_ca)
+  SOURCES api/replica.cc api/leader_calls.cc api/call_stream.cc api/cluster_service.cc api/cluster_api.cc
+          api/autolock.cc api/raft_members.cc api/raft_status.cc api/ca_service.cc api/membership_service.cc
+          api/service_calls.cc api/log_calls.cc api/log_stream.cc api/file_calls.cc
+  DEPS manager_control manager_store manager_wire manager_data_key manager_token model_policy model_x509
+       model_credentials raft_driver base_runtime base_rpc base_crypto proto_control proto_ca)
 shoal_library(manager_dispatcher_server SHELL
-  SOURCES dispatcher/wire.cc dispatcher/session_stream.cc dispatcher/server.cc
-  ALONE dispatcher/log_broker.cc
+  SOURCES dispatcher/wire.cc dispatcher/session_stream.cc dispatcher/server.cc dispatcher/log_broker.cc
   DEPS manager_dispatcher manager_api model_service_messages manager_wire proto_dispatch)
 shoal_library(manager_manager SHELL
   SOURCES manager.cc manager_impl.cc manager_raft.cc manager_refound.cc manager_status.cc joiner.cc

@@ -1,13 +1,16 @@
-shoal_library(model PURE SOURCES services.cc ALONE version.cc DEPS base_types)
+shoal_library(model PURE SOURCES services.cc version.cc DEPS base_types)
 shoal_library(model_policy PURE SOURCES security/policy.cc DEPS base_types model)
 shoal_library(model_x509 SHELL SOURCES security/x509.cc DEPS base_types model OpenSSL::Crypto)
 shoal_library(model_credentials SHELL SOURCES security/credentials.cc
   DEPS base_types base_rpc model_policy model_x509 shoal_grpc)
 shoal_library(model_ipam PURE
-  SOURCES ipam/interval_set.cc ipam/subnet_index.cc ipam/subnet_plan.cc
-  ALONE ipam/address_space.cc
+  SOURCES ipam/interval_set.cc ipam/subnet_index.cc ipam/subnet_plan.cc ipam/address_space.cc
+  LOCAL_NAMES family_name
   DEPS model base_types base_ports)
-shoal_library(model_rules PURE SOURCES rules/rules.cc rules/service_rules.cc ALONE rules/file_rules.cc DEPS model_ipam model base_types)
+shoal_library(model_rules PURE
+  SOURCES rules/rules.cc rules/service_rules.cc rules/file_rules.cc
+  LOCAL_NAMES is_alnum
+  DEPS model_ipam model base_types)
 shoal_library(model_wire SHELL
   SOURCES wire/common_wire.cc wire/network_wire.cc wire/node_wire.cc wire/service_wire.cc
   DEPS model proto_common proto_services)

@@ -11,7 +11,8 @@ shoal_library(raft_rocksdb_options SHELL SOURCES storage/rocksdb_options.cc stor
   DEPS base_types base_codec base_runtime RocksDB::rocksdb)
 shoal_library(raft_storage SHELL
   SOURCES storage/format.cc storage/inspect.cc storage/witness.cc storage/store_write.cc storage/inbox.cc
-  ALONE storage/state_file.cc storage/store.cc
+          storage/state_file.cc storage/store.cc
+  LOCAL_NAMES kWhat random_run
   DEPS raft_driver raft_types raft_rocksdb_options base_types base_codec base_crypto base_runtime)
 shoal_library(raft_transport SHELL
   SOURCES transport/wire.cc transport/link.cc transport/inbound.cc transport/peer.cc transport/service.cc transport/transport.cc transport/snapshot_sender.cc

@@ -3,13 +3,14 @@ shoal_library(worker_reconcile PURE
   SOURCES overlay/reconcile/reconcile.cc overlay/reconcile/path_search.cc
   DEPS vxlan_model vxlan_esp vxlan_records base_types)
 shoal_library(worker_attach SHELL
-  SOURCES overlay/attach/barrier.cc overlay/attach/data_path_port.cc overlay/attach/data_plane.cc kernel/endpoint_set.cc
-          overlay/attach/engine.cc kernel/handles.cc
-          overlay/attach/host_route_watch.cc kernel/look.cc kernel/removals.cc kernel/namespace_check.cc overlay/attach/path_mtu.cc kernel/plumb.cc overlay/attach/probe.cc
-          overlay/attach/tunnel_end.cc overlay/attach/untracked.cc
-  ALONE overlay/attach/engine_apply.cc overlay/attach/esp_end.cc
-  DEPS worker_session worker_reconcile vxlan_tunnel vxlan_netlink vxlan_filter vxlan_plan vxlan_model base_types base_runtime
-       Threads::Threads)
+  SOURCES overlay/attach/barrier.cc overlay/attach/data_path_port.cc overlay/attach/data_plane.cc
+          kernel/endpoint_set.cc overlay/attach/engine.cc kernel/handles.cc overlay/attach/host_route_watch.cc
+          kernel/look.cc kernel/removals.cc kernel/namespace_check.cc overlay/attach/path_mtu.cc kernel/plumb.cc
+          overlay/attach/probe.cc overlay/attach/tunnel_end.cc overlay/attach/untracked.cc
+          overlay/attach/engine_apply.cc overlay/attach/esp_end.cc
+  LOCAL_NAMES kComponent kPatience
+  DEPS worker_session worker_reconcile vxlan_tunnel vxlan_netlink vxlan_filter vxlan_plan vxlan_model base_types
+       base_runtime Threads::Threads)
 
 shoal_test(worker_attach_test SOURCES kernel/removals_test.cc DEPS worker_attach)
 
@@ -25,8 +26,8 @@ shoal_library(worker_client SHELL
   SOURCES session/wire.cc session/stream.cc session/client.cc
   DEPS worker_session worker_persist model_service_messages model_wire model_credentials base_rpc base_runtime proto_dispatch)
 shoal_library(worker_naming PURE
-  SOURCES sandbox/naming/name_files.cc
-  ALONE sandbox/naming/space_names.cc
+  SOURCES sandbox/naming/name_files.cc sandbox/naming/space_names.cc
+  LOCAL_NAMES kNdots
   DEPS worker_dns_policy model base_types)
 shoal_library(worker_name_files SHELL SOURCES sandbox/naming/name_file_store.cc
   DEPS worker_naming worker_reconcile base_runtime)
@@ -48,16 +49,19 @@ shoal_test(worker_reconcile_test SOURCES overlay/reconcile/reconcile_test.cc ove
 
 shoal_library(worker_services PURE SOURCES service/balance/service_map.cc DEPS worker_session worker_dns_names)
 shoal_library(worker_balancer SHELL
-  SOURCES service/balance/balancer.cc service/balance/engine.cc
-  ALONE service/balance/space_table.cc
+  SOURCES service/balance/balancer.cc service/balance/engine.cc service/balance/space_table.cc
+  LOCAL_NAMES kComponent
   DEPS worker_services worker_attach vxlan_filter vxlan_netlink base_runtime)
 shoal_test(worker_balance_test SOURCES service/balance/service_map_test.cc DEPS worker_services)
 
 shoal_library(worker_publish PURE SOURCES host/publish/publish.cc DEPS base_types)
 shoal_test(worker_publish_test SOURCES host/publish/publish_test.cc DEPS worker_publish)
 shoal_library(worker_drivers PURE
-  SOURCES host/drivers/drivers.cc host/drivers/bridge.cc host/drivers/bridge_options.cc host/drivers/gateway_options.cc host/drivers/plain.cc host/drivers/plugin_driver.cc
-  ALONE host/drivers/parent_options.cc host/drivers/parent_driver.cc host/drivers/option_values.cc host/drivers/endpoint_options.cc
+  SOURCES host/drivers/drivers.cc host/drivers/bridge.cc host/drivers/bridge_options.cc
+          host/drivers/gateway_options.cc host/drivers/plain.cc host/drivers/plugin_driver.cc
+          host/drivers/parent_options.cc host/drivers/parent_driver.cc host/drivers/option_values.cc
+          host/drivers/endpoint_options.cc
+  LOCAL_NAMES kSmallestMtuV6 has_v6 kKnown Known kToldText
   DEPS vxlan_model model base_codec base_types)
 shoal_library(worker_plugins PURE
   SOURCES host/plugins/ledger.cc host/plugins/messages.cc host/plugins/plugins.cc
@@ -68,8 +72,8 @@ shoal_test(worker_plugins_test
   SOURCES host/plugins/client_test.cc host/plugins/ledger_test.cc host/plugins/messages_test.cc host/plugins/plugins_test.cc
   DEPS worker_plugin_client base_ports)
 shoal_library(worker_book PURE
-  SOURCES host/local/book.cc host/local/pools.cc host/local/predefined.cc
-  ALONE host/local/templates.cc
+  SOURCES host/local/book.cc host/local/pools.cc host/local/predefined.cc host/local/templates.cc
+  LOCAL_NAMES told
   DEPS worker_drivers model_rules model_ipam model base_ports base_types)
 shoal_test(worker_local_test
   SOURCES host/drivers/bridge_test.cc host/drivers/endpoint_options_test.cc
@@ -77,18 +81,19 @@ shoal_test(worker_local_test
   ALONE host/local/book_test.cc host/drivers/parent_driver_test.cc
   DEPS worker_book)
 shoal_library(worker_reserve SHELL
-  SOURCES host/hostnet/port_owner.cc host/hostnet/reserve.cc
-  ALONE host/hostnet/loopback_relay.cc
+  SOURCES host/hostnet/port_owner.cc host/hostnet/reserve.cc host/hostnet/loopback_relay.cc
   DEPS worker_publish vxlan_netlink base_types base_runtime Threads::Threads)
 shoal_test(worker_reserve_test SOURCES host/hostnet/reserve_test.cc host/hostnet/loopback_relay_test.cc DEPS worker_reserve)
 shoal_library(worker_hostnet SHELL
-  SOURCES host/hostnet/forwarding.cc host/hostnet/host_engine.cc host/hostnet/host_engine_foreign.cc host/hostnet/host_plane.cc
-          host/hostnet/host_state.cc host/hostnet/lent_link.cc
-  ALONE host/hostnet/port_rules.cc host/hostnet/host_engine_gone.cc
+  SOURCES host/hostnet/forwarding.cc host/hostnet/host_engine.cc host/hostnet/host_engine_foreign.cc
+          host/hostnet/host_plane.cc host/hostnet/host_state.cc host/hostnet/lent_link.cc host/hostnet/port_rules.cc
+          host/hostnet/host_engine_gone.cc
+  LOCAL_NAMES kComponent
   DEPS worker_attach vxlan_netlink vxlan_filter vxlan_plan vxlan_model base_types base_runtime Threads::Threads)
 shoal_library(worker_ingress_plane SHELL
-  SOURCES service/ingress/ingress_engine.cc service/ingress/ingress_plane.cc
-  ALONE service/ingress/passage.cc service/ingress/port_leads.cc service/ingress/return_paths.cc
+  SOURCES service/ingress/ingress_engine.cc service/ingress/ingress_plane.cc service/ingress/passage.cc
+          service/ingress/port_leads.cc service/ingress/return_paths.cc
+  LOCAL_NAMES set_sysctls kTables
   DEPS worker_attach worker_reserve vxlan_netlink vxlan_filter base_types base_runtime Threads::Threads)
 shoal_library(worker_ingress SHELL SOURCES service/ingress/ingress.cc
   DEPS worker_ingress_plane worker_services worker_session worker_persist model base_ports base_runtime)
@@ -104,16 +109,17 @@ shoal_test(worker_local_networks_test
   DEPS worker_local)
 
 shoal_library(worker_oci PURE
-  SOURCES runtime/oci_spec.cc runtime/restart.cc runtime/container_names.cc
-  ALONE runtime/seccomp.cc runtime/image_config.cc runtime/image_name.cc runtime/accounts.cc
+  SOURCES runtime/oci_spec.cc runtime/restart.cc runtime/container_names.cc runtime/seccomp.cc runtime/image_config.cc
+          runtime/image_name.cc runtime/accounts.cc
   DEPS base_types base_codec base_json base_crypto)
 shoal_library(worker_log_line PURE SOURCES runtime/log_line.cc DEPS base_types)
 shoal_library(worker_log_files SHELL SOURCES runtime/log_files.cc DEPS worker_log_line)
 shoal_library(worker_runtime SHELL
   SOURCES runtime/containers.cc runtime/containerd.cc runtime/container_spec.cc runtime/host_files.cc
-        runtime/containers_logs.cc runtime/given_files.cc
-  ALONE runtime/containers_run.cc runtime/containers_networks.cc runtime/containers_exec.cc runtime/containers_health.cc
-        runtime/containers_volumes.cc runtime/volumes.cc runtime/images.cc runtime/image_root.cc runtime/program.cc
+          runtime/containers_logs.cc runtime/given_files.cc runtime/containers_run.cc runtime/containers_networks.cc
+          runtime/containers_exec.cc runtime/containers_health.cc runtime/containers_volumes.cc runtime/volumes.cc
+          runtime/images.cc runtime/image_root.cc runtime/program.cc
+  LOCAL_NAMES kLostExitCode kLookAgain kLog kPiece kMostName kKill kShortestId
   DEPS worker_oci worker_log_files worker_naming base_rpc base_runtime proto_containerd proto_containers_messages
        proto_control_messages)
 shoal_test(worker_runtime_test
@@ -123,8 +129,8 @@ shoal_test(worker_runtime_test
   DEPS worker_runtime)
 shoal_library(worker_tasks PURE SOURCES tasks/task_core.cc tasks/placeholders.cc
   DEPS worker_session model base_types)
-shoal_library(worker_task_runner SHELL SOURCES tasks/task_container.cc tasks/task_runner.cc
-  ALONE tasks/task_logs.cc
+shoal_library(worker_task_runner SHELL
+  SOURCES tasks/task_container.cc tasks/task_runner.cc tasks/task_logs.cc
   DEPS worker_tasks worker_runtime base_runtime proto_dispatch_messages)
 shoal_test(worker_tasks_test SOURCES tasks/task_core_test.cc tasks/task_container_test.cc DEPS worker_task_runner)
 # What every container has beside it: small, and soon there.

@@ -13,6 +13,14 @@ if(SHOAL_FUZZ AND NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   message(FATAL_ERROR "SHOAL_FUZZ needs clang: libFuzzer is part of it")
 endif()
 
+# One runner serves all targets. The two values that differ are linked in, so that the path of the
+# checkout is in no other object file and ccache can share those.
+if(NOT SHOAL_FUZZ)
+  add_library(corpus_runner OBJECT corpus_runner.cc)
+  target_link_libraries(corpus_runner PUBLIC base_codec base_ports GTest::gtest)
+  shoal_precompiled_headers(corpus_runner optimized_test)
+endif()
+
 function(shoal_fuzz name)
   cmake_parse_arguments(arg "" "CORPUS;ROUNDS" "SOURCES;DEPS" ${ARGN})
   if(SHOAL_FUZZ)
@@ -20,10 +28,15 @@ function(shoal_fuzz name)
     target_compile_options(${name} PRIVATE -fsanitize=fuzzer)
     target_link_options(${name} PRIVATE -fsanitize=fuzzer)
   else()
-    shoal_test(${name} SOURCES ${arg_SOURCES} corpus_runner.cc DEPS ${arg_DEPS} base_codec base_ports)
-    target_compile_definitions(${name} PRIVATE
-      SHOAL_FUZZ_CORPUS="${CMAKE_CURRENT_SOURCE_DIR}/corpus/${arg_CORPUS}"
-      $<$<BOOL:${arg_ROUNDS}>:SHOAL_FUZZ_DEFAULT_ROUNDS=${arg_ROUNDS}>)
+    if(NOT arg_ROUNDS)
+      set(arg_ROUNDS 100000)  # a few seconds
+    endif()
+    set(settings ${CMAKE_CURRENT_BINARY_DIR}/${name}_settings.cc)
+    file(CONFIGURE OUTPUT ${settings} CONTENT "
+      extern const char kFuzzCorpus[] = \"${CMAKE_CURRENT_SOURCE_DIR}/corpus/${arg_CORPUS}\";
+      extern const unsigned kFuzzRounds = ${arg_ROUNDS};\n")
+    set_source_files_properties(${settings} PROPERTIES SKIP_PRECOMPILE_HEADERS TRUE)
+    shoal_test(${name} OPTIMIZED SOURCES ${arg_SOURCES} ALONE ${settings} DEPS ${arg_DEPS} corpus_runner)
   endif()
 endfunction()
 

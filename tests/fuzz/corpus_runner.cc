@@ -25,16 +25,15 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size);
 // Of the sanitizers, when the program is built with one.
 extern "C" __attribute__((weak)) void __sanitizer_set_death_callback(void (*callback)());
 
-#ifndef SHOAL_FUZZ_DEFAULT_ROUNDS
-#define SHOAL_FUZZ_DEFAULT_ROUNDS 100000  // a few seconds
-#endif
+// CMakeLists.txt defines these for each fuzz target.
+extern const char kFuzzCorpus[];
+extern const unsigned kFuzzRounds;
 
 namespace shoal {
 namespace {
 
 using Input = std::vector<uint8_t>;
 
-constexpr uint64_t kDefaultRounds = SHOAL_FUZZ_DEFAULT_ROUNDS;
 constexpr uint64_t kDefaultSeed = 20240601;
 constexpr size_t kMaxInput = 4096;
 
@@ -76,7 +75,7 @@ void run(const Input& input) {
 
 std::vector<Input> corpus() {
   std::vector<std::filesystem::path> paths;
-  for (const auto& file : std::filesystem::directory_iterator(SHOAL_FUZZ_CORPUS)) {
+  for (const auto& file : std::filesystem::directory_iterator(kFuzzCorpus)) {
     paths.push_back(file.path());
   }
   std::sort(paths.begin(), paths.end());
@@ -137,7 +136,7 @@ class Fuzz : public ::testing::Test {
     } else {
       for (const int number : {SIGSEGV, SIGBUS, SIGFPE, SIGILL}) signal(number, on_crash);
     }
-    ASSERT_FALSE(corpus().empty()) << "no corpus in " << SHOAL_FUZZ_CORPUS;
+    ASSERT_FALSE(corpus().empty()) << "no corpus in " << kFuzzCorpus;
   }
 };
 
@@ -158,7 +157,7 @@ TEST_F(Fuzz, Mutations) {
   if (given()) return;
   const std::vector<Input> all = corpus();
   const uint64_t seed = setting("SHOAL_FUZZ_SEED", kDefaultSeed);
-  const uint64_t rounds = setting("SHOAL_FUZZ_ROUNDS", kDefaultRounds);
+  const uint64_t rounds = setting("SHOAL_FUZZ_ROUNDS", kFuzzRounds);
   const auto begin = std::chrono::steady_clock::now();
   const auto seconds = std::chrono::seconds(setting("SHOAL_FUZZ_SECONDS", 0));
   uint64_t round = 0;

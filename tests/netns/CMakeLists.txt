@@ -1,5 +1,5 @@
-shoal_library(netns_lab SHELL SOURCES lab.cc probe.cc
-  ALONE intruder.cc
+shoal_library(netns_lab SHELL
+  SOURCES lab.cc probe.cc intruder.cc
   DEPS worker_attach worker_reconcile vxlan_netlink base_runtime GTest::gtest)
 shoal_test(netns_traffic_test SOURCES traffic_test.cc DEPS netns_lab LABELS netns ROOT)
 shoal_test(netns_repair_test SOURCES repair_test.cc DEPS netns_lab LABELS netns ROOT)

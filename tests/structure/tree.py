@@ -69,7 +69,7 @@ def _read_libraries(tree, folder):
         if "SOURCES" not in words:
             continue
         for word in words[words.index("SOURCES") + 1:]:
-            if word == "DEPS":
+            if word in ("LOCAL_NAMES", "DEPS"):
                 break
             stem = os.path.join(folder, os.path.splitext(word)[0])
             (tree.pure if kind == "PURE" else tree.shell).update((stem + ".h", stem + ".cc"))

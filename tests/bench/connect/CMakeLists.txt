@@ -1,3 +1,3 @@
 # Used by tests/bench/run --only publish.
 find_package(Threads REQUIRED)
-shoal_executable(connect_load SOURCES connect_load.cc DEPS Threads::Threads)
+shoal_benchmark(connect_load SOURCES connect_load.cc DEPS Threads::Threads)

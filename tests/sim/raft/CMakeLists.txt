@@ -11,6 +11,8 @@ list(FILTER raft_marked_sources EXCLUDE REGEX _test\\.cc$)
 add_library(raft_marked OBJECT ${raft_marked_sources})
 target_include_directories(raft_marked PRIVATE ${CMAKE_SOURCE_DIR})
 target_compile_definitions(raft_marked PRIVATE SHOAL_MARKS)
+shoal_precompiled_headers(raft_sim_objects shell)
+shoal_precompiled_headers(raft_marked pure)
 shoal_executable(raft_sim SOURCES $<TARGET_OBJECTS:raft_marked> $<TARGET_OBJECTS:raft_sim_objects> DEPS ${raft_sim_deps})
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME raft_sim COMMAND raft_sim --seeds=1-200 --require-marks)
@@ -19,9 +21,15 @@ add_test(NAME raft_sim_replay
 set_tests_properties(raft_sim raft_sim_replay PROPERTIES LABELS "unit;sim" TIMEOUT 300)
 
 # The same program for each bug in mutants/: the one source a patch changes is compiled from a copy
-# and takes the place of the one in the library, which has each source by itself for that.
-set_target_properties(raft_types raft_quorum raft_log raft_core raft_driver manager_store PROPERTIES UNITY_BUILD OFF)
-find_program(SHOAL_PATCH patch REQUIRED)
+# and replaces the one in raft_unmutated, which therefore has one object file per source.
+# Only the target `mutants` builds these programs.
+add_library(raft_unmutated STATIC EXCLUDE_FROM_ALL ${raft_marked_sources})
+get_target_property(store_sources manager_store SOURCES)
+list(TRANSFORM store_sources PREPEND ${CMAKE_SOURCE_DIR}/manager/)
+target_sources(raft_unmutated PRIVATE ${store_sources})
+target_include_directories(raft_unmutated PRIVATE ${CMAKE_SOURCE_DIR})
+set_target_properties(raft_unmutated PROPERTIES UNITY_BUILD OFF)
+shoal_precompiled_headers(raft_unmutated pure)
 file(GLOB patches CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/mutants/*.patch)
 foreach(patch IN LISTS patches)
   get_filename_component(mutant ${patch} NAME_WE)
@@ -30,17 +38,18 @@ foreach(patch IN LISTS patches)
   set(copy ${CMAKE_CURRENT_BINARY_DIR}/mutants/${mutant}.cc)
   add_custom_command(OUTPUT ${copy}
     COMMAND ${CMAKE_COMMAND} -E make_directory ${CMAKE_CURRENT_BINARY_DIR}/mutants
-    COMMAND ${SHOAL_PATCH} --silent --fuzz=0 --output=${copy} ${CMAKE_SOURCE_DIR}/${source} ${patch}
+    COMMAND patch --silent --fuzz=0 --output=${copy} ${CMAKE_SOURCE_DIR}/${source} ${patch}
     DEPENDS ${CMAKE_SOURCE_DIR}/${source} ${patch}
     COMMENT "Breaking ${source}: ${mutant}" VERBATIM)
   shoal_executable(raft_mutant_${mutant}
-    SOURCES ${copy} $<TARGET_OBJECTS:raft_sim_objects> DEPS ${raft_sim_deps})
-  set_target_properties(raft_mutant_${mutant} PROPERTIES
+    SOURCES ${copy} $<TARGET_OBJECTS:raft_sim_objects>
+    DEPS raft_unmutated manager_allocator model_rules manager_wire lin_checker base_crypto base_codec)
+  set_target_properties(raft_mutant_${mutant} PROPERTIES EXCLUDE_FROM_ALL TRUE
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/mutants)
   set_property(DIRECTORY APPEND PROPERTY SHOAL_MUTANTS raft_mutant_${mutant})
 endforeach()
 get_property(mutants DIRECTORY PROPERTY SHOAL_MUTANTS)
-add_custom_target(raft_mutants ALL DEPENDS ${mutants})
+add_custom_target(mutants DEPENDS ${mutants})
 add_test(NAME raft_mutants COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/mutants.py
   ${CMAKE_CURRENT_BINARY_DIR}/mutants)
-set_tests_properties(raft_mutants PROPERTIES LABELS "unit;sim" TIMEOUT 300)
+set_tests_properties(raft_mutants PROPERTIES LABELS mutants TIMEOUT 300)
