@@ -11,6 +11,7 @@
 #include <filesystem>
 
 #include "base/runtime/files.h"
+#include "base/runtime/log.h"
 #include "base/runtime/unique_fd.h"
 #include "worker/runtime/host_files.h"
 #include "worker/runtime/image_root.h"
@@ -84,7 +85,8 @@ Status check_volume_name(const std::string& name) {
 
 Result<containers::Volume> Volumes::make(const std::string& name,
                                          const std::map<std::string, std::string>& labels) {
-  if (auto found = find(name)) return found;
+  // The files of a volume whose record is unreadable must not be cleared below.
+  if (auto found = find(name); found || found.error().code != ErrorClass::kNotFound) return found;
   std::error_code error;
   if (std::filesystem::exists(directory_, error)) {
     const std::filesystem::directory_iterator all(directory_, error);
@@ -99,6 +101,7 @@ Result<containers::Volume> Volumes::make(const std::string& name,
   // Whoever the container is, it gets there.
   for (const std::string& each : {directory_, directory, path_of(name)}) chmod(each.c_str(), 0755);
   containers::Volume volume;
+  volume.set_version(kVersion);
   volume.set_name(name);
   volume.mutable_labels()->insert(labels.begin(), labels.end());
   volume.set_created_at(wall_now());
@@ -111,10 +114,20 @@ Result<containers::Volume> Volumes::find(const std::string& name) const {
   containers::Volume volume;
   // What is no name may lead out of the directory.
   const bool named = check_volume_name(name).ok();
-  const auto record =
-      named ? read_file(directory_ + "/" + name + "/volume") : Result<std::string>(not_found(name));
-  if (!record || !volume.ParseFromString(*record)) {
+  const std::string path = directory_ + "/" + name + "/volume";
+  const auto record = named ? read_file(path) : Result<std::string>(not_found(name));
+  if (!record && record.error().code == ErrorClass::kNotFound) {
     return not_found("no such volume: " + name.substr(0, 64) + ": see `shoal volume ls`");
+  }
+  if (!record) return record.error().wrap("cannot read the record of volume " + name);
+  if (!volume.ParseFromString(*record)) {
+    return data_loss("the record of volume " + name + " is damaged: copy its files from " +
+                     path_of(name) + ", then delete " + path);
+  }
+  if (volume.version() > kVersion) {
+    return unimplemented("volume " + name + " has record version " +
+                         std::to_string(volume.version()) + ", and this shoald reads up to " +
+                         std::to_string(kVersion) + ": upgrade Shoal");
   }
   volume.set_path(path_of(name));
   return volume;
@@ -124,7 +137,12 @@ std::vector<containers::Volume> Volumes::list() const {
   std::vector<containers::Volume> out;
   std::error_code error;
   for (const auto& entry : std::filesystem::directory_iterator(directory_, error)) {
-    if (auto volume = find(entry.path().filename())) out.push_back(std::move(*volume));
+    auto volume = find(entry.path().filename());
+    if (volume) {
+      out.push_back(std::move(*volume));
+    } else if (volume.error().code != ErrorClass::kNotFound) {
+      log::warn("volumes", "skipped an unreadable volume error=\"{}\"", volume.error().message);
+    }
   }
   std::sort(out.begin(), out.end(),
             [](const auto& a, const auto& b) { return a.name() < b.name(); });

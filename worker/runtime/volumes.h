@@ -21,13 +21,15 @@ namespace shoal::worker {
 class Volumes {
  public:
   static constexpr size_t kMost = 10'000;
+  // The version of the record's format. It rises only when older daemons would misread a record.
+  static constexpr uint32_t kVersion = 1;
 
   explicit Volumes(std::string directory) : directory_(std::move(directory)) {}
 
   // One that is there stays as it is. `name` was checked.
   Result<containers::Volume> make(const std::string& name,
                                   const std::map<std::string, std::string>& labels);
-  // kNotFound.
+  // kNotFound; kDataLoss for a damaged record; kUnimplemented for a record of a later version.
   Result<containers::Volume> find(const std::string& name) const;
   std::vector<containers::Volume> list() const;  // by name
   Status remove(const std::string& name);

@@ -38,6 +38,31 @@ class VolumesTest : public testing::Test {
   Volumes volumes_{directory_ + "/volumes"};
 };
 
+TEST_F(VolumesTest, ARecordWithoutAVersionOpens) {
+  containers::Volume released;
+  released.set_name("data");
+  put("volumes/data/volume", released.SerializeAsString());
+  EXPECT_TRUE(volumes_.find("data").ok());
+  EXPECT_EQ(volumes_.make("cache", {})->version(), Volumes::kVersion);
+}
+
+TEST_F(VolumesTest, FilesSurviveARecordThatIsDamagedOrOfALaterVersion) {
+  containers::Volume later;
+  later.set_name("data");
+  later.set_version(Volumes::kVersion + 1);
+  const std::pair<std::string, ErrorClass> cases[] = {
+      {later.SerializeAsString(), ErrorClass::kUnimplemented}, {"\xff", ErrorClass::kDataLoss}};
+  for (const auto& [record, code] : cases) {
+    put("volumes/data/volume", record);
+    const std::string file = put("volumes/data/_data/file", "kept");
+    const auto made = volumes_.make("data", {});
+    ASSERT_FALSE(made.ok());
+    EXPECT_EQ(made.error().code, code);
+    EXPECT_FALSE(volumes_.remove("data").ok());
+    EXPECT_TRUE(std::filesystem::exists(file));
+  }
+}
+
 TEST_F(VolumesTest, AreMadeOnceFoundAndRemovedWithAllThatIsInThem) {
   ASSERT_TRUE(volumes_.make("data", {{"team", "shop"}}).ok());
   put("volumes/data/_data/file", "kept");
