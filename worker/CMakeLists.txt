@@ -81,7 +81,8 @@ shoal_test(worker_local_test
   ALONE host/local/book_test.cc host/drivers/parent_driver_test.cc
   DEPS worker_book)
 shoal_library(worker_reserve SHELL
-  SOURCES host/hostnet/port_owner.cc host/hostnet/reserve.cc host/hostnet/loopback_relay.cc
+  SOURCES host/hostnet/port_owner.cc host/hostnet/reserve.cc
+  ALONE host/hostnet/loopback_relay.cc
   DEPS worker_publish vxlan_netlink base_types base_runtime Threads::Threads)
 shoal_test(worker_reserve_test SOURCES host/hostnet/reserve_test.cc host/hostnet/loopback_relay_test.cc DEPS worker_reserve)
 shoal_library(worker_hostnet SHELL
@@ -115,15 +116,17 @@ shoal_library(worker_oci PURE
 shoal_library(worker_log_line PURE SOURCES runtime/log_line.cc DEPS base_types)
 shoal_library(worker_log_files SHELL SOURCES runtime/log_files.cc DEPS worker_log_line)
 shoal_library(worker_runtime SHELL
-  SOURCES runtime/containers.cc runtime/containerd.cc runtime/container_spec.cc runtime/host_files.cc
+  SOURCES runtime/containers.cc runtime/containers_adopt.cc runtime/container_record.cc runtime/health_output.cc
+          runtime/containerd.cc runtime/container_spec.cc runtime/host_files.cc
           runtime/containers_logs.cc runtime/given_files.cc runtime/containers_run.cc runtime/containers_networks.cc
           runtime/containers_exec.cc runtime/containers_health.cc runtime/containers_volumes.cc runtime/volumes.cc
-          runtime/images.cc runtime/image_root.cc runtime/program.cc
+          runtime/image_root.cc runtime/program.cc
+  ALONE runtime/images.cc
   LOCAL_NAMES kLostExitCode kLookAgain kLog kPiece kMostName kKill kShortestId
   DEPS worker_oci worker_log_files worker_naming base_rpc base_runtime proto_containerd proto_containers_messages
        proto_control_messages)
 shoal_test(worker_runtime_test
-  SOURCES runtime/restart_test.cc runtime/image_test.cc
+  SOURCES runtime/container_record_test.cc runtime/restart_test.cc runtime/image_test.cc
   ALONE runtime/oci_spec_test.cc runtime/container_spec_test.cc runtime/log_files_test.cc
         runtime/program_test.cc runtime/volumes_test.cc
   DEPS worker_runtime)

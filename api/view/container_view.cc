@@ -188,8 +188,16 @@ Value container_document(const containers::Container& container) {
                                {"StartedAt", time_text(status.started_at())},
                                {"FinishedAt", time_text(status.finished_at())}});
   if (!status.health().empty()) {
+    Value log = Value::array();
+    for (const containers::HealthCheckResult& check : status.health_log()) {
+      log.push(Value::object({{"Start", time_text(check.started_at())},
+                              {"End", time_text(check.finished_at())},
+                              {"ExitCode", check.exit_code()},
+                              {"Output", check.output()}}));
+    }
     state.set("Health", Value::object({{"Status", status.health()},
-                                       {"FailingStreak", status.failing_streak()}}));
+                                       {"FailingStreak", status.failing_streak()},
+                                       {"Log", std::move(log)}}));
   }
   Value mounts = Value::array();
   for (const containers::Mount& mount : spec.mounts()) {

@@ -6,10 +6,12 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import tarfile
 import tempfile
 from pathlib import Path
 
+import lab
 from lab import ClusterTest, wait_until
 
 BUSYBOX = Path("/usr/bin/busybox")
@@ -20,6 +22,14 @@ def missing():
     """What is not installed of the packages that these tests need."""
     return [name for name in PROGRAMS if not shutil.which(name)] + \
         ([] if BUSYBOX.exists() else [str(BUSYBOX)])
+
+
+def main():
+    """Runs the tests of the calling file, or skips them when a program is missing."""
+    if missing():
+        print("SKIPPED: not installed: " + ", ".join(missing()), file=sys.stderr)
+        sys.exit(lab.SKIPPED)
+    lab.main()
 
 
 class Containerd:

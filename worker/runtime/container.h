@@ -1,6 +1,7 @@
 // One container, as Containers (containers.h) knows it.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <mutex>
@@ -53,12 +54,14 @@ struct Container {
   std::vector<containerd::Mount> rootfs;
   bool made = false;  // containerd knows it
   bool gone = false;
+  bool settled = true;    // false from adoption until containerd has reported its task's state
   uint64_t run = 0;       // counts its starts: what is about another one is void
   Duration last_delay{};  // before it was started again; zero: somebody started it
   size_t readers = 0;     // of its log
   bool awaited = false;   // a reader was announced and has not come yet
   std::vector<std::function<void(Result<int32_t>)>> waiters;
-  std::map<std::string, Exec> execs;  // the oldest first, by their names
+  std::map<std::string, Exec> execs;                     // the oldest first, by their names
+  std::deque<containers::HealthCheckResult> health_log;  // oldest first; not persisted
 
   const std::string& id() const { return record.id(); }
   const containers::ContainerSpec& spec() const { return record.spec(); }

@@ -12,6 +12,7 @@
 #include "worker/runtime/accounts.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_names.h"
+#include "worker/runtime/container_record.h"
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/host_files.h"
 #include "worker/runtime/image_name.h"
@@ -21,15 +22,10 @@ namespace shoal::worker {
 namespace {
 
 constexpr char kLog[] = "containers";
-constexpr char kExtension[] = "shoal";
-constexpr char kRecordType[] = "shoal.containers.Container";
 constexpr char kRuntime[] = "io.containerd.runc.v2";
 constexpr char kDefaultDirectory[] = "/var/lib/shoal/containers";
 constexpr size_t kShortId = 12;
 constexpr size_t kMostDeparted = 1024;
-// containerd may start after shoald.
-constexpr std::chrono::seconds kLookAgain{5};
-constexpr int kLostExitCode = 255;
 
 // Of a containerd that serves several daemons each has its own part.
 std::string space_of(const std::string& directory) {
@@ -49,12 +45,6 @@ std::string new_id() {
 
 bool may_be_id(std::string_view text) {
   return !text.empty() && text.find_first_not_of("0123456789abcdef") == text.npos;
-}
-
-void pack_record(const containers::Container& record, containerd::Container& to) {
-  google::protobuf::Any& packed = (*to.mutable_extensions())[kExtension];
-  packed.set_type_url(kRecordType);
-  packed.set_value(record.SerializeAsString());
 }
 
 }  // namespace
@@ -94,93 +84,6 @@ void Containers::stop() {
 
 std::string Containers::directory_of(const Ptr& of) const {
   return places_.directory + "/" + of->id();
-}
-
-void Containers::start() {
-  crew_.post([this] {
-    if (ready() || !std::filesystem::exists(places_.directory)) return;
-    // There were containers, so containerd comes.
-    crew_.after(kLookAgain, [this] { start(); });
-  });
-}
-
-Status Containers::ready() {
-  if (adopted_) return ok_status();
-  const std::lock_guard lock(adopting_);
-  if (adopted_) return ok_status();
-  SHOAL_TRY(adopt());
-  adopted_ = true;
-  return ok_status();
-}
-
-Status Containers::adopt() {
-  const auto records =
-      SHOAL_TRY(containerd_.call(kListContainers, containerd::ListContainersRequest()));
-  const auto tasks = SHOAL_TRY(containerd_.call(kListTasks, containerd::ListTasksRequest()));
-  for (const containerd::Container& record : records.containers()) {
-    const auto task =
-        std::find_if(tasks.tasks().begin(), tasks.tasks().end(),
-                     [&](const containerd::Process& each) { return each.id() == record.id(); });
-    adopt_one(record, task == tasks.tasks().end() ? nullptr : &*task);
-  }
-  if (!records.containers().empty()) {
-    log::info(kLog, "{} containers are here, {} of them run", records.containers_size(),
-              tasks.tasks_size());
-  }
-  return ok_status();
-}
-
-void Containers::adopt_one(const containerd::Container& record, const containerd::Process* task) {
-  const auto extension = record.extensions().find(kExtension);
-  const auto of = std::make_shared<Container>();
-  if (extension == record.extensions().end() ||
-      !of->record.ParseFromString(extension->second.value()) || of->id() != record.id()) {
-    return log::warn(kLog, "container {} is not one of Shoal's: it is left alone", record.id());
-  }
-  of->made = true;
-  of->process = parse_oci_process(record.spec().value());
-  containers::ContainerStatus& status = *of->record.mutable_status();
-  const int64_t unseen = of->is_active() ? 0 : of->ended_since(task);
-  if (unseen != 0) status.set_started_at(unseen);  // or before
-  const bool ran = of->is_active() || unseen != 0;
-  const bool runs = task != nullptr &&
-                    (task->status() == containerd::RUNNING || task->status() == containerd::PAUSED);
-  if (runs) {
-    if (status.pid() != task->pid()) of->note_start(task->pid(), start_of_process(task->pid()));
-    status.set_state(containers::ContainerStatus::RUNNING);
-  }
-  {
-    const std::lock_guard lock(mutex_);
-    containers_[of->id()] = of;
-    of->run = 1;
-  }
-  if (runs) {
-    watch(of, of->run);
-    return check_later(of, of->run);
-  }
-  if (ran) {
-    // It ended while nobody looked.
-    const bool waited = status.state() == containers::ContainerStatus::RESTARTING;
-    const bool known = task != nullptr && task->status() == containerd::STOPPED;
-    const int32_t code = known    ? static_cast<int32_t>(task->exit_status())
-                         : waited ? status.exit_code()
-                                  : kLostExitCode;
-    status.set_state(containers::ContainerStatus::RUNNING);
-    crew_.post([this, of, code] { ended(of, of->run, code); });
-    return;
-  }
-  const bool rebooted = status.started_at() > 0 && status.finished_at() < boot_time();
-  const bool again =
-      rebooted && starts_with_host(policy_of(of->spec().restart()), status.stopped());
-  if (again) status.set_state(containers::ContainerStatus::RESTARTING);
-  if (task == nullptr && !again) return;
-  crew_.post([this, of, again] {
-    {
-      const std::lock_guard turn(of->turn);
-      end_task(of);  // what is left of a start that was interrupted
-    }
-    if (again) restart_later(of, of->run, kFirstRestartDelay);
-  });
 }
 
 Result<std::vector<Containers::News>> Containers::follow(Listener listener) {
@@ -367,7 +270,7 @@ Status Containers::save(const Ptr& of) {
     request.mutable_container()->set_id(of->id());
     pack_record(of->record, *request.mutable_container());
   }
-  request.mutable_update_mask()->add_paths(std::string("extensions.") + kExtension);
+  request.mutable_update_mask()->add_paths(std::string("extensions.") + kRecordExtension);
   const auto saved = containerd_.call(kUpdateContainer, request);
   if (saved) return ok_status();
   if (!stopping_.stop_requested()) {
@@ -469,6 +372,8 @@ Result<containers::InspectResponse> Containers::inspect(const containers::Inspec
   containers::InspectResponse response;
   const std::lock_guard lock(mutex_);
   *response.mutable_container() = of->record;
+  response.mutable_container()->mutable_status()->mutable_health_log()->Assign(
+      of->health_log.begin(), of->health_log.end());
   return response;
 }
 

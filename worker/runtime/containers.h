@@ -165,10 +165,15 @@ class Containers {
  private:
   using Ptr = std::shared_ptr<Container>;
 
-  // containers.cc
+  // containers_adopt.cc
   Status ready();
   Status adopt();
-  void adopt_one(const containerd::Container& record, const containerd::Process* task);
+  void adopt_one(const containerd::Container& stored, const containerd::Process* listed);
+  Status settle(const Ptr& of);
+  void settle_later(const Ptr& of);
+  void resume(const Ptr& of, const containerd::Process* task);
+
+  // containers.cc
   Result<Ptr> find(const std::string& reference);
   Result<Ptr> running(const std::string& reference);
   Result<Ptr> reserve(containers::ContainerSpec spec);
@@ -222,7 +227,7 @@ class Containers {
   // containers_health.cc
   void check_later(const Ptr& of, uint64_t run);
   void check_health(const Ptr& of, uint64_t run);
-  void checked(const Ptr& of, uint64_t run, bool healthy);
+  void checked(const Ptr& of, uint64_t run, containers::HealthCheckResult result);
 
   // containers_exec.cc
   Result<std::string> prepare_exec(const Ptr& of, const containers::ExecRequest& request,

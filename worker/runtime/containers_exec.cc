@@ -15,6 +15,7 @@ namespace {
 
 constexpr size_t kMostExecs = 1000;  // of one container, at a time
 constexpr int32_t kLostExitCode = 255;
+constexpr char kDiscard[] = "/dev/null";
 
 std::string new_exec_id() {
   static std::atomic<uint64_t> number{0};
@@ -65,7 +66,11 @@ Result<std::string> Containers::prepare_exec(const Ptr& of, const containers::Ex
   exec.set_terminal(request.tty());
   exec.mutable_spec()->set_type_url(kOciProcessType);
   exec.mutable_spec()->set_value(render_oci_process(process));
-  if (!request.detach()) {
+  if (request.detach()) {
+    // Without a destination, containerd gives the process a read-only /dev/null, and writes fail.
+    exec.set_stdout(kDiscard);
+    if (!request.tty()) exec.set_stderr(kDiscard);
+  } else {
     const std::string base = directory_of(of) + "/io/" + id;
     const auto pipe = [&](const char* name) -> Result<std::string> {
       SHOAL_TRY(make_pipe(base + name));
@@ -74,11 +79,11 @@ Result<std::string> Containers::prepare_exec(const Ptr& of, const containers::Ex
     if (request.open_stdin()) exec.set_stdin(SHOAL_TRY(pipe(".in")));
     exec.set_stdout(SHOAL_TRY(pipe(".out")));
     if (!request.tty()) exec.set_stderr(SHOAL_TRY(pipe(".err")));
+    response.set_stdin(exec.stdin());
+    response.set_stdout(exec.stdout());
+    response.set_stderr(exec.stderr());
   }
   response.set_exec(id);
-  response.set_stdin(exec.stdin());
-  response.set_stdout(exec.stdout());
-  response.set_stderr(exec.stderr());
   if (const auto made = containerd_.call(kExecProcess, exec); !made) {
     forget_exec(of, id);
     return made.error();
@@ -147,17 +152,21 @@ void Containers::wait_for_exec(const Ptr& of, std::string exec, const Done<int32
 
 void Containers::exec_ended(const Ptr& of, const std::string& exec, int32_t exit_code) {
   std::vector<Done<int32_t>> waiters;
+  bool detached = false;
   {
     const std::lock_guard lock(mutex_);
     const auto found = of->execs.find(exec);
     if (found == of->execs.end()) return;
+    detached = found->second.detached;
     found->second.exit_code = exit_code;
     std::swap(waiters, found->second.waiters);
     // Who reads what it said asks for its end afterwards: until then that must not be cut off.
-    if (waiters.empty() && !found->second.detached) return;
+    if (waiters.empty() && !detached) return;
   }
+  // Deleting the process waits until the shim has copied its output, which a health check reports.
+  if (detached) forget_exec(of, exec);
   for (const auto& waiter : waiters) waiter(exit_code);
-  forget_exec(of, exec);
+  if (!detached) forget_exec(of, exec);
 }
 
 void Containers::forget_exec(const Ptr& of, const std::string& exec) {

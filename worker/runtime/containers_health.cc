@@ -1,8 +1,10 @@
 // Health checks: a command in the container, again and again; see containers.h.
 #include <algorithm>
+#include <atomic>
 
 #include "worker/runtime/container.h"
 #include "worker/runtime/containers.h"
+#include "worker/runtime/health_output.h"
 #include "worker/runtime/host_files.h"
 
 namespace shoal::worker {
@@ -11,6 +13,48 @@ namespace {
 constexpr uint32_t kKill = 9;
 // While it starts, what is healthy is known as soon.
 constexpr Duration kStartInterval = std::chrono::seconds(5);
+constexpr size_t kMaxHealthLog = 5;  // Docker's limit
+constexpr int32_t kNoExitCode = -1;  // Docker's value for a check that timed out or did not run
+constexpr std::chrono::milliseconds kDrainInterval{50};
+
+// One run of a health check command.
+struct HealthCheck {
+  const int64_t started_at = wall_now();
+  HealthOutput output;
+  std::atomic<bool> timed_out{false};
+  std::atomic<bool> finished{false};
+
+  // `problem` says why there is no exit code, and is empty when there is one.
+  containers::HealthCheckResult finish(int32_t exit_code, const std::string& problem) {
+    finished = true;
+    output.drain();
+    const std::string text = output.text();
+    containers::HealthCheckResult result;
+    result.set_started_at(started_at);
+    result.set_finished_at(wall_now());
+    result.set_exit_code(problem.empty() ? exit_code : kNoExitCode);
+    result.set_output(problem + (problem.empty() || text.empty() ? "" : ": ") + text);
+    return result;
+  }
+};
+
+// In Docker's words.
+std::string timeout_message(Duration timeout) {
+  const int64_t ms = timeout / std::chrono::milliseconds(1);
+  return "Health check exceeded timeout (" +
+         (ms % 1000 == 0 ? std::to_string(ms / 1000) + "s)" : std::to_string(ms) + "ms)");
+}
+
+// A check that writes more than a pipe holds would block. The pipes are polled, so that slow checks
+// do not each occupy a thread.
+void keep_draining(Crew& crew, const std::weak_ptr<HealthCheck>& weak) {
+  crew.after(kDrainInterval, [&crew, weak] {
+    const auto check = weak.lock();
+    if (!check || check->finished) return;
+    check->output.drain();
+    keep_draining(crew, weak);
+  });
+}
 
 }  // namespace
 
@@ -41,39 +85,53 @@ void Containers::check_health(const Ptr& of, uint64_t run) {
     timeout = Duration(health.timeout());
   }
   request.set_container(of->id());
-  request.set_detach(true);
+  const auto check = std::make_shared<HealthCheck>();
   // That containerd is away says nothing of the container.
-  const auto not_run = [this, of, run](const Error& error) {
+  const auto not_run = [this, of, run, check](const Error& error) {
     if (error.code == ErrorClass::kUnavailable) return check_later(of, run);
-    checked(of, run, false);
+    checked(of, run, check->finish(kNoExitCode, error.message));
   };
   containers::ExecResponse response;
   const auto exec = prepare_exec(of, request, response);
   if (!exec) return not_run(exec.error());
+  if (const Status opened = check->output.open(response.stdout(), response.stderr()); !opened) {
+    forget_exec(of, *exec);
+    return not_run(opened.error());
+  }
+  keep_draining(crew_, check);
   {
     const std::lock_guard lock(mutex_);
-    of->execs[*exec].waiters.emplace_back(
-        [this, of, run](const Result<int32_t>& code) { checked(of, run, code && *code == 0); });
+    Exec& process = of->execs[*exec];
+    process.detached = true;  // no client will ask for its exit code
+    process.waiters.emplace_back([this, of, run, check, timeout](const Result<int32_t>& code) {
+      if (!code) return checked(of, run, check->finish(kNoExitCode, code.error().message));
+      checked(of, run, check->finish(*code, check->timed_out ? timeout_message(timeout) : ""));
+    });
   }
   containers::StartExecRequest start;
   start.set_container(of->id());
   start.set_exec(*exec);
   if (const auto started = start_exec(start); !started) return not_run(started.error());
   // Whose time is over fails by its end.
-  crew_.after(timeout, [this, of, exec = *exec] {
+  crew_.after(timeout, [this, of, exec = *exec, weak = std::weak_ptr(check)] {
     {
       const std::lock_guard lock(mutex_);
-      if (!of->execs.contains(exec)) return;
+      const auto process = of->execs.find(exec);
+      if (process == of->execs.end() || process->second.exit_code) return;
     }
+    if (const auto late = weak.lock()) late->timed_out = true;
     (void)signal(of, exec, kKill, false);
   });
 }
 
-void Containers::checked(const Ptr& of, uint64_t run, bool healthy) {
+void Containers::checked(const Ptr& of, uint64_t run, containers::HealthCheckResult result) {
+  const bool healthy = result.exit_code() == 0;
   bool is_news = false;
   {
     const std::lock_guard lock(mutex_);
     if (of->run != run || !of->is_running()) return;
+    of->health_log.push_back(std::move(result));
+    if (of->health_log.size() > kMaxHealthLog) of->health_log.pop_front();
     containers::ContainerStatus& status = *of->record.mutable_status();
     const containers::Health& health = of->spec().health();
     const bool starts =

@@ -49,6 +49,7 @@ Result<containers::StartResponse> Containers::start(const containers::StartReque
                                                     const std::vector<GivenFile>& files) {
   const Ptr of = SHOAL_TRY(find(request.container()));
   const std::lock_guard turn(of->turn);
+  SHOAL_TRY(settle(of));  // it may be running already
   {
     const std::lock_guard lock(mutex_);
     if (of->gone) return not_found("No such container: " + request.container());

@@ -30,6 +30,8 @@ inline constexpr Method<containerd::DeleteTaskRequest, containerd::DeleteRespons
     "/containerd.services.tasks.v1.Tasks/Delete"};
 inline constexpr Method<containerd::DeleteProcessRequest, containerd::DeleteResponse>
     kDeleteProcess{"/containerd.services.tasks.v1.Tasks/DeleteProcess"};
+inline constexpr Method<containerd::GetTaskRequest, containerd::GetTaskResponse> kGetTask{
+    "/containerd.services.tasks.v1.Tasks/Get"};
 inline constexpr Method<containerd::ListTasksRequest, containerd::ListTasksResponse> kListTasks{
     "/containerd.services.tasks.v1.Tasks/List"};
 inline constexpr Method<containerd::KillRequest> kKillTask{

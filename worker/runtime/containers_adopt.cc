@@ -1,0 +1,157 @@
+// Adoption of the containers that an earlier run of the daemon left; see containers.h.
+//
+// containerd gives a shim two seconds to report its task's state. After that, it lists the task as
+// UNKNOWN or omits it. Neither means that the task ended, so such a container keeps its stored
+// state and is left untouched until its shim answers.
+#include <filesystem>
+#include <map>
+#include <string_view>
+
+#include "base/runtime/log.h"
+#include "worker/runtime/container.h"
+#include "worker/runtime/container_record.h"
+#include "worker/runtime/container_spec.h"
+#include "worker/runtime/containers.h"
+#include "worker/runtime/host_files.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr char kLog[] = "containers";
+// containerd may start after shoald.
+constexpr std::chrono::seconds kLookAgain{5};
+constexpr int kLostExitCode = 255;
+
+bool has_live_process(const containerd::Process& task) {
+  return task.status() == containerd::RUNNING || task.status() == containerd::PAUSED ||
+         task.status() == containerd::PAUSING;
+}
+
+}  // namespace
+
+void Containers::start() {
+  crew_.post([this] {
+    if (ready() || !std::filesystem::exists(places_.directory)) return;
+    // There were containers, so containerd comes.
+    crew_.after(kLookAgain, [this] { start(); });
+  });
+}
+
+Status Containers::ready() {
+  if (adopted_) return ok_status();
+  const std::lock_guard lock(adopting_);
+  if (adopted_) return ok_status();
+  SHOAL_TRY(adopt());
+  adopted_ = true;
+  return ok_status();
+}
+
+Status Containers::adopt() {
+  const auto records =
+      SHOAL_TRY(containerd_.call(kListContainers, containerd::ListContainersRequest()));
+  const auto tasks = SHOAL_TRY(containerd_.call(kListTasks, containerd::ListTasksRequest()));
+  std::map<std::string_view, const containerd::Process*> listed;
+  for (const containerd::Process& task : tasks.tasks()) listed[task.id()] = &task;
+  for (const containerd::Container& stored : records.containers()) {
+    adopt_one(stored, listed[stored.id()]);
+  }
+  if (!records.containers().empty()) {
+    log::info(kLog, "{} containers are here, {} of them run", records.containers_size(),
+              tasks.tasks_size());
+  }
+  return ok_status();
+}
+
+void Containers::adopt_one(const containerd::Container& stored, const containerd::Process* listed) {
+  auto record = unpack_record(stored);
+  if (!record) {
+    return log::warn(kLog, "ignored a container id={} reason=\"{}\"", stored.id(),
+                     record.error().message);
+  }
+  const auto of = std::make_shared<Container>();
+  of->record = std::move(*record);
+  of->made = true;
+  of->process = parse_oci_process(stored.spec().value());
+  of->run = 1;
+  of->settled = false;
+  const std::lock_guard turn(of->turn);
+  {
+    const std::lock_guard lock(mutex_);
+    containers_[of->id()] = of;
+  }
+  if (listed != nullptr && listed->status() != containerd::UNKNOWN) return resume(of, listed);
+  if (listed == nullptr && settle(of)) return;
+  log::warn(kLog, "waiting for a container's shim to answer id={} name={}", of->id(),
+            of->spec().name());
+  settle_later(of);
+}
+
+// With the turn held. Asks containerd for the task's state, unless that state is known already.
+Status Containers::settle(const Ptr& of) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (of->settled || of->gone) return ok_status();
+  }
+  containerd::GetTaskRequest request;
+  request.set_container_id(of->id());
+  const auto found = containerd_.call(kGetTask, request);
+  if (!found && found.error().code != ErrorClass::kNotFound) return found.error();
+  if (found && found->process().status() == containerd::UNKNOWN) {
+    return unavailable("the state of container " + of->spec().name() +
+                       " is unknown because its shim does not answer: try again");
+  }
+  resume(of, found ? &found->process() : nullptr);
+  tell(of);
+  return ok_status();
+}
+
+void Containers::settle_later(const Ptr& of) {
+  crew_.after(kWatchAgain, [this, of] {
+    const std::lock_guard turn(of->turn);
+    if (!settle(of)) settle_later(of);
+  });
+}
+
+// With the turn held. Continues from the task's real state; `task` is null when there is no task.
+void Containers::resume(const Ptr& of, const containerd::Process* task) {
+  std::unique_lock lock(mutex_);
+  of->settled = true;
+  const uint64_t run = of->run;
+  containers::ContainerStatus& status = *of->record.mutable_status();
+  if (task != nullptr && has_live_process(*task)) {
+    if (status.pid() != task->pid()) of->note_start(task->pid(), start_of_process(task->pid()));
+    status.set_state(containers::ContainerStatus::RUNNING);
+    lock.unlock();
+    watch(of, run);
+    return check_later(of, run);
+  }
+  const int64_t unseen = of->is_active() ? 0 : of->ended_since(task);
+  if (unseen != 0) status.set_started_at(unseen);  // or before
+  if (of->is_active() || unseen != 0) {
+    // It exited while the daemon was down.
+    const bool waited = status.state() == containers::ContainerStatus::RESTARTING;
+    const bool known = task != nullptr && task->status() == containerd::STOPPED;
+    const int32_t code = known    ? static_cast<int32_t>(task->exit_status())
+                         : waited ? status.exit_code()
+                                  : kLostExitCode;
+    status.set_state(containers::ContainerStatus::RUNNING);
+    crew_.post([this, of, run, code] { ended(of, run, code); });
+    return;
+  }
+  const bool rebooted = status.started_at() > 0 && status.finished_at() < boot_time();
+  const bool again =
+      rebooted && starts_with_host(policy_of(of->spec().restart()), status.stopped());
+  if (again) status.set_state(containers::ContainerStatus::RESTARTING);
+  if (task == nullptr && !again) return;
+  crew_.post([this, of, run, again] {
+    const std::lock_guard turn(of->turn);
+    {
+      const std::lock_guard guard(mutex_);
+      if (of->gone || of->run != run) return;  // it was removed or started in the meantime
+    }
+    end_task(of);  // what is left of a start that was interrupted
+    if (again) restart_later(of, run, kFirstRestartDelay);
+  });
+}
+
+}  // namespace shoal::worker
