@@ -1,0 +1,154 @@
+"""Runs clang-tidy on single files of a GCC unity build, and caches the results.
+
+compile_commands.json names unity files, and its commands hold GCC's warning options and
+precompiled headers. A source therefore gets only the definitions, include paths and language
+standard of the unity file that includes it. A header is checked as part of a linted source that
+includes it, or else alone.
+
+A result is cached under a hash of clang-tidy's version, its configuration, the flags, and the
+content of the file and of every project header that it includes. No absolute path enters the hash,
+so all checkouts share the cache.
+"""
+import hashlib
+import json
+import os
+import re
+import shlex
+import subprocess
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from linting.sources import LintError
+
+INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"', re.MULTILINE)
+DIAGNOSTIC = re.compile(r"^(?P<path>\S[^:\n]*):\d+:\d+: (?:warning|error): .*\[(?P<check>\S+)\]$",
+                        re.MULTILINE)
+COMPILE_ERROR = "clang-diagnostic-error"
+HEADER_SUFFIXES = (".h", ".hpp")
+CACHE_SECONDS = 30 * 24 * 3600  # an unused result is deleted after this time
+
+
+def portable_flags(command):
+    words = iter(shlex.split(command))
+    flags = []
+    for word in words:
+        if word == "-isystem":
+            flags.append(word + next(words))
+        elif word.startswith(("-D", "-I", "-std=")):
+            flags.append(word)
+    return flags
+
+
+def flags_by_source(build):
+    database = build / "compile_commands.json"
+    if not database.exists():
+        raise LintError(f"{database} does not exist: configure and build first "
+                        "(sudo tests/run --build-only), or pass --build")
+    found = {}
+    for entry in json.loads(database.read_text()):
+        file = Path(entry["file"])
+        files = INCLUDE.findall(file.read_text()) if file.parent.name == "Unity" else [file]
+        for source in files:
+            found.setdefault(Path(source).resolve(), entry["command"])
+    return found
+
+
+class Tidy:
+    def __init__(self, root, build, cache):
+        self.root, self.build, self.cache = root, build, cache
+        self.commands = flags_by_source(build)
+        self.direct_includes = {}
+        version = subprocess.run(["clang-tidy", "--version"], capture_output=True, text=True,
+                                 check=True).stdout
+        self.tool = [re.findall(r"version \S+", version), (root / ".clang-tidy").read_text(),
+                     Path(__file__).read_text()]
+
+    def findings(self, paths, jobs):
+        """Yields each finding in one of these files once."""
+        files = [self.root / path for path in paths]
+        sources = [file for file in files if file.suffix not in HEADER_SUFFIXES]
+        covered = set().union(*map(self.closure, sources))
+        units = sources + [file for file in files if file not in covered]
+        self.cache.mkdir(parents=True, exist_ok=True)
+        seen = set()
+        with ThreadPoolExecutor(jobs) as pool:
+            for diagnostics in pool.map(self.diagnostics, units):
+                for path, text in diagnostics:
+                    if path in paths and text not in seen:
+                        seen.add(text)
+                        yield text
+        for entry in self.cache.glob("*.json"):
+            if entry.stat().st_mtime < time.time() - CACHE_SECONDS:
+                entry.unlink(missing_ok=True)
+
+    def includes(self, file):
+        if file not in self.direct_includes:
+            names = INCLUDE.findall(file.read_text(errors="replace"))
+            self.direct_includes[file] = [
+                (folder / name).resolve() for name in names
+                for folder in (file.parent, self.root, self.build) if (folder / name).is_file()]
+        return self.direct_includes[file]
+
+    def closure(self, file):
+        """Returns the file and all project and generated headers that it includes."""
+        found, pending = set(), [file]
+        while pending:
+            if (current := pending.pop()) not in found:
+                found.add(current)
+                pending += self.includes(current)
+        return found
+
+    def flags(self, file):
+        """A file that the build does not compile borrows the flags of a source that includes it,
+        or else those of the nearest source."""
+        def closeness(source):
+            shared = len(Path(os.path.commonpath([source, file])).parts)
+            return source.is_file() and file in self.closure(source), shared
+        source = file if file in self.commands else max(sorted(self.commands), key=closeness)
+        return portable_flags(self.commands[source])
+
+    def relative(self, text):
+        return str(text).replace(str(self.build), "<build>").replace(str(self.root), "<root>")
+
+    def diagnostics(self, file):
+        """Returns (path, text) of the findings in the file and in its headers."""
+        flags = self.flags(file)
+        contents = sorted((self.relative(path), hashlib.sha256(path.read_bytes()).hexdigest())
+                          for path in self.closure(file))
+        key = json.dumps([self.tool, self.relative(file), self.relative(flags), contents])
+        entry = self.cache / f"{hashlib.sha256(key.encode()).hexdigest()}.json"
+        if entry.exists():
+            entry.touch()
+            return json.loads(entry.read_text())
+        found = self.analyze(file, flags)
+        with tempfile.NamedTemporaryFile("w", dir=self.cache, delete=False) as new:
+            json.dump(found, new)
+        os.replace(new.name, entry)
+        return found
+
+    def analyze(self, file, flags):
+        # With "-x c++-header", clang-tidy 14 drops all flags and reports nothing.
+        done = subprocess.run(
+            ["nice", "clang-tidy", "--quiet", "--header-filter=.*",
+             f"--config-file={self.root / '.clang-tidy'}", file, "--", "-x", "c++", "-w",
+             "-ferror-limit=0", *flags, f"-I{self.root}", f"-isystem{self.build}"],
+            cwd=self.root, stdin=subprocess.DEVNULL, capture_output=True, text=True,
+            errors="replace", check=False)
+        output = done.stdout.replace(f"{self.root}/", "")
+        matches = list(DIAGNOSTIC.finditer(output))
+        errors = [match[0] for match in matches if match["check"] == COMPILE_ERROR]
+        name = file.relative_to(self.root)
+        if missing := [error for error in errors if "file not found" in error]:
+            raise LintError(f"cannot lint {name}: {missing[0]}\n"
+                            f"If the header is generated, build {self.build} first.")
+        crashed = done.returncode and not (done.returncode == 1 and errors)
+        if crashed or "Running without flags" in done.stderr:
+            raise LintError(f"clang-tidy failed on {name} with exit code {done.returncode}:\n"
+                            f"{output}{done.stderr}")
+        # GCC decides what compiles. Clang 14 rejects some valid C++20, such as a lambda that
+        # captures a structured binding, and still runs its checks on the rest of the file.
+        ends = [match.start() for match in matches[1:]] + [len(output)]
+        return [(os.path.normpath(match["path"]), output[match.start():end].rstrip())
+                for match, end in zip(matches, ends) if match["check"] != COMPILE_ERROR]
