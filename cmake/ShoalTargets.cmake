@@ -8,7 +8,7 @@
 # PURE targets may depend on PURE targets (and on libsodium and zstd, which compute without IO) only. That is
 # checked here at configure time for what is declared and by the layer link test for what is used: every
 # PURE archive is linked whole with an empty main against nothing but its declared PURE dependencies.
-# Labels of tests: unit (default), style, netns (needs root and network namespaces), cluster (the lab).
+# A test's label is the part of tests/run that runs it (docs/TESTING.md). The default is unit.
 #
 # Tests are compiled at -O0, which takes less than half the time, and link the optimized libraries.
 # A test that spends its time in its own code or in templates says OPTIMIZED.
@@ -114,7 +114,8 @@ function(shoal_test name)
   add_test(NAME ${name} COMMAND ${name} ${arg_ARGS})
   set_tests_properties(${name} PROPERTIES LABELS "${arg_LABELS}" TIMEOUT ${arg_TIMEOUT})
   if(arg_ROOT)
-    set_property(TEST ${name} PROPERTY RESOURCE_LOCK kernel)
+    # These tests run one at a time. The cost starts them first, so that other tests overlap them.
+    set_tests_properties(${name} PROPERTIES RESOURCE_LOCK kernel COST 1000)
   endif()
 endfunction()
 

@@ -8,7 +8,7 @@ target_compile_definitions(shoald_next PRIVATE SHOAL_VERSION="${PROJECT_VERSION}
 set_target_properties(shoald_next PROPERTIES OUTPUT_NAME shoald RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin/next)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME lab COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/lab_test.py -v)
-set_tests_properties(lab PROPERTIES LABELS netns TIMEOUT 300 RESOURCE_LOCK kernel SKIP_RETURN_CODE 77)
+set_tests_properties(lab PROPERTIES LABELS netns TIMEOUT 300 RESOURCE_LOCK kernel COST 1000 SKIP_RETURN_CODE 77)
 # Labs live side by side, and a suite mostly waits: several run at once. Alone are those that load the machine, or that say
 # how soon something must have happened.
 set(suites connectivity isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
@@ -27,3 +27,9 @@ foreach(suite IN ITEMS snapshot managers quorum roles teardown encryption local 
 endforeach()
 list(TRANSFORM suites_alone PREPEND cluster_)
 set_tests_properties(${suites_alone} PROPERTIES RUN_SERIAL TRUE)
+# The full-length runs of the long tier. Each has its own label.
+foreach(part IN ITEMS soak chaos load)
+  add_test(NAME long_${part} COMMAND ${Python3_EXECUTABLE} -B -u ${CMAKE_CURRENT_SOURCE_DIR}/${part}.py)
+  set_tests_properties(long_${part} PROPERTIES LABELS ${part} TIMEOUT 2400 RUN_SERIAL TRUE SKIP_RETURN_CODE 77
+    ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
+endforeach()

@@ -11,6 +11,8 @@ add_test(NAME layer_link_self_test
 # The faults that tests/faults plants are found by the text of what they take away.
 add_test(NAME faults_fit COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_SOURCE_DIR}/tests/faults --list)
 set_tests_properties(structure structure_self_test layer_link_self_test faults_fit PROPERTIES LABELS style TIMEOUT 120)
+add_test(NAME faults COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_SOURCE_DIR}/tests/faults --build ${CMAKE_BINARY_DIR})
+set_tests_properties(faults PROPERTIES LABELS faults TIMEOUT 3600 RUN_SERIAL TRUE)
 
 # Headers that no source file of their name includes first are compiled alone, once per change.
 execute_process(COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/check.py --root ${CMAKE_SOURCE_DIR} --lone-headers
