@@ -2,79 +2,18 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cmath>
 #include <cstdlib>
 #include <fstream>
 
 #include "cli/client/endpoint_spec.h"
 #include "cli/commands/duration.h"
+#include "cli/commands/mount_flags.h"
+#include "cli/commands/option_values.h"
 
 namespace shoal::cli {
 namespace {
 
 constexpr char kDefaultNetwork[] = "bridge";
-constexpr double kNanosPerCpu = 1e9;
-
-std::vector<std::string> split(std::string_view text, char separator) {
-  std::vector<std::string> out;
-  while (true) {
-    const size_t end = text.find(separator);
-    out.emplace_back(text.substr(0, end));
-    if (end == text.npos) return out;
-    text.remove_prefix(end + 1);
-  }
-}
-
-// SOURCE:TARGET[:OPTION,...]
-Status add_volume(const std::string& text, containers::ContainerSpec& spec) {
-  const std::vector<std::string> parts = split(text, ':');
-  if (parts.size() < 2 || parts.size() > 3) {
-    return invalid_argument("invalid volume specification: '" + text +
-                            "': give SOURCE:TARGET or SOURCE:TARGET:ro");
-  }
-  // What is no path is a volume's name.
-  const bool is_path = parts[0].find('/') != std::string::npos;
-  containers::Mount& mount = *spec.add_mounts();
-  mount.set_type(is_path ? "bind" : "volume");
-  mount.set_source(parts[0]);
-  mount.set_target(parts[1]);
-  mount.set_make_source(is_path);
-  if (parts.size() < 3) return ok_status();
-  for (const std::string& option : split(parts[2], ',')) {
-    if (option == "ro") {
-      mount.set_read_only(true);
-    } else if (option.ends_with("private") || option.ends_with("shared") ||
-               option.ends_with("slave")) {
-      mount.set_propagation(option);
-    } else if (option == "nocopy" && !is_path) {
-      mount.set_no_copy(true);
-    } else if (option != "rw" && option != "z" && option != "Z") {
-      return invalid_argument("invalid mode: " + option + ": ro and rw are possible");
-    }
-  }
-  return ok_status();
-}
-
-// TARGET[:size=64m,mode=1770]
-Status add_tmpfs(const std::string& text, containers::ContainerSpec& spec) {
-  const size_t colon = text.find(':');
-  containers::Mount& mount = *spec.add_mounts();
-  mount.set_type("tmpfs");
-  mount.set_target(text.substr(0, colon));
-  if (colon == text.npos) return ok_status();
-  for (const std::string& option : split(text.substr(colon + 1), ',')) {
-    if (option.starts_with("size=")) {
-      mount.set_tmpfs_bytes(static_cast<uint64_t>(SHOAL_TRY(parse_bytes(option.substr(5)))));
-    } else if (option.starts_with("mode=")) {
-      mount.set_tmpfs_mode(static_cast<uint32_t>(strtoul(option.c_str() + 5, nullptr, 8)));
-    } else if (option == "ro") {
-      mount.set_read_only(true);
-    } else if (option != "rw") {
-      return invalid_argument("tmpfs option " + option + " is not known: size, mode and ro are");
-    }
-  }
-  return ok_status();
-}
 
 Status add_networks(const RunFlags& flags, containers::ContainerSpec& spec) {
   const bool own = std::any_of(flags.networks.begin(), flags.networks.end(), [](const auto& name) {
@@ -112,7 +51,7 @@ Status add_networks(const RunFlags& flags, containers::ContainerSpec& spec) {
 
 Status add_restart(const std::string& text, containers::ContainerSpec& spec) {
   containers::RestartPolicy& policy = *spec.mutable_restart();
-  const std::vector<std::string> parts = split(text, ':');
+  const std::vector<std::string> parts = split_at(text, ':');
   if (text.empty() || text == "no") return ok_status();
   if (text == "always") {
     policy.set_condition(containers::RestartPolicy::ALWAYS);
@@ -121,11 +60,9 @@ Status add_restart(const std::string& text, containers::ContainerSpec& spec) {
   } else if (parts.front() == "on-failure" && parts.size() <= 2) {
     policy.set_condition(containers::RestartPolicy::ON_FAILURE);
     if (parts.size() == 1) return ok_status();
-    char* end = nullptr;
-    policy.set_most_retries(static_cast<uint32_t>(strtoul(parts[1].c_str(), &end, 10)));
-    if (parts[1].empty() || *end != '\0') {
-      return invalid_argument("maximum retry count must be an integer: on-failure:3");
-    }
+    const Result<uint32_t> retries = parse_unsigned("--restart", parts[1]);
+    if (!retries) return invalid_argument("maximum retry count must be an integer: on-failure:3");
+    policy.set_most_retries(*retries);
   } else {
     return invalid_argument("invalid restart policy: unknown policy '" + text +
                             "'; use one of 'no', 'always', 'on-failure', or 'unless-stopped'");
@@ -154,20 +91,10 @@ Result<std::optional<uint64_t>> parse_tail(const std::string& text) {
   return invalid_argument("--tail takes a number of lines, or all");
 }
 
-Result<int64_t> parse_cpus(const std::string& flag, const std::string& text) {
-  char* end = nullptr;
-  const double cpus = strtod(text.c_str(), &end);
-  if (text.empty() || *end != '\0' || !(cpus >= 0.01) || cpus > 10'000) {
-    return invalid_argument("invalid argument \"" + text + "\" for " + flag +
-                            ": 1.5, at least 0.01");
-  }
-  return std::llround(cpus * kNanosPerCpu);
-}
-
 Result<containers::Ulimit> parse_ulimit(const std::string& text) {
   const size_t equals = text.find('=');
   const std::vector<std::string> numbers =
-      split(equals == text.npos ? "" : std::string_view(text).substr(equals + 1), ':');
+      split_at(equals == text.npos ? "" : std::string_view(text).substr(equals + 1), ':');
   std::vector<int64_t> limits;
   for (const std::string& number : numbers) {
     int64_t limit = 0;
@@ -190,59 +117,9 @@ Status add_log_options(const std::map<std::string, std::string>& options,
     if (key == "max-size") {
       spec.set_log_max_bytes(static_cast<uint64_t>(SHOAL_TRY(parse_bytes(value))));
     } else if (key == "max-file") {
-      spec.set_log_max_files(static_cast<uint32_t>(strtoul(value.c_str(), nullptr, 10)));
+      spec.set_log_max_files(SHOAL_TRY(parse_unsigned(key, value)));
     } else {
       return invalid_argument("unknown log opt '" + key + "': max-size and max-file are known");
-    }
-  }
-  return ok_status();
-}
-
-Result<int64_t> parse_bytes(const std::string& text) {
-  int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  std::string unit(end, text.data() + text.size());
-  std::transform(unit.begin(), unit.end(), unit.begin(), [](char c) {
-    return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  });
-  if (unit.size() > 1 && unit.ends_with("b")) unit.pop_back();
-  if (unit.size() > 1 && unit.ends_with("i")) unit.pop_back();
-  constexpr std::string_view kUnits = "bkmgt";
-  const size_t power = unit.empty() ? 0 : kUnits.find(unit);
-  if (error != std::errc() || number < 0 || power == kUnits.npos ||
-      number > (INT64_MAX >> (10 * power))) {
-    return invalid_argument("invalid size: '" + text + "': give bytes, or 512m, 2g");
-  }
-  return number << (10 * power);
-}
-
-Status add_mount(const std::string& text, containers::ContainerSpec& spec) {
-  containers::Mount& mount = *spec.add_mounts();
-  mount.set_type("volume");
-  for (const std::string& field : split(text, ',')) {
-    const size_t equals = field.find('=');
-    const std::string key = field.substr(0, equals);
-    const std::string value = equals == field.npos ? "" : field.substr(equals + 1);
-    if (key == "type") {
-      mount.set_type(value);
-    } else if (key == "source" || key == "src") {
-      mount.set_source(value);
-    } else if (key == "target" || key == "dst" || key == "destination") {
-      mount.set_target(value);
-    } else if (key == "readonly" || key == "ro") {
-      mount.set_read_only(value.empty() || value == "true" || value == "1");
-    } else if (key == "bind-propagation") {
-      mount.set_propagation(value);
-    } else if (key == "volume-nocopy") {
-      mount.set_no_copy(value.empty() || value == "true" || value == "1");
-    } else if (key == "tmpfs-size") {
-      mount.set_tmpfs_bytes(static_cast<uint64_t>(SHOAL_TRY(parse_bytes(value))));
-    } else if (key == "tmpfs-mode") {
-      mount.set_tmpfs_mode(static_cast<uint32_t>(strtoul(value.c_str(), nullptr, 8)));
-    } else {
-      return invalid_argument("unexpected key '" + key + "' in '" + text +
-                              "': type, source, target, readonly, bind-propagation, "
-                              "volume-nocopy, tmpfs-size and tmpfs-mode are known");
     }
   }
   return ok_status();
@@ -311,9 +188,9 @@ Result<containers::ContainerSpec> container_spec(const RunFlags& flags) {
     SHOAL_TRY(add_env(lines, *spec.mutable_env()));
   }
   SHOAL_TRY(add_env(flags.env, *spec.mutable_env()));
-  for (const std::string& volume : flags.volumes) SHOAL_TRY(add_volume(volume, spec));
-  for (const std::string& mount : flags.mounts) SHOAL_TRY(add_mount(mount, spec));
-  for (const std::string& tmpfs : flags.tmpfs) SHOAL_TRY(add_tmpfs(tmpfs, spec));
+  for (const std::string& text : flags.volumes) *spec.add_mounts() = SHOAL_TRY(parse_volume(text));
+  for (const std::string& text : flags.mounts) *spec.add_mounts() = SHOAL_TRY(parse_mount(text));
+  for (const std::string& text : flags.tmpfs) *spec.add_mounts() = SHOAL_TRY(parse_tmpfs(text));
   SHOAL_TRY(add_networks(flags, spec));
   SHOAL_TRY(add_restart(flags.restart, spec));
   SHOAL_TRY(add_limits(flags, spec));

@@ -15,16 +15,10 @@ namespace shoal::cli {
 // environment for variables that are given without a value.
 Result<containers::ContainerSpec> container_spec(const RunFlags& flags);
 
-// "512m", "2g", "1024", "10MB".
-Result<int64_t> parse_bytes(const std::string& text);
 // "100", of --tail; nothing: "all".
 Result<std::optional<uint64_t>> parse_tail(const std::string& text);
-// "1.5", in billionths; `flag` is named in a refusal.
-Result<int64_t> parse_cpus(const std::string& flag, const std::string& text);
 // "nofile=1024:2048", "nofile=1024"
 Result<containers::Ulimit> parse_ulimit(const std::string& text);
-// type=bind,source=PATH,target=PATH[,readonly]
-Status add_mount(const std::string& text, containers::ContainerSpec& spec);
 // max-size=10m, max-file=3
 Status add_log_options(const std::map<std::string, std::string>& options,
                        containers::ContainerSpec& spec);

@@ -4,6 +4,8 @@
 #include <gtest/gtest.h>
 
 #include "api/view/container_view.h"
+#include "cli/commands/mount_flags.h"
+#include "cli/commands/option_values.h"
 
 namespace shoal::cli {
 namespace {
@@ -68,6 +70,39 @@ TEST(ContainerSpecFlags, WhatIsNoPathIsAVolume) {
   EXPECT_EQ(spec.mounts(1).type(), "bind");
   EXPECT_EQ(spec.mounts(2).type(), "volume");
   EXPECT_TRUE(spec.mounts(2).no_copy());
+}
+
+TEST(MountFlags, BooleansAreReadAsDockerReadsThem) {
+  for (const std::string value : {"", "=true", "=True", "=TRUE", "=t", "=T", "=1"}) {
+    EXPECT_TRUE(parse_mount("src=data,dst=/d,readonly" + value)->read_only()) << value;
+    EXPECT_TRUE(parse_mount("src=data,dst=/d,ro" + value)->read_only()) << value;
+    EXPECT_TRUE(parse_mount("src=data,dst=/d,volume-nocopy" + value)->no_copy()) << value;
+  }
+  for (const std::string value : {"false", "False", "FALSE", "f", "F", "0"}) {
+    EXPECT_FALSE(parse_mount("src=data,dst=/d,ro,readonly=" + value)->read_only()) << value;
+  }
+}
+
+TEST(MountFlags, KeysAndKeywordsIgnoreCaseButPathsDoNot) {
+  const auto mount =
+      parse_mount(R"(Type=BIND,"Source=/A,""b""",TARGET=/D,ReadOnly,bind-propagation=RShared)");
+  ASSERT_TRUE(mount.ok()) << mount.error().message;
+  EXPECT_EQ(mount->type(), "bind");
+  EXPECT_EQ(mount->source(), R"(/A,"b")");
+  EXPECT_EQ(mount->target(), "/D");
+  EXPECT_EQ(mount->propagation(), "rshared");
+  EXPECT_TRUE(mount->read_only());
+}
+
+TEST(MountFlags, AnInvalidValueIsNeverReplacedByADefault) {
+  for (const std::string field :
+       {"readonly=yes", "readonly=", "ro=2", "volume-nocopy=on", "source", "tmpfs-size=1m",
+        "type=bind,bind-propagation=sharde", "type=bind,volume-nocopy", "type=tmpfs,tmpfs-mode=rwx",
+        "type=tmpfs,tmpfs-mode=789", "\"src=a", "\"src=a\"b"}) {
+    EXPECT_FALSE(parse_mount("dst=/d," + field).ok()) << field;
+  }
+  EXPECT_FALSE(parse_tmpfs("/d:mode=rwx").ok());
+  EXPECT_FALSE(parse_volume("/a:/d:unshared").ok());
 }
 
 TEST(ContainerSpecFlags, AnUlimitIsOneNumberOrTwo) {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "cli/client/fields.h"
+#include "cli/commands/option_values.h"
 
 namespace shoal::cli {
 namespace {

@@ -1,8 +1,8 @@
 #include <charconv>
 
 #include "base/types/ip.h"
-#include "cli/client/fields.h"
 #include "cli/client/service_spec.h"
+#include "cli/commands/option_values.h"
 
 namespace shoal::cli {
 namespace {
@@ -53,7 +53,8 @@ Status add_long(const std::string& text, google::protobuf::RepeatedPtrField<serv
   services::Port like;
   Range published;
   Range target;
-  const auto take = [&](std::string_view key, const std::string& value) -> Result<bool> {
+  const auto take = [&](std::string_view key, const std::string& typed) -> Result<bool> {
+    const std::string value = to_lowercase(typed);
     if (key == "published") {
       published = SHOAL_TRY(range_of(value));
     } else if (key == "target") {

@@ -8,9 +8,10 @@
 #include <functional>
 
 #include "cli/client/container_spec.h"
-#include "cli/client/fields.h"
 #include "cli/client/file_uses.h"
 #include "cli/commands/duration.h"
+#include "cli/commands/mount_flags.h"
+#include "cli/commands/option_values.h"
 
 namespace shoal::cli {
 namespace {
@@ -89,10 +90,9 @@ Status change_mounts(const ListFlag& flag, containers::ContainerSpec& spec) {
   };
   for (const std::string& target : flag.remove) drop(target);
   for (const std::string& text : flag.add) {
-    containers::ContainerSpec one;
-    SHOAL_TRY(add_mount(text, one));
-    drop(one.mounts(0).target());
-    *spec.add_mounts() = one.mounts(0);
+    containers::Mount mount = SHOAL_TRY(parse_mount(text));
+    drop(mount.target());
+    *spec.add_mounts() = std::move(mount);
   }
   return ok_status();
 }

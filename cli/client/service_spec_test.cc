@@ -52,6 +52,7 @@ TEST(ServiceSpecFlags, PortsInBothForms) {
   EXPECT_EQ(longer[0].mode(), services::HOST);
   EXPECT_EQ(longer[0].address(), "192.0.2.1");
   EXPECT_FALSE(longer[0].prefer_local());
+  EXPECT_EQ(ports("Target=80,Mode=HOST,protocol=UDP")[0].protocol(), services::UDP);
   EXPECT_TRUE(ports("published=80,target=80,traffic=local")[0].prefer_local());
   EXPECT_FALSE(ports("published=80,target=80,traffic=cluster")[0].prefer_local());
 }

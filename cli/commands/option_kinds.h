@@ -6,7 +6,18 @@
 #include <string>
 #include <vector>
 
+#include "cli/commands/option_values.h"
+
 namespace shoal::cli {
+
+// Checks the value of a boolean flag, as in --detach=False. CLI11 would read any number as a
+// boolean, and it throws an exception that is not a ParseError for other words.
+inline CLI::Validator boolean_value() {
+  return {[](const std::string& text) {
+            return parse_bool("", text).ok() ? "" : "expected true or false, not " + text;
+          },
+          ""};
+}
 
 // A repeatable option that takes one value each time, so that a positional may follow it.
 inline void add_repeatable(CLI::App* app, const std::string& name, std::vector<std::string>& values,

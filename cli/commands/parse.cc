@@ -20,9 +20,6 @@ namespace {
 constexpr char kDefaultSocket[] = "/run/shoal/shoal.sock";
 constexpr uint32_t kDefaultTimeoutSeconds = 30;
 
-// What CLI11 makes of other words is a number, or an exception of its own.
-const CLI::IsMember kTrueOrFalse({"true", "false"});
-
 // Builds the command tree; each leaf's callback writes the command it stands for.
 class Parser {
  public:
@@ -167,11 +164,11 @@ class Parser {
     add_heartbeat(init, init_command->heartbeat_ms);
     init->add_flag("--autolock", init_command->autolock,
                    "Lock managers with an unlock key when they restart")
-        ->check(kTrueOrFalse);
+        ->check(boolean_value());
     init->add_flag("--encrypt-by-default", init_command->encrypt_by_default,
                    "Encrypt overlays between hosts unless they are created with --opt "
                    "encrypted=false")
-        ->check(kTrueOrFalse);
+        ->check(boolean_value());
 
     auto [join, join_command] = leaf<JoinCommand>(&app_, "join", "Join this host to a cluster");
     add_addresses(join, join_command->addresses);
@@ -198,7 +195,7 @@ class Parser {
             "--autolock",
             [command = update_command](int64_t value) { command->autolock = value > 0; },
             "Lock managers with an unlock key when they restart: true or false")
-        ->check(kTrueOrFalse);
+        ->check(boolean_value());
 
     add_heartbeat(update, update_command->heartbeat_ms);
 
@@ -283,8 +280,8 @@ class Parser {
     create->add_flag("--attachable", command->attachable, "Let `shoal attach` use it");
     create->add_flag("--internal", command->internal, "No way out of the network");
     create->add_flag("--ipv4", command->ipv4, "Give IPv4 addresses (default true)")
-        ->check(kTrueOrFalse);
-    create->add_flag("--ipv6", command->ipv6, "Give IPv6 addresses too")->check(kTrueOrFalse);
+        ->check(boolean_value());
+    create->add_flag("--ipv6", command->ipv6, "Give IPv6 addresses too")->check(boolean_value());
     create->add_flag("--ingress", command->ingress, "Make the network of published ports");
     add_repeatable(create, "--subnet", command->subnets, "Subnet as CIDR; repeatable");
     add_repeatable(create, "--gateway", command->gateways,

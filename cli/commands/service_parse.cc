@@ -71,7 +71,7 @@ class FlagAdder {
   void flag(const std::string& name, std::optional<bool>& to, const std::string& description) {
     app_->add_flag_function(
             name, [&to](int64_t value) { to = value > 0; }, description)
-        ->check(CLI::IsMember({"true", "false"}));
+        ->check(boolean_value());
   }
 
   void add_placement() {
@@ -315,7 +315,7 @@ class Builder {
 
   void add_following(CLI::App* app, bool& detach) {
     app->add_flag("-d,--detach", detach, "Do not wait until it has become so")
-        ->check(CLI::IsMember({"true", "false"}));
+        ->check(boolean_value());
     app->add_flag("-q,--quiet", output_.quiet, "Do not show how far it is");
   }
 

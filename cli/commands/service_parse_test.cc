@@ -81,6 +81,12 @@ TEST(ServiceParse, UpdateAddsAndTakesAway) {
   EXPECT_TRUE(update.force);
 }
 
+TEST(ServiceParse, BooleanFlagsTakeDockersSpellings) {
+  EXPECT_TRUE(parsed<ServiceUpdateCommand>({"service", "update", "--detach=True", "web"}).detach);
+  EXPECT_FALSE(parsed<ServiceUpdateCommand>({"service", "update", "--detach=0", "web"}).detach);
+  EXPECT_THAT(refusal({"service", "update", "--init=maybe", "web"}), HasSubstr("true or false"));
+}
+
 TEST(ServiceParse, ARollbackStandsAlone) {
   EXPECT_TRUE(parsed<ServiceUpdateCommand>({"service", "update", "--rollback", "web"}).rollback);
   EXPECT_TRUE(parsed<ServiceUpdateCommand>({"service", "rollback", "-d", "web"}).rollback);

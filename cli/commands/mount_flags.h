@@ -1,0 +1,18 @@
+// Parsers for the three flags that describe a mount. The daemon checks paths and volume names.
+#pragma once
+
+#include <string>
+
+#include "base/types/result.h"
+#include "proto/containers.pb.h"
+
+namespace shoal::cli {
+
+// --mount type=bind,source=PATH,target=PATH[,readonly]
+Result<containers::Mount> parse_mount(const std::string& text);
+// --volume SOURCE:TARGET[:OPTION,...]
+Result<containers::Mount> parse_volume(const std::string& text);
+// --tmpfs TARGET[:size=64m,mode=1770,ro]
+Result<containers::Mount> parse_tmpfs(const std::string& text);
+
+}  // namespace shoal::cli
