@@ -109,6 +109,30 @@ TEST_F(ServiceCallsTest, ItIsChangedLookedAtAndRemoved) {
   EXPECT_TRUE(status_.ok()) << status_.error_message();
 }
 
+TEST_F(ServiceCallsTest, OmittedSettingsGetDockersDefaultsAndExplicitZerosStay) {
+  constexpr int64_t kFiveSeconds = 5'000'000'000;
+  Host& a = *hosts_[0];
+  Host& b = add_manager("b", a);  // which forwards
+  ASSERT_TRUE(create_network(a, "shop").ok());
+  services::Service service = create(b, web("shop")).service();
+  for (const auto& config : {service.spec().update(), service.spec().rollback()}) {
+    EXPECT_EQ(config.parallelism(), 1U);
+    EXPECT_EQ(config.monitor(), kFiveSeconds);
+  }
+  EXPECT_EQ(service.spec().task().restart().delay(), kFiveSeconds);
+
+  service.mutable_spec()->mutable_update()->Clear();
+  service.mutable_spec()->mutable_task()->mutable_restart()->Clear();
+  service.mutable_spec()->clear_rollback();
+  const services::ServiceSpec changed = update(b, service, 0).service().spec();
+  ASSERT_TRUE(status_.ok()) << status_.error_message();
+  EXPECT_EQ(changed.replicas(), 0U);
+  EXPECT_EQ(changed.update().parallelism(), 0U);
+  EXPECT_EQ(changed.update().monitor(), 0);
+  EXPECT_EQ(changed.task().restart().delay(), 0);
+  EXPECT_EQ(changed.rollback().parallelism(), 1U);
+}
+
 TEST_F(ServiceCallsTest, ASecretGoesInAndNotOut) {
   Host& a = *hosts_[0];
   Host& b = add_manager("b", a);  // which forwards

@@ -14,6 +14,8 @@ shoal_library(model_rules PURE
 shoal_library(model_wire SHELL
   SOURCES wire/common_wire.cc wire/network_wire.cc wire/node_wire.cc wire/service_wire.cc
   DEPS model proto_common proto_services)
+shoal_library(model_spec SHELL SOURCES spec/service_defaults.cc
+  DEPS model_wire)
 shoal_library(model_service_messages SHELL SOURCES wire/service_messages.cc
   DEPS model_wire model proto_dispatch)
 

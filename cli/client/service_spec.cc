@@ -12,6 +12,7 @@
 #include "cli/commands/duration.h"
 #include "cli/commands/mount_flags.h"
 #include "cli/commands/option_values.h"
+#include "model/spec/service_defaults.h"
 
 namespace shoal::cli {
 namespace {
@@ -332,19 +333,12 @@ Status check_mode(const ServiceFlags& flags, const services::ServiceSpec& spec) 
 }  // namespace
 
 services::ServiceSpec new_service(const std::string& name, const std::string& mode) {
-  services::ServiceSpec spec;
+  services::ServiceSpec spec =
+      default_service_spec(mode == "global"           ? services::GLOBAL
+                           : mode == "replicated-job" ? services::REPLICATED_JOB
+                           : mode == "global-job"     ? services::GLOBAL_JOB
+                                                      : services::REPLICATED);
   spec.set_name(name);
-  spec.set_mode(mode == "global"           ? services::GLOBAL
-                : mode == "replicated-job" ? services::REPLICATED_JOB
-                : mode == "global-job"     ? services::GLOBAL_JOB
-                                           : services::REPLICATED);
-  const bool global = mode.starts_with("global");
-  if (!global) spec.set_replicas(1);
-  spec.mutable_task()->mutable_restart()->set_delay(5 * kSecond);
-  for (auto* config : {spec.mutable_update(), spec.mutable_rollback()}) {
-    config->set_parallelism(1);
-    config->set_monitor(5 * kSecond);
-  }
   return spec;
 }
 

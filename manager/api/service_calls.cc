@@ -3,6 +3,7 @@
 #include "manager/api/listed_task.h"
 #include "manager/control/files.h"
 #include "manager/control/services.h"
+#include "model/spec/service_defaults.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/service_wire.h"
 #include "proto/control.pb.h"
@@ -12,6 +13,7 @@ namespace {
 
 // People name networks and files, the store knows ids.
 Result<ServiceSpec> spec_of(const Store& store, services::ServiceSpec asked) {
+  apply_service_defaults(asked);
   for (services::NetworkUse& use : *asked.mutable_task()->mutable_networks()) {
     const NetworkId id = SHOAL_TRY(control::service_network(store, use.network_id()));
     use.set_network_id(id.str());
