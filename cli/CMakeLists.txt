@@ -15,7 +15,7 @@ shoal_library(cli_client SHELL
         client/service_spec.cc client/service_ports.cc client/service_progress.cc
         client/service_commands.cc client/service_log.cc client/volume_commands.cc client/file_commands.cc
         client/file_uses.cc client/filters.cc
-  DEPS model_spec base_types base_codec base_prompt api_view cli_commands cli_render proto_control_messages proto_containers_messages)
+  DEPS model_port model_spec base_types base_codec base_prompt api_view cli_commands cli_render proto_control_messages proto_containers_messages)
 shoal_executable(shoal SOURCES main.cc DEPS cli_client)
 # Half of what is left of its start would be the dynamic linker's.
 if(NOT SHOAL_SANITIZE)

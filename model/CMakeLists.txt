@@ -7,6 +7,7 @@ shoal_library(model_ipam PURE
   SOURCES ipam/interval_set.cc ipam/subnet_index.cc ipam/subnet_plan.cc ipam/address_space.cc
   LOCAL_NAMES family_name
   DEPS model base_types base_ports)
+shoal_library(model_port PURE SOURCES port.cc DEPS model base_types)
 shoal_library(model_rules PURE
   SOURCES rules/rules.cc rules/service_rules.cc rules/file_rules.cc
   LOCAL_NAMES is_alnum

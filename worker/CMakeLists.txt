@@ -54,7 +54,7 @@ shoal_library(worker_balancer SHELL
   DEPS worker_services worker_attach vxlan_filter vxlan_netlink base_runtime)
 shoal_test(worker_balance_test SOURCES service/balance/service_map_test.cc DEPS worker_services)
 
-shoal_library(worker_publish PURE SOURCES host/publish/publish.cc DEPS base_types)
+shoal_library(worker_publish PURE SOURCES host/publish/publish.cc DEPS model_port base_types)
 shoal_test(worker_publish_test SOURCES host/publish/publish_test.cc DEPS worker_publish)
 shoal_library(worker_drivers PURE
   SOURCES host/drivers/drivers.cc host/drivers/bridge.cc host/drivers/bridge_options.cc
@@ -134,7 +134,7 @@ shoal_library(worker_tasks PURE SOURCES tasks/task_core.cc tasks/placeholders.cc
   DEPS worker_session model base_types)
 shoal_library(worker_task_runner SHELL
   SOURCES tasks/task_container.cc tasks/task_runner.cc tasks/task_logs.cc
-  DEPS worker_tasks worker_runtime base_runtime proto_dispatch_messages)
+  DEPS model_port worker_tasks worker_runtime base_runtime proto_dispatch_messages)
 shoal_test(worker_tasks_test SOURCES tasks/task_core_test.cc tasks/task_container_test.cc DEPS worker_task_runner)
 # What every container has beside it: small, and soon there.
 shoal_executable(shoal-log SOURCES runtime/log_main.cc DEPS worker_log_files)

@@ -307,9 +307,13 @@ std::string ports_text(const google::protobuf::RepeatedPtrField<services::Port>&
   std::string out;
   for (size_t first = 0, next = 0; first < sorted.size(); first = next) {
     const services::Port& port = sorted[first];
+    // A range of published ports has either a range of targets or a single target.
+    const bool one_target =
+        first + 1 < sorted.size() && sorted[first + 1].target() == port.target();
     const auto goes_on = [&](const services::Port& other, uint32_t by) {
       return other.protocol() == port.protocol() && other.address() == port.address() &&
-             other.published() == port.published() + by && other.target() == port.target() + by;
+             other.published() == port.published() + by &&
+             other.target() == port.target() + (one_target ? 0 : by);
     };
     for (next = first + 1; next < sorted.size(); ++next) {
       if (!goes_on(sorted[next], static_cast<uint32_t>(next - first))) break;
@@ -319,7 +323,8 @@ std::string ports_text(const google::protobuf::RepeatedPtrField<services::Port>&
       return next - first == 1 ? text : text + "-" + std::to_string(begin + next - first - 1);
     };
     out += (out.empty() ? "" : ", ") + (port.address().empty() ? "*" : port.address()) + ":" +
-           range(port.published()) + "->" + range(port.target()) + "/" +
+           range(port.published()) + "->" +
+           (one_target ? std::to_string(port.target()) : range(port.target())) + "/" +
            protocol_text(port.protocol());
   }
   return out;

@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "model/port.h"
+
 namespace shoal::cli {
 namespace {
 
@@ -60,13 +62,26 @@ TEST(ServiceSpecFlags, PortsInBothForms) {
 TEST(ServiceSpecFlags, PortsThatCannotBeSayWhy) {
   EXPECT_THAT(refused_port("here:8080:80"), HasSubstr("here"));
   EXPECT_NE(refused_port("target=80,ip="), "") << "it would be published everywhere";
-  EXPECT_THAT(refused_port("8000-8001:80"), HasSubstr("as many ports"));
+  EXPECT_THAT(refused_port("8000-8002:80-81"), HasSubstr("as many are needed"));
   EXPECT_THAT(refused_port("published=8080"), HasSubstr("target=80"));
   EXPECT_THAT(refused_port("target=80,mode=both"), HasSubstr("mode=both"));
   EXPECT_THAT(refused_port("target=80,traffic=far"), HasSubstr("traffic=far"));
   EXPECT_THAT(refused_port("80/icmp"), HasSubstr("icmp"));
-  for (const char* bad : {"", "0", "65536", "80x", "90-80", ":80", "8080:"}) {
-    EXPECT_THAT(refused_port(bad), HasSubstr("is no port")) << bad;
+  for (const char* bad : {"", "0", "65536", "80x", "90-80", "8080:"}) {
+    EXPECT_EQ(refused_port(bad), parse_port_spec(bad).error().message) << bad;
+  }
+}
+
+TEST(ServiceSpecFlags, PortsTakeEveryFormThatContainersTake) {
+  EXPECT_EQ(ports("127.0.0.1::80")[0].address(), "127.0.0.1");
+  EXPECT_EQ(ports("127.0.0.1::80")[0].published(), 0U);
+  EXPECT_EQ(ports(":80")[0].published(), 0U);
+  EXPECT_EQ(ports("8081:80/UDP")[0].protocol(), services::UDP);
+  for (const char* text : {"8000-8010:80", "published=8000-8010,target=80"}) {
+    const auto range = ports(text);
+    ASSERT_THAT(range, SizeIs(11));
+    EXPECT_EQ(range[10].published(), 8010U);
+    EXPECT_EQ(range[10].target(), 80U);
   }
 }
 

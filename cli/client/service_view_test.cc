@@ -47,6 +47,9 @@ TEST(ServiceView, PortsThatFollowEachOtherAreOne) {
   ASSERT_TRUE(add_ports("8080:80", ports).ok());
   ASSERT_TRUE(add_ports("9000-9010:9000-9010/udp", ports).ok());
   EXPECT_EQ(ports_text(ports), "*:8080->80/tcp, *:9000-9010->9000-9010/udp");
+  ports.Clear();
+  ASSERT_TRUE(add_ports("8000-8010:80", ports).ok());
+  EXPECT_EQ(ports_text(ports), "*:8000-8010->80/tcp");
 }
 
 TEST(ServiceView, ReplicasAsDockerSaysThem) {

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <sstream>
 
+#include "model/port.h"
 #include "worker/tasks/placeholders.h"
 
 namespace shoal::worker {
@@ -44,26 +45,6 @@ std::vector<const manager::Endpoint*> endpoints_of(const AssignedTask& task,
   return out;
 }
 
-// As `-p` says it.
-std::string publication_of(const manager::ServicePort& port) {
-  std::string out;
-  if (port.address) {
-    out = port.address->is_v6() ? "[" + port.address->str() + "]:" : port.address->str() + ":";
-  }
-  if (port.published != 0) out += std::to_string(port.published);
-  if (!out.empty()) out += ":";
-  out += std::to_string(port.target);
-  switch (port.protocol) {
-    case manager::Protocol::kTcp:
-      return out + "/tcp";
-    case manager::Protocol::kUdp:
-      return out + "/udp";
-    case manager::Protocol::kSctp:
-      return out + "/sctp";
-  }
-  return out;
-}
-
 Status fill(std::string* text, const Placeholders& values) {
   *text = SHOAL_TRY(fill_placeholders(*text, values));
   return ok_status();
@@ -91,7 +72,7 @@ void add_networks(containers::ContainerSpec& spec, const AssignedTask& task,
   // Where none leads out, the refusal says so.
   if (outward == nullptr) outward = spec.mutable_networks(0);
   for (const manager::ServicePort& port : task.host_ports) {
-    outward->mutable_spec()->add_ports(publication_of(port));
+    outward->mutable_spec()->add_ports(port_spec_text(port));
   }
   *spec.mutable_networks(0)->mutable_spec()->mutable_names() = spec.names();
 }

@@ -1,13 +1,6 @@
 // Publishing: ports of this host that lead to ports of an endpoint.
 //
-// Asked for as Docker's `-p`, [IP:][HOST[-HOST]:]PORT[-PORT][/tcp|udp|sctp]:
-//
-//     80                    a port of the host's choice, on every address
-//     8080:80               on every address, IPv4 and IPv6
-//     127.0.0.1:8080:80     on that address; [::1]:8080:80
-//     0.0.0.0:8080:80       on those of IPv4; [::]:8080:80
-//     8000-8009:9000-9009   one to one
-//     8000-8009:80          the first that is free
+// model/port.h parses the requests, which have the form of Docker's `-p`.
 //
 // What is published is told in the same form, with everything said: 0.0.0.0:8080:80/tcp. Of a
 // routed network, which needs no port of the host: 0.0.0.0::80/tcp.
@@ -25,36 +18,12 @@
 
 #include "base/types/ip.h"
 #include "base/types/result.h"
+#include "model/port.h"
 
 namespace shoal::worker {
 
-// IP's own numbers.
-enum class PortProtocol : uint8_t { kTcp = 6, kUdp = 17, kSctp = 132 };
-std::string_view to_string(PortProtocol protocol);
-
 // Every one of them is a socket that is held: a host has some tens of thousands of descriptors.
 inline constexpr size_t kMostPortsOfEndpoint = 4096;
-
-struct PortRange {
-  uint16_t first = 0;
-  uint16_t last = 0;
-
-  size_t size() const { return last - first + 1U; }
-  std::string str() const;  // "8000-8009", or "80"
-  friend auto operator<=>(const PortRange&, const PortRange&) = default;
-};
-
-struct PortSpec {
-  std::optional<Ip> host_ip;      // not said: where the network publishes
-  std::optional<PortRange> host;  // not said: any
-  PortRange port;                 // of the endpoint
-  PortProtocol protocol = PortProtocol::kTcp;
-
-  friend bool operator==(const PortSpec&, const PortSpec&) = default;
-};
-
-// kInvalidArgument, with a sentence that repeats what was said.
-Result<PortSpec> parse_port_spec(std::string_view text);
 
 // One range of the host's ports, of one address, that leads to as many of an endpoint's.
 struct PortBinding {

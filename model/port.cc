@@ -1,0 +1,144 @@
+#include "model/port.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+
+#include "model/quote.h"
+
+namespace shoal::manager {
+
+std::string_view to_string(Protocol protocol) {
+  switch (protocol) {
+    case Protocol::kTcp:
+      return "tcp";
+    case Protocol::kUdp:
+      return "udp";
+    case Protocol::kSctp:
+      return "sctp";
+  }
+  return "tcp";
+}
+
+}  // namespace shoal::manager
+
+namespace shoal {
+namespace {
+
+constexpr size_t kLongestSpec = 128;  // "[" 45 "]:" 11 ":" 11 "/sctp", and generously more
+
+constexpr std::array<PortProtocol, 3> kProtocols = {PortProtocol::kTcp, PortProtocol::kUdp,
+                                                    PortProtocol::kSctp};
+
+// As Go's ParseUint: digits alone.
+std::optional<uint32_t> parse_number(std::string_view text) {
+  uint32_t number = 0;
+  const char* const end = text.data() + text.size();
+  const auto [stop, code] = std::from_chars(text.data(), end, number);
+  if (text.empty() || code != std::errc() || stop != end) return {};
+  return number;
+}
+
+// `what`: "the host's" or "the endpoint's" port.
+Result<PortRange> parse_range(std::string_view spec, std::string_view text, const char* what) {
+  const size_t dash = text.find('-');
+  const std::optional<uint32_t> first = parse_number(text.substr(0, dash));
+  const std::optional<uint32_t> last =
+      dash == text.npos ? first : parse_number(text.substr(dash + 1));
+  if (!first || !last || *first == 0 || *last == 0 || *first > 65535 || *last > 65535) {
+    return invalid_port(spec, std::string(what) + " " + quote_input(text) +
+                                  " is not a port from 1 to 65535, nor a range of such");
+  }
+  if (*last < *first) {
+    return invalid_port(
+        spec, std::string(what) + " range " + quote_input(text) + " ends before it begins");
+  }
+  return PortRange{static_cast<uint16_t>(*first), static_cast<uint16_t>(*last)};
+}
+
+char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
+
+Result<PortProtocol> parse_protocol(std::string_view spec, std::string_view text) {
+  for (const PortProtocol protocol : kProtocols) {
+    const std::string_view name = to_string(protocol);
+    if (std::equal(text.begin(), text.end(), name.begin(), name.end(),
+                   [](char a, char b) { return lower(a) == b; })) {
+      return protocol;
+    }
+  }
+  return invalid_port(spec, "protocol " + quote_input(text) + " is none of tcp, udp and sctp");
+}
+
+Result<std::optional<Ip>> parse_host_ip(std::string_view spec, std::string_view text) {
+  if (text.empty()) return std::optional<Ip>();
+  std::string_view inner = text;
+  if (text.front() == '[' && text.back() == ']') inner = text.substr(1, text.size() - 2);
+  const Result<Ip> ip = Ip::parse(inner);
+  if (!ip || (inner.size() != text.size() && ip->is_v4())) {
+    return invalid_port(spec, quote_input(text) +
+                                  " is not an address of this host: say an IPv4 address, or an "
+                                  "IPv6 address in brackets");
+  }
+  if (ip->is_multicast()) return invalid_port(spec, ip->str() + " is a multicast address");
+  return std::optional(*ip);
+}
+
+}  // namespace
+
+std::string PortRange::str() const {
+  return std::to_string(first) + (first == last ? "" : "-" + std::to_string(last));
+}
+
+Error invalid_port(std::string_view spec, const std::string& why) {
+  return invalid_argument("port " + quote_input(spec) + " cannot be published: " + why);
+}
+
+Result<PortSpec> parse_port_fields(std::string_view text, const PortFields& fields) {
+  PortSpec out;
+  out.protocol = SHOAL_TRY(parse_protocol(text, fields.protocol));
+  if (fields.port.empty()) return invalid_port(text, "the endpoint's port is missing");
+  out.port = SHOAL_TRY(parse_range(text, fields.port, "the endpoint's"));
+  if (!fields.host.empty() && fields.host != "0") {
+    out.host = SHOAL_TRY(parse_range(text, fields.host, "the host's"));
+  }
+  out.host_ip = SHOAL_TRY(parse_host_ip(text, fields.host_ip));
+  if (out.host && out.host->size() != out.port.size() && out.port.size() != 1) {
+    return invalid_port(text, "the host's range has " + std::to_string(out.host->size()) +
+                                  " ports and the endpoint's " + std::to_string(out.port.size()) +
+                                  ": as many are needed, or one of the endpoint's");
+  }
+  return out;
+}
+
+Result<PortSpec> parse_port_spec(std::string_view text) {
+  if (text.empty()) return invalid_argument("a port to publish is empty: say PORT, or HOST:PORT");
+  if (text.size() > kLongestSpec) {
+    return invalid_port(text, "it is longer than any that is possible");
+  }
+  PortFields fields;
+  const size_t slash = text.find('/');
+  if (slash != text.npos) fields.protocol = text.substr(slash + 1);
+  std::string_view rest = text.substr(0, slash);
+  // The text is split from the right, because an IPv6 address contains colons too.
+  for (std::string_view* field : {&fields.port, &fields.host}) {
+    const size_t colon = rest.rfind(':');
+    *field = colon == rest.npos ? rest : rest.substr(colon + 1);
+    if (colon == rest.npos) return parse_port_fields(text, fields);
+    rest = rest.substr(0, colon);
+  }
+  if (rest.empty()) return invalid_port(text, "the address before the host's port is missing");
+  fields.host_ip = rest;
+  return parse_port_fields(text, fields);
+}
+
+std::string port_spec_text(const manager::ServicePort& port) {
+  std::string out;
+  if (port.address) {
+    out = port.address->is_v6() ? "[" + port.address->str() + "]:" : port.address->str() + ":";
+  }
+  if (port.published != 0) out += std::to_string(port.published);
+  if (!out.empty()) out += ":";
+  return out + std::to_string(port.target) + "/" + std::string(to_string(port.protocol));
+}
+
+}  // namespace shoal
