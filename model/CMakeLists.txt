@@ -8,6 +8,9 @@ shoal_library(model_ipam PURE
   LOCAL_NAMES family_name
   DEPS model base_types base_ports)
 shoal_library(model_port PURE SOURCES port.cc DEPS model base_types)
+shoal_library(model_container PURE
+  SOURCES container/capabilities.cc container/image_name.cc container/name_rules.cc container/placeholders.cc
+  DEPS model base_types)
 shoal_library(model_rules PURE
   SOURCES rules/rules.cc rules/service_rules.cc rules/file_rules.cc
   LOCAL_NAMES is_alnum
@@ -15,8 +18,8 @@ shoal_library(model_rules PURE
 shoal_library(model_wire SHELL
   SOURCES wire/common_wire.cc wire/network_wire.cc wire/node_wire.cc wire/service_wire.cc
   DEPS model proto_common proto_services)
-shoal_library(model_spec SHELL SOURCES spec/service_defaults.cc
-  DEPS model_wire)
+shoal_library(model_spec SHELL SOURCES spec/container_rules.cc spec/service_defaults.cc
+  DEPS model_container model_wire proto_containers_messages)
 shoal_library(model_service_messages SHELL SOURCES wire/service_messages.cc
   DEPS model_wire model proto_dispatch)
 

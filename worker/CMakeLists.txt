@@ -28,7 +28,7 @@ shoal_library(worker_client SHELL
 shoal_library(worker_naming PURE
   SOURCES sandbox/naming/name_files.cc sandbox/naming/space_names.cc
   LOCAL_NAMES kNdots
-  DEPS worker_dns_policy model base_types)
+  DEPS model_container worker_dns_policy model base_types)
 shoal_library(worker_name_files SHELL SOURCES sandbox/naming/name_file_store.cc
   DEPS worker_naming worker_reconcile base_runtime)
 shoal_test(worker_naming_test
@@ -111,8 +111,8 @@ shoal_test(worker_local_networks_test
 
 shoal_library(worker_oci PURE
   SOURCES runtime/oci_spec.cc runtime/restart.cc runtime/container_names.cc runtime/seccomp.cc runtime/image_config.cc
-          runtime/image_name.cc runtime/accounts.cc
-  DEPS base_types base_codec base_json base_crypto)
+          runtime/accounts.cc
+  DEPS model_container base_types base_codec base_json base_crypto)
 shoal_library(worker_log_line PURE SOURCES runtime/log_line.cc DEPS base_types)
 shoal_library(worker_log_files SHELL SOURCES runtime/log_files.cc DEPS worker_log_line)
 shoal_library(worker_runtime SHELL
@@ -123,15 +123,15 @@ shoal_library(worker_runtime SHELL
           runtime/image_root.cc runtime/program.cc
   ALONE runtime/images.cc
   LOCAL_NAMES kLostExitCode kLookAgain kLog kPiece kMostName kKill kShortestId
-  DEPS worker_oci worker_log_files worker_naming base_rpc base_runtime proto_containerd proto_containers_messages
+  DEPS model_spec worker_oci worker_log_files worker_naming base_rpc base_runtime proto_containerd proto_containers_messages
        proto_control_messages)
 shoal_test(worker_runtime_test
   SOURCES runtime/container_record_test.cc runtime/restart_test.cc runtime/image_test.cc
   ALONE runtime/oci_spec_test.cc runtime/container_spec_test.cc runtime/log_files_test.cc
         runtime/program_test.cc runtime/volumes_test.cc
   DEPS worker_runtime)
-shoal_library(worker_tasks PURE SOURCES tasks/task_core.cc tasks/placeholders.cc
-  DEPS worker_session model base_types)
+shoal_library(worker_tasks PURE SOURCES tasks/task_core.cc
+  DEPS model_container worker_session model base_types)
 shoal_library(worker_task_runner SHELL
   SOURCES tasks/task_container.cc tasks/task_runner.cc tasks/task_logs.cc
   DEPS model_port worker_tasks worker_runtime base_runtime proto_dispatch_messages)

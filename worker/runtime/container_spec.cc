@@ -3,39 +3,11 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <csignal>
-#include <set>
-
-#include "worker/runtime/image_name.h"
-#include "worker/runtime/volumes.h"
 
 namespace shoal::worker {
 namespace {
 
 constexpr char kPath[] = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-constexpr size_t kMostName = 63;           // it is a name on networks, too
-constexpr int64_t kLeastMemory = 6 << 20;  // Docker's: less does not start
-constexpr uint32_t kHighestSignal = 64;
-constexpr uint32_t kFirstRealTime = 34;  // as glibc and Docker count
-
-constexpr std::array<std::pair<std::string_view, int>, 31> kSignals = {
-    {{"HUP", SIGHUP},   {"INT", SIGINT},       {"QUIT", SIGQUIT}, {"ILL", SIGILL},
-     {"TRAP", SIGTRAP}, {"ABRT", SIGABRT},     {"BUS", SIGBUS},   {"FPE", SIGFPE},
-     {"KILL", SIGKILL}, {"USR1", SIGUSR1},     {"SEGV", SIGSEGV}, {"USR2", SIGUSR2},
-     {"PIPE", SIGPIPE}, {"ALRM", SIGALRM},     {"TERM", SIGTERM}, {"STKFLT", SIGSTKFLT},
-     {"CHLD", SIGCHLD}, {"CONT", SIGCONT},     {"STOP", SIGSTOP}, {"TSTP", SIGTSTP},
-     {"TTIN", SIGTTIN}, {"TTOU", SIGTTOU},     {"URG", SIGURG},   {"XCPU", SIGXCPU},
-     {"XFSZ", SIGXFSZ}, {"VTALRM", SIGVTALRM}, {"PROF", SIGPROF}, {"WINCH", SIGWINCH},
-     {"IO", SIGIO},     {"PWR", SIGPWR},       {"SYS", SIGSYS}}};
-
-bool is_name(std::string_view name) {
-  const auto is_word = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-  };
-  return name.size() >= 2 && name.size() <= kMostName && is_word(name.front()) &&
-         std::all_of(name.begin(), name.end(),
-                     [&](char c) { return is_word(c) || c == '_' || c == '.' || c == '-'; });
-}
 
 std::string_view key_of(std::string_view variable) {
   return variable.substr(0, variable.find('='));
@@ -54,153 +26,15 @@ void put(std::vector<std::string>& env, const std::string& variable) {
   }
 }
 
-Status check_mounts(const containers::ContainerSpec& spec) {
-  std::set<std::string> targets;
-  for (const containers::Mount& mount : spec.mounts()) {
-    if (!mount.target().starts_with('/') || mount.target() == "/") {
-      return invalid_argument("invalid mount path: '" + mount.target() +
-                              "': it must be absolute, and not the root");
-    }
-    if (!targets.insert(mount.target()).second) {
-      return invalid_argument("Duplicate mount point: " + mount.target() + ": leave one out");
-    }
-    if (mount.type() == "tmpfs") continue;
-    if (mount.type() == "volume") {
-      SHOAL_TRY(check_volume_name(mount.source()));
-      continue;
-    }
-    if (mount.type() != "bind") {
-      return invalid_argument("mount type \"" + mount.type() +
-                              "\" is not known: bind, volume and tmpfs are");
-    }
-    if (!mount.source().starts_with('/')) {
-      return invalid_argument("invalid mount path: '" + mount.source() +
-                              "': the source of a bind must be absolute");
-    }
-  }
-  for (const std::string& target : spec.files()) {
-    if (targets.insert(target).second) continue;
-    return invalid_argument("a secret or config and a mount are both to be at " + target +
-                            ": leave one out, or give it another target");
-  }
-  return ok_status();
-}
-
-// By getrlimit(2).
-constexpr std::array kUlimits = {"core",    "cpu",      "data",   "fsize",      "locks",
-                                 "memlock", "msgqueue", "nice",   "nofile",     "nproc",
-                                 "rss",     "rtprio",   "rttime", "sigpending", "stack"};
-
-Status check_ulimits(const containers::ContainerSpec& spec) {
-  for (const containers::Ulimit& limit : spec.ulimits()) {
-    const bool known = std::any_of(kUlimits.begin(), kUlimits.end(),
-                                   [&](const char* name) { return limit.name() == name; });
-    if (!known) {
-      return invalid_argument("invalid ulimit type: " + limit.name().substr(0, 64) +
-                              ": nofile, nproc, memlock and the others of `man getrlimit`");
-    }
-    const auto soft = static_cast<uint64_t>(limit.soft());
-    if (soft <= static_cast<uint64_t>(limit.hard())) continue;
-    return invalid_argument("ulimit soft limit must be less than or equal to hard limit: " +
-                            std::to_string(limit.soft()) + " > " + std::to_string(limit.hard()));
-  }
-  return ok_status();
-}
-
-Status check_network(const containers::ContainerSpec& spec) {
-  const std::string& mode = spec.network_mode();
-  if (mode.empty()) return ok_status();
-  if (mode != "host" && mode != "none" && !mode.starts_with("container:")) {
-    return invalid_argument("network mode \"" + mode + "\" is not known");
-  }
-  if (!spec.networks().empty()) {
-    return invalid_argument("conflicting options: --network " + mode +
-                            " and another network: a container has either");
-  }
-  if (!mode.starts_with("container:")) {
-    SHOAL_TRY(first_names_of(spec));
-    return ok_status();
-  }
-  const common::NameSettings& names = spec.names();
-  if (names.servers_size() + names.search_size() + names.options_size() + names.hosts_size() > 0) {
-    return invalid_argument(
-        "conflicting options: --network " + mode +
-        " with --dns, --dns-search, --dns-option or added hosts: leave them out, "
-        "or mount a file at /etc/resolv.conf or /etc/hosts");
-  }
-  if (!spec.hostname().empty()) {
-    return invalid_argument(
-        "conflicting options: hostname and the network mode: the other container's is its own");
-  }
-  return ok_status();
-}
-
 }  // namespace
-
-Result<uint32_t> parse_signal(const std::string& text) {
-  uint32_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error == std::errc() && end == text.data() + text.size() && number > 0 &&
-      number <= kHighestSignal) {
-    return number;
-  }
-  std::string name = text;
-  std::transform(name.begin(), name.end(), name.begin(), [](char c) {
-    return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-  });
-  if (name.starts_with("SIG")) name = name.substr(3);
-  for (const auto& [known, signal] : kSignals) {
-    if (known == name) return static_cast<uint32_t>(signal);
-  }
-  for (uint32_t offset = 0; offset <= kHighestSignal - kFirstRealTime; ++offset) {
-    const std::string digits = std::to_string(offset);
-    if (name == (offset == 0 ? "RTMIN" : "RTMIN+" + digits)) return kFirstRealTime + offset;
-    if (name == (offset == 0 ? "RTMAX" : "RTMAX-" + digits)) return kHighestSignal - offset;
-  }
-  return invalid_argument("Invalid signal: " + text.substr(0, 32) +
-                          ": give a name such as TERM, or a number");
-}
-
-Status check_container_spec(const containers::ContainerSpec& spec) {
-  if (!spec.name().empty() && !is_name(spec.name())) {
-    return invalid_argument("Invalid container name (" + spec.name().substr(0, 64) +
-                            "), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed, 2 to 63 of them");
-  }
-  SHOAL_TRY(whole_image_name(spec.image()));
-  SHOAL_TRY(check_mounts(spec));
-  SHOAL_TRY(check_network(spec));
-  SHOAL_TRY(check_ulimits(spec));
-  if (!spec.stop_signal().empty()) SHOAL_TRY(parse_signal(spec.stop_signal()));
-  SHOAL_TRY(capabilities({spec.cap_add().begin(), spec.cap_add().end()},
-                         {spec.cap_drop().begin(), spec.cap_drop().end()}, spec.privileged()));
-  if (spec.auto_remove() && spec.restart().condition() != containers::RestartPolicy::NO) {
-    return invalid_argument("conflicting options: cannot specify both --restart and --rm");
-  }
-  const int64_t memory = spec.resources().memory();
-  if (memory != 0 && memory < kLeastMemory) {
-    return invalid_argument("Minimum memory limit allowed is 6MB");
-  }
-  if (spec.working_dir().empty() || spec.working_dir().starts_with('/')) return ok_status();
-  return invalid_argument("the working directory '" + spec.working_dir() +
-                          "' is invalid, it needs to be an absolute path");
-}
 
 Result<SpaceNames> first_names_of(const containers::ContainerSpec& spec) {
   SpaceNames out;
   out.hostname = spec.hostname();
   if (!out.hostname.empty()) out.hosts.push_back({*Ip::parse("127.0.1.1"), out.hostname});
   if (spec.network_mode().empty()) return out;
-  const common::NameSettings& said = spec.names();
   manager::Endpoint endpoint;
-  manager::NameSettings& names = endpoint.spec.names;
-  for (const std::string& text : said.servers()) {
-    const Ip server = SHOAL_TRY(Ip::parse(text));
-    names.servers.push_back(server);
-  }
-  names.search.assign(said.search().begin(), said.search().end());
-  names.options.assign(said.options().begin(), said.options().end());
-  names.hosts.assign(said.hosts().begin(), said.hosts().end());
-  SHOAL_TRY(check_names(names, true));
+  endpoint.spec.names = SHOAL_TRY(checked_names(spec.names()));
   add_names(out, endpoint, {});
   if (spec.network_mode() == "host") add_defaults(out, {{}, {}, {*Ip::parse("127.0.0.1")}});
   return out;

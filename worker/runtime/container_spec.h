@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "model/spec/container_rules.h"
 #include "proto/containers.pb.h"
 #include "worker/runtime/image_config.h"
 #include "worker/runtime/oci_spec.h"
@@ -15,9 +16,6 @@ namespace shoal::worker {
 
 // Labels that begin so are for containers of tasks alone: by them these are found.
 inline constexpr char kTaskLabels[] = "com.docker.swarm.";
-
-// kInvalidArgument: what is wrong, whatever the image.
-Status check_container_spec(const containers::ContainerSpec& spec);
 
 // What its files of names say while no network writes them: on "host" and "none" for good.
 // kInvalidArgument.
@@ -41,9 +39,6 @@ containers::Health health_of(const containers::ContainerSpec& spec, const ImageC
 // Adds what the spec leaves to its image: ports for -P, labels, the stop signal, the health check.
 void inherit(const ImageConfig& image, containers::ContainerSpec& spec);
 RestartPolicy policy_of(const containers::RestartPolicy& policy);
-
-// "KILL", "SIGKILL", "kill", "9". kInvalidArgument.
-Result<uint32_t> parse_signal(const std::string& text);
 
 // Why something did not start: what runc said, without the names of all who passed it on.
 Error start_error(const Error& error);

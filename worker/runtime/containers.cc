@@ -9,13 +9,13 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/system_ports.h"
+#include "model/container/image_name.h"
 #include "worker/runtime/accounts.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_names.h"
 #include "worker/runtime/container_record.h"
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/host_files.h"
-#include "worker/runtime/image_name.h"
 #include "worker/runtime/image_root.h"
 
 namespace shoal::worker {

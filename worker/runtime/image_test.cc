@@ -2,9 +2,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "model/container/image_name.h"
 #include "worker/runtime/accounts.h"
 #include "worker/runtime/image_config.h"
-#include "worker/runtime/image_name.h"
 
 namespace shoal::worker {
 namespace {

@@ -19,7 +19,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/unique_fd.h"
-#include "worker/runtime/image_name.h"
+#include "model/container/image_name.h"
 #include "worker/runtime/program.h"
 
 namespace shoal::worker {

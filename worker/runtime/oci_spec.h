@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/types/result.h"
+#include "model/container/capabilities.h"
 
 namespace shoal::worker {
 
@@ -80,15 +81,6 @@ struct OciContainer {
   std::string cpuset_cpus;
   uint64_t shm_bytes = 0;  // 0: 64 MiB
 };
-
-// Docker's own set, "all" for a privileged one, with what was added and dropped ("NET_ADMIN",
-// "CAP_NET_ADMIN", "ALL"; any case). kInvalidArgument for what is none.
-Result<std::vector<std::string>> capabilities(const std::vector<std::string>& add,
-                                              const std::vector<std::string>& drop,
-                                              bool privileged);
-
-// Those of them that the host has to give: `bounding` has a bit for each, by the kernel's numbers.
-std::vector<std::string> available_capabilities(std::vector<std::string> wanted, uint64_t bounding);
 
 std::string render_oci_spec(const OciContainer& container);  // JSON
 std::string render_oci_process(const OciProcess& process);   // its "process" alone

@@ -20,7 +20,6 @@
 namespace shoal::worker {
 namespace {
 
-constexpr size_t kMostName = 255;
 constexpr std::chrono::minutes kCopyTime{10};
 
 std::error_code clear(const std::string& directory) {
@@ -67,21 +66,6 @@ Status move_into(const std::string& from, const std::string& to, const std::stop
 }
 
 }  // namespace
-
-Status check_volume_name(const std::string& name) {
-  const auto is_word = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-  };
-  const bool good = name.size() >= 2 && name.size() <= kMostName && is_word(name.front()) &&
-                    std::all_of(name.begin(), name.end(), [&](char c) {
-                      return is_word(c) || c == '_' || c == '.' || c == '-';
-                    });
-  if (good) return ok_status();
-  return invalid_argument("\"" + name.substr(0, 64) +
-                          "\" includes invalid characters for a local volume name, only "
-                          "\"[a-zA-Z0-9][a-zA-Z0-9_.-]\" are allowed, at least two of them. If you "
-                          "intended to pass a host directory, use absolute path");
-}
 
 Result<containers::Volume> Volumes::make(const std::string& name,
                                          const std::map<std::string, std::string>& labels) {

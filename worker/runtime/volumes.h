@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/types/result.h"
+#include "model/spec/container_rules.h"
 #include "proto/containerd.pb.h"
 #include "proto/containers.pb.h"
 
@@ -45,8 +46,5 @@ class Volumes {
  private:
   const std::string directory_;
 };
-
-// Letters, digits, "_", "." and "-", the first a letter or digit.
-Status check_volume_name(const std::string& name);
 
 }  // namespace shoal::worker

@@ -3,8 +3,8 @@
 #include <chrono>
 #include <sstream>
 
+#include "model/container/placeholders.h"
 #include "model/port.h"
-#include "worker/tasks/placeholders.h"
 
 namespace shoal::worker {
 namespace {

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "worker/tasks/placeholders.h"
+#include "model/container/placeholders.h"
 
 namespace shoal::worker {
 namespace {

@@ -16,37 +16,16 @@
 #include <vector>
 
 #include "base/types/result.h"
+#include "model/container/name_rules.h"
 #include "model/objects.h"
 #include "worker/dns/policy/space_settings.h"
 
 namespace shoal::worker {
 
-struct LinkSpec {
-  std::string endpoint;
-  std::string alias;  // the endpoint's name when none is given
-
-  friend bool operator==(const LinkSpec&, const LinkSpec&) = default;
-};
-// kInvalidArgument, with a sentence that repeats what was said; as those below.
-Result<LinkSpec> parse_link(std::string_view text);
-
-struct HostSpec {
-  std::string name;
-  std::optional<Ip> ip;  // none: host-gateway
-
-  friend bool operator==(const HostSpec&, const HostSpec&) = default;
-};
-Result<HostSpec> parse_host(std::string_view text);
-
-// Of each list. Three servers are asked and six search domains are read by anybody.
-inline constexpr size_t kMostNameSettings = 64;
-
 // Whether this host has addresses on it, at which its endpoints reach the host.
 bool has_host(const manager::Network& network);
 
-// `host_known`: "host-gateway" means something on the endpoint's network (has_host()) or anywhere
-// (NameDefaults).
-Status check_names(const manager::NameSettings& names, bool host_known);
+using shoal::check_names;
 
 struct HostsLine {
   Ip ip;

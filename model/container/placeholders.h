@@ -8,7 +8,7 @@
 
 #include "base/types/result.h"
 
-namespace shoal::worker {
+namespace shoal {
 
 // By name, without the dot: "Task.Slot".
 using Placeholders = std::map<std::string, std::string>;
@@ -16,4 +16,4 @@ using Placeholders = std::map<std::string, std::string>;
 // kInvalidArgument when one is not known, naming those that are.
 Result<std::string> fill_placeholders(std::string_view text, const Placeholders& values);
 
-}  // namespace shoal::worker
+}  // namespace shoal

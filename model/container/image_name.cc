@@ -1,10 +1,10 @@
-#include "worker/runtime/image_name.h"
+#include "model/container/image_name.h"
 
 #include <algorithm>
 
 #include "base/types/ip.h"
 
-namespace shoal::worker {
+namespace shoal {
 namespace {
 
 constexpr std::string_view kHub = "docker.io/";
@@ -106,4 +106,4 @@ bool is_of_local_registry(std::string_view whole) {
   return address.ok() ? address->is_loopback() : host == "localhost";
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal

@@ -1,6 +1,6 @@
-#include "worker/tasks/placeholders.h"
+#include "model/container/placeholders.h"
 
-namespace shoal::worker {
+namespace shoal {
 namespace {
 
 constexpr size_t kMostQuoted = 64;
@@ -38,4 +38,4 @@ Result<std::string> fill_placeholders(std::string_view text, const Placeholders&
   }
 }
 
-}  // namespace shoal::worker
+}  // namespace shoal

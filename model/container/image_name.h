@@ -6,7 +6,7 @@
 
 #include "base/types/result.h"
 
-namespace shoal::worker {
+namespace shoal {
 
 // The whole name, as containerd keeps it. kInvalidArgument, as Docker refuses it.
 Result<std::string> whole_image_name(std::string_view text);
@@ -15,4 +15,4 @@ std::string short_image_name(std::string_view whole);
 // Whether the registry of that whole name is this host: "localhost", or a loopback address.
 bool is_of_local_registry(std::string_view whole);
 
-}  // namespace shoal::worker
+}  // namespace shoal

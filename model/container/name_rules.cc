@@ -1,0 +1,128 @@
+#include "model/container/name_rules.h"
+
+#include <algorithm>
+
+#include "model/quote.h"
+
+namespace shoal {
+namespace {
+
+constexpr std::string_view kHostGateway = "host-gateway";
+constexpr size_t kMostHostname = 63;  // the kernel's is 64, with its end
+constexpr size_t kMostOption = 64;
+constexpr size_t kMaxDnsLabel = 63;  // RFC 1035, section 2.3.4
+constexpr size_t kMaxDnsName = 253;  // as text, without the final dot
+
+bool is_name_char(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
+         c == '-' || c == '.';
+}
+
+template <typename List>
+Status check_count(const char* what, const List& list) {
+  if (list.size() <= kMostNameSettings) return ok_status();
+  return invalid_argument(std::to_string(list.size()) + " " + what + " are too many: at most " +
+                          std::to_string(kMostNameSettings) + " are possible");
+}
+
+}  // namespace
+
+bool is_host_name(std::string_view text) {
+  if (text.ends_with('.')) text.remove_suffix(1);
+  if (text.size() > kMaxDnsName || text.starts_with('-')) return false;
+  for (size_t start = 0; start <= text.size();) {
+    const size_t end = std::min(text.find('.', start), text.size());
+    if (end == start || end - start > kMaxDnsLabel) return false;
+    start = end + 1;
+  }
+  return std::all_of(text.begin(), text.end(), is_name_char);
+}
+
+Status check_server(const Ip& ip) {
+  if (ip == Ip::v4(0x7f00000b)) {
+    return invalid_argument(
+        "DNS server 127.0.0.11 is the resolver that would ask it: name another, or none to ask the "
+        "host's");
+  }
+  if (!ip.is_unspecified() && !ip.is_multicast()) return ok_status();
+  return invalid_argument("DNS server " + ip.str() + " is no address of one host");
+}
+
+Status check_search(const std::string& domain) {
+  if (domain == "." || is_host_name(domain)) return ok_status();
+  return invalid_argument("search domain " + quote_input(domain) +
+                          " is not possible: letters, digits, \"_\" and \"-\" in parts separated "
+                          "by dots; \".\" for none at all");
+}
+
+Status check_option(const std::string& option) {
+  const bool good =
+      !option.empty() && option.size() <= kMostOption &&
+      std::all_of(option.begin(), option.end(), [](char c) { return is_name_char(c) || c == ':'; });
+  if (good) return ok_status();
+  return invalid_argument(
+      "DNS option " + quote_input(option) +
+      " is not possible: a word of resolv.conf(5), as \"ndots:1\" or \"rotate\"");
+}
+
+Result<LinkSpec> parse_link(std::string_view text) {
+  const size_t colon = text.find(':');
+  const std::string_view endpoint = text.substr(0, colon);
+  const std::string_view alias =
+      colon == std::string_view::npos ? endpoint : text.substr(colon + 1);
+  if (is_host_name(endpoint) && is_host_name(alias)) {
+    return LinkSpec{std::string(endpoint), std::string(alias)};
+  }
+  return invalid_argument(
+      "link " + quote_input(text) +
+      " is not possible: ENDPOINT or ENDPOINT:ALIAS is expected, as \"db:sql\"");
+}
+
+Result<HostSpec> parse_host(std::string_view text) {
+  const size_t equals = text.find('=');
+  const size_t end = equals == std::string_view::npos ? text.find(':') : equals;
+  const Error wrong = invalid_argument(
+      "host " + quote_input(text) +
+      " is not possible: NAME:ADDRESS is expected, as \"db:10.0.0.9\", \"db:fd00::9\" or "
+      "\"db:host-gateway\"");
+  if (end == std::string_view::npos || !is_host_name(text.substr(0, end))) return wrong;
+  HostSpec host{std::string(text.substr(0, end)), std::nullopt};
+  std::string_view address = text.substr(end + 1);
+  if (address == kHostGateway) return host;
+  if (address.starts_with('[') && address.ends_with(']')) {
+    address = address.substr(1, address.size() - 2);
+  }
+  const Result<Ip> ip = Ip::parse(address);
+  if (!ip) return wrong;
+  host.ip = *ip;
+  return host;
+}
+
+Status check_names(const manager::NameSettings& names, bool host_known) {
+  SHOAL_TRY(check_count("links", names.links));
+  SHOAL_TRY(check_count("DNS servers", names.servers));
+  SHOAL_TRY(check_count("search domains", names.search));
+  SHOAL_TRY(check_count("DNS options", names.options));
+  SHOAL_TRY(check_count("hosts", names.hosts));
+  const std::string& hostname = names.hostname;
+  if (!hostname.empty() && (hostname.size() > kMostHostname || !is_host_name(hostname))) {
+    return invalid_argument("hostname " + quote_input(hostname) +
+                            " is not possible: 1 to 63 letters, digits, \"_\", \"-\" and dots");
+  }
+  for (const std::string& link : names.links) SHOAL_TRY(parse_link(link));
+  for (const Ip& server : names.servers) SHOAL_TRY(check_server(server));
+  for (const std::string& domain : names.search) SHOAL_TRY(check_search(domain));
+  for (const std::string& option : names.options) SHOAL_TRY(check_option(option));
+  for (const std::string& text : names.hosts) {
+    const HostSpec host = SHOAL_TRY(parse_host(text));
+    if (!host.ip && !host_known) {
+      return invalid_argument("host " + quote_input(text) +
+                              ": this host has no address on that network: attach the namespace to "
+                              "a bridge too, and say it there; or say host-gateway-ips in the "
+                              "configuration file");
+    }
+  }
+  return ok_status();
+}
+
+}  // namespace shoal
