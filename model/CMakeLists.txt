@@ -18,8 +18,8 @@ shoal_library(model_rules PURE
 shoal_library(model_wire SHELL
   SOURCES wire/common_wire.cc wire/network_wire.cc wire/node_wire.cc wire/service_wire.cc
   DEPS model proto_common proto_services)
-shoal_library(model_spec SHELL SOURCES spec/container_rules.cc spec/service_defaults.cc
-  DEPS model_container model_wire proto_containers_messages)
+shoal_library(model_spec SHELL SOURCES spec/container_rules.cc spec/service_defaults.cc spec/task_spec.cc
+  DEPS model_port model_container model_wire proto_containers_messages)
 shoal_library(model_service_messages SHELL SOURCES wire/service_messages.cc
   DEPS model_wire model proto_dispatch)
 
@@ -27,3 +27,4 @@ shoal_test(model_test
   SOURCES ipam/interval_set_test.cc ipam/subnet_index_test.cc rules/rules_test.cc
   ALONE ipam/address_space_test.cc ipam/subnet_plan_test.cc
   DEPS model_ipam model_rules)
+shoal_test(model_spec_test SOURCES spec/task_spec_test.cc DEPS model_spec)

@@ -366,13 +366,6 @@ Status apply_flags(const ServiceFlags& flags, services::ServiceSpec& spec) {
   SHOAL_TRY(change_container(flags, container));
   SHOAL_TRY(
       change_networks(flags.networks, *task.mutable_networks(), *container.mutable_network_mode()));
-  const bool everywhere =
-      std::any_of(spec.ports().begin(), spec.ports().end(),
-                  [](const auto& port) { return port.mode() == services::INGRESS; });
-  if (!container.network_mode().empty() && everywhere) {
-    return invalid_argument("a port on all nodes leads to a network, and the tasks are on " +
-                            container.network_mode() + ": leave the port out, or the network");
-  }
   // Who made it may have said nothing of what is empty: that alone is no change.
   containers::ContainerSpec same = SHOAL_TRY(container_of(task));
   SHOAL_TRY(change_container(ServiceFlags(), same));

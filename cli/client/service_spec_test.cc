@@ -200,8 +200,6 @@ TEST(ServiceSpecFlags, TheNodesOwnNetworkStandsAlone) {
   EXPECT_EQ(container_of(made(flags).task())->network_mode(), "host");
   flags.ports.add = {"published=80,target=80,mode=host"};
   EXPECT_EQ(refusal(flags), "");
-  flags.ports.add = {"80:80"};
-  EXPECT_THAT(refusal(flags), HasSubstr("leave the port out"));
   flags.ports.add.clear();
   flags.networks.add.emplace_back("shop");
   EXPECT_THAT(refusal(flags), HasSubstr("network host excludes other networks"));

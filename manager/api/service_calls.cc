@@ -1,9 +1,12 @@
 // Services: made, changed, removed and looked at; see cluster_api.h.
+#include <algorithm>
+
 #include "manager/api/cluster_api.h"
 #include "manager/api/listed_task.h"
 #include "manager/control/files.h"
 #include "manager/control/services.h"
 #include "model/spec/service_defaults.h"
+#include "model/spec/task_spec.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/service_wire.h"
 #include "proto/control.pb.h"
@@ -26,6 +29,31 @@ Result<ServiceSpec> spec_of(const Store& store, services::ServiceSpec asked) {
     use.set_target(control::target_of(*file, use.target()));
   }
   return wire::from_wire(asked);
+}
+
+// Refuses a spec whose tasks every node would reject.
+Status check_runnable(const Store& store, const ServiceSpec& spec) {
+  SHOAL_TRY(check_tasks_can_run(spec));
+  const auto is_host_port = [](const ServicePort& port) { return port.mode == PublishMode::kHost; };
+  const auto is_internal = [&store](const NetworkUse& use) {
+    const Network* network = store.network(use.network);
+    return network != nullptr && network->spec.internal;
+  };
+  // An ingress port attaches the tasks to the ingress network, which is never internal.
+  const bool unreachable = !spec.ports.empty() && std::ranges::all_of(spec.ports, is_host_port) &&
+                           !spec.task.networks.empty() &&
+                           std::ranges::all_of(spec.task.networks, is_internal);
+  if (!unreachable) return ok_status();
+  return invalid_argument(
+      "cannot publish a port with mode=host, because all networks of the service are internal: "
+      "remove --publish or add another network");
+}
+
+// An older version may have stored a service that cannot run. An update that leaves the tasks of
+// such a service unchanged, such as scaling it to zero, is still accepted.
+Status check_runnable_update(const Store& store, const Service& stored, const ServiceSpec& spec) {
+  if (spec.task == stored.spec.task && !check_runnable(store, stored.spec)) return ok_status();
+  return check_runnable(store, spec);
 }
 
 shoal::control::ServiceState to_wire(const control::ServiceView& view) {
@@ -79,7 +107,12 @@ void ClusterApi::create_service(const CallPtr& call, const LeaderCalls::Call& no
   const auto build = [this, call, request]() -> Result<Command> {
     const auto& asked = request_of<shoal::control::CreateServiceRequest>(*call).spec();
     ServiceSpec spec = SHOAL_TRY(spec_of(replica_.store(), asked));
-    return control::create_service_once(replica_.store(), request, std::move(spec), draw());
+    Command command =
+        SHOAL_TRY(control::create_service_once(replica_.store(), request, std::move(spec), draw()));
+    // A retry of a request that was already applied has a spec without a generated name.
+    const ServiceSpec& proposed = std::get<CreateService>(command.operation).spec;
+    if (!proposed.name.empty()) SHOAL_TRY(check_runnable(replica_.store(), proposed));
+    return command;
   };
   const auto answer = [call, done](const Result<Answer>& made) {
     if (!made) return done(made.error());
@@ -102,7 +135,13 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
     const auto& asked = request_of<shoal::control::UpdateServiceRequest>(*call);
     control::ServiceChange wanted{asked.service(), asked.spec_version(), {}};
     if (!asked.rollback()) wanted.spec = SHOAL_TRY(spec_of(replica_.store(), asked.spec()));
-    return control::update_service_once(replica_.store(), request, std::move(wanted), draw());
+    const Store& store = replica_.store();
+    Command command = SHOAL_TRY(control::update_service_once(store, request, wanted, draw()));
+    if (wanted.spec) {
+      const Service* stored = SHOAL_TRY(store.find_service(wanted.service));
+      SHOAL_TRY(check_runnable_update(store, *stored, *wanted.spec));
+    }
+    return command;
   };
   const auto answer = [call, done](const Result<Answer>& changed) {
     if (!changed) return done(changed.error());

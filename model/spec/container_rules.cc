@@ -9,10 +9,13 @@
 #include "model/container/capabilities.h"
 #include "model/container/image_name.h"
 #include "model/container/name_rules.h"
+#include "model/port.h"
+#include "model/quote.h"
 
 namespace shoal {
 namespace {
 
+constexpr int64_t kMinNanoCpus = 10'000'000;  // The kernel refuses a quota below 1 ms in 100 ms.
 constexpr size_t kMostVolumeName = 255;
 constexpr size_t kMostName = 63;           // it is a name on networks, too
 constexpr int64_t kLeastMemory = 6 << 20;  // Docker's: less does not start
@@ -119,6 +122,58 @@ Status check_network(const containers::ContainerSpec& spec) {
   return ok_status();
 }
 
+// An attach would refuse these settings, but only when the container starts.
+Status check_attachments(const containers::ContainerSpec& spec) {
+  if (!spec.network_mode().empty()) return ok_status();
+  manager::NameSettings names = SHOAL_TRY(checked_names(spec.names()));
+  names.hostname = spec.hostname();
+  SHOAL_TRY(check_names(names, true));
+  for (const containers::Attachment& attachment : spec.networks()) {
+    SHOAL_TRY(checked_names(attachment.spec().names()));
+    for (const std::string& port : attachment.spec().ports()) SHOAL_TRY(parse_port_spec(port));
+  }
+  return ok_status();
+}
+
+// The OCI runtime sets only the kernel parameters of namespaces that the container owns.
+Status check_sysctls(const containers::ContainerSpec& spec) {
+  constexpr std::array<std::string_view, 9> kNamespaced = {
+      "kernel.domainname", "kernel.msgmax", "kernel.msgmnb", "kernel.msgmni",         "kernel.sem",
+      "kernel.shmall",     "kernel.shmmax", "kernel.shmmni", "kernel.shm_rmid_forced"};
+  for (const auto& sysctl : spec.sysctls()) {
+    std::string key = sysctl.first;
+    std::ranges::replace(key, '/', '.');
+    const bool network = key.starts_with("net.");
+    if (network && spec.network_mode() == "host") {
+      return invalid_argument("cannot set sysctl " + quote_input(key) +
+                              " with --network host: remove --sysctl or use another network");
+    }
+    if (network || key.starts_with("fs.mqueue.") || std::ranges::count(kNamespaced, key) != 0) {
+      continue;
+    }
+    return invalid_argument("sysctl " + quote_input(key) +
+                            " is not allowed: a container can set net.*, fs.mqueue.*, kernel.msg*, "
+                            "kernel.sem, kernel.shm* and kernel.domainname");
+  }
+  return ok_status();
+}
+
+Status check_process(const containers::ContainerSpec& spec) {
+  if (spec.no_entrypoint() && spec.entrypoint().empty() && spec.command().empty()) {
+    return invalid_argument(
+        "No command specified: with an empty entrypoint, give a command after the image name");
+  }
+  for (const std::string& variable : spec.env()) {
+    if (!variable.starts_with('=') && variable.find('\0') == variable.npos) continue;
+    return invalid_argument("invalid environment variable " +
+                            quote_input(variable.substr(0, variable.find('=') + 1)) +
+                            ": expected KEY=VALUE without null bytes");
+  }
+  const int64_t cpus = spec.resources().nano_cpus();
+  if (cpus <= 0 || cpus >= kMinNanoCpus) return ok_status();
+  return invalid_argument("the CPU limit is too low: the minimum is 0.01 CPUs");
+}
+
 }  // namespace
 
 Result<uint32_t> parse_signal(const std::string& text) {
@@ -181,6 +236,9 @@ Status check_container_spec(const containers::ContainerSpec& spec) {
   SHOAL_TRY(whole_image_name(spec.image()));
   SHOAL_TRY(check_mounts(spec));
   SHOAL_TRY(check_network(spec));
+  SHOAL_TRY(check_attachments(spec));
+  SHOAL_TRY(check_sysctls(spec));
+  SHOAL_TRY(check_process(spec));
   SHOAL_TRY(check_ulimits(spec));
   if (!spec.stop_signal().empty()) SHOAL_TRY(parse_signal(spec.stop_signal()));
   SHOAL_TRY(capabilities({spec.cap_add().begin(), spec.cap_add().end()},

@@ -3,29 +3,13 @@
 #include <chrono>
 #include <sstream>
 
-#include "model/container/placeholders.h"
 #include "model/port.h"
+#include "model/spec/task_spec.h"
 
 namespace shoal::worker {
 namespace {
 
 constexpr char kDefaultNetwork[] = "bridge";
-
-Placeholders placeholders_of(const AssignedTask& task, const std::string& name,
-                             const TaskPlace& place) {
-  const uint32_t slot = task.task.slot;
-  Placeholders out = {
-      {"Service.ID", task.task.service_id.str()},
-      {"Service.Name", task.service_name},
-      {"Task.ID", task.task.id.str()},
-      {"Task.Name", name},
-      {"Task.Slot", slot != 0 ? std::to_string(slot) : place.node.str()},
-      {"Node.ID", place.node.str()},
-      {"Node.Hostname", place.hostname},
-  };
-  for (const auto& [key, value] : task.service_labels) out["Service.Labels." + key] = value;
-  return out;
-}
 
 // In the order of the service's networks; the ingress network, which it does not name, is last.
 std::vector<const manager::Endpoint*> endpoints_of(const AssignedTask& task,
@@ -45,14 +29,8 @@ std::vector<const manager::Endpoint*> endpoints_of(const AssignedTask& task,
   return out;
 }
 
-Status fill(std::string* text, const Placeholders& values) {
-  *text = SHOAL_TRY(fill_placeholders(*text, values));
-  return ok_status();
-}
-
 void add_networks(containers::ContainerSpec& spec, const AssignedTask& task,
                   const Catalogue& catalogue) {
-  spec.clear_networks();
   if (!spec.network_mode().empty()) return;
   containers::Attachment* outward = nullptr;  // that ports are published by
   for (const manager::Endpoint* endpoint : endpoints_of(task, catalogue)) {
@@ -102,37 +80,15 @@ std::string why_unready(const containers::Health& health, uint32_t failures) {
 Result<containers::ContainerSpec> container_of_task(const AssignedTask& task,
                                                     const Catalogue& catalogue,
                                                     const TaskPlace& place) {
-  containers::ContainerSpec spec;
-  if (!spec.ParseFromString(task.spec.container)) {
-    return invalid_argument("what the service wants to run cannot be read: update this node");
-  }
-  manager::Service service;
-  service.spec.name = task.service_name;
-  const std::string name = manager::name_of(service, task.task);
-  const Placeholders values = placeholders_of(task, name, place);
-  spec.set_name(name);
-  spec.set_image(task.spec.image);
-  SHOAL_TRY(fill(spec.mutable_hostname(), values));
-  for (std::string& variable : *spec.mutable_env()) SHOAL_TRY(fill(&variable, values));
-  for (containers::Mount& mount : *spec.mutable_mounts()) {
-    SHOAL_TRY(fill(mount.mutable_source(), values));
-    SHOAL_TRY(fill(mount.mutable_target(), values));
-  }
+  containers::ContainerSpec spec = SHOAL_TRY(expand_task_spec(
+      task.spec, {task.task, task.service_name, task.service_labels, place.node, place.hostname}));
   auto& labels = *spec.mutable_labels();
   labels[kTaskLabel] = task.task.id.str();
-  labels["com.docker.swarm.task.name"] = name;
+  labels["com.docker.swarm.task.name"] = spec.name();
   labels["com.docker.swarm.service.id"] = task.task.service_id.str();
   labels["com.docker.swarm.service.name"] = task.service_name;
   labels["com.docker.swarm.node.id"] = place.node.str();
-  // The managers start another task in its place; until then its log is there.
-  spec.clear_restart();
-  spec.clear_auto_remove();
-  spec.clear_interactive();
-  spec.clear_open_stdin();
-  spec.clear_publish_all();
   add_networks(spec, task, catalogue);
-  spec.clear_files();
-  for (const manager::FileUse& use : task.spec.files) spec.add_files(use.target);
   return spec;
 }
 

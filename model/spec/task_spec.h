@@ -1,0 +1,30 @@
+// Turns the task template of a service into the spec of one task's container. A worker runs the
+// result. The leader validates the result for a sample task before it accepts the service.
+#pragma once
+
+#include <string>
+
+#include "base/types/result.h"
+#include "model/services.h"
+#include "proto/containers.pb.h"
+
+namespace shoal {
+
+// The values that templates such as {{.Task.Slot}} refer to.
+struct TaskContext {
+  const manager::Task& task;
+  const std::string& service_name;
+  const manager::Labels& service_labels;
+  const NodeId& node;
+  const std::string& hostname;
+};
+
+// Returns the container without networks. Returns kInvalidArgument for an invalid template.
+Result<containers::ContainerSpec> expand_task_spec(const manager::TaskSpec& task,
+                                                   const TaskContext& context);
+
+// Returns kInvalidArgument if every node would reject the tasks of `spec`. Raft's apply must not
+// call this function, because older versions have committed specs that fail the check.
+Status check_tasks_can_run(const manager::ServiceSpec& spec);
+
+}  // namespace shoal

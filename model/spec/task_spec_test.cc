@@ -1,0 +1,81 @@
+#include "model/spec/task_spec.h"
+
+#include <gmock/gmock.h>
+#include <google/protobuf/text_format.h>
+#include <gtest/gtest.h>
+
+namespace shoal {
+namespace {
+
+using testing::HasSubstr;
+
+// `container` is a ContainerSpec in protobuf's text format.
+manager::ServiceSpec service_with(const std::string& container) {
+  containers::ContainerSpec parsed;
+  EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(container, &parsed)) << container;
+  manager::ServiceSpec spec;
+  spec.name = "web";
+  spec.labels = {{"tier", "front"}};
+  spec.task.image = "busybox";
+  spec.task.container = parsed.SerializeAsString();
+  return spec;
+}
+
+std::string error_of(const manager::ServiceSpec& spec) {
+  const Status status = check_tasks_can_run(spec);
+  return status.ok() ? "" : status.error().message;
+}
+
+TEST(TaskSpec, AContainerThatNoNodeCanRunIsRefused) {
+  const std::vector<std::pair<std::string, std::string>> cases = {
+      {"stop_signal: 'BOGUS'", "Invalid signal: BOGUS"},
+      {"cap_add: 'FLY'", "no capability"},
+      {"working_dir: 'srv'", "absolute path"},
+      {"ulimits { name: 'files' }", "invalid ulimit type"},
+      {"resources { memory: 1024 }", "6MB"},
+      {"resources { nano_cpus: 1024 }", "0.01 CPUs"},
+      {"mounts { type: 'bind' source: 'data' target: '/d' }", "must be absolute"},
+      {"mounts { type: 'volume' source: '{{.Task.Slot}}/x' target: '/d' }", "volume name"},
+      {"env: 'A={{.Nope}}'", "is not known"},
+      {"env: 'A={{.Service.Labels.nope}}'", "is not known"},
+      {"env: '=1'", "invalid environment variable"},
+      {"hostname: 'a b'", "hostname"},
+      {"hostname: '{{.Task.ID}}{{.Task.ID}}{{.Task.ID}}'", "hostname"},
+      {"names { servers: 'resolver' }", "resolver"},
+      {"names { search: 'a..b' }", "search domain"},
+      {"names { hosts: 'db' }", "NAME:ADDRESS"},
+      {"sysctls { key: 'vm.swappiness' value: '1' }", "is not allowed"},
+      {"network_mode: 'host' sysctls { key: 'net.core.somaxconn' value: '1' }", "--network host"},
+      {"no_entrypoint: true", "No command specified"}};
+  for (const auto& [container, words] : cases) {
+    EXPECT_THAT(error_of(service_with(container)), HasSubstr(words)) << container;
+  }
+  manager::ServiceSpec spec = service_with("");
+  spec.task.image = "Busybox";
+  EXPECT_THAT(error_of(spec), HasSubstr("invalid reference format"));
+  spec.task.container = "\xff";
+  EXPECT_THAT(error_of(spec), HasSubstr("not a valid ContainerSpec"));
+}
+
+TEST(TaskSpec, TemplatesAndSettingsThatDependOnTheNodeAreAccepted) {
+  for (const char* container :
+       {"", "hostname: '{{.Task.Name}}'", "env: 'A={{.Service.Labels.tier}}'",
+        "mounts { type: 'volume' source: '{{.Node.Hostname}}' target: '/{{.Task.Slot}}' }",
+        "mounts { type: 'bind' source: '/not/here' target: '/d' }",
+        "names { hosts: 'db:host-gateway' }", "sysctls { key: 'net/core/somaxconn' value: '1' }"}) {
+    EXPECT_EQ(error_of(service_with(container)), "") << container;
+  }
+}
+
+TEST(TaskSpec, TheHostNetworkExcludesIngressPortsAndOtherNetworks) {
+  manager::ServiceSpec spec = service_with("network_mode: 'host'");
+  spec.ports = {{80, 80}};
+  EXPECT_THAT(error_of(spec), HasSubstr("cannot publish an ingress port with --network host"));
+  spec.ports[0].mode = manager::PublishMode::kHost;
+  EXPECT_EQ(error_of(spec), "");
+  spec.task.networks.emplace_back();
+  EXPECT_THAT(error_of(spec), HasSubstr("excludes other networks"));
+}
+
+}  // namespace
+}  // namespace shoal
