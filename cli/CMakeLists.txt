@@ -1,8 +1,9 @@
 shoal_library(cli_render PURE SOURCES render/render.cc DEPS api_value)
-shoal_library(cli_flags SHELL SOURCES commands/option_values.cc commands/mount_flags.cc
+shoal_library(cli_flags SHELL SOURCES commands/option_values.cc commands/mount_flags.cc commands/duration.cc
+          commands/container_values.cc commands/container_flags.cc
   DEPS base_types proto_containers_messages)
 # Not PURE: CLI11, which it is made of, can read files and the environment (we never ask it to).
-shoal_library(cli_commands SHELL SOURCES commands/parse.cc commands/completion.cc commands/duration.cc
+shoal_library(cli_commands SHELL SOURCES commands/parse.cc commands/completion.cc
           commands/endpoint_flags.cc commands/until.cc
           commands/container_parse.cc
   ALONE commands/service_parse.cc commands/volume_parse.cc commands/file_parse.cc DEPS cli_flags base_types)

@@ -6,6 +6,7 @@
 #include "api/view/container_view.h"
 #include "cli/commands/mount_flags.h"
 #include "cli/commands/option_values.h"
+#include "cli/commands/test_flags.h"
 
 namespace shoal::cli {
 namespace {
@@ -49,10 +50,8 @@ TEST(ContainerSpecFlags, TheFirstNetworkHasThePortsAndTheAddress) {
 }
 
 TEST(ContainerSpecFlags, MountsInEachOfTheirForms) {
-  RunFlags run = flags();
-  run.volumes = {"/a:/b:ro"};
-  run.mounts = {"type=bind,src=/c,dst=/d,readonly"};
-  run.tmpfs = {"/e:size=1m"};
+  const RunFlags run = run_flags(
+      {"-v", "/a:/b:ro", "--mount", "type=bind,src=/c,dst=/d,readonly", "--tmpfs", "/e:size=1m"});
   const auto spec = *container_spec(run);
   ASSERT_EQ(spec.mounts_size(), 3);
   EXPECT_TRUE(spec.mounts(0).read_only() && spec.mounts(0).make_source());
@@ -61,9 +60,8 @@ TEST(ContainerSpecFlags, MountsInEachOfTheirForms) {
 }
 
 TEST(ContainerSpecFlags, WhatIsNoPathIsAVolume) {
-  RunFlags run = flags();
-  run.volumes = {"data:/b:nocopy", "./data:/c"};
-  run.mounts = {"source=data,target=/d,volume-nocopy"};
+  const RunFlags run = run_flags({"-v", "data:/b:nocopy", "-v", "./data:/c", "--mount",
+                                  "source=data,target=/d,volume-nocopy"});
   const auto spec = *container_spec(run);
   EXPECT_EQ(spec.mounts(0).type(), "volume");
   EXPECT_TRUE(spec.mounts(0).no_copy() && !spec.mounts(0).make_source());
@@ -116,22 +114,34 @@ TEST(ContainerSpecFlags, AnUlimitIsOneNumberOrTwo) {
   }
 }
 
+TEST(ContainerSpecFlags, DnsSettingsGoToTheFirstEndpointIfThereIsOne) {
+  const auto spec = *container_spec(run_flags({"--dns", "192.0.2.53", "--link", "db"}));
+  EXPECT_THAT(spec.networks(0).spec().names().servers(), ElementsAre("192.0.2.53"));
+  EXPECT_THAT(spec.networks(0).spec().names().links(), ElementsAre("db"));
+  const auto host = *container_spec(run_flags({"--dns", "192.0.2.53", "--network", "host"}));
+  EXPECT_THAT(host.names().servers(), ElementsAre("192.0.2.53"));
+}
+
+TEST(ContainerSpecFlags, TheLastValueOfASwitchCounts) {
+  EXPECT_TRUE(container_spec(run_flags({"--read-only=False", "--read-only"}))->read_only());
+  EXPECT_TRUE(container_spec(run_flags({"--read-only=yes"}))->read_only());
+  EXPECT_FALSE(container_spec(run_flags({"--privileged", "--privileged=F"}))->privileged());
+  EXPECT_THAT(refusal(run_flags({"--no-healthcheck", "--health-retries", "2"})),
+              HasSubstr("conflicts"));
+}
+
 TEST(ContainerSpecFlags, WhatCannotBeReadIsSaid) {
-  RunFlags run = flags();
-  run.volumes = {"/a"};
+  RunFlags run = run_flags({"-v", "/a"});
   EXPECT_THAT(refusal(run), HasSubstr("invalid volume specification"));
-  run = flags();
-  run.restart = "sometimes";
+  run = run_flags({"--restart", "sometimes"});
   EXPECT_THAT(refusal(run), HasSubstr("unknown policy 'sometimes'"));
-  run = flags();
-  run.restart = "on-failure:x";
+  run = run_flags({"--restart", "on-failure:x"});
   EXPECT_THAT(refusal(run), HasSubstr("must be an integer"));
   run = flags();
   run.networks = {"host"};
   run.ports = {"80"};
   EXPECT_THAT(refusal(run), HasSubstr("conflicting options"));
-  run = flags();
-  run.cpus = "0";
+  run = run_flags({"--cpus", "0"});
   EXPECT_THAT(refusal(run), HasSubstr("--cpus"));
 }
 

@@ -4,13 +4,10 @@
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 
 #include <algorithm>
-#include <cctype>
 #include <functional>
 
-#include "cli/client/container_spec.h"
 #include "cli/client/file_uses.h"
 #include "cli/commands/duration.h"
-#include "cli/commands/mount_flags.h"
 #include "cli/commands/option_values.h"
 #include "model/spec/service_defaults.h"
 
@@ -19,8 +16,6 @@ namespace {
 
 using Texts = google::protobuf::RepeatedPtrField<std::string>;
 using Networks = google::protobuf::RepeatedPtrField<services::NetworkUse>;
-
-constexpr int64_t kSecond = 1'000'000'000;
 
 // The same bytes for the same spec: others would be another revision.
 std::string bytes_of(const containers::ContainerSpec& spec) {
@@ -38,22 +33,14 @@ void remove_if(List& list, Wanted wanted) {
   list.erase(std::remove_if(list.begin(), list.end(), wanted), list.end());
 }
 
-std::string key_of(const std::string& text, char separator) {
-  return text.substr(0, text.find(separator));
-}
-
-// Each is there once; what has the same key is replaced.
-void change_list(const ListFlag& flag, Texts& list, char separator) {
-  const auto drop = [&](const std::string& text, bool by_key) {
-    remove_if(list, [&](const std::string& item) {
-      return item == text ||
-             (by_key && separator != 0 && key_of(item, separator) == key_of(text, separator));
-    });
+// Keeps each entry once.
+void change_list(const ListFlag& flag, Texts& list) {
+  const auto drop = [&](const std::string& text) {
+    remove_if(list, [&](const std::string& item) { return item == text; });
   };
-  // "KEY" takes away what KEY has, "KEY:VALUE" that alone.
-  for (const std::string& text : flag.remove) drop(text, text.find(separator) == text.npos);
+  for (const std::string& text : flag.remove) drop(text);
   for (const std::string& text : flag.add) {
-    drop(text, false);
+    drop(text);
     *list.Add() = text;
   }
 }
@@ -70,111 +57,6 @@ void change_map(const ListFlag& flag, Map& map) {
 Status put_time(const std::string& text, const std::function<void(int64_t)>& put) {
   if (!text.empty()) put(SHOAL_TRY(parse_duration(text)).count());
   return ok_status();
-}
-
-Status change_env(const ServiceFlags& flags, Texts& env) {
-  Texts added;
-  SHOAL_TRY(add_env(flags.env.add, added));
-  for (const std::string& key : flags.env.remove) {
-    remove_if(env, [&](const std::string& item) { return key_of(item, '=') == key; });
-  }
-  for (std::string& text : added) {
-    remove_if(env, [&](const std::string& item) { return key_of(item, '=') == key_of(text, '='); });
-    *env.Add() = std::move(text);
-  }
-  return ok_status();
-}
-
-Status change_mounts(const ListFlag& flag, containers::ContainerSpec& spec) {
-  const auto drop = [&](const std::string& target) {
-    remove_if(*spec.mutable_mounts(), [&](const auto& mount) { return mount.target() == target; });
-  };
-  for (const std::string& target : flag.remove) drop(target);
-  for (const std::string& text : flag.add) {
-    containers::Mount mount = SHOAL_TRY(parse_mount(text));
-    drop(mount.target());
-    *spec.add_mounts() = std::move(mount);
-  }
-  return ok_status();
-}
-
-Status change_ulimits(const ListFlag& flag, containers::ContainerSpec& spec) {
-  const auto drop = [&](const std::string& name) {
-    remove_if(*spec.mutable_ulimits(), [&](const auto& limit) { return limit.name() == name; });
-  };
-  for (const std::string& text : flag.remove) drop(key_of(text, '='));
-  for (const std::string& text : flag.add) {
-    containers::Ulimit limit = SHOAL_TRY(parse_ulimit(text));
-    drop(limit.name());
-    *spec.add_ulimits() = std::move(limit);
-  }
-  return ok_status();
-}
-
-// One spelling for "net_admin" and "CAP_NET_ADMIN".
-std::string capability(std::string name) {
-  for (char& c : name) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  return name.starts_with("CAP_") ? name.substr(4) : name;
-}
-
-// To have one is not to lack it.
-void change_capabilities(const ServiceFlags& flags, containers::ContainerSpec& spec) {
-  const auto move = [](const std::vector<std::string>& names, Texts& to, Texts& from) {
-    change_list({names, {}}, to, 0);
-    for (const std::string& name : names) {
-      remove_if(from,
-                [&](const std::string& item) { return capability(item) == capability(name); });
-    }
-  };
-  move(flags.cap_add, *spec.mutable_cap_add(), *spec.mutable_cap_drop());
-  move(flags.cap_drop, *spec.mutable_cap_drop(), *spec.mutable_cap_add());
-}
-
-void change_names(const ServiceFlags& flags, containers::ContainerSpec& spec) {
-  if (flags.hostname) spec.set_hostname(*flags.hostname);
-  common::NameSettings& names = *spec.mutable_names();
-  change_list(flags.dns, *names.mutable_servers(), 0);
-  change_list(flags.dns_search, *names.mutable_search(), 0);
-  change_list(flags.dns_options, *names.mutable_options(), 0);
-  change_list(flags.hosts, *names.mutable_hosts(), ':');
-}
-
-Status change_container(const ServiceFlags& flags, containers::ContainerSpec& spec) {
-  if (flags.args) spec.mutable_command()->Assign(flags.args->begin(), flags.args->end());
-  if (flags.entrypoint) {
-    spec.clear_entrypoint();
-    spec.set_no_entrypoint(flags.entrypoint->empty());
-    if (!flags.entrypoint->empty()) spec.add_entrypoint(*flags.entrypoint);
-  }
-  if (!flags.env_files.empty()) {
-    RunFlags files;
-    files.env_files = flags.env_files;
-    *spec.mutable_env() = SHOAL_TRY(container_spec(files)).env();
-  }
-  SHOAL_TRY(change_env(flags, *spec.mutable_env()));
-  SHOAL_TRY(change_mounts(flags.mounts, spec));
-  change_map(flags.container_labels, *spec.mutable_labels());
-  change_map(flags.sysctls, *spec.mutable_sysctls());
-  change_capabilities(flags, spec);
-  change_names(flags, spec);
-  if (flags.user) spec.set_user(*flags.user);
-  if (flags.working_dir) spec.set_working_dir(*flags.working_dir);
-  if (flags.tty) spec.set_tty(*flags.tty);
-  if (flags.read_only) spec.set_read_only(*flags.read_only);
-  if (flags.init) spec.set_init(*flags.init);
-  SHOAL_TRY(change_ulimits(flags.ulimits, spec));
-  if (!flags.stop_signal.empty()) spec.set_stop_signal(flags.stop_signal);
-  SHOAL_TRY(put_time(flags.stop_grace_period, [&](int64_t time) {
-    spec.set_stop_timeout(static_cast<uint32_t>((time + kSecond - 1) / kSecond));
-  }));
-  containers::Resources& limits = *spec.mutable_resources();
-  if (!flags.limit_cpu.empty()) {
-    limits.set_nano_cpus(SHOAL_TRY(parse_cpus("--limit-cpu", flags.limit_cpu)));
-  }
-  if (!flags.limit_memory.empty()) limits.set_memory(SHOAL_TRY(parse_bytes(flags.limit_memory)));
-  if (flags.limit_pids) limits.set_pids(std::max<int64_t>(0, *flags.limit_pids));
-  SHOAL_TRY(add_log_options(flags.log_options, spec));
-  return add_health(flags.health, *spec.mutable_health());
 }
 
 // NETWORK, or name=NETWORK,alias=NAME,driver-opt=KEY=VALUE
@@ -293,7 +175,7 @@ Status change_restart(const ServiceFlags& flags, services::Restart& restart) {
 
 Status change_placement(const ServiceFlags& flags, services::TaskSpec& task) {
   services::Placement& placement = *task.mutable_placement();
-  change_list(flags.constraints, *placement.mutable_constraints(), 0);
+  change_list(flags.constraints, *placement.mutable_constraints());
   ListFlag spread = flags.preferences;
   constexpr std::string_view kSpread = "spread=";
   for (auto* texts : {&spread.add, &spread.remove}) {
@@ -305,7 +187,7 @@ Status change_placement(const ServiceFlags& flags, services::TaskSpec& task) {
       text.erase(0, kSpread.size());
     }
   }
-  change_list(spread, *placement.mutable_spread(), 0);
+  change_list(spread, *placement.mutable_spread());
   if (flags.most_per_node) placement.set_most_per_node(*flags.most_per_node);
   if (!flags.reserve_cpu.empty()) {
     task.set_reserved_nano_cpus(SHOAL_TRY(parse_cpus("--reserve-cpu", flags.reserve_cpu)));
@@ -363,14 +245,17 @@ Status apply_flags(const ServiceFlags& flags, services::ServiceSpec& spec) {
   SHOAL_TRY(publish(flags.ports.add, spec));
 
   containers::ContainerSpec container = SHOAL_TRY(container_of(task));
-  SHOAL_TRY(change_container(flags, container));
+  // An empty section and a missing one must not count as different revisions.
+  container.mutable_names();
+  container.mutable_resources();
+  container.mutable_health();
+  const std::string before = bytes_of(container);
+  if (flags.args) container.mutable_command()->Assign(flags.args->begin(), flags.args->end());
+  SHOAL_TRY(apply_container_flags(flags.container, container));
   SHOAL_TRY(
       change_networks(flags.networks, *task.mutable_networks(), *container.mutable_network_mode()));
-  // Who made it may have said nothing of what is empty: that alone is no change.
-  containers::ContainerSpec same = SHOAL_TRY(container_of(task));
-  SHOAL_TRY(change_container(ServiceFlags(), same));
   std::string bytes = bytes_of(container);
-  if (bytes != bytes_of(same)) task.set_container(std::move(bytes));
+  if (bytes != before) task.set_container(std::move(bytes));
   return ok_status();
 }
 

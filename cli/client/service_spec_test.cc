@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "cli/commands/test_flags.h"
 #include "model/port.h"
 
 namespace shoal::cli {
@@ -97,13 +98,8 @@ TEST(ServiceSpecFlags, ANewServiceHasDockersDefaults) {
 }
 
 TEST(ServiceSpecFlags, ACapabilityIsDroppedHoweverItIsSpelt) {
-  ServiceFlags flags;
-  flags.image = "busybox";
-  flags.cap_add = {"SYS_ADMIN"};
-  services::ServiceSpec spec = made(flags);
-  ServiceFlags change;
-  change.cap_drop = {"cap_sys_admin"};
-  ASSERT_TRUE(apply_flags(change, spec).ok());
+  services::ServiceSpec spec = made(create_flags({"--cap-add", "SYS_ADMIN"}));
+  ASSERT_TRUE(apply_flags(update_flags({"--cap-drop", "cap_sys_admin"}), spec).ok());
   EXPECT_TRUE(container_of(spec.task())->cap_add().empty());
 }
 
@@ -121,17 +117,11 @@ TEST(ServiceSpecFlags, ThatEachClientHasOneTaskIsSaidAndTakenBack) {
 }
 
 TEST(ServiceSpecFlags, AnUpdateChangesWhatItNames) {
-  ServiceFlags flags;
-  flags.image = "busybox";
+  ServiceFlags flags =
+      create_flags({"--env=A=1", "--env=B=2", "--mount=type=bind,source=/srv,target=/www",
+                    "--dns=192.0.2.53", "--host=db:10.0.0.9", "--hostname=web-{{.Task.Slot}}",
+                    "--cap-drop=ALL", "--stop-grace-period=1500ms", "--limit-cpu=0.5"});
   flags.args = {"httpd", "-f"};
-  flags.env.add = {"A=1", "B=2"};
-  flags.mounts.add = {"type=bind,source=/srv,target=/www"};
-  flags.dns.add = {"192.0.2.53"};
-  flags.hosts.add = {"db:10.0.0.9"};
-  flags.hostname = "web-{{.Task.Slot}}";
-  flags.cap_drop = {"ALL"};
-  flags.stop_grace_period = "1500ms";
-  flags.limit_cpu = "0.5";
   flags.reserve_memory = "64m";
   flags.ports.add = {"8080:80", "8443:443"};
   flags.networks.add = {"name=shop,alias=www"};
@@ -141,17 +131,13 @@ TEST(ServiceSpecFlags, AnUpdateChangesWhatItNames) {
   EXPECT_THAT(spec.task().placement().spread(), ElementsAre("node.labels.zone"));
   EXPECT_THAT(spec.task().networks(0).aliases(), ElementsAre("www"));
 
-  ServiceFlags change;
-  change.env.add = {"A=3"};
-  change.env.remove = {"B"};
-  change.mounts.add = {"type=tmpfs,target=/www"};
-  change.hosts.remove = {"db"};
-  change.cap_add = {"ALL"};
+  ServiceFlags change =
+      update_flags({"--env-add=A=3", "--env-rm=B", "--mount-add=type=tmpfs,target=/www",
+                    "--host-rm=db", "--cap-add=ALL", "--health-cmd=wget -q localhost"});
   change.ports.remove = {"443"};
   change.ports.add = {"published=8080,target=80,mode=host"};
   change.networks.remove = {"shop"};
   change.constraints.remove = {"node.role==worker"};
-  change.health.test = "wget -q localhost";
   ASSERT_TRUE(apply_flags(change, spec).ok());
   const auto container = *container_of(spec.task());
   EXPECT_THAT(container.command(), ElementsAre("httpd", "-f"));
@@ -176,12 +162,11 @@ TEST(ServiceSpecFlags, AnUpdateChangesWhatItNames) {
 
 // Other bytes would be another revision, and all tasks would be replaced.
 TEST(ServiceSpecFlags, WhatIsNotChangedKeepsItsBytes) {
-  ServiceFlags flags;
-  flags.image = "busybox";
+  std::vector<std::string> labels;
   for (int i = 0; i < 50; ++i) {
-    flags.container_labels.add.push_back("label" + std::to_string(i) + "=" + std::to_string(i));
+    labels.push_back("--container-label=label" + std::to_string(i) + "=" + std::to_string(i));
   }
-  services::ServiceSpec spec = made(flags);
+  services::ServiceSpec spec = made(create_flags(labels));
   const std::string before = spec.task().container();
   ServiceFlags scale;
   scale.replicas = 5;
@@ -191,6 +176,8 @@ TEST(ServiceSpecFlags, WhatIsNotChangedKeepsItsBytes) {
   others.set_user("www");
   spec.mutable_task()->set_container(others.SerializeAsString());
   ASSERT_TRUE(apply_flags(scale, spec).ok());
+  EXPECT_EQ(spec.task().container(), others.SerializeAsString());
+  ASSERT_TRUE(apply_flags(update_flags({"--dns-rm=192.0.2.53", "--user=www"}), spec).ok());
   EXPECT_EQ(spec.task().container(), others.SerializeAsString());
 }
 

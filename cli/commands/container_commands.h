@@ -8,61 +8,21 @@
 #include <variant>
 #include <vector>
 
+#include "cli/commands/container_flags.h"
 #include "cli/commands/endpoint_kinds.h"
 
 namespace shoal::cli {
-
-// Empty: the image's.
-struct HealthFlags {
-  std::string test;  // for a shell
-  std::string interval;
-  std::string timeout;
-  std::string start_period;
-  uint32_t retries = 0;
-  bool none = false;  // not even the image's
-};
 
 // `run` and `create`. Values are as typed: cli/client reads them.
 struct RunFlags {
   std::string image;
   std::vector<std::string> command;
-  std::string name;
+  ContainerFlags container;
   std::vector<std::string> networks;
   EndpointFlags endpoint;  // of the first network
-  NameFlags names;
   std::vector<std::string> ports;
   std::vector<std::string> exposed;
   bool publish_all = false;
-  std::vector<std::string> env;
-  std::vector<std::string> env_files;
-  std::vector<std::string> volumes;
-  std::vector<std::string> mounts;
-  std::vector<std::string> tmpfs;
-  std::map<std::string, std::string> labels;
-  std::string working_dir;
-  std::string user;
-  std::optional<std::string> entrypoint;
-  bool interactive = false;
-  bool tty = false;
-  bool auto_remove = false;
-  std::string restart;
-  std::string memory;
-  std::string cpus;
-  std::string shm_size;
-  std::string cpuset_cpus;
-  int64_t cpu_shares = 0;
-  int64_t pids_limit = 0;
-  HealthFlags health;
-  std::string stop_signal;
-  std::optional<uint32_t> stop_timeout;
-  std::vector<std::string> cap_add;
-  std::vector<std::string> cap_drop;
-  bool privileged = false;
-  bool read_only = false;
-  std::map<std::string, std::string> sysctls;
-  std::map<std::string, std::string> log_options;
-  std::vector<std::string> ulimits;
-  bool init = false;
   std::string pull = "missing";
 };
 

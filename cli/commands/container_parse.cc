@@ -137,61 +137,17 @@ class Builder {
 
   static void add_run_flags(CLI::App* app, RunFlags& flags) {
     begin_with_program(app, "IMAGE [COMMAND] [ARG...]");
-    app->add_option("--name", flags.name, "Its name (default: one is made up)");
+    add_container_flags(app, FlagScope::kRun, flags.container);
     add_repeatable(app, "--network,--net", flags.networks,
                    "Network, or host, none, container:NAME (default: bridge); repeatable");
     add_endpoint_flags(app, flags.endpoint);
-    add_name_flags(app, flags.names);
     add_repeatable(app, "-p,--publish", flags.ports,
                    "Publish a port: [IP:][HOST[-HOST]:]PORT[-PORT][/tcp|udp|sctp]; repeatable");
     add_repeatable(app, "--expose", flags.exposed, "A further port for -P; repeatable");
     app->add_flag("-P,--publish-all", flags.publish_all, "Publish every port that it exposes");
-    add_repeatable(app, "-e,--env", flags.env,
-                   "Environment variable: KEY=VALUE, or KEY for the value here; repeatable");
-    add_repeatable(app, "--env-file", flags.env_files, "File with such lines; repeatable");
-    add_repeatable(app, "-v,--volume", flags.volumes,
-                   "Volume, or directory of this host: SOURCE:TARGET[:ro]; repeatable");
-    add_repeatable(app, "--mount", flags.mounts,
-                   "type=volume,source=NAME,target=PATH[,readonly], type=bind,source=PATH,... or "
-                   "type=tmpfs,target=PATH; repeatable");
-    add_repeatable(app, "--tmpfs", flags.tmpfs,
-                   "Directory in memory: TARGET[:size=64m]; repeatable");
-    add_pairs(app, "-l,--label", flags.labels, "Label: KEY=VALUE; repeatable");
-    app->add_option("-w,--workdir", flags.working_dir, "Directory it begins in");
-    app->add_option("-u,--user", flags.user, "USER[:GROUP], names or numbers");
-    // An empty one is said, too.
-    app->add_option_function<std::string>(
-        "--entrypoint", [&flags](const std::string& program) { flags.entrypoint = program; },
-        "Program in place of the image's");
-    app->add_flag("-i,--interactive", flags.interactive, "Keep its standard input open");
-    app->add_flag("-t,--tty", flags.tty, "Give it a terminal");
-    app->add_flag("--rm", flags.auto_remove, "Remove it when it ends");
-    app->add_option("--restart", flags.restart, "no, on-failure[:N], always or unless-stopped");
     app->add_option("--pull", flags.pull, "always, missing or never")
         ->check(CLI::IsMember({"always", "missing", "never"}))
         ->capture_default_str();
-    add_limits(app, flags);
-    add_health_flags(app, flags.health);
-  }
-
-  static void add_limits(CLI::App* app, RunFlags& flags) {
-    app->add_option("-m,--memory", flags.memory, "Memory it may use: 512m, 2g");
-    app->add_option("--cpus", flags.cpus, "Processors it may use: 1.5");
-    app->add_option("-c,--cpu-shares", flags.cpu_shares, "Its weight beside others (1024)");
-    app->add_option("--cpuset-cpus", flags.cpuset_cpus, "Which processors: 0-3, 0,1");
-    app->add_option("--pids-limit", flags.pids_limit, "Processes and threads it may have");
-    app->add_option("--shm-size", flags.shm_size, "Size of /dev/shm (64m)");
-    add_repeatable(app, "--ulimit", flags.ulimits, "nofile=1024[:2048], soft and hard; repeatable");
-    app->add_flag("--init", flags.init,
-                  "Run a small init that forwards signals and reaps children");
-    add_repeatable(app, "--cap-add", flags.cap_add, "Capability it has besides; repeatable");
-    add_repeatable(app, "--cap-drop", flags.cap_drop, "Capability it lacks; repeatable");
-    app->add_flag("--privileged", flags.privileged, "With every capability and device");
-    app->add_flag("--read-only", flags.read_only, "Nothing in its root file system is changed");
-    add_pairs(app, "--sysctl", flags.sysctls, "Kernel setting of its namespaces: KEY=VALUE");
-    add_pairs(app, "--log-opt", flags.log_options, "max-size=10m, max-file=3");
-    app->add_option("--stop-signal", flags.stop_signal, "What `stop` sends (default: the image's)");
-    app->add_option("--stop-timeout", flags.stop_timeout, "Seconds until `stop` kills it (10)");
   }
 
   CLI::App& app_;
@@ -199,16 +155,76 @@ class Builder {
   const std::function<void(ContainerCommand)> take_;
 };
 
+void add_container_list(CLI::App* app, const ContainerFlag& flag, ContainerFlags& flags) {
+  const std::string key = flag.long_name(flags.scope);
+  const auto add = [&](const std::string& names, std::vector<std::string> ListFlag::*list,
+                       const std::string& help) {
+    const auto store = [&flags, key, list](const std::vector<std::string>& texts) {
+      flags.values[key].*list = texts;
+    };
+    return app->add_option_function<std::vector<std::string>>(names, store, help)
+        ->allow_extra_args(false)
+        ->multi_option_policy(CLI::MultiOptionPolicy::TakeAll);
+  };
+  const bool edits = flags.scope == FlagScope::kServiceUpdate && flag.remove != nullptr;
+  CLI::Option* option = add(edits ? key + "-add" : flag.names(flags.scope), &ListFlag::add,
+                            std::string(flag.help) + "; repeatable");
+  if (edits) add(key + "-rm", &ListFlag::remove, "Remove an entry of " + key + "; repeatable");
+  if (flag.kind != FlagKind::kPairs) return;
+  option->check([](const std::string& text) {
+    return text.empty() || text.starts_with('=') ? "\"" + text + "\" is not KEY=VALUE" : "";
+  });
+}
+
+// The switches of containers also accept a few words that Docker does not.
+std::string check_switch(const std::string& text) {
+  for (const char* word : {"yes", "no", "y", "n", "on", "off", "enable", "disable"}) {
+    if (to_lowercase(text) == word) return "";
+  }
+  return boolean_value()(text);
+}
+
+void add_container_flag(CLI::App* app, const ContainerFlag& flag, ContainerFlags& flags) {
+  const std::string names = flag.names(flags.scope);
+  const auto store = [&flags, key = flag.long_name(flags.scope)](const std::string& text) {
+    flags.values[key].add = {text};
+  };
+  const auto store_number = [store](int64_t number) { store(std::to_string(number)); };
+  const auto store_text = [store, kind = flag.kind](const std::string& text) {
+    if (!text.empty() || kind == FlagKind::kText) store(text);
+  };
+  const auto store_switch = [store](int64_t count) { store(count > 0 ? "true" : "false"); };
+  switch (flag.kind) {
+    case FlagKind::kSwitch:
+      app->add_flag_function(names, store_switch, flag.help)
+          ->multi_option_policy(CLI::MultiOptionPolicy::TakeLast)
+          ->check(check_switch);
+      break;
+    case FlagKind::kText:
+    case FlagKind::kValue:
+      app->add_option_function<std::string>(names, store_text, flag.help);
+      break;
+    case FlagKind::kInteger:
+      app->add_option_function<int64_t>(names, store_number, flag.help);
+      break;
+    case FlagKind::kCount:
+      app->add_option_function<uint32_t>(names, store_number, flag.help);
+      break;
+    case FlagKind::kList:
+    case FlagKind::kCreateList:
+    case FlagKind::kPairs:
+      add_container_list(app, flag, flags);
+      break;
+  }
+}
+
 }  // namespace
 
-void add_health_flags(CLI::App* app, HealthFlags& flags) {
-  app->add_option("--health-cmd", flags.test, "Command, for a shell, that says if it is well");
-  app->add_option("--health-interval", flags.interval, "Time between two of them (30s)");
-  app->add_option("--health-timeout", flags.timeout, "Time that one may take (30s)");
-  app->add_option("--health-start-period", flags.start_period,
-                  "Time in which failures do not count (0s)");
-  app->add_option("--health-retries", flags.retries, "Failures until it is unhealthy (3)");
-  app->add_flag("--no-healthcheck", flags.none, "Not even the image's");
+void add_container_flags(CLI::App* app, FlagScope scope, ContainerFlags& flags) {
+  flags.scope = scope;
+  for (const ContainerFlag& flag : container_flags()) {
+    if (!flag.names(scope).empty()) add_container_flag(app, flag, flags);
+  }
 }
 
 void add_container_commands(CLI::App& app, Output& output,

@@ -13,6 +13,7 @@ namespace shoal::cli {
 void add_container_commands(CLI::App& app, Output& output,
                             const std::function<void(ContainerCommand)>& take);
 
-void add_health_flags(CLI::App* app, HealthFlags& flags);
+// Adds the flags of container_flags.h to a command. `flags` must live as long as `app`.
+void add_container_flags(CLI::App* app, FlagScope scope, ContainerFlags& flags);
 
 }  // namespace shoal::cli

@@ -33,7 +33,7 @@ TEST(ContainerParse, FlagsEndWhereTheProgramBegins) {
   const auto run = parsed<RunCommand>({"run", "-d", "--name", "web", "--network", "shop", "-p",
                                        "8080:80", "busybox", "httpd", "-f", "-p", "80", "--name"});
   EXPECT_TRUE(run.detach);
-  EXPECT_EQ(run.flags.name, "web");
+  EXPECT_THAT(run.flags.container.values.at("--name").add, ElementsAre("web"));
   EXPECT_EQ(run.flags.image, "busybox");
   EXPECT_THAT(run.flags.networks, ElementsAre("shop"));
   EXPECT_THAT(run.flags.ports, ElementsAre("8080:80"));
@@ -46,14 +46,18 @@ TEST(ContainerParse, FlagsEndWhereTheProgramBegins) {
 
 TEST(ContainerParse, ShortFlagsStandTogether) {
   const auto run = parsed<RunCommand>({"run", "-itd", "--rm", "-eA=1", "-e", "B", "busybox"});
-  EXPECT_TRUE(run.flags.interactive && run.flags.tty && run.detach && run.flags.auto_remove);
-  EXPECT_THAT(run.flags.env, ElementsAre("A=1", "B"));
+  EXPECT_TRUE(run.detach);
+  for (const char* flag : {"--interactive", "--tty", "--rm"}) {
+    EXPECT_THAT(run.flags.container.values.at(flag).add, ElementsAre("true")) << flag;
+  }
+  EXPECT_THAT(run.flags.container.values.at("--env").add, ElementsAre("A=1", "B"));
   EXPECT_THAT(run.flags.command, IsEmpty());
 }
 
 TEST(ContainerParse, AnEmptyEntrypointIsOne) {
-  EXPECT_EQ(parsed<RunCommand>({"run", "--entrypoint", "", "box", "ls"}).flags.entrypoint, "");
-  EXPECT_FALSE(parsed<RunCommand>({"run", "box"}).flags.entrypoint);
+  const auto run = parsed<RunCommand>({"run", "--entrypoint", "", "box", "ls"});
+  EXPECT_THAT(run.flags.container.values.at("--entrypoint").add, ElementsAre(""));
+  EXPECT_THAT(parsed<RunCommand>({"run", "box"}).flags.container.values, IsEmpty());
 }
 
 TEST(ContainerParse, AnImageMayBeCalledAsACommand) {
@@ -65,6 +69,9 @@ TEST(ContainerParse, WhatIsMissingOrUnknownIsSaid) {
   EXPECT_THAT(refusal({"run", "--nmae", "web", "busybox"}), HasSubstr("unknown flag: --nmae"));
   EXPECT_THAT(refusal({"exec", "web"}), HasSubstr("say what to run"));
   EXPECT_FALSE(refusal({"stop"}).empty());
+  for (const char* flag : {"--init=maybe", "--label==x", "--pids-limit=x", "--stop-timeout=-1"}) {
+    EXPECT_FALSE(refusal({"run", flag, "busybox"}).empty()) << flag;
+  }
 }
 
 TEST(ContainerParse, RestartIsAStopAndAStart) {

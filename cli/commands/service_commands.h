@@ -13,12 +13,6 @@
 
 namespace shoal::cli {
 
-// `create` has --NAME, `update` has --NAME-add and --NAME-rm.
-struct ListFlag {
-  std::vector<std::string> add;
-  std::vector<std::string> remove;
-};
-
 // Of --update-* or --rollback-*.
 struct UpdateFlags {
   std::optional<uint32_t> parallelism;
@@ -52,9 +46,6 @@ struct ServiceFlags {
 
   std::string reserve_cpu;
   std::string reserve_memory;
-  std::string limit_cpu;
-  std::string limit_memory;
-  std::optional<int64_t> limit_pids;
 
   std::string restart_condition;
   std::string restart_delay;
@@ -63,29 +54,7 @@ struct ServiceFlags {
   UpdateFlags update;
   UpdateFlags rollback;
 
-  ListFlag env;
-  std::vector<std::string> env_files;
-  ListFlag mounts;
-  ListFlag container_labels;
-  std::optional<std::string> hostname;
-  std::optional<std::string> user;
-  std::optional<std::string> working_dir;
-  std::optional<std::string> entrypoint;
-  std::string stop_signal;
-  std::string stop_grace_period;
-  std::optional<bool> tty;
-  std::optional<bool> read_only;
-  HealthFlags health;
-  std::vector<std::string> cap_add;
-  std::vector<std::string> cap_drop;
-  ListFlag dns;
-  ListFlag dns_search;
-  ListFlag dns_options;
-  ListFlag hosts;
-  ListFlag sysctls;
-  std::map<std::string, std::string> log_options;
-  ListFlag ulimits;
-  std::optional<bool> init;
+  ContainerFlags container;
   ListFlag secrets;
   ListFlag configs;
 };

@@ -49,9 +49,9 @@ class FlagAdder {
     add_resources();
     add_updates("update", flags_.update, {"pause", "continue", "rollback"});
     add_updates("rollback", flags_.rollback, {"pause", "continue"});
-    add_container();
-    add_names();
-    add_health_flags(app_, flags_.health);
+    add_container_flags(app_, changes_ ? FlagScope::kServiceUpdate : FlagScope::kServiceCreate,
+                        flags_.container);
+    add_files();
   }
 
  private:
@@ -61,12 +61,6 @@ class FlagAdder {
     const std::string full = name.substr(name.find("--"));
     add_repeatable(app_, full + "-add", values.add, description + "; repeatable");
     add_repeatable(app_, full + "-rm", values.remove, "Take away what " + full + "-add gave");
-  }
-  // An empty one is said, too.
-  void text(const std::string& name, std::optional<std::string>& to,
-            const std::string& description) {
-    app_->add_option_function<std::string>(
-        name, [&to](const std::string& value) { to = value; }, description);
   }
   void flag(const std::string& name, std::optional<bool>& to, const std::string& description) {
     app_->add_flag_function(
@@ -99,9 +93,6 @@ class FlagAdder {
     app_->add_option("--reserve-cpu", flags_.reserve_cpu, "Processors that a node must have left");
     app_->add_option("--reserve-memory", flags_.reserve_memory,
                      "Memory that a node must have left: 512m, 2g");
-    app_->add_option("--limit-cpu", flags_.limit_cpu, "Processors that a task may use: 1.5");
-    app_->add_option("--limit-memory", flags_.limit_memory, "Memory that a task may use: 512m, 2g");
-    app_->add_option("--limit-pids", flags_.limit_pids, "Processes and threads that it may have");
     app_->add_option("--restart-condition", flags_.restart_condition,
                      "When a task that ended is replaced: any, on-failure or none (any)")
         ->check(CLI::IsMember({"any", "on-failure", "none"}));
@@ -132,39 +123,11 @@ class FlagAdder {
         ->check(CLI::IsMember({"start-first", "stop-first"}));
   }
 
-  void add_container() {
-    list("-e,--env", flags_.env, "Environment variable: KEY=VALUE, or KEY for the value here");
-    if (!changes_) add_repeatable(app_, "--env-file", flags_.env_files, "File with such lines");
-    list("--mount", flags_.mounts,
-         "type=volume,source=NAME,target=PATH[,readonly], type=bind,source=PATH,... or "
-         "type=tmpfs,target=PATH");
-    list("--container-label", flags_.container_labels, "Label of its containers: KEY=VALUE");
-    list("--sysctl", flags_.sysctls, "Kernel setting of their namespaces: KEY=VALUE");
-    text("-u,--user", flags_.user, "USER[:GROUP], names or numbers");
-    text("-w,--workdir", flags_.working_dir, "Directory a task begins in");
-    text("--entrypoint", flags_.entrypoint, "Program in place of the image's");
-    app_->add_option("--stop-signal", flags_.stop_signal, "Signal that ends it (the image's)");
-    app_->add_option("--stop-grace-period", flags_.stop_grace_period,
-                     "Time from that signal to the kill (10s)");
-    flag("-t,--tty", flags_.tty, "Give it a terminal");
-    flag("--read-only", flags_.read_only, "Nothing in its root file system is changed");
-    flag("--init", flags_.init, "Run a small init that forwards signals and reaps children");
-    list("--ulimit", flags_.ulimits, "nofile=1024[:2048], soft and hard");
-    add_repeatable(app_, "--cap-add", flags_.cap_add, "Capability it has besides; repeatable");
-    add_repeatable(app_, "--cap-drop", flags_.cap_drop, "Capability it lacks; repeatable");
-    add_pairs(app_, "--log-opt", flags_.log_options, "max-size=10m, max-file=3");
+  void add_files() {
     list("--secret", flags_.secrets,
          "Secret, in /run/secrets, or source=SECRET,target=PATH,uid=0,gid=0,mode=0444");
     list("--config", flags_.configs,
          "Config, in /, or source=CONFIG,target=PATH,uid=0,gid=0,mode=0444");
-  }
-
-  void add_names() {
-    text("--hostname", flags_.hostname, "Hostname of its containers");
-    list("--dns", flags_.dns, "Resolver for foreign names, in place of the host's");
-    list("--dns-search", flags_.dns_search, "Search domain in place of the host's");
-    list("--dns-option", flags_.dns_options, "Option of resolv.conf in place of the host's");
-    list("--host", flags_.hosts, "A name with its address: NAME:IP");
   }
 
   CLI::App* const app_;

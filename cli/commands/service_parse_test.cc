@@ -57,10 +57,10 @@ TEST(ServiceParse, FlagsEndWhereTheProgramBegins) {
   EXPECT_EQ(create.mode, "replicated");
   EXPECT_EQ(create.flags.replicas, 3U);
   EXPECT_THAT(create.flags.ports.add, ElementsAre("8080:80"));
-  EXPECT_THAT(create.flags.env.add, ElementsAre("A=1"));
+  EXPECT_THAT(create.flags.container.values.at("--env").add, ElementsAre("A=1"));
   EXPECT_EQ(create.flags.update.order, "start-first");
-  EXPECT_EQ(create.flags.read_only, true);
-  EXPECT_EQ(create.flags.health.test, "true");
+  EXPECT_THAT(create.flags.container.values.at("--read-only").add, ElementsAre("true"));
+  EXPECT_THAT(create.flags.container.values.at("--health-cmd").add, ElementsAre("true"));
   EXPECT_EQ(create.flags.image, "busybox");
   EXPECT_THAT(*create.flags.args, ElementsAre("httpd", "-f", "-p", "80"));
 }
@@ -71,13 +71,14 @@ TEST(ServiceParse, UpdateAddsAndTakesAway) {
        "--image", "nginx", "--args", "sh -c 'sleep 1; echo \"a b\"' x\\ y", "--hostname", "",
        "--read-only=false", "web"});
   EXPECT_EQ(update.service, "web");
-  EXPECT_THAT(update.flags.env.add, ElementsAre("A=2"));
-  EXPECT_THAT(update.flags.env.remove, ElementsAre("B"));
+  const auto& container = update.flags.container.values;
+  EXPECT_THAT(container.at("--env").add, ElementsAre("A=2"));
+  EXPECT_THAT(container.at("--env").remove, ElementsAre("B"));
   EXPECT_THAT(update.flags.ports.remove, ElementsAre("80"));
   EXPECT_THAT(*update.flags.args, ElementsAre("sh", "-c", "sleep 1; echo \"a b\"", "x y"));
-  EXPECT_EQ(update.flags.hostname, "") << "an empty one is said, too";
-  EXPECT_EQ(update.flags.read_only, false);
-  EXPECT_FALSE(update.flags.user);
+  EXPECT_THAT(container.at("--hostname").add, ElementsAre("")) << "an empty one is said, too";
+  EXPECT_THAT(container.at("--read-only").add, ElementsAre("false"));
+  EXPECT_FALSE(container.contains("--user"));
   EXPECT_TRUE(update.force);
 }
 

@@ -1,0 +1,78 @@
+#include "cli/commands/container_values.h"
+
+#include <charconv>
+#include <cstdlib>
+#include <fstream>
+
+#include "cli/commands/option_values.h"
+
+namespace shoal::cli {
+
+Result<containers::Ulimit> parse_ulimit(const std::string& text) {
+  const size_t equals = text.find('=');
+  const std::vector<std::string> numbers =
+      split_at(equals == text.npos ? "" : std::string_view(text).substr(equals + 1), ':');
+  std::vector<int64_t> limits;
+  for (const std::string& number : numbers) {
+    int64_t limit = 0;
+    const auto [end, error] = std::from_chars(number.data(), number.data() + number.size(), limit);
+    if (error == std::errc() && end == number.data() + number.size()) limits.push_back(limit);
+  }
+  if (limits.size() != numbers.size() || limits.size() > 2) {
+    return invalid_argument("invalid ulimit argument: " + text + ": give nofile=1024:2048");
+  }
+  containers::Ulimit out;
+  out.set_name(text.substr(0, equals));
+  out.set_soft(limits.front());
+  out.set_hard(limits.back());
+  return out;
+}
+
+Status add_restart(const std::string& text, containers::ContainerSpec& spec) {
+  containers::RestartPolicy& policy = *spec.mutable_restart();
+  const std::vector<std::string> parts = split_at(text, ':');
+  if (text.empty() || text == "no") return ok_status();
+  if (text == "always") {
+    policy.set_condition(containers::RestartPolicy::ALWAYS);
+  } else if (text == "unless-stopped") {
+    policy.set_condition(containers::RestartPolicy::UNLESS_STOPPED);
+  } else if (parts.front() == "on-failure" && parts.size() <= 2) {
+    policy.set_condition(containers::RestartPolicy::ON_FAILURE);
+    if (parts.size() == 1) return ok_status();
+    const Result<uint32_t> retries = parse_unsigned("--restart", parts[1]);
+    if (!retries) return invalid_argument("maximum retry count must be an integer: on-failure:3");
+    policy.set_most_retries(*retries);
+  } else {
+    return invalid_argument("invalid restart policy: unknown policy '" + text +
+                            "'; use one of 'no', 'always', 'on-failure', or 'unless-stopped'");
+  }
+  return ok_status();
+}
+
+Status add_env(const std::vector<std::string>& variables,
+               google::protobuf::RepeatedPtrField<std::string>& to) {
+  for (const std::string& variable : variables) {
+    if (variable.empty() || variable.front() == '=') {
+      return invalid_argument("invalid environment variable: " + variable + ": give KEY=VALUE");
+    }
+    if (variable.find('=') != variable.npos) {
+      *to.Add() = variable;
+    } else if (const char* value = std::getenv(variable.c_str())) {
+      *to.Add() = variable + "=" + value;
+    }
+  }
+  return ok_status();
+}
+
+Result<std::vector<std::string>> read_env_file(const std::string& path) {
+  std::ifstream file(path);
+  if (!file) return not_found("cannot read the environment file " + path);
+  std::vector<std::string> lines;
+  for (std::string line; std::getline(file, line);) {
+    const bool says = line.find_first_not_of(" \t\r") != line.npos && !line.starts_with('#');
+    if (says) lines.push_back(line);
+  }
+  return lines;
+}
+
+}  // namespace shoal::cli
