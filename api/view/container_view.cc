@@ -5,6 +5,8 @@
 #include <cstdio>
 #include <map>
 
+#include "api/view/container_settings.h"
+
 namespace shoal::cli {
 namespace {
 
@@ -12,21 +14,6 @@ using containers::ContainerStatus;
 
 constexpr size_t kShortId = 12;
 constexpr size_t kShortCommand = 20;
-
-template <typename List>
-Value list_value(const List& list) {
-  Value out = Value::array();
-  for (const auto& item : list) out.push(std::string(item));
-  return out;
-}
-
-template <typename Map>
-Value map_value(const Map& map) {
-  const std::map<std::string, std::string> sorted(map.begin(), map.end());
-  Value out = Value::object({});
-  for (const auto& [key, value] : sorted) out.set(key, value);
-  return out;
-}
 
 template <typename List>
 std::string joined(const List& list, const char* separator) {
@@ -69,7 +56,7 @@ Value networks_of(const containers::Container& container) {
   const auto& endpoints = container.status().endpoints();
   for (int i = 0; i < container.spec().networks_size(); ++i) {
     const containers::Attachment& network = container.spec().networks(i);
-    Value one = Value::object({{"Aliases", list_value(network.spec().aliases())}});
+    Value one = endpoint_settings(network.spec());
     if (i < endpoints.size()) {
       const common::Endpoint& endpoint = endpoints.Get(i);
       one.set("NetworkID", endpoint.network_id());
@@ -211,13 +198,6 @@ Value container_document(const containers::Container& container) {
   for (const common::Endpoint& endpoint : status.endpoints()) {
     for (const std::string& port : endpoint.ports()) ports.push(port);
   }
-  Value ulimits = Value::array();
-  for (const containers::Ulimit& limit : spec.ulimits()) {
-    ulimits.push(
-        Value::object({{"Name", limit.name()}, {"Soft", limit.soft()}, {"Hard", limit.hard()}}));
-  }
-  constexpr std::array kPolicies = {"no", "on-failure", "always", "unless-stopped"};
-  const auto policy = static_cast<size_t>(spec.restart().condition());
   return Value::object(
       {{"Id", container.id()},
        {"Created", to_rfc3339({container.created_at()})},
@@ -226,32 +206,8 @@ Value container_document(const containers::Container& container) {
        {"Image", container.image_digest()},
        {"RestartCount", status.restarts()},
        {"Mounts", std::move(mounts)},
-       {"Config", Value::object({{"Hostname", spec.hostname()},
-                                 {"User", spec.user()},
-                                 {"Tty", spec.tty()},
-                                 {"OpenStdin", spec.open_stdin()},
-                                 {"Env", list_value(spec.env())},
-                                 {"Cmd", list_value(status.command())},
-                                 {"Image", spec.image()},
-                                 {"WorkingDir", spec.working_dir()},
-                                 {"Labels", map_value(spec.labels())},
-                                 {"StopSignal", spec.stop_signal()}})},
-       {"HostConfig",
-        Value::object({{"NetworkMode", spec.network_mode().empty() && !spec.networks().empty()
-                                           ? spec.networks(0).network()
-                                           : spec.network_mode()},
-                       {"AutoRemove", spec.auto_remove()},
-                       {"Privileged", spec.privileged()},
-                       {"ReadonlyRootfs", spec.read_only()},
-                       {"Memory", spec.resources().memory()},
-                       {"NanoCpus", spec.resources().nano_cpus()},
-                       {"CpuShares", spec.resources().cpu_shares()},
-                       {"PidsLimit", spec.resources().pids()},
-                       {"Ulimits", std::move(ulimits)},
-                       {"Init", spec.init()},
-                       {"RestartPolicy",
-                        Value::object({{"Name", kPolicies[std::min(policy, kPolicies.size() - 1)]},
-                                       {"MaximumRetryCount", spec.restart().most_retries()}})}})},
+       {"Config", container_config(container)},
+       {"HostConfig", container_host_config(spec)},
        {"NetworkSettings",
         Value::object({{"Ports", std::move(ports)}, {"Networks", networks_of(container)}})}});
 }

@@ -4,6 +4,7 @@
 #include <map>
 #include <tuple>
 
+#include "api/view/container_settings.h"
 #include "api/view/container_view.h"
 
 namespace shoal::cli {
@@ -26,20 +27,6 @@ std::string capitalised(std::string text) {
 std::string lowered(std::string text) {
   if (!text.empty()) text[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(text[0])));
   return text;
-}
-
-template <typename List>
-Value list_value(const List& list) {
-  Value out = Value::array();
-  for (const auto& item : list) out.push(std::string(item));
-  return out;
-}
-template <typename Map>
-Value map_value(const Map& map) {
-  const std::map<std::string, std::string> sorted(map.begin(), map.end());
-  Value out = Value::object({});
-  for (const auto& [key, value] : sorted) out.set(key, value);
-  return out;
 }
 
 const char* protocol_text(services::Protocol protocol) {
@@ -105,18 +92,6 @@ Value restart_value(const services::Restart& restart) {
        {"Window", restart.window()}});
 }
 
-Value health_value(const containers::Health& health) {
-  Value test = Value::array();
-  if (health.none()) test.push("NONE");
-  if (!health.test().empty()) test.push(health.shell() ? "CMD-SHELL" : "CMD");
-  for (const std::string& word : health.test()) test.push(word);
-  return Value::object({{"Test", std::move(test)},
-                        {"Interval", health.interval()},
-                        {"Timeout", health.timeout()},
-                        {"StartPeriod", health.start_period()},
-                        {"Retries", health.retries()}});
-}
-
 // A list shows what can be shown.
 containers::ContainerSpec readable(const services::TaskSpec& task) {
   auto spec = container_of(task);
@@ -143,39 +118,10 @@ Value files_value(const services::TaskSpec& task, services::FileKind kind) {
 }
 
 Value container_value(const services::TaskSpec& task) {
-  const containers::ContainerSpec spec = readable(task);
-  Value mounts = Value::array();
-  for (const containers::Mount& mount : spec.mounts()) {
-    mounts.push(Value::object({{"Type", mount.type()},
-                               {"Source", mount.source()},
-                               {"Target", mount.target()},
-                               {"ReadOnly", mount.read_only()}}));
-  }
-  return Value::object(
-      {{"Image", task.image()},
-       {"Labels", map_value(spec.labels())},
-       {"Command", list_value(spec.entrypoint())},
-       {"Args", list_value(spec.command())},
-       {"Hostname", spec.hostname()},
-       {"Env", list_value(spec.env())},
-       {"Dir", spec.working_dir()},
-       {"User", spec.user()},
-       {"TTY", spec.tty()},
-       {"ReadOnly", spec.read_only()},
-       {"StopSignal", spec.stop_signal()},
-       {"StopGracePeriod",
-        int64_t{spec.has_stop_timeout() ? spec.stop_timeout() : 10} * 1'000'000'000},
-       {"Mounts", std::move(mounts)},
-       {"Healthcheck", health_value(spec.health())},
-       {"Hosts", list_value(spec.names().hosts())},
-       {"DNSConfig", Value::object({{"Nameservers", list_value(spec.names().servers())},
-                                    {"Search", list_value(spec.names().search())},
-                                    {"Options", list_value(spec.names().options())}})},
-       {"CapabilityAdd", list_value(spec.cap_add())},
-       {"CapabilityDrop", list_value(spec.cap_drop())},
-       {"Sysctls", map_value(spec.sysctls())},
-       {"Secrets", files_value(task, services::SECRET)},
-       {"Configs", files_value(task, services::CONFIG)}});
+  Value out = task_container_spec(task.image(), readable(task));
+  out.set("Secrets", files_value(task, services::SECRET));
+  out.set("Configs", files_value(task, services::CONFIG));
+  return out;
 }
 
 Value task_value(const services::TaskSpec& task) {
@@ -208,6 +154,7 @@ Value task_value(const services::TaskSpec& task) {
                                     {"Preferences", std::move(preferences)},
                                     {"MaxReplicas", task.placement().most_per_node()}})},
        {"Networks", std::move(networks)},
+       {"LogDriver", task_log_driver(container)},
        {"ForceUpdate", task.force()}});
 }
 

@@ -9,6 +9,7 @@ namespace shoal::cli {
 namespace {
 
 constexpr char kDefaultNetwork[] = "bridge";
+constexpr char kIfnameOption[] = "com.docker.network.endpoint.ifname";
 
 Status add_networks(const RunFlags& flags, containers::ContainerSpec& spec) {
   const bool own = std::any_of(flags.networks.begin(), flags.networks.end(), [](const auto& name) {
@@ -36,6 +37,14 @@ Status add_networks(const RunFlags& flags, containers::ContainerSpec& spec) {
   if (spec.networks().empty()) spec.add_networks()->set_network(kDefaultNetwork);
   common::EndpointSpec& first = *spec.mutable_networks(0)->mutable_spec();
   first = endpoint_spec(flags.endpoint);
+  if (const std::string& ifname = flags.endpoint.ifname; !ifname.empty()) {
+    std::string& option = (*first.mutable_driver_options())[kIfnameOption];
+    if (!option.empty() && option != ifname) {
+      return invalid_argument("conflicting options: --ifname " + ifname + " and --driver-opt " +
+                              kIfnameOption + "=" + option + ": remove one");
+    }
+    option = ifname;
+  }
   // On networks, the DNS settings belong to the first endpoint.
   first.mutable_names()->MergeFrom(spec.names());
   first.mutable_names()->set_hostname(spec.hostname());
@@ -61,6 +70,7 @@ Result<containers::ContainerSpec> container_spec(const RunFlags& flags) {
   spec.set_image(flags.image);
   spec.mutable_command()->Assign(flags.command.begin(), flags.command.end());
   spec.set_publish_all(flags.publish_all);
+  spec.mutable_exposed()->Assign(flags.exposed.begin(), flags.exposed.end());
   SHOAL_TRY(apply_container_flags(flags.container, spec));
   SHOAL_TRY(add_networks(flags, spec));
   return spec;

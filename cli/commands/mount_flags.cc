@@ -72,6 +72,7 @@ Result<containers::Mount> parse_volume(const std::string& text) {
   mount.set_source(parts[0]);
   mount.set_target(parts[1]);
   mount.set_make_source(is_path);
+  mount.set_short_form(true);
   if (parts.size() < 3) return mount;
   for (const std::string& option : split_at(parts[2], ',')) {
     if (option == "ro") {
@@ -92,6 +93,7 @@ Result<containers::Mount> parse_tmpfs(const std::string& text) {
   const size_t colon = text.find(':');
   containers::Mount mount;
   mount.set_type("tmpfs");
+  mount.set_short_form(true);
   mount.set_target(text.substr(0, colon));
   if (colon == text.npos) return mount;
   for (const std::string& option : split_at(text.substr(colon + 1), ',')) {

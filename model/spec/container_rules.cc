@@ -124,6 +124,7 @@ Status check_network(const containers::ContainerSpec& spec) {
 
 // An attach would refuse these settings, but only when the container starts.
 Status check_attachments(const containers::ContainerSpec& spec) {
+  for (const std::string& port : spec.exposed()) SHOAL_TRY(parse_port_spec(port));
   if (!spec.network_mode().empty()) return ok_status();
   manager::NameSettings names = SHOAL_TRY(checked_names(spec.names()));
   names.hostname = spec.hostname();

@@ -1,0 +1,37 @@
+// The settings of a container under Docker's field names, for `inspect` and `service inspect`.
+// Every field of a ContainerSpec that a flag can set appears here.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "api/view/value.h"
+#include "proto/containers.pb.h"
+
+namespace shoal::cli {
+
+template <typename List>
+Value list_value(const List& list) {
+  Value out = Value::array();
+  for (const auto& item : list) out.push(std::string(item));
+  return out;
+}
+
+template <typename Map>
+Value map_value(const Map& map) {
+  const std::map<std::string, std::string> sorted(map.begin(), map.end());
+  Value out = Value::object({});
+  for (const auto& [key, value] : sorted) out.set(key, value);
+  return out;
+}
+
+// These return a container's Config, its HostConfig and one entry of NetworkSettings.Networks.
+Value container_config(const containers::Container& container);
+Value container_host_config(const containers::ContainerSpec& spec);
+Value endpoint_settings(const common::EndpointSpec& spec);
+
+// These return a service's ContainerSpec, without secrets and configs, and its LogDriver.
+Value task_container_spec(const std::string& image, const containers::ContainerSpec& spec);
+Value task_log_driver(const containers::ContainerSpec& spec);
+
+}  // namespace shoal::cli
