@@ -3,10 +3,11 @@ shoal_library(cli_flags SHELL SOURCES commands/option_values.cc commands/mount_f
           commands/container_values.cc commands/container_flags.cc
   DEPS base_types proto_containers_messages)
 # Not PURE: CLI11, which it is made of, can read files and the environment (we never ask it to).
-shoal_library(cli_commands SHELL SOURCES commands/parse.cc commands/completion.cc
-          commands/endpoint_flags.cc commands/until.cc
-          commands/container_parse.cc
-  ALONE commands/service_parse.cc commands/volume_parse.cc commands/file_parse.cc DEPS cli_flags base_types)
+shoal_library(cli_commands SHELL
+  SOURCES commands/parse.cc commands/completion.cc commands/endpoint_flags.cc commands/until.cc
+          commands/container_parse.cc commands/service_parse.cc commands/volume_parse.cc commands/file_parse.cc
+  LOCAL_NAMES Builder
+  DEPS cli_flags base_types)
 target_compile_definitions(cli_commands PRIVATE SHOAL_VERSION="${PROJECT_VERSION}")
 shoal_library(cli_client SHELL
   SOURCES client/client.cc client/call.cc client/endpoint_spec.cc client/network_commands.cc client/network_filter.cc

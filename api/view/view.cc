@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/view/container_settings.h"
 #include "base/codec/text.h"
 #include "base/types/time.h"
 
@@ -13,21 +14,6 @@ constexpr size_t kShortId = 12;
 std::string id_text(const std::string& id, bool full) { return full ? id : id.substr(0, kShortId); }
 
 std::string time_text(int64_t nanoseconds) { return to_rfc3339({nanoseconds}); }
-
-template <typename Map>
-Value map_value(const Map& map) {
-  const std::map<std::string, std::string> sorted(map.begin(), map.end());
-  Value object = Value::object({});
-  for (const auto& [key, value] : sorted) object.set(key, value);
-  return object;
-}
-
-template <typename List>
-Value list_value(const List& list) {
-  Value array = Value::array();
-  for (const auto& item : list) array.push(std::string(item));
-  return array;
-}
 
 std::string join(const Value& array, const char* separator) {
   std::string out;
