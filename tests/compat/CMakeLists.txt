@@ -1,0 +1,9 @@
+# The compatibility promises (docs/compatibility.md).
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+function(shoal_compat_test name label timeout)
+  add_test(NAME compat_${name} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py -v)
+  set_tests_properties(compat_${name} PROPERTIES LABELS ${label} TIMEOUT ${timeout} SKIP_RETURN_CODE 77
+    ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
+endfunction()
+shoal_compat_test(surface unit 300)
+shoal_compat_test(fixture cluster 900)

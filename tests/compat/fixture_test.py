@@ -1,0 +1,74 @@
+#!/usr/bin/env python3
+"""This build opens the state, backup, containers, volumes and logs that every release wrote."""
+import json
+import sys
+import unittest
+
+from releases import BIN, RELEASES
+from fixture import FixtureLab
+from lab import main, run
+from scenario import SECRET, SERVICE_PORT, address, wait_for, write_image
+
+
+class StoredData(unittest.TestCase):
+    def for_each_release(self, check):
+        for release in RELEASES:
+            with self.subTest(release=release.name), FixtureLab() as fixture:
+                fixture.start()
+                try:
+                    check(fixture, release, json.loads((release / "answers.json").read_text()))
+                except AssertionError:
+                    for host in fixture.hosts:
+                        print(f"--- {host}\n{fixture.lab.log(host)}", file=sys.stderr)
+                    raise
+
+    def test_the_state_directories_open_whole(self):
+        self.for_each_release(self.check_state)
+
+    def test_the_backup_restores_whole(self):
+        self.for_each_release(self.check_backup)
+
+    def check_state(self, fixture, release, answers):
+        lab, scenario = fixture.lab, fixture.scenario
+        fixture.load(release)
+        run(BIN / "shoal-state", "check", fixture.root / "h1/state")
+        # The manager is still down, so the worker can only answer from its own files.
+        lab("start", "h2")
+        scenario.check_answers({q: answer for q, answer in answers.items() if q.startswith("h2")})
+        lab("start", "h1")
+        scenario.check_answers(answers)
+        scenario.check_endpoint_options()
+        scenario.check_traffic()
+        wait_for(lambda: "local" in lab.endpoint_names("h1", "dual"), False,
+                 "the worker releases the lease that was pending")
+        # The second start reads whatever the first start migrated.
+        lab("kill", "all")
+        lab("start", "all")
+        scenario.check_answers(answers)
+        scenario.check_endpoint_options()
+        scenario.check_traffic()
+        # Endpoints that are detached now must not come back from a file in the old format.
+        scenario.check_changes()
+        lab("kill", "all")
+        lab("start", "h2")
+        for network, attached in (("uplink", True), ("near", False), ("plain", False)):
+            self.assertEqual("local" in lab.endpoint_names("h2", network), attached, network)
+        self.assertIn("end-h2", lab.endpoint_names("h2", "plain"))
+
+    def check_backup(self, fixture, release, answers):
+        scenario = fixture.scenario
+        write_image(fixture.root / "image.tar")
+        scenario.shoal("h1", "import", fixture.root / "image.tar", "tiny:1")
+        scenario.shoal("h1", f"restore --advertise-addr {scenario.addresses['h1']}",
+                       release / "cluster.backup")
+        # The restoring host is a new node, so the nodes and the host's own endpoints differ.
+        scenario.check_answers({q: answer for q, answer in answers.items()
+                                if q.startswith("h1") and q.split()[1] not in ("node", "endpoint")})
+        lease = scenario.ask("h1 endpoint inspect --network plain end-h2")[0]
+        self.assertEqual(lease["Addresses"], [address("plain", "h2") + "/24"])
+        wait_for(lambda: scenario.fetch("h1", SERVICE_PORT, "word"), SECRET,
+                 "the restored service runs with its secret")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,57 @@
+#!/usr/bin/env python3
+"""This build keeps the commands, flags, RPCs, fields and configuration keys of every release."""
+import subprocess
+import unittest
+
+import surface
+from releases import BIN, RELEASES, SOURCE
+
+
+class Surface(unittest.TestCase):
+    maxDiff = None
+
+    def test_commands_flags_and_protos_are_kept(self):
+        current = surface.describe(BIN, SOURCE)
+        for release in RELEASES:
+            with self.subTest(release=release.name):
+                released = surface.parse((release / "surface.txt").read_text())
+                self.assertIn("shoal service create", released)
+                self.assertEqual(surface.breaks(released, current), [])
+
+    def test_configuration_keys_are_accepted(self):
+        files = [file for release in RELEASES for file in (release / "config").iterdir()]
+        self.assertTrue(files)
+        for file in files:
+            with self.subTest(file=file):
+                done = subprocess.run([BIN / "shoald", "--check-config", "--config-file", file],
+                                      capture_output=True, text=True, timeout=60)
+                self.assertEqual(done.returncode, 0, done.stderr)
+                # The daemon prints a note for each key that it accepts but ignores.
+                if not file.name.startswith("ignored"):
+                    self.assertEqual(len((done.stdout + done.stderr).splitlines()), 1, done.stdout)
+
+
+class Comparison(unittest.TestCase):
+    RELEASED = "shoal run: $1= !$1 --pull={always,never} --env=... --rm\nmessage M: id=1:string"
+
+    def breaks(self, old, new):
+        self.assertIn(old, self.RELEASED)
+        return surface.breaks(surface.parse(self.RELEASED),
+                              surface.parse(self.RELEASED.replace(old, new)))
+
+    def test_additions_are_allowed(self):
+        for old, new in (("--rm", "--rm --init"), ("never", "never,missing"), (" !$1", ""),
+                         ("{always,never}", ""), ("$1= ", "$1=... "),
+                         ("string", "string name=2:string")):
+            self.assertEqual(self.breaks(old, new), [], new)
+
+    def test_removals_and_changes_are_found(self):
+        for old, new in (("shoal run", "shoal go"), (" --rm", ""), ("--rm", "--rm="),
+                         ("--rm", "--rm !--rm"), (",never", ""), ("--env=...", "--env="),
+                         ("id=1", "key=1"), ("id=1", "id=2"), ("string", "bytes"),
+                         ("string", "string[]"), ("string", "string@kind")):
+            self.assertEqual(len(self.breaks(old, new)), 1, f"{old} -> {new}")
+
+
+if __name__ == "__main__":
+    unittest.main()
