@@ -3,6 +3,7 @@ shoal_library(gossip_merkle PURE
   DEPS base_types base_codec)
 shoal_library(gossip_wire PURE
   SOURCES wire/codec.cc wire/ranges.cc wire/seal.cc wire/sessions.cc wire/guard.cc
+  ALONE wire/version.cc
   DEPS gossip_merkle base_types base_codec base_compress base_crypto base_ports)
 shoal_library(gossip_swim PURE
   SOURCES swim/swim.cc swim/accusation.cc swim/probe.cc swim/rounds.cc swim/rumors.cc swim/suspicion.cc swim/roster.cc

@@ -25,6 +25,7 @@ shoal_library(vxlan_records PURE
 
 shoal_library(vxlan_handshake PURE
   SOURCES crypt/door.cc crypt/key_exchange.cc crypt/key_exchange_receive.cc crypt/noise.cc crypt/packet.cc
+  ALONE crypt/version.cc
   DEPS vxlan_records vxlan_esp base_types base_codec base_crypto base_ports shoal_sodium)
 
 shoal_library(vxlan_tunnel SHELL

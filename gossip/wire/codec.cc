@@ -41,6 +41,7 @@ enum class Type : uint8_t {
 };
 static_assert(std::variant_size_v<Message> == static_cast<size_t>(Type::kEnd) - 1);
 
+// Type 254 is reserved for the version announcement of guard.cc.
 constexpr uint8_t kPadding = 255;   // a type that means nothing
 constexpr uint8_t kAccused = 0x80;  // in a claim's kind byte: accusers follow
 

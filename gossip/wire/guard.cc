@@ -10,7 +10,6 @@ namespace shoal::gossip {
 namespace {
 
 constexpr std::array<uint8_t, 2> kMagic = {'S', 'g'};
-constexpr uint8_t kVersion = 2;
 constexpr uint64_t kCounterEnd = uint64_t{1} << 48;
 
 // What is sealed begins with a byte of these, and the version of the receiver's head that is held
@@ -19,6 +18,14 @@ constexpr uint8_t kWholeHead = 1;
 constexpr uint8_t kCompressed = 2;
 // Before a compressed body: how long it is.
 constexpr int kClaimSize = 4;
+// The type and length of the message that announces a node's newest protocol version. The message
+// comes first in uncompressed datagrams that omit the head, because those have room to spare.
+constexpr std::array<uint8_t, 2> kAnnouncement = {254, 1};
+
+bool announces_version(ByteView body) {
+  return body.size() > kAnnouncement.size() &&
+         std::ranges::equal(body.first(kAnnouncement.size()), kAnnouncement);
+}
 
 bool is_datagram(PacketKind kind) {
   return kind == PacketKind::kDatagram || kind == PacketKind::kOpen;
@@ -57,12 +64,15 @@ void Guard::Bound::add(uint64_t number) {
   size += 8;
 }
 
-Guard::Guard(const ClusterId& cluster, const NodeId& self, uint64_t epoch, KeyRing ring, Rng& rng)
+Guard::Guard(const ClusterId& cluster, const NodeId& self, uint64_t epoch, KeyRing ring, Rng& rng,
+             uint8_t max_protocol)
     : cluster_(cluster),
       cluster_tag_(static_cast<uint16_t>(Hash().add(cluster.view()).value())),
       self_(self),
       epochs_{epoch, epoch},
+      max_protocol_(max_protocol),
       session_(rng.next()) {
+  SHOAL_CHECK(max_protocol >= kBaseVersion, "every node speaks the base version");
   SHOAL_CHECK(is_id(cluster.view()) && is_id(self.view()), "a guard needs ids");
   set_keys(std::move(ring));
 }
@@ -100,6 +110,12 @@ Guard::Bound Guard::bound_to(ByteView header, const Peer& receiver,
   return bound;
 }
 
+uint8_t Guard::protocol_for(const Peer& peer) {
+  const Session* session = sessions_.of(peer.id);
+  if (session == nullptr || epoch_of(session->head.incarnation) != peer.epoch) return kBaseVersion;
+  return std::clamp(session->protocol, kBaseVersion, max_protocol_);
+}
+
 size_t Guard::seal(std::span<uint8_t> out, PacketKind kind, const Peer& to, ByteView plain,
                    const QuestionName& question) {
   if (kind == PacketKind::kDatagram && to.id.empty()) kind = PacketKind::kOpen;
@@ -133,6 +149,10 @@ size_t Guard::seal(std::span<uint8_t> out, PacketKind kind, const Peer& to, Byte
     put(claim, body.size(), kClaimSize);
   } else {
     text_.resize(at);
+    if (max_protocol_ > kBaseVersion && (text_[0] & kWholeHead) == 0) {
+      text_.insert(text_.end(), kAnnouncement.begin(), kAnnouncement.end());
+      text_.push_back(max_protocol_);
+    }
     text_.insert(text_.end(), body.begin(), body.end());
   }
 
@@ -152,7 +172,7 @@ void Guard::seal_text(std::span<uint8_t> out, PacketKind kind, const Peer& to, B
                       ++counters_[sequence_of(kind)]};
   SHOAL_CHECK(header.counter < kCounterEnd, "a session counts for longer than anything runs");
   uint8_t* cursor = std::copy(kMagic.begin(), kMagic.end(), out.data());
-  *cursor++ = kVersion;
+  *cursor++ = protocol_for(to);
   *cursor++ = static_cast<uint8_t>(kind);
   put(cursor, header.cluster, 2);
   put(cursor, header.key, 2);
@@ -196,7 +216,8 @@ DropReason Guard::parse(PacketKind kind, ByteView start, Header& header) const {
   ByteReader in(start);
   const ByteView magic = in.raw(kMagic.size());
   if (!std::equal(magic.begin(), magic.end(), kMagic.begin())) return DropReason::kNotOurs;
-  if (in.u8() != kVersion) return DropReason::kVersion;
+  const uint8_t protocol = in.u8();
+  if (protocol < kBaseVersion || protocol > max_protocol_) return DropReason::kVersion;
   header.kind = static_cast<PacketKind>(in.u8());
   const bool called = kind == PacketKind::kDatagram && header.kind == PacketKind::kOpen;
   if (header.kind != kind && !called) return DropReason::kNotOurs;
@@ -281,6 +302,9 @@ DropReason Guard::admit(const Header& header, ByteView text, Opened& opened) {
   }
   const ByteView body = text.last(in.remaining());
   const bool compressed = (flags & kCompressed) != 0;
+  if (session != nullptr && !whole && !compressed && !opened.open && announces_version(body)) {
+    session->protocol = body[kAnnouncement.size()];
+  }
   if (whole && !compressed) {
     opened.plain = from_head;
     return DropReason::kNone;

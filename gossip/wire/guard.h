@@ -12,6 +12,10 @@
 // A head says the same in packet after packet: once the receiver has said to hold it, datagrams
 // leave it out. What is long is compressed. Both are undone here: plain packets are whole.
 //
+// A packet uses the newest protocol version that both nodes speak. A node that speaks more than
+// kBaseVersion announces that in a message which older nodes skip. Until a peer has announced its
+// version, and again after the peer restarts, it receives kBaseVersion.
+//
 // Pure; one owner. Keys are changed at any time: sessions and windows do not depend on them.
 #pragma once
 
@@ -27,6 +31,11 @@
 #include "gossip/wire/sessions.h"
 
 namespace shoal::gossip {
+
+// Every node speaks this protocol version.
+inline constexpr uint8_t kBaseVersion = 2;
+// The newest protocol version that this program speaks.
+uint8_t newest_version();
 
 // Names one sealed question.
 struct QuestionName {
@@ -50,7 +59,8 @@ class Guard {
   };
 
   // The ring must be valid. `epoch` is that of this start.
-  Guard(const ClusterId& cluster, const NodeId& self, uint64_t epoch, KeyRing ring, Rng& rng);
+  Guard(const ClusterId& cluster, const NodeId& self, uint64_t epoch, KeyRing ring, Rng& rng,
+        uint8_t max_protocol = newest_version());
 
   void set_keys(KeyRing ring);
   // As others know it by now; it differs from that of the start only when an incarnation of an
@@ -99,6 +109,7 @@ class Guard {
   static uint16_t receiver_tag(const Peer& peer);
   static crypto::Nonce nonce_of(const Header& header);
   Bound bound_to(ByteView header, const Peer& receiver, const QuestionName& question) const;
+  uint8_t protocol_for(const Peer& peer);
   const KeyRing::Entry* key(uint16_t tag) const;
   bool seen(const Header& header) const;
   // The epoch of this node a packet is for.
@@ -113,6 +124,7 @@ class Guard {
   uint16_t cluster_tag_;
   NodeId self_;
   std::array<uint64_t, 2> epochs_;  // the present one and that of the start
+  uint8_t max_protocol_;
   KeyRing ring_;
   uint64_t session_;
   std::array<uint64_t, 3> counters_{};  // of datagrams, questions and answers

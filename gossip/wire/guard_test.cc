@@ -44,11 +44,11 @@ KeyRing ring(const std::vector<uint64_t>& ids, size_t primary = 0) {
 // One node at its door.
 struct Node {
   Node(const std::string& name, uint64_t epoch, uint64_t seed, const KeyRing& keys = ring({1}),
-       const ClusterId& cluster = kCluster)
+       const ClusterId& cluster = kCluster, uint8_t max_protocol = newest_version())
       : head{named<NodeId>(name), first_incarnation(epoch),
              HostPort::parse("192.0.2.1:7946").value()},
         rng(seed),
-        guard(cluster, head.sender, epoch, keys, rng) {}
+        guard(cluster, head.sender, epoch, keys, rng, max_protocol) {}
 
   Peer peer() const { return {head.sender, epoch_of(head.incarnation)}; }
   Bytes plain(ByteView body) const {
@@ -93,6 +93,71 @@ TEST(Guard, OpensWithAnyKeyOfTheRingOnly) {
   b.guard.set_keys(ring({2, 3, 4}));
   EXPECT_EQ(b.open(after), DropReason::kReplayed);
   EXPECT_EQ(b.open(before), DropReason::kUnknownKey);
+}
+
+constexpr size_t kVersionOffset = 2;
+
+Node speaking(uint8_t max_protocol, const std::string& name, uint64_t epoch = 1) {
+  return {name,      epoch,    epoch * 256 + static_cast<uint8_t>(name[0]),
+          ring({1}), kCluster, max_protocol};
+}
+
+// Sends an ack, checks that the receiver decodes it, and returns the version of the packet.
+int deliver(Node& from, Node& to, PacketKind kind = PacketKind::kDatagram) {
+  const Bytes body = encode_message(Ack{7});
+  const Bytes packet = from.to(to, body, kind);
+  EXPECT_LE(packet.size(), from.plain(body).size() + kSealOverhead);
+  EXPECT_EQ(to.open(packet, kind), DropReason::kNone);
+  const Result<Packet> decoded = decode_packet(to.got);
+  EXPECT_TRUE(decoded.ok() && decoded->messages.size() == 1 &&
+              encode_message(decoded->messages[0]) == body);
+  return packet[kVersionOffset];
+}
+
+void negotiate(Node& a, Node& b) {
+  for (int round = 0; round < 2; ++round) {
+    deliver(a, b);
+    deliver(b, a);
+  }
+}
+
+TEST(Guard, MixedVersionsUseTheNewestThatBothSpeak) {
+  for (uint8_t first = 2; first <= 4; ++first) {
+    for (uint8_t second = 2; second <= 4; ++second) {
+      SCOPED_TRACE(std::to_string(first) + " with " + std::to_string(second));
+      Node a = speaking(first, "a");
+      Node b = speaking(second, "b");
+      EXPECT_EQ(deliver(a, b), 2);
+      negotiate(a, b);
+      for (const PacketKind kind : {PacketKind::kDatagram, PacketKind::kQuestion}) {
+        EXPECT_EQ(deliver(a, b, kind), std::min(first, second));
+        EXPECT_EQ(deliver(b, a, kind), std::min(first, second));
+      }
+      EXPECT_EQ(a.call()[kVersionOffset], 2) << "any node must be able to read an open datagram";
+    }
+  }
+}
+
+TEST(Guard, APeerThatRestartsWithAnOlderVersionGetsThatVersion) {
+  Node a = speaking(3, "a");
+  Node b = speaking(3, "b");
+  negotiate(a, b);
+  ASSERT_EQ(deliver(a, b), 3);
+  Node downgraded = speaking(2, "b", 2);
+  EXPECT_EQ(deliver(a, downgraded), 2);
+  negotiate(a, downgraded);
+  EXPECT_EQ(deliver(a, downgraded), 2);
+}
+
+TEST(Guard, TheVersionOfAPacketIsAuthenticated) {
+  Node a = speaking(3, "a");
+  Node b = speaking(3, "b");
+  negotiate(a, b);
+  Bytes packet = a.to(b, kBody);
+  packet[kVersionOffset] = 2;
+  EXPECT_EQ(b.open(packet), DropReason::kForged);
+  packet[kVersionOffset] = 4;
+  EXPECT_EQ(b.open(packet), DropReason::kVersion);
 }
 
 // Every reason a guard drops for, and what earns it.

@@ -19,6 +19,7 @@ struct Session {
   uint64_t head_at = 0;    // the counter of the datagram that brought it
   uint8_t version = 0;     // of that head, as its sender counts them
   uint8_t held = 0;        // the version of our own head that the sender says to hold
+  uint8_t protocol = 0;    // the newest protocol version that the sender announced; 0: none
   uint64_t held_at = 0;    // the counter of the datagram that said so
   Window<1024> datagrams;  // a sender counts its packets to everybody
   Window<256> questions;

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Managers of this version and of the next one, which knows a command more: one cluster.
 
-`shoald_next` is the product but for model/version.cc (tests/cluster/next_version.cc).
+`shoald_next` is the product but for its version.cc files (tests/cluster/next_version.cc).
 """
 import os
 from pathlib import Path

@@ -13,7 +13,7 @@ local kinds = {[1] = "datagram", [2] = "question", [3] = "answer", [4] = "open d
 local types = {
   [1] = "Ping", [2] = "PingRequest", [3] = "Ack", [4] = "Testimony", [5] = "Claim", [6] = "EntryEvent",
   [7] = "Digest", [8] = "MemberDigests", [9] = "MemberDifference", [10] = "NetworkState",
-  [11] = "Summary", [12] = "More", [255] = "Padding"
+  [11] = "Summary", [12] = "More", [254] = "Version", [255] = "Padding"
 }
 local reaches = {[1] = "stalled", [2] = "refused", [3] = "silent", [4] = "unknown"}
 local claims = {[1] = "alive", [2] = "suspect", [3] = "failed", [4] = "left", [5] = "stalled"}

@@ -218,6 +218,7 @@ KeyExchange::Session& KeyExchange::install(Peer& peer, uint32_t index, uint32_t 
   Session& session = peer.sessions.emplace_back();
   session.index = index;
   session.remote_index = remote_index;
+  session.version = std::min(terms_.max_version, theirs.max_version);
   session.send = crypto::derive_key(keys.send, "shoal tunnel control");
   session.receive = crypto::derive_key(keys.receive, "shoal tunnel control");
   session.created = now;

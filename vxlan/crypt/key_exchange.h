@@ -137,6 +137,8 @@ class KeyExchange {
   struct Session {
     uint32_t index = 0;
     uint32_t remote_index = 0;
+    uint8_t version = kBaseTunnelVersion;  // the newest that both nodes speak
+
     crypto::SecretKey send;  // of control packets, as the next four
     crypto::SecretKey receive;
     uint64_t sent = 0;
@@ -188,7 +190,8 @@ class KeyExchange {
   TunnelDrop take_initiation(const HostPort& from, ByteView packet, Instant now);
   TunnelDrop take_response(const HostPort& from, uint32_t index, ByteView packet, Instant now);
   TunnelDrop take_cookie(uint32_t index, ByteView packet, Instant now);
-  TunnelDrop take_control(const HostPort& from, uint32_t index, ByteView packet, Instant now);
+  TunnelDrop take_control(const HostPort& from, const TunnelHeader& header, ByteView packet,
+                          Instant now);
 
   Peer* peer_of(uint32_t index);
   uint32_t draw_index(const PublicKey& owner);

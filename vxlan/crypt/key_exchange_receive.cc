@@ -24,7 +24,7 @@ TunnelDrop KeyExchange::take(const HostPort& from, ByteView packet, Instant now)
     case PacketType::kCookie:
       return take_cookie(header.index, packet, now);
     case PacketType::kControl:
-      return take_control(from, header.index, packet, now);
+      return take_control(from, header, packet, now);
   }
   return TunnelDrop::kNotOurs;
 }
@@ -145,11 +145,13 @@ TunnelDrop KeyExchange::take_cookie(uint32_t index, ByteView packet, Instant now
   return TunnelDrop::kNone;
 }
 
-TunnelDrop KeyExchange::take_control(const HostPort& from, uint32_t index, ByteView packet,
-                                     Instant now) {
+TunnelDrop KeyExchange::take_control(const HostPort& from, const TunnelHeader& header,
+                                     ByteView packet, Instant now) {
+  const uint32_t index = header.index;
   Peer* peer = peer_of(index);
   Session* session = peer == nullptr ? nullptr : peer->find(index);
   if (session == nullptr) return TunnelDrop::kUnknownIndex;
+  if (header.version != session->version) return TunnelDrop::kVersion;
   const uint64_t counter = number_at(packet, kTunnelHeader, kCounterSize);
   if (counter < session->next) return TunnelDrop::kReplayed;
   const std::optional<uint8_t> what = open_control(packet, session->receive);
@@ -172,7 +174,7 @@ TunnelDrop KeyExchange::take_control(const HostPort& from, uint32_t index, ByteV
 
 void KeyExchange::send_control(Peer& peer, Session& session, Control what) {
   effects_.push_back(
-      SendPacket{*peer.address, seal_control(session.remote_index, session.sent++,
+      SendPacket{*peer.address, seal_control(session.remote_index, session.version, session.sent++,
                                              static_cast<uint8_t>(what), session.send)});
 }
 

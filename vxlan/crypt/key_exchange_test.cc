@@ -82,6 +82,38 @@ TEST(KeyExchange, TheCipherIsWhatIsFastAtBothEnds) {
   }
 }
 
+constexpr size_t kVersionOffset = 2;
+
+TunnelNode speaking(uint8_t max_version, TunnelWorld& world, uint8_t number) {
+  return {world, number, {1'700'000'000'000'000'000}, {1, Cipher::kAes256Gcm, max_version}};
+}
+
+TEST(KeyExchange, MixedVersionsUseTheNewestThatBothSpeak) {
+  for (const uint8_t first : {1, 2, 16}) {
+    for (const uint8_t second : {1, 2, 16}) {
+      SCOPED_TRACE(std::to_string(first) + " calls " + std::to_string(second));
+      TunnelWorld world;
+      TunnelNode a = speaking(first, world, 1);
+      TunnelNode b = speaking(second, world, 2);
+      a.meet(b);
+      b.meet(a);
+      a.send(b, "");
+      world.run(seconds(1));
+      std::vector<int> versions;
+      for (const SentPacket& sent : world.heard) versions.push_back(sent.packet[kVersionOffset]);
+      const int both = std::min(first, second);
+      EXPECT_EQ(versions, (std::vector{1, 1, both, both})) << "initiation, response, ping, pong";
+      EXPECT_EQ(b.ciphers, std::vector{Cipher::kAes256Gcm});
+      EXPECT_TRUE(a.send(b, "x") && b.send(a, "y"));
+      world.run(seconds(1));
+      EXPECT_EQ(a.frames.size() + b.frames.size(), 2U);
+      Bytes ping = world.heard.at(2).packet;
+      ++ping[kVersionOffset];
+      EXPECT_EQ(b.take(a.address, ping), TunnelDrop::kVersion);
+    }
+  }
+}
+
 TEST(KeyExchange, LossReorderAndDuplicatesOnlyDelay) {
   for (uint64_t seed = 1; seed <= 50; ++seed) {
     Pair pair(seed);

@@ -6,8 +6,10 @@ namespace shoal::vxlan {
 namespace {
 
 constexpr uint8_t kMagic[] = {'S', 't'};
-constexpr uint8_t kVersion = 1;
-constexpr uint8_t kAesIsFastest = 1;  // of the ciphers' bits; the others are not used yet
+constexpr uint8_t kAesIsFastest = 1;  // bits 1 to 3 are not used yet
+// The upper four bits of the same byte count the versions that a node speaks beyond the base
+// version. A node that predates version negotiation sends zeros and ignores these bits.
+constexpr int kVersionShift = 4;
 
 bool fits(PacketType type, size_t size) {
   switch (type) {
@@ -60,7 +62,7 @@ std::string_view to_string(TunnelDrop drop) {
 void TunnelHeader::write(std::span<uint8_t> out) const {
   out[0] = kMagic[0];
   out[1] = kMagic[1];
-  out[2] = kVersion;
+  out[2] = version;
   out[3] = static_cast<uint8_t>(type);
   put_number(out.subspan(4, kIndexSize), index);
 }
@@ -68,7 +70,9 @@ void TunnelHeader::write(std::span<uint8_t> out) const {
 TunnelDrop parse(ByteView packet, TunnelHeader& header) {
   if (packet.size() < kTunnelHeader) return TunnelDrop::kSize;
   if (packet[0] != kMagic[0] || packet[1] != kMagic[1]) return TunnelDrop::kNotOurs;
-  if (packet[2] != kVersion) return TunnelDrop::kVersion;
+  header.version = packet[2];
+  const bool in_session = packet[3] == static_cast<uint8_t>(PacketType::kControl);
+  if (!in_session && header.version != kBaseTunnelVersion) return TunnelDrop::kVersion;
   if (packet[3] < static_cast<uint8_t>(PacketType::kInitiation) ||
       packet[3] > static_cast<uint8_t>(PacketType::kControl)) {
     return TunnelDrop::kNotOurs;
@@ -81,12 +85,14 @@ TunnelDrop parse(ByteView packet, TunnelHeader& header) {
 void TunnelTerms::write(std::span<uint8_t> out) const {
   out[0] = lanes;
   out[1] = fastest == Cipher::kAes256Gcm ? kAesIsFastest : 0;
+  out[1] |= static_cast<uint8_t>((max_version - kBaseTunnelVersion) << kVersionShift);
 }
 
 std::optional<TunnelTerms> TunnelTerms::read(ByteView bytes) {
   if (bytes[0] == 0 || bytes[0] > kMaxLanes) return std::nullopt;
   const bool aes = (bytes[1] & kAesIsFastest) != 0;
-  return TunnelTerms{bytes[0], aes ? Cipher::kAes256Gcm : Cipher::kChaCha20Poly1305};
+  return TunnelTerms{bytes[0], aes ? Cipher::kAes256Gcm : Cipher::kChaCha20Poly1305,
+                     static_cast<uint8_t>(kBaseTunnelVersion + (bytes[1] >> kVersionShift))};
 }
 
 Cipher agreed_cipher(const TunnelTerms& one, const TunnelTerms& other) {
@@ -110,9 +116,10 @@ crypto::SecretKey mac1_key(const PublicKey& receiver) {
   return crypto::derive_key(receiver, "shoal tunnel mac1");
 }
 
-Bytes seal_control(uint32_t remote_index, uint64_t counter, uint8_t what, const crypto::Key& key) {
+Bytes seal_control(uint32_t remote_index, uint8_t version, uint64_t counter, uint8_t what,
+                   const crypto::Key& key) {
   Bytes packet(kControlSize);
-  TunnelHeader{PacketType::kControl, remote_index}.write(packet);
+  TunnelHeader{PacketType::kControl, remote_index, version}.write(packet);
   put_number(std::span(packet).subspan(kTunnelHeader, kCounterSize), counter);
   crypto_aead_chacha20poly1305_ietf_encrypt(packet.data() + kControlHeader, nullptr, &what, 1,
                                             nullptr, 0, nullptr, nonce_of(counter).data(),

@@ -41,6 +41,12 @@ std::string_view to_string(TunnelDrop drop);
 inline constexpr size_t kMacSize = 16;
 using Mac16 = std::array<uint8_t, kMacSize>;
 
+// Every node speaks this protocol version, and handshakes always use it. The handshake negotiates
+// the version of the session.
+inline constexpr uint8_t kBaseTunnelVersion = 1;
+// The newest protocol version that this program speaks. The handshake can express up to 16.
+uint8_t newest_tunnel_version();
+
 // magic 2, version 1, type 1, index 4: how every packet begins.
 inline constexpr size_t kTunnelHeader = 8;
 inline constexpr size_t kTimestampSize = 8;
@@ -63,11 +69,13 @@ inline constexpr size_t kControlSize = kControlHeader + 1 + crypto::kTagSize;
 struct TunnelHeader {
   PacketType type = PacketType::kInitiation;
   uint32_t index = 0;  // of an initiation the sender's, else the receiver's
+  uint8_t version = kBaseTunnelVersion;
 
   // `out` has at least kTunnelHeader bytes.
   void write(std::span<uint8_t> out) const;
 };
-// Checks magic, version, type and size.
+// Checks magic, version, type and size. The caller compares the version of a control packet with
+// that of its session.
 TunnelDrop parse(ByteView packet, TunnelHeader& header);
 
 // What a node says of the records that it will send and take. It is sealed, and bound to the keys,
@@ -75,6 +83,7 @@ TunnelDrop parse(ByteView packet, TunnelHeader& header);
 struct TunnelTerms {
   uint8_t lanes = 1;  // that it seals on; at most kMaxLanes
   Cipher fastest = Cipher::kChaCha20Poly1305;
+  uint8_t max_version = newest_tunnel_version();
 
   // `out` has kTermsSize bytes.
   void write(std::span<uint8_t> out) const;
@@ -94,7 +103,8 @@ Mac16 mac(ByteView key, ByteView data);
 crypto::SecretKey mac1_key(const PublicKey& receiver);
 
 // One byte, sealed to a session's peer. A counter must not repeat under one key.
-Bytes seal_control(uint32_t remote_index, uint64_t counter, uint8_t what, const crypto::Key& key);
+Bytes seal_control(uint32_t remote_index, uint8_t version, uint64_t counter, uint8_t what,
+                   const crypto::Key& key);
 // Nothing when it does not open.
 std::optional<uint8_t> open_control(ByteView packet, const crypto::Key& key);
 
