@@ -7,3 +7,5 @@ function(shoal_compat_test name label timeout)
 endfunction()
 shoal_compat_test(surface unit 300)
 shoal_compat_test(fixture cluster 900)
+# The first run also builds the release.
+shoal_compat_test(upgrade upgrade 8100)

@@ -1,0 +1,118 @@
+#!/usr/bin/env python3
+"""A cluster of the latest release is upgraded to this build node by node, under traffic.
+
+SHOAL_RELEASE_BIN_DIR names the released programs. Without it they are built from git history.
+"""
+import contextlib
+import os
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from releases import BIN, RELEASES, SOURCE
+from containers import ContainerdTest
+from lab import main, run
+from scenario import ECHO_PORT, OVERLAYS, SECRET, SERVICE_PORT, Scenario, address, wait_for
+from workload import finish
+
+BUILD_SECONDS = 2 * 3600  # The build takes about 45 CPU-minutes without a compiler cache.
+REQUEST_INTERVAL_SECONDS = 0.1
+# This daemon also speaks the next versions of the gossip and tunnel protocols.
+NEXT = BIN / "next"
+
+
+def released_programs():
+    if named := os.environ.get("SHOAL_RELEASE_BIN_DIR"):
+        return Path(named).resolve()
+    done = run(SOURCE / "tests/compat/build-release", RELEASES[-1].name, timeout=BUILD_SECONDS)
+    return Path(done.stdout.strip())
+
+
+class Upgrade(ContainerdTest):
+    HOSTS = 3
+    MANAGERS = 2
+
+    @classmethod
+    def setUpClass(cls):
+        cls.released = released_programs()
+        # The lab starts the released daemons, and keeps using the released command line.
+        os.environ["SHOAL_BIN_DIR"] = str(cls.released)
+        super().setUpClass()
+
+    @contextlib.contextmanager
+    def traffic(self, scenario):
+        """No connection on an overlay may break, and no request to the service may fail."""
+        streams = [end.stream(address(network, peer), ECHO_PORT)
+                   for end, peer in scenario.ring() for network in ("plain", "encrypted")]
+        for stream in streams:
+            self.assertEqual(stream.stdout.readline(), "ready\n")
+        stopping = threading.Event()
+
+        def request():
+            answers = []
+            while not stopping.is_set():
+                answers += [scenario.fetch(host, SERVICE_PORT, "word") for host in self.hosts]
+                time.sleep(REQUEST_INTERVAL_SECONDS)
+            return answers
+        with ThreadPoolExecutor(1) as pool:
+            requests = pool.submit(request)
+            try:
+                yield
+            finally:
+                stopping.set()
+        self.assertEqual(set(requests.result()), {SECRET})
+        for stream in streams:
+            stream.terminate()
+            self.assertGreater(finish(stream)["lines"], 1)
+
+    def replace_daemon(self, host, bin_dir):
+        run(self.lab.PROGRAM, "restart", host, cwd=SOURCE,
+            env={**self.lab.environment, "SHOAL_BIN_DIR": str(bin_dir)})
+        self.assertEqual(Path(f"/proc/{self.lab.env(host)['PID']}/exe").resolve(),
+                         (bin_dir / "shoald").resolve())
+
+    def check_cluster(self, scenario, step):
+        for host in self.hosts:
+            wait_for(lambda: [member["State"] for member in
+                              self.lab.json(host, "status", "--json")["Members"]],
+                     ["alive"] * (self.HOSTS - 1), f"gossip on {host} sees the other members")
+        wait_for(lambda: scenario.shoal("h1", "node ls --format {{.Status}}").split(),
+                 ["Ready"] * self.HOSTS, "all nodes are ready")
+        # A restart ends the host's tunnel sessions, so this also needs new handshakes.
+        scenario.check_traffic()
+        # Every version must learn of an endpoint that the worker adds now, and of its removal.
+        added = OVERLAYS["encrypted"] + ".50"
+        scenario.attach(scenario.local, "encrypted", f"--alias {step} --ip {added}")
+        for end in scenario.ends.values():
+            end.wait_for_name(step, [added])
+            end.wait_to_reach(added)
+        scenario.shoal(scenario.worker, "detach encrypted local")
+        for end in scenario.ends.values():
+            end.wait_for_name(step, [])
+            counters = self.lab.json(end.host, "status", "--json")["Counters"]
+            self.assertEqual(counters["gossip_dropped_version_total"], 0, end.host)
+
+    def test_a_rolling_upgrade_keeps_all_objects_and_all_traffic(self):
+        scenario = Scenario(self)
+        scenario.fill(self.files)
+        scenario.check_traffic()
+        # No task and no container may be restarted either.
+        queries = [*scenario.queries(), "h3 inspect running",
+                   "h1 service ps web --no-trunc --format {{.ID}},{{.Node}},{{.DesiredState}}"]
+        answers = {query: scenario.ask(query) for query in queries}
+        with self.traffic(scenario):
+            # After the second step, a released, a current and a later daemon form the cluster.
+            steps = (("h2", BIN), ("h3", NEXT), ("h3", BIN), ("h1", BIN))
+            for number, (host, bin_dir) in enumerate(steps):
+                self.replace_daemon(host, bin_dir)
+                self.check_cluster(scenario, f"step{number}")
+        scenario.check_endpoint_options()
+        for bin_dir in (BIN, self.released):
+            self.lab.environment["SHOAL_BIN_DIR"] = str(bin_dir)
+            scenario.check_answers(answers)
+        scenario.check_changes()
+
+
+if __name__ == "__main__":
+    main()
