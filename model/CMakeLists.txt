@@ -1,4 +1,4 @@
-shoal_library(model PURE SOURCES services.cc version.cc DEPS base_types)
+shoal_library(model PURE SOURCES services.cc ALONE version.cc DEPS base_types)
 shoal_library(model_policy PURE SOURCES security/policy.cc DEPS base_types model)
 shoal_library(model_x509 SHELL SOURCES security/x509.cc DEPS base_types model OpenSSL::Crypto)
 shoal_library(model_credentials SHELL SOURCES security/credentials.cc
