@@ -120,7 +120,7 @@ class Options(ClusterTest):
         web.detach("back")
         assert_way("front")
 
-    def test_a_bridge_leads_out_whatever_an_overlays_priority(self):
+    def test_the_priority_decides_between_an_overlay_and_a_bridge(self):
         self.bridge("front")
         self.network("shop")
         web = Workload(self, "h1", "web").attach("shop", "--gw-priority", "9")
@@ -131,6 +131,9 @@ class Options(ClusterTest):
 
         self.assertEqual(way(), "gw0")
         web.attach("front", "--gw-priority", "-1")
+        self.assertEqual(way(), "gw0")
+        web.detach("front")
+        web.attach("front", "--gw-priority", "9")
         self.assertEqual(way(), web.ifname("front"))
         web.detach("front")
         self.assertEqual(way(), "gw0")

@@ -78,8 +78,9 @@ class WaysOut {
  public:
   virtual ~WaysOut() = default;
   // From now on: whether overlays of that namespace, whose subnets these are, want it to have one.
-  virtual void lead(const NamespaceRef& space, bool wanted,
-                    const std::vector<Prefix>& overlays) = 0;
+  // `priority` is the highest gateway priority among the overlays that are not internal.
+  virtual void lead(const NamespaceRef& space, bool wanted, const std::vector<Prefix>& overlays,
+                    int32_t priority) = 0;
   // Called at once, or when the namespace is as it was asked to be; else why it is not.
   virtual void when_led(const NamespaceRef& space, std::function<void(Status)> done) = 0;
   // All that want one have said so: what others had goes.

@@ -251,6 +251,7 @@ Status Worker::sync_sandbox(const NamespaceRef& space) {
   std::map<NetworkId, std::string> named;
   std::vector<Prefix> subnets;
   bool leads_out = false;
+  int32_t priority = INT32_MIN;
   bool known = true;
   SpaceNames names;
   for (const Local* local : here) {
@@ -262,14 +263,17 @@ Status Worker::sync_sandbox(const NamespaceRef& space) {
       known = false;
       continue;
     }
-    leads_out = leads_out || !network->second->spec.internal;
+    if (!network->second->spec.internal) {
+      leads_out = true;
+      priority = std::max(priority, local->record.endpoint.spec.gateway_priority);
+    }
     for (const manager::Subnet& subnet : network->second->subnets) {
       subnets.push_back(subnet.prefix);
     }
     add_names(names, local->record.endpoint, *network->second);
   }
   // Whether a network is internal that the cache lost is known when the managers say it.
-  if (leads_out || known) ports_.ways_out.lead(space, leads_out, subnets);
+  if (leads_out || known) ports_.ways_out.lead(space, leads_out, subnets, priority);
   ways_known_ = ways_known_ && known;
   services_.lead(space, std::move(named));
   return sandboxes_.sync(space, std::move(networks), leads_out, std::move(names));

@@ -223,7 +223,7 @@ class FakeWaysOut final : public WaysOut {
  public:
   explicit FakeWaysOut(FakeLoop& loop) : loop_(loop) {}
 
-  void lead(const NamespaceRef& space, bool wanted, const std::vector<Prefix>&) override {
+  void lead(const NamespaceRef& space, bool wanted, const std::vector<Prefix>&, int32_t) override {
     if (wanted) {
       led.insert(space.path);
     } else {

@@ -54,6 +54,7 @@ bool Gwbridge::adopt(const Attachment& attachment) {
     return true;
   }
   space.ref = attachment.space;
+  space.priority = attachment.endpoint.spec.gateway_priority;
   space.leg = Leg{attachment, wanted_of(attachment)};
   return true;
 }
@@ -90,12 +91,17 @@ void Gwbridge::add_wanted(HostEndpoints& endpoints) const {
   std::inplace_merge(endpoints.begin(), endpoints.begin() + others, endpoints.end(), by_id);
 }
 
-void Gwbridge::lead(const NamespaceRef& space, bool wanted, const std::vector<Prefix>& overlays) {
+void Gwbridge::lead(const NamespaceRef& space, bool wanted, const std::vector<Prefix>& overlays,
+                    int32_t priority) {
   const std::string key = space_key(space);
   if (!wanted && !spaces_.contains(key)) return;
   Space& led = spaces_[key];
   led.ref = space;
   led.wanted = wanted;
+  if (wanted && std::exchange(led.priority, priority) != priority && led.leg) {
+    led.leg->record.endpoint.spec.gateway_priority = priority;
+    save_leg(*led.leg);
+  }
   if (wanted && overlaps(overlays)) return move();
   review(key);
 }
@@ -138,7 +144,15 @@ bool Gwbridge::on_gone(const EndpointId& id) {
 
 bool Gwbridge::is_due(const std::string& key, const Space& space) const {
   const bool wanted = space.wanted || (!settled_ && space.leg);
-  return wanted && !moving_ && home_.way_out(key) == nullptr;
+  if (!wanted || moving_) return false;
+  // A local network wins a tie, because it needs no additional interface.
+  const manager::Endpoint* const local = home_.way_out(key);
+  return local == nullptr || space.priority > local->spec.gateway_priority;
+}
+
+bool Gwbridge::has_leg(const std::string& key) const {
+  const auto found = spaces_.find(key);
+  return found != spaces_.end() && found->second.leg.has_value();
 }
 
 void Gwbridge::review(const std::string& key) {
@@ -168,6 +182,7 @@ void Gwbridge::put_leg(const std::string& key, Space& space) {
   const EndpointId id = EndpointId::from_random(random);
   manager::EndpointSpec spec;
   spec.name = "gateway_" + id.str().substr(0, kShortId);
+  spec.gateway_priority = space.priority;
   const Result<manager::Endpoint> lease = home_.book().lease(
       network_, id, spec, Mac::from_random(ports_.rng.next()), ports_.clock.wall());
   if (!lease) {
@@ -183,6 +198,7 @@ void Gwbridge::put_leg(const std::string& key, Space& space) {
   auto wanted = wanted_of(record);
   space.leg = Leg{std::move(record), std::move(wanted)};
   save_leg(*space.leg);
+  home_.egress_changed(space.ref);
   pass_soon(key);
 }
 
@@ -196,6 +212,7 @@ void Gwbridge::take_leg(const std::string& key, Space& space) {
   next_.taken.push_back(space.leg->record.endpoint.id);
   space.leg.reset();
   space.last = ok_status();
+  home_.egress_changed(space.ref);
   pass_soon(key);
 }
 
@@ -217,6 +234,7 @@ void Gwbridge::passed(const Turn& turn, const HostPass& pass) {
   for (const std::string& key : turn.keys) {
     Space& space = spaces_.at(key);
     --space.passes;
+    home_.egress_applied(key);
     if (space.leg) {
       const auto failed = pass.endpoint_errors.find(space.leg->record.endpoint.id);
       if (failed != pass.endpoint_errors.end()) space.last = failed->second;

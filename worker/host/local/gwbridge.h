@@ -1,7 +1,8 @@
 // Gwbridge: the way out of namespaces that are on overlays. An overlay leads to its own endpoints
 // alone; so a namespace that is on one that is not internal, and on no other network that leads
 // out, gets a leg: an endpoint of the host's bridge "shoal_gwbridge", with the default routes of
-// both families. Legs do not reach each other, and nobody attaches or detaches them.
+// both families. Legs do not reach each other, and nobody attaches or detaches them. A namespace
+// also gets a leg when an overlay has a higher gateway priority than each of its local networks.
 //
 // What should be is a function of which namespaces the overlays want led and of what else those are
 // on; review() makes it so, whatever changed. The bridge is made for the first leg and goes
@@ -35,8 +36,10 @@ class Gwbridge final : public WaysOut {
     std::function<Book&()> book;
     // What else this namespace is on that leads out; null: nothing.
     std::function<const manager::Endpoint*(const std::string& space)> way_out;
-    // That one should have the ports_of() its namespace.
-    std::function<void(const NamespaceRef&)> ports_changed;
+    // The result of has_leg() or ports_of() changed for this namespace.
+    std::function<void(const NamespaceRef&)> egress_changed;
+    // The kernel has applied such a change.
+    std::function<void(const std::string& space)> egress_applied;
     std::function<void(const Attachment&)> depart;  // out of the kernel, then off the disk
     // The book's: to be written down, and `done` when they are.
     std::function<void(std::function<void(Status)> done)> networks_changed;
@@ -52,7 +55,8 @@ class Gwbridge final : public WaysOut {
 
   void configure(Settings settings) { settings_ = std::move(settings); }
 
-  void lead(const NamespaceRef& space, bool wanted, const std::vector<Prefix>& overlays) override;
+  void lead(const NamespaceRef& space, bool wanted, const std::vector<Prefix>& overlays,
+            int32_t priority) override;
   void when_led(const NamespaceRef& space, std::function<void(Status)> done) override;
   void settle() override;
   void publish(const EndpointId& id, const NamespaceRef& space, std::string owner,
@@ -75,6 +79,8 @@ class Gwbridge final : public WaysOut {
   // The namespace of that endpoint is gone; false: it is none of its legs.
   bool on_gone(const EndpointId& id);
 
+  // A leg holds the default routes of its namespace, so no local endpoint may have one.
+  bool has_leg(const std::string& key) const;
   bool is_leg(const manager::Endpoint& endpoint) const {
     return !network_.empty() && endpoint.network_id == network_;
   }
@@ -98,6 +104,7 @@ class Gwbridge final : public WaysOut {
   struct Space {
     NamespaceRef ref;
     bool wanted = false;
+    int32_t priority = 0;  // the leg's record keeps it across a restart
     std::optional<Leg> leg;
     int passes = 0;  // of the kernel that it waits for
     Status last = ok_status();

@@ -93,7 +93,7 @@ void Gwbridge::ports_changed(const NamespaceRef& space) {
     led.leg->wanted = wanted_of(led.leg->record);
     save_leg(*led.leg);
   } else {
-    home_.ports_changed(space);
+    home_.egress_changed(space);
   }
   relay_ports(key);
   pass_soon(key);

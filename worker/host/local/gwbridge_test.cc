@@ -37,9 +37,10 @@ class GwbridgeTest : public testing::Test {
     ASSERT_TRUE(local_->start(disk_.networks, disk_.endpoints).ok());
     loop_.run();
   }
-  Status lead(const std::string& path, bool wanted, const std::vector<Prefix>& overlays = {}) {
+  Status lead(const std::string& path, bool wanted, const std::vector<Prefix>& overlays = {},
+              int32_t priority = 0) {
     Status out = internal_error("no answer");
-    local_->gwbridge().lead(space(path), wanted, overlays);
+    local_->gwbridge().lead(space(path), wanted, overlays, priority);
     local_->gwbridge().when_led(space(path), [&](Status led) { out = std::move(led); });
     loop_.run();
     return out;
@@ -155,6 +156,30 @@ TEST_F(GwbridgeTest, ANamespaceHasOneWayOut) {
   local_->detach("front", "web", [](const Status&) {});
   loop_.run();
   EXPECT_THAT(led(), ElementsAre("/a"));
+}
+
+TEST_F(GwbridgeTest, AnOverlayWithAHigherPriorityTakesTheDefaultRouteFromABridge) {
+  const auto routed_through = [this] {
+    std::vector<std::string> prefixes;
+    for (const auto& endpoint : kernel_.state.endpoints) {
+      if (!endpoint->desired.gateways.empty()) prefixes.push_back(endpoint->desired.ifname_prefix);
+    }
+    return prefixes;
+  };
+  make_bridge("front", false);
+  ASSERT_TRUE(attach("front", "/a").ok());
+  EXPECT_TRUE(lead("/a", true, {}, 0).ok());
+  EXPECT_THAT(routed_through(), ElementsAre("eth")) << "the bridge wins a tie";
+  ASSERT_TRUE(publish("/a", "8080:80").ok());
+  EXPECT_TRUE(lead("/a", true, {}, 1).ok());
+  EXPECT_THAT(routed_through(), ElementsAre("gw"));
+  EXPECT_THAT(reached(), testing::IsSubsetOf(addresses(kGwbridgeName)));
+  EXPECT_THAT(reached(), testing::Not(IsEmpty()));
+  start();
+  EXPECT_THAT(routed_through(), ElementsAre("gw")) << "before the overlay driver has started";
+  EXPECT_TRUE(lead("/a", true, {}, -1).ok());
+  EXPECT_THAT(routed_through(), ElementsAre("eth"));
+  EXPECT_THAT(led(), IsEmpty());
 }
 
 TEST_F(GwbridgeTest, AStartAdoptsLegsAndTakesThoseThatNobodyWants) {

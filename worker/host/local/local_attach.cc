@@ -253,7 +253,7 @@ void LocalNetworks::attach_plumbed(const std::shared_ptr<AttachOp>& op, const Ho
         }
         const Local& made = locals_.at(op->id);
         announce(made);
-        tell_ways_out(made.record.space);
+        tell_ways_out(space_key(made.record.space));
         const Attachment& record = made.record;
         log::info(kLog, "attached endpoint={} name={} network={} ifname={}", op->id.str(),
                   record.endpoint.spec.name, record.network_name, record.ifname);
@@ -329,7 +329,7 @@ void LocalNetworks::take_down(const EndpointId& id, std::function<void()> done) 
   Local& local = found->second;
   const NamespaceRef space = local.record.space;
   done = [this, id, space, done = std::move(done)] {
-    tell_ways_out(space);
+    tell_ways_out(space_key(space));
     plugins_->leave(id, guarded([done](const Status&) { done(); }));
   };
   ports_.resolvers.names().remove(local.record.endpoint.network_id, id.str());

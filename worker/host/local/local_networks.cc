@@ -303,7 +303,10 @@ const LocalNetworks::Local* LocalNetworks::way_out(const std::vector<EndpointId>
 
 std::shared_ptr<const HostEndpoint> LocalNetworks::wanted_of(
     const Local& local, const std::vector<EndpointId>& here) const {
-  const auto leads = [&](std::optional<Family> family) { return way_out(here, family) == &local; };
+  const bool outranked = gwbridge_.has_leg(space_key(local.record.space));
+  const auto leads = [&](std::optional<Family> family) {
+    return !outranked && way_out(here, family) == &local;
+  };
   const bool gateway = leads(Family::kV4) || leads(Family::kV6);
   const Attachment& record = local.record;
   const manager::Network& network = *book_->network(record.endpoint.network_id);
@@ -354,12 +357,18 @@ Status LocalNetworks::sync_space(const NamespaceRef& space) {
     add_names(names, endpoint, *book_->network(network));
   }
   Status served = sandboxes_.sync(space, std::move(networks), may_forward, std::move(names));
-  for (const EndpointId& id : here) {
-    Local& local = locals_.at(id);
-    local.wanted = wanted_of(local, here);
-  }
   gwbridge_.review(space_key(space));
+  update_wanted(space);
   return served;
+}
+
+void LocalNetworks::update_wanted(const NamespaceRef& space) {
+  const auto here = spaces_.find(space_key(space));
+  if (here == spaces_.end()) return;
+  for (const EndpointId& id : here->second) {
+    Local& local = locals_.at(id);
+    local.wanted = wanted_of(local, here->second);
+  }
 }
 
 Gwbridge::Home LocalNetworks::gwbridge_home() {
@@ -370,10 +379,8 @@ Gwbridge::Home LocalNetworks::gwbridge_home() {
         const Local* const out = here == spaces_.end() ? nullptr : way_out(here->second);
         return out == nullptr ? nullptr : &out->record.endpoint;
       },
-      .ports_changed =
-          [this](const NamespaceRef& space) {
-            if (const Status served = sync_space(space); !served) tell(served);
-          },
+      .egress_changed = [this](const NamespaceRef& space) { update_wanted(space); },
+      .egress_applied = [this](const std::string& space) { tell_ways_out(space); },
       .depart = [this](const Attachment& leg) { departed_.emplace(leg.endpoint.id, leg); },
       .networks_changed =
           [this](std::function<void(Status)> done) {

@@ -154,7 +154,7 @@ class LocalNetworks {
   void attach_join(const std::shared_ptr<AttachOp>& op);
   bool leads_out(const Local& local) const;
   void add_answer(const EndpointId& id, bool gateway, vxlan::DesiredEndpoint& wanted) const;
-  void tell_ways_out(const NamespaceRef& space);
+  void tell_ways_out(const std::string& key);
 
   // Removes the endpoint from this host; `done` once kernel and disk know.
   void take_down(const EndpointId& id, std::function<void()> done);
@@ -171,6 +171,7 @@ class LocalNetworks {
   // The namespace's resolver and default route, after an endpoint came or went; what its endpoints
   // should be follows.
   Status sync_space(const NamespaceRef& space);
+  void update_wanted(const NamespaceRef& space);
   // Of those on networks that lead out the one of the highest gateway priority, the first of
   // equals; null when there is none. `family`: of those that have it.
   const Local* way_out(const std::vector<EndpointId>& endpoints,

@@ -99,11 +99,12 @@ void LocalNetworks::add_answer(const EndpointId& id, bool gateway,
   if (gateway) wanted.gateways = answer->gateways;
 }
 
-void LocalNetworks::tell_ways_out(const NamespaceRef& space) {
-  const auto here = spaces_.find(space_key(space));
+void LocalNetworks::tell_ways_out(const std::string& key) {
+  const auto here = spaces_.find(key);
   if (here == spaces_.end()) return;
   for (const EndpointId& id : here->second) {
     const Local& local = locals_.at(id);
+    if (local.record.phase != Attachment::Phase::kAttached) continue;
     const manager::Endpoint& endpoint = local.record.endpoint;
     const bool leads = local.wanted != nullptr && !local.wanted->desired.gateways.empty();
     plugins_->lead_out(*book_->network(endpoint.network_id), endpoint, leads);
