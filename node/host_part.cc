@@ -12,8 +12,6 @@
 namespace shoal::node {
 namespace {
 
-using worker::SharedResolvers;
-
 constexpr uint16_t kDnsPort = 53;
 // A pass of the kernel or two.
 constexpr std::chrono::seconds kCloseTime{10};
@@ -49,7 +47,10 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
   part->name_files_ = std::make_unique<worker::NameFileStore>(
       worker::NameFileStore::Places{.run_dir = paths.run_dir, .resolv_conf = paths.resolv_conf});
   part->resolvers_ = std::make_unique<worker::ResolversAdapter>(*part->dns_, *part->name_files_);
-  part->shared_ = std::make_unique<SharedResolvers>(*part->resolvers_);
+  const auto post = [&strand](std::function<void()> work) { strand.post(std::move(work)); };
+  const auto make_timer = [&strand] { return strand.make_timer(); };
+  part->sandboxes_ = std::make_unique<worker::Sandboxes>(
+      worker::Sandboxes::Ports{*part->resolvers_, clock, rng, post, make_timer});
 
   worker::HostPlaneOptions options;
   options.run_dir = paths.run_dir;
@@ -70,8 +71,9 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
       if (raw->networks_) raw->networks_->on_kernel_problems(std::move(problems));
     });
   };
-  options.dns_needed_elsewhere = [shared = part->shared_.get()](const worker::NamespaceRef& space) {
-    return shared->served(SharedResolvers::Part::kOverlays, space);
+  options.dns_needed_elsewhere = [sandboxes =
+                                      part->sandboxes_.get()](const worker::NamespaceRef& space) {
+    return sandboxes->resolvers().serves(worker::Scope::kOverlay, space);
   };
   part->kernel_ = std::make_unique<worker::HostKernelAdapter>(
       SHOAL_TRY(worker::HostPlane::start(std::move(options))), strand);
@@ -81,22 +83,10 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
   part->plugins_ = SHOAL_TRY(worker::PluginShell::open(paths.state_dir, strand));
   SHOAL_TRY(strand.call([&]() -> Status {
     part->networks_ = std::make_unique<worker::LocalNetworks>(worker::LocalPorts{
-        *part->kernel_, *part->host_ports_, part->shared_->part(SharedResolvers::Part::kLocal),
-        *part->disk_, clock, rng,
-        [&strand](std::function<void()> work) { strand.post(std::move(work)); },
+        *part->kernel_, *part->host_ports_, *part->sandboxes_, *part->disk_, clock, rng, post,
         [catalogue] { return subnets_of(catalogue()); },
-        [catalogue](std::string_view name) { return has_network(catalogue(), name); },
-        [raw](const worker::NamespaceRef& space) {
-          return raw->shared_->served(SharedResolvers::Part::kOverlays, space);
-        },
-        part->lone_spaces_, [&strand] { return strand.make_timer(); }});
+        [catalogue](std::string_view name) { return has_network(catalogue(), name); }, make_timer});
     part->networks_->use_plugins(part->plugins_->ports(), part->plugins_->take_ledger());
-    for (const EndpointId& id : loaded.emptied) {
-      part->disk_->forget_endpoint(id, [id](const Status&) {
-        log::warn("local", "endpoint {} was lost with the power, and so was its namespace",
-                  id.str());
-      });
-    }
     part->configure(config);
     return part->networks_->start(loaded.networks, loaded.endpoints, routes);
   }));
@@ -145,7 +135,7 @@ HostPart::~HostPart() {
   kernel_.reset();
   host_ports_.reset();
   strand_.call([this] {
-    shared_.reset();
+    sandboxes_.reset();
     resolvers_.reset();
     dns_.reset();
   });

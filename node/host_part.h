@@ -13,7 +13,7 @@
 #include "worker/host/local/local_networks.h"
 #include "worker/host/local/plugin_shell.h"
 #include "worker/overlay/adapters.h"
-#include "worker/sandbox/shared_resolvers.h"
+#include "worker/sandbox/sandboxes.h"
 
 namespace shoal::node {
 
@@ -37,7 +37,7 @@ class HostPart {
   void close_gwbridge();
 
   worker::LocalNetworks& networks() { return *networks_; }
-  worker::SharedResolvers& resolvers() { return *shared_; }
+  worker::Sandboxes& sandboxes() { return *sandboxes_; }
   // Calls `done`, on any thread, once the names' files are as the resolvers were told to be.
   void after_name_files(std::function<void()> done) { name_files_->after(std::move(done)); }
   // The daemon ends, and workloads go on with their files.
@@ -47,10 +47,8 @@ class HostPart {
   bool host_gateway_known() const { return host_gateway_known_; }
   // Whether a network of this host needs the namespace's resolver. From any thread.
   bool dns_needed(const worker::NamespaceRef& space) const {
-    return shared_->served(worker::SharedResolvers::Part::kLocal, space);
+    return sandboxes_->resolvers().serves(worker::Scope::kLocal, space);
   }
-  // Whether an overlay may have an endpoint in it, too. From any thread.
-  Status may_join(const worker::NamespaceRef& space) const { return lone_spaces_.may_join(space); }
 
  private:
   HostPart(Strand& strand, std::string resolv_conf)
@@ -60,10 +58,9 @@ class HostPart {
   const std::string resolv_conf_;
   bool host_gateway_known_ = false;
   std::unique_ptr<worker::NameFileStore> name_files_;
-  worker::LoneSpaces lone_spaces_;
   std::unique_ptr<worker::dns::DnsServer> dns_;
   std::unique_ptr<worker::ResolversAdapter> resolvers_;
-  std::unique_ptr<worker::SharedResolvers> shared_;
+  std::unique_ptr<worker::Sandboxes> sandboxes_;
   std::unique_ptr<worker::LocalDirectory> disk_;
   std::unique_ptr<worker::HostKernelAdapter> kernel_;
   std::unique_ptr<worker::HostPortsAdapter> host_ports_;

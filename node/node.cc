@@ -33,16 +33,14 @@ Status check_not_lost(const Paths& paths) {
   return ok_status();
 }
 
-// A node of a cluster has the file from its first moment. Removing it is also how one goes on from
-// a damaged one without a backup, so it is no reason not to start.
+// A node of a cluster has the directory from its first moment. Without it the node still starts,
+// because the managers list the leases that it must release.
 void warn_if_attachments_lost(const Paths& paths) {
-  const std::string file = paths.state_dir + "/attachments";
-  std::error_code error;
-  if (std::filesystem::exists(file, error)) return;
+  if (!worker::overlay_files::are_lost(paths.state_dir)) return;
   log::warn(kLog,
             "{} is lost: what was attached to this host is taken out, its addresses are given back "
             "as the managers name them, and it has to be attached again",
-            file);
+            worker::overlay_files::endpoints_path(paths.state_dir));
 }
 
 template <typename Work, typename Done>

@@ -69,6 +69,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     const Identity& identity, const Paths& paths, const Config& config,
     manager::NodeDescription description, Strand& strand, Clock& clock, Rng& rng, HostPart& host,
     worker::Containers& containers, ClusterCallback on_cluster) {
+  SHOAL_TRY(worker::overlay_files::prepare(paths.state_dir));
   worker::StateDirectory::Loaded loaded = SHOAL_TRY(worker::StateDirectory::load(paths.state_dir));
   std::unique_ptr<WorkerPart> part(new WorkerPart(strand, std::move(on_cluster)));
   WorkerPart* const raw = part.get();
@@ -90,7 +91,6 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   options.dns_needed_elsewhere = [&host](const worker::NamespaceRef& space) {
     return host.dns_needed(space);
   };
-  options.may_join = [&host](const worker::NamespaceRef& space) { return host.may_join(space); };
   options.on_problems = [raw, &strand](std::vector<std::string> problems) {
     strand.post([raw, problems = std::move(problems)]() mutable {
       if (raw->worker_) raw->worker_->on_kernel_problems(std::move(problems));
@@ -158,9 +158,8 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     };
     part->worker_ = std::make_unique<worker::Worker>(
         worker::WorkerConfig{identity.node, identity.data_path},
-        worker::Ports{*part->session_, *part->kernel_,
-                      host.resolvers().part(worker::SharedResolvers::Part::kOverlays),
-                      host.networks().gwbridge(), *part->balance_, *part->disk_, clock, rng,
+        worker::Ports{*part->session_, *part->kernel_, host.sandboxes(), host.networks().gwbridge(),
+                      *part->balance_, *part->disk_, clock, rng,
                       [&strand](std::function<void()> work) { strand.post(std::move(work)); },
                       [&strand] { return strand.make_timer(); }, start_gossip,
                       [raw] { raw->ingress_->review_soon(); }});

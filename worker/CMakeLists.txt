@@ -34,11 +34,14 @@ shoal_library(worker_name_files SHELL SOURCES sandbox/naming/name_file_store.cc
 shoal_test(worker_naming_test
   SOURCES sandbox/naming/space_names_test.cc sandbox/naming/name_files_test.cc sandbox/naming/name_file_store_test.cc
   DEPS worker_name_files)
+shoal_library(worker_sandbox SHELL
+  SOURCES sandbox/admission.cc sandbox/attach.cc sandbox/endpoint_directory.cc sandbox/endpoint_table.cc
+          sandbox/resolvers.cc sandbox/sandboxes.cc
+  DEPS worker_persist worker_naming worker_dns_names base_ports base_runtime)
 shoal_library(worker_worker SHELL
-  SOURCES overlay/worker.cc overlay/worker_assigned.cc overlay/worker_disk.cc overlay/worker_heard.cc overlay/worker_snapshot.cc overlay/worker_successor.cc overlay/operations.cc
-          overlay/peers.cc sandbox/sandboxes.cc service/services.cc
-  ALONE overlay/worker_detach.cc overlay/worker_attach.cc
-  DEPS worker_services worker_session worker_persist worker_publish worker_drivers worker_dns_names worker_naming gossip_driver base_runtime)
+  SOURCES overlay/worker.cc overlay/worker_disk.cc overlay/worker_heard.cc overlay/worker_snapshot.cc overlay/operations.cc
+          overlay/leases.cc overlay/overlay_driver.cc overlay/peers.cc service/services.cc
+  DEPS worker_sandbox worker_services worker_session worker_publish worker_drivers gossip_driver base_runtime)
 shoal_library(worker_adapters SHELL SOURCES overlay/adapters.cc
   DEPS worker_client worker_worker worker_attach worker_balancer worker_dns_server worker_name_files base_runtime)
 shoal_test(worker_worker_test
@@ -101,13 +104,16 @@ shoal_library(worker_ingress SHELL SOURCES service/ingress/ingress.cc
 shoal_test(worker_ingress_test SOURCES service/ingress/ingress_test.cc DEPS worker_ingress)
 shoal_library(worker_records SHELL SOURCES host/local/records.cc DEPS worker_persist model_wire)
 shoal_library(worker_local SHELL
-  SOURCES host/local/gwbridge.cc host/local/gwbridge_ports.cc host/local/plugin_shell.cc host/local/published.cc sandbox/shared_resolvers.cc
-  ALONE host/local/adapters.cc host/local/local_predefined.cc host/local/local_plugins.cc host/local/local_attach.cc host/local/local_networks.cc
+  SOURCES host/local/gwbridge.cc host/local/gwbridge_ports.cc host/local/plugin_shell.cc host/local/published.cc
+          host/local/adapters.cc host/local/local_predefined.cc host/local/local_plugins.cc host/local/local_driver.cc
+          host/local/local_networks.cc
+  LOCAL_NAMES kLog kMaxFile kShortId kToldText
   DEPS worker_book worker_plugin_client worker_publish worker_reserve worker_records worker_hostnet worker_worker base_runtime)
 shoal_test(worker_local_networks_test
   SOURCES host/local/adapters_test.cc host/local/gwbridge_test.cc host/local/local_networks_test.cc host/local/predefined_test.cc
-          host/local/records_test.cc host/local/successor_test.cc sandbox/shared_resolvers_test.cc
+          host/local/records_test.cc host/local/successor_test.cc
   DEPS worker_local)
+shoal_test(worker_sandbox_test SOURCES sandbox/endpoint_directory_test.cc sandbox/sandboxes_test.cc DEPS worker_local)
 
 shoal_library(worker_oci PURE
   SOURCES runtime/oci_spec.cc runtime/restart.cc runtime/container_names.cc runtime/seccomp.cc runtime/image_config.cc

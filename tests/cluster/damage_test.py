@@ -27,6 +27,9 @@ CASES = [
     ("node.state", truncate, DAMAGED), ("node.state", flip, DAMAGED),
     ("node.state", os.unlink, LOST),
     ("attachments", truncate, DAMAGED), ("attachments", flip, DAMAGED),
+    ("attachments", os.unlink, ""),
+    ("overlay_endpoints/*", truncate, "is damaged: remove that file"),
+    ("overlay_endpoints/*", flip, "is damaged: remove that file"),
     ("cluster.cache", truncate, ""), ("cluster.cache", flip, ""), ("cluster.cache", os.unlink, ""),
     ("node.crt", truncate, ""), ("node.key", flip, ""), ("root.crt", os.unlink, ""),
     ("tunnel.key", truncate, ""), ("tunnel.key", flip, ""), ("tunnel.key", os.unlink, ""),
@@ -179,7 +182,7 @@ class Damage(ClusterTest):
         self.network("shop")
         web = Workload(self, "h1", "web").attach("shop")
         self.lab("stop", "h1")
-        (self.state / "attachments").unlink()
+        shutil.rmtree(self.state / "overlay_endpoints")
         self.log_file.write_text("")
         self.lab("start", "h1")
 
@@ -191,7 +194,8 @@ class Damage(ClusterTest):
                    "the overlay is removed")
         self.assertNotIn("eth", web.run("ip", "-br", "link").stdout)
         said = self.log_file.read_text()
-        self.assertIn("/attachments is lost: what was attached to this host is taken out", said)
+        self.assertIn("/overlay_endpoints is lost: what was attached to this host is taken out",
+                      said)
         self.assertIn("giving back the lease of an endpoint this host does not have", said)
         web.attach("shop")
         web.wait_for_name("web", [web.ip4()])

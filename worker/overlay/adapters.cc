@@ -8,10 +8,8 @@
 namespace shoal::worker {
 namespace {
 
-constexpr size_t kMaxStateFile = 64U << 20;
 constexpr int kCacheNice = 10;
 
-std::string attachments_file(const std::string& directory) { return directory + "/attachments"; }
 std::string cache_file(const std::string& directory) {
   return directory + "/" + std::string(kCacheFile);
 }
@@ -84,22 +82,11 @@ StateDirectory::StateDirectory(std::string directory, Strand& strand)
     : directory_(std::move(directory)),
       strand_(strand),
       cache_thread_("shoal-cache", kCacheNice),
-      thread_("shoal-disk") {}
-
-StateDirectory::~StateDirectory() { alive_.reset(); }
+      endpoints_(overlay_files::endpoints_path(directory_), "shoal-disk", strand) {}
 
 Result<StateDirectory::Loaded> StateDirectory::load(const std::string& directory) {
   Loaded out;
-  const std::string attachments = attachments_file(directory);
-  const Result<std::string> state = read_file(attachments, kMaxStateFile);
-  if (state && state->empty()) {
-    log::warn("state", "{} is empty after a power loss: the managers name what to give back",
-              attachments);
-  } else if (state) {
-    out.state = SHOAL_TRY(decode_state(as_bytes(*state), attachments));
-  } else if (state.error().code != ErrorClass::kNotFound) {
-    return state.error();
-  }
+  out.state = SHOAL_TRY(overlay_files::load(directory));
   const std::string cache = cache_file(directory);
   const Result<std::string> cluster = read_file(cache, kMaxCacheFile);
   if (cluster) {
@@ -117,35 +104,15 @@ Result<StateDirectory::Loaded> StateDirectory::load(const std::string& directory
 }
 
 void StateDirectory::remove(const std::string& directory) {
-  for (const std::string& file : {attachments_file(directory), cache_file(directory)}) {
-    const Status removed = remove_file(file);
+  for (const Status& removed :
+       {overlay_files::remove(directory), remove_file(cache_file(directory))}) {
     if (!removed) log::error("state", "{}", removed.error().message);
   }
 }
 
-void StateDirectory::save(PersistedState state, std::function<void(Status)> done) {
-  waiting_ = std::move(state);
-  waiting_dones_.push_back(std::move(done));
-  if (!writing_) write_next();
-}
-
-void StateDirectory::write_next() {
-  if (!waiting_) return;
-  writing_ = true;
-  auto state = std::make_shared<PersistedState>(std::move(*waiting_));
-  waiting_.reset();
-  auto dones = std::make_shared<Dones>(std::exchange(waiting_dones_, {}));
-  thread_.post([this, state, dones, alive = std::weak_ptr<int>(alive_)] {
-    const Bytes file = encode_state(*state);
-    const Status written =
-        write_file_atomic(attachments_file(directory_), as_text(file), 0600, Outlives::kProcess);
-    strand_.post([this, dones, alive, written] {
-      if (alive.expired()) return;
-      writing_ = false;
-      write_next();
-      for (const auto& done : *dones) done(written);
-    });
-  });
+void StateDirectory::save_epoch(uint64_t epoch, std::function<void(Status)> done) {
+  endpoints_.run([this, epoch] { return overlay_files::write_epoch(directory_, epoch); },
+                 std::move(done));
 }
 
 void StateDirectory::save_cluster(ClusterInfo cluster, Catalogue::Content content,

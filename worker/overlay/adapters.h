@@ -14,6 +14,7 @@
 #include "worker/dns/server/dns_server.h"
 #include "worker/overlay/attach/data_plane.h"
 #include "worker/overlay/ports.h"
+#include "worker/sandbox/endpoint_directory.h"
 #include "worker/sandbox/naming/name_file_store.h"
 #include "worker/service/balance/balancer.h"
 #include "worker/session/wire.h"
@@ -70,39 +71,37 @@ class ResolversAdapter final : public Resolvers {
   std::map<std::string, NamespaceRef> spaces_;  // by sandbox
 };
 
-// Two files of the state directory: "attachments" and "cluster.cache". Each is written on a
-// thread of its own; while attachments are, the newer states pile up into one.
+// The overlay driver's part of the state directory: the endpoint records, the gossip epoch and
+// "cluster.cache".
 class StateDirectory final : public Disk {
  public:
   struct Loaded {
-    PersistedState state;
+    OverlayRecords state;
     std::optional<CachedCluster> cluster;
   };
 
   StateDirectory(std::string directory, Strand& strand);
-  ~StateDirectory() override;  // finishes what was asked for
 
   // Blocking. Absent files are an empty state; damaged ones kDataLoss.
   static Result<Loaded> load(const std::string& directory);
   static void remove(const std::string& directory);
 
-  void save(PersistedState state, std::function<void(Status)> done) override;
+  void save_endpoint(Attachment attachment, std::function<void(Status)> done) override {
+    endpoints_.save_endpoint(std::move(attachment), std::move(done));
+  }
+  void forget_endpoint(const EndpointId& id, std::function<void(Status)> done) override {
+    endpoints_.forget_endpoint(id, std::move(done));
+  }
+  void save_epoch(uint64_t epoch, std::function<void(Status)> done) override;
   void save_cluster(ClusterInfo cluster, Catalogue::Content content,
                     std::function<void()> done) override;
 
  private:
-  using Dones = std::vector<std::function<void(Status)>>;
-  void write_next();
-
   const std::string directory_;
   Strand& strand_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
-  bool writing_ = false;
-  std::optional<PersistedState> waiting_;
-  Dones waiting_dones_;
   // Beside the other: an attach waits for the attachments, not for the cache.
   WorkThread cache_thread_;
-  WorkThread thread_;  // last: they are joined first
+  EndpointDirectory endpoints_;  // last: they are joined first
 };
 
 }  // namespace shoal::worker

@@ -13,10 +13,8 @@
 #include "base/types/result.h"
 #include "gossip/driver/gossip.h"
 #include "model/objects.h"
-#include "worker/dns/names/name_table.h"
 #include "worker/overlay/attach/data_plane.h"
-#include "worker/sandbox/naming/space_names.h"
-#include "worker/sandbox/state/attachments.h"
+#include "worker/sandbox/sandboxes.h"
 #include "worker/service/balance/service_map.h"
 #include "worker/session/catalogue.h"
 #include "worker/session/messages.h"
@@ -59,20 +57,6 @@ class Kernel {
   virtual void remove_all(std::function<void(Status)> done) = 0;
 };
 
-// The DNS server (worker/dns/server/dns_server.h).
-class Resolvers {
- public:
-  virtual ~Resolvers() = default;
-  virtual Result<uint16_t> serve(const std::string& sandbox, const NamespaceRef& space,
-                                 std::vector<NetworkId> networks, bool may_forward) = 0;
-  virtual Status update(const std::string& sandbox, std::vector<NetworkId> networks,
-                        bool may_forward) = 0;
-  virtual void stop(const std::string& sandbox) = 0;
-  virtual dns::NameTable& names() = 0;
-  // What the endpoints in there want of names, for one that is served.
-  virtual Status configure(const std::string& sandbox, SpaceNames names) = 0;
-};
-
 // The way out of namespaces that are on overlays (worker/host/local/gwbridge.h).
 class WaysOut {
  public:
@@ -109,11 +93,10 @@ class Balance {
 };
 
 // The state directory.
-class Disk {
+class Disk : public EndpointStore {
  public:
-  virtual ~Disk() = default;
   // Outlives this process when `done` is called with ok.
-  virtual void save(PersistedState state, std::function<void(Status)> done) = 0;
+  virtual void save_epoch(uint64_t epoch, std::function<void(Status)> done) = 0;
   // What the managers said last, to start from while they are away. Written in the order of the
   // calls; `done` when that is over. What cannot be written is logged.
   virtual void save_cluster(ClusterInfo cluster, Catalogue::Content content,
@@ -123,7 +106,7 @@ class Disk {
 struct Ports {
   ManagerCalls& managers;
   Kernel& kernel;
-  Resolvers& resolvers;
+  Sandboxes& sandboxes;
   WaysOut& ways_out;
   Balance& balance;
   Disk& disk;

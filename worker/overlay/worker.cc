@@ -1,10 +1,8 @@
 #include "worker/overlay/worker.h"
 
 #include <algorithm>
-#include <tuple>
 
 #include "base/runtime/log.h"
-#include "base/runtime/unanswered.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/overlay/operations.h"
 
@@ -33,42 +31,36 @@ gossip::KeyRing gossip_keys(const manager::GossipKeyRing& ring) {
 Worker::Worker(WorkerConfig config, Ports ports)
     : config_(std::move(config)),
       ports_(std::move(ports)),
-      serial_([this](std::function<void()> work) { ports_.post(guarded(std::move(work))); }),
-      sandboxes_(ports_.resolvers),
-      peers_(ports_.resolvers.names(), config_.data_path),
-      services_(ports_.resolvers.names(), ports_.balance),
+      leases_(ports_, catalogue_),
+      peers_(ports_.sandboxes.names(), config_.data_path),
+      services_(ports_.sandboxes.names(), ports_.balance),
       in_place_([this](uint64_t round) { ports_.managers.tell_services_in_place(round); }),
       adopt_timer_(ports_.make_timer()),
       return_timer_(ports_.make_timer()),
-      release_timer_(ports_.make_timer()),
       gossip_timer_(ports_.make_timer()),
       cache_timer_(ports_.make_timer()),
       remember_timer_(ports_.make_timer()) {}
 
 Worker::~Worker() { stop(); }
 
-void Worker::start(PersistedState state, std::optional<ClusterInfo> cluster,
+void Worker::start(OverlayRecords state, std::optional<ClusterInfo> cluster,
                    Assignments assignments) {
   const auto wall_ms = static_cast<uint64_t>(ports_.clock.wall().nanoseconds / 1'000'000);
   epoch_ = std::max(state.epoch + 1, wall_ms);
-  releases_ = std::move(state.releases);
   assignments.complete = true;
   catalogue_.apply(assignments);
+  Sandboxes& sandboxes = ports_.sandboxes;
+  sandboxes.add_driver(Scope::kOverlay, *this, ports_.disk);
   for (auto& [id, attachment] : state.attachments) {
-    if (attachment.phase == Attachment::Phase::kIntent) {
-      log::info(kLog, "undoing the attach that was under way endpoint={}", id.str());
-      releases_.insert(id);
-      owed_.emplace(id, attachment.endpoint);
-      departed_.emplace(id, std::move(attachment));
+    if (attachment.phase == Attachment::Phase::kAttached) {
+      sandboxes.restore(Scope::kOverlay, std::move(attachment));
       continue;
     }
-    Local local;
-    local.record = std::move(attachment);
-    local.plumbed = true;
-    local.leased = ports_.clock.now();
-    locals_.emplace(id, std::move(local));
+    log::info(kLog, "undoing the attach that was under way endpoint={}", id.str());
+    leases_.queue_release(attachment.endpoint);
+    sandboxes.resume_removal(Scope::kOverlay, std::move(attachment), true);
   }
-  for (const auto& [id, local] : locals_) {
+  for (const auto& [id, local] : locals()) {
     const Attachment& record = local.record;
     if (record.endpoint.ports.empty()) continue;
     ports_.ways_out.publish_again(id, record.space,
@@ -77,29 +69,24 @@ void Worker::start(PersistedState state, std::optional<ClusterInfo> cluster,
   }
   // Without the cache, services are as they were until the managers tell.
   if (cluster) services_.follow(catalogue_, assignments, {});
-  for (const auto& [id, attachment] : departed_) {
-    const bool shared = std::any_of(locals_.begin(), locals_.end(), [&](const auto& local) {
-      return space_key(local.second.record.space) == space_key(attachment.space);
-    });
-    if (!shared && !attachment.space.is_host()) services_.lead(attachment.space, {});
+  for (const auto& [id, removal] : sandboxes.removals(Scope::kOverlay)) {
+    const NamespaceRef& space = removal.record.space;
+    const bool shared = !sandboxes.table().in_namespace(space_key(space), Scope::kOverlay).empty();
+    if (!shared && !space.is_host()) services_.lead(space, {});
   }
   sync_all_sandboxes();
-  for (const auto& [id, local] : locals_) {
-    ports_.resolvers.names().upsert(
-        name_entry(local.record.endpoint.network_id, network_name(local.record.endpoint.network_id),
-                   id.str(), record_of(local.record, config_.data_path)));
-  }
-  save(guarded([this](const Status& saved) {
-    if (!saved) log::error(kLog, "{}", saved.error().message);
-    epoch_written_ = true;
-    start_gossip();
-  }));
+  for (const auto& [id, local] : locals()) advertise(local.record);
+  ports_.disk.save_epoch(epoch_, guarded([this](const Status& saved) {
+                           if (!saved) log::error(kLog, "{}", saved.error().message);
+                           epoch_written_ = true;
+                           start_gossip();
+                         }));
   note_tasks();
   if (cluster) {
     remembered_ = cluster->gossip_seeds;
     on_cluster(std::move(*cluster));
   }
-  adopted_ = locals_.empty();
+  adopted_ = locals().empty();
   if (!adopted_) adopt_later();
   kernel_dirty();
 }
@@ -128,27 +115,14 @@ void Worker::stop() {
   if (cache_pending_) cache_now();
   stopping_ = true;
   alive_.reset();
-  for (const auto& timer : {adopt_timer_.get(), return_timer_.get(), release_timer_.get(),
-                            gossip_timer_.get(), cache_timer_.get(), remember_timer_.get()}) {
+  for (const auto& timer : {adopt_timer_.get(), return_timer_.get(), gossip_timer_.get(),
+                            cache_timer_.get(), remember_timer_.get()}) {
     timer->cancel();
   }
-  const Error stopping = unavailable("shoald is stopping: try again when it runs");
-  for (const auto& op : attaching_) {
-    // An intent is undone at the next start; what is being written down as attached may stay.
-    const auto local = locals_.find(op->id);
-    const bool made =
-        local != locals_.end() && local->second.record.phase == Attachment::Phase::kAttached;
-    op->done(made ? left_open() : stopping);
-  }
-  for (const auto& op : detaching_) {
-    const bool begun = op->over && !op->patience;
-    op->done(begun ? left_open() : stopping);
-  }
-  attaching_.clear();
-  detaching_.clear();
+  leases_.stop();
+  ports_.sandboxes.remove_driver(Scope::kOverlay);
   if (gossip_) gossip_->stop();
   gossip_.reset();
-  sandboxes_.stop_all();
 }
 
 // What the kernel should hold.
@@ -157,7 +131,7 @@ WorkerState Worker::desired() const {
   state.data_path_address = config_.data_path;
   if (cluster_ && cluster_->data_path_port != 0) state.data_path_port = cluster_->data_path_port;
   std::set<NetworkId> networks;
-  for (const auto& [id, local] : locals_) {
+  for (const auto& [id, local] : locals()) {
     if (!local.plumbed) continue;
     const manager::Endpoint& endpoint = local.record.endpoint;
     networks.insert(endpoint.network_id);
@@ -168,7 +142,7 @@ WorkerState Worker::desired() const {
                            endpoint.addresses,
                            endpoint.mac,
                            local.record.space,
-                           sandboxes_.port(local.record.space),
+                           ports_.sandboxes.resolvers().port(local.record.space),
                            {},
                            {}});
     // It was read when the attach was asked for.
@@ -184,8 +158,9 @@ WorkerState Worker::desired() const {
   }
   state.remote = peers_.remotes();
   state.tunnel_hosts = tunnel_hosts_of(catalogue_.nodes(), config_.self);
-  for (const auto& [id, attachment] : departed_) {
-    state.departed.push_back({id, attachment.endpoint.network_id, attachment.space});
+  for (const auto& [id, removal] : ports_.sandboxes.removals(Scope::kOverlay)) {
+    if (!removal.in_kernel) continue;
+    state.departed.push_back({id, removal.record.endpoint.network_id, removal.record.space});
   }
   state.complete = adopted_;
   return state;
@@ -210,79 +185,17 @@ void Worker::refresh_kernel(std::function<void(PassResult)> done) {
                             for (const auto& [id, error] : pass.endpoint_errors) {
                               kernel_problems_.push_back(error.message);
                             }
-                            forget_departed(pass.departed);
+                            for (const EndpointId& id : pass.departed) {
+                              ports_.sandboxes.on_unplumbed(Scope::kOverlay, id);
+                            }
                             done(pass);
-                            attach_awaiting();
                           }));
-}
-
-void Worker::forget_departed(const std::set<EndpointId>& ids) {
-  bool on_disk = false;
-  for (const EndpointId& id : ids) {
-    const auto found = departed_.find(id);
-    if (found == departed_.end()) continue;
-    on_disk = on_disk || found->second.phase == Attachment::Phase::kIntent;
-    departed_.erase(found);
-  }
-  if (!on_disk) return;
-  save(guarded([](const Status& saved) {
-    if (!saved) log::error(kLog, "{}", saved.error().message);
-  }));
-}
-
-Status Worker::sync_sandbox(const NamespaceRef& space) {
-  if (space.is_host()) return ok_status();  // it has its own names and ways
-  std::vector<const Local*> here;
-  for (const auto& [id, local] : locals_) {
-    if (local.plumbed && space_key(local.record.space) == space_key(space)) here.push_back(&local);
-  }
-  // Names are looked for in this order. The ingress network is last: tasks do not reach each other
-  // there. A task's endpoints are made at once, and its interfaces numbered as they are attached.
-  const auto place = [this](const Local* local) {
-    const Attachment& record = local->record;
-    const auto network = catalogue_.networks().find(record.endpoint.network_id);
-    const bool ingress = network != catalogue_.networks().end() && network->second->spec.ingress;
-    return std::tuple(ingress, record.endpoint.created_at, record.ifname.empty(),
-                      record.ifname.size(), std::string_view(record.ifname));
-  };
-  std::sort(here.begin(), here.end(),
-            [&](const Local* a, const Local* b) { return place(a) < place(b); });
-  std::vector<NetworkId> networks;
-  std::map<NetworkId, std::string> named;
-  std::vector<Prefix> subnets;
-  bool leads_out = false;
-  int32_t priority = INT32_MIN;
-  bool known = true;
-  SpaceNames names;
-  for (const Local* local : here) {
-    const NetworkId& id = local->record.endpoint.network_id;
-    networks.push_back(id);
-    named.emplace(id, network_name(id));
-    const auto network = catalogue_.networks().find(id);
-    if (network == catalogue_.networks().end()) {
-      known = false;
-      continue;
-    }
-    if (!network->second->spec.internal) {
-      leads_out = true;
-      priority = std::max(priority, local->record.endpoint.spec.gateway_priority);
-    }
-    for (const manager::Subnet& subnet : network->second->subnets) {
-      subnets.push_back(subnet.prefix);
-    }
-    add_names(names, local->record.endpoint, *network->second);
-  }
-  // Whether a network is internal that the cache lost is known when the managers say it.
-  if (leads_out || known) ports_.ways_out.lead(space, leads_out, subnets, priority);
-  ways_known_ = ways_known_ && known;
-  services_.lead(space, std::move(named));
-  return sandboxes_.sync(space, std::move(networks), leads_out, std::move(names));
 }
 
 void Worker::sync_all_sandboxes() {
   ways_known_ = true;
-  for (const auto& [id, local] : locals_) {
-    const Status served = sync_sandbox(local.record.space);
+  for (const auto& [id, local] : locals()) {
+    const Status served = ports_.sandboxes.sync(Scope::kOverlay, local.record.space);
     if (!served) log::warn(kLog, "no DNS for endpoint {}: {}", id.str(), served.error().message);
   }
   if (ways_known_) ports_.ways_out.settle();
@@ -294,7 +207,7 @@ std::string Worker::network_name(const NetworkId& network) const {
 }
 
 bool Worker::network_in_use(const NetworkId& network) const {
-  return std::any_of(locals_.begin(), locals_.end(), [&](const auto& item) {
+  return std::any_of(locals().begin(), locals().end(), [&](const auto& item) {
     return item.second.plumbed && item.second.record.endpoint.network_id == network;
   });
 }
@@ -317,10 +230,10 @@ void Worker::on_published_ports_follow(uint64_t round) {
   ports_awaited_.erase(ports_awaited_.begin(), end);
 }
 
-void Worker::announce(const Local& local) {
-  const manager::Endpoint& endpoint = local.record.endpoint;
-  const EndpointRecord record = record_of(local.record, config_.data_path);
-  ports_.resolvers.names().upsert(name_entry(endpoint.network_id, network_name(endpoint.network_id),
+void Worker::advertise(const Attachment& attachment) {
+  const manager::Endpoint& endpoint = attachment.endpoint;
+  const EndpointRecord record = record_of(attachment, config_.data_path);
+  ports_.sandboxes.names().upsert(name_entry(endpoint.network_id, network_name(endpoint.network_id),
                                              endpoint.id.str(), record));
   if (!gossip_) return;
   gossip_->join_network(endpoint.network_id);
@@ -329,12 +242,6 @@ void Worker::announce(const Local& local) {
   if (!told) {
     log::error(kLog, "endpoint {} is not announced: {}", endpoint.id.str(), told.error().message);
   }
-}
-
-void Worker::withdraw(const Local& local) {
-  const manager::Endpoint& endpoint = local.record.endpoint;
-  ports_.resolvers.names().remove(endpoint.network_id, endpoint.id.str());
-  if (gossip_) gossip_->remove(endpoint.network_id, endpoint.id.str());
 }
 
 void Worker::start_gossip() {
@@ -352,8 +259,8 @@ void Worker::start_gossip() {
   gossip_ = std::move(*started);
   gossip_->set_seeds(seeds());
   for (const NodeId& node : cluster_->removed_nodes) gossip_->forget(node);
-  for (const auto& [id, local] : locals_) {
-    if (local.plumbed) announce(local);
+  for (const auto& [id, local] : locals()) {
+    if (local.plumbed) advertise(local.record);
   }
   remember_timer_->wake_at(ports_.clock.now() + kRememberInterval, guarded([this] { remember(); }));
 }
@@ -385,7 +292,7 @@ void Worker::on_cluster(ClusterInfo cluster) {
 
 void Worker::on_entry(const NetworkId& network, const std::string& key, const NodeId& owner,
                       const Bytes& value) {
-  if (owner == config_.self) return;  // announce() told the names already
+  if (owner == config_.self) return;  // advertise() told the names already
   Result<EndpointRecord> record = decode_record(value);
   if (!record) {
     ++bad_records_;
@@ -446,14 +353,6 @@ void Worker::doubt(const NodeId& node) {
 std::vector<manager::Endpoint> Worker::endpoints() const {
   std::vector<manager::Endpoint> out;
   for (const Attachment& each : attachments()) out.push_back(each.endpoint);
-  return out;
-}
-
-std::vector<Attachment> Worker::attachments() const {
-  std::vector<Attachment> out;
-  for (const auto& [id, local] : locals_) {
-    if (local.record.phase == Attachment::Phase::kAttached) out.push_back(local.record);
-  }
   return out;
 }
 

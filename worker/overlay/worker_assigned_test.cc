@@ -59,7 +59,7 @@ TEST_F(WorkerAssigned, TakesItsLeaseFromTheAssignments) {
   // Its end leaves the lease to the managers, who release it with the task.
   ASSERT_TRUE(host_.detach(id.str()).ok());
   EXPECT_EQ(host_.managers.detach_calls, 0);
-  EXPECT_TRUE(host_.disk.saved.releases.empty());
+  EXPECT_EQ(host_.disk.intents(), 0U);
   host_.managers.leases.clear();
   tell();
   host_.expect_clean();
@@ -88,7 +88,7 @@ TEST_F(WorkerAssigned, WaitsAMomentForIt) {
   tell();
   ASSERT_TRUE(answer_ && answer_->ok());
   attach(EndpointId(id_text("e2")), "/ns/b");
-  host_.loop.advance(Worker::kManagerPatience);
+  host_.loop.advance(OverlayLeases::kManagerTimeout);
   ASSERT_TRUE(answer_);
   EXPECT_EQ(answer_->error().code, ErrorClass::kNotFound);
 }
@@ -108,7 +108,7 @@ TEST_F(WorkerAssigned, IsTakenAgainByTheNextStart) {
   EXPECT_EQ(host_.kernel.state.local[0].space.path, "/ns/b");
   // While it is somewhere it is not taken.
   attach(id, "/ns/a");
-  host_.loop.advance(Worker::kManagerPatience);
+  host_.loop.advance(OverlayLeases::kManagerTimeout);
   ASSERT_TRUE(answer_);
   EXPECT_EQ(answer_->error().code, ErrorClass::kConflict);
 }

@@ -5,29 +5,6 @@
 
 namespace shoal::worker {
 
-PersistedState Worker::persisted() const {
-  PersistedState state;
-  // An intent is undone by the next process, its lease given back. A task's is the managers', and
-  // its container is found unfinished.
-  const auto is_kept = [](const Attachment& attachment) {
-    return attachment.phase == Attachment::Phase::kAttached || attachment.endpoint.task_id.empty();
-  };
-  for (const auto& [id, local] : locals_) {
-    if (is_kept(local.record)) state.attachments.emplace(id, local.record);
-  }
-  for (const auto& [id, attachment] : departed_) {
-    const bool is_intent = attachment.phase == Attachment::Phase::kIntent;
-    if (is_intent && is_kept(attachment)) state.attachments.emplace(id, attachment);
-  }
-  state.releases = releases_;
-  state.epoch = epoch_;
-  return state;
-}
-
-void Worker::save(std::function<void(Status)> done) {
-  ports_.disk.save(persisted(), std::move(done));
-}
-
 void Worker::cache_soon() {
   if (cache_pending_) return;
   cache_pending_ = true;

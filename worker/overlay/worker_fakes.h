@@ -1,6 +1,7 @@
 // Fakes of a Worker's ports: one thread, virtual time, every refusal at will. For tests.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <optional>
@@ -35,11 +36,16 @@ class FakeLoop final : public Clock {
   Instant now() const override { return now_; }
   WallTime wall() const override { return {now_.nanoseconds + 1'700'000'000'000'000'000}; }
   void post(std::function<void()> work) { queue_.push_back(std::move(work)); }
+  // Returns false if no work was queued.
+  bool run_one() {
+    if (queue_.empty()) return false;
+    const auto work = std::move(queue_.front());
+    queue_.pop_front();
+    work();
+    return true;
+  }
   void run() {
-    while (!queue_.empty()) {
-      const auto work = std::move(queue_.front());
-      queue_.pop_front();
-      work();
+    while (run_one()) {
     }
   }
   void advance(Duration duration) {
@@ -219,6 +225,11 @@ class FakeResolvers final : public Resolvers {
   uint16_t next_port_ = 40000;
 };
 
+inline Sandboxes::Ports sandbox_ports(FakeLoop& loop, Resolvers& resolvers, Rng& rng) {
+  return {resolvers, loop, rng, [&loop](std::function<void()> work) { loop.post(std::move(work)); },
+          [&loop] { return std::make_unique<FakeLoop::LoopTimer>(loop); }};
+}
+
 class FakeWaysOut final : public WaysOut {
  public:
   explicit FakeWaysOut(FakeLoop& loop) : loop_(loop) {}
@@ -310,18 +321,20 @@ class FakeDisk final : public Disk {
  public:
   explicit FakeDisk(FakeLoop& loop) : loop_(loop) {}
 
-  void save(PersistedState state, std::function<void(Status)> done) override {
-    if (error) {
-      loop_.post([done, failed = *error] { done(failed); });
-      return;
-    }
-    saved = std::move(state);
-    history.push_back(saved);
-    if (hold) {
-      held.push_back([done] { done(ok_status()); });
-      return;
-    }
-    loop_.post([done] { done(ok_status()); });
+  void save_endpoint(Attachment attachment, std::function<void(Status)> done) override {
+    write([&] { saved.attachments[attachment.endpoint.id] = attachment; }, done);
+  }
+  void forget_endpoint(const EndpointId& id, std::function<void(Status)> done) override {
+    write([&] { saved.attachments.erase(id); }, done);
+  }
+  void save_epoch(uint64_t epoch, std::function<void(Status)> done) override {
+    write([&] { saved.epoch = epoch; }, done);
+  }
+  // An endpoint whose release is pending is an intent on disk.
+  size_t intents() const {
+    return static_cast<size_t>(std::ranges::count_if(saved.attachments, [](const auto& item) {
+      return item.second.phase == Attachment::Phase::kIntent;
+    }));
   }
   void save_cluster(ClusterInfo info, Catalogue::Content content,
                     std::function<void()> done) override {
@@ -338,8 +351,8 @@ class FakeDisk final : public Disk {
     for (const auto& service : content.services) assignments.services.push_back(*service);
   }
 
-  PersistedState saved;
-  std::vector<PersistedState> history;
+  OverlayRecords saved;
+  std::vector<OverlayRecords> history;
   std::optional<ClusterInfo> cluster;
   Assignments assignments;
   std::optional<Error> error;
@@ -348,6 +361,20 @@ class FakeDisk final : public Disk {
   std::vector<std::function<void()>> held;
 
  private:
+  void write(const std::function<void()>& change, const std::function<void(Status)>& done) {
+    if (error) {
+      loop_.post([done, failed = *error] { done(failed); });
+      return;
+    }
+    change();
+    history.push_back(saved);
+    if (hold) {
+      held.push_back([done] { done(ok_status()); });
+      return;
+    }
+    loop_.post([done] { done(ok_status()); });
+  }
+
   FakeLoop& loop_;
 };
 

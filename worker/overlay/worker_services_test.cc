@@ -130,7 +130,7 @@ TEST_F(ServicesOfAWorker, ARestartGoesOnFromTheCache) {
   ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
   say({web()}, 1);
   host_.loop.advance(Worker::kCacheDelay);
-  const PersistedState saved = host_.disk.saved;
+  const OverlayRecords saved = host_.disk.saved;
   host_.balance.vips.clear();
   host_.balance.led.clear();
   host_.boot(saved, false);

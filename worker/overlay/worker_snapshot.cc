@@ -10,14 +10,15 @@ WorkerSnapshot Worker::snapshot() const {
   out.networks = catalogue_.networks().size();
   out.endpoints = endpoints().size();
   out.peers = peers_.size();
-  out.releases = releases_.size();
+  out.releases = leases_.pending_releases();
   if (!gossip_error_.empty()) out.warnings.push_back("gossip does not start: " + gossip_error_);
   for (const auto* problems : {&kernel_problems_, &balance_problems_}) {
     out.warnings.insert(out.warnings.end(), problems->begin(), problems->end());
   }
-  out.counters = {{"worker_attaches_total", attaches_},
-                  {"worker_attach_failures_total", attach_failures_},
-                  {"worker_detaches_total", detaches_},
+  const Sandboxes::Counters& operations = ports_.sandboxes.counters(Scope::kOverlay);
+  out.counters = {{"worker_attaches_total", operations.attaches},
+                  {"worker_attach_failures_total", operations.attach_failures},
+                  {"worker_detaches_total", operations.detaches},
                   {"worker_orphans_released_total", orphans_},
                   {"worker_bad_records_total", bad_records_}};
   for (const auto& [reason, count] : drops_) {

@@ -52,7 +52,7 @@ TEST(WorkerSuccessor, WaitsUntilTheLeaseIsGivenBack) {
   const Pending again(host, "front", "/ns/b", "web");
   EXPECT_FALSE(again.answer.has_value());
   host.managers.detach_error.reset();
-  host.loop.advance(Worker::kReleaseRetry);
+  host.loop.advance(OverlayLeases::kReleaseRetry);
   ASSERT_TRUE(again.answer.has_value());
   EXPECT_TRUE(again.answer->ok());
   EXPECT_EQ(host.managers.leases.size(), 1U);
@@ -64,13 +64,13 @@ TEST(WorkerSuccessor, IsRefusedWhenTheLeaseCannotBeGivenBack) {
   host.managers.detach_error = unavailable("an election without end");
   ASSERT_TRUE(host.detach("web").ok());
   const Pending again(host, "front", "/ns/b", "web");
-  host.loop.advance(Worker::kManagerPatience - Worker::kReleaseRetry);
+  host.loop.advance(OverlayLeases::kManagerTimeout - OverlayLeases::kReleaseRetry);
   EXPECT_FALSE(again.answer.has_value());
-  host.loop.advance(Worker::kReleaseRetry);
+  host.loop.advance(OverlayLeases::kReleaseRetry);
   ASSERT_TRUE(again.answer.has_value());
   EXPECT_EQ(again.answer->error().code, ErrorClass::kAlreadyExists);
   host.managers.detach_error.reset();
-  host.loop.advance(Worker::kReleaseRetry);
+  host.loop.advance(OverlayLeases::kReleaseRetry);
   host.expect_clean();
 }
 

@@ -183,10 +183,10 @@ TEST(Worker, ALeaseThatMayHaveBeenGivenIsGivenBack) {
   host.managers.attach_error = deadline_exceeded("too long");
   host.managers.detach_error = unavailable("nobody");
   EXPECT_EQ(host.attach("front", "/ns/a", "web").error().code, ErrorClass::kDeadlineExceeded);
-  EXPECT_EQ(host.disk.saved.releases.size(), 1U);
+  EXPECT_EQ(host.disk.intents(), 1U);
   host.managers.detach_error.reset();
-  host.loop.advance(Worker::kReleaseRetry * 2);
-  EXPECT_TRUE(host.disk.saved.releases.empty());
+  host.loop.advance(OverlayLeases::kReleaseRetry * 2);
+  EXPECT_EQ(host.disk.intents(), 0U);
 }
 
 TEST(Worker, WithoutManagersAFailedAttachIsAnsweredBeforeItsLeaseIsGivenBack) {
@@ -197,11 +197,11 @@ TEST(Worker, WithoutManagersAFailedAttachIsAnsweredBeforeItsLeaseIsGivenBack) {
   EXPECT_EQ(host.managers.hurries, 1);
   EXPECT_EQ(host.managers.attach_deadline, Instant::max());
   EXPECT_EQ(host.managers.detach_calls, 0);
-  EXPECT_EQ(host.disk.saved.releases.size(), 1U);
+  EXPECT_EQ(host.disk.intents(), 1U);
   host.managers.up = true;
   host.worker->on_session(true);
   host.loop.run();
-  EXPECT_TRUE(host.disk.saved.releases.empty());
+  EXPECT_EQ(host.disk.intents(), 0U);
 }
 
 TEST(Worker, OneResolverForAllNetworksOfANamespace) {
@@ -227,7 +227,7 @@ TEST(Worker, DetachWithoutManagersNeedsForceAndGivesBackLater) {
   ASSERT_TRUE(host.detach("web", true).ok());
   EXPECT_TRUE(host.kernel.state.local.empty());
   EXPECT_EQ(host.managers.leases.size(), 1U);
-  EXPECT_EQ(host.disk.saved.releases.size(), 1U);
+  EXPECT_EQ(host.disk.intents(), 1U);
   host.managers.detach_error.reset();
   host.connect();
   host.expect_clean();
@@ -268,19 +268,19 @@ TEST(Worker, DetachWaitsForAManagerToAnswer) {
   host.managers.up = false;
   std::optional<Status> answer;
   host.worker->detach("", "web", false, [&](Status got) { answer = std::move(got); });
-  host.loop.advance(Worker::kManagerPatience / 2);
+  host.loop.advance(OverlayLeases::kManagerTimeout / 2);
   EXPECT_FALSE(answer.has_value());
   EXPECT_EQ(host.kernel.state.local.size(), 1U);
   host.connect();
   ASSERT_TRUE(answer.has_value());
   EXPECT_TRUE(answer->ok());
   host.expect_clean();
-  host.loop.advance(Worker::kManagerPatience);
+  host.loop.advance(OverlayLeases::kManagerTimeout);
 }
 
 TEST(Worker, AnIntentFoundAtStartIsUndone) {
   Host host;
-  PersistedState state;
+  OverlayRecords state;
   Attachment intent;
   intent.endpoint.id = EndpointId(id_text("intent"));
   intent.space.path = "/ns/a";
@@ -293,7 +293,7 @@ TEST(Worker, AnIntentFoundAtStartIsUndone) {
 
 TEST(Worker, WhatTheKernelMayStillHoldOfAnIntentIsNotForgotten) {
   Host host;
-  PersistedState state;
+  OverlayRecords state;
   Attachment intent;
   intent.endpoint.id = EndpointId(id_text("intent"));
   state.attachments[intent.endpoint.id] = intent;

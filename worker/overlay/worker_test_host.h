@@ -41,6 +41,7 @@ struct Host {
   fakes::FakeBalance balance{loop};
   fakes::FakeDisk disk{loop};
   fakes::GossipState gossip;
+  Sandboxes sandboxes{fakes::sandbox_ports(loop, resolvers, rng)};
   std::unique_ptr<Worker> worker;
 
   Host() {
@@ -49,12 +50,13 @@ struct Host {
     boot({}, true);
   }
   // A new process on the same disk.
-  void boot(PersistedState state, bool with_managers) {
+  void boot(OverlayRecords state, bool with_managers) {
     worker.reset();
+    disk.saved = state;
     managers.up = with_managers;
     worker = std::make_unique<Worker>(
         WorkerConfig{kSelf, kVtep},
-        Ports{managers, kernel, resolvers, ways_out, balance, disk, loop, rng,
+        Ports{managers, kernel, sandboxes, ways_out, balance, disk, loop, rng,
               [this](std::function<void()> work) { loop.post(std::move(work)); },
               [this] { return std::make_unique<fakes::FakeLoop::LoopTimer>(loop); },
               [this](gossip::KeyRing, uint64_t epoch,
@@ -102,7 +104,7 @@ struct Host {
     std::optional<Status> answer;
     worker->detach("", name, force, [&](Status got) { answer = std::move(got); });
     loop.run();
-    if (!answer) loop.advance(Worker::kManagerPatience);
+    if (!answer) loop.advance(OverlayLeases::kManagerTimeout);
     EXPECT_TRUE(answer.has_value()) << "the detach was not answered";
     return answer ? *answer : Status(internal_error("not answered"));
   }
@@ -112,7 +114,7 @@ struct Host {
     EXPECT_TRUE(resolvers.served.empty());
     EXPECT_TRUE(managers.leases.empty());
     EXPECT_TRUE(disk.saved.attachments.empty());
-    EXPECT_TRUE(disk.saved.releases.empty());
+    EXPECT_EQ(worker->snapshot().releases, 0U);
     EXPECT_TRUE(gossip.entries.empty());
     EXPECT_EQ(resolvers.names().size(), 0U);
     EXPECT_TRUE(balance.led.empty());

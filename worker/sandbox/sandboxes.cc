@@ -1,38 +1,252 @@
 #include "worker/sandbox/sandboxes.h"
 
+#include <utility>
+
+#include "base/runtime/log.h"
+#include "base/runtime/unanswered.h"
+#include "base/types/check.h"
+
 namespace shoal::worker {
+namespace {
 
-std::string space_key(const NamespaceRef& space) {
-  return std::to_string(space.device) + ":" + std::to_string(space.inode);
+void log_store_error(const Status& status) {
+  if (status) return;
+  log::error("sandbox", "cannot update an endpoint record error={}", status.error().message);
 }
 
-Status Sandboxes::sync(const NamespaceRef& space, std::vector<NetworkId> networks, bool may_forward,
-                       SpaceNames names) {
-  const std::string key = space_key(space);
-  const auto known = ports_.find(key);
-  if (networks.empty()) {
-    if (known != ports_.end()) {
-      resolvers_.stop(key);
-      ports_.erase(known);
+}  // namespace
+
+Sandboxes::Sandboxes(Ports ports)
+    : ports_(std::move(ports)),
+      resolvers_(ports_.resolvers),
+      locks_([this](std::function<void()> work) {
+        ports_.post([alive = std::weak_ptr(alive_), work = std::move(work)] {
+          if (!alive.expired()) work();
+        });
+      }) {}
+
+Sandboxes::~Sandboxes() {
+  for (const Slot& each : slots_) SHOAL_CHECK(each.driver == nullptr, "drivers are removed first");
+}
+
+void Sandboxes::add_driver(Scope scope, NetworkDriver& driver, EndpointStore& store) {
+  SHOAL_CHECK(slot(scope).driver == nullptr, "a scope has one driver");
+  slot(scope).driver = &driver;
+  slot(scope).store = &store;
+}
+
+void Sandboxes::remove_driver(Scope scope) {
+  slot(scope) = Slot();
+  std::map<std::string, NamespaceRef> spaces;
+  while (!table_.all(scope).empty()) {
+    const Attachment& record = table_.all(scope).begin()->second.record;
+    spaces.emplace(space_key(record.space), record.space);
+    table_.erase(EndpointId(record.endpoint.id));
+  }
+  for (const auto& [key, space] : spaces) {
+    if (!resolvers_.serves(scope, space)) continue;
+    const Status synced = resolvers_.sync(space, members(space));
+    if (!synced) log::warn("sandbox", "cannot update a resolver error={}", synced.error().message);
+  }
+  for (const OperationPtr& operation : std::set(operations_)) {
+    if (operation->scope != scope) continue;
+    const auto abort = operation->abort;
+    end(operation);
+    if (abort) abort(operation->may_have_happened ? left_open() : daemon_stopping());
+  }
+}
+
+void Sandboxes::restore(Scope scope, Attachment record) {
+  SandboxEndpoint& endpoint = table_.insert(scope, std::move(record));
+  endpoint.allocated_at = ports_.clock.now();
+  table_.set_plumbed(endpoint, true);
+}
+
+void Sandboxes::resume_removal(Scope scope, Attachment record, bool allocated) {
+  const EndpointId id = record.endpoint.id;
+  slot(scope).removals.emplace(id, Removal{std::move(record), true, allocated});
+}
+
+std::vector<SandboxResolvers::Member> Sandboxes::members(const NamespaceRef& space) const {
+  std::vector<SandboxResolvers::Member> out;
+  for (const SandboxEndpoint* endpoint : table_.in_namespace(space_key(space))) {
+    const NetworkId& network = endpoint->record.endpoint.network_id;
+    out.push_back({endpoint, slot(endpoint->scope).driver->network(network)});
+  }
+  return out;
+}
+
+Status Sandboxes::sync(Scope scope, const NamespaceRef& space) {
+  // The ingress endpoint is in the host's namespace, which has its own resolver and routes.
+  if (space.is_host()) return ok_status();
+  Status served = resolvers_.sync(space, members(space));
+  slot(scope).driver->update(space);
+  return served;
+}
+
+Sandboxes::OperationPtr Sandboxes::begin(Scope scope, std::function<void(const Error&)> abort) {
+  auto operation = std::make_shared<Operation>();
+  operation->scope = scope;
+  operation->abort = std::move(abort);
+  operations_.insert(operation);
+  return operation;
+}
+
+void Sandboxes::lock(const OperationPtr& operation, const NamespaceRef& space,
+                     std::function<void()> next) {
+  locks_.run(space_key(space), [operation, next = std::move(next)](std::function<void()> unlock) {
+    if (operation->ended) return unlock();
+    operation->unlock = std::move(unlock);
+    next();
+  });
+}
+
+void Sandboxes::end(const OperationPtr& operation) {
+  operation->ended = true;
+  if (operation->unlock) operation->unlock();
+  operations_.erase(operation);
+  waiting_.erase(operation);
+}
+
+void Sandboxes::detach(Scope scope, const std::string& network, const std::string& endpoint,
+                       bool force, std::function<void(Status)> done) {
+  if (slot(scope).driver == nullptr) return done(daemon_stopping());
+  const Result<NetworkId> only =
+      network.empty() ? Result<NetworkId>(NetworkId()) : slot(scope).driver->resolve(network);
+  if (!only) return done(only.error());
+  const auto found = table_.lookup(std::nullopt, *only, network, endpoint);
+  if (!found) return done(found.error());
+  const OperationPtr operation = begin((*found)->scope, done);
+  const auto start = step(operation, [this, operation, record = (*found)->record,
+                                      done = std::move(done)](const Status& releasable) {
+    if (!releasable) {
+      end(operation);
+      return done(releasable);
     }
-    return ok_status();
-  }
-  if (known != ports_.end()) {
-    SHOAL_TRY(resolvers_.update(key, std::move(networks), may_forward));
+    queue_removal(
+        operation, record.endpoint.id, record.space, true, [this, operation, record, done] {
+          ++slot(operation->scope).counters.detaches;
+          log::info("sandbox", "detached endpoint={} name={} network={}", record.endpoint.id.str(),
+                    record.endpoint.spec.name, record.network_name);
+          done(ok_status());
+        });
+  });
+  if (force) return start(ok_status());
+  slot(operation->scope).driver->when_releasable(start);
+}
+
+void Sandboxes::remove(const EndpointId& id, std::function<void()> done) {
+  const bool awaited = done != nullptr;
+  if (!awaited) done = [] {};
+  const SandboxEndpoint* const endpoint = table_.find(id);
+  if (endpoint == nullptr) return done();
+  queue_removal(begin(endpoint->scope, nullptr), id, NamespaceRef(endpoint->record.space), awaited,
+                std::move(done));
+}
+
+void Sandboxes::on_namespace_gone(const EndpointId& id, const std::string& reason) {
+  const SandboxEndpoint* const endpoint = table_.find(id);
+  if (endpoint == nullptr || endpoint->leaving) return;
+  log::info("sandbox", "removing an endpoint whose namespace is gone endpoint={} name={} reason={}",
+            id.str(), endpoint->record.endpoint.spec.name, reason);
+  remove(id, nullptr);
+}
+
+void Sandboxes::queue_removal(const OperationPtr& operation, const EndpointId& id,
+                              const NamespaceRef& space, bool awaited, std::function<void()> done) {
+  // Another removal may come first, and a task may then use the ID in a new namespace.
+  const auto target = [this, id, space]() -> SandboxEndpoint* {
+    SandboxEndpoint* const endpoint = table_.find(id);
+    return endpoint != nullptr && endpoint->record.space == space ? endpoint : nullptr;
+  };
+  if (SandboxEndpoint* const endpoint = target()) endpoint->leaving = true;
+  const auto finish = [this, operation, done = std::move(done)] {
+    end(operation);
+    done();
+  };
+  lock(operation, space, [this, operation, id, awaited, target, finish] {
+    if (target() == nullptr) return finish();
+    operation->may_have_happened = true;
+    take_down(operation, id, awaited, finish);
+  });
+}
+
+void Sandboxes::take_down(const OperationPtr& operation, const EndpointId& id, bool awaited,
+                          std::function<void()> done) {
+  SandboxEndpoint& endpoint = *table_.find(id);
+  const Scope scope = endpoint.scope;
+  const Attachment record = endpoint.record;
+  const bool plumbed = endpoint.plumbed;
+  const bool of_task = !record.endpoint.task_id.empty();
+  endpoint.leaving = true;
+  table_.set_plumbed(endpoint, false);
+  slot(scope).removals.insert_or_assign(id, Removal{record, plumbed, true});
+
+  // The disk and the kernel work concurrently, and the release waits for both.
+  const auto pending = std::make_shared<int>(2);
+  const auto part_done = step(operation, [=, this, done = std::move(done)] {
+    if (--*pending != 0) return;
+    if (of_task) slot(scope).store->forget_endpoint(id, log_store_error);
+    table_.erase(id);
+    wake_waiting();
+    slot(scope).driver->release(record.endpoint, awaited, step(operation, done));
+  });
+  if (of_task || !endpoint.attached()) {
+    part_done();
   } else {
-    ports_.emplace(key, SHOAL_TRY(resolvers_.serve(key, space, std::move(networks), may_forward)));
+    save_intent(scope, record, [part_done](const Status& saved) {
+      log_store_error(saved);
+      part_done();
+    });
   }
-  return resolvers_.configure(key, std::move(names));
+  if (!plumbed) return part_done();
+  const Status synced = sync(scope, record.space);
+  if (!synced) log::warn("sandbox", "cannot update a resolver error={}", synced.error().message);
+  slot(scope).driver->unplumb(record, part_done);
 }
 
-uint16_t Sandboxes::port(const NamespaceRef& space) const {
-  const auto known = ports_.find(space_key(space));
-  return known == ports_.end() ? 0 : known->second;
+// An intent holds only the fields that undo it. The driver has not validated the others yet, and
+// the decoder would refuse some invalid values at the next start.
+void Sandboxes::save_intent(Scope scope, const Attachment& record,
+                            std::function<void(Status)> done) {
+  constexpr size_t kMaxName = 255;  // bytes; no valid name is longer
+  Attachment intent;
+  intent.endpoint.id = record.endpoint.id;
+  intent.endpoint.network_id = record.endpoint.network_id;
+  intent.endpoint.spec.name = record.endpoint.spec.name.substr(0, kMaxName);
+  intent.network_name = record.network_name;
+  intent.space = record.space;
+  slot(scope).store->save_endpoint(std::move(intent), std::move(done));
 }
 
-void Sandboxes::stop_all() {
-  for (const auto& [key, port] : ports_) resolvers_.stop(key);
-  ports_.clear();
+void Sandboxes::on_unplumbed(Scope scope, const EndpointId& id) {
+  advance_removal(scope, id, &Removal::in_kernel);
+}
+
+void Sandboxes::on_released(Scope scope, const EndpointId& id) {
+  advance_removal(scope, id, &Removal::allocated);
+}
+
+void Sandboxes::advance_removal(Scope scope, const EndpointId& id, bool Removal::*finished) {
+  Slot& owner = slot(scope);
+  const auto found = owner.removals.find(id);
+  if (found == owner.removals.end()) return;
+  found->second.*finished = false;
+  if (found->second.in_kernel || found->second.allocated) return;
+  owner.store->forget_endpoint(id, log_store_error);
+  owner.removals.erase(found);
+  wake_waiting();
+}
+
+void Sandboxes::wake_waiting() {
+  for (const auto& [operation, retry] : waiting_) ports_.post(step(operation, retry));
+}
+
+void Sandboxes::set_task(const manager::Endpoint& assigned) {
+  SandboxEndpoint* const endpoint = table_.find(assigned.id);
+  if (endpoint == nullptr) return;
+  endpoint->record.endpoint.task_id = assigned.task_id;
+  endpoint->record.endpoint.service_id = assigned.service_id;
 }
 
 }  // namespace shoal::worker

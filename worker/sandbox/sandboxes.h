@@ -1,34 +1,158 @@
-// Sandboxes: one DNS resolver for each namespace that has an endpoint, whatever the number of its
-// networks. Used on the strand only.
+// Sandboxes owns the network namespaces of workloads. It runs one attach state machine for all
+// drivers, and it keeps their endpoints, the endpoints' records and each namespace's resolver.
+//
+//   attach:  check the namespace, validate, wait for a predecessor, persist an intent, allocate,
+//            join, start the resolver, plumb, persist the attachment, announce
+//   detach:  persist an intent and unplumb, release, delete the record
+//
+// A failed attach is detached. Operations on one namespace run one after another, whichever
+// drivers they use.
+//
+// Invariants
+//   - An ID is on disk before it is allocated. Its record is deleted only after the driver has
+//     reported it both unplumbed and released. A crash therefore leaks no address or interface.
+//   - A record is turned back into an intent before its endpoint is released. A start therefore
+//     never restores an endpoint whose address may have another owner.
+//   - A start restores every attachment and undoes every intent.
+//   - The endpoint of a task is never persisted as an intent, because only the managers release it.
+//
+// The strand owns this object, and every callback runs on the strand.
 #pragma once
 
+#include <array>
+#include <functional>
 #include <map>
+#include <memory>
+#include <set>
 #include <string>
-#include <vector>
 
-#include "worker/overlay/ports.h"
+#include "base/ports/ports.h"
+#include "base/runtime/serial.h"
+#include "worker/sandbox/endpoint_store.h"
+#include "worker/sandbox/endpoint_table.h"
+#include "worker/sandbox/network_driver.h"
+#include "worker/sandbox/resolvers.h"
 
 namespace shoal::worker {
 
-// The name of a namespace, the same for every reference that was completed for it.
-std::string space_key(const NamespaceRef& space);
-
 class Sandboxes {
  public:
-  explicit Sandboxes(Resolvers& resolvers) : resolvers_(resolvers) {}
+  // An attach waits this long for the removal of an endpoint that has its name or its ID.
+  static constexpr Duration kPredecessorTimeout = std::chrono::seconds(10);
 
-  // Makes the namespace's resolver answer for `networks` (in attach order) and as its endpoints
-  // want, starting it for the first and stopping it for none.
-  Status sync(const NamespaceRef& space, std::vector<NetworkId> networks, bool may_forward,
-              SpaceNames names);
-  // The port it listens on; 0 when it does not.
-  uint16_t port(const NamespaceRef& space) const;
-  size_t size() const { return ports_.size(); }
-  void stop_all();
+  // Everything here outlives the Sandboxes.
+  struct Ports {
+    Resolvers& resolvers;
+    Clock& clock;
+    Rng& rng;
+    std::function<void(std::function<void()>)> post;  // runs on the strand, later
+    std::function<std::unique_ptr<Timer>()> make_timer;
+  };
+  // An endpoint that is being removed, and whose record must stay until both flags are false.
+  struct Removal {
+    Attachment record;
+    bool in_kernel = false;
+    bool allocated = false;
+  };
+  struct Counters {
+    uint64_t attaches = 0;
+    uint64_t attach_failures = 0;
+    uint64_t detaches = 0;
+  };
+
+  explicit Sandboxes(Ports ports);
+  // Every driver must be removed first.
+  ~Sandboxes();
+
+  // The driver and its store must live until remove_driver().
+  void add_driver(Scope scope, NetworkDriver& driver, EndpointStore& store);
+  // Answers the driver's running operations and drops its endpoints from memory. The kernel and
+  // the disk stay as they are. An operation that may have taken effect gets kDeadlineExceeded, any
+  // other kUnavailable.
+  void remove_driver(Scope scope);
+  // Restores an attachment from its record. sync() must follow.
+  void restore(Scope scope, Attachment record);
+  // Keeps a record on disk until the driver has reported its endpoint as unplumbed and, if
+  // `allocated`, as released.
+  void resume_removal(Scope scope, Attachment record, bool allocated);
+  // Updates the namespace's resolver, and then the driver's desired state for the namespace.
+  Status sync(Scope scope, const NamespaceRef& space);
+
+  void attach(Scope scope, AttachRequest request, std::function<void(Result<Attached>)> done);
+  // `endpoint` is a name, an ID or an ID prefix. Without a `network`, it must be unique among the
+  // endpoints of all drivers. `force` skips NetworkDriver::when_releasable().
+  void detach(Scope scope, const std::string& network, const std::string& endpoint, bool force,
+              std::function<void(Status)> done);
+  // Removes an endpoint in any phase, after the operations that are queued for its namespace.
+  // `done` may be empty, and is not called if the driver is removed first.
+  void remove(const EndpointId& id, std::function<void()> done);
+
+  // Reports from drivers.
+  void on_namespace_gone(const EndpointId& id, const std::string& reason);
+  void on_unplumbed(Scope scope, const EndpointId& id);
+  void on_released(Scope scope, const EndpointId& id);
+  // Records do not store the task and the service of an endpoint, so the driver supplies them.
+  void set_task(const manager::Endpoint& assigned);
+
+  const EndpointTable& table() const { return table_; }
+  const std::map<EndpointId, Removal>& removals(Scope scope) const { return slot(scope).removals; }
+  const Counters& counters(Scope scope) const { return slot(scope).counters; }
+  const SandboxResolvers& resolvers() const { return resolvers_; }
+  dns::NameTable& names() { return resolvers_.names(); }
 
  private:
-  Resolvers& resolvers_;
-  std::map<std::string, uint16_t> ports_;
+  struct Slot {
+    NetworkDriver* driver = nullptr;
+    EndpointStore* store = nullptr;
+    std::map<EndpointId, Removal> removals;
+    Counters counters;
+  };
+  struct Operation {
+    Scope scope = Scope::kLocal;
+    std::function<void(const Error&)> abort;  // answers the client; empty if there is none
+    std::function<void()> unlock;             // set while it holds the lock of its namespace
+    bool may_have_happened = false;
+    bool ended = false;
+  };
+  using OperationPtr = std::shared_ptr<Operation>;
+  class Attach;
+
+  Slot& slot(Scope scope) { return slots_.at(static_cast<size_t>(scope)); }
+  const Slot& slot(Scope scope) const { return slots_.at(static_cast<size_t>(scope)); }
+  std::vector<SandboxResolvers::Member> members(const NamespaceRef& space) const;
+
+  OperationPtr begin(Scope scope, std::function<void(const Error&)> abort);
+  void lock(const OperationPtr& operation, const NamespaceRef& space, std::function<void()> next);
+  void end(const OperationPtr& operation);
+  // Wraps a callback so that it does nothing after its operation has ended.
+  template <typename F>
+  static auto step(OperationPtr operation, F callback) {
+    return [operation = std::move(operation), callback = std::move(callback)](auto&&... args) {
+      if (!operation->ended) callback(std::forward<decltype(args)>(args)...);
+    };
+  }
+
+  void queue_removal(const OperationPtr& operation, const EndpointId& id, const NamespaceRef& space,
+                     bool awaited, std::function<void()> done);
+  // The operation must hold the lock of the endpoint's namespace.
+  void take_down(const OperationPtr& operation, const EndpointId& id, bool awaited,
+                 std::function<void()> done);
+  void advance_removal(Scope scope, const EndpointId& id, bool Removal::*finished);
+  void save_intent(Scope scope, const Attachment& record, std::function<void(Status)> done);
+  void wake_waiting();
+
+  Ports ports_;
+  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  std::array<Slot, kScopes> slots_;
+  EndpointTable table_;
+  SandboxResolvers resolvers_;
+  Serial locks_;  // by space_key()
+  std::set<OperationPtr> operations_;
+  // These attaches wait for a predecessor. The callback checks whether one may continue.
+  std::map<OperationPtr, std::function<void()>> waiting_;
 };
+
+// The answer to a call that arrives while shoald stops.
+inline Error daemon_stopping() { return unavailable("shoald is stopping: try again when it runs"); }
 
 }  // namespace shoal::worker

@@ -14,6 +14,7 @@
 #include "worker/host/hostnet/loopback_relay.h"
 #include "worker/host/hostnet/reserve.h"
 #include "worker/host/local/ports.h"
+#include "worker/sandbox/endpoint_directory.h"
 
 namespace shoal::worker {
 
@@ -85,30 +86,28 @@ class LocalDirectory final : public LocalDisk {
  public:
   struct Loaded {
     LocalRecords networks;
-    LocalAttachments endpoints;
-    std::vector<EndpointId> emptied;  // by a power loss; what they were about is gone too
+    EndpointRecords endpoints;
   };
 
   LocalDirectory(const std::string& directory, Strand& strand);
 
-  // Makes what endpoints' files are in, and removes those that were being written when their writer
-  // died. Before there is a LocalDirectory.
+  // As EndpointDirectory::prepare().
   static Status prepare(const std::string& directory);
 
   // Blocking; changes nothing. What is absent is an empty state; a damaged file is kDataLoss.
   static Result<Loaded> load(const std::string& directory);
 
   void save_networks(LocalRecords records, std::function<void(Status)> done) override;
-  void save_endpoint(Attachment attachment, std::function<void(Status)> done) override;
-  void forget_endpoint(const EndpointId& id, std::function<void(Status)> done) override;
+  void save_endpoint(Attachment attachment, std::function<void(Status)> done) override {
+    endpoints_.save_endpoint(std::move(attachment), std::move(done));
+  }
+  void forget_endpoint(const EndpointId& id, std::function<void(Status)> done) override {
+    endpoints_.forget_endpoint(id, std::move(done));
+  }
 
  private:
-  void run(std::function<Status()> work, std::function<void(Status)> done);
-
   PiledFile networks_;
-  const std::string endpoints_;
-  Strand& strand_;
-  WorkThread thread_;  // of endpoints' files; last: joined first
+  EndpointDirectory endpoints_;
 };
 
 }  // namespace shoal::worker

@@ -9,7 +9,6 @@
 namespace shoal::worker {
 namespace {
 
-using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
 
@@ -64,10 +63,10 @@ TEST_F(LocalDirectoryTest, EachEndpointIsAsItWasWrittenLast) {
   ASSERT_TRUE(save(a).ok());
   ASSERT_TRUE(save(b).ok());
   EXPECT_EQ(LocalDirectory::load(path_)->endpoints,
-            (LocalAttachments{{a.endpoint.id, a}, {b.endpoint.id, b}}));
+            (EndpointRecords{{a.endpoint.id, a}, {b.endpoint.id, b}}));
   ASSERT_TRUE(forget(a.endpoint.id).ok());
   EXPECT_TRUE(forget(a.endpoint.id).ok()) << "twice";
-  EXPECT_EQ(LocalDirectory::load(path_)->endpoints, (LocalAttachments{{b.endpoint.id, b}}));
+  EXPECT_EQ(LocalDirectory::load(path_)->endpoints, (EndpointRecords{{b.endpoint.id, b}}));
 }
 
 TEST_F(LocalDirectoryTest, WhatIsAbsentIsNothing) {
@@ -85,13 +84,13 @@ TEST_F(LocalDirectoryTest, AFileThatWasBeingWrittenIsNoEndpointsYet) {
   for (size_t size = 0; size <= next.size(); ++size) {
     const std::string part(as_text(ByteView(next).first(size)));
     ASSERT_TRUE(write_file_atomic(file_of(a) + ".new", part).ok());
-    EXPECT_EQ(LocalDirectory::load(path_)->endpoints, (LocalAttachments{{a.endpoint.id, a}}));
+    EXPECT_EQ(LocalDirectory::load(path_)->endpoints, (EndpointRecords{{a.endpoint.id, a}}));
   }
   EXPECT_TRUE(save(a).ok()) << "and what is left of it is in nobody's way";
   ASSERT_TRUE(write_file_atomic(file_of(a) + ".new", "half").ok());
   ASSERT_TRUE(LocalDirectory::prepare(path_).ok());
   EXPECT_FALSE(std::filesystem::exists(file_of(a) + ".new"));
-  EXPECT_EQ(LocalDirectory::load(path_)->endpoints, (LocalAttachments{{a.endpoint.id, a}}));
+  EXPECT_EQ(LocalDirectory::load(path_)->endpoints, (EndpointRecords{{a.endpoint.id, a}}));
 }
 
 TEST_F(LocalDirectoryTest, DamageIsRefusedNamingTheFile) {
@@ -110,7 +109,9 @@ TEST_F(LocalDirectoryTest, DamageIsRefusedNamingTheFile) {
   EXPECT_THAT(LocalDirectory::load(path_).error().message, HasSubstr("another endpoint's"));
   // As a power loss leaves what was not synced.
   ASSERT_TRUE(write_file_atomic(file_of(a), "").ok());
-  EXPECT_THAT(LocalDirectory::load(path_)->emptied, ElementsAre(a.endpoint.id));
+  EXPECT_THAT(LocalDirectory::load(path_)->endpoints, IsEmpty());
+  ASSERT_TRUE(LocalDirectory::prepare(path_).ok());
+  EXPECT_FALSE(std::filesystem::exists(file_of(a)));
 }
 
 }  // namespace

@@ -4,7 +4,6 @@
 #include <gtest/gtest.h>
 
 #include "worker/host/local/local_fakes.h"
-#include "worker/sandbox/shared_resolvers.h"
 
 namespace shoal::worker {
 namespace {
@@ -13,7 +12,6 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
 using testing::SizeIs;
-using Part = SharedResolvers::Part;
 
 NamespaceRef space(const std::string& path) {
   return {.path = path, .device = 4, .inode = std::hash<std::string>{}(path) | 1};
@@ -27,12 +25,12 @@ class GwbridgeTest : public testing::Test {
   }
 
   void start() {
-    local_ = std::make_unique<LocalNetworks>(LocalPorts{
-        kernel_, host_ports_, shared_.part(Part::kLocal), disk_, loop_, rng_,
-        [this](std::function<void()> work) { loop_.post(std::move(work)); },
-        [this] { return cluster_subnets_; }, [](std::string_view) { return false; },
-        [this](const NamespaceRef& at) { return shared_.served(Part::kOverlays, at); },
-        lone_spaces_, [this] { return std::make_unique<fakes::FakeLoop::LoopTimer>(loop_); }});
+    local_.reset();
+    local_ = std::make_unique<LocalNetworks>(
+        LocalPorts{kernel_, host_ports_, sandboxes_, disk_, loop_, rng_,
+                   [this](std::function<void()> work) { loop_.post(std::move(work)); },
+                   [this] { return cluster_subnets_; }, [](std::string_view) { return false; },
+                   [this] { return std::make_unique<fakes::FakeLoop::LoopTimer>(loop_); }});
     kernel_.on_departed = [this](const EndpointId& id) { local_->on_endpoint_departed(id); };
     ASSERT_TRUE(local_->start(disk_.networks, disk_.endpoints).ok());
     loop_.run();
@@ -104,11 +102,10 @@ class GwbridgeTest : public testing::Test {
   fakes::FakeLoop loop_;
   fakes::FakeHostKernel kernel_{loop_};
   fakes::FakeHostPorts host_ports_{loop_};
-  LoneSpaces lone_spaces_;
   fakes::FakeLocalDisk disk_{loop_};
   fakes::FakeResolvers resolvers_;
-  SharedResolvers shared_{resolvers_};
   SeededRng rng_{1};
+  Sandboxes sandboxes_{fakes::sandbox_ports(loop_, resolvers_, rng_)};
   std::vector<Prefix> cluster_subnets_;
   std::unique_ptr<LocalNetworks> local_;
 };

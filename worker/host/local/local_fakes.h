@@ -127,7 +127,7 @@ class FakeLocalDisk final : public LocalDisk {
   }
 
   LocalRecords networks;
-  LocalAttachments endpoints;
+  EndpointRecords endpoints;
   std::vector<Attachment> history;
   std::optional<Error> error;
 

@@ -17,19 +17,22 @@ void tell(const Status& saved) {
   if (!saved.ok()) log::error(kLog, "{}", saved.error().message);
 }
 
-Error is_stopping() { return unavailable("shoald is stopping: try again when it runs"); }
-
 }  // namespace
 
 LocalNetworks::LocalNetworks(LocalPorts ports)
-    : ports_(std::move(ports)),
-      serial_([this](std::function<void()> work) { ports_.post(guarded(std::move(work))); }),
-      sandboxes_(ports_.resolvers),
-      gwbridge_(ports_, gwbridge_home()) {}
+    : ports_(std::move(ports)), gwbridge_(ports_, gwbridge_home()) {}
 
 LocalNetworks::~LocalNetworks() { stop(); }
 
-Status LocalNetworks::start(const LocalRecords& records, const LocalAttachments& attachments,
+void LocalNetworks::stop() {
+  if (stopping_) return;
+  stopping_ = true;
+  alive_.reset();
+  ports_.sandboxes.remove_driver(Scope::kLocal);
+  unanswered_.answer_all(left_open());
+}
+
+Status LocalNetworks::start(const LocalRecords& records, const EndpointRecords& attachments,
                             const std::vector<Prefix>& routes) {
   direct_routing_ = settings_.direct_routing;
   pool_v6_ = records.pool_v6;
@@ -40,29 +43,29 @@ Status LocalNetworks::start(const LocalRecords& records, const LocalAttachments&
     if (!is_predefined(network.spec.name)) SHOAL_TRY(book_->restore(network));
   }
   SHOAL_TRY(predefine(records, attachments, routes));
+  ports_.sandboxes.add_driver(Scope::kLocal, *this, ports_.disk);
   gwbridge_.adopt();
   note_networks();
   std::map<std::string, NamespaceRef> spaces;
   for (const auto& [id, attachment] : attachments) {
     if (attachment.phase == Attachment::Phase::kIntent) {
       log::info(kLog, "undoing the attach that was under way endpoint={}", id.str());
-      departed_.emplace(id, attachment);
+      ports_.sandboxes.resume_removal(Scope::kLocal, attachment, false);
       continue;
     }
     // The file of endpoints is not as durable as that of networks, and may be of before or after.
     if (const Status restored = restore(attachment.endpoint); !restored) {
       log::warn(kLog, "{}: it is taken out", restored.error().message);
-      departed_.emplace(id, attachment);
+      ports_.sandboxes.resume_removal(Scope::kLocal, attachment, false);
       continue;
     }
     if (gwbridge_.adopt(attachment)) continue;
-    const Local& local = add_local(attachment);
-    enter_space(local);
-    announce(local);
+    ports_.sandboxes.restore(Scope::kLocal, attachment);
+    add_dns_records(attachment.endpoint);
     spaces.emplace(space_key(attachment.space), attachment.space);
   }
   for (const auto& [key, space] : spaces) {
-    const Status served = sync_space(space);
+    const Status served = ports_.sandboxes.sync(Scope::kLocal, space);
     if (!served) log::warn(kLog, "no DNS in a namespace: {}", served.error().message);
   }
   start_plugins();
@@ -93,7 +96,7 @@ void LocalNetworks::take_ports_again(std::function<void()> done) {
   const auto one_less = guarded([left, done = std::move(done)] {
     if (--*left == 0) done();
   });
-  for (const auto& [id, local] : locals_) {
+  for (const auto& [id, local] : locals()) {
     const manager::Endpoint& endpoint = local.record.endpoint;
     if (endpoint.ports.empty()) continue;
     ++*left;
@@ -108,7 +111,7 @@ void LocalNetworks::take_ports_again(std::function<void()> done) {
 
 void LocalNetworks::create(manager::NetworkSpec spec,
                            std::function<void(Result<manager::Network>)> done) {
-  if (stopping_) return done(is_stopping());
+  if (stopping_) return done(daemon_stopping());
   Result<manager::NetworkSpec> configured = book_->configured(std::move(spec));
   if (!configured) return done(configured.error());
   spec = std::move(*configured);
@@ -184,7 +187,7 @@ void LocalNetworks::create_made(const manager::Network& network, const HostPass&
 
 void LocalNetworks::remove(const std::string& network,
                            std::function<void(Result<NetworkId>)> done) {
-  if (stopping_) return done(is_stopping());
+  if (stopping_) return done(daemon_stopping());
   const Result<const manager::Network*> found = book_->find_network(network);
   if (!found) return done(found.error());
   const manager::Network gone = **found;
@@ -214,12 +217,12 @@ void LocalNetworks::remove(const std::string& network,
 HostState LocalNetworks::desired() const {
   HostState state;
   state.networks = wanted_networks_;
-  state.endpoints.reserve(locals_.size());
-  for (const auto& [id, local] : locals_) {
-    if (local.wanted != nullptr) state.endpoints.push_back(local.wanted);
-  }
+  state.endpoints.reserve(wanted_.size());
+  for (const auto& [id, wanted] : wanted_) state.endpoints.push_back(wanted);
   gwbridge_.add_wanted(state.endpoints);
-  for (const auto& [id, attachment] : departed_) {
+  for (const auto& [id, removal] : ports_.sandboxes.removals(Scope::kLocal)) {
+    if (!removal.in_kernel) continue;
+    const Attachment& attachment = removal.record;
     const JoinAnswer* const answer = plugins_->answer(id);
     state.departed.push_back({id, attachment.endpoint.network_id, attachment.space,
                               answer == nullptr ? std::string() : answer->link});
@@ -250,50 +253,15 @@ void LocalNetworks::refresh_kernel(std::function<void(const HostPass&)> done) {
                           }));
 }
 
-LocalNetworks::Local& LocalNetworks::add_local(Attachment record) {
-  const EndpointId id = record.endpoint.id;
-  names_.emplace(record.endpoint.spec.name, id);
-  return locals_.emplace(id, Local{std::move(record), nullptr, false}).first->second;
-}
-
-void LocalNetworks::erase_local(const EndpointId& id) {
-  const auto found = locals_.find(id);
-  const auto [first, last] = names_.equal_range(found->second.record.endpoint.spec.name);
-  names_.erase(std::find_if(first, last, [&](const auto& item) { return item.second == id; }));
-  locals_.erase(found);
-}
-
-void LocalNetworks::enter_space(const Local& local) {
-  const auto later = [&](const WallTime& time, const EndpointId& other) {
-    return time < locals_.at(other).record.endpoint.created_at;
-  };
-  const manager::Endpoint& endpoint = local.record.endpoint;
-  std::vector<EndpointId>& here = spaces_[space_key(local.record.space)];
-  here.insert(std::upper_bound(here.begin(), here.end(), endpoint.created_at, later), endpoint.id);
-  if (is_lone(endpoint.network_id)) ports_.lone_spaces.note(local.record.space, true);
-  if (endpoint.network_id == default_bridge_ && ++on_default_bridge_ == 1) note_networks();
-}
-
-void LocalNetworks::leave_space(const Local& local) {
-  const auto here = spaces_.find(space_key(local.record.space));
-  if (here == spaces_.end()) return;
-  const size_t left = std::erase(here->second, local.record.endpoint.id);
-  if (here->second.empty()) spaces_.erase(here);
-  const NetworkId& network = local.record.endpoint.network_id;
-  if (left > 0 && is_lone(network)) ports_.lone_spaces.note(local.record.space, false);
-  if (left == 0 || network != default_bridge_) return;
-  if (--on_default_bridge_ == 0) note_networks();
-}
-
-const LocalNetworks::Local* LocalNetworks::way_out(const std::vector<EndpointId>& endpoints,
-                                                   std::optional<Family> family) const {
-  const Local* out = nullptr;
-  const auto priority = [](const Local& local) {
+const SandboxEndpoint* LocalNetworks::way_out(const EndpointTable::List& endpoints,
+                                              std::optional<Family> family) const {
+  const SandboxEndpoint* out = nullptr;
+  const auto priority = [](const SandboxEndpoint& local) {
     return local.record.endpoint.spec.gateway_priority;
   };
-  for (const EndpointId& id : endpoints) {
-    const Local& local = locals_.at(id);
-    if (!leads_out(local)) continue;
+  for (const SandboxEndpoint* each : endpoints) {
+    const SandboxEndpoint& local = *each;
+    if (!leads_out(local.record.endpoint)) continue;
     const auto is_of_family = [&](const Prefix& own) { return own.ip.family() == family; };
     if (family && std::ranges::none_of(local.record.endpoint.addresses, is_of_family)) continue;
     if (out == nullptr || priority(local) > priority(*out)) out = &local;
@@ -301,8 +269,8 @@ const LocalNetworks::Local* LocalNetworks::way_out(const std::vector<EndpointId>
   return out;
 }
 
-std::shared_ptr<const HostEndpoint> LocalNetworks::wanted_of(
-    const Local& local, const std::vector<EndpointId>& here) const {
+HostEndpoint LocalNetworks::wanted_of(const SandboxEndpoint& local,
+                                      const EndpointTable::List& here) const {
   const bool outranked = gwbridge_.has_leg(space_key(local.record.space));
   const auto leads = [&](std::optional<Family> family) {
     return !outranked && way_out(here, family) == &local;
@@ -323,7 +291,7 @@ std::shared_ptr<const HostEndpoint> LocalNetworks::wanted_of(
                             !endpoint.ports.empty()};
   HostEndpoint wanted{book_->driver(network.id).endpoint(network, placement),
                       record.space,
-                      sandboxes_.port(record.space),
+                      ports_.sandboxes.resolvers().port(record.space),
                       forwards_of(endpoint),
                       {}};
   if (direct_routing_ || book_->driver(network.id).is_open(network)) {
@@ -337,37 +305,22 @@ std::shared_ptr<const HostEndpoint> LocalNetworks::wanted_of(
   }
   add_answer(record.endpoint.id, gateway, wanted.desired);
   std::erase_if(wanted.desired.gateways, [&](const Ip& ip) { return !leads(ip.family()); });
-  if (local.wanted != nullptr && *local.wanted == wanted) return local.wanted;
-  return std::make_shared<const HostEndpoint>(std::move(wanted));
-}
-
-Status LocalNetworks::sync_space(const NamespaceRef& space) {
-  const auto found = spaces_.find(space_key(space));
-  const std::vector<EndpointId> none;
-  const std::vector<EndpointId>& here = found == spaces_.end() ? none : found->second;
-  std::vector<NetworkId> networks;
-  bool may_forward = false;
-  SpaceNames names;
-  for (const EndpointId& id : here) {
-    const manager::Endpoint& endpoint = locals_.at(id).record.endpoint;
-    const NetworkId& network = endpoint.network_id;
-    if (!book_->driver(network).gives_addresses()) continue;
-    networks.push_back(network);
-    may_forward = may_forward || !book_->network(network)->spec.internal;
-    add_names(names, endpoint, *book_->network(network));
-  }
-  Status served = sandboxes_.sync(space, std::move(networks), may_forward, std::move(names));
-  gwbridge_.review(space_key(space));
-  update_wanted(space);
-  return served;
+  return wanted;
 }
 
 void LocalNetworks::update_wanted(const NamespaceRef& space) {
-  const auto here = spaces_.find(space_key(space));
-  if (here == spaces_.end()) return;
-  for (const EndpointId& id : here->second) {
-    Local& local = locals_.at(id);
-    local.wanted = wanted_of(local, here->second);
+  const EndpointTable::List here = locals_in(space_key(space));
+  for (const SandboxEndpoint* local : here) {
+    const manager::Endpoint& endpoint = local->record.endpoint;
+    std::shared_ptr<const HostEndpoint>& current = wanted_[endpoint.id];
+    if (current == nullptr && endpoint.network_id == default_bridge_ && ++on_default_bridge_ == 1) {
+      note_networks();
+    }
+    // The reconcile loop compares pointers, so an unchanged endpoint keeps its object.
+    HostEndpoint wanted = wanted_of(*local, here);
+    if (current == nullptr || *current != wanted) {
+      current = std::make_shared<const HostEndpoint>(std::move(wanted));
+    }
   }
 }
 
@@ -375,13 +328,15 @@ Gwbridge::Home LocalNetworks::gwbridge_home() {
   return {
       .book = [this]() -> Book& { return *book_; },
       .way_out = [this](const std::string& space) -> const manager::Endpoint* {
-        const auto here = spaces_.find(space);
-        const Local* const out = here == spaces_.end() ? nullptr : way_out(here->second);
+        const SandboxEndpoint* const out = way_out(locals_in(space));
         return out == nullptr ? nullptr : &out->record.endpoint;
       },
       .egress_changed = [this](const NamespaceRef& space) { update_wanted(space); },
       .egress_applied = [this](const std::string& space) { tell_ways_out(space); },
-      .depart = [this](const Attachment& leg) { departed_.emplace(leg.endpoint.id, leg); },
+      .depart =
+          [this](const Attachment& leg) {
+            ports_.sandboxes.resume_removal(Scope::kLocal, leg, false);
+          },
       .networks_changed =
           [this](std::function<void(Status)> done) {
             note_networks();
@@ -398,8 +353,7 @@ std::vector<std::string> LocalNetworks::problems() const {
   return out;
 }
 
-void LocalNetworks::announce(const Local& local) {
-  const manager::Endpoint& endpoint = local.record.endpoint;
+void LocalNetworks::add_dns_records(const manager::Endpoint& endpoint) {
   if (endpoint.addresses.empty()) return;
   dns::NameEntry entry;
   entry.by_link_only = endpoint.network_id == default_bridge_;
@@ -410,7 +364,7 @@ void LocalNetworks::announce(const Local& local) {
   entry.aliases = further_names(endpoint.spec);
   entry.short_id = entry.key.substr(0, kShortId);
   for (const Prefix& address : endpoint.addresses) entry.ips.push_back(address.ip);
-  ports_.resolvers.names().upsert(std::move(entry));
+  ports_.sandboxes.names().upsert(std::move(entry));
 }
 
 void LocalNetworks::save_networks(std::function<void(Status)> done) {
@@ -420,17 +374,9 @@ void LocalNetworks::save_networks(std::function<void(Status)> done) {
   ports_.disk.save_networks(std::move(records), std::move(done));
 }
 
-std::vector<Attachment> LocalNetworks::attachments() const {
-  std::vector<Attachment> out;
-  for (const auto& [id, local] : locals_) {
-    if (local.record.phase == Attachment::Phase::kAttached) out.push_back(local.record);
-  }
-  return out;
-}
-
 std::vector<manager::Endpoint> LocalNetworks::endpoints(const NetworkId& network) const {
   std::vector<manager::Endpoint> out;
-  for (const auto& [id, local] : locals_) {
+  for (const auto& [id, local] : locals()) {
     const manager::Endpoint& endpoint = local.record.endpoint;
     if (local.record.phase != Attachment::Phase::kAttached) continue;
     if (network.empty() || endpoint.network_id == network) out.push_back(endpoint);

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "worker/host/local/local_fakes.h"
-#include "worker/sandbox/shared_resolvers.h"
 
 namespace shoal::worker {
 
@@ -19,16 +18,12 @@ class LocalNetworksTest : public testing::Test {
   // A daemon that starts on what the last one wrote.
   void start() {
     local_.reset();
-    local_ = std::make_unique<LocalNetworks>(LocalPorts{
-        kernel_, host_ports_, shared_.part(SharedResolvers::Part::kLocal), disk_, loop_, rng_,
-        [this](std::function<void()> work) { loop_.post(std::move(work)); },
-        [this] { return cluster_subnets_; },
-        [](std::string_view name) { return name == "overlay-net"; },
-        [this](const NamespaceRef& space) {
-          return space.path == on_overlay_ ||
-                 shared_.served(SharedResolvers::Part::kOverlays, space);
-        },
-        lone_spaces_, [this] { return std::make_unique<fakes::FakeLoop::LoopTimer>(loop_); }});
+    local_ = std::make_unique<LocalNetworks>(
+        LocalPorts{kernel_, host_ports_, sandboxes_, disk_, loop_, rng_,
+                   [this](std::function<void()> work) { loop_.post(std::move(work)); },
+                   [this] { return cluster_subnets_; },
+                   [](std::string_view name) { return name == "overlay-net"; },
+                   [this] { return std::make_unique<fakes::FakeLoop::LoopTimer>(loop_); }});
     kernel_.on_departed = [this](const EndpointId& id) { local_->on_endpoint_departed(id); };
     local_->configure(settings_);
     const Status started = local_->start(disk_.networks, disk_.endpoints, kernel_.routes);
@@ -93,11 +88,9 @@ class LocalNetworksTest : public testing::Test {
   fakes::FakeHostPorts host_ports_{loop_};
   fakes::FakeLocalDisk disk_{loop_};
   fakes::FakeResolvers resolvers_;
-  SharedResolvers shared_{resolvers_};
   SeededRng rng_{1};
+  Sandboxes sandboxes_{fakes::sandbox_ports(loop_, resolvers_, rng_)};
   std::vector<Prefix> cluster_subnets_;
-  std::string on_overlay_ = "(none)";  // the namespace that overlays have an endpoint in
-  LoneSpaces lone_spaces_;
   LocalSettings settings_;
   std::unique_ptr<LocalNetworks> local_;
 };

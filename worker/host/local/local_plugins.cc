@@ -46,7 +46,7 @@ Status LocalNetworks::restore(const manager::Endpoint& endpoint) {
 void LocalNetworks::start_plugins() {
   std::set<std::string> owners;
   for (const manager::Network* network : book_->networks()) owners.insert(network->id.str());
-  for (const auto& [id, local] : locals_) owners.insert(id.str());
+  for (const auto& [id, local] : locals()) owners.insert(id.str());
   plugins_->start(owners);
 }
 
@@ -82,8 +82,7 @@ Status LocalNetworks::read_request(const manager::Network& network, AttachReques
                             " ports at most");
 }
 
-bool LocalNetworks::leads_out(const Local& local) const {
-  const manager::Endpoint& endpoint = local.record.endpoint;
+bool LocalNetworks::leads_out(const manager::Endpoint& endpoint) const {
   const JoinAnswer* const answer = plugins_->answer(endpoint.id);
   if (answer != nullptr && answer->gateways.empty()) return false;
   return book_->driver(endpoint.network_id).leads_out(*book_->network(endpoint.network_id));
@@ -100,13 +99,10 @@ void LocalNetworks::add_answer(const EndpointId& id, bool gateway,
 }
 
 void LocalNetworks::tell_ways_out(const std::string& key) {
-  const auto here = spaces_.find(key);
-  if (here == spaces_.end()) return;
-  for (const EndpointId& id : here->second) {
-    const Local& local = locals_.at(id);
-    if (local.record.phase != Attachment::Phase::kAttached) continue;
-    const manager::Endpoint& endpoint = local.record.endpoint;
-    const bool leads = local.wanted != nullptr && !local.wanted->desired.gateways.empty();
+  for (const SandboxEndpoint* local : locals_in(key)) {
+    if (!local->attached()) continue;
+    const manager::Endpoint& endpoint = local->record.endpoint;
+    const bool leads = !wanted_.at(endpoint.id)->desired.gateways.empty();
     plugins_->lead_out(*book_->network(endpoint.network_id), endpoint, leads);
   }
 }

@@ -17,7 +17,7 @@ namespace {
 
 constexpr char kLog[] = "local";
 
-bool has_endpoint(const LocalAttachments& attachments, const NetworkId& network) {
+bool has_endpoint(const EndpointRecords& attachments, const NetworkId& network) {
   return std::any_of(attachments.begin(), attachments.end(), [&](const auto& item) {
     const Attachment& attachment = item.second;
     return attachment.phase == Attachment::Phase::kAttached &&
@@ -41,7 +41,7 @@ bool is_misplaced(const manager::Network& network, const std::vector<LocalPool>&
 
 }  // namespace
 
-Status LocalNetworks::predefine(const LocalRecords& records, const LocalAttachments& attachments,
+Status LocalNetworks::predefine(const LocalRecords& records, const EndpointRecords& attachments,
                                 const std::vector<Prefix>& routes) {
   bool changed = false;
   for (const std::string_view name : kPredefined) {
@@ -122,16 +122,8 @@ void LocalNetworks::review_default_bridge(std::function<void()> done) {
       }));
 }
 
-Status LocalNetworks::may_join(const manager::Network& network, const NamespaceRef& space) const {
-  if (network.spec.name != kNoNetwork) return ports_.lone_spaces.may_join(space);
-  if (!spaces_.contains(space_key(space)) && !ports_.on_overlay(space)) return ok_status();
-  return conflict(
-      "that namespace is on another network, and who is on \"none\" is on no other: detach it from "
-      "there first");
-}
-
-void LocalNetworks::check_space(const AttachRequest& request, const std::string& ifname,
-                                std::function<void(Result<NamespaceRef>)> done) {
+void LocalNetworks::check_namespace(const AttachRequest& request, const std::string& ifname,
+                                    Done<NamespaceRef> done) {
   const Result<const manager::Network*> network = book_->find_network(request.network);
   if (!network || book_->driver((*network)->id).gives_addresses()) {
     return ports_.kernel.check_namespace(request.space, ifname, std::move(done));

@@ -8,7 +8,6 @@
 
 #include "base/ports/ports.h"
 #include "worker/host/hostnet/host_state.h"
-#include "worker/host/local/lone_spaces.h"
 #include "worker/host/local/records.h"
 #include "worker/host/publish/publish.h"
 #include "worker/overlay/ports.h"
@@ -30,15 +29,10 @@ class HostKernel {
 };
 
 // What is kept in the state directory. Writes are done in the order they are asked for.
-class LocalDisk {
+class LocalDisk : public EndpointStore {
  public:
-  virtual ~LocalDisk() = default;
   // Outlives the power when `done` is called with ok: networks are there after a reboot.
   virtual void save_networks(LocalRecords records, std::function<void(Status)> done) = 0;
-  // Outlive this process: namespaces do not outlive the power either. Each costs the same however
-  // many there are.
-  virtual void save_endpoint(Attachment attachment, std::function<void(Status)> done) = 0;
-  virtual void forget_endpoint(const EndpointId& id, std::function<void(Status)> done) = 0;
 };
 
 // The host's own ports that are published (worker/host/hostnet/reserve.h); answers in the order of
@@ -60,7 +54,7 @@ class HostPorts {
 struct LocalPorts {
   HostKernel& kernel;
   HostPorts& host_ports;
-  Resolvers& resolvers;
+  Sandboxes& sandboxes;
   LocalDisk& disk;
   Clock& clock;
   Rng& rng;
@@ -68,8 +62,6 @@ struct LocalPorts {
   // What the cluster has, as far as this node knows; nothing without one.
   std::function<std::vector<Prefix>()> cluster_subnets;
   std::function<bool(std::string_view name)> cluster_has_network;
-  std::function<bool(const NamespaceRef&)> on_overlay;
-  LoneSpaces& lone_spaces;
   std::function<std::unique_ptr<Timer>()> make_timer;
 };
 

@@ -105,18 +105,13 @@ TEST_F(PredefinedTest, WhoIsOnNoneIsAlone) {
   EXPECT_THAT(*kernel_.state.networks, IsEmpty());
   ASSERT_THAT(kernel_.state.endpoints, SizeIs(1));
   EXPECT_EQ(kernel_.state.endpoints[0]->desired.ifname, "lo");
-  NamespaceRef space = kernel_.state.endpoints[0]->space;
   for (int round = 0; round < 2; ++round) {
     EXPECT_EQ(attach("bridge", "web", "/web").error().code, ErrorClass::kConflict);
-    EXPECT_EQ(lone_spaces_.may_join(space).error().code, ErrorClass::kConflict) << "overlays ask";
     start();
   }
   detach("web");
-  EXPECT_TRUE(lone_spaces_.may_join(space).ok());
   EXPECT_TRUE(attach("bridge", "web", "/web").ok());
   EXPECT_EQ(attach("none", "web", "/web").error().code, ErrorClass::kConflict);
-  on_overlay_ = "/api";
-  EXPECT_EQ(attach("none", "api", "/api").error().code, ErrorClass::kConflict);
 }
 
 TEST_F(PredefinedTest, OnHostIsOnlyWhatIsInTheHostsOwnNamespace) {

@@ -7,7 +7,6 @@ namespace shoal::worker {
 
 struct DataPlane::Impl {
   std::unique_ptr<PlaneLoop<Engine>> loop;
-  std::function<Status(const NamespaceRef&)> may_join;
 };
 
 bool PassResult::failed() const { return !endpoint_errors.empty(); }
@@ -32,7 +31,6 @@ Result<std::unique_ptr<DataPlane>> DataPlane::start(DataPlaneOptions options) {
                         .on_problems = options.on_problems};
   auto engine = SHOAL_TRY(Engine::open(options));
   auto impl = std::make_unique<Impl>();
-  impl->may_join = std::move(options.may_join);
   impl->loop = SHOAL_TRY(PlaneLoop<Engine>::start(std::move(loop), std::move(engine)));
   return std::unique_ptr<DataPlane>(new DataPlane(std::move(impl)));
 }
@@ -43,17 +41,14 @@ void DataPlane::set_state(WorkerState state, std::function<void(PassResult)> don
 
 void DataPlane::check_namespace(NamespaceRef ref, std::string ifname,
                                 std::function<void(Result<NamespaceRef>)> done) {
-  impl_->loop->post([ref = std::move(ref), ifname = std::move(ifname), done = std::move(done),
-                     may_join = impl_->may_join](Engine& engine) {
-    Result<NamespaceRef> checked = worker::check_namespace(engine.host(), ref, ifname);
-    if (checked.ok() && engine.is_overlay({checked->device, checked->inode})) {
-      checked = invalid_argument("that is the namespace of one of Shoal's own overlays");
-    }
-    if (checked.ok() && may_join) {
-      if (const Status allowed = may_join(*checked); !allowed) checked = allowed.error();
-    }
-    done(std::move(checked));
-  });
+  impl_->loop->post(
+      [ref = std::move(ref), ifname = std::move(ifname), done = std::move(done)](Engine& engine) {
+        Result<NamespaceRef> checked = worker::check_namespace(engine.host(), ref, ifname);
+        if (checked.ok() && engine.is_overlay({checked->device, checked->inode})) {
+          checked = invalid_argument("that is the namespace of one of Shoal's own overlays");
+        }
+        done(std::move(checked));
+      });
 }
 
 void DataPlane::remove_all(std::function<void(Status)> done) {

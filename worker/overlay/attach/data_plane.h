@@ -63,8 +63,6 @@ struct DataPlaneOptions {
   std::chrono::milliseconds full_pass_interval{2000};
   // Whether a network of the host itself needs the namespace's resolver too.
   std::function<bool(const NamespaceRef&)> dns_needed_elsewhere;
-  // Whether what the host itself has in the namespace lets an overlay in.
-  std::function<Status(const NamespaceRef&)> may_join;
   // The endpoint's namespace or process is gone; told once. Its port is removed already; the
   // endpoint should leave the next state.
   std::function<void(const EndpointId&, const std::string& reason)> on_endpoint_gone;

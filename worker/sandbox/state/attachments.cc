@@ -178,11 +178,11 @@ Bytes encode_attachment(const Attachment& attachment) {
   put_ports(out, attachment.endpoint);
   put_settings(out, attachment.endpoint.spec);
   if (!attachment.endpoint.spec.link_local.empty()) put_link_local(out, attachment.endpoint.spec);
-  return encode_frame(kLocalEndpointKind, out.view());
+  return encode_frame(kEndpointKind, out.view());
 }
 
 Result<Attachment> decode_attachment(ByteView file, const std::string& path) {
-  const Bytes payload = SHOAL_TRY(decode_frame(kLocalEndpointKind, file, path));
+  const Bytes payload = SHOAL_TRY(decode_frame(kEndpointKind, file, path));
   ByteReader in(payload);
   Attachment out = get_attachment(in);
   get_ports(in, out.endpoint);
@@ -190,6 +190,20 @@ Result<Attachment> decode_attachment(ByteView file, const std::string& path) {
   if (!in.done()) get_link_local(in, out.endpoint.spec);
   if (!in.done()) return data_loss(path + kImpossible);
   return out;
+}
+
+Bytes encode_epoch(uint64_t epoch) {
+  ByteWriter out;
+  out.u64(epoch);
+  return encode_frame(kEpochKind, out.view());
+}
+
+Result<uint64_t> decode_epoch(ByteView file, const std::string& path) {
+  const Bytes payload = SHOAL_TRY(decode_frame(kEpochKind, file, path));
+  ByteReader in(payload);
+  const uint64_t epoch = in.u64();
+  if (!in.done()) return data_loss(path + kImpossible);
+  return epoch;
 }
 
 Bytes encode_state(const PersistedState& state) {

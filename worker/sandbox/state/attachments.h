@@ -1,11 +1,8 @@
-// What a worker must not forget: the endpoints it made or is making, and the leases it owes back.
+// This file defines the record of an endpoint, and the two formats of the file "attachments".
 //
-// An attachment is written down before its lease is asked for (kIntent) and again once its
-// interface stands (kAttached). After a crash an intent is undone and an attachment restored.
-// The file outlives the process, not the power: a namespace does neither, and leases whose record
-// was lost are among the managers' assignments, which this host then gives back. So an attach does
-// not wait for the disk.
-// Codec: big-endian, in a frame of kind kAttachmentsKind; every list is bounded.
+// A record is persisted before its endpoint is allocated (kIntent), and again when its interface
+// exists (kAttached). After a crash, an intent is undone and an attachment is restored.
+// The encoding is big-endian inside a frame, and every list is bounded.
 #pragma once
 
 #include <map>
@@ -24,8 +21,12 @@
 
 namespace shoal::worker {
 
+// Format 1 of "attachments" is a PersistedState. shoald only reads it, to migrate it.
 inline constexpr FrameKind kAttachmentsKind{
     {'S', 'H', 'A', 'T'}, 1, "the attachments of this node"};
+// Format 2 holds only the gossip epoch. An older shoald refuses it. Without this file, that shoald
+// would find no endpoints and remove their interfaces.
+inline constexpr FrameKind kEpochKind{{'S', 'H', 'A', 'T'}, 2, "the gossip epoch of this node"};
 
 // More than a host can run: a bridge has 1,023 ports, a host some tens of networks.
 inline constexpr size_t kMaxAttachments = 16384;
@@ -54,16 +55,19 @@ struct PersistedState {
   friend bool operator==(const PersistedState&, const PersistedState&) = default;
 };
 
-// One of a network of this host alone, in a file of its own: what an attach writes does not grow
-// with the number of endpoints.
-inline constexpr FrameKind kLocalEndpointKind{
+// The file of one endpoint, for every driver.
+inline constexpr FrameKind kEndpointKind{
     {'S', 'H', 'L', 'E'},
     1,
-    "an endpoint of this host's own networks",
+    "the record of an endpoint",
     "remove that file, and what is left of the endpoint is taken out"};
 Bytes encode_attachment(const Attachment& attachment);
 Result<Attachment> decode_attachment(ByteView file, const std::string& path);
 
+Bytes encode_epoch(uint64_t epoch);
+Result<uint64_t> decode_epoch(ByteView file, const std::string& path);
+
+// Tests and the fuzzer use this to create files of format 1.
 Bytes encode_state(const PersistedState& state);
 // A whole file; errors as decode_frame's.
 Result<PersistedState> decode_state(ByteView file, const std::string& path);

@@ -1,0 +1,145 @@
+// This file holds LocalNetworks' side of NetworkDriver. See local_networks.h.
+#include "worker/host/local/local_networks.h"
+#include "worker/host/local/published.h"
+
+namespace shoal::worker {
+
+Result<NetworkId> LocalNetworks::resolve(const std::string& network) const {
+  return SHOAL_TRY(book_->find_network(network))->id;
+}
+
+Result<manager::Endpoint> LocalNetworks::find_endpoint(const std::string& network,
+                                                       const std::string& endpoint) const {
+  NetworkId only;
+  if (!network.empty()) only = SHOAL_TRY(resolve(network));
+  const EndpointTable& table = ports_.sandboxes.table();
+  return SHOAL_TRY(table.lookup(Scope::kLocal, only, network, endpoint))->record.endpoint;
+}
+
+Result<NetworkId> LocalNetworks::validate(AttachRequest& request) const {
+  const manager::Network* const found = SHOAL_TRY(book_->find_network(request.network));
+  if (found->spec.name == kGwbridgeName) {
+    return invalid_argument(found->spec.name +
+                            " leads namespaces on overlays out, and is not attached to: use a "
+                            "bridge network of your own");
+  }
+  SHOAL_TRY(read_request(*found, request));
+  request.network = found->id.str();
+  return found->id;
+}
+
+void LocalNetworks::allocate(AllocateRequest request, Done<manager::Endpoint> done) {
+  const NetworkId network(request.network);
+  // A failed allocation frees what it has reserved before it reports the error.
+  const auto finish = [this, id = request.id, done](const Result<manager::Endpoint>& endpoint) {
+    if (endpoint) return done(endpoint);
+    free_lease(id);
+    plugins_->leave(id, [done, error = endpoint.error()](const Status&) { done(error); });
+  };
+  const Mac mac = Mac::from_random(ports_.rng.next());
+  const auto lease = guarded([this, request, network, mac, finish,
+                              done = std::move(done)](const Result<std::vector<Ip>>& addresses) {
+    if (!addresses) return done(addresses.error());
+    manager::EndpointSpec spec = request.spec;
+    spec.addresses = *addresses;
+    const Result<manager::Endpoint> leased =
+        book_->lease(network, request.id, spec, mac, ports_.clock.wall());
+    // A plugin publishes the ports of its own endpoints.
+    if (!leased || spec.ports.empty() || is_plugin(book_->network(network)->spec.driver)) {
+      return finish(leased);
+    }
+    reserve_ports(*leased, finish);
+  });
+  prepare_network(network, [this, request = std::move(request), network, mac, lease] {
+    plugins_->address(request.id, network, request.spec.addresses, mac, lease);
+  });
+}
+
+void LocalNetworks::reserve_ports(manager::Endpoint endpoint, const Done<manager::Endpoint>& done) {
+  const manager::Network& network = *book_->network(endpoint.network_id);
+  const Driver& driver = book_->driver(network.id);
+  const Status possible = driver.may_publish(network);
+  if (!possible) return done(possible.error());
+  auto requests =
+      plan_ports(endpoint.spec.ports, ground_of(network, driver.publishes_at(network), endpoint));
+  if (!requests) return done(requests.error());
+  for (const PortBinding& binding : take_routed(*requests, driver.is_routed(network, Family::kV4),
+                                                driver.is_routed(network, Family::kV6))) {
+    endpoint.ports.push_back(binding.str());
+  }
+  ports_.host_ports.take(endpoint.id, owner_text(endpoint.spec.name, network.spec.name), *requests,
+                         relayed_to(endpoint),
+                         guarded([endpoint, done](const Result<std::vector<PortBinding>>& taken) {
+                           if (!taken) return done(taken.error());
+                           manager::Endpoint published = endpoint;
+                           for (const PortBinding& binding : *taken)
+                             published.ports.push_back(binding.str());
+                           done(std::move(published));
+                         }));
+}
+
+void LocalNetworks::free_lease(const EndpointId& id) {
+  book_->release(id);
+  ports_.host_ports.release(id);
+}
+
+void LocalNetworks::release(const manager::Endpoint& endpoint, bool /*awaited*/,
+                            std::function<void()> done) {
+  free_lease(endpoint.id);
+  if (endpoint.network_id == default_bridge_ && !bridge_problem_.empty()) {
+    review_default_bridge([] {});
+  }
+  // The plugin allocation journal keeps what a plugin still holds, so the record may go now.
+  ports_.sandboxes.on_released(Scope::kLocal, endpoint.id);
+  plugins_->leave(endpoint.id, [done = std::move(done)](const Status&) { done(); });
+}
+
+void LocalNetworks::join(const Attachment& record, const Done<void>& done) {
+  const NamespaceRef& space = record.space;
+  const std::string sandbox =
+      space.path.empty() ? "/proc/" + std::to_string(space.pid) + "/ns/net" : space.path;
+  plugins_->join(*book_->network(record.endpoint.network_id), record.endpoint, sandbox, done);
+}
+
+void LocalNetworks::update(const NamespaceRef& space) {
+  gwbridge_.review(space_key(space));
+  update_wanted(space);
+}
+
+void LocalNetworks::plumb(const Attachment& record, Done<PlumbedInterface> done) {
+  refresh_kernel([endpoint = record.endpoint, done = std::move(done)](const HostPass& pass) {
+    const auto failed = pass.endpoint_errors.find(endpoint.id);
+    if (failed != pass.endpoint_errors.end()) return done(failed->second);
+    const auto made = pass.attached.find(endpoint.id);
+    if (made == pass.attached.end()) {
+      return done(internal_error("the host's reconcile loop did not create the interface"));
+    }
+    done(PlumbedInterface{made->second.ifname, made->second.mtu, endpoint.ports});
+  });
+}
+
+void LocalNetworks::announce(const Attachment& record, std::function<void()> done) {
+  add_dns_records(record.endpoint);
+  tell_ways_out(space_key(record.space));
+  done();
+}
+
+void LocalNetworks::unplumb(const Attachment& record, std::function<void()> done) {
+  const manager::Endpoint& endpoint = record.endpoint;
+  ports_.sandboxes.names().remove(endpoint.network_id, endpoint.id.str());
+  wanted_.erase(endpoint.id);
+  if (endpoint.network_id == default_bridge_ && --on_default_bridge_ == 0) note_networks();
+  refresh_kernel([this, id = endpoint.id, key = space_key(record.space),
+                  done = std::move(done)](const HostPass&) {
+    // prepare_network() relies on the lease being free as soon as this pass has ended.
+    free_lease(id);
+    tell_ways_out(key);
+    done();
+  });
+}
+
+void LocalNetworks::on_endpoint_gone(const EndpointId& id, const std::string& reason) {
+  if (!gwbridge_.on_gone(id)) ports_.sandboxes.on_namespace_gone(id, reason);
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,187 @@
+#include "worker/overlay/leases.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/runtime/log.h"
+
+namespace shoal::worker {
+
+OverlayLeases::OverlayLeases(Ports& ports, const Catalogue& catalogue)
+    : ports_(ports), catalogue_(catalogue), retry_timer_(ports.make_timer()) {}
+
+void OverlayLeases::stop() {
+  alive_.reset();
+  retry_timer_->cancel();
+  for (const RequestPtr& request : std::exchange(requests_, {})) request->timer.reset();
+  session_waiters_.clear();
+}
+
+void OverlayLeases::acquire(AllocateRequest asked, std::function<void(Result<Lease>)> done) {
+  const auto request = std::make_shared<Request>();
+  request->asked = std::move(asked);
+  request->done = std::move(done);
+  requests_.insert(request);
+  if (request->asked.preallocated) return take_assigned(request);
+  ask(request);
+}
+
+void OverlayLeases::take_assigned(const RequestPtr& request) {
+  const EndpointId& id = request->asked.id;
+  const auto assigned = catalogue_.endpoints().find(id);
+  if (assigned == catalogue_.endpoints().end()) {
+    if (!request->timed_out) return start_timer(request);
+    return finish(request, not_found("the managers assign no endpoint " + id.str() +
+                                     " to this node: its task has ended"));
+  }
+  const auto network = catalogue_.networks().find(assigned->second.network_id);
+  if (network == catalogue_.networks().end()) {
+    return finish(request, not_found("the network of endpoint " + id.str() +
+                                     " is gone: its task cannot run"));
+  }
+  // The managers choose the name and the addresses. Their aliases are the service's, which must
+  // resolve to the task only while it is healthy, so the caller's spec replaces them.
+  Lease lease{assigned->second, *network->second};
+  lease.endpoint.spec = request->asked.spec;
+  lease.endpoint.spec.name = assigned->second.spec.name;
+  finish(request, std::move(lease));
+}
+
+void OverlayLeases::ask(const RequestPtr& request) {
+  request->name_in_use.reset();
+  request->name_released = false;
+  ports_.managers.hurry();
+  const AllocateRequest& asked = request->asked;
+  ports_.managers.attach(asked.id, asked.network, asked.spec, asked.deadline,
+                         [this, alive = std::weak_ptr(alive_), request](Result<Lease> lease) {
+                           if (!alive.expired()) on_answer(request, std::move(lease));
+                         });
+}
+
+void OverlayLeases::on_answer(const RequestPtr& request, Result<Lease> lease) {
+  if (lease && lease->endpoint.id != request->asked.id) {
+    return finish(request, internal_error("the manager answered with another endpoint's lease"));
+  }
+  const bool in_use = !lease && lease.error().code == ErrorClass::kAlreadyExists;
+  if (!in_use || request->timed_out) return finish(request, std::move(lease));
+  start_timer(request);
+  if (request->name_released) return ask(request);
+  if (!may_be_released_soon(request->asked.spec.name)) return finish(request, std::move(lease));
+  request->name_in_use = lease.error();
+}
+
+void OverlayLeases::start_timer(const RequestPtr& request) {
+  if (request->timer) return;
+  request->timer = ports_.make_timer();
+  request->timer->wake_at(std::min(request->asked.deadline, ports_.clock.now() + kManagerTimeout),
+                          [this, weak = std::weak_ptr(request)] {
+                            const RequestPtr late = weak.lock();
+                            late->timed_out = true;
+                            if (late->asked.preallocated) return take_assigned(late);
+                            if (const auto error = late->name_in_use) finish(late, *error);
+                          });
+}
+
+void OverlayLeases::finish(const RequestPtr& request, Result<Lease> lease) {
+  request->timer.reset();
+  requests_.erase(request);
+  request->done(std::move(lease));
+}
+
+void OverlayLeases::retry_waiting() {
+  for (const RequestPtr& request : std::set(requests_)) {
+    if (!requests_.contains(request)) continue;
+    if (request->asked.preallocated) {
+      take_assigned(request);
+    } else if (request->name_in_use && !may_be_released_soon(request->asked.spec.name)) {
+      ask(request);
+    }
+  }
+}
+
+bool OverlayLeases::may_be_released_soon(const std::string& name) const {
+  // The managers may hold a lease whose record this host lost in a power failure.
+  if (!assigned_) return true;
+  const auto leaves = [](const SandboxEndpoint* other) {
+    return other->scope == Scope::kOverlay && other->leaving;
+  };
+  const auto may_match = [&](const auto& item) {
+    return item.second.empty() || item.second == name;
+  };
+  return std::ranges::any_of(ports_.sandboxes.table().named(name), leaves) ||
+         std::ranges::any_of(pending_, may_match);
+}
+
+void OverlayLeases::when_reachable(std::function<void(Status)> done) {
+  if (ports_.managers.reachable()) return done(ok_status());
+  const uint64_t number = ++last_waiter_;
+  SessionWaiter& waiter = session_waiters_[number];
+  waiter = {std::move(done), ports_.make_timer()};
+  waiter.timer->wake_at(ports_.clock.now() + kManagerTimeout, [this, number] {
+    session_waiters_.extract(number).mapped().done(
+        unavailable("no manager answers, so the address cannot be given back: try again, or use "
+                    "--force to detach here now (it is given back when one answers)"));
+  });
+}
+
+void OverlayLeases::release(const manager::Endpoint& endpoint, bool awaited,
+                            std::function<void()> done) {
+  if (revoked_.erase(endpoint.id) != 0 || !endpoint.task_id.empty()) {
+    ports_.sandboxes.on_released(Scope::kOverlay, endpoint.id);
+    retry_waiting();
+    return done();
+  }
+  queue_release(endpoint);
+  if (awaited && ports_.managers.reachable()) return send_release(endpoint.id, std::move(done));
+  send_pending();
+  done();
+}
+
+bool OverlayLeases::queue_release(const manager::Endpoint& endpoint) {
+  return pending_.emplace(endpoint.id, endpoint.spec.name).second;
+}
+
+void OverlayLeases::send_release(const EndpointId& id, std::function<void()> done) {
+  if (!releasing_.insert(id).second) return done();
+  ports_.managers.detach(id, [this, alive = std::weak_ptr(alive_), id,
+                              done = std::move(done)](const Status& released) {
+    if (alive.expired()) return;
+    releasing_.erase(id);
+    if (!released) {
+      log::warn("worker", "cannot release a lease, will retry endpoint={} error={}", id.str(),
+                released.error().message);
+      retry_timer_->wake_at(ports_.clock.now() + kReleaseRetry, [this] { send_pending(); });
+      return done();
+    }
+    const std::string name = pending_.extract(id).mapped();
+    for (const RequestPtr& request : requests_) {
+      if (name.empty() || name == request->asked.spec.name) request->name_released = true;
+    }
+    ports_.sandboxes.on_released(Scope::kOverlay, id);
+    retry_waiting();
+    send_pending();
+    done();
+  });
+}
+
+void OverlayLeases::send_pending() {
+  if (!alive_ || !ports_.managers.reachable()) return;  // on_session() tries again
+  for (const auto& [id, name] : pending_) {
+    if (releasing_.size() >= kMaxReleasing) break;
+    send_release(id, [] {});
+  }
+}
+
+void OverlayLeases::on_session() {
+  for (const auto& [number, waiter] : std::exchange(session_waiters_, {})) waiter.done(ok_status());
+  send_pending();
+}
+
+void OverlayLeases::on_assignments(bool complete) {
+  assigned_ = assigned_ || complete;
+  send_pending();
+  retry_waiting();
+}
+
+}  // namespace shoal::worker

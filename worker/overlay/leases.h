@@ -1,0 +1,89 @@
+// OverlayLeases allocates overlay endpoints from the managers and releases them.
+//
+//   - The endpoint of a task is taken from the assignments. It is never requested or released.
+//   - A release is retried until a manager confirms it. The endpoint's record stays until then.
+//   - If the managers refuse a name that this host may be about to release, the request waits for
+//     that release and is repeated. This is the normal case after a power failure.
+//
+// The strand owns this object, and every callback runs on the strand.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "worker/overlay/ports.h"
+
+namespace shoal::worker {
+
+class OverlayLeases {
+ public:
+  // A failed release is retried after this time.
+  static constexpr Duration kReleaseRetry = std::chrono::seconds(2);
+  // The longest wait for the managers. It covers an election and a session with the new leader.
+  static constexpr Duration kManagerTimeout = std::chrono::seconds(10);
+  // Concurrent background releases: enough to hide latency, and too few to crowd the leader.
+  static constexpr size_t kMaxReleasing = 16;
+
+  // Both arguments outlive this object.
+  OverlayLeases(Ports& ports, const Catalogue& catalogue);
+  // No callback runs after this call.
+  void stop();
+
+  void acquire(AllocateRequest request, std::function<void(Result<Lease>)> done);
+  // Fails with kUnavailable if no manager is reachable within kManagerTimeout.
+  void when_reachable(std::function<void(Status)> done);
+  // As NetworkDriver::release().
+  void release(const manager::Endpoint& endpoint, bool awaited, std::function<void()> done);
+  // Queues a release until a manager is reachable. Returns false if it is queued already.
+  bool queue_release(const manager::Endpoint& endpoint);
+  // The managers have revoked this lease, so release() need not call them.
+  void note_revoked(const EndpointId& id) { revoked_.insert(id); }
+
+  void on_session();
+  // `complete` means that the managers have now listed every lease of this host.
+  void on_assignments(bool complete);
+  size_t pending_releases() const { return pending_.size(); }
+
+ private:
+  struct Request {
+    AllocateRequest asked;
+    std::function<void(Result<Lease>)> done;
+    std::optional<Error> name_in_use;  // set while the request waits for a release
+    bool name_released = false;        // a release of that name finished during the call
+    bool timed_out = false;
+    std::unique_ptr<Timer> timer;
+  };
+  struct SessionWaiter {
+    std::function<void(Status)> done;
+    std::unique_ptr<Timer> timer;
+  };
+  using RequestPtr = std::shared_ptr<Request>;
+
+  void take_assigned(const RequestPtr& request);
+  void ask(const RequestPtr& request);
+  void on_answer(const RequestPtr& request, Result<Lease> lease);
+  void start_timer(const RequestPtr& request);
+  void finish(const RequestPtr& request, Result<Lease> lease);
+  void retry_waiting();
+  bool may_be_released_soon(const std::string& name) const;
+  void send_release(const EndpointId& id, std::function<void()> done);
+  void send_pending();
+
+  Ports& ports_;
+  const Catalogue& catalogue_;
+  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  std::set<RequestPtr> requests_;
+  std::map<uint64_t, SessionWaiter> session_waiters_;  // in the order of the calls
+  uint64_t last_waiter_ = 0;
+  std::map<EndpointId, std::string> pending_;  // names of the leases to release; empty if unknown
+  std::set<EndpointId> releasing_;
+  std::set<EndpointId> revoked_;
+  bool assigned_ = false;  // a complete assignment has arrived
+  std::unique_ptr<Timer> retry_timer_;
+};
+
+}  // namespace shoal::worker

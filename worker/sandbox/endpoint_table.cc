@@ -1,0 +1,118 @@
+#include "worker/sandbox/endpoint_table.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/types/check.h"
+
+namespace shoal::worker {
+
+std::string space_key(const NamespaceRef& space) {
+  return std::to_string(space.device) + ":" + std::to_string(space.inode);
+}
+
+SandboxEndpoint& EndpointTable::insert(Scope scope, Attachment record) {
+  const EndpointId id = record.endpoint.id;
+  SHOAL_CHECK(find(id) == nullptr, "an endpoint ID is unique");
+  SandboxEndpoint& endpoint = endpoints_.at(static_cast<size_t>(scope))[id];
+  endpoint.record = std::move(record);
+  endpoint.scope = scope;
+  by_name_.emplace(endpoint.record.endpoint.spec.name, &endpoint);
+  return endpoint;
+}
+
+void EndpointTable::erase(const EndpointId& id) {
+  SandboxEndpoint* const endpoint = find(id);
+  if (endpoint == nullptr) return;
+  set_plumbed(*endpoint, false);
+  const auto [first, last] = by_name_.equal_range(endpoint->record.endpoint.spec.name);
+  by_name_.erase(
+      std::find_if(first, last, [&](const auto& item) { return item.second == endpoint; }));
+  Endpoints& endpoints = endpoints_.at(static_cast<size_t>(endpoint->scope));
+  endpoints.erase(endpoints.find(id));
+}
+
+void EndpointTable::set_plumbed(SandboxEndpoint& endpoint, bool plumbed) {
+  if (std::exchange(endpoint.plumbed, plumbed) == plumbed) return;
+  const std::string key = space_key(endpoint.record.space);
+  List& here = by_namespace_[key];
+  if (plumbed) {
+    const auto older = [](const SandboxEndpoint* a, const SandboxEndpoint* b) {
+      return a->record.endpoint.created_at < b->record.endpoint.created_at;
+    };
+    here.insert(std::upper_bound(here.begin(), here.end(), &endpoint, older), &endpoint);
+    return;
+  }
+  std::erase(here, &endpoint);
+  if (here.empty()) by_namespace_.erase(key);
+}
+
+SandboxEndpoint* EndpointTable::find(const EndpointId& id) {
+  return const_cast<SandboxEndpoint*>(std::as_const(*this).find(id));
+}
+
+const SandboxEndpoint* EndpointTable::find(const EndpointId& id) const {
+  for (const Endpoints& endpoints : endpoints_) {
+    if (const auto found = endpoints.find(id); found != endpoints.end()) return &found->second;
+  }
+  return nullptr;
+}
+
+std::vector<Attachment> EndpointTable::attached(Scope scope) const {
+  std::vector<Attachment> out;
+  for (const auto& [id, endpoint] : all(scope)) {
+    if (endpoint.attached()) out.push_back(endpoint.record);
+  }
+  return out;
+}
+
+EndpointTable::List EndpointTable::named(const std::string& name) const {
+  List out;
+  const auto [first, last] = by_name_.equal_range(name);
+  for (auto at = first; at != last; ++at) out.push_back(at->second);
+  return out;
+}
+
+EndpointTable::List EndpointTable::in_namespace(const std::string& key,
+                                                std::optional<Scope> scope) const {
+  const auto found = by_namespace_.find(key);
+  if (found == by_namespace_.end()) return {};
+  List out = found->second;
+  if (scope) std::erase_if(out, [&](const SandboxEndpoint* each) { return each->scope != *scope; });
+  return out;
+}
+
+Result<const SandboxEndpoint*> EndpointTable::lookup(std::optional<Scope> scope,
+                                                     const NetworkId& network,
+                                                     const std::string& network_name,
+                                                     const std::string& reference) const {
+  constexpr size_t kMaxQuoted = 64;  // bytes of the caller's text in an error message
+  const auto excluded = [&](const SandboxEndpoint* each) {
+    return reference.empty() || !each->attached() || (scope && each->scope != *scope) ||
+           (!network.empty() && each->record.endpoint.network_id != network);
+  };
+  const EndpointId prefix(reference);
+  if (const SandboxEndpoint* exact = find(prefix); exact != nullptr && !excluded(exact)) {
+    return exact;
+  }
+  List found = named(reference);
+  std::erase_if(found, excluded);
+  if (found.empty()) {
+    for (const Endpoints& endpoints : endpoints_) {
+      for (auto at = endpoints.lower_bound(prefix);
+           at != endpoints.end() && at->first.view().starts_with(reference); ++at) {
+        if (!excluded(&at->second)) found.push_back(&at->second);
+      }
+    }
+  }
+  if (found.size() == 1) return found.front();
+  const std::string quoted = "\"" + reference.substr(0, kMaxQuoted) + "\"";
+  if (found.empty()) {
+    const std::string where = " on network \"" + network_name.substr(0, kMaxQuoted) + "\"";
+    return not_found("this host has no endpoint " + quoted + (network.empty() ? "" : where) +
+                     ": see `shoal endpoint ls`");
+  }
+  return invalid_argument("endpoint " + quoted + " is ambiguous: give its network or its full ID");
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,66 @@
+// EndpointTable holds the endpoints of this host in memory, indexed by ID, name and namespace.
+// It is pure and belongs to one thread.
+#pragma once
+
+#include <array>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/types/result.h"
+#include "worker/sandbox/state/attachments.h"
+
+namespace shoal::worker {
+
+// Identifies a driver. A namespace searches the DNS records of its networks in this order.
+enum class Scope : uint8_t { kOverlay, kLocal };
+inline constexpr size_t kScopes = 2;
+
+// The name of a namespace, the same for every reference that was completed for it.
+std::string space_key(const NamespaceRef& space);
+
+struct SandboxEndpoint {
+  Attachment record;
+  Scope scope = Scope::kLocal;
+  Instant allocated_at;
+  bool plumbed = false;  // part of the desired kernel state
+  bool leaving = false;  // its removal is queued or running
+
+  bool attached() const { return record.phase == Attachment::Phase::kAttached; }
+};
+
+class EndpointTable {
+ public:
+  using Endpoints = std::map<EndpointId, SandboxEndpoint>;
+  using List = std::vector<const SandboxEndpoint*>;
+
+  // The ID must not be in the table. The name, the namespace and `plumbed` are indexed, so only
+  // the methods below may change them.
+  SandboxEndpoint& insert(Scope scope, Attachment record);
+  void erase(const EndpointId& id);
+  void set_plumbed(SandboxEndpoint& endpoint, bool plumbed);
+
+  SandboxEndpoint* find(const EndpointId& id);
+  const SandboxEndpoint* find(const EndpointId& id) const;
+  const Endpoints& all(Scope scope) const { return endpoints_.at(static_cast<size_t>(scope)); }
+  // The records of the endpoints whose attach has succeeded.
+  std::vector<Attachment> attached(Scope scope) const;
+  List named(const std::string& name) const;
+  // The plumbed endpoints of a namespace, oldest first.
+  List in_namespace(const std::string& key, std::optional<Scope> scope = {}) const;
+
+  // Finds an attached endpoint by ID, name or ID prefix, in this order. An empty `scope` or
+  // `network` matches all. Fails with kNotFound, or kInvalidArgument if several match.
+  // `network_name` is only for the error message.
+  Result<const SandboxEndpoint*> lookup(std::optional<Scope> scope, const NetworkId& network,
+                                        const std::string& network_name,
+                                        const std::string& reference) const;
+
+ private:
+  std::array<Endpoints, kScopes> endpoints_;
+  std::multimap<std::string, const SandboxEndpoint*> by_name_;
+  std::map<std::string, List> by_namespace_;
+};
+
+}  // namespace shoal::worker
