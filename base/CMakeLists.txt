@@ -8,6 +8,7 @@ shoal_library(base_runtime SHELL
   SOURCES runtime/crew.cc runtime/log.cc runtime/strand.cc runtime/files.cc runtime/pace.cc runtime/real_time.cc runtime/system_ports.cc
   DEPS base_types base_ports base_crypto Boost::headers spdlog::spdlog fmt::fmt Threads::Threads)
 shoal_library(base_prompt SHELL SOURCES runtime/prompt.cc DEPS base_types)
+shoal_library(base_time_text SHELL SOURCES runtime/duration.cc runtime/until.cc DEPS base_types)
 shoal_library(base_rpc SHELL SOURCES rpc/callback_threads.cc rpc/status.cc DEPS base_types shoal_grpc)
 shoal_library(base_plain_calls SHELL SOURCES rpc/plain_calls.cc DEPS base_codec base_rpc Boost::headers shoal_grpc)
 shoal_library(base_listener SHELL SOURCES rpc/listener.cc DEPS base_types base_runtime shoal_grpc)
@@ -19,3 +20,4 @@ shoal_test(base_test
   DEPS base_types base_codec base_json base_compress base_crypto base_runtime)
 shoal_test(base_plain_calls_test SOURCES rpc/plain_calls_test.cc DEPS base_plain_calls)
 shoal_test(base_rpc_test SOURCES rpc/callback_threads_test.cc rpc/status_test.cc DEPS base_rpc)
+shoal_test(base_time_text_test SOURCES runtime/duration_test.cc runtime/until_test.cc DEPS base_time_text)

@@ -1,10 +1,10 @@
 shoal_library(cli_render PURE SOURCES render/render.cc DEPS api_value)
-shoal_library(cli_flags SHELL SOURCES commands/option_values.cc commands/mount_flags.cc commands/duration.cc
+shoal_library(cli_flags SHELL SOURCES commands/option_values.cc commands/mount_flags.cc
           commands/container_values.cc commands/container_flags.cc
-  DEPS base_types proto_containers_messages)
+  DEPS base_types base_time_text proto_containers_messages)
 # Not PURE: CLI11, which it is made of, can read files and the environment (we never ask it to).
 shoal_library(cli_commands SHELL
-  SOURCES commands/parse.cc commands/completion.cc commands/endpoint_flags.cc commands/until.cc
+  SOURCES commands/parse.cc commands/completion.cc commands/endpoint_flags.cc
           commands/container_parse.cc commands/service_parse.cc commands/volume_parse.cc commands/file_parse.cc
   LOCAL_NAMES Builder
   DEPS cli_flags base_types)
@@ -24,7 +24,7 @@ if(NOT SHOAL_SANITIZE)
   target_link_options(shoal PRIVATE -static)
 endif()
 shoal_test(cli_test
-  SOURCES render/render_test.cc commands/parse_test.cc commands/duration_test.cc commands/until_test.cc client/backup_file_test.cc client/methods_test.cc
+  SOURCES render/render_test.cc commands/parse_test.cc client/backup_file_test.cc client/methods_test.cc
   ALONE client/network_filter_test.cc commands/container_parse_test.cc client/container_spec_test.cc
         commands/service_parse_test.cc client/service_spec_test.cc client/service_view_test.cc
         client/service_log_test.cc client/file_commands_test.cc

@@ -11,10 +11,10 @@
 #include <iostream>
 
 #include "api/view/container_view.h"
+#include "base/runtime/until.h"
 #include "cli/client/container_methods.h"
 #include "cli/client/container_spec.h"
 #include "cli/client/session.h"
-#include "cli/commands/until.h"
 #include "cli/render/render.h"
 
 namespace shoal::cli {

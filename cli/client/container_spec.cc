@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/runtime/duration.h"
 #include "cli/client/endpoint_spec.h"
 
 namespace shoal::cli {

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "api/view/view.h"
-#include "cli/commands/until.h"
+#include "base/runtime/until.h"
 
 namespace shoal::cli {
 namespace {

@@ -10,12 +10,12 @@
 #include <thread>
 
 #include "api/view/service_view.h"
+#include "base/runtime/until.h"
 #include "cli/client/container_spec.h"
 #include "cli/client/filters.h"
 #include "cli/client/service_log.h"
 #include "cli/client/service_progress.h"
 #include "cli/client/service_spec.h"
-#include "cli/commands/until.h"
 #include "cli/render/render.h"
 
 namespace shoal::cli {

@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <functional>
 
+#include "base/runtime/duration.h"
 #include "cli/client/file_uses.h"
-#include "cli/commands/duration.h"
 #include "cli/commands/option_values.h"
 #include "model/spec/service_defaults.h"
 

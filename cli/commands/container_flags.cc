@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <chrono>
 
+#include "base/runtime/duration.h"
 #include "cli/commands/container_values.h"
-#include "cli/commands/duration.h"
 #include "cli/commands/mount_flags.h"
 #include "cli/commands/option_values.h"
 

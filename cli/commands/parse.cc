@@ -1,8 +1,8 @@
 #include <CLI/CLI.hpp>
 
+#include "base/runtime/duration.h"
 #include "cli/commands/completion.h"
 #include "cli/commands/container_parse.h"
-#include "cli/commands/duration.h"
 #include "cli/commands/endpoint_flags.h"
 #include "cli/commands/file_parse.h"
 #include "cli/commands/invocation.h"

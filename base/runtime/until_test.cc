@@ -1,11 +1,11 @@
-#include "cli/commands/until.h"
+#include "base/runtime/until.h"
 
 #include <gtest/gtest.h>
 
 #include <cstdlib>
 #include <ctime>
 
-namespace shoal::cli {
+namespace shoal {
 namespace {
 
 constexpr WallTime kNow{int64_t{1'800'000'000} * 1'000'000'000};
@@ -47,4 +47,4 @@ TEST(ParseUntil, RefusesWhatIsNoTime) {
 }
 
 }  // namespace
-}  // namespace shoal::cli
+}  // namespace shoal

@@ -1,8 +1,8 @@
-#include "cli/commands/duration.h"
+#include "base/runtime/duration.h"
 
 #include <gtest/gtest.h>
 
-namespace shoal::cli {
+namespace shoal {
 namespace {
 
 TEST(Duration, GosForms) {
@@ -27,4 +27,4 @@ TEST(Duration, NothingElse) {
 }
 
 }  // namespace
-}  // namespace shoal::cli
+}  // namespace shoal

@@ -6,10 +6,10 @@
 
 #include "base/types/result.h"
 
-namespace shoal::cli {
+namespace shoal {
 
 // A sum of decimal numbers, each with its unit: ns, us (or µs), ms, s, m, h. "0" needs none.
 // kInvalidArgument when it is not that, negative, or longer than a century.
 Result<std::chrono::nanoseconds> parse_duration(std::string_view text);
 
-}  // namespace shoal::cli
+}  // namespace shoal

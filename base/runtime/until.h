@@ -8,9 +8,9 @@
 #include "base/types/result.h"
 #include "base/types/time.h"
 
-namespace shoal::cli {
+namespace shoal {
 
 // kInvalidArgument when it is none of these.
 Result<WallTime> parse_until(std::string_view text, WallTime now);
 
-}  // namespace shoal::cli
+}  // namespace shoal

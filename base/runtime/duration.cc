@@ -1,10 +1,10 @@
-#include "cli/commands/duration.h"
+#include "base/runtime/duration.h"
 
 #include <array>
 #include <charconv>
 #include <utility>
 
-namespace shoal::cli {
+namespace shoal {
 namespace {
 
 constexpr double kLongest = 100.0 * 365 * 24 * 3600e9;  // nanoseconds: a century
@@ -48,4 +48,4 @@ Result<std::chrono::nanoseconds> parse_duration(std::string_view text) {
   return std::chrono::nanoseconds(static_cast<int64_t>(sum));
 }
 
-}  // namespace shoal::cli
+}  // namespace shoal

@@ -1,13 +1,13 @@
-#include "cli/commands/until.h"
+#include "base/runtime/until.h"
 
 #include <charconv>
 #include <ctime>
 #include <optional>
 #include <string>
 
-#include "cli/commands/duration.h"
+#include "base/runtime/duration.h"
 
-namespace shoal::cli {
+namespace shoal {
 namespace {
 
 constexpr int64_t kSecond = 1'000'000'000;
@@ -87,4 +87,4 @@ Result<WallTime> parse_until(std::string_view text, WallTime now) {
                           "1970 are possible");
 }
 
-}  // namespace shoal::cli
+}  // namespace shoal
