@@ -58,11 +58,11 @@ shoal_test(manager_control_test
   ALONE control/services_test.cc control/files_test.cc
   DEPS manager_control)
 shoal_library(manager_api SHELL
-  SOURCES api/replica.cc api/leader_calls.cc api/call_stream.cc api/cluster_service.cc api/cluster_api.cc
+  SOURCES api/replica.cc api/leader_calls.cc api/cluster_service.cc api/cluster_api.cc
           api/autolock.cc api/raft_members.cc api/raft_status.cc api/ca_service.cc api/membership_service.cc
-          api/service_calls.cc api/log_calls.cc api/log_stream.cc api/file_calls.cc
+          api/service_calls.cc api/log_calls.cc api/log_fetch.cc api/file_calls.cc
   DEPS model_spec manager_control manager_store manager_wire manager_data_key manager_token model_policy model_x509
-       model_credentials raft_driver base_runtime base_rpc base_crypto proto_control proto_ca)
+       model_credentials raft_driver base_runtime base_rpc base_crypto proto_rpc_service proto_ca)
 shoal_library(manager_dispatcher_server SHELL
   SOURCES dispatcher/wire.cc dispatcher/session_stream.cc dispatcher/server.cc dispatcher/log_broker.cc
   DEPS manager_dispatcher manager_api model_service_messages manager_wire proto_dispatch)
@@ -72,5 +72,5 @@ shoal_library(manager_manager SHELL
   DEPS manager_orchestrator manager_backup manager_quorum manager_api manager_data_key manager_tls_contexts manager_dispatcher_server manager_tables raft_driver raft_storage raft_transport base_runtime)
 shoal_test(manager_api_test SOURCES api/replica_test.cc api/leader_calls_test.cc
   ALONE api/call_stream_test.cc
-  DEPS manager_api)
-shoal_test(manager_manager_test SOURCES manager_test.cc services_test.cc refound_test.cc raft_guard_test.cc DEPS manager_manager base_listener manager_token model_x509 TIMEOUT 120)
+  DEPS manager_api proto_control)
+shoal_test(manager_manager_test SOURCES manager_test.cc services_test.cc refound_test.cc raft_guard_test.cc DEPS manager_manager proto_control base_listener manager_token model_x509 TIMEOUT 120)

@@ -131,7 +131,7 @@ class Manager {
   // closed when this manager is not in the raft group (yet).
   virtual void take_raft_link(UniqueFd socket) = 0;
   // Answers control.Cluster for the local socket (caller: trusted root), here or by forwarding to
-  // the leader: give it to a ClusterService(handler, Door::kLocal), or route to it. Any thread.
+  // the leader. Any thread.
   virtual ClusterHandler& local_cluster() = 0;
 
   // What the state on disk is sealed under now (autolock), 32 bytes; empty: it is not locked. Also

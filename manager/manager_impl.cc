@@ -29,7 +29,7 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
       orchestrator_(std::make_unique<OrchestratorLoop>(strand, clock, *this)),
       log_calls_(std::make_unique<LogCalls>(strand, *this, *calls_, dispatcher_->logs())),
       cluster_api_(std::make_unique<ClusterApi>(strand, *this, *calls_, *members_, *log_calls_)),
-      cluster_service_(std::make_unique<ClusterService>(*cluster_api_, Door::kClusterPort)),
+      cluster_service_(std::make_unique<ClusterService>(*cluster_api_)),
       ca_service_(std::make_unique<CaService>(strand, clock, *this, *calls_)),
       membership_service_(std::make_unique<MembershipService>(strand, *this, *members_)),
       joiner_(std::make_unique<Joiner>(strand, config_.identity, config_.control_address)),

@@ -20,6 +20,7 @@
 #include "manager/manager.h"
 #include "model/security/x509.h"
 #include "proto/ca.grpc.pb.h"
+#include "proto/control.grpc.pb.h"
 #include "proto/dispatch.grpc.pb.h"
 #include "raft/transport/link.h"
 
@@ -109,7 +110,9 @@ struct Host {
                     {.first_byte = static_cast<uint8_t>(raft::kPreface.front()),
                      .per_second = 1000,
                      .take = [this](UniqueFd link) { manager->take_raft_link(std::move(link)); }});
-    local_service = std::make_unique<ClusterService>(manager->local_cluster(), Door::kLocal);
+    local_service = std::make_unique<shoal::rpc::Service>(
+        manager->local_cluster(),
+        shoal::rpc::Service::Options{.prefix = shoal::rpc::kClusterPrefix});
     grpc::ServerBuilder local;
     local.AddListeningPort("unix:" + dir + "/s", grpc::InsecureServerCredentials());
     local.RegisterService(local_service.get());
@@ -153,7 +156,7 @@ struct Host {
   SystemRng rng;
   std::unique_ptr<Strand> strand;
   std::unique_ptr<Manager> manager;
-  std::unique_ptr<ClusterService> local_service;
+  std::unique_ptr<grpc::Service> local_service;
   std::unique_ptr<Listener> listener;
   std::unique_ptr<grpc::Server> server;
   std::unique_ptr<grpc::Server> local_server;

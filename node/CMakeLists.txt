@@ -9,19 +9,19 @@ shoal_library(node_host SHELL SOURCES host.cc certificates.cc
   DEPS node_addresses manager_wire model_credentials model_x509 manager_token worker_client vxlan_netlink proto_ca base_rpc)
 target_compile_definitions(node_host PRIVATE SHOAL_VERSION="${PROJECT_VERSION}")
 shoal_library(node_node SHELL
-  SOURCES ingress_part.cc node.cc node_attach.cc node_init.cc node_lock.cc node_status.cc worker_part.cc
-          manager_part.cc host_part.cc cluster_router.cc local_service.cc local_streams.cc
-  ALONE container_service.cc node_refound.cc node_role.cc node_join.cc local_router.cc
+  SOURCES ingress_part.cc node.cc node_init.cc node_lock.cc node_status.cc worker_part.cc
+          manager_part.cc host_part.cc node_refound.cc node_role.cc node_join.cc
+  LOCAL_NAMES kLog kClusterPort
   DEPS node_host node_identity node_config vxlan_handshake base_listener manager_data_key worker_task_runner worker_runtime worker_adapters
        worker_ingress worker_local gossip_driver manager_manager
        manager_backup manager_control
-       manager_allocator proto_control proto_containers)
+       manager_allocator api_backend)
 target_compile_definitions(node_node PRIVATE SHOAL_VERSION="${PROJECT_VERSION}")
 shoal_library(node_inspect SHELL SOURCES inspect.cc inspect_local.cc gossip_keys.cc
   DEPS node_identity worker_local worker_client manager_manager manager_tables manager_store manager_wire manager_data_key raft_storage)
 shoal_executable(shoal-state SOURCES state_main.cc DEPS node_inspect base_prompt)
 target_compile_definitions(shoal-state PRIVATE SHOAL_VERSION="${PROJECT_VERSION}")
-shoal_executable(shoald SOURCES main.cc options.cc DEPS node_node node_config_file base_plain_calls)
+shoal_executable(shoald SOURCES main.cc options.cc DEPS node_node node_config_file api_grpc)
 if(NOT SHOAL_SANITIZE)  # sanitizers bring an allocator of their own
   target_link_libraries(shoald PRIVATE PkgConfig::jemalloc)
 endif()
@@ -30,5 +30,4 @@ shoal_test(node_test SOURCES addresses_test.cc identity_test.cc tunnel_key_test.
 shoal_test(node_config_test SOURCES config/config_test.cc
   ALONE config/default_bridge_test.cc
   DEPS node_config_file)
-shoal_test(node_router_test SOURCES cluster_router_test.cc DEPS node_node)
 shoal_test(node_gossip_keys_test SOURCES gossip_keys_test.cc DEPS node_inspect)

@@ -1,8 +1,6 @@
 // shoald: one per host. See node/README.md.
 #include <absl/synchronization/mutex.h>
 #include <google/protobuf/stubs/logging.h>
-#include <grpcpp/resource_quota.h>
-#include <grpcpp/server_builder.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
@@ -11,15 +9,11 @@
 #include <csignal>
 #include <cstdio>
 
-#include "base/codec/call_frame.h"
+#include "api/grpc/local_server.h"
 #include "base/rpc/callback_threads.h"
-#include "base/rpc/listener.h"
-#include "base/rpc/plain_calls.h"
 #include "base/runtime/files.h"
-#include "manager/api/cluster_service.h"
 #include "node/config/load.h"
-#include "node/container_service.h"
-#include "node/local_service.h"
+#include "node/node.h"
 #include "node/options.h"
 #include "worker/overlay/attach/probe.h"
 
@@ -27,17 +21,6 @@ namespace shoal::node {
 namespace {
 
 constexpr char kLog[] = "shoald";
-// What clients of the local socket may have under way: they are root, and may be wrong.
-constexpr int kMaxLocalMessageBytes = 4 << 20;
-constexpr size_t kLocalMemoryQuota = 64U << 20;
-constexpr int kIdleTimeoutMs = 120'000;
-constexpr int kHandshakeTimeoutMs = 2'000;
-constexpr std::chrono::seconds kShutdownGrace{2};
-
-std::string directory_of(const std::string& path) {
-  const size_t slash = path.rfind('/');
-  return slash == std::string::npos ? "." : slash == 0 ? "/" : path.substr(0, slash);
-}
 
 // What a host lacks may be loaded later, and until then attaches say what is missing. A capability
 // does not come.
@@ -53,42 +36,6 @@ Result<Node::Missing> probe() {
     log::warn(kLog, "{}", feature.sentence);
     out.sentences.push_back(feature.sentence);
   }
-  return out;
-}
-
-// What its socket takes, gRPC and call frames, is served by the same services.
-struct LocalServer {
-  std::unique_ptr<grpc::Server> server;
-  std::unique_ptr<PlainCalls> plain;
-  std::unique_ptr<Listener> listener;
-};
-
-// The socket of an earlier daemon is in the way; the lock says that no daemon lives.
-Result<LocalServer> serve(const std::string& socket, const std::vector<grpc::Service*>& services) {
-  SHOAL_TRY(make_directories(directory_of(socket)));
-  SHOAL_TRY(remove_file(socket));
-  grpc::ServerBuilder builder;
-  LocalServer out;
-  out.listener = SHOAL_TRY(Listener::open_unix(socket));
-  auto acceptor = builder.experimental().AddExternalConnectionAcceptor(
-      grpc::ServerBuilder::experimental_type::ExternalConnectionType::FROM_FD,
-      grpc::InsecureServerCredentials());
-  builder.AddChannelArgument(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, kHandshakeTimeoutMs);
-  builder.SetMaxReceiveMessageSize(kMaxLocalMessageBytes);
-  builder.AddChannelArgument(GRPC_ARG_MAX_CONNECTION_IDLE_MS, kIdleTimeoutMs);
-  grpc::ResourceQuota quota("local-socket");
-  quota.Resize(kLocalMemoryQuota);
-  builder.SetResourceQuota(quota);
-  for (grpc::Service* service : services) builder.RegisterService(service);
-  out.server = builder.BuildAndStart();
-  if (!out.server) return internal_error("cannot serve on " + socket);
-  out.plain = std::make_unique<PlainCalls>(*out.server, kMaxLocalMessageBytes);
-  out.listener->start(std::move(acceptor),
-                      {.first_byte = static_cast<uint8_t>(CallFrameKind::kCall),
-                       .per_second = kMaxDescriptors,  // the listener's own rate is below that
-                       .take = [plain = out.plain.get()](UniqueFd connection) {
-                         plain->take(std::move(connection));
-                       }});
   return out;
 }
 
@@ -171,10 +118,7 @@ Status run(const Options& options) {
   Node node(options.paths, options.config, std::move(missing), options.shortest_cert_expiry, strand,
             clock, rng);
   SHOAL_TRY(node.start());
-  LocalService local(node);
-  manager::ClusterService cluster(node.cluster(), manager::Door::kLocal);
-  ContainerService containers(node.containers());
-  LocalServer server = SHOAL_TRY(serve(options.paths.socket, {&local, &cluster, &containers}));
+  auto server = SHOAL_TRY(api::LocalServer::open(options.paths.socket, node.backend()));
   log::info(kLog, "version {} listens on {}", SHOAL_VERSION, options.paths.socket);
 
   int signal = 0;
@@ -182,11 +126,7 @@ Status run(const Options& options) {
   log::info(kLog, "stopping on {}; what is attached keeps working",
             signal == SIGTERM ? "SIGTERM" : "SIGINT");
   node.stop();
-  server.listener->stop();
-  server.plain->close();
-  server.server->Shutdown(std::chrono::system_clock::now() + kShutdownGrace);
-  server.plain.reset();
-  server.server.reset();
+  server.reset();
   return remove_file(options.paths.socket);
 }
 

@@ -60,10 +60,17 @@ Node::Node(Paths paths, Config config, Missing missing, Duration shortest_expiry
       strand_(strand),
       clock_(clock),
       rng_(rng),
-      router_(strand),
+      router_(strand, parts_),
+      attachments_(strand, clock, parts_),
       role_timer_(strand.make_timer()),
       renew_timer_(strand.make_timer()),
-      lifecycle_("shoal-life") {}
+      lifecycle_("shoal-life") {
+  parts_.stopping = stopping_.get_token();
+  parts_.host_gateway_known = [this] { return host_view_->host_gateway_known(); };
+  parts_.after_name_files = [this](std::function<void()> done) {
+    host_view_->after_name_files(std::move(done));
+  };
+}
 
 Node::~Node() { stop(); }
 
@@ -75,7 +82,7 @@ Status Node::start_host() {
   strand_.call([this] {
     host_view_ = host_part_.get();
     local_view_ = &host_part_->networks();
-    router_.set_local(local_view_);
+    parts_.local = local_view_;
   });
   return ok_status();
 }
@@ -90,26 +97,9 @@ void Node::start_containers() {
       .run_dir = paths_.run_dir,
       .resolv_conf = paths_.resolv_conf,
       .logger = std::filesystem::path(program).parent_path() / "shoal-log"};
-  containers_ = std::make_unique<worker::Containers>(
-      std::move(places),
-      worker::Containers::Networks{
-          [this](control::AttachRequest request, std::chrono::system_clock::time_point deadline,
-                 Done<control::AttachResponse> done) {
-            attach(std::move(request), deadline, std::move(done));
-          },
-          [this](control::DetachRequest request, Done<control::DetachResponse> done) {
-            detach(std::move(request), std::move(done));
-          },
-          [this](std::string network, Done<worker::Containers::FoundNetwork> done) {
-            strand_.post([this, network = std::move(network), done = std::move(done)] {
-              const auto found = find_network(network);
-              if (!found) return done(found.error());
-              const manager::NetworkSpec& spec = found->spec;
-              const bool routed = spec.driver == "bridge" || spec.driver == "overlay";
-              done(worker::Containers::FoundNetwork{found->id.str(), routed && !spec.internal,
-                                                    host_known(network)});
-            });
-          }});
+  containers_ =
+      std::make_unique<worker::Containers>(std::move(places), attachments_.for_containers());
+  backend_ = std::make_unique<api::Backend>(*this, router_, *containers_);
 }
 
 void Node::stop_host() {
@@ -117,7 +107,7 @@ void Node::stop_host() {
   strand_.call([this] {
     host_view_ = nullptr;
     local_view_ = nullptr;
-    router_.set_local(nullptr);
+    parts_.local = nullptr;
   });
   host_part_.reset();
 }
@@ -192,7 +182,6 @@ void Node::stop() {
   if (!stopping_.request_stop()) return;
   if (containers_) containers_->stop();
   strand_.call([this] {
-    router_.close(require_running().error());
     if (host_view_ != nullptr) host_view_->keep_name_files();
     role_timer_->cancel();
     renew_timer_->cancel();
@@ -206,10 +195,7 @@ void Node::stop() {
   stop_host();
 }
 
-Status Node::require_running() const {
-  if (!stopping_.stop_requested()) return ok_status();
-  return unavailable("shoald is stopping: try again when it runs");
-}
+Status Node::require_running() const { return parts_.require_running(); }
 
 void Node::later(std::function<void()> work) {
   lifecycle_.post([this, work = std::move(work)] {
@@ -253,7 +239,7 @@ Status Node::start_worker(const Identity& identity) {
       [this](const worker::ClusterInfo& cluster) { on_cluster(cluster); }));
   strand_.call([this] {
     worker_view_ = worker_part_.get();
-    router_.set_worker(&worker_part_->worker());
+    parts_.worker = &worker_part_->worker();
     life_signs_.set_worker(&worker_part_->worker());
   });
   return ok_status();
@@ -263,7 +249,7 @@ void Node::stop_worker() {
   if (!worker_part_) return;
   strand_.call([this] {
     worker_view_ = nullptr;
-    router_.set_worker(nullptr);
+    parts_.worker = nullptr;
     life_signs_.set_worker(nullptr);
   });
   worker_part_.reset();
@@ -275,7 +261,7 @@ Status Node::open_manager(const Identity& identity, const std::string& unlock_ke
   strand_.call([this] {
     manager_view_ = &manager_part_->manager();
     manager_part_view_ = manager_part_.get();
-    router_.set_manager(manager_view_);
+    parts_.manager = &manager_view_->local_cluster();
     manager_view_->on_removed([this] {
       log::warn(kLog, "the managers took this member out of their group");
       want_role(manager::Role::kWorker);
@@ -289,7 +275,7 @@ void Node::stop_manager() {
   strand_.call([this] {
     manager_view_ = nullptr;
     manager_part_view_ = nullptr;
-    router_.set_manager(nullptr);
+    parts_.manager = nullptr;
   });
   manager_part_.reset();
 }

@@ -13,8 +13,7 @@
 //
 // The host's own networks (HostPart) are there in every state, and no change of state touches them.
 //
-// Thread rule: start(), stop() from main; init(), join(), leave() from any thread; status(),
-// attach(), detach() from any thread, answered on the strand.
+// Thread rule: start(), stop() from main; the methods of api::Lifecycle from any thread.
 #pragma once
 
 #include <functional>
@@ -24,21 +23,20 @@
 #include <string>
 #include <vector>
 
+#include "api/backend/attachments.h"
+#include "api/backend/backend.h"
+#include "api/backend/cluster_router.h"
+#include "api/backend/lifecycle.h"
 #include "base/runtime/system_ports.h"
-#include "node/cluster_router.h"
 #include "node/host_part.h"
 #include "node/life_signs.h"
 #include "node/manager_part.h"
 #include "node/worker_part.h"
 #include "proto/control.pb.h"
 
-namespace shoal::worker {
-class Containers;
-}
-
 namespace shoal::node {
 
-class Node {
+class Node final : public api::Lifecycle {
  public:
   template <typename T>
   using Done = std::function<void(Result<T>)>;
@@ -67,7 +65,7 @@ class Node {
   // `shortest_expiry`: of certificates that init may be asked for.
   Node(Paths paths, Config config, Missing missing, Duration shortest_expiry, Strand& strand,
        Clock& clock, Rng& rng);
-  ~Node();
+  ~Node() override;
 
   // Goes on from what is on disk. kDataLoss and the like: the daemon must not run on it.
   Status start();
@@ -78,26 +76,16 @@ class Node {
   // What of a configuration may change while the daemon runs; blocks, not on the strand.
   void configure(const Config& config);
 
-  void init(control::InitRequest request, Done<control::InitResponse> done);
-  void join(control::JoinRequest request, Done<control::JoinResponse> done);
-  void leave(bool force, Done<control::LeaveResponse> done);
-  // On a manager. From any thread.
-  void backup(Done<manager::Manager::Copy> done);
-  // `file`: a backup's bytes; `unlock_key`: "SWMKEY-1-..." of a locked one, else unused. On a host
-  // in no cluster.
-  void restore(control::InitRequest settings, std::string file, std::string unlock_key,
-               Done<control::RestoreResponse> done);
-  // Opens a locked manager with the cluster's unlock key ("SWMKEY-1-...").
-  void unlock(std::string key, Done<control::UnlockResponse> done);
-  void status(Done<control::StatusResponse> done);
-  // `deadline`: when the caller stops waiting.
-  void attach(control::AttachRequest request, std::chrono::system_clock::time_point deadline,
-              Done<control::AttachResponse> done);
-  void detach(control::DetachRequest request, Done<control::DetachResponse> done);
+  void init(control::InitRequest request, Done<control::InitResponse> done) override;
+  void join(control::JoinRequest request, Done<control::JoinResponse> done) override;
+  void leave(bool force, Done<control::LeaveResponse> done) override;
+  void backup(Done<control::BackupChunk> done) override;
+  void restore(const control::RestoreChunk& backup, Done<control::RestoreResponse> done) override;
+  void unlock(std::string key, Done<control::UnlockResponse> done) override;
+  void status(Done<control::StatusResponse> done) override;
 
-  manager::ClusterHandler& cluster() { return router_; }
   // Between start() and the end of this object.
-  worker::Containers& containers() { return *containers_; }
+  api::Backend& backend() { return *backend_; }
 
  private:
   // On the lifecycle thread (node_init.cc, node_join.cc, node_role.cc, node_refound.cc).
@@ -145,15 +133,6 @@ class Node {
   // Undoes a failed init or join: nothing of it is left.
   void forget_everything();
   void set_identity(std::optional<Identity> identity);
-  // On the strand: what concerns the cluster can be asked for here.
-  Status require_cluster() const;
-  bool is_local(const std::string& network) const;
-  Result<manager::Network> find_network(const std::string& network) const;
-  // Whether "host-gateway" means something to its endpoints.
-  bool host_known(const std::string& network) const;
-  // "endpoint:NAME" in place of a path: the namespace of that endpoint of this host, and its name
-  // where none was asked for.
-  Status resolve_endpoint(worker::AttachRequest& request) const;
   Status require_inactive() const;
   Status require_running() const;  // not stopping
   // Runs `work` on the lifecycle thread unless the daemon is stopping.
@@ -175,13 +154,16 @@ class Node {
   Strand& strand_;
   Clock& clock_;
   Rng& rng_;
-  ClusterRouter router_;
+  api::Parts parts_;  // strand only
+  api::ClusterRouter router_;
+  api::Attachments attachments_;
   GossipSigns life_signs_;
 
   // Lifecycle thread only.
   std::optional<Identity> identity_;
   std::unique_ptr<HostPart> host_part_;  // from start() to stop()
   std::unique_ptr<worker::Containers> containers_;
+  std::unique_ptr<api::Backend> backend_;
   std::unique_ptr<WorkerPart> worker_part_;
   std::unique_ptr<ManagerPart> manager_part_;
 

@@ -18,9 +18,7 @@ void Node::unlock(std::string key, Done<control::UnlockResponse> done) {
 
 Status Node::do_unlock(const std::string& key) {
   SHOAL_TRY(require_running());
-  if (!identity_) {
-    return conflict("this node is not part of a cluster: use `shoal init` or `shoal join` first");
-  }
+  if (!identity_) return api::no_cluster();
   if (!locked_) return conflict("this node is not locked");
   Status opened = open_manager(*identity_, SHOAL_TRY(manager::parse_unlock_key(key)));
   if (opened) opened = manager_part_->resume();
@@ -38,7 +36,7 @@ void Node::set_locked(bool locked) {
   locked_ = locked;
   strand_.call([this, locked] {
     locked_view_ = locked;
-    router_.set_locked(locked);
+    parts_.locked = locked;
   });
 }
 

@@ -152,17 +152,25 @@ Result<control::RestoreResponse> Node::do_restore(const control::InitRequest& se
   return response;
 }
 
-void Node::restore(control::InitRequest settings, std::string file, std::string unlock_key,
-                   Done<control::RestoreResponse> done) {
-  lifecycle_.post([this, settings = std::move(settings), file = std::move(file),
-                   unlock_key = std::move(unlock_key),
-                   done = std::move(done)] { done(do_restore(settings, file, unlock_key)); });
+void Node::restore(const control::RestoreChunk& backup, Done<control::RestoreResponse> done) {
+  lifecycle_.post([this, &backup, done = std::move(done)] {
+    done(do_restore(backup.settings(), backup.data(), backup.unlock_key()));
+  });
 }
 
-void Node::backup(Done<manager::Manager::Copy> done) {
+void Node::backup(Done<control::BackupChunk> done) {
   strand_.post([this, done = std::move(done)] {
     if (const Status running = require_running(); !running) return done(running.error());
-    if (manager_view_ != nullptr) return manager_view_->backup(done);
+    if (manager_view_ != nullptr) {
+      return manager_view_->backup([done](Result<manager::Manager::Copy> copy) {
+        if (!copy) return done(copy.error());
+        control::BackupChunk whole;
+        whole.set_data(std::move(copy->file));
+        whole.set_notice(copy->notice);
+        whole.set_locked(copy->locked);
+        done(std::move(whole));
+      });
+    }
     if (locked_view_) return done(manager::locked_error());
     done(worker_view_ != nullptr
              ? conflict("this node is a worker: a backup is made on a manager")

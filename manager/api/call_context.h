@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "manager/api/cluster_service.h"
+#include "manager/api/cluster_call.h"
 #include "manager/api/replica.h"
 #include "model/security/credentials.h"
 
@@ -41,9 +41,7 @@ inline uint64_t retried_since(const grpc::CallbackServerContext& context) {
 // The caller's, at most kMostCallDeadline away; kDefaultCallDeadline when it set none.
 inline std::chrono::system_clock::time_point call_deadline(
     const grpc::CallbackServerContext& context) {
-  const auto now = std::chrono::system_clock::now();
-  const auto asked = context.deadline();
-  return asked > now + kMostCallDeadline ? now + kDefaultCallDeadline : asked;
+  return shoal::rpc::bounded(context.deadline());
 }
 
 // Tells where the leader is beside a refusal. Before Finish.

@@ -1,5 +1,5 @@
 // Calls on one stream, through gRPC.
-#include "manager/api/call_stream.h"
+#include "proto/rpc/call_stream.h"
 
 #include <gtest/gtest.h>
 
@@ -9,17 +9,20 @@
 #include <thread>
 
 #include "manager/api/cluster_service.h"
+#include "proto/control.grpc.pb.h"
 
 namespace shoal::manager {
 namespace {
 
+using rpc::kAnswerBatchBytes;
+using rpc::kMaxCallsInBatch;
 using Batch = control::CallBatch;
 using Stream = grpc::ClientReaderWriter<Batch, control::AnswerBatch>;
 
 // Holds calls until it is told to end them.
 class HoldingHandler final : public ClusterHandler {
  public:
-  void read_logs(std::shared_ptr<LogStream>) override {}
+  void open(std::shared_ptr<LogStream>) override {}
   ~HoldingHandler() override {
     for (std::thread& thread : threads_) thread.join();
   }
@@ -96,7 +99,7 @@ class CallStreamTest : public ::testing::Test {
   }
 
   HoldingHandler handler_;
-  ClusterService service_{handler_, Door::kLocal};
+  rpc::Service service_{handler_, {.prefix = rpc::kClusterPrefix}};
   std::unique_ptr<grpc::Server> server_;
   std::unique_ptr<control::Cluster::Stub> stub_;
   grpc::ClientContext context_;
@@ -204,7 +207,7 @@ TEST_F(CallStreamTest, LargeAnswersAreWrittenApart) {
 
 TEST(CallStreamOnTheClusterPort, OnlyManagersMayCall) {
   HoldingHandler handler;
-  ClusterService service(handler, Door::kClusterPort);
+  ClusterService service(handler);
   grpc::ServerBuilder builder;
   builder.RegisterService(&service);
   const auto server = builder.BuildAndStart();

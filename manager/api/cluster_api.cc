@@ -1,71 +1,36 @@
 #include "manager/api/cluster_api.h"
 
+#include <grpcpp/generic/generic_stub.h>
+#include <grpcpp/impl/codegen/proto_utils.h>
+
 #include "manager/api/raft_status.h"
 #include "manager/control/encryption.h"
 #include "manager/control/queries.h"
 #include "manager/security/token.h"
 #include "model/wire/common_wire.h"
-#include "proto/control.grpc.pb.h"
 
 namespace shoal::manager {
 namespace {
 
-// The method of the stub that carries the call to the leader.
+// Carries the call to the leader. Each try has a response of its own, so a late one changes
+// nothing.
 RemoteTry remote_of(const ClusterCall& call) {
-  switch (call.method) {
-#define SHOAL_FORWARD(name)                                                           \
-  case ClusterMethod::k##name:                                                        \
-    return remote_try<shoal::control::Cluster>(                                       \
-        [](auto* async, auto... arguments) { async->name(std::move(arguments)...); }, \
-        &request_of<shoal::control::name##Request>(call),                             \
-        &response_of<shoal::control::name##Response>(call));
-    SHOAL_FORWARD(GetJoinToken)
-    SHOAL_FORWARD(GetUnlockKey)
-    SHOAL_FORWARD(UpdateCluster)
-    SHOAL_FORWARD(ListNodes)
-    SHOAL_FORWARD(InspectNode)
-    SHOAL_FORWARD(UpdateNode)
-    SHOAL_FORWARD(RemoveNode)
-    SHOAL_FORWARD(CreateNetwork)
-    SHOAL_FORWARD(ListNetworks)
-    SHOAL_FORWARD(InspectNetwork)
-    SHOAL_FORWARD(RemoveNetwork)
-    SHOAL_FORWARD(ListEndpoints)
-    SHOAL_FORWARD(InspectEndpoint)
-    SHOAL_FORWARD(GetRaftStatus)
-    SHOAL_FORWARD(CreateService)
-    SHOAL_FORWARD(UpdateService)
-    SHOAL_FORWARD(RemoveService)
-    SHOAL_FORWARD(ListServices)
-    SHOAL_FORWARD(InspectService)
-    SHOAL_FORWARD(ListTasks)
-    SHOAL_FORWARD(CreateFile)
-    SHOAL_FORWARD(ListFiles)
-    SHOAL_FORWARD(InspectFile)
-    SHOAL_FORWARD(RemoveFile)
-#undef SHOAL_FORWARD
-  }
-  return nullptr;
+  using google::protobuf::Message;
+  // A try may begin only before the call ends, so its messages are still alive.
+  return [name = rpc::info(call.method).name, request = call.request, response = call.response](
+             const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext& context,
+             const RemoteDone& done) {
+    const std::shared_ptr<Message> answer(response->New());
+    grpc::TemplatedGenericStub<Message, Message>(channel).UnaryCall(
+        &context, name, {}, request, answer.get(),
+        [channel, answer, response, done](const grpc::Status& status) {
+          done(status,
+               [answer, response] { answer->GetReflection()->Swap(answer.get(), response); });
+        });
+  };
 }
 
-bool is_read(ClusterMethod method) {
-  switch (method) {
-    case ClusterMethod::kListNodes:
-    case ClusterMethod::kInspectNode:
-    case ClusterMethod::kListNetworks:
-    case ClusterMethod::kInspectNetwork:
-    case ClusterMethod::kListEndpoints:
-    case ClusterMethod::kInspectEndpoint:
-    case ClusterMethod::kListServices:
-    case ClusterMethod::kInspectService:
-    case ClusterMethod::kListTasks:
-    case ClusterMethod::kListFiles:
-    case ClusterMethod::kInspectFile:
-      return true;
-    default:
-      return false;
-  }
-}
+bool is_read(ClusterMethod method) { return rpc::info(method).access == rpc::Access::kRead; }
 
 }  // namespace
 
@@ -76,7 +41,7 @@ void ClusterApi::handle(std::shared_ptr<ClusterCall> call) {
   });
 }
 
-void ClusterApi::read_logs(std::shared_ptr<LogStream> stream) {
+void ClusterApi::open(std::shared_ptr<LogStream> stream) {
   strand_.post([this, alive = std::weak_ptr(alive_), stream = std::move(stream)] {
     if (alive.expired()) return stream->finish(unavailable("this manager is stopping"));
     logs_.start(stream);
@@ -87,7 +52,7 @@ void ClusterApi::start(const CallPtr& call) {
   if (call->method == ClusterMethod::kGetRaftStatus) return raft_status(call);
   LeaderCalls::Call leader_call;
   leader_call.request_id = call->request_id;
-  leader_call.deadline = call->deadline;
+  leader_call.deadline = rpc::bounded(call->deadline);
   leader_call.forwarded = call->forwarded;
   leader_call.retried_since = call->retried_since;
   leader_call.remote = remote_of(*call);
@@ -147,20 +112,10 @@ void ClusterApi::execute(const CallPtr& call, const LeaderCalls::Call& now, Stat
       return create_file(call, now, std::move(done));
     case ClusterMethod::kRemoveFile:
       return remove_file(call, now, std::move(done));
-    case ClusterMethod::kListNodes:
-    case ClusterMethod::kInspectNode:
-    case ClusterMethod::kListNetworks:
-    case ClusterMethod::kInspectNetwork:
-    case ClusterMethod::kListEndpoints:
-    case ClusterMethod::kInspectEndpoint:
-    case ClusterMethod::kListServices:
-    case ClusterMethod::kInspectService:
-    case ClusterMethod::kListTasks:
-    case ClusterMethod::kListFiles:
-    case ClusterMethod::kInspectFile:
-      return read(call, done);
-    case ClusterMethod::kGetRaftStatus:
-      return done(internal_error("this call does not go to the leader"));
+    default:
+      if (is_read(call->method)) return read(call, done);
+      return done(
+          unimplemented(std::string("a manager does not serve ") + rpc::info(call->method).name));
   }
 }
 

@@ -13,7 +13,7 @@
 #include "manager/api/log_calls.h"
 #include "manager/api/raft_members.h"
 #include "manager/control/commands.h"
-#include "proto/common.pb.h"
+#include "proto/control.pb.h"
 
 namespace shoal::manager {
 
@@ -24,7 +24,7 @@ class ClusterApi final : public ClusterHandler {
       : strand_(strand), replica_(replica), calls_(calls), members_(members), logs_(logs) {}
 
   void handle(std::shared_ptr<ClusterCall> call) override;
-  void read_logs(std::shared_ptr<LogStream> stream) override;
+  void open(std::shared_ptr<LogStream> stream) override;
   void after(std::function<void()> work) override { strand_.post(std::move(work)); }
 
  private:

@@ -29,7 +29,7 @@ struct LogCalls::Call {
   std::unique_ptr<Timer> timer;
 
   shoal::control::ServiceLogsRequest request() const {
-    shoal::control::ServiceLogsRequest out = stream->request();
+    auto out = request_of<shoal::control::ServiceLogsRequest>(*stream);
     out.clear_read();
     for (const auto& [task, position] : read) *out.add_read() = position;
     return out;
@@ -38,15 +38,15 @@ struct LogCalls::Call {
 
 void LogCalls::start(std::shared_ptr<LogStream> stream) {
   if (stopped_) return stream->finish(unavailable("this manager is stopping"));
-  if (!stream->manager().empty()) {
+  if (!stream->caller.empty()) {
     const Cluster* cluster = replica_.store().cluster();
-    const Caller caller{true, stream->manager(), cluster ? cluster->id : ClusterId(),
-                        Role::kManager};
+    const Caller caller{true, stream->caller, cluster ? cluster->id : ClusterId(), Role::kManager};
     const Status allowed = admit(replica_.store(), caller, Method::kCluster);
     if (!allowed) return stream->finish(allowed);
   }
   auto call = std::make_shared<Call>();
-  for (const auto& position : stream->request().read()) call->read[position.task_id()] = position;
+  const auto& asked = request_of<shoal::control::ServiceLogsRequest>(*stream);
+  for (const auto& position : asked.read()) call->read[position.task_id()] = position;
   call->stream = std::move(stream);
   call->timer = strand_.make_timer();
   call->give_up = now() + kLeaderPatience;
@@ -65,7 +65,7 @@ void LogCalls::step(const CallPtr& call) {
   ++call->attempt;
   if (replica_.is_leader()) return read_here(call);
   const auto leader = replica_.leader_address();
-  if (!leader || !call->stream->manager().empty()) return ended(call, not_leader(replica_));
+  if (!leader || !call->stream->caller.empty()) return ended(call, not_leader(replica_));
   read_there(call, leader->str());
 }
 
@@ -127,7 +127,7 @@ void LogCalls::ended(const CallPtr& call, const Status& status) {
   const bool another_leader_may_help =
       !status && (status.error().code == ErrorClass::kUnavailable ||
                   status.error().code == ErrorClass::kDeadlineExceeded);
-  const bool again = another_leader_may_help && call->stream->manager().empty() &&
+  const bool again = another_leader_may_help && call->stream->caller.empty() &&
                      !replica_.quorum_lost() && now() < call->give_up;
   if (!again) {
     call->end = status;
@@ -147,7 +147,7 @@ void LogCalls::write(const CallPtr& call) {
     return drop(call);
   }
   call->writing = true;
-  call->stream->write(std::move(call->pieces.front().response),
+  call->stream->write(call->pieces.front().response,
                       [this, &strand = strand_, alive = std::weak_ptr(alive_), call] {
                         strand.post([this, alive, call] {
                           if (alive.expired() || !call->writing) return;

@@ -11,9 +11,10 @@
 #include <set>
 
 #include "base/runtime/strand.h"
+#include "manager/api/cluster_call.h"
 #include "manager/api/leader_calls.h"
+#include "manager/api/log_fetch.h"
 #include "manager/api/log_source.h"
-#include "manager/api/log_stream.h"
 #include "manager/api/replica.h"
 
 namespace shoal::manager {

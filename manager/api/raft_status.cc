@@ -1,6 +1,11 @@
 #include "manager/api/raft_status.h"
 
+#include <grpcpp/generic/generic_stub.h>
+#include <grpcpp/impl/codegen/proto_utils.h>
+
 #include <algorithm>
+
+#include "proto/rpc/table.h"
 
 namespace shoal::manager {
 namespace {
@@ -9,7 +14,7 @@ struct Ask {
   grpc::ClientContext context;
   shoal::control::GetRaftStatusRequest request;
   shoal::control::GetRaftStatusResponse response;
-  std::unique_ptr<shoal::control::Cluster::Stub> stub;
+  std::shared_ptr<grpc::Channel> channel;
 };
 
 struct Collection {
@@ -77,15 +82,16 @@ void collect_raft_status(Strand& strand, Replica& replica, LeaderCalls& calls,
     auto ask = std::make_shared<Ask>();
     ask->context.set_deadline(std::chrono::system_clock::now() + kRaftStatusTimeout);
     ask->request.set_only_this(true);
-    ask->stub = shoal::control::Cluster::NewStub(calls.channel_to(peer.address.str()));
-    ask->stub->async()->GetRaftStatus(
-        &ask->context, &ask->request, &ask->response,
-        [&strand, ask, all, id = peer.raft_id](const grpc::Status& status) {
-          strand.post([ask, all, id, status] {
-            answered(id, *ask, status, *all);
-            if (--all->open == 0) all->done(std::move(all->out));
-          });
-        });
+    ask->channel = calls.channel_to(peer.address.str());
+    using google::protobuf::Message;
+    grpc::TemplatedGenericStub<Message, Message>(ask->channel)
+        .UnaryCall(&ask->context, rpc::kGetRaftStatus.name, {}, &ask->request, &ask->response,
+                   [&strand, ask, all, id = peer.raft_id](const grpc::Status& status) {
+                     strand.post([ask, all, id, status] {
+                       answered(id, *ask, status, *all);
+                       if (--all->open == 0) all->done(std::move(all->out));
+                     });
+                   });
   }
 }
 

@@ -10,7 +10,7 @@
 #include "base/runtime/strand.h"
 #include "manager/api/leader_calls.h"
 #include "manager/api/replica.h"
-#include "proto/control.grpc.pb.h"
+#include "proto/control.pb.h"
 
 namespace shoal::manager {
 

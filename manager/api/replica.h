@@ -21,8 +21,6 @@ namespace shoal::manager {
 
 // Trailing metadata of a refusal by a follower: the leader's cluster port.
 inline constexpr char kLeaderMetadata[] = "shoal-leader";
-// Trailing metadata of a good answer: a sentence for the person who asked.
-inline constexpr char kNoticeMetadata[] = "shoal-notice";
 // Metadata of a call that one manager forwards to another.
 inline constexpr char kRequestIdMetadata[] = "shoal-request-id";
 // Of one that may have been carried out by an earlier try: an index applied before the first.

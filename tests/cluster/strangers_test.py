@@ -17,7 +17,8 @@ MIB = 1 << 20
 ROOT, ISSUE, RENEW = (f"/shoal.ca.Ca/{name}" for name in (
     "GetRootCertificate", "IssueCertificate", "RenewCertificate"))
 DISPATCH = "/shoal.dispatch.Dispatcher/"
-LOCAL = ("/shoal.control.Local/", "/shoal.containers.Containers/")  # on the unix socket alone
+# These services are only on the unix socket.
+LOCAL = ("/shoal.control.Local/", "/shoal.containers.Containers/", "/shoal.resources.Resources/")
 WRONG_TOKEN = "SWMTKN-1-" + "0" * 50 + "-" + "0" * 25
 ANNOYED = 2  # seconds that a good join may take beside a flood, over what it takes alone
 

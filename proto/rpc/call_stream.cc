@@ -1,51 +1,38 @@
-#include "manager/api/call_stream.h"
+#include "proto/rpc/call_stream.h"
+
+#include <google/protobuf/descriptor.h>
 
 #include <algorithm>
+#include <map>
+#include <string_view>
 
 #include "base/rpc/status.h"
-#include "manager/api/cluster_service.h"
 
-namespace shoal::manager {
+namespace shoal::rpc {
 namespace {
 
-// Where the call's request is and its answer goes. False: of a kind that is not known here.
-bool bind(const control::Call& asked, control::Answer& answer, ClusterCall& call) {
-  switch (asked.request_case()) {
-#define SHOAL_CALL(name, field)               \
-  case control::Call::k##name:                \
-    call.method = ClusterMethod::k##name;     \
-    call.request = &asked.field();            \
-    call.response = answer.mutable_##field(); \
-    return true;
-    SHOAL_CALL(GetJoinToken, get_join_token)
-    SHOAL_CALL(GetUnlockKey, get_unlock_key)
-    SHOAL_CALL(UpdateCluster, update_cluster)
-    SHOAL_CALL(ListNodes, list_nodes)
-    SHOAL_CALL(InspectNode, inspect_node)
-    SHOAL_CALL(UpdateNode, update_node)
-    SHOAL_CALL(RemoveNode, remove_node)
-    SHOAL_CALL(CreateNetwork, create_network)
-    SHOAL_CALL(ListNetworks, list_networks)
-    SHOAL_CALL(InspectNetwork, inspect_network)
-    SHOAL_CALL(RemoveNetwork, remove_network)
-    SHOAL_CALL(ListEndpoints, list_endpoints)
-    SHOAL_CALL(InspectEndpoint, inspect_endpoint)
-    SHOAL_CALL(GetRaftStatus, get_raft_status)
-    SHOAL_CALL(CreateService, create_service)
-    SHOAL_CALL(UpdateService, update_service)
-    SHOAL_CALL(RemoveService, remove_service)
-    SHOAL_CALL(ListServices, list_services)
-    SHOAL_CALL(InspectService, inspect_service)
-    SHOAL_CALL(ListTasks, list_tasks)
-    SHOAL_CALL(CreateFile, create_file)
-    SHOAL_CALL(ListFiles, list_files)
-    SHOAL_CALL(InspectFile, inspect_file)
-    SHOAL_CALL(RemoveFile, remove_file)
-#undef SHOAL_CALL
-    case control::Call::REQUEST_NOT_SET:
-      return false;
+// The methods of control.Cluster, by the type of their request.
+std::map<const google::protobuf::Descriptor*, MethodId> methods_by_request() {
+  std::map<const google::protobuf::Descriptor*, MethodId> out;
+  for (const MethodInfo& method : kMethods) {
+    if (!std::string_view(method.name).starts_with(kClusterPrefix)) continue;
+    out.emplace(descriptor_of(method.id)->input_type(), method.id);
   }
-  return false;
+  return out;
+}
+
+// Where the call's request is and its answer goes. False: of a kind that is not known here.
+// A request and its answer have the same field number in control::Call and control::Answer.
+bool bind(const control::Call& asked, control::Answer& answer, Call& call) {
+  static const auto kByRequest = methods_by_request();
+  const int number = asked.request_case();
+  if (number == control::Call::REQUEST_NOT_SET) return false;
+  const auto* const request = control::Call::descriptor()->FindFieldByNumber(number);
+  const auto* const response = control::Answer::descriptor()->FindFieldByNumber(number);
+  call.method = kByRequest.at(request->message_type());
+  call.request = &control::Call::GetReflection()->GetMessage(asked, request);
+  call.response = control::Answer::GetReflection()->MutableMessage(&answer, response);
+  return true;
 }
 
 void put(const Status& status, const std::string& notice, control::Answer& answer) {
@@ -66,7 +53,7 @@ std::chrono::system_clock::time_point deadline_of(const control::Call& asked) {
 
 }  // namespace
 
-CallStream* CallStream::open(ClusterHandler& handler, const NodeId& manager) {
+CallStream* CallStream::open(Handler& handler, const NodeId& manager) {
   const std::shared_ptr<CallStream> stream(new CallStream(handler, manager));
   const std::lock_guard lock(stream->mutex_);
   stream->keep_ = stream;
@@ -74,7 +61,7 @@ CallStream* CallStream::open(ClusterHandler& handler, const NodeId& manager) {
   return stream.get();
 }
 
-CallStream* CallStream::refuse(ClusterHandler& handler, const grpc::Status& status) {
+CallStream* CallStream::refuse(Handler& handler, const grpc::Status& status) {
   const std::shared_ptr<CallStream> stream(new CallStream(handler, NodeId()));
   const std::lock_guard lock(stream->mutex_);
   stream->keep_ = stream;
@@ -107,7 +94,7 @@ void CallStream::start(const std::shared_ptr<const control::CallBatch>& batch,
                        const control::Call& asked) {
   auto answer = std::make_shared<AnswerPtr>(std::make_unique<control::Answer>());
   (*answer)->set_number(asked.number());
-  const auto call = std::make_shared<ClusterCall>();
+  const auto call = std::make_shared<Call>();
   if (!bind(asked, **answer, *call)) {
     put(unimplemented("this shoald does not know such a call: it is of another version"), "",
         **answer);
@@ -203,4 +190,4 @@ void CallStream::OnDone() {
   self = std::move(keep_);
 }
 
-}  // namespace shoal::manager
+}  // namespace shoal::rpc

@@ -1,20 +1,22 @@
-// attach and detach: to whom a call goes, and its translation; see node.h.
+#include "api/backend/attachments.h"
+
 #include <algorithm>
 
 #include "manager/security/data_key.h"
 #include "model/wire/common_wire.h"
-#include "node/node.h"
 #include "worker/host/drivers/endpoint_options.h"
+#include "worker/host/local/local_networks.h"
+#include "worker/overlay/worker.h"
 #include "worker/sandbox/sandboxes.h"
 
-namespace shoal::node {
+namespace shoal::api {
 namespace {
 
 // What an attach that fails needs before its caller stops waiting: it is undone, then answered.
 constexpr Duration kUndoTime = std::chrono::milliseconds(500);
 constexpr Duration kMostPatience = std::chrono::hours(1);  // of a caller without a deadline
 
-Duration patience_until(std::chrono::system_clock::time_point deadline) {
+Duration patience_until(rpc::Deadline deadline) {
   const auto now = std::chrono::system_clock::now();
   if (deadline >= now + kMostPatience) return kMostPatience;
   return std::chrono::duration_cast<Duration>(deadline - now) - kUndoTime;
@@ -66,20 +68,34 @@ Result<control::AttachResponse> to_wire(const Result<worker::Attached>& attached
 
 }  // namespace
 
-Status Node::require_cluster() const {
-  if (worker_view_ == nullptr) {
-    return conflict("this node is not part of a cluster: use `shoal init` or `shoal join` first");
+worker::Containers::Networks Attachments::for_containers() {
+  return {std::bind_front(&Attachments::attach, this), std::bind_front(&Attachments::detach, this),
+          [this](std::string network, Done<worker::Containers::FoundNetwork> done) {
+            strand_.post([this, network = std::move(network), done = std::move(done)] {
+              const auto found = find_network(network);
+              if (!found) return done(found.error());
+              const manager::NetworkSpec& spec = found->spec;
+              const bool routed = spec.driver == "bridge" || spec.driver == "overlay";
+              done(worker::Containers::FoundNetwork{found->id.str(), routed && !spec.internal,
+                                                    host_known(network)});
+            });
+          }};
+}
+
+Status Attachments::require_cluster() const {
+  if (parts_.worker == nullptr) {
+    return no_cluster();
   }
-  return locked_view_ ? Status(manager::locked_error()) : ok_status();
+  return parts_.locked ? Status(manager::locked_error()) : ok_status();
 }
 
 // This host's own networks come first: their names are found as long as the host knows them.
-void Node::attach(control::AttachRequest request, std::chrono::system_clock::time_point deadline,
-                  Done<control::AttachResponse> done) {
+void Attachments::attach(control::AttachRequest request, rpc::Deadline deadline,
+                         Done<control::AttachResponse> done) {
   strand_.post([this, request = std::move(request), deadline, done = std::move(done)] {
-    if (const Status running = require_running(); !running) return done(running.error());
+    if (const Status running = parts_.require_running(); !running) return done(running.error());
     const bool local =
-        local_view_ != nullptr && request.endpoint_id().empty() && is_local(request.network());
+        parts_.local != nullptr && request.endpoint_id().empty() && is_local(request.network());
     if (const Status possible = local ? ok_status() : require_cluster(); !possible) {
       return done(possible.error());
     }
@@ -95,16 +111,16 @@ void Node::attach(control::AttachRequest request, std::chrono::system_clock::tim
     }
     out->deadline = clock_.now() + patience_until(deadline);
     const auto answer = [this, done](const Result<worker::Attached>& attached) {
-      if (!attached || host_view_ == nullptr) return done(to_wire(attached));
+      if (!attached || parts_.local == nullptr) return done(to_wire(attached));
       // Who starts a workload next wants its names.
-      host_view_->after_name_files([done, attached] { done(to_wire(attached)); });
+      parts_.after_name_files([done, attached] { done(to_wire(attached)); });
     };
-    if (local) return local_view_->attach(std::move(*out), answer);
-    worker_view_->worker().attach(std::move(*out), answer);
+    if (local) return parts_.local->attach(std::move(*out), answer);
+    parts_.worker->attach(std::move(*out), answer);
   });
 }
 
-Status Node::resolve_endpoint(worker::AttachRequest& request) const {
+Status Attachments::resolve_endpoint(worker::AttachRequest& request) const {
   std::string_view reference = request.space.path;
   const auto* prefix =
       std::find_if(std::begin(kEndpointReferences), std::end(kEndpointReferences),
@@ -112,9 +128,9 @@ Status Node::resolve_endpoint(worker::AttachRequest& request) const {
   if (prefix == std::end(kEndpointReferences)) return ok_status();
   reference.remove_prefix(prefix->size());
   std::vector<worker::Attachment> all;
-  if (local_view_ != nullptr) all = local_view_->attachments();
-  if (worker_view_ != nullptr) {
-    const auto overlays = worker_view_->worker().attachments();
+  if (parts_.local != nullptr) all = parts_.local->attachments();
+  if (parts_.worker != nullptr) {
+    const auto overlays = parts_.worker->attachments();
     all.insert(all.end(), overlays.begin(), overlays.end());
   }
   const std::string what = "\"" + std::string(reference.substr(0, kToldText)) + "\"";
@@ -132,43 +148,44 @@ Status Node::resolve_endpoint(worker::AttachRequest& request) const {
   return ok_status();
 }
 
-bool Node::is_local(const std::string& network) const {
-  const auto found = local_view_->book().find_network(network);
+bool Attachments::is_local(const std::string& network) const {
+  const auto found = parts_.local->book().find_network(network);
   return found.ok() || found.error().code != ErrorClass::kNotFound;
 }
 
-Result<manager::Network> Node::find_network(const std::string& network) const {
-  SHOAL_TRY(require_running());
-  if (local_view_ != nullptr && (worker_view_ == nullptr || is_local(network))) {
-    return *SHOAL_TRY(local_view_->book().find_network(network));
+Result<manager::Network> Attachments::find_network(const std::string& network) const {
+  SHOAL_TRY(parts_.require_running());
+  if (parts_.local != nullptr && (parts_.worker == nullptr || is_local(network))) {
+    return *SHOAL_TRY(parts_.local->book().find_network(network));
   }
   SHOAL_TRY(require_cluster());
-  return worker_view_->worker().catalogue().find_network(network);
+  return parts_.worker->catalogue().find_network(network);
 }
 
-bool Node::host_known(const std::string& network) const {
-  if (host_view_ != nullptr && host_view_->host_gateway_known()) return true;
-  if (local_view_ == nullptr) return false;
-  const auto found = local_view_->book().find_network(network);
+bool Attachments::host_known(const std::string& network) const {
+  if (parts_.local == nullptr) return false;
+  if (parts_.host_gateway_known()) return true;
+  const auto found = parts_.local->book().find_network(network);
   // What is wrong with the network's name is the attach's to say.
   return found.ok() ? worker::has_host(**found) : found.error().code != ErrorClass::kNotFound;
 }
 
-void Node::detach(control::DetachRequest request, Done<control::DetachResponse> done) {
+void Attachments::detach(control::DetachRequest request, Done<control::DetachResponse> done) {
   strand_.post([this, request = std::move(request), done = std::move(done)] {
-    if (const Status running = require_running(); !running) return done(running.error());
+    if (const Status running = parts_.require_running(); !running) return done(running.error());
     const auto answer = [done](const Status& detached) {
       if (!detached) return done(detached.error());
       done(control::DetachResponse());
     };
-    const bool local = local_view_ != nullptr &&
-                       (request.network().empty()
-                            ? local_view_->find_endpoint(request.network(), request.endpoint()).ok()
-                            : is_local(request.network()));
-    if (local) return local_view_->detach(request.network(), request.endpoint(), answer);
+    const bool local =
+        parts_.local != nullptr &&
+        (request.network().empty()
+             ? parts_.local->find_endpoint(request.network(), request.endpoint()).ok()
+             : is_local(request.network()));
+    if (local) return parts_.local->detach(request.network(), request.endpoint(), answer);
     if (const Status possible = require_cluster(); !possible) return done(possible.error());
-    worker_view_->worker().detach(request.network(), request.endpoint(), request.force(), answer);
+    parts_.worker->detach(request.network(), request.endpoint(), request.force(), answer);
   });
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::api

@@ -1,11 +1,11 @@
-#include "node/local_router.h"
+#include "api/backend/local_router.h"
 
 #include <algorithm>
 
 #include "model/wire/common_wire.h"
 #include "proto/control.pb.h"
 
-namespace shoal::node {
+namespace shoal::api {
 namespace {
 
 using manager::ClusterCall;
@@ -170,4 +170,4 @@ void add_local(const LocalNetworks& local, ClusterCall& call) {
   };
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::api

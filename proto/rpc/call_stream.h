@@ -1,6 +1,6 @@
 // CallStream: control.Cluster's Calls: many calls of one client on one stream.
 //
-// Each call of a batch becomes a ClusterCall of its own. Answers are written together: those that
+// Each call of a batch becomes a Call of its own. Answers are written together: those that
 // are ready when the handler's thread has finished what it is at, and then those that came while
 // they were written. A client's calls that are not answered yet are bounded: beyond kMaxOpenCalls
 // no more are read, and the client's sending waits.
@@ -15,10 +15,10 @@
 #include <mutex>
 #include <optional>
 
-#include "manager/api/cluster_call.h"
-#include "proto/control.grpc.pb.h"
+#include "proto/control.pb.h"
+#include "proto/rpc/call.h"
 
-namespace shoal::manager {
+namespace shoal::rpc {
 
 // Calls of one batch; a larger one ends the stream.
 inline constexpr int kMaxCallsInBatch = 1024;
@@ -32,9 +32,9 @@ class CallStream final : public grpc::ServerBidiReactor<control::CallBatch, cont
  public:
   // `manager`: the manager that forwards these calls; empty on the local socket. Holds itself until
   // gRPC is done with it; `handler` must outlive the server.
-  static CallStream* open(ClusterHandler& handler, const NodeId& manager);
+  static CallStream* open(Handler& handler, const NodeId& manager);
   // One that ends at once.
-  static CallStream* refuse(ClusterHandler& handler, const grpc::Status& status);
+  static CallStream* refuse(Handler& handler, const grpc::Status& status);
 
   void OnReadDone(bool ok) override;
   void OnWriteDone(bool ok) override;
@@ -44,8 +44,7 @@ class CallStream final : public grpc::ServerBidiReactor<control::CallBatch, cont
  private:
   using AnswerPtr = std::unique_ptr<control::Answer>;
 
-  CallStream(ClusterHandler& handler, NodeId manager)
-      : handler_(handler), manager_(std::move(manager)) {}
+  CallStream(Handler& handler, NodeId manager) : handler_(handler), manager_(std::move(manager)) {}
   void start(const std::shared_ptr<const control::CallBatch>& batch, const control::Call& asked);
   void answered(AnswerPtr answer);
   void flush();
@@ -53,7 +52,7 @@ class CallStream final : public grpc::ServerBidiReactor<control::CallBatch, cont
   void write_locked();
   void finish_locked(const grpc::Status& status);
 
-  ClusterHandler& handler_;
+  Handler& handler_;
   const NodeId manager_;
 
   std::mutex mutex_;
@@ -70,4 +69,4 @@ class CallStream final : public grpc::ServerBidiReactor<control::CallBatch, cont
   std::optional<grpc::Status> ending_;  // to finish with when the write under way is over
 };
 
-}  // namespace shoal::manager
+}  // namespace shoal::rpc

@@ -1,15 +1,15 @@
-#include "node/cluster_router.h"
+#include "api/backend/cluster_router.h"
 
 #include <map>
 
-#include "manager/api/log_stream.h"
+#include "api/backend/local_router.h"
 #include "manager/control/encryption.h"
 #include "manager/security/data_key.h"
 #include "model/wire/common_wire.h"
-#include "node/local_router.h"
 #include "proto/control.pb.h"
+#include "worker/overlay/worker.h"
 
-namespace shoal::node {
+namespace shoal::api {
 namespace {
 
 using manager::ClusterCall;
@@ -29,10 +29,6 @@ Error not_here(const worker::Worker& worker) {
   }
   return conflict("this node is a worker: run this on a manager" +
                   (managers.empty() ? std::string() : " (" + managers + ")"));
-}
-
-Error no_cluster() {
-  return conflict("this node is not part of a cluster: use `shoal init` or `shoal join` first");
 }
 
 Status list_endpoints(const worker::Worker& worker, const ClusterCall& call) {
@@ -111,8 +107,7 @@ void add_own_ports(const worker::Worker& worker, ClusterCall& call) {
   };
 }
 
-}  // namespace
-
+// A worker's answer: networks and its own endpoints; the rest is refused naming the managers.
 Status answer_as_worker(const worker::Worker& worker, const ClusterCall& call) {
   switch (call.method) {
     case ClusterMethod::kListNetworks:
@@ -133,46 +128,30 @@ Status answer_as_worker(const worker::Worker& worker, const ClusterCall& call) {
         return ok_status();
       }
       return not_here(worker);
-    case ClusterMethod::kGetJoinToken:
-    case ClusterMethod::kGetUnlockKey:
-    case ClusterMethod::kUpdateCluster:
-    case ClusterMethod::kListNodes:
-    case ClusterMethod::kUpdateNode:
-    case ClusterMethod::kRemoveNode:
-    case ClusterMethod::kCreateNetwork:
-    case ClusterMethod::kRemoveNetwork:
-    case ClusterMethod::kGetRaftStatus:
-    case ClusterMethod::kCreateService:
-    case ClusterMethod::kUpdateService:
-    case ClusterMethod::kRemoveService:
-    case ClusterMethod::kListServices:
-    case ClusterMethod::kInspectService:
-    case ClusterMethod::kListTasks:
-    case ClusterMethod::kCreateFile:
-    case ClusterMethod::kListFiles:
-    case ClusterMethod::kInspectFile:
-    case ClusterMethod::kRemoveFile:
+    default:
       return not_here(worker);
   }
-  return not_here(worker);
 }
+
+}  // namespace
 
 void ClusterRouter::handle(std::shared_ptr<ClusterCall> call) {
   strand_.post([this, call = std::move(call)] {
-    if (closed_) return call->done(*closed_);
-    if (local_ != nullptr) {
-      const bool in_cluster = manager_ != nullptr || worker_ != nullptr || locked_;
-      if (answer_locally(*local_, in_cluster, call)) return;
-      add_local(*local_, *call);
+    if (const Status running = parts_.require_running(); !running) return call->done(running);
+    if (parts_.local != nullptr) {
+      const bool in_cluster =
+          parts_.manager != nullptr || parts_.worker != nullptr || parts_.locked;
+      if (answer_locally(*parts_.local, in_cluster, call)) return;
+      add_local(*parts_.local, *call);
     }
-    if (manager_ != nullptr) {
-      if (worker_ != nullptr) add_own_ports(*worker_, *call);
-      manager_->local_cluster().handle(call);
-    } else if (locked_) {
+    if (parts_.manager != nullptr) {
+      if (parts_.worker != nullptr) add_own_ports(*parts_.worker, *call);
+      parts_.manager->handle(call);
+    } else if (parts_.locked) {
       call->done(manager::locked_error());
-    } else if (worker_ != nullptr) {
-      call->done(answer_as_worker(*worker_, *call));
-    } else if (local_ != nullptr && is_list(*call)) {
+    } else if (parts_.worker != nullptr) {
+      call->done(answer_as_worker(*parts_.worker, *call));
+    } else if (parts_.local != nullptr && is_list(*call)) {
       call->done(ok_status());
     } else {
       call->done(no_cluster());
@@ -180,13 +159,13 @@ void ClusterRouter::handle(std::shared_ptr<ClusterCall> call) {
   });
 }
 
-void ClusterRouter::read_logs(std::shared_ptr<manager::LogStream> stream) {
+void ClusterRouter::open(std::shared_ptr<rpc::Stream> stream) {
   strand_.post([this, stream = std::move(stream)] {
-    if (closed_) return stream->finish(*closed_);
-    if (manager_ != nullptr) return manager_->local_cluster().read_logs(stream);
-    if (locked_) return stream->finish(manager::locked_error());
-    stream->finish(worker_ != nullptr ? not_here(*worker_) : no_cluster());
+    if (const Status running = parts_.require_running(); !running) return stream->finish(running);
+    if (parts_.manager != nullptr) return parts_.manager->open(stream);
+    if (parts_.locked) return stream->finish(manager::locked_error());
+    stream->finish(parts_.worker != nullptr ? not_here(*parts_.worker) : no_cluster());
   });
 }
 
-}  // namespace shoal::node
+}  // namespace shoal::api

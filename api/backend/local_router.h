@@ -7,7 +7,7 @@
 #include "manager/api/cluster_call.h"
 #include "worker/host/local/local_networks.h"
 
-namespace shoal::node {
+namespace shoal::api {
 
 // Answers the call and returns true when it names a network, an endpoint or a driver of this host.
 bool answer_locally(worker::LocalNetworks& local, bool in_cluster,
@@ -19,4 +19,4 @@ void add_local(const worker::LocalNetworks& local, manager::ClusterCall& call);
 // Whether the call lists what a host without a cluster has too.
 bool is_list(const manager::ClusterCall& call);
 
-}  // namespace shoal::node
+}  // namespace shoal::api

@@ -1,0 +1,48 @@
+// Attachments sends each attach and detach to the driver of its network: the host's own networks or
+// the cluster's overlays.
+// Every request arrives through the container runtime, which first records those of containers.
+//
+// Thread rule: attach() and detach() may be called on any thread; `done` runs on any thread.
+#pragma once
+
+#include <string>
+
+#include "api/backend/lifecycle.h"
+#include "api/backend/parts.h"
+#include "base/runtime/strand.h"
+#include "proto/rpc/call.h"
+#include "worker/runtime/containers.h"
+#include "worker/sandbox/attach_request.h"
+
+namespace shoal::api {
+
+class Attachments {
+ public:
+  Attachments(Strand& strand, Clock& clock, const Parts& parts)
+      : strand_(strand), clock_(clock), parts_(parts) {}
+
+  // Returns the functions through which the container runtime calls this object.
+  worker::Containers::Networks for_containers();
+
+ private:
+  // `deadline`: when the caller stops waiting.
+  void attach(control::AttachRequest request, rpc::Deadline deadline,
+              Done<control::AttachResponse> done);
+  void detach(control::DetachRequest request, Done<control::DetachResponse> done);
+
+  // On the strand: what concerns the cluster can be asked for here.
+  Status require_cluster() const;
+  bool is_local(const std::string& network) const;
+  Result<manager::Network> find_network(const std::string& network) const;
+  // Whether "host-gateway" means something to its endpoints.
+  bool host_known(const std::string& network) const;
+  // "endpoint:NAME" in place of a path: the namespace of that endpoint of this host, and its name
+  // where none was asked for.
+  Status resolve_endpoint(worker::AttachRequest& request) const;
+
+  Strand& strand_;
+  Clock& clock_;
+  const Parts& parts_;
+};
+
+}  // namespace shoal::api

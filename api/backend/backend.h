@@ -1,0 +1,34 @@
+// Backend is the one facade under every front door. It decides whether this host or the cluster
+// answers a request, and it evaluates filters and runs prunes. A front door only translates:
+//
+//   backend.call(rpc::kFindNetworks, request, deadline,
+//                [](Result<control::ListNetworksResponse> networks, const std::string& notice) {});
+//
+// For a method that returns a stream, the front door implements rpc::Stream and calls open().
+//
+// Thread rule: any thread; no method blocks.
+#pragma once
+
+#include "api/backend/routes.h"
+
+namespace shoal::api {
+
+class Backend final : public rpc::Handler {
+ public:
+  // `cluster` answers the methods of control.Cluster (cluster_router.h). All three arguments must
+  // outlive the backend.
+  Backend(Lifecycle& node, rpc::Handler& cluster, worker::Containers& runtime);
+
+  void handle(std::shared_ptr<rpc::Call> call) override;
+  void open(std::shared_ptr<rpc::Stream> stream) override;
+  void after(std::function<void()> work) override { cluster_.after(std::move(work)); }
+
+  // A front door stops reading an upload for kRestore beyond this size.
+  static size_t max_restore_bytes();
+
+ private:
+  rpc::Handler& cluster_;
+  Routes routes_;
+};
+
+}  // namespace shoal::api

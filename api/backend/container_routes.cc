@@ -1,0 +1,164 @@
+// The routes of containers, images and volumes. They run on the runtime's thread pool because they
+// block.
+#include "api/backend/parts.h"
+#include "api/backend/routes.h"
+#include "worker/runtime/container_spec.h"
+#include "worker/runtime/containers.h"
+
+namespace shoal::api {
+namespace {
+
+using worker::Containers;
+
+constexpr std::chrono::milliseconds kLookAtLog{50};
+
+// By these labels tasks' containers are found.
+Status check_labels(const containers::ContainerSpec& spec) {
+  for (const auto& [key, value] : spec.labels()) {
+    if (!key.starts_with(worker::kTaskLabels)) continue;
+    return invalid_argument("label " + key + " is one of services' tasks: take another name");
+  }
+  return ok_status();
+}
+
+Result<containers::CreateResponse> create_container(Containers& runtime,
+                                                    const containers::CreateRequest& request) {
+  SHOAL_TRY(check_labels(request.spec()));
+  return runtime.create(request);
+}
+
+Result<containers::ListImagesResponse> list_images(Containers& runtime,
+                                                   const containers::ListImagesRequest&) {
+  containers::ListImagesResponse out;
+  for (auto& image : SHOAL_TRY(runtime.images().list())) *out.add_images() = std::move(image);
+  return out;
+}
+
+Result<containers::LoadImagesResponse> load_images(Containers& runtime,
+                                                   const containers::LoadImagesRequest& request) {
+  containers::LoadImagesResponse out;
+  for (auto& image : SHOAL_TRY(runtime.images().load(request.path()))) {
+    *out.add_images() = std::move(image);
+  }
+  return out;
+}
+
+Result<containers::ImportImageResponse> import_image(
+    Containers& runtime, const containers::ImportImageRequest& request) {
+  containers::ImportImageResponse out;
+  *out.mutable_image() = SHOAL_TRY(runtime.images().import(request));
+  return out;
+}
+
+Result<containers::PullImageResponse> pull_image(Containers& runtime,
+                                                 const containers::PullImageRequest& request) {
+  containers::PullImageResponse out;
+  *out.mutable_image() = SHOAL_TRY(runtime.images().pull(request));
+  return out;
+}
+
+// Sends a container's log at the reader's pace. The pending job or write keeps it alive.
+class LogSender : public std::enable_shared_from_this<LogSender> {
+ public:
+  // `request` belongs to `stream`.
+  LogSender(Containers& runtime, const containers::LogsRequest& request, StreamPtr stream)
+      : runtime_(runtime), request_(request), stream_(std::move(stream)) {}
+
+  void next(Duration delay) {
+    const auto step = [self = shared_from_this()] { self->write(); };
+    const bool taken =
+        delay == Duration::zero() ? runtime_.crew().post(step) : runtime_.crew().after(delay, step);
+    if (!taken) stream_->finish(stopping_error());
+  }
+
+ private:
+  void write() {
+    if (stream_->is_gone()) return;
+    if (!view_) {
+      auto view = runtime_.logs(request_);
+      if (!view) return stream_->finish(view.error());
+      view_ = std::move(*view);
+    }
+    containers::LogsResponse response;
+    bool more = true;
+    while (more && response.lines().empty()) {
+      // What it says last is there before it is known to have ended.
+      const bool runs = request_.follow() && view_->is_running();
+      auto lines = view_->reader().read();
+      more = !lines.empty();
+      for (auto& line : lines) add(line, response);
+      if (!more && runs) return next(kLookAtLog);
+    }
+    if (response.lines().empty()) return stream_->finish(ok_status());
+    stream_->write(response, [self = shared_from_this()] { self->next({}); });
+  }
+
+  void add(worker::LogReader::Line& line, containers::LogsResponse& response) const {
+    const int64_t time = line.time.nanoseconds;
+    if (time < request_.since() || (request_.until() > 0 && time > request_.until())) return;
+    auto& out = *response.add_lines();
+    out.set_time(time);
+    out.set_from_stderr(line.from_stderr);
+    out.set_text(std::move(line.text));
+  }
+
+  Containers& runtime_;
+  const containers::LogsRequest& request_;
+  const StreamPtr stream_;
+  std::unique_ptr<Containers::LogView> view_;
+};
+
+}  // namespace
+
+void add_container_routes(Routes& routes, Containers& runtime) {
+  // Adds a route that calls work(runtime, request) on the thread pool.
+  const auto add_blocking = [&](const auto& method, auto work) {
+    routes.add(method, [&runtime, work](const auto& request, const auto& reply) {
+      const auto job = [&runtime, &request, work, reply] {
+        reply(std::invoke(work, runtime, request));
+      };
+      if (!runtime.crew().post(job)) reply(stopping_error());
+    });
+  };
+  add_blocking(rpc::kCreateContainer, create_container);
+  add_blocking(rpc::kStartContainer,
+               [](Containers& all, const auto& request) { return all.start(request); });
+  add_blocking(rpc::kStopContainer,
+               [](Containers& all, const auto& request) { return all.stop(request); });
+  add_blocking(rpc::kKillContainer, &Containers::kill);
+  add_blocking(rpc::kRemoveContainer, &Containers::remove);
+  add_blocking(rpc::kListContainers, &Containers::list);
+  add_blocking(rpc::kInspectContainer, &Containers::inspect);
+  add_blocking(rpc::kAttachContainer, &Containers::attach);
+  add_blocking(rpc::kExec, &Containers::exec);
+  add_blocking(rpc::kStartExec, &Containers::start_exec);
+  add_blocking(rpc::kCloseInput, &Containers::close_input);
+  add_blocking(rpc::kResize, &Containers::resize);
+  add_blocking(rpc::kListImages, list_images);
+  add_blocking(rpc::kLoadImages, load_images);
+  add_blocking(rpc::kImportImage, import_image);
+  add_blocking(rpc::kPullImage, pull_image);
+  add_blocking(rpc::kRemoveImage, &Containers::remove_image);
+  add_blocking(rpc::kCreateVolume, &Containers::create_volume);
+  add_blocking(rpc::kListVolumes, &Containers::list_volumes);
+  add_blocking(rpc::kRemoveVolume, &Containers::remove_volume);
+
+  routes.add(rpc::kWaitContainer, [&runtime](const auto& request, const auto& reply) {
+    const auto job = [&runtime, &request, reply] { runtime.wait(request, reply); };
+    if (!runtime.crew().post(job)) reply(stopping_error());
+  });
+  routes.add_stream(rpc::kLogs, [&runtime](const auto& request, const StreamPtr& stream) {
+    std::make_shared<LogSender>(runtime, request, stream)->next({});
+  });
+
+  // The runtime records an attach or a detach that names a container. It passes every request on to
+  // Attachments (attachments.h).
+  routes.add(rpc::kAttach, [&runtime](const auto& request, const auto& reply) {
+    runtime.connect(request, reply.deadline(), reply);
+  });
+  routes.add(rpc::kDetach, [&runtime](const auto& request, const auto& reply) {
+    runtime.disconnect(request, reply);
+  });
+}
+
+}  // namespace shoal::api

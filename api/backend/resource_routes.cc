@@ -1,0 +1,226 @@
+// The routes of resources.Resources: filtered lists, prune and network scopes.
+//
+// Each route is composed of the plain list, create and remove calls, which managers of every
+// version serve. No filter ever travels to another node.
+#include <algorithm>
+#include <deque>
+#include <set>
+
+#include "api/backend/filters.h"
+#include "api/backend/routes.h"
+
+namespace shoal::api {
+namespace {
+
+using google::protobuf::RepeatedPtrField;
+
+WallTime wall_time() {
+  const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
+  return {std::chrono::duration_cast<Duration>(since_1970).count()};
+}
+
+template <typename T, typename Keep>
+void retain(RepeatedPtrField<T>& objects, const Keep& keep) {
+  const auto end = std::remove_if(objects.begin(), objects.end(),
+                                  [&](const T& object) { return !keep(object); });
+  objects.erase(end, objects.end());
+}
+
+// Calls `list` and replies with the objects that `filter` accepts.
+template <typename Request, typename Response, typename T>
+void find_objects(rpc::Handler& backend, const rpc::Method<Request, Response>& list,
+                  const Request& request, RepeatedPtrField<T>* (Response::*objects)(),
+                  const Result<Predicate<T>>& filter, const Reply<Response>& reply) {
+  if (!filter) return reply(filter.error());
+  backend.call(
+      list, request, reply.deadline(),
+      [objects, keep = *filter, reply](Result<Response> listed, const std::string& notice) {
+        if (listed) retain(*((*listed).*objects)(), keep);
+        reply(std::move(listed), notice);
+      });
+}
+
+void find_networks(rpc::Handler& backend, const resources::FindNetworksRequest& request,
+                   const Reply<control::ListNetworksResponse>& reply) {
+  const auto filter = network_filter(request.filters(), wall_time());
+  if (!filter) return reply(filter.error());
+  const auto list = [&backend, &request, reply, keep = *filter](std::set<std::string> used) {
+    const Predicate<common::Network> with_use = [keep, used = std::move(used)](const auto& each) {
+      return keep({each, used.contains(each.id())});
+    };
+    find_objects(backend, rpc::kListNetworks, request.list(),
+                 &control::ListNetworksResponse::mutable_networks, {with_use}, reply);
+  };
+  if (!has_filter(request.filters(), "dangling")) return list({});
+  backend.call(rpc::kListEndpoints, {}, reply.deadline(),
+               [list, reply](const Result<control::ListEndpointsResponse>& all, const auto&) {
+                 if (!all) return reply(all.error());
+                 std::set<std::string> used;
+                 for (const auto& endpoint : all->endpoints()) used.insert(endpoint.network_id());
+                 list(std::move(used));
+               });
+}
+
+// Removes candidates one at a time and reports each removal before it starts the next. The removal
+// itself checks that the object is unused, so an object that came into use meanwhile stays.
+class Prune : public std::enable_shared_from_this<Prune> {
+ public:
+  using Removed = std::function<void(const Status&)>;
+  using Remove = std::function<void(const std::string& id, const Removed& removed)>;
+
+  Prune(StreamPtr stream, Remove remove) : stream_(std::move(stream)), remove_(std::move(remove)) {}
+
+  void add(const std::string& id, const std::string& name) {
+    resources::Pruned& candidate = candidates_.emplace_back();
+    candidate.set_id(id);
+    candidate.set_name(name);
+  }
+
+  void next() {
+    if (stream_->is_gone()) return;
+    if (candidates_.empty()) {
+      return stream_->finish(errors_.empty() ? ok_status() : Status(errors_.join()));
+    }
+    remove_(candidates_.front().id(),
+            [self = shared_from_this()](const Status& status) { self->removed(status); });
+  }
+
+ private:
+  void removed(const Status& status) {
+    const resources::Pruned candidate = std::move(candidates_.front());
+    candidates_.pop_front();
+    if (status) return stream_->write(candidate, [self = shared_from_this()] { self->next(); });
+    const ErrorClass code = status.error().code;
+    // An object that is in use, or that another client removed first, is not an error.
+    if (code != ErrorClass::kConflict && code != ErrorClass::kNotFound) errors_.add(status.error());
+    // Each further removal would wait just as long for the same missing leader.
+    if (code == ErrorClass::kUnavailable || code == ErrorClass::kDeadlineExceeded) {
+      candidates_.clear();
+    }
+    next();
+  }
+
+  const StreamPtr stream_;
+  const Remove remove_;
+  std::deque<resources::Pruned> candidates_;
+  ErrorList errors_;
+};
+
+// Returns the Prune::Remove that calls `method` with a request that `name_object` filled.
+template <typename Request, typename Response, typename Name>
+Prune::Remove remover(rpc::Handler& backend, const rpc::Method<Request, Response>& method,
+                      Name name_object) {
+  return [&backend, method, name_object](const std::string& id, const Prune::Removed& removed) {
+    Request request;
+    name_object(request, id);
+    backend.call(method, std::move(request), rpc::kNoDeadline,
+                 [removed](const Result<Response>& result, const auto&) {
+                   removed(result ? ok_status() : Status(result.error()));
+                 });
+  };
+}
+
+void prune_networks(rpc::Handler& backend, const Filters& filters, const StreamPtr& stream) {
+  const auto prune = std::make_shared<Prune>(
+      stream, remover(backend, rpc::kRemoveNetwork,
+                      [](auto& request, const std::string& id) { request.set_network(id); }));
+  resources::FindNetworksRequest request;
+  *request.mutable_filters() = filters;
+  backend.call(rpc::kFindNetworks, std::move(request), rpc::kNoDeadline,
+               [prune, stream](const Result<control::ListNetworksResponse>& found, const auto&) {
+                 if (!found) return stream->finish(found.error());
+                 for (const common::Network& network : found->networks()) {
+                   const common::NetworkSpec& spec = network.spec();
+                   if (spec.ingress() || spec.config_only() || is_builtin(network)) continue;
+                   prune->add(network.id(), spec.name());
+                 }
+                 prune->next();
+               });
+}
+
+void prune_volumes(rpc::Handler& backend, const Filters& filters, const StreamPtr& stream) {
+  const auto prune = std::make_shared<Prune>(
+      stream, remover(backend, rpc::kRemoveVolume,
+                      [](auto& request, const std::string& id) { request.set_name(id); }));
+  resources::FindVolumesRequest request;
+  *request.mutable_filters() = filters;
+  backend.call(rpc::kFindVolumes, std::move(request), rpc::kNoDeadline,
+               [prune, stream](const Result<containers::ListVolumesResponse>& found, const auto&) {
+                 if (!found) return stream->finish(found.error());
+                 for (const containers::Volume& volume : found->volumes()) {
+                   if (volume.containers().empty()) prune->add(volume.name(), volume.name());
+                 }
+                 prune->next();
+               });
+}
+
+// A scope is no choice of its own: it says which drivers are meant.
+Result<std::string> driver_in_scope(const common::NetworkSpec& spec, const std::string& scope) {
+  const bool swarm = scope == "swarm";
+  if (scope.empty()) return spec.driver();
+  if (!swarm && scope != "local") {
+    return invalid_argument("invalid network scope \"" + scope.substr(0, 64) +
+                            "\": expected local or swarm");
+  }
+  if (spec.config_only()) {
+    return invalid_argument(
+        "a template is of this host and has no scope: give --scope to the networks that are made "
+        "--config-from it");
+  }
+  if (spec.driver().empty()) return std::string(swarm ? "overlay" : "bridge");
+  if (swarm == (spec.driver() == "overlay")) return spec.driver();
+  if (!swarm) {
+    return invalid_argument(
+        "networks of driver overlay are the cluster's: leave out --scope, or take --driver bridge");
+  }
+  return unimplemented("networks of driver " + spec.driver() +
+                       " are of one host, and only overlays have --scope swarm: leave it out and "
+                       "create the network on each host");
+}
+
+}  // namespace
+
+void add_resource_routes(Routes& routes, rpc::Handler& backend) {
+  routes.add(rpc::kFindNetworks, [&backend](const auto& request, const auto& reply) {
+    find_networks(backend, request, reply);
+  });
+  routes.add(rpc::kFindServices, [&backend](const auto& request, const auto& reply) {
+    find_objects(backend, rpc::kListServices, request.list(),
+                 &control::ListServicesResponse::mutable_services,
+                 service_filter(request.filters()), reply);
+  });
+  routes.add(rpc::kFindTasks, [&backend](const auto& request, const auto& reply) {
+    find_objects(backend, rpc::kListTasks, request.list(),
+                 &control::ListTasksResponse::mutable_tasks, task_filter(request.filters()), reply);
+  });
+  routes.add(rpc::kFindFiles, [&backend](const auto& request, const auto& reply) {
+    find_objects(backend, rpc::kListFiles, request.list(),
+                 &control::ListFilesResponse::mutable_files, file_filter(request.filters()), reply);
+  });
+  routes.add(rpc::kFindContainers, [&backend](const auto& request, const auto& reply) {
+    containers::ListRequest list = request.list();
+    if (has_filter(request.filters(), "status")) list.set_all(true);
+    find_objects(backend, rpc::kListContainers, list, &containers::ListResponse::mutable_containers,
+                 container_filter(request.filters()), reply);
+  });
+  routes.add(rpc::kFindVolumes, [&backend](const auto& request, const auto& reply) {
+    find_objects(backend, rpc::kListVolumes, request.list(),
+                 &containers::ListVolumesResponse::mutable_volumes,
+                 volume_filter(request.filters()), reply);
+  });
+  routes.add_stream(rpc::kPruneNetworks, [&backend](const auto& request, const StreamPtr& stream) {
+    prune_networks(backend, request.filters(), stream);
+  });
+  routes.add_stream(rpc::kPruneVolumes, [&backend](const auto& request, const StreamPtr& stream) {
+    prune_volumes(backend, request.filters(), stream);
+  });
+  routes.add(rpc::kCreateScopedNetwork, [&backend](const auto& request, const auto& reply) {
+    const Result<std::string> driver = driver_in_scope(request.create().spec(), request.scope());
+    if (!driver) return reply(driver.error());
+    control::CreateNetworkRequest create = request.create();
+    create.mutable_spec()->set_driver(*driver);
+    backend.call(rpc::kCreateNetwork, std::move(create), reply.deadline(), reply);
+  });
+}
+
+}  // namespace shoal::api

@@ -1,0 +1,162 @@
+// Filtered lists, prune and scopes, against a fake that serves only the plain calls.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "api/backend/filters.h"
+#include "api/backend/routes.h"
+
+namespace shoal::api {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using Names = std::vector<std::string>;
+
+// Records what a prune reports. The reader leaves after `limit` messages.
+struct PruneReader final : rpc::Stream {
+  void write(const google::protobuf::Message& piece, std::function<void()> written) override {
+    names.push_back(static_cast<const resources::Pruned&>(piece).name());
+    written();
+  }
+  void finish(const Status& status) override { end = status; }
+  void on_gone(std::function<void()>) override {}
+  bool is_gone() override { return names.size() >= limit; }
+
+  size_t limit = SIZE_MAX;
+  Names names;
+  std::optional<Status> end;
+};
+
+class ResourceRoutes : public testing::Test, public rpc::Handler {
+ protected:
+  ResourceRoutes() {
+    add_resource_routes(routes_, *this);
+    routes_.add(rpc::kListNetworks,
+                [this](const auto&, const auto& reply) { reply(networks_, notice_); });
+    routes_.add(rpc::kRemoveNetwork, [this](const auto& request, const auto& reply) {
+      asked_to_remove_.push_back(request.network());
+      const auto error = errors_.find(request.network());
+      if (error != errors_.end()) return reply(error->second);
+      reply(control::RemoveNetworkResponse());
+    });
+    routes_.add(rpc::kCreateNetwork, [](const auto& request, const auto& reply) {
+      control::CreateNetworkResponse created;
+      *created.mutable_network()->mutable_spec() = request.spec();
+      reply(created);
+    });
+  }
+
+  void handle(std::shared_ptr<rpc::Call> call) override { routes_[call->method].unary(call); }
+  void open(StreamPtr stream) override { routes_[stream->method].stream(stream); }
+  void after(std::function<void()> work) override { work(); }
+
+  common::NetworkSpec& add_network(const std::string& name) {
+    common::Network& network = *networks_.add_networks();
+    network.set_id("id-" + name);
+    network.mutable_spec()->set_name(name);
+    return *network.mutable_spec();
+  }
+
+  static void add_filter(Filters& filters, const std::string& key, const std::string& value) {
+    resources::Filter& filter = *filters.Add();
+    filter.set_key(key);
+    filter.set_value(value);
+  }
+
+  void prune() {
+    reader_->method = rpc::MethodId::kPruneNetworks;
+    reader_->request = &prune_;
+    open(reader_);
+  }
+
+  // Returns the driver of the created network, or "error: " and the message.
+  std::string driver(const std::string& scope, const std::string& asked, bool config_only = false) {
+    resources::CreateScopedNetworkRequest request;
+    request.set_scope(scope);
+    request.mutable_create()->mutable_spec()->set_driver(asked);
+    request.mutable_create()->mutable_spec()->set_config_only(config_only);
+    std::string out;
+    call(rpc::kCreateScopedNetwork, request, rpc::kNoDeadline,
+         [&](const Result<control::CreateNetworkResponse>& created, const auto&) {
+           out = created ? created->network().spec().driver() : "error: " + created.error().message;
+         });
+    return out;
+  }
+
+  Routes routes_;
+  control::ListNetworksResponse networks_;
+  std::string notice_;
+  std::map<std::string, Error> errors_;  // of removals, by id
+  Names asked_to_remove_;
+  resources::PruneRequest prune_;
+  const std::shared_ptr<PruneReader> reader_ = std::make_shared<PruneReader>();
+};
+
+TEST_F(ResourceRoutes, AFilteredListKeepsTheOrderAndTheNotice) {
+  for (const char* name : {"web-b", "db", "web-a"}) add_network(name);
+  notice_ = "no quorum";
+  resources::FindNetworksRequest request;
+  add_filter(*request.mutable_filters(), "name", "web");
+  Names seen;
+  call(rpc::kFindNetworks, request, rpc::kNoDeadline,
+       [&](const Result<control::ListNetworksResponse>& found, const std::string& notice) {
+         for (const auto& network : found->networks()) seen.push_back(network.spec().name());
+         seen.push_back(notice);
+       });
+  EXPECT_THAT(seen, ElementsAre("web-b", "web-a", "no quorum"));
+}
+
+TEST_F(ResourceRoutes, PruneSparesProtectedAndUsedNetworks) {
+  for (const char* name : {"bridge", "host", "none", "used", "gone", "spare"}) add_network(name);
+  add_network("ingress").set_ingress(true);
+  add_network("template").set_config_only(true);
+  errors_ = {{"id-used", conflict("in use")}, {"id-gone", not_found("no such network")}};
+  prune();
+  EXPECT_THAT(asked_to_remove_, ElementsAre("id-used", "id-gone", "id-spare"));
+  EXPECT_THAT(reader_->names, ElementsAre("spare"));
+  EXPECT_TRUE(reader_->end.value_or(internal_error("not finished")).ok());
+}
+
+TEST_F(ResourceRoutes, PruneWithABadFilterRemovesNothing) {
+  add_network("spare");
+  add_filter(*prune_.mutable_filters(), "lable", "keep");
+  prune();
+  EXPECT_THAT(asked_to_remove_, ElementsAre());
+  EXPECT_EQ(reader_->end.value_or(ok_status()).error().code, ErrorClass::kInvalidArgument);
+}
+
+TEST_F(ResourceRoutes, PruneReportsRemovalsAndErrorsAndStopsWithoutALeader) {
+  for (const char* name : {"a", "b", "c", "d", "e"}) add_network(name);
+  errors_ = {{"id-b", internal_error("disk error")}, {"id-d", unavailable("no leader")}};
+  prune();
+  EXPECT_THAT(reader_->names, ElementsAre("a", "c"));
+  EXPECT_EQ(reader_->end.value_or(ok_status()).error().message, "disk error; no leader");
+}
+
+TEST_F(ResourceRoutes, PruneStopsWhenTheCallerLeaves) {
+  for (const char* name : {"a", "b"}) add_network(name);
+  reader_->limit = 1;
+  prune();
+  EXPECT_THAT(asked_to_remove_, ElementsAre("id-a"));
+}
+
+TEST_F(ResourceRoutes, AScopeSaysWhichDriversAreMeant) {
+  EXPECT_EQ(driver("", ""), "");
+  EXPECT_EQ(driver("local", ""), "bridge");
+  EXPECT_EQ(driver("swarm", ""), "overlay");
+  EXPECT_EQ(driver("local", "macvlan"), "macvlan");
+  EXPECT_EQ(driver("swarm", "overlay"), "overlay");
+  EXPECT_THAT(driver("local", "overlay"), HasSubstr("error: "));
+  EXPECT_THAT(driver("swarm", "macvlan"), HasSubstr("error: "));
+  EXPECT_THAT(driver("global", ""), HasSubstr("expected local or swarm"));
+  EXPECT_EQ(driver("local", "", true),
+            "error: a template is of this host and has no scope: give --scope to the networks that "
+            "are made --config-from it");
+}
+
+}  // namespace
+}  // namespace shoal::api

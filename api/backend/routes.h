@@ -1,0 +1,78 @@
+// Routes maps each method of the RPC table to the function that serves it. The compiler checks the
+// function against the method's message types.
+#pragma once
+
+#include <array>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "proto/rpc/call.h"
+
+namespace shoal::worker {
+class Containers;
+}
+
+namespace shoal::api {
+
+class Lifecycle;
+using StreamPtr = std::shared_ptr<rpc::Stream>;
+
+// Ends a call. It may be copied, and must be invoked once, on any thread.
+template <typename Response>
+class Reply {
+ public:
+  explicit Reply(std::shared_ptr<rpc::Call> call) : call_(std::move(call)) {}
+
+  rpc::Deadline deadline() const { return call_->deadline; }
+  void operator()(Result<Response> result, const std::string& notice = {}) const {
+    call_->notice = notice;
+    if (!result) return call_->done(result.error());
+    rpc::response_of<Response>(*call_) = std::move(*result);
+    call_->done(ok_status());
+  }
+
+ private:
+  std::shared_ptr<rpc::Call> call_;
+};
+
+class Routes {
+ public:
+  // One of the two is set for a method that has a route.
+  struct Route {
+    std::function<void(const std::shared_ptr<rpc::Call>&)> unary;
+    std::function<void(const StreamPtr&)> stream;
+  };
+
+  // serve(const Request&, const Reply<Response>&) must not block. The request lives until the
+  // reply.
+  template <typename Request, typename Response, typename Serve>
+  void add(const rpc::Method<Request, Response>& method, Serve serve) {
+    routes_[static_cast<size_t>(method.id)].unary =
+        [serve = std::move(serve)](const std::shared_ptr<rpc::Call>& call) {
+          serve(rpc::request_of<Request>(*call), Reply<Response>(call));
+        };
+  }
+
+  // serve(const Request&, const StreamPtr&) must not block.
+  template <typename Request, typename Response, typename Serve>
+  void add_stream(const rpc::Method<Request, Response>& method, Serve serve) {
+    routes_[static_cast<size_t>(method.id)].stream =
+        [serve = std::move(serve)](const StreamPtr& stream) {
+          serve(rpc::request_of<Request>(*stream), stream);
+        };
+  }
+
+  const Route& operator[](rpc::MethodId id) const { return routes_[static_cast<size_t>(id)]; }
+
+ private:
+  std::array<Route, rpc::kMethods.size()> routes_;
+};
+
+// Each function is in the file of its name. The second argument must outlive `routes`.
+void add_lifecycle_routes(Routes& routes, Lifecycle& node);
+void add_container_routes(Routes& routes, worker::Containers& runtime);
+// These routes are composed of other calls to `backend`.
+void add_resource_routes(Routes& routes, rpc::Handler& backend);
+
+}  // namespace shoal::api

@@ -1,0 +1,141 @@
+// The table of the RPCs that the daemon serves to clients: one row for each RPC of control.proto,
+// containers.proto and resources.proto.
+//
+// The method ids, the typed constants that callers use, gRPC's registration and the forwarding to
+// the leader all derive from this table. The messages are only declared here, so include the
+// generated header of the messages that you use.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+
+// clang-format off
+// NOLINTBEGIN(bugprone-macro-parentheses): the arguments are names, not expressions.
+
+// A row is X(id, path, access, request's package, request, response's package, response).
+#define SHOAL_RPC_TABLE(X) \
+  SHOAL_LOCAL_RPC(X, Init, kWrite) \
+  SHOAL_LOCAL_RPC(X, Join, kWrite) \
+  SHOAL_LOCAL_RPC(X, Leave, kWrite) \
+  SHOAL_LOCAL_RPC(X, Status, kRead) \
+  SHOAL_LOCAL_RPC(X, Attach, kWrite) \
+  SHOAL_LOCAL_RPC(X, Detach, kWrite) \
+  SHOAL_LOCAL_RPC(X, Unlock, kWrite) \
+  X(Backup, "control.Local/Backup", kRead, control, BackupRequest, control, BackupChunk) \
+  X(Restore, "control.Local/Restore", kWrite, control, RestoreChunk, control, RestoreResponse) \
+  SHOAL_CLUSTER_RPC(X, GetJoinToken, kWrite) \
+  SHOAL_CLUSTER_RPC(X, GetUnlockKey, kWrite) \
+  SHOAL_CLUSTER_RPC(X, UpdateCluster, kWrite) \
+  SHOAL_CLUSTER_RPC(X, ListNodes, kRead) \
+  SHOAL_CLUSTER_RPC(X, InspectNode, kRead) \
+  SHOAL_CLUSTER_RPC(X, UpdateNode, kWrite) \
+  SHOAL_CLUSTER_RPC(X, RemoveNode, kWrite) \
+  SHOAL_CLUSTER_RPC(X, CreateNetwork, kWrite) \
+  SHOAL_CLUSTER_RPC(X, ListNetworks, kRead) \
+  SHOAL_CLUSTER_RPC(X, InspectNetwork, kRead) \
+  SHOAL_CLUSTER_RPC(X, RemoveNetwork, kWrite) \
+  SHOAL_CLUSTER_RPC(X, ListEndpoints, kRead) \
+  SHOAL_CLUSTER_RPC(X, InspectEndpoint, kRead) \
+  SHOAL_CLUSTER_RPC(X, CreateService, kWrite) \
+  SHOAL_CLUSTER_RPC(X, UpdateService, kWrite) \
+  SHOAL_CLUSTER_RPC(X, RemoveService, kWrite) \
+  SHOAL_CLUSTER_RPC(X, ListServices, kRead) \
+  SHOAL_CLUSTER_RPC(X, InspectService, kRead) \
+  SHOAL_CLUSTER_RPC(X, ListTasks, kRead) \
+  SHOAL_CLUSTER_RPC(X, ServiceLogs, kRead) \
+  SHOAL_CLUSTER_RPC(X, CreateFile, kWrite) \
+  SHOAL_CLUSTER_RPC(X, ListFiles, kRead) \
+  SHOAL_CLUSTER_RPC(X, InspectFile, kRead) \
+  SHOAL_CLUSTER_RPC(X, RemoveFile, kWrite) \
+  SHOAL_CLUSTER_RPC(X, GetRaftStatus, kRead) \
+  X(Calls, "control.Cluster/Calls", kWrite, control, CallBatch, control, AnswerBatch) \
+  SHOAL_CONTAINERS_RPC(X, CreateContainer, Create, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, StartContainer, Start, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, StopContainer, Stop, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, KillContainer, Kill, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, RemoveContainer, Remove, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, WaitContainer, Wait, kRead) \
+  SHOAL_CONTAINERS_RPC(X, ListContainers, List, kRead) \
+  SHOAL_CONTAINERS_RPC(X, InspectContainer, Inspect, kRead) \
+  SHOAL_CONTAINERS_RPC(X, AttachContainer, Attach, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, Logs, Logs, kRead) \
+  SHOAL_CONTAINERS_RPC(X, Exec, Exec, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, StartExec, StartExec, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, CloseInput, CloseInput, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, Resize, Resize, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, ListImages, ListImages, kRead) \
+  SHOAL_CONTAINERS_RPC(X, LoadImages, LoadImages, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, ImportImage, ImportImage, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, PullImage, PullImage, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, RemoveImage, RemoveImage, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, CreateVolume, CreateVolume, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, ListVolumes, ListVolumes, kRead) \
+  SHOAL_CONTAINERS_RPC(X, RemoveVolume, RemoveVolume, kWrite) \
+  SHOAL_RESOURCES_RPC(X, FindNetworks, kRead, FindNetworksRequest, control, ListNetworksResponse) \
+  SHOAL_RESOURCES_RPC(X, FindServices, kRead, FindServicesRequest, control, ListServicesResponse) \
+  SHOAL_RESOURCES_RPC(X, FindTasks, kRead, FindTasksRequest, control, ListTasksResponse) \
+  SHOAL_RESOURCES_RPC(X, FindFiles, kRead, FindFilesRequest, control, ListFilesResponse) \
+  SHOAL_RESOURCES_RPC(X, FindContainers, kRead, FindContainersRequest, containers, ListResponse) \
+  SHOAL_RESOURCES_RPC(X, FindVolumes, kRead, FindVolumesRequest, containers, ListVolumesResponse) \
+  SHOAL_RESOURCES_RPC(X, PruneNetworks, kWrite, PruneRequest, resources, Pruned) \
+  SHOAL_RESOURCES_RPC(X, PruneVolumes, kWrite, PruneRequest, resources, Pruned) \
+  SHOAL_RESOURCES_RPC(X, CreateScopedNetwork, kWrite, CreateScopedNetworkRequest, \
+                      control, CreateNetworkResponse)
+
+#define SHOAL_LOCAL_RPC(X, name, access) \
+  X(name, "control.Local/" #name, access, control, name##Request, control, name##Response)
+#define SHOAL_CLUSTER_RPC(X, name, access) \
+  X(name, "control.Cluster/" #name, access, control, name##Request, control, name##Response)
+#define SHOAL_CONTAINERS_RPC(X, id, name, access) \
+  X(id, "containers.Containers/" #name, access, containers, name##Request, \
+    containers, name##Response)
+#define SHOAL_RESOURCES_RPC(X, name, access, request, package, response) \
+  X(name, "resources.Resources/" #name, access, resources, request, package, response)
+
+#define SHOAL_RPC_MESSAGES(id, path, access, in, request, out, response) \
+  namespace shoal::in { class request; } \
+  namespace shoal::out { class response; }
+#define SHOAL_RPC_ID(id, ...) k##id,
+#define SHOAL_RPC_INFO(id, path, access, ...) \
+  MethodInfo{MethodId::k##id, "/shoal." path, Access::access},
+#define SHOAL_RPC_CONSTANT(id, path, access, in, request, out, response) \
+  inline constexpr Method<in::request, out::response> k##id{MethodId::k##id, "/shoal." path};
+
+// NOLINTEND(bugprone-macro-parentheses)
+// clang-format on
+
+SHOAL_RPC_TABLE(SHOAL_RPC_MESSAGES)
+
+namespace shoal::rpc {
+
+enum class MethodId : uint8_t { SHOAL_RPC_TABLE(SHOAL_RPC_ID) };
+
+// A kRead method never changes anything, so a manager may answer it without a quorum.
+enum class Access : uint8_t { kRead, kWrite };
+
+struct MethodInfo {
+  MethodId id;
+  const char* name;  // gRPC's path, such as "/shoal.control.Local/Init"
+  Access access;
+};
+
+inline constexpr std::array kMethods{SHOAL_RPC_TABLE(SHOAL_RPC_INFO)};
+
+constexpr const MethodInfo& info(MethodId id) { return kMethods[static_cast<size_t>(id)]; }
+
+// The paths of the methods that managers answer begin with this prefix.
+inline constexpr char kClusterPrefix[] = "/shoal.control.Cluster/";
+
+// A method together with the types of its messages.
+template <typename Request, typename Response>
+struct Method {
+  MethodId id;
+  const char* name;
+};
+
+inline namespace methods {
+SHOAL_RPC_TABLE(SHOAL_RPC_CONSTANT)
+}  // namespace methods
+
+}  // namespace shoal::rpc

@@ -1,0 +1,61 @@
+#include "proto/rpc/table.h"
+
+#include <gtest/gtest.h>
+
+#include <set>
+#include <string>
+
+#include "proto/resources.pb.h"
+#include "proto/rpc/call.h"
+
+namespace shoal::rpc {
+namespace {
+
+template <typename Request, typename Response>
+void expect_declared(const Method<Request, Response>& method) {
+  const auto* const found = descriptor_of(method.id);
+  ASSERT_NE(found, nullptr) << method.name;
+  EXPECT_EQ(found->input_type(), Request::descriptor()) << method.name;
+  EXPECT_EQ(found->output_type(), Response::descriptor()) << method.name;
+}
+
+TEST(RpcTable, EachRowHasTheMessagesOfItsRpc) {
+#define SHOAL_EXPECT_DECLARED(id, ...) expect_declared(k##id);
+  SHOAL_RPC_TABLE(SHOAL_EXPECT_DECLARED)
+#undef SHOAL_EXPECT_DECLARED
+}
+
+TEST(RpcTable, EachRpcHasOneRow) {
+  std::multiset<std::string> declared;
+  for (const auto* file :
+       {control::InitRequest::descriptor()->file(), containers::Container::descriptor()->file(),
+        resources::Filter::descriptor()->file()}) {
+    for (int i = 0; i < file->service_count(); ++i) {
+      const auto& service = *file->service(i);
+      for (int k = 0; k < service.method_count(); ++k) {
+        declared.insert("/" + service.full_name() + "/" + service.method(k)->name());
+      }
+    }
+  }
+  std::multiset<std::string> rows;
+  for (const MethodInfo& method : kMethods) rows.insert(method.name);
+  EXPECT_EQ(rows, declared);
+}
+
+// CallStream finds the method by the request's type and the answer by the request's field number.
+TEST(RpcTable, EachBatchedRequestHasTheAnswerOfItsRpc) {
+  const auto& requests = *control::Call::descriptor()->FindOneofByName("request");
+  const auto& cluster = *descriptor_of(MethodId::kCalls)->service();
+  for (int i = 0; i < requests.field_count(); ++i) {
+    const auto& request = *requests.field(i);
+    const std::string& type = request.message_type()->name();
+    const auto* const method = cluster.FindMethodByName(type.substr(0, type.rfind("Request")));
+    const auto* const answer = control::Answer::descriptor()->FindFieldByNumber(request.number());
+    ASSERT_TRUE(method != nullptr && answer != nullptr) << type;
+    EXPECT_EQ(method->input_type(), request.message_type());
+    EXPECT_EQ(method->output_type(), answer->message_type());
+  }
+}
+
+}  // namespace
+}  // namespace shoal::rpc
