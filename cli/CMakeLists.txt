@@ -10,22 +10,22 @@ shoal_library(cli_commands SHELL
   DEPS cli_flags base_types)
 target_compile_definitions(cli_commands PRIVATE SHOAL_VERSION="${PROJECT_VERSION}")
 shoal_library(cli_client SHELL
-  SOURCES client/client.cc client/call.cc client/endpoint_spec.cc client/network_commands.cc client/network_filter.cc
+  SOURCES client/client.cc client/call.cc client/endpoint_spec.cc client/network_commands.cc client/filters.cc
           client/network_spec.cc client/raft_view.cc
           client/backup_file.cc client/execute.cc client/exit_code.cc
   ALONE client/container_spec.cc client/container_commands.cc client/session.cc
         client/service_spec.cc client/service_ports.cc client/service_progress.cc
         client/service_commands.cc client/service_log.cc client/volume_commands.cc client/file_commands.cc
-        client/file_uses.cc client/filters.cc
-  DEPS model_port model_spec base_types base_codec base_prompt api_view cli_commands cli_render proto_control_messages proto_containers_messages)
+        client/file_uses.cc
+  DEPS model_port model_spec base_types base_codec base_prompt api_view cli_commands cli_render proto_resources)
 shoal_executable(shoal SOURCES main.cc DEPS cli_client)
 # Half of what is left of its start would be the dynamic linker's.
 if(NOT SHOAL_SANITIZE)
   target_link_options(shoal PRIVATE -static)
 endif()
 shoal_test(cli_test
-  SOURCES render/render_test.cc commands/parse_test.cc client/backup_file_test.cc client/methods_test.cc
-  ALONE client/network_filter_test.cc commands/container_parse_test.cc client/container_spec_test.cc
+  SOURCES render/render_test.cc commands/parse_test.cc client/backup_file_test.cc client/filters_test.cc
+  ALONE commands/container_parse_test.cc client/container_spec_test.cc
         commands/service_parse_test.cc client/service_spec_test.cc client/service_view_test.cc
         client/service_log_test.cc client/file_commands_test.cc
   DEPS cli_client)

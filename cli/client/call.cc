@@ -145,6 +145,12 @@ Result<bool> Call::receive(google::protobuf::MessageLite& message) {
   }
   notice_ = std::move(status->notice);
   if (!status->error) return false;
+  // gRPC gives no message when the server lacks the method.
+  if (status->error->code == ErrorClass::kUnimplemented && status->error->message.empty()) {
+    return unimplemented("the daemon at " + socket_ +
+                         " is older than this command and does not support the request: finish the "
+                         "upgrade with `systemctl restart shoald`");
+  }
   const bool is_late =
       status->error->code == ErrorClass::kDeadlineExceeded && status->error->message == kLate;
   return is_late ? late() : std::move(*status->error);

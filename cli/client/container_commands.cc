@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <chrono>
 #include <cstdio>
 #include <cstring>
@@ -12,8 +11,8 @@
 
 #include "api/view/container_view.h"
 #include "base/runtime/until.h"
-#include "cli/client/container_methods.h"
 #include "cli/client/container_spec.h"
+#include "cli/client/filters.h"
 #include "cli/client/session.h"
 #include "cli/render/render.h"
 
@@ -54,23 +53,6 @@ int code_of(const Error& error) {
 // The daemon opens what this process has open, wherever it lies and whatever it is.
 std::string path_of(int file) {
   return "/proc/" + std::to_string(getpid()) + "/fd/" + std::to_string(file);
-}
-
-bool matches(const containers::Container& container, const std::string& key,
-             const std::string& value) {
-  const containers::ContainerSpec& spec = container.spec();
-  if (key == "name") return spec.name().find(value) != std::string::npos;
-  if (key == "id") return container.id().starts_with(value);
-  if (key == "status") return state_text(container) == value;
-  if (key == "health") return container.status().health() == value;
-  if (key == "network") {
-    return std::any_of(spec.networks().begin(), spec.networks().end(),
-                       [&](const auto& each) { return each.network() == value; });
-  }
-  const size_t equals = value.find('=');
-  const auto label = spec.labels().find(value.substr(0, equals));
-  return label != spec.labels().end() &&
-         (equals == value.npos || label->second == value.substr(equals + 1));
 }
 
 class Executor {
@@ -147,29 +129,13 @@ class Executor {
   }
 
   Status operator()(const ListCommand& command) {
-    std::vector<std::pair<std::string, std::string>> filters;
     containers::ListRequest request;
     request.set_all(command.all);
-    for (const std::string& filter : command.filters) {
-      const size_t equals = filter.find('=');
-      filters.emplace_back(filter.substr(0, equals),
-                           equals == filter.npos ? "" : filter.substr(equals + 1));
-      const std::string& key = filters.back().first;
-      constexpr std::array kKeys = {"health", "id", "label", "name", "network", "status"};
-      if (equals == filter.npos || std::find(kKeys.begin(), kKeys.end(), key) == kKeys.end()) {
-        return invalid_argument("invalid filter '" + filter +
-                                "': health, id, label, name, network and status are known, as "
-                                "status=exited");
-      }
-      if (key == "status") request.set_all(true);
-    }
-    const auto response = SHOAL_TRY(client_.call(kListContainers, request));
+    const auto response = SHOAL_TRY(
+        list_filtered(client_, kListContainers, kFindContainers, request, command.filters));
     Value::Array rows;
     for (const containers::Container& container : response.containers()) {
-      const bool wanted = std::all_of(filters.begin(), filters.end(), [&](const auto& filter) {
-        return matches(container, filter.first, filter.second);
-      });
-      if (wanted) rows.push_back(container_row(container, now(), output_.no_trunc));
+      rows.push_back(container_row(container, now(), output_.no_trunc));
     }
     return print_list(kContainerColumns, rows);
   }

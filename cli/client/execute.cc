@@ -11,7 +11,6 @@
 #include "cli/client/endpoint_spec.h"
 #include "cli/client/file_commands.h"
 #include "cli/client/network_commands.h"
-#include "cli/client/network_spec.h"
 #include "cli/client/raft_view.h"
 #include "cli/client/service_commands.h"
 #include "cli/client/volume_commands.h"
@@ -302,17 +301,16 @@ class Executor {
   }
 
   Status operator()(const NetworkCreateCommand& command) {
-    control::CreateNetworkRequest request;
-    *request.mutable_spec() = SHOAL_TRY(network_spec(command));
-    const auto response = SHOAL_TRY(client_.call(kCreateNetwork, request));
+    const auto response = SHOAL_TRY(create_network(client_, command));
     for (const auto& warning : response.warnings()) std::cerr << "WARNING: " << warning << "\n";
     if (!output_.quiet) out_ += response.network().id() + "\n";
     return ok_status();
   }
 
   Status operator()(const NetworkListCommand& command) {
+    const auto response = SHOAL_TRY(list_networks(client_, command.filters));
     Value::Array rows;
-    for (const auto& network : SHOAL_TRY(filtered_networks(client_, command.filters)))
+    for (const auto& network : response.networks())
       rows.push_back(network_row(network, full_ids()));
     return print_list(kNetworkColumns, rows);
   }

@@ -59,12 +59,6 @@ Value row_of(const services::File& file, WallTime now) {
                         {"Labels", labels}});
 }
 
-bool matches(const services::File& file, const std::string& key, const std::string& value) {
-  if (key == "id") return file.id().starts_with(value);
-  if (key == "name") return file.name().starts_with(value);
-  return has_label(file.labels(), value);
-}
-
 class Executor {
  public:
   Executor(Client& client, const Output& output, std::string& out)
@@ -82,19 +76,14 @@ class Executor {
   }
 
   Status operator()(const FileListCommand& command) {
-    const Filters filters = SHOAL_TRY(parse_filters(command.filters, {"id", "label", "name"}));
     control::ListFilesRequest request;
     request.set_kind(kind_of(command.config));
-    const auto response = SHOAL_TRY(client_.call(kListFiles, request));
+    const auto response =
+        SHOAL_TRY(list_filtered(client_, kListFiles, kFindFiles, request, command.filters));
     const auto since = std::chrono::system_clock::now().time_since_epoch();
     const WallTime now{std::chrono::duration_cast<Duration>(since).count()};
     Value::Array rows;
-    for (const services::File& file : response.files()) {
-      const bool wanted = fits(filters, [&](const std::string& key, const std::string& value) {
-        return matches(file, key, value);
-      });
-      if (wanted) rows.push_back(row_of(file, now));
-    }
+    for (const services::File& file : response.files()) rows.push_back(row_of(file, now));
     if (output_.json) {
       out_ += Value(rows).json(4) + "\n";
     } else {

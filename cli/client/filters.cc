@@ -1,32 +1,54 @@
 #include "cli/client/filters.h"
 
-#include <algorithm>
+#include <chrono>
+#include <iostream>
+
+#include "base/runtime/until.h"
 
 namespace shoal::cli {
+namespace {
 
-Result<Filters> parse_filters(const std::vector<std::string>& texts,
-                              const std::vector<std::string>& keys) {
+// One call removes any number of objects, so the timeout of a single call is too short.
+constexpr uint32_t kPruneSeconds = 3600;
+
+}  // namespace
+
+Result<Filters> parse_filters(const std::vector<std::string>& texts) {
   Filters out;
   for (const std::string& text : texts) {
     const size_t equals = text.find('=');
-    const std::string key = text.substr(0, equals);
-    if (equals == text.npos || std::find(keys.begin(), keys.end(), key) == keys.end()) {
-      std::string known;
-      for (const std::string& each : keys) known += (known.empty() ? "" : ", ") + each;
-      return invalid_argument("invalid filter '" + text + "': KEY=VALUE with one of " + known);
+    if (equals == std::string::npos) {
+      return invalid_argument("invalid filter \"" + text + "\": expected KEY=VALUE");
     }
-    out.emplace_back(key, text.substr(equals + 1));
+    resources::Filter& filter = *out.Add();
+    filter.set_key(text.substr(0, equals));
+    filter.set_value(text.substr(equals + 1));
+    if (filter.key() != "until") continue;
+    // A date without a zone is in the user's time zone, which the daemon does not know.
+    const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
+    const WallTime now{std::chrono::duration_cast<Duration>(since_1970).count()};
+    filter.set_value(to_rfc3339(SHOAL_TRY(parse_until(filter.value(), now))));
   }
   return out;
 }
 
-bool fits(const Filters& filters,
-          const std::function<bool(const std::string&, const std::string&)>& matches) {
-  return std::all_of(filters.begin(), filters.end(), [&](const auto& filter) {
-    return std::any_of(filters.begin(), filters.end(), [&](const auto& other) {
-      return other.first == filter.first && matches(other.first, other.second);
-    });
-  });
+bool confirmed(const char* warning) {
+  std::cerr << "WARNING! " << warning << "\nAre you sure you want to continue? [y/N] "
+            << std::flush;
+  std::string answer;
+  std::getline(std::cin, answer);
+  return answer == "y" || answer == "Y" || answer == "yes";
+}
+
+Status prune(Client& client, const Method<resources::PruneRequest, resources::Pruned>& method,
+             const std::vector<std::string>& filters, const char* heading, std::string& out) {
+  resources::PruneRequest request;
+  *request.mutable_filters() = SHOAL_TRY(parse_filters(filters));
+  std::string names;
+  Status status = client.each(method, request, kPruneSeconds,
+                              [&](const resources::Pruned& each) { names += each.name() + "\n"; });
+  if (!names.empty()) out += heading + names;
+  return status;
 }
 
 }  // namespace shoal::cli

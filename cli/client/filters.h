@@ -1,32 +1,38 @@
-// `--filter KEY=VALUE` of services, tasks, secrets and configs.
+// `--filter KEY=VALUE` and prune. The daemon evaluates the filters; this file only sends them.
 #pragma once
 
-#include <functional>
 #include <string>
-#include <utility>
 #include <vector>
 
-#include "base/types/result.h"
+#include "cli/client/client.h"
+#include "proto/resources.pb.h"
 
 namespace shoal::cli {
 
-using Filters = std::vector<std::pair<std::string, std::string>>;
+using Filters = google::protobuf::RepeatedPtrField<resources::Filter>;
 
-// kInvalidArgument for what is none, or has another key than `keys`.
-Result<Filters> parse_filters(const std::vector<std::string>& texts,
-                              const std::vector<std::string>& keys);
+// Splits each text at its first "=". Returns kInvalidArgument for a text without one.
+Result<Filters> parse_filters(const std::vector<std::string>& texts);
 
-// Several of one key: any of them; of different keys: all of them.
-bool fits(const Filters& filters,
-          const std::function<bool(const std::string&, const std::string&)>& matches);
-
-// KEY, or KEY=VALUE.
-template <typename Labels>
-bool has_label(const Labels& labels, const std::string& wanted) {
-  const size_t equals = wanted.find('=');
-  const auto label = labels.find(wanted.substr(0, equals));
-  return label != labels.end() &&
-         (equals == wanted.npos || label->second == wanted.substr(equals + 1));
+// Lists the objects that match `filters`. Without filters it calls `list`, which daemons of every
+// version serve. With filters it calls `find`, which an older daemon refuses.
+template <typename Request, typename FindRequest, typename Response>
+Result<Response> list_filtered(Client& client, const Method<Request, Response>& list,
+                               const Method<FindRequest, Response>& find,
+                               const std::type_identity_t<Request>& request,
+                               const std::vector<std::string>& filters) {
+  if (filters.empty()) return client.call(list, request);
+  FindRequest filtered;
+  *filtered.mutable_list() = request;
+  *filtered.mutable_filters() = SHOAL_TRY(parse_filters(filters));
+  return client.call(find, filtered);
 }
+
+// Prints `warning` and asks on standard input whether to continue.
+bool confirmed(const char* warning);
+
+// Appends `heading` and the names of the removed objects to `out`, even if the prune then fails.
+Status prune(Client& client, const Method<resources::PruneRequest, resources::Pruned>& method,
+             const std::vector<std::string>& filters, const char* heading, std::string& out);
 
 }  // namespace shoal::cli

@@ -14,32 +14,12 @@ Result<common::Subnet*> subnet_of(common::NetworkSpec& spec, const Ip& ip,
                           ": give one that does, for example --subnet 10.20.0.0/24");
 }
 
-// A scope is no choice of its own: it says which drivers are meant.
-Result<std::string> driver_of(const NetworkCreateCommand& command) {
-  const bool swarm = command.scope == "swarm";
-  if (command.scope.empty()) return command.driver;
-  if (command.config_only) {
-    return invalid_argument(
-        "a template is of this host and has no scope: give --scope to the networks that are made "
-        "--config-from it");
-  }
-  if (command.driver.empty()) return std::string(swarm ? "overlay" : "bridge");
-  if (swarm == (command.driver == "overlay")) return command.driver;
-  if (!swarm) {
-    return invalid_argument(
-        "networks of driver overlay are the cluster's: leave out --scope, or take --driver bridge");
-  }
-  return unimplemented("networks of driver " + command.driver +
-                       " are of one host, and only overlays have --scope swarm: leave it out and "
-                       "create the network on each host");
-}
-
 }  // namespace
 
 Result<common::NetworkSpec> network_spec(const NetworkCreateCommand& command) {
   common::NetworkSpec spec;
   spec.set_name(command.name);
-  spec.set_driver(SHOAL_TRY(driver_of(command)));
+  spec.set_driver(command.driver);
   spec.set_attachable(command.attachable);
   spec.set_internal(command.internal);
   spec.set_no_ipv4(!command.ipv4);

@@ -86,23 +86,6 @@ class Painter {
   std::vector<std::string> shown_;
 };
 
-bool matches(const services::Service& service, const std::string& key, const std::string& value) {
-  if (key == "id") return service.id().starts_with(value);
-  if (key == "name") return service.spec().name().starts_with(value);
-  if (key == "mode") {
-    constexpr const char* kModes[] = {"replicated", "global", "replicated-job", "global-job"};
-    return service.spec().mode() < 4 && value == kModes[service.spec().mode()];
-  }
-  return has_label(service.spec().labels(), value);
-}
-
-bool matches(const control::ListedTask& task, const std::string& key, const std::string& value) {
-  if (key == "id") return task.task().id().starts_with(value);
-  if (key == "name") return task_name(task).starts_with(value);
-  if (key == "node") return task.node() == value || task.task().node_id() == value;
-  return desired_name(task.task()) == value;
-}
-
 class Executor {
  public:
   Executor(Client& client, const Output& output, std::string& out)
@@ -174,15 +157,11 @@ class Executor {
   }
 
   Status operator()(const ServiceListCommand& command) {
-    const Filters filters =
-        SHOAL_TRY(parse_filters(command.filters, {"id", "label", "mode", "name"}));
-    const auto response = SHOAL_TRY(client_.call(kListServices, control::ListServicesRequest()));
+    const auto response =
+        SHOAL_TRY(list_filtered(client_, kListServices, kFindServices, {}, command.filters));
     Value::Array rows;
     for (const control::ServiceState& state : response.services()) {
-      const bool wanted = fits(filters, [&](const std::string& key, const std::string& value) {
-        return matches(state.service(), key, value);
-      });
-      if (wanted) rows.push_back(service_row(state, full_ids()));
+      rows.push_back(service_row(state, full_ids()));
     }
     return print_list(kServiceColumns, rows);
   }
@@ -202,20 +181,14 @@ class Executor {
   }
 
   Status operator()(const TaskListCommand& command) {
-    const Filters filters =
-        SHOAL_TRY(parse_filters(command.filters, {"desired-state", "id", "name", "node"}));
     std::vector<control::ListedTask> tasks;
     const auto add = [&](const std::string& service, const std::string& node) -> Status {
       control::ListTasksRequest request;
       request.set_service(service);
       request.set_node(node);
-      const auto response = SHOAL_TRY(client_.call(kListTasks, request));
-      for (const control::ListedTask& task : response.tasks()) {
-        const bool wanted = fits(filters, [&](const std::string& key, const std::string& value) {
-          return matches(task, key, value);
-        });
-        if (wanted) tasks.push_back(task);
-      }
+      const auto response =
+          SHOAL_TRY(list_filtered(client_, kListTasks, kFindTasks, request, command.filters));
+      tasks.insert(tasks.end(), response.tasks().begin(), response.tasks().end());
       return ok_status();
     };
     for (const std::string& service : command.services) SHOAL_TRY(add(service, ""));

@@ -1,12 +1,10 @@
 #include "cli/client/volume_commands.h"
 
-#include <algorithm>
-#include <iostream>
 #include <map>
 #include <vector>
 
 #include "base/types/time.h"
-#include "cli/client/container_methods.h"
+#include "cli/client/filters.h"
 #include "cli/render/render.h"
 
 namespace shoal::cli {
@@ -14,26 +12,6 @@ namespace {
 
 const std::vector<Column> kVolumeColumns = {{"DRIVER", "{{.Driver}}"},
                                             {"VOLUME NAME", "{{.Name}}"}};
-
-bool confirmed() {
-  std::cerr << "WARNING! This will remove all volumes that no container has.\n"
-               "Are you sure you want to continue? [y/N] "
-            << std::flush;
-  std::string answer;
-  std::getline(std::cin, answer);
-  return answer == "y" || answer == "Y" || answer == "yes";
-}
-
-bool matches(const containers::Volume& volume, const std::string& key, const std::string& value) {
-  if (key == "name") return volume.name().find(value) != std::string::npos;
-  if (key == "dangling") {
-    return volume.containers().empty() == (value == "true" || value == "1");
-  }
-  const size_t equals = value.find('=');
-  const auto label = volume.labels().find(value.substr(0, equals));
-  return label != volume.labels().end() &&
-         (equals == value.npos || label->second == value.substr(equals + 1));
-}
 
 Value volume_value(const containers::Volume& volume) {
   const std::map<std::string, std::string> sorted(volume.labels().begin(), volume.labels().end());
@@ -61,8 +39,9 @@ class Executor {
   }
 
   Status operator()(const VolumeListCommand& command) {
+    const auto response = SHOAL_TRY(filtered(command.filters));
     Value::Array rows;
-    for (const containers::Volume& volume : SHOAL_TRY(filtered(command.filters))) {
+    for (const containers::Volume& volume : response.volumes()) {
       rows.push_back(volume_value(volume));
     }
     const std::string format = output_.quiet ? "{{.Name}}" : output_.format;
@@ -97,17 +76,11 @@ class Executor {
   }
 
   Status operator()(const VolumePruneCommand& command) {
-    std::vector<std::string> filters = command.filters;
-    filters.emplace_back("dangling=true");
-    const auto volumes = SHOAL_TRY(filtered(filters));
-    if (!command.force && !confirmed()) return ok_status();
-    std::string names;
-    for (const containers::Volume& volume : volumes) {
-      // In use by now, or removed by somebody who was quicker.
-      if (remove(volume.name())) names += volume.name() + "\n";
+    if (!command.force) {
+      SHOAL_TRY(filtered(command.filters));  // reports a bad filter before the question
+      if (!confirmed("This will remove all volumes that no container has.")) return ok_status();
     }
-    if (!names.empty()) out_ += "Deleted Volumes:\n" + names;
-    return ok_status();
+    return prune(client_, kPruneVolumes, command.filters, "Deleted Volumes:\n", out_);
   }
 
  private:
@@ -118,21 +91,8 @@ class Executor {
     return ok_status();
   }
 
-  Result<std::vector<containers::Volume>> filtered(const std::vector<std::string>& filters) {
-    const auto response = SHOAL_TRY(client_.call(kListVolumes, containers::ListVolumesRequest()));
-    std::vector<containers::Volume> out(response.volumes().begin(), response.volumes().end());
-    for (const std::string& filter : filters) {
-      const size_t equals = filter.find('=');
-      const std::string key = filter.substr(0, equals);
-      if (equals == filter.npos || (key != "dangling" && key != "label" && key != "name")) {
-        return invalid_argument("invalid filter '" + filter +
-                                "': dangling, label and name are known, as dangling=true");
-      }
-      std::erase_if(out, [&](const containers::Volume& volume) {
-        return !matches(volume, key, filter.substr(equals + 1));
-      });
-    }
-    return out;
+  Result<containers::ListVolumesResponse> filtered(const std::vector<std::string>& filters) {
+    return list_filtered(client_, kListVolumes, kFindVolumes, {}, filters);
   }
 
   Client& client_;

@@ -160,23 +160,6 @@ TEST(Parse, Templates) {
   EXPECT_TRUE(create({"--config-only"})->config_only());
   EXPECT_EQ(create({"--config-from", "lan"})->config_from(), "lan");
   EXPECT_FALSE(create({})->config_only());
-  EXPECT_EQ(create({"--config-only", "--scope", "local"}).error().message,
-            "a template is of this host and has no scope: give --scope to the networks that are "
-            "made --config-from it");
-}
-
-TEST(Parse, AScopeSaysWhichDriversAreMeant) {
-  const auto driver = [](std::vector<std::string> flags) {
-    flags.insert(flags.begin(), {"network", "create", "shop"});
-    const auto spec = network_spec(command<NetworkCreateCommand>(flags));
-    return spec.ok() ? spec->driver() : "refused: " + spec.error().message;
-  };
-  EXPECT_EQ(driver({"--scope", "local"}), "bridge");
-  EXPECT_EQ(driver({"--scope", "swarm"}), "overlay");
-  EXPECT_EQ(driver({"--scope", "local", "-d", "macvlan"}), "macvlan");
-  EXPECT_EQ(driver({"--scope", "swarm", "-d", "overlay"}), "overlay");
-  EXPECT_EQ(driver({"--scope", "local", "-d", "overlay"}).find("refused: "), 0U);
-  EXPECT_EQ(driver({"--scope", "swarm", "-d", "macvlan"}).find("refused: "), 0U);
 }
 
 TEST(Parse, EndpointCommands) {
