@@ -1,6 +1,7 @@
 #include "cli/client/client.h"
 
 #include <algorithm>
+#include <chrono>
 
 namespace shoal::cli {
 namespace {
@@ -8,6 +9,11 @@ namespace {
 constexpr size_t kChunkBytes = 1U << 20;  // below the message bound of the local socket
 
 }  // namespace
+
+WallTime wall_now() {
+  const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
+  return {std::chrono::duration_cast<Duration>(since_1970).count()};
+}
 
 Status Client::finish(Call& call, google::protobuf::MessageLite& response) {
   Result<bool> more = true;

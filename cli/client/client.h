@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/types/result.h"
+#include "base/types/time.h"
 #include "cli/client/call.h"
 #include "cli/client/methods.h"
 
@@ -12,6 +13,8 @@ namespace shoal::cli {
 
 // Seconds, as least_seconds: what a call frame can say, 46 days.
 inline constexpr uint32_t kForEver = 4'000'000;
+
+WallTime wall_now();
 
 class Client {
  public:

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
 #include <cstring>
 #include <iostream>
@@ -34,11 +33,6 @@ const std::vector<Column> kImageColumns = {{"REPOSITORY", "{{.Repository}}"},
                                            {"IMAGE ID", "{{.ID}}"},
                                            {"CREATED", "{{.CreatedSince}}"},
                                            {"SIZE", "{{.Size}}"}};
-
-WallTime now() {
-  return {std::chrono::duration_cast<Duration>(std::chrono::system_clock::now().time_since_epoch())
-              .count()};
-}
 
 // As Docker's command line: by what is said.
 int code_of(const Error& error) {
@@ -135,7 +129,7 @@ class Executor {
         list_filtered(client_, kListContainers, kFindContainers, request, command.filters));
     Value::Array rows;
     for (const containers::Container& container : response.containers()) {
-      rows.push_back(container_row(container, now(), output_.no_trunc));
+      rows.push_back(container_row(container, wall_now(), output_.no_trunc));
     }
     return print_list(kContainerColumns, rows);
   }
@@ -166,10 +160,10 @@ class Executor {
     request.set_follow(command.follow);
     if (const auto tail = SHOAL_TRY(parse_tail(command.tail))) request.set_tail(*tail);
     if (!command.since.empty()) {
-      request.set_since(SHOAL_TRY(parse_until(command.since, now())).nanoseconds);
+      request.set_since(SHOAL_TRY(parse_until(command.since, wall_now())).nanoseconds);
     }
     if (!command.until.empty()) {
-      request.set_until(SHOAL_TRY(parse_until(command.until, now())).nanoseconds);
+      request.set_until(SHOAL_TRY(parse_until(command.until, wall_now())).nanoseconds);
     }
     return logs(request, command.timestamps);
   }
@@ -190,7 +184,7 @@ class Executor {
     const auto response = SHOAL_TRY(client_.call(kListImages, containers::ListImagesRequest()));
     Value::Array rows;
     for (const containers::Image& image : response.images()) {
-      rows.push_back(image_row(image, now(), output_.no_trunc));
+      rows.push_back(image_row(image, wall_now(), output_.no_trunc));
     }
     return print_list(kImageColumns, rows);
   }

@@ -1,6 +1,5 @@
 #include "cli/client/file_commands.h"
 
-#include <chrono>
 #include <cstring>
 #include <fstream>
 #include <iostream>
@@ -80,8 +79,7 @@ class Executor {
     request.set_kind(kind_of(command.config));
     const auto response =
         SHOAL_TRY(list_filtered(client_, kListFiles, kFindFiles, request, command.filters));
-    const auto since = std::chrono::system_clock::now().time_since_epoch();
-    const WallTime now{std::chrono::duration_cast<Duration>(since).count()};
+    const WallTime now = wall_now();
     Value::Array rows;
     for (const services::File& file : response.files()) rows.push_back(row_of(file, now));
     if (output_.json) {

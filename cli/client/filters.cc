@@ -1,6 +1,5 @@
 #include "cli/client/filters.h"
 
-#include <chrono>
 #include <iostream>
 
 #include "base/runtime/until.h"
@@ -25,9 +24,7 @@ Result<Filters> parse_filters(const std::vector<std::string>& texts) {
     filter.set_value(text.substr(equals + 1));
     if (filter.key() != "until") continue;
     // A date without a zone is in the user's time zone, which the daemon does not know.
-    const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
-    const WallTime now{std::chrono::duration_cast<Duration>(since_1970).count()};
-    filter.set_value(to_rfc3339(SHOAL_TRY(parse_until(filter.value(), now))));
+    filter.set_value(to_rfc3339(SHOAL_TRY(parse_until(filter.value(), wall_now()))));
   }
   return out;
 }

@@ -37,10 +37,6 @@ const std::vector<Column> kTaskColumns = {{"ID", "{{.ID}}"},
                                           {"ERROR", "{{.Error}}"},
                                           {"PORTS", "{{.Ports}}"}};
 
-WallTime now() {
-  return {std::chrono::duration_cast<Duration>(std::chrono::system_clock::now().time_since_epoch())
-              .count()};
-}
 Instant steady_now() {
   return Instant{std::chrono::steady_clock::now().time_since_epoch().count()};
 }
@@ -193,7 +189,7 @@ class Executor {
     };
     for (const std::string& service : command.services) SHOAL_TRY(add(service, ""));
     for (const std::string& node : command.nodes) SHOAL_TRY(add("", node));
-    return print_list(kTaskColumns, task_rows(std::move(tasks), now(), full_ids()));
+    return print_list(kTaskColumns, task_rows(std::move(tasks), wall_now(), full_ids()));
   }
 
   // Printed as it comes.
@@ -203,7 +199,7 @@ class Executor {
     request.set_follow(command.follow);
     if (const auto tail = SHOAL_TRY(parse_tail(command.tail))) request.set_tail(*tail);
     if (!command.since.empty()) {
-      request.set_since(SHOAL_TRY(parse_until(command.since, now())).nanoseconds);
+      request.set_since(SHOAL_TRY(parse_until(command.since, wall_now())).nanoseconds);
     }
     ServiceLog log({command.timestamps, command.raw, command.no_resolve, command.no_task_ids,
                     output_.no_trunc});
