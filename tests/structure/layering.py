@@ -26,6 +26,8 @@ FORBIDDEN = [
      "managers allocate overlay addresses; only worker/host allocates local ones"),
     (r"worker/kernel/", r"worker/(host|service|session|runtime|tasks|overlay/(?!reconcile/))",
      "the drivers share worker/kernel, so it may not depend on one of them"),
+    (r"worker/sandbox/(?!.*_test\.cc$)", r"worker/(host|service|session|overlay/(?!reconcile/))",
+     "one attach state machine serves all drivers, so it knows them only as NetworkDriver"),
     (r"api/", r"(node|cli)/", "a request moves downwards and never climbs back through node/"),
     (r"api/view/", r"(?!(base|proto|model|api/view)/)",
      "the command line links the views, so they may not depend on the daemon"),
