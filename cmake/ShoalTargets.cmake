@@ -16,6 +16,7 @@
 # All presets but dev use unity builds, which compile several sources of a target as one. When two
 # sources define the same file-local name, list that name after LOCAL_NAMES: a macro then makes it
 # unique in each source. If a header uses the name too, list one of the sources after ALONE instead.
+# ALONE also keeps a source in its own object file, so that a test can link a replacement for it.
 
 include(${CMAKE_CURRENT_LIST_DIR}/ShoalPrecompiledHeaders.cmake)
 
