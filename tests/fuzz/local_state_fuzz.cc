@@ -43,7 +43,7 @@ void as_networks(ByteView bytes) {
 
 void as_endpoint(ByteView bytes) {
   (void)decode_attachment(bytes, "file");
-  const auto attachment = decode_attachment(encode_frame(kLocalEndpointKind, bytes), "file");
+  const auto attachment = decode_attachment(encode_frame(kEndpointKind, bytes), "file");
   if (!attachment) return;
   const auto again = decode_attachment(encode_attachment(*attachment), "file");
   SHOAL_CHECK(again && *again == *attachment, "read as it was written");

@@ -28,6 +28,10 @@ void as_files(ByteView bytes) {
     const auto again = decode_state(encode_state(*state), "file");
     SHOAL_CHECK(again && *again == *state, "read as it was written");
   }
+  if (const auto epoch = decode_epoch(encode_frame(kEpochKind, bytes), "file")) {
+    const auto again = decode_epoch(encode_epoch(*epoch), "file");
+    SHOAL_CHECK(again && *again == *epoch, "an epoch is read as it was written");
+  }
   if (const auto cache = decode_cache(encode_frame(kCacheKind, bytes), "file")) {
     Catalogue catalogue;
     catalogue.apply(cache->assignments);
