@@ -73,6 +73,11 @@ Call::Call(UniqueFd connection, std::string socket, uint32_t timeout_seconds)
       timeout_seconds_(timeout_seconds),
       until_(now() + std::chrono::seconds(timeout_seconds) + kGrace) {}
 
+void Call::restart_timeout(uint32_t seconds) {
+  timeout_seconds_ = seconds;
+  until_ = now() + std::chrono::seconds(seconds) + kGrace;
+}
+
 void Call::append(CallFrameKind kind, ByteView payload) {
   const auto header = encode_call_frame_header({kind, static_cast<uint32_t>(payload.size())});
   unsent_.insert(unsent_.end(), header.begin(), header.end());

@@ -27,6 +27,8 @@ class Call {
   // The next message; false when there is none any more, as all went well. Else why it did not:
   // kDeadlineExceeded when the answer did not come, and it may or may not have happened.
   Result<bool> receive(google::protobuf::MessageLite& message);
+  // From now on, receive() waits at most this long. The daemon's deadline for the call stays.
+  void restart_timeout(uint32_t seconds);
   // A sentence of the daemon beside its answer, when all is received.
   const std::string& notice() const { return notice_; }
 

@@ -47,6 +47,21 @@ class Client {
     return ok_status();
   }
 
+  // Like each(), for a call that reports any number of steps. The user's timeout applies to each.
+  template <typename Request, typename Response, typename Take>
+  Status each_step(const Method<Request, Response>& method, const Request& request, Take take) {
+    Call call = SHOAL_TRY(Call::open(socket_, method.name, kForEver));
+    call.restart_timeout(timeout_seconds_);
+    call.send(request);
+    call.end();
+    Response response;
+    while (SHOAL_TRY(call.receive(response))) {
+      take(response);
+      call.restart_timeout(timeout_seconds_);
+    }
+    return ok_status();
+  }
+
   struct Backup {
     std::string file;
     bool locked = false;  // it opens with the cluster's unlock key only

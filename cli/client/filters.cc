@@ -5,12 +5,6 @@
 #include "base/runtime/until.h"
 
 namespace shoal::cli {
-namespace {
-
-// One call removes any number of objects, so the timeout of a single call is too short.
-constexpr uint32_t kPruneSeconds = 3600;
-
-}  // namespace
 
 Result<Filters> parse_filters(const std::vector<std::string>& texts) {
   Filters out;
@@ -42,8 +36,8 @@ Status prune(Client& client, const Method<resources::PruneRequest, resources::Pr
   resources::PruneRequest request;
   *request.mutable_filters() = SHOAL_TRY(parse_filters(filters));
   std::string names;
-  Status status = client.each(method, request, kPruneSeconds,
-                              [&](const resources::Pruned& each) { names += each.name() + "\n"; });
+  Status status = client.each_step(
+      method, request, [&](const resources::Pruned& each) { names += each.name() + "\n"; });
   if (!names.empty()) out += heading + names;
   return status;
 }

@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """A second client gets the same filters, prune and defaults from the daemon as `shoal` does."""
 import json
+import os
 import re
+import signal
 import sys
 
 from containers import ContainerdTest, missing, root_file_system
@@ -11,7 +13,7 @@ CLIENT = SOURCE / "tests/cluster/grpc_client.py"
 PYTHON = "/usr/bin/python3"  # the interpreter that python3-grpcio is installed for
 PROTOS = ("proto/control.proto", "proto/containers.proto", "proto/resources.proto")
 RESOURCES = "shoal.resources.Resources."
-INVALID_ARGUMENT = 2  # the exit code of `shoal`
+INVALID_ARGUMENT, DEADLINE_EXCEEDED = 2, 10  # exit codes of `shoal`
 
 # For each kind: the command, its template for names, the RPC, and the names in its reply.
 KINDS = {
@@ -159,6 +161,16 @@ class Backend(ContainerdTest):
         self.assertEqual(self.pruned("PruneVolumes", "label=team=a"), ["cache"])
         self.assertEqual(self.shoal("volume", "prune", "-f").stdout, "Deleted Volumes:\nlogs\n")
         self.assertEqual(self.shoal("volume", "ls", "-q").stdout, "data\n")
+
+    def test_a_prune_gives_up_on_a_daemon_that_does_not_answer(self):
+        daemon = int(self.lab.env("h2")["PID"])
+        os.kill(daemon, signal.SIGSTOP)
+        try:
+            done = self.lab.on("h2", "shoal", "--timeout", "1", "volume", "prune", "-f",
+                               "--filter", "name=absent", check=False, timeout=20)
+        finally:
+            os.kill(daemon, signal.SIGCONT)
+        self.assertEqual(done.returncode, DEADLINE_EXCEEDED, done.stderr)
 
     def test_services_tasks_and_secrets(self):
         for name in ("key", "key2", "token"):
