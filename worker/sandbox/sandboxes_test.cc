@@ -34,6 +34,11 @@ struct MixedHost : Host {
     local->create(spec, [](const Result<manager::Network>& made) { EXPECT_TRUE(made.ok()); });
     loop.run();
   }
+  // A driver that stops answers its pending attaches, so it must stop while `answer` exists.
+  ~MixedHost() {
+    worker.reset();
+    local.reset();
+  }
   void start_local() {
     local = std::make_unique<LocalNetworks>(
         LocalPorts{host_kernel, host_ports, sandboxes, local_disk, loop, rng,
