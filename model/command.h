@@ -80,12 +80,14 @@ struct SetHeartbeat {
 struct CreateService {
   ServiceId id;
   ServiceSpec spec;
+  std::optional<RegistryCredentials> registry_credentials;
 };
 struct UpdateService {
   ServiceId id;
   uint64_t spec_version = 0;  // that the new spec was made from; 0: any
   ServiceSpec spec;
   bool rollback = false;  // to the spec before, whatever `spec` says
+  std::optional<RegistryCredentials> registry_credentials;  // none: the stored ones stay
 };
 // Its tasks are told to go; they are there until their nodes say that they are over.
 struct RemoveService {
@@ -157,6 +159,9 @@ struct Command {
   // Of a request that was tried before: an index that was applied before the first try. 0: the
   // first try.
   uint64_t since = 0;
+  // If true, a subnet without a free address reuses its oldest quarantined one. That changes the
+  // outcome, so such a command has version kAddressReuseVersion (model/ipam/address_space.h).
+  bool reuse_quarantined = false;
 };
 
 using Object = std::variant<Cluster, Network, Endpoint, Node, Quarantined, AddressCursor,

@@ -75,6 +75,7 @@ struct Placement {
   std::vector<std::string> constraints;  // "node.labels.zone==b" (manager/scheduler/constraint.h)
   std::vector<std::string> spread;       // "node.labels.zone", outermost first
   uint32_t most_per_node = 0;            // 0: no bound
+  std::vector<std::string> platforms;    // of the image: "linux/amd64", "linux/arm/v7"; empty: any
 
   friend bool operator==(const Placement&, const Placement&) = default;
 };
@@ -90,6 +91,20 @@ struct Restart {
   friend bool operator==(const Restart&, const Restart&) = default;
 };
 
+// The version of commands that carry registry credentials, an image digest or platforms, and of
+// nodes that use them (version_of()).
+inline constexpr uint32_t kRegistryVersion = 7;
+
+// A login to one registry. It never appears in a response or a log line.
+struct RegistryCredentials {
+  std::string registry;  // "HOST[:PORT]", as in an image name; Docker Hub is "docker.io"
+  std::string username;
+  std::string password;
+  std::string identity_token;
+
+  friend bool operator==(const RegistryCredentials&, const RegistryCredentials&) = default;
+};
+
 // What one task runs. A change of it makes a new revision.
 struct TaskSpec {
   std::string image;
@@ -100,6 +115,7 @@ struct TaskSpec {
   std::vector<NetworkUse> networks;
   uint64_t force = 0;  // another number: another revision, whatever else is the same
   std::vector<FileUse> files;
+  std::string image_digest;  // the manifest list that `image` is pinned to; empty: not pinned
   Unknown unknown;
 
   friend bool operator==(const TaskSpec&, const TaskSpec&) = default;
@@ -168,6 +184,8 @@ struct Service {
   WallTime created_at;
   WallTime updated_at;
   uint64_t version = 0;
+  // At most one for each registry that `spec`, `previous` or `former` pulls from.
+  std::vector<RegistryCredentials> registry_credentials;
   Unknown unknown;
 
   // None: no task runs it any more.

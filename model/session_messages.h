@@ -40,6 +40,8 @@ struct AssignedTask {
   Labels service_labels;
   std::vector<ServicePort> host_ports;  // to publish on this host alone
   bool stop = false;                    // it may get its stop signal
+  // Present only while the task may still have to pull its image.
+  std::optional<RegistryCredentials> registry_credentials;
 
   friend bool operator==(const AssignedTask&, const AssignedTask&) = default;
 };
