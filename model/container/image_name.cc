@@ -92,6 +92,22 @@ Result<std::string> whole_image_name(std::string_view text) {
   return tag.empty() ? out + std::string(kLatest) : out;
 }
 
+Result<ImageReference> parse_image_reference(std::string_view text) {
+  std::string name = SHOAL_TRY(whole_image_name(text));
+  ImageReference out;
+  if (const size_t at = name.find('@'); at != name.npos) {
+    out.digest = name.substr(at + 1);
+    name.resize(at);
+  }
+  if (const size_t colon = name.find(':', name.find('/')); colon != name.npos) {
+    out.tag = name.substr(colon + 1);
+    name.resize(colon);
+  }
+  out.registry = name.substr(0, name.find('/'));
+  out.repository = std::move(name);
+  return out;
+}
+
 std::string short_image_name(std::string_view whole) {
   for (const std::string_view prefix : {kLibrary, kHub}) {
     if (whole.starts_with(prefix)) return std::string(whole.substr(prefix.size()));

@@ -53,7 +53,8 @@ Containers::Containers(Places places, Networks networks)
     : places_(std::move(places)),
       networks_(std::move(networks)),
       containerd_(places_.socket, space_of(places_.directory)),
-      images_(containerd_, places_.directory + "/incoming", stopping_.get_token()),
+      images_(containerd_, places_.directory + "/incoming", stopping_.get_token(),
+              places_.registries),
       volumes_(places_.directory + "/volumes") {}
 
 void Containers::stop() {

@@ -77,6 +77,7 @@ class Containers {
     std::string run_dir;      // where NameFileStore writes
     std::string resolv_conf;  // the host's
     std::string logger;       // the program shoal-log
+    RegistrySettings registries{};
   };
 
   Containers(Places places, Networks networks);

@@ -8,6 +8,7 @@
 #include "base/codec/json.h"
 #include "base/codec/text.h"
 #include "base/crypto/crypto.h"
+#include "worker/runtime/image_platform.h"
 
 namespace shoal::worker {
 namespace {
@@ -15,12 +16,6 @@ namespace {
 namespace json = boost::json;
 
 constexpr size_t kMostLayers = 128;
-
-#if defined(__aarch64__)
-constexpr char kArchitecture[] = "arm64";
-#else
-constexpr char kArchitecture[] = "amd64";
-#endif
 
 std::string text_of(const json::object& object, std::string_view name) {
   const json::value* value = find_json(object, name);
@@ -128,6 +123,14 @@ std::string digest_of(std::string_view text) {
   return "sha256:" + to_hex(crypto::sha256(as_bytes(text)));
 }
 
+std::string platform_word(std::string word) {
+  constexpr size_t kMaxPlatformWord = 32;
+  word.resize(std::min(word.size(), kMaxPlatformWord));
+  std::ranges::replace_if(
+      word, [](char c) { return c <= ' ' || c > '~'; }, '?');
+  return word;
+}
+
 Result<ImageManifest> parse_image_manifest(std::string_view text) {
   const json::object manifest = SHOAL_TRY(document(text, "manifest"));
   ImageManifest out;
@@ -144,6 +147,9 @@ Result<ImageConfig> parse_image_config(std::string_view text) {
   const json::object whole = SHOAL_TRY(document(text, "configuration"));
   ImageConfig out;
   out.created = text_of(whole, "created");
+  out.platform = {platform_word(text_of(whole, "os")),
+                  platform_word(text_of(whole, "architecture")),
+                  platform_word(text_of(whole, "variant"))};
   const json::value* rootfs = find_json(whole, "rootfs");
   if (rootfs == nullptr || !rootfs->is_object()) return not_a("configuration");
   out.diff_ids = texts_of(rootfs->get_object(), "diff_ids");
@@ -230,7 +236,7 @@ std::string render_image_config(const ImageConfig& from) {
   for (const auto& [key, value] : from.labels) labels[key] = value;
   if (!labels.empty()) config["Labels"] = std::move(labels);
   return json::serialize(json::object{
-      {"architecture", kArchitecture},
+      {"architecture", host_platform().architecture},
       {"os", "linux"},
       {"created", from.created},
       {"config", std::move(config)},

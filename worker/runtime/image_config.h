@@ -37,6 +37,13 @@ struct ImageHealth {
   uint32_t retries = 0;
 };
 
+// In Go's words, as images have them. A part that the image does not name is empty.
+struct ImagePlatform {
+  std::string os;
+  std::string architecture;
+  std::string variant;
+};
+
 struct ImageConfig {
   std::vector<std::string> entrypoint;
   std::vector<std::string> command;
@@ -50,11 +57,15 @@ struct ImageConfig {
   ImageHealth health;
   std::vector<std::string> diff_ids;  // digests of the unpacked layers, the lowest first
   std::string created;                // RFC 3339, as written
+  ImagePlatform platform;
 };
 
 // kInvalidArgument for what is no such document, or has more than 128 layers (overlayfs's bound).
 Result<ImageManifest> parse_image_manifest(std::string_view text);
 Result<ImageConfig> parse_image_config(std::string_view text);
+
+// Returns a part of a platform in a form that is safe to print and to store in a label.
+std::string platform_word(std::string word);
 
 // The names under which a layer's snapshot is known: of all layers up to it.
 std::vector<std::string> chain_ids(const std::vector<std::string>& diff_ids);

@@ -19,6 +19,7 @@
 #include "proto/containers.pb.h"
 #include "worker/runtime/containerd.h"
 #include "worker/runtime/image_config.h"
+#include "worker/runtime/registry.h"
 
 namespace shoal::worker {
 
@@ -34,8 +35,16 @@ class Images {
   };
 
   // `work_dir`: for what lies there while an image comes. A program under way ends with `stop`.
-  Images(Containerd& containerd, std::string work_dir, std::stop_token stop)
-      : containerd_(containerd), work_dir_(std::move(work_dir)), stop_(std::move(stop)) {}
+  Images(Containerd& containerd, std::string work_dir, std::stop_token stop,
+         RegistrySettings settings)
+      : containerd_(containerd),
+        work_dir_(std::move(work_dir)),
+        stop_(std::move(stop)),
+        registries_(std::move(settings)) {}
+
+  const Registries& registries() const { return registries_; }
+  // Is triggered when the daemon stops.
+  const std::stop_token& stop_token() const { return stop_; }
 
   // `reference`: a name, or an id or its beginning. kNotFound in Docker's words.
   Result<Found> find(const std::string& reference);
@@ -72,6 +81,7 @@ class Images {
   Containerd& containerd_;
   const std::string work_dir_;
   const std::stop_token stop_;
+  const Registries registries_;
   std::mutex mutex_;  // guards configs_
   // By digest: what it says never changes.
   std::map<std::string, std::shared_ptr<const ImageConfig>> configs_;

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <spawn.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -18,7 +19,8 @@ namespace {
 
 constexpr size_t kMostOutput = 4U << 20;
 constexpr int kLookMs = 200;  // how soon a stop is seen
-constexpr size_t kToldText = 400;
+constexpr size_t kToldText = 1000;
+constexpr int kFirstInput = 3;  // the descriptor after stderr
 
 struct Pipe {
   UniqueFd read;
@@ -54,7 +56,24 @@ std::string last_line(std::string text) {
   return text.size() > kToldText ? "..." + text.substr(text.size() - kToldText) : text;
 }
 
-Result<pid_t> start(const std::vector<std::string>& arguments, int out, int err) {
+// The descriptor is `lowest` or higher, so that placing one input does not overwrite another.
+Result<UniqueFd> memory_file(const std::string& content, int lowest) {
+  const UniqueFd file(memfd_create("input", MFD_CLOEXEC));
+  UniqueFd moved(file.valid() ? fcntl(file.get(), F_DUPFD_CLOEXEC, lowest) : -1);
+  if (moved.valid() &&
+      pwrite(moved.get(), content.data(), content.size(), 0) == std::ssize(content)) {
+    return moved;
+  }
+  return internal_error(std::string("cannot create an in-memory file: ") + std::strerror(errno));
+}
+
+Result<pid_t> start(const std::vector<std::string>& arguments, int out, int err,
+                    const std::vector<std::string>& contents) {
+  std::vector<UniqueFd> inputs;
+  for (const std::string& content : contents) {
+    inputs.push_back(
+        SHOAL_TRY(memory_file(content, kFirstInput + static_cast<int>(contents.size()))));
+  }
   std::vector<char*> argv;
   for (const std::string& each : arguments) argv.push_back(const_cast<char*>(each.c_str()));
   argv.push_back(nullptr);
@@ -63,6 +82,9 @@ Result<pid_t> start(const std::vector<std::string>& arguments, int out, int err)
   posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
   posix_spawn_file_actions_adddup2(&files, out, 1);
   posix_spawn_file_actions_adddup2(&files, err, 2);
+  for (size_t i = 0; i < inputs.size(); ++i) {
+    posix_spawn_file_actions_adddup2(&files, inputs[i].get(), kFirstInput + static_cast<int>(i));
+  }
   // The daemon's threads take no signals; a program should.
   posix_spawnattr_t attributes;
   posix_spawnattr_init(&attributes);
@@ -83,11 +105,16 @@ Result<pid_t> start(const std::vector<std::string>& arguments, int out, int err)
 
 }  // namespace
 
+std::string ProgramOptions::add_input(std::string content) {
+  inputs.push_back(std::move(content));
+  return "/proc/self/fd/" + std::to_string(kFirstInput + inputs.size() - 1);
+}
+
 Result<std::string> run_program(const std::vector<std::string>& arguments, Duration time,
-                                const std::stop_token& stop) {
+                                const std::stop_token& stop, const ProgramOptions& options) {
   Pipe out = SHOAL_TRY(Pipe::make());
   Pipe err = SHOAL_TRY(Pipe::make());
-  const pid_t pid = SHOAL_TRY(start(arguments, out.write.get(), err.write.get()));
+  const pid_t pid = SHOAL_TRY(start(arguments, out.write.get(), err.write.get(), options.inputs));
   out.write = UniqueFd();
   err.write = UniqueFd();
   std::string printed;
@@ -99,7 +126,8 @@ Result<std::string> run_program(const std::vector<std::string>& arguments, Durat
     poll(ends.data(), ends.size(), kLookMs);
     if (ends[0].revents != 0 && !take(ends[0].fd, printed)) ends[0].fd = -1;
     if (ends[1].revents != 0 && !take(ends[1].fd, complaint)) ends[1].fd = -1;
-    late = stop.stop_requested() || std::chrono::steady_clock::now() > end;
+    late = stop.stop_requested() || std::chrono::steady_clock::now() > end ||
+           (options.keep_going && !options.keep_going());
   }
   if (late) kill(pid, SIGKILL);
   int status = 0;

@@ -1,6 +1,7 @@
-// Runs a program of the host that does a job for us: skopeo, tar.
+// Runs a program of the host that does a job for us: skopeo.
 #pragma once
 
+#include <functional>
 #include <stop_token>
 #include <string>
 #include <vector>
@@ -10,10 +11,20 @@
 
 namespace shoal::worker {
 
+struct ProgramOptions {
+  // The contents of in-memory files that only the program inherits.
+  std::vector<std::string> inputs;
+  // Called about five times a second. Returning false has the same effect as running out of time.
+  std::function<bool()> keep_going;
+
+  // Returns the path at which the program can read `content`.
+  std::string add_input(std::string content);
+};
+
 // What it printed, at most 4 MiB. `arguments`: the first is looked for in PATH. It is killed after
 // `time`, or when `stop` is asked for. kNotFound when it is not installed; kInternal, with the last
 // line it complained in, when it failed.
 Result<std::string> run_program(const std::vector<std::string>& arguments, Duration time,
-                                const std::stop_token& stop);
+                                const std::stop_token& stop, const ProgramOptions& options = {});
 
 }  // namespace shoal::worker

@@ -1,0 +1,104 @@
+#include "worker/runtime/image_platform.h"
+
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+
+#include "base/codec/json.h"
+
+namespace shoal::worker {
+namespace {
+
+std::string string_member(const boost::json::value* object, std::string_view name) {
+  if (object == nullptr || !object->is_object()) return "";
+  const boost::json::value* value = find_json(object->get_object(), name);
+  return value != nullptr && value->is_string() ? std::string(value->get_string()) : "";
+}
+
+// Some build tools write the kernel's name of an architecture instead of Go's.
+std::string_view go_architecture(std::string_view name) {
+  if (name == "x86_64" || name == "x86-64") return "amd64";
+  if (name == "aarch64") return "arm64";
+  return name == "i386" ? "386" : name;
+}
+
+// A higher rank is a better match, and 0 is no match.
+int match_rank(const ImagePlatform& image, const ImagePlatform& host) {
+  if (!image.os.empty() && image.os != host.os) return 0;
+  if (image.architecture.empty()) return 1;
+  if (go_architecture(image.architecture) != host.architecture) return 0;
+  // Every CPU of the architecture can run the baseline variant.
+  const bool baseline = image.variant.empty() || image.variant == "v1" || image.variant == "v8";
+  return baseline ? 3 : 2;
+}
+
+}  // namespace
+
+ImagePlatform host_platform() {
+#if defined(__aarch64__)
+  return {"linux", "arm64", ""};
+#else
+  return {"linux", "amd64", ""};
+#endif
+}
+
+std::string platform_text(const ImagePlatform& platform) {
+  if (platform.architecture.empty()) return "";
+  std::string text = (platform.os.empty() ? "linux" : platform.os) + "/";
+  text += go_architecture(platform.architecture);
+  return platform.variant.empty() ? text : text + "/" + platform.variant;
+}
+
+std::string platform_warning(std::string_view platform) {
+  const std::string host = platform_text(host_platform());
+  if (platform.empty() || platform == host || platform.starts_with(host + "/")) return "";
+  return "The requested image's platform (" + std::string(platform) +
+         ") does not match the detected host platform (" + host + ")";
+}
+
+bool is_image_index(std::string_view text) {
+  const auto value = parse_json(text);
+  return value && value->is_object() && find_json(value->get_object(), "manifests") != nullptr;
+}
+
+Result<std::vector<IndexEntry>> parse_image_index(std::string_view text) {
+  const Error invalid = invalid_argument("the image's manifest list is not valid");
+  const auto index = parse_json(text);
+  if (!index || !index->is_object()) return invalid;
+  const boost::json::value* manifests = find_json(index->get_object(), "manifests");
+  if (manifests == nullptr || !manifests->is_array()) return invalid;
+  std::vector<IndexEntry> entries;
+  for (const boost::json::value& each : manifests->get_array()) {
+    IndexEntry entry;
+    entry.manifest = {string_member(&each, "mediaType"), string_member(&each, "digest"), 0};
+    if (!is_sha256(entry.manifest.digest)) return invalid;
+    const boost::json::value* platform = find_json(each.get_object(), "platform");
+    entry.platform = {platform_word(string_member(platform, "os")),
+                      platform_word(string_member(platform, "architecture")),
+                      platform_word(string_member(platform, "variant"))};
+    const boost::json::value* annotations = find_json(each.get_object(), "annotations");
+    if (annotations != nullptr && annotations->is_object()) {
+      for (const auto& item : annotations->get_object()) {
+        entry.annotations[item.key()] = string_member(annotations, item.key());
+      }
+    }
+    const bool attestation = entry.platform.os == "unknown" ||
+                             entry.annotations.contains("io.containerd.manifest.subject");
+    if (!attestation) entries.push_back(std::move(entry));
+  }
+  return entries;
+}
+
+std::optional<IndexEntry> choose_entry(const std::vector<IndexEntry>& entries,
+                                       const ImagePlatform& host) {
+  std::optional<IndexEntry> best;
+  int best_rank = 0;
+  for (const IndexEntry& entry : entries) {
+    const int rank = match_rank(entry.platform, host);
+    if (rank <= best_rank) continue;
+    best = entry;
+    best_rank = rank;
+  }
+  return best;
+}
+
+}  // namespace shoal::worker

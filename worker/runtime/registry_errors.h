@@ -1,0 +1,26 @@
+// Turns skopeo's complaints into errors that a caller can branch on. skopeo has one exit code for
+// all failures, so the text is all there is. Pure.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "base/types/error.h"
+#include "proto/containers.pb.h"
+
+namespace shoal::worker {
+
+// Returns one of these, with a message that contains no credentials and no control characters:
+//   kNotFound          The registry has no such repository, tag or digest.
+//   kUnauthenticated   The registry wants credentials, or has rejected `auth`.
+//   kUnavailable       The registry is unreachable, untrusted or overloaded.
+//   kPermissionDenied  The host's policy.json or registries.conf forbids the image.
+//   kDataLoss          The content does not match its digest.
+//   kInternal          Anything else.
+Error registry_error(std::string_view complaint, const std::string& host,
+                     const containers::RegistryAuth& auth);
+
+// Returns whether a connection broke or the registry failed in a way that a retry may cure.
+bool is_transient_registry_error(const Error& error);
+
+}  // namespace shoal::worker
