@@ -1,6 +1,7 @@
 shoal_library(node_addresses PURE SOURCES addresses.cc DEPS base_types)
 shoal_library(node_config PURE SOURCES config/config.cc config/default_bridge.cc config/docker_keys.cc
-  DEPS vxlan_filter_render worker_drivers worker_book worker_dns_policy worker_naming base_codec base_types)
+  config/registries.cc
+  DEPS vxlan_filter_render worker_drivers worker_book worker_dns_policy worker_naming model_rules base_codec base_types)
 shoal_library(node_config_file SHELL SOURCES config/syntax.cc config/load.cc
   DEPS node_config base_json base_types base_runtime Boost::headers)
 shoal_library(node_identity SHELL SOURCES identity.cc tunnel_key.cc

@@ -9,6 +9,8 @@
 #include "model/ipam/subnet_index.h"
 #include "node/config/default_bridge.h"
 #include "node/config/docker_keys.h"
+#include "node/config/registries.h"
+#include "node/config/value_errors.h"
 #include "worker/dns/policy/forwarder.h"
 #include "worker/host/drivers/bridge_options.h"
 #include "worker/sandbox/naming/space_names.h"
@@ -16,7 +18,6 @@
 namespace shoal::node {
 namespace {
 
-constexpr size_t kToldText = 64;  // of what the file says, in a message
 // Seconds. Keys are held half as long again as they are used, which is the time that a lost
 // handshake has to be repeated; who holds them for an hour could as well hold them for ever.
 constexpr int64_t kLeastRekey = 2;
@@ -24,23 +25,6 @@ constexpr int64_t kMostRekey = 3600;
 // Seconds. Below, who is only busy is taken for dead; beyond, names and ports lead to the dead.
 constexpr int64_t kLeastDetection = 1;
 constexpr int64_t kMostDetection = 60;
-
-std::string told(std::string_view text) {
-  std::string out = "\"";
-  for (const char c : text.substr(0, kToldText)) out += c >= ' ' && c != '"' && c < 0x7f ? c : '?';
-  return out + "\"";
-}
-
-Error wrong(const Value& value, std::string_view key, std::string_view what) {
-  const std::string where = value.line == 0 ? "" : "line " + std::to_string(value.line) + ": ";
-  return invalid_argument(where + std::string(key) + ": " + std::string(what));
-}
-
-template <typename T>
-Result<T> as(const Value& value, std::string_view key, std::string_view kind) {
-  if (const T* held = std::get_if<T>(&value.held)) return *held;
-  return wrong(value, key, "must be " + std::string(kind));
-}
 
 Result<std::string> path_of(const Value& value, std::string_view key) {
   auto path = SHOAL_TRY(as<std::string>(value, key, "a string"));
@@ -281,6 +265,17 @@ Key key(std::string_view name, bool docker, std::optional<T> Config::*member,
           }};
 }
 
+// For a list that is empty when its key is not given.
+Key list_key(std::string_view name, std::vector<std::string> Config::*member,
+             Result<std::vector<std::string>> (*read)(const Value&, std::string_view)) {
+  return {name, true, [member, read](const Value& value, std::string_view said, Config& out) {
+            auto taken = read(value, said);
+            if (!taken) return Status(taken.error());
+            out.*member = std::move(*taken);
+            return ok_status();
+          }};
+}
+
 Result<std::vector<std::string>> words_of(const Value& value, std::string_view key) {
   std::vector<std::string> out;
   for (const Value& each : SHOAL_TRY(as<List>(value, key, "a list of strings"))) {
@@ -361,6 +356,8 @@ const std::vector<Key>& keys() {
       key("default-address-pools", true, &Config::default_address_pools, pools_of),
       key("default-network-opts", true, &Config::default_network_opts, network_options_of),
       key("gwbridge-subnets", false, &Config::gwbridge_subnets, gwbridge_subnets_of),
+      list_key("insecure-registries", &Config::insecure_registries, insecure_registries_of),
+      list_key("registry-mirrors", &Config::registry_mirrors, registry_mirrors_of),
   };
   return all;
 }
@@ -465,6 +462,10 @@ std::vector<std::string> fixed_differences(const Config& running, const Config& 
   if (running.ip_masq != wanted.ip_masq) out.emplace_back("ip-masq");
   if (running.ipv6 != wanted.ipv6) out.emplace_back("ipv6");
   if (running.ip != wanted.ip) out.emplace_back("ip");
+  if (running.insecure_registries != wanted.insecure_registries) {
+    out.emplace_back("insecure-registries");
+  }
+  if (running.registry_mirrors != wanted.registry_mirrors) out.emplace_back("registry-mirrors");
   return out;
 }
 

@@ -49,6 +49,11 @@ struct Config {
   std::optional<uint32_t> mtu;
   std::optional<bool> icc, ip_masq, ipv6;
   std::optional<Ip> ip;
+  // Registries that may use plain HTTP or an unverified certificate: "HOST", "HOST:PORT" or a
+  // subnet such as "10.0.0.0/8". Hosts are in lower case, and an IPv6 host is in brackets.
+  std::vector<std::string> insecure_registries;
+  // Mirrors of Docker Hub, in order: "http[s]://HOST[:PORT][/PATH]" without a trailing slash.
+  std::vector<std::string> registry_mirrors;
 
   // Read again on SIGHUP.
   std::optional<std::string> log_level;  // debug, info, warn, error

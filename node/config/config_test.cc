@@ -78,10 +78,38 @@ TEST(Config, TakesTheHostsDaemonJson) {
   EXPECT_EQ(config->log_level, "warn");
   EXPECT_EQ(config->dns->size(), 1U);
   EXPECT_EQ(config->default_address_pools->size(), 1U);
-  EXPECT_EQ(config->notes.size(), 2U);
-  EXPECT_THAT(config->notes[1], HasSubstr("storage-driver"));
+  EXPECT_THAT(config->registry_mirrors, ElementsAre("https://mirror"));
+  EXPECT_THAT(config->notes, ElementsAre(HasSubstr("storage-driver")));
   EXPECT_THAT(refusal(json(R"({"state-dir": "/x"})")), HasSubstr("unknown key"));
   EXPECT_THAT(refusal(toml("storage-driver = 'overlay2'")), HasSubstr("unknown key"));
+}
+
+TEST(Config, RegistriesAreNormalized) {
+  const auto config = toml(R"(
+insecure-registries = ["Hub.Example:5000", "http://plain/", "10.1.2.3/8", "[FD00::1]:80", "plain"]
+registry-mirrors = ["HTTPS://Mirror.example/", "http://10.0.0.1:5000/Hub/", "https://mirror.example"]
+)");
+  ASSERT_TRUE(config) << config.error().message;
+  EXPECT_THAT(config->insecure_registries,
+              ElementsAre("hub.example:5000", "plain", "10.0.0.0/8", "[fd00::1]:80"));
+  EXPECT_THAT(config->registry_mirrors,
+              ElementsAre("https://mirror.example", "http://10.0.0.1:5000/Hub"));
+  EXPECT_THAT(fixed_differences(Config(), *config),
+              ElementsAre("insecure-registries", "registry-mirrors"));
+}
+
+TEST(Config, InvalidRegistriesAreRefusedByName) {
+  for (const std::string text : {"", "ftp://hub", "hub:http", "hub:70000", "a b", "-hub", "[::1"}) {
+    EXPECT_THAT(refusal(toml("insecure-registries = ['" + text + "']")),
+                HasSubstr("insecure-registries: \"" + text + "\""));
+  }
+  for (const std::string text : {"mirror", "ftp://mirror", "https://", "https://mirror/?a=b"}) {
+    EXPECT_THAT(refusal(toml("registry-mirrors = ['" + text + "']")),
+                HasSubstr("registry-mirrors: \"" + text + "\""));
+  }
+  EXPECT_THAT(refusal(toml("registry-mirrors = ['https://me:hunter2@mirror']")),
+              testing::AllOf(HasSubstr("password"), testing::Not(HasSubstr("hunter2"))));
+  EXPECT_THAT(refusal(json(R"({"insecure-registries": "hub"})")), HasSubstr("a list"));
 }
 
 TEST(Config, DockersOtherNetworkKeysAreSoAnywayOrRefused) {
