@@ -8,7 +8,7 @@ shoal_library(api_resources SHELL SOURCES backend/filters.cc backend/resource_ro
   DEPS api_view base_time_text proto_resources proto_rpc)
 shoal_library(api_backend SHELL
   SOURCES backend/backend.cc backend/lifecycle_routes.cc backend/container_routes.cc backend/cluster_router.cc
-          backend/local_router.cc backend/attachments.cc
+          backend/local_router.cc backend/attachments.cc backend/pull_routes.cc
   LOCAL_NAMES list_endpoints inspect_network inspect_endpoint
   DEPS api_resources manager_backup manager_control manager_data_key model_wire worker_local worker_runtime
        worker_worker)

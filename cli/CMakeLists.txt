@@ -16,7 +16,7 @@ shoal_library(cli_client SHELL
           client/container_spec.cc client/container_commands.cc client/session.cc
           client/service_spec.cc client/service_ports.cc client/service_progress.cc
           client/service_commands.cc client/service_log.cc client/volume_commands.cc client/file_commands.cc
-          client/file_uses.cc
+          client/file_uses.cc client/image_pull.cc
   LOCAL_NAMES Executor refusal write_all
   DEPS model_port model_spec base_types base_codec base_prompt api_view cli_commands cli_render proto_resources)
 shoal_executable(shoal SOURCES main.cc DEPS cli_client)

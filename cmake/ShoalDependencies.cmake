@@ -38,6 +38,11 @@ target_link_libraries(shoal_grpc INTERFACE
 find_library(SHOAL_PROTOBUF libprotobuf.a REQUIRED)
 add_library(shoal_protobuf INTERFACE)
 target_link_libraries(shoal_protobuf INTERFACE ${SHOAL_PROTOBUF} Threads::Threads)
+# The static libarchive adds only the tar reader. The shared one would load libxml2 and ICU into the daemon.
+# Every Debian system has the compression libraries, because apt needs them.
+find_library(SHOAL_LIBARCHIVE libarchive.a REQUIRED)
+add_library(shoal_libarchive INTERFACE)
+target_link_libraries(shoal_libarchive INTERFACE ${SHOAL_LIBARCHIVE} bz2 lz4 lzma z PkgConfig::ZSTD)
 add_library(shoal_sodium INTERFACE)
 target_link_libraries(shoal_sodium INTERFACE PkgConfig::SODIUM)
 add_library(shoal_zstd INTERFACE)

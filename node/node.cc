@@ -96,7 +96,8 @@ void Node::start_containers() {
       .directory = paths_.containers_dir,
       .run_dir = paths_.run_dir,
       .resolv_conf = paths_.resolv_conf,
-      .logger = std::filesystem::path(program).parent_path() / "shoal-log"};
+      .logger = std::filesystem::path(program).parent_path() / "shoal-log",
+      .registries = {config_.insecure_registries, config_.registry_mirrors}};
   containers_ =
       std::make_unique<worker::Containers>(std::move(places), attachments_.for_containers());
   backend_ = std::make_unique<api::Backend>(*this, router_, *containers_);

@@ -125,16 +125,21 @@ shoal_library(worker_registry SHELL
   SOURCES runtime/registry.cc runtime/registry_errors.cc runtime/registry_settings.cc runtime/image_policy.cc
           runtime/program.cc
   DEPS worker_oci base_runtime proto_containers_messages)
+shoal_library(worker_archive SHELL SOURCES runtime/archive_files.cc runtime/archive_images.cc
+  DEPS worker_oci base_runtime shoal_libarchive)
+shoal_test(worker_images_test
+  SOURCES runtime/archive_test.cc runtime/registry_test.cc
+  DEPS worker_archive worker_registry)
 shoal_library(worker_runtime SHELL
   SOURCES runtime/containers.cc runtime/containers_adopt.cc runtime/container_record.cc runtime/health_output.cc
           runtime/containerd.cc runtime/container_spec.cc runtime/host_files.cc
           runtime/containers_logs.cc runtime/given_files.cc runtime/containers_run.cc runtime/containers_networks.cc
           runtime/containers_exec.cc runtime/containers_health.cc runtime/containers_volumes.cc runtime/volumes.cc
           runtime/image_root.cc
-  ALONE runtime/images.cc
+  ALONE runtime/images.cc runtime/image_pull.cc runtime/image_writer.cc
   LOCAL_NAMES kLostExitCode kLookAgain kLog kPiece kMostName kKill kShortestId
   DEPS model_spec worker_oci worker_log_files worker_naming base_rpc base_runtime proto_containerd proto_containers_messages
-       proto_control_messages worker_registry)
+       proto_control_messages worker_archive worker_registry)
 shoal_test(worker_runtime_test
   SOURCES runtime/container_record_test.cc runtime/restart_test.cc runtime/image_test.cc
   ALONE runtime/oci_spec_test.cc runtime/container_spec_test.cc runtime/log_files_test.cc

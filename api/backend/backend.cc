@@ -10,6 +10,7 @@ Backend::Backend(Lifecycle& node, rpc::Handler& cluster, worker::Containers& run
     : cluster_(cluster) {
   add_lifecycle_routes(routes_, node);
   add_container_routes(routes_, runtime);
+  add_pull_routes(routes_, runtime);
   add_resource_routes(routes_, *this);
   for (const rpc::MethodInfo& method : rpc::kMethods) {
     const Routes::Route& route = routes_[method.id];

@@ -72,6 +72,7 @@ class Routes {
 // Each function is in the file of its name. The second argument must outlive `routes`.
 void add_lifecycle_routes(Routes& routes, Lifecycle& node);
 void add_container_routes(Routes& routes, worker::Containers& runtime);
+void add_pull_routes(Routes& routes, worker::Containers& runtime);
 // These routes are composed of other calls to `backend`.
 void add_resource_routes(Routes& routes, rpc::Handler& backend);
 

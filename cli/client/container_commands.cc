@@ -12,6 +12,7 @@
 #include "base/runtime/until.h"
 #include "cli/client/container_spec.h"
 #include "cli/client/filters.h"
+#include "cli/client/image_pull.h"
 #include "cli/client/session.h"
 #include "cli/render/render.h"
 
@@ -194,6 +195,7 @@ class Executor {
     containers::LoadImagesRequest request;
     request.set_path(path_of(file.get()));
     const auto response = SHOAL_TRY(client_.call(kLoadImages, request, kTransferSeconds));
+    for (const auto& image : response.images()) print_platform_warning(image.platform_warning());
     if (output_.quiet) return ok_status();
     for (const auto& image : response.images()) out_ += "Loaded image: " + image.name() + "\n";
     return ok_status();
@@ -211,11 +213,9 @@ class Executor {
   }
 
   Status operator()(const PullCommand& command) {
-    const auto image = SHOAL_TRY(pull(command.image, command.insecure));
-    if (!output_.quiet) {
-      out_ += "Digest: " + image.digest() + "\nStatus: Downloaded newer image for " + image.name() +
-              "\n";
-    }
+    const PullOutput shown = output_.quiet ? PullOutput::kNone : PullOutput::kStdout;
+    const auto image = SHOAL_TRY(pull(command.image, command.insecure, shown));
+    print_platform_warning(image.platform_warning());
     out_ += image.name() + "\n";
     return ok_status();
   }
@@ -257,11 +257,12 @@ class Executor {
     return file;
   }
 
-  Result<containers::Image> pull(const std::string& name, bool insecure) {
+  Result<containers::Image> pull(const std::string& name, bool insecure,
+                                 PullOutput shown = PullOutput::kStderr) {
     containers::PullImageRequest request;
     request.set_name(name);
     request.set_insecure(insecure);
-    return SHOAL_TRY(client_.call(kPullImage, request, kTransferSeconds)).image();
+    return pull_image(client_, request, shown);
   }
 
   Result<containers::CreateResponse> create(const containers::ContainerSpec& spec,
@@ -277,6 +278,7 @@ class Executor {
       SHOAL_TRY(pull(spec.image(), false));
       created = client_.call(kCreateContainer, request);
     }
+    if (created) print_platform_warning(created->platform_warning());
     return created;
   }
 

@@ -50,11 +50,26 @@ bool is_digest(std::string_view digest) {
 }
 
 Error refusal(std::string_view text) {
-  return invalid_argument("invalid reference format: \"" + std::string(text.substr(0, 64)) +
-                          "\" is not [REGISTRY/]NAME[:TAG], in lower case");
+  return invalid_argument("invalid reference format: " + quoted_for_error(text) +
+                          " is not [REGISTRY/]NAME[:TAG], in lower case");
 }
 
 }  // namespace
+
+std::string quoted_for_error(std::string_view text) {
+  constexpr size_t kMaxShown = 100;
+  constexpr std::string_view kHexDigits = "0123456789abcdef";
+  std::string out = "\"";
+  for (const char c : text.substr(0, kMaxShown)) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (byte >= ' ' && byte <= '~') {
+      out += c;
+    } else {
+      out += {'\\', 'x', kHexDigits[byte / 16], kHexDigits[byte % 16]};
+    }
+  }
+  return out + "\"";
+}
 
 Result<std::string> whole_image_name(std::string_view text) {
   std::string_view rest = text;

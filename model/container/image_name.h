@@ -26,4 +26,7 @@ std::string short_image_name(std::string_view whole);
 // Whether the registry of that whole name is this host: "localhost", or a loopback address.
 bool is_of_local_registry(std::string_view whole);
 
+// Quotes a name from a user or an archive: shortened, and with unprintable bytes as \xNN.
+std::string quoted_for_error(std::string_view text);
+
 }  // namespace shoal

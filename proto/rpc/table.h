@@ -68,6 +68,8 @@
   SHOAL_CONTAINERS_RPC(X, LoadImages, LoadImages, kWrite) \
   SHOAL_CONTAINERS_RPC(X, ImportImage, ImportImage, kWrite) \
   SHOAL_CONTAINERS_RPC(X, PullImage, PullImage, kWrite) \
+  X(StreamPullImage, "containers.Containers/StreamPullImage", kWrite, containers, \
+    PullImageRequest, containers, PullProgress) \
   SHOAL_CONTAINERS_RPC(X, RemoveImage, RemoveImage, kWrite) \
   SHOAL_CONTAINERS_RPC(X, CreateVolume, CreateVolume, kWrite) \
   SHOAL_CONTAINERS_RPC(X, ListVolumes, ListVolumes, kRead) \

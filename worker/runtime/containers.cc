@@ -184,6 +184,7 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
   }
   log::info(kLog, "container {} is made: {}", of->id(), took.text());
   containers::CreateResponse response;
+  response.set_platform_warning(image.image.platform_warning());
   const std::lock_guard lock(mutex_);
   *response.mutable_container() = of->record;
   if (!of->spec().interactive()) return response;

@@ -43,6 +43,7 @@ Status Containers::ready() {
   if (adopted_) return ok_status();
   SHOAL_TRY(adopt());
   adopted_ = true;
+  crew_.post([this] { images_.remove_leftovers(); });
   return ok_status();
 }
 

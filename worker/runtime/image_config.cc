@@ -160,6 +160,8 @@ Result<ImageConfig> parse_image_config(std::string_view text) {
   if (value == nullptr || !value->is_object()) return out;
   const json::object& config = value->get_object();
   out.entrypoint = texts_of(config, "Entrypoint");
+  // ENTRYPOINT [""] clears the entrypoint of the base image.
+  if (out.entrypoint.size() == 1 && out.entrypoint.front().empty()) out.entrypoint.clear();
   out.command = texts_of(config, "Cmd");
   out.env = texts_of(config, "Env");
   out.working_dir = text_of(config, "WorkingDir");
@@ -172,6 +174,31 @@ Result<ImageConfig> parse_image_config(std::string_view text) {
   }
   out.health = health_of(config);
   return out;
+}
+
+Result<ImageDocuments> parse_image_documents(std::string manifest_text, std::string config_text) {
+  ImageDocuments out;
+  out.manifest = SHOAL_TRY(parse_image_manifest(manifest_text));
+  if (digest_of(config_text) != out.manifest.config.digest) {
+    return data_loss("the image is damaged: its configuration does not match " +
+                     out.manifest.config.digest);
+  }
+  out.config = SHOAL_TRY(parse_image_config(config_text));
+  if (const std::string& os = out.config.platform.os; !os.empty() && os != "linux") {
+    return invalid_argument("the image is for another platform: its operating system \"" + os +
+                            "\" cannot be used on " + platform_text(host_platform()));
+  }
+  if (out.config.diff_ids.size() != out.manifest.layers.size()) {
+    return invalid_argument("the image's manifest and configuration name different layers");
+  }
+  out.digest = digest_of(manifest_text);
+  out.manifest_text = std::move(manifest_text);
+  out.config_text = std::move(config_text);
+  return out;
+}
+
+std::string blob_path(const std::string& digest) {
+  return "blobs/sha256/" + digest.substr(digest.find(':') + 1);
 }
 
 std::vector<std::string> chain_ids(const std::vector<std::string>& diff_ids) {

@@ -60,9 +60,20 @@ struct ImageConfig {
   ImagePlatform platform;
 };
 
+// The documents that describe one image for one platform.
+struct ImageDocuments {
+  std::string digest;  // of the manifest list, or of the manifest if there is no list
+  std::string manifest_text;
+  std::string config_text;
+  ImageManifest manifest;
+  ImageConfig config;
+};
+
 // kInvalidArgument for what is no such document, or has more than 128 layers (overlayfs's bound).
 Result<ImageManifest> parse_image_manifest(std::string_view text);
 Result<ImageConfig> parse_image_config(std::string_view text);
+// Also checks that the two documents belong together, and that the image is for Linux.
+Result<ImageDocuments> parse_image_documents(std::string manifest_text, std::string config_text);
 
 // Returns a part of a platform in a form that is safe to print and to store in a label.
 std::string platform_word(std::string word);
@@ -78,6 +89,8 @@ std::string render_image_manifest(const ImageManifest& manifest);
 
 // "sha256:" and the digest of `text`.
 std::string digest_of(std::string_view text);
+// Returns where an OCI image layout keeps a blob, relative to its root.
+std::string blob_path(const std::string& digest);
 // Whether it has the form of one: what becomes a path must.
 bool is_sha256(std::string_view digest);
 

@@ -1,17 +1,19 @@
-// Images: from archives, registries and root file systems into containerd, unpacked, and found
-// again by name.
+// Images is this host's store of images in containerd: it loads, imports, pulls, finds and removes
+// them.
 //
-// skopeo turns whatever there is into a directory; only such are read. Each layer becomes a
-// snapshot once, when it comes, so that a container starts without unpacking. Digests are compared:
-// by containerd for what it stores, here for what was unpacked.
+// Each layer becomes a snapshot once, when it arrives, so that a container starts without
+// unpacking. containerd verifies the digest of what it stores, and ImageWriter the digest of what
+// was unpacked.
 //
 // Thread rule: any thread that may block.
 #pragma once
 
+#include <condition_variable>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <vector>
@@ -19,11 +21,11 @@
 #include "proto/containers.pb.h"
 #include "worker/runtime/containerd.h"
 #include "worker/runtime/image_config.h"
+#include "worker/runtime/image_pull.h"
+#include "worker/runtime/image_writer.h"
 #include "worker/runtime/registry.h"
 
 namespace shoal::worker {
-
-inline constexpr char kSnapshotter[] = "overlayfs";
 
 class Images {
  public:
@@ -31,10 +33,11 @@ class Images {
     containers::Image image;
     std::string snapshot;  // of all its layers
     std::shared_ptr<const ImageConfig> config;
+    // Set if the image came from a registry. It has no credentials, which are never stored.
     std::optional<containers::PullImageRequest> pulled_by;
   };
 
-  // `work_dir`: for what lies there while an image comes. A program under way ends with `stop`.
+  // `work_dir` holds the files of images that are on their way in. `stop` ends all transfers.
   Images(Containerd& containerd, std::string work_dir, std::stop_token stop,
          RegistrySettings settings)
       : containerd_(containerd),
@@ -46,45 +49,42 @@ class Images {
   // Is triggered when the daemon stops.
   const std::stop_token& stop_token() const { return stop_; }
 
-  // `reference`: a name, or an id or its beginning. kNotFound in Docker's words.
+  // Removes what a killed daemon left of its loads and pulls. A failure is only logged.
+  void remove_leftovers();
+
+  // `reference` is a name, an ID or the start of an ID. A name with a digest matches any image of
+  // that repository with that digest, whatever its tag. Fails with kNotFound in Docker's words.
   Result<Found> find(const std::string& reference);
   Result<std::vector<containers::Image>> list();
-  // `path`: of an archive, packed or not; may be a pipe.
+  // `path` is an archive or a pipe.
   Result<std::vector<containers::Image>> load(const std::string& path);
   Result<containers::Image> import(const containers::ImportImageRequest& request);
-  Result<containers::Image> pull(const containers::PullImageRequest& request);
-  // Pulls a tag again that was pulled, if its registry has another image by now. What was loaded or
-  // imported is left as it is.
+  // Fails as pull_layers() does. As in Docker, pulling NAME:TAG@DIGEST does not move the tag.
+  // `report` is called on this thread, and `cancel` ends the pull.
+  Result<containers::Image> pull(const containers::PullImageRequest& request,
+                                 const PullReport& report = {}, const std::stop_token& cancel = {});
+  // Pulls a tag again, as `image.pulled_by` says, if its registry now has another image under it.
+  // Does nothing for an image that was loaded or imported.
   Status refresh(const Found& image);
-  // Takes the name away; what no other name and no container needs goes with it.
+  // Removes the name, and all content that no other name and no container needs.
   Status remove(const std::string& whole_name);
 
  private:
-  class Lease;
-  struct Layer {
-    Blob blob;
-    std::string diff_id;  // empty: it is not known yet
-    std::string parent;   // chain id
-  };
-
-  // `origin`: how it came, for refresh(); empty: from a file.
-  Result<containers::Image> load_layout(const std::string& directory, const std::string& name,
-                                        const std::string& origin);
-  // The chain id, and the digest of what was unpacked.
-  Result<std::string> unpack(const Layer& layer, const std::string& lease);
-  Result<containers::Image> record(const std::string& name, const std::string& origin,
-                                   const ImageManifest& manifest, const std::string& manifest_text,
-                                   const std::string& config_text, const std::string& lease);
+  Result<containers::PullProgress> pull_as(const std::string& name,
+                                           const containers::PullImageRequest& request,
+                                           const PullReport& report, const std::stop_token& stop);
   Result<std::shared_ptr<const ImageConfig>> config_of(const std::string& digest);
-  Result<std::string> run(std::vector<std::string> arguments) const;
 
   Containerd& containerd_;
   const std::string work_dir_;
   const std::stop_token stop_;
   const Registries registries_;
-  std::mutex mutex_;  // guards configs_
-  // By digest: what it says never changes.
+  std::mutex mutex_;  // guards the members below
+  // The key is the configuration's digest, so an entry never changes.
   std::map<std::string, std::shared_ptr<const ImageConfig>> configs_;
+  // The names that are being pulled. A second pull of a name waits, and then finds its layers.
+  std::set<std::string> pulling_;
+  std::condition_variable_any pull_ended_;
 };
 
 }  // namespace shoal::worker

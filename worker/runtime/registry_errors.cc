@@ -63,7 +63,7 @@ Error registry_error(std::string_view complaint, const std::string& host,
                            "`shoal login " +
                            host + "`");
   }
-  if (has_phrase(complaint, {"unauthorized: ", "authentication required", "Unauthorized",
+  if (has_phrase(complaint, {" unauthorized: ", "authentication required", "Unauthorized",
                              "invalid username/password"})) {
     const bool sent = !auth.username().empty() || !auth.identity_token().empty();
     return unauthenticated("authentication required: " + registry +
