@@ -34,7 +34,7 @@ shoal_library(manager_wire SHELL
   SOURCES wire/object_wire.cc
   ALONE wire/store_wire.cc wire/command_wire.cc
   DEPS model_wire proto_store)
-shoal_test(manager_wire_test SOURCES wire/wire_test.cc DEPS manager_wire manager_store)
+shoal_test(manager_wire_test SOURCES wire/wire_test.cc ALONE wire/credentials_wire_test.cc DEPS manager_wire manager_store)
 shoal_library(manager_dispatcher PURE
   SOURCES dispatcher/dispatcher.cc dispatcher/assignments.cc dispatcher/services.cc dispatcher/service_views.cc
           dispatcher/stop_gate.cc dispatcher/task_reports.cc dispatcher/log_book.cc
@@ -46,7 +46,7 @@ shoal_test(manager_tables_test SOURCES tables/tables_test.cc
   DEPS manager_tables manager_control base_runtime)
 shoal_test(manager_dispatcher_test SOURCES dispatcher/dispatcher_test.cc dispatcher/deadlines_test.cc
           dispatcher/services_test.cc dispatcher/stop_gate_test.cc
-  ALONE dispatcher/log_book_test.cc dispatcher/files_test.cc
+  ALONE dispatcher/log_book_test.cc dispatcher/files_test.cc dispatcher/credentials_test.cc
   DEPS manager_dispatcher manager_control)
 shoal_test(manager_store_test
   SOURCES allocator/vni_pool_test.cc store/network_test.cc store/endpoint_test.cc store/node_test.cc store/reads_test.cc

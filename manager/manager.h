@@ -138,6 +138,11 @@ class Manager {
   // after stop().
   virtual std::string unlock_key() const = 0;
 
+  // Returns the credentials that this replica has for a service and the registry of `image`. They
+  // are for this daemon's own calls to that registry, so no RPC offers them.
+  virtual std::optional<RegistryCredentials> registry_credentials(
+      const ServiceId& service, const std::string& image) const = 0;
+
   virtual ManagerStatus status() const = 0;
   // Called on each change of leader (also to "none"), and when a leader's address becomes known.
   virtual void on_leader_change(std::function<void(const ManagerStatus&)> callback) = 0;

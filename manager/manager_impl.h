@@ -69,6 +69,8 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   void take_raft_link(UniqueFd socket) override;
   ClusterHandler& local_cluster() override { return *cluster_api_; }
   std::string unlock_key() const override { return data_key_.unlock_key(); }
+  std::optional<RegistryCredentials> registry_credentials(const ServiceId& service,
+                                                          const std::string& image) const override;
   ManagerStatus status() const override;
   void on_leader_change(std::function<void(const ManagerStatus&)> callback) override {
     leader_callback_ = std::move(callback);

@@ -5,6 +5,7 @@
 #include "manager/control/commands.h"
 #include "manager/manager_impl.h"
 #include "manager/wire/store_wire.h"
+#include "model/registry.h"
 
 namespace shoal::manager {
 
@@ -34,6 +35,12 @@ void ManagerImpl::propose(Command command, AnswerDone done) {
 void ManagerImpl::read(StatusDone done) {
   if (!driver_ || stopped_) return done(unavailable("raft is not running on this manager"));
   driver_->read_index(std::move(done));
+}
+
+std::optional<RegistryCredentials> ManagerImpl::registry_credentials(
+    const ServiceId& service, const std::string& image) const {
+  const Service* found = store().service(service);
+  return found == nullptr ? std::nullopt : credentials_for(*found, image);
 }
 
 std::optional<HostPort> ManagerImpl::leader_address() const {

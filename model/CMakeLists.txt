@@ -1,4 +1,4 @@
-shoal_library(model PURE SOURCES services.cc ALONE version.cc DEPS base_types)
+shoal_library(model PURE SOURCES registry.cc services.cc ALONE version.cc DEPS base_types)
 shoal_library(model_policy PURE SOURCES security/policy.cc DEPS base_types model)
 shoal_library(model_x509 SHELL SOURCES security/x509.cc DEPS base_types model OpenSSL::Crypto)
 shoal_library(model_credentials SHELL SOURCES security/credentials.cc
@@ -16,7 +16,7 @@ shoal_library(model_rules PURE
   LOCAL_NAMES is_alnum
   DEPS model_ipam model base_types)
 shoal_library(model_wire SHELL
-  SOURCES wire/common_wire.cc wire/network_wire.cc wire/node_wire.cc wire/service_wire.cc
+  SOURCES wire/common_wire.cc wire/network_wire.cc wire/node_wire.cc wire/service_wire.cc wire/registry_wire.cc
   DEPS model proto_common proto_services)
 shoal_library(model_spec SHELL SOURCES spec/container_rules.cc spec/service_defaults.cc spec/task_spec.cc
   DEPS model_port model_container model_wire proto_containers_messages)

@@ -13,6 +13,13 @@ const ServiceSpec* service_spec_in(const Operation& operation) {
   return update != nullptr ? &update->spec : nullptr;
 }
 
+template <typename ServiceOperation>
+bool uses_registry_fields(const Operation& operation) {
+  const auto* op = std::get_if<ServiceOperation>(&operation);
+  return op != nullptr && (op->registry_credentials || !op->spec.task.image_digest.empty() ||
+                           !op->spec.task.placement.platforms.empty());
+}
+
 }  // namespace
 
 // Version 2 brought encrypted networks: a manager that knows none would let nodes onto them that
@@ -20,7 +27,13 @@ const ServiceSpec* service_spec_in(const Operation& operation) {
 // them that have only the tunnel, and reach nobody. Version 4 brought services, and the ingress
 // network. Version 5 brought secrets and configs, and another heartbeat for a running cluster.
 // Version 6 brought ports on all nodes at one address, which a manager before it refuses.
+// Version 7 brought registry credentials, image digests and platforms. An older manager would drop
+// the credentials and the platforms, and its store would then differ from the others.
 uint32_t version_of(const Operation& operation) {
+  if (uses_registry_fields<CreateService>(operation) ||
+      uses_registry_fields<UpdateService>(operation)) {
+    return kRegistryVersion;
+  }
   if (operation.index() >= Operation(CreateFile()).index()) return kFilesVersion;
   if (const ServiceSpec* spec = service_spec_in(operation)) {
     if (std::ranges::any_of(spec->ports, is_bound_port)) return kBoundPortsVersion;
@@ -33,6 +46,6 @@ uint32_t version_of(const Operation& operation) {
   return is_by_esp(network->spec) ? 3 : 2;
 }
 
-uint32_t state_version() { return kBoundPortsVersion; }
+uint32_t state_version() { return kRegistryVersion; }
 
 }  // namespace shoal::manager

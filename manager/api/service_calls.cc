@@ -8,6 +8,7 @@
 #include "model/spec/service_defaults.h"
 #include "model/spec/task_spec.h"
 #include "model/wire/common_wire.h"
+#include "model/wire/registry_wire.h"
 #include "model/wire/service_wire.h"
 #include "proto/control.pb.h"
 
@@ -79,6 +80,7 @@ shoal::control::ListedTask listed_task(const control::TaskView& view) {
   *out.mutable_task() = wire::to_wire(view.task);
   out.set_service(view.service);
   out.set_image(view.image);
+  out.set_image_digest(view.image_digest);
   out.set_node(view.node);
   for (const ServicePort& port : view.ports) *out.add_ports() = wire::to_wire(port);
   return out;
@@ -105,10 +107,11 @@ void ClusterApi::create_service(const CallPtr& call, const LeaderCalls::Call& no
                                 StatusDone done) {
   const control::Request request{now.request_id, now.retried_since};
   const auto build = [this, call, request]() -> Result<Command> {
-    const auto& asked = request_of<shoal::control::CreateServiceRequest>(*call).spec();
-    ServiceSpec spec = SHOAL_TRY(spec_of(replica_.store(), asked));
-    Command command =
-        SHOAL_TRY(control::create_service_once(replica_.store(), request, std::move(spec), draw()));
+    const auto& asked = request_of<shoal::control::CreateServiceRequest>(*call);
+    ServiceSpec spec = SHOAL_TRY(spec_of(replica_.store(), asked.spec()));
+    auto credentials = SHOAL_TRY(wire::credentials_in(asked));
+    Command command = SHOAL_TRY(control::create_service_once(
+        replica_.store(), request, std::move(spec), draw(), std::move(credentials)));
     // A retry of a request that was already applied has a spec without a generated name.
     const ServiceSpec& proposed = std::get<CreateService>(command.operation).spec;
     if (!proposed.name.empty()) SHOAL_TRY(check_runnable(replica_.store(), proposed));
@@ -134,6 +137,7 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
   const auto build = [this, call, request]() -> Result<Command> {
     const auto& asked = request_of<shoal::control::UpdateServiceRequest>(*call);
     control::ServiceChange wanted{asked.service(), asked.spec_version(), {}};
+    wanted.credentials = SHOAL_TRY(wire::credentials_in(asked));
     if (!asked.rollback()) wanted.spec = SHOAL_TRY(spec_of(replica_.store(), asked.spec()));
     const Store& store = replica_.store();
     Command command = SHOAL_TRY(control::update_service_once(store, request, wanted, draw()));

@@ -6,6 +6,7 @@
 #include "manager/control/queries.h"
 #include "manager/scheduler/constraint.h"
 #include "model/bound_port.h"
+#include "model/registry.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager::control {
@@ -121,6 +122,25 @@ Status check_bound_ports(const Store& store, const ServiceSpec& spec,
   return ok_status();
 }
 
+Status check_image_digest(std::string_view digest) {
+  constexpr std::string_view kPrefix = "sha256:";
+  constexpr size_t kDigits = 64;
+  const bool valid = digest.starts_with(kPrefix) && digest.size() == kPrefix.size() + kDigits &&
+                     digest.find_first_not_of("0123456789abcdef", kPrefix.size()) == digest.npos;
+  if (digest.empty() || valid) return ok_status();
+  return invalid_argument("invalid image digest " + printable(digest) +
+                          ": expected sha256: and 64 hexadecimal digits");
+}
+
+// Credentials are stored under the registry of `image`, and are refused for any other registry.
+Status bind_credentials(std::optional<RegistryCredentials>& credentials, const std::string& image) {
+  if (!credentials) return ok_status();
+  credentials->registry = server_registry(credentials->registry);
+  if (credentials->registry == image_registry(image)) return ok_status();
+  return invalid_argument("the credentials are for registry " + printable(credentials->registry) +
+                          ", but the image is pulled from " + printable(image_registry(image)));
+}
+
 }  // namespace
 
 Result<NetworkId> service_network(const Store& store, std::string_view network) {
@@ -142,14 +162,16 @@ Result<ServiceSpec> normalise(ServiceSpec spec) {
         "a global service has one task on each node: leave --replicas-max-per-node out");
   }
   SHOAL_TRY(check_job(spec));
+  SHOAL_TRY(check_image_digest(spec.task.image_digest));
   SHOAL_TRY(check_resources(spec.task.reserved));
   return spec;
 }
 
 Result<Command> create_service_once(const Store& store, const Request& request, ServiceSpec spec,
-                                    Draw draw) {
+                                    Draw draw, std::optional<RegistryCredentials> credentials) {
   const auto before = SHOAL_TRY(store.handled(request.id, request.since));
-  CreateService op{ServiceId(request.id), std::move(spec)};
+  CreateService op{ServiceId(request.id), std::move(spec), std::move(credentials)};
+  SHOAL_TRY(bind_credentials(op.registry_credentials, op.spec.task.image));
   Command command;
   if (before) {
     command = {draw.now, draw.rng.next(), std::move(op)};
@@ -181,6 +203,9 @@ Result<Command> update_service_once(const Store& store, const Request& request,
     // By the try before: the same again changes nothing, and is answered with the service.
     op = {found->id, 0, found->spec, false};
   }
+  op.registry_credentials = std::move(change.credentials);
+  const ServiceSpec& next = op.rollback && found->previous ? *found->previous : op.spec;
+  SHOAL_TRY(bind_credentials(op.registry_credentials, next.task.image));
   return propose(store, std::move(op), draw);
 }
 
@@ -242,7 +267,10 @@ TaskView view_task(const Store& store, const Task& task) {
     return out;
   }
   out.service = service->spec.name;
-  if (const TaskSpec* spec = service->task_of(task.revision)) out.image = spec->image;
+  if (const TaskSpec* spec = service->task_of(task.revision)) {
+    out.image = spec->image;
+    out.image_digest = spec->image_digest;
+  }
   if (task.status.state < TaskState::kAssigned || task.is_over()) return out;
   for (const ServicePort& port : service->ports) {
     if (port.mode == PublishMode::kHost && port.published != 0) out.ports.push_back(port);

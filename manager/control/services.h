@@ -21,11 +21,12 @@ Result<ServiceSpec> normalise(ServiceSpec spec);
 // Each takes effect once for a request. The service's id is the request's; an empty name becomes
 // the first 12 characters of it.
 Result<Command> create_service_once(const Store& store, const Request& request, ServiceSpec spec,
-                                    Draw draw);
+                                    Draw draw, std::optional<RegistryCredentials> credentials = {});
 struct ServiceChange {
-  std::string service;              // name, id or unique prefix of an id
-  uint64_t spec_version = 0;        // that `spec` was made from; 0: any
-  std::optional<ServiceSpec> spec;  // none: the one before
+  std::string service;                             // name, id or unique prefix of an id
+  uint64_t spec_version = 0;                       // that `spec` was made from; 0: any
+  std::optional<ServiceSpec> spec;                 // none: the one before
+  std::optional<RegistryCredentials> credentials;  // none: the stored ones stay
 };
 Result<Command> update_service_once(const Store& store, const Request& request,
                                     ServiceChange change, Draw draw);
@@ -54,6 +55,7 @@ struct TaskView {
   std::string image;               // empty: not known any more
   std::string node;                // how messages name it; empty: it is on none
   std::vector<ServicePort> ports;  // of its node alone that lead to it
+  std::string image_digest;
 };
 TaskView view_task(const Store& store, const Task& task);
 // `service` and `node` empty: of all, on all. `self`: what the node "self" is.

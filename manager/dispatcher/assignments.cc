@@ -40,6 +40,9 @@ size_t size_of(const ServiceView& view) {
 }
 size_t size_of(const AssignedTask& task) {
   size_t size = task.spec.container.size() + size_of(task.service_labels);
+  if (const auto& login = task.registry_credentials) {
+    size += login->username.size() + login->password.size() + login->identity_token.size();
+  }
   for (const NetworkUse& use : task.spec.networks) {
     size += size_of(use.aliases) + size_of(use.driver_options);
   }
@@ -99,6 +102,8 @@ void Dispatcher::note_change(const Change& change, Instant now) {
   } else if (const auto* task = std::get_if<Task>(&change.object)) {
     if (change.removed || task->is_over()) gate_.forget(task->id);
     tell_node_of(*task);
+  } else if (const auto* service = std::get_if<Service>(&change.object)) {
+    resend_credentials(*service);
   }
 }
 

@@ -229,6 +229,7 @@ class Dispatcher {
   void begin_services(Instant now);
   void renew_services(Instant now);
   void tell_node_of(const Task& task);
+  void resend_credentials(const Service& service);
   AssignedTask assigned(const Task& task) const;
   std::set<TaskFileId> files_of(const NodeId& node) const;
 

@@ -1,7 +1,17 @@
 // The Dispatcher's part of services: who is told what, and when a task may stop.
 #include "manager/dispatcher/dispatcher.h"
+#include "model/registry.h"
 
 namespace shoal::manager {
+namespace {
+
+// Only a node that has yet to prepare a task receives the task's registry credentials.
+bool may_have_to_pull(const Task& task) {
+  return task.desired == TaskState::kRunning && task.status.state >= TaskState::kAssigned &&
+         task.status.state <= TaskState::kPreparing;
+}
+
+}  // namespace
 
 void Dispatcher::reported(StreamId stream, std::vector<TaskReport> reports, WallTime wall) {
   const Session* session = registered_session(stream);
@@ -66,6 +76,13 @@ void Dispatcher::tell_node_of(const Task& task) {
   if (!session.writing) dirty_.insert(owner->second);
 }
 
+void Dispatcher::resend_credentials(const Service& service) {
+  if (service.registry_credentials.empty()) return;
+  for (const Task* task : store_.tasks_of(service.id)) {
+    if (may_have_to_pull(*task)) tell_node_of(*task);
+  }
+}
+
 // What its tasks, those that run or will, are to have.
 std::set<TaskFileId> Dispatcher::files_of(const NodeId& node) const {
   std::set<TaskFileId> out;
@@ -90,6 +107,9 @@ AssignedTask Dispatcher::assigned(const Task& task) const {
   const Service* service = store_.service(task.service_id);
   if (service == nullptr) return out;
   if (const TaskSpec* spec = service->task_of(task.revision)) out.spec = *spec;
+  if (may_have_to_pull(task) && !out.spec.image.empty()) {
+    out.registry_credentials = credentials_for(*service, out.spec.image);
+  }
   out.service_name = service->spec.name;
   out.service_labels = service->spec.labels;
   out.host_ports = ports_of(*service, PublishMode::kHost);

@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "manager/store/store.h"
+#include "model/registry.h"
 #include "model/rules/rules.h"
 #include "model/rules/service_rules.h"
 
@@ -26,6 +27,20 @@ void set_task(Service& service, const TaskSpec& spec) {
                                   [&](const auto& item) { return item.second == spec; });
   service.revision = known == service.former.end() ? newest + 1 : known->first;
   if (known != service.former.end()) service.former.erase(known);
+}
+
+// New credentials replace no task. They resume a paused update, which may have failed without them.
+Service with_credentials(Service service, const RegistryCredentials& credentials, WallTime now,
+                         uint64_t index) {
+  update_credentials(service, credentials);
+  service.updated_at = now;
+  service.version = index;
+  if (service.update.state == UpdateState::kPaused) {
+    service.update = {UpdateState::kUpdating, now, {}, "update in progress"};
+  } else if (service.update.state == UpdateState::kRollbackPaused) {
+    service.update = {UpdateState::kRollingBack, now, {}, "rollback in progress"};
+  }
+  return service;
 }
 
 }  // namespace
@@ -130,6 +145,7 @@ Result<Store::Plan> Store::plan(const CreateService& op, const Context& context)
   Service made;
   made.id = op.id;
   made.spec = op.spec;
+  update_credentials(made, op.registry_credentials);
   made.ports = SHOAL_TRY(publish(op.spec, nullptr));
   made.created_at = made.updated_at = context.now;
   made.version = made.spec_version = context.index;
@@ -151,7 +167,12 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
     return conflict(name + " has no spec before this one: there is nothing to go back to");
   }
   const ServiceSpec& spec = op.rollback ? *before->previous : op.spec;
-  if (spec == before->spec) return Plan{*before, {}};
+  if (spec == before->spec) {
+    const auto& given = op.registry_credentials;
+    if (!given || given == credentials_for(*before, spec.task.image)) return Plan{*before, {}};
+    const Service after = with_credentials(*before, *given, context.now, context.index);
+    return Plan{after, {{after, false}}};
+  }
   SHOAL_TRY(check_service_spec(spec));
   if (spec.name != before->spec.name) {
     return invalid_argument(name + " cannot be renamed: create another and remove this one");
@@ -177,6 +198,7 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
     outdated = outdated || (task->revision != after.revision && !task->is_over());
   }
   std::erase_if(after.former, [&](const auto& item) { return !used.contains(item.first); });
+  update_credentials(after, op.registry_credentials);
   after.update = {};
   if (outdated && !after.is_job()) {
     after.update.state = op.rollback ? UpdateState::kRollingBack : UpdateState::kUpdating;

@@ -4,6 +4,7 @@
 #include "manager/wire/store_wire.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
+#include "model/wire/registry_wire.h"
 #include "model/wire/service_wire.h"
 
 namespace shoal::manager::wire {
@@ -70,12 +71,14 @@ void put(store::Command& out, const SetHeartbeat& op) {
 void put(store::Command& out, const CreateService& op) {
   out.mutable_create_service()->set_id(op.id.str());
   *out.mutable_create_service()->mutable_spec() = to_wire(op.spec);
+  put_credentials(op.registry_credentials, *out.mutable_create_service());
 }
 void put(store::Command& out, const UpdateService& op) {
   auto* message = out.mutable_update_service();
   message->set_id(op.id.str());
   message->set_spec_version(op.spec_version);
   message->set_rollback(op.rollback);
+  put_credentials(op.registry_credentials, *message);
   if (!op.rollback) *message->mutable_spec() = to_wire(op.spec);
 }
 void put(store::Command& out, const RemoveService& op) {
@@ -188,6 +191,7 @@ Result<Operation> read(const store::SetUnlockKey& message) {
 Result<Operation> read(const store::CreateService& message) {
   CreateService op;
   op.id = SHOAL_TRY(ServiceId::parse(message.id()));
+  op.registry_credentials = SHOAL_TRY(credentials_in(message));
   op.spec = SHOAL_TRY(from_wire(message.spec()));
   return Operation(std::move(op));
 }
@@ -197,6 +201,7 @@ Result<Operation> read(const store::UpdateService& message) {
   op.id = SHOAL_TRY(ServiceId::parse(message.id()));
   op.spec_version = message.spec_version();
   op.rollback = message.rollback();
+  op.registry_credentials = SHOAL_TRY(credentials_in(message));
   if (!op.rollback) op.spec = SHOAL_TRY(from_wire(message.spec()));
   return Operation(std::move(op));
 }

@@ -5,6 +5,7 @@
 #include "manager/wire/store_wire.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
+#include "model/wire/registry_wire.h"
 #include "model/wire/service_wire.h"
 
 namespace shoal::manager::wire {
@@ -178,7 +179,7 @@ store::Object to_wire(const Object& object) {
         if constexpr (std::is_same_v<T, HandledRequest>) {
           *out.mutable_handled_request() = to_wire(value);
         }
-        if constexpr (std::is_same_v<T, Service>) *out.mutable_service() = wire::to_wire(value);
+        if constexpr (std::is_same_v<T, Service>) *out.mutable_service() = to_stored_wire(value);
         if constexpr (std::is_same_v<T, Task>) *out.mutable_task() = wire::to_wire(value);
         if constexpr (std::is_same_v<T, TaskFile>) *out.mutable_file() = wire::to_wire(value);
       },

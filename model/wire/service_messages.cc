@@ -5,6 +5,7 @@
 #include "model/weight.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
+#include "model/wire/registry_wire.h"
 #include "model/wire/service_wire.h"
 
 namespace shoal::manager::wire {
@@ -54,6 +55,7 @@ dispatch::AssignedTask to_wire(const AssignedTask& task) {
   out.mutable_service_labels()->insert(task.service_labels.begin(), task.service_labels.end());
   for (const ServicePort& port : task.host_ports) *out.add_host_ports() = to_wire(port);
   out.set_stop(task.stop);
+  put_credentials(task.registry_credentials, out);
   return out;
 }
 
@@ -65,6 +67,7 @@ Result<AssignedTask> from_wire(const dispatch::AssignedTask& task) {
   out.service_labels = SHOAL_TRY(labels(task.service_labels(), "labels"));
   out.host_ports = SHOAL_TRY(ports(task.host_ports()));
   out.stop = task.stop();
+  out.registry_credentials = SHOAL_TRY(credentials_in(task));
   return out;
 }
 

@@ -4,6 +4,7 @@
 
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
+#include "model/wire/registry_wire.h"
 
 namespace shoal::manager::wire {
 namespace {
@@ -212,6 +213,7 @@ Result<TaskFile> from_wire(const services::File& file) {
 services::TaskSpec to_wire(const TaskSpec& spec) {
   services::TaskSpec out;
   out.set_image(spec.image);
+  out.set_image_digest(spec.image_digest);
   out.set_container(spec.container);
   out.set_reserved_nano_cpus(spec.reserved.nano_cpus);
   out.set_reserved_memory(spec.reserved.memory);
@@ -222,6 +224,7 @@ services::TaskSpec to_wire(const TaskSpec& spec) {
   }
   for (const std::string& label : spec.placement.spread) placement.add_spread(label);
   placement.set_most_per_node(spec.placement.most_per_node);
+  for (const std::string& platform : spec.placement.platforms) placement.add_platforms(platform);
   for (const NetworkUse& use : spec.networks) {
     auto& network = *out.add_networks();
     network.set_network_id(use.network.str());
@@ -237,6 +240,7 @@ services::TaskSpec to_wire(const TaskSpec& spec) {
 Result<TaskSpec> from_wire(const services::TaskSpec& spec) {
   TaskSpec out;
   out.image = SHOAL_TRY(text(spec.image(), "the image", kMaxText));
+  out.image_digest = SHOAL_TRY(text(spec.image_digest(), "the image digest", kMaxText));
   out.container = SHOAL_TRY(text(spec.container(), "the container", kMaxContainer));
   if (spec.reserved_nano_cpus() < 0 || spec.reserved_memory() < 0) {
     return invalid_argument("a reservation must not be negative");
@@ -246,6 +250,7 @@ Result<TaskSpec> from_wire(const services::TaskSpec& spec) {
   out.placement.constraints = SHOAL_TRY(texts(spec.placement().constraints(), "constraints"));
   out.placement.spread = SHOAL_TRY(texts(spec.placement().spread(), "placement preferences"));
   out.placement.most_per_node = spec.placement().most_per_node();
+  out.placement.platforms = SHOAL_TRY(texts(spec.placement().platforms(), "platforms"));
   out.networks =
       SHOAL_TRY(list<NetworkUse>(spec.networks(), "networks", kMaxList,
                                  [](const services::NetworkUse& use) { return from_wire(use); }));
@@ -345,6 +350,9 @@ Result<Service> from_wire(const services::Service& service) {
   out.created_at = {service.created_at()};
   out.updated_at = {service.updated_at()};
   out.version = service.version();
+  for (const auto& credentials : service.registry_credentials()) {
+    out.registry_credentials.push_back(SHOAL_TRY(from_wire(credentials)));
+  }
   out.unknown = SHOAL_TRY(unknown_of(service));
   return out;
 }

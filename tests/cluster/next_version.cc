@@ -8,7 +8,7 @@
 namespace shoal::manager {
 
 uint32_t version_of(const Operation& operation) {
-  if (std::holds_alternative<RotateJoinToken>(operation)) return 7;
+  if (std::holds_alternative<RotateJoinToken>(operation)) return 8;
   if (operation.index() >= Operation(CreateFile()).index()) return kFilesVersion;
   if (operation.index() >= Operation(CreateService()).index()) return 4;
   const auto* network = std::get_if<CreateNetwork>(&operation);
@@ -17,7 +17,7 @@ uint32_t version_of(const Operation& operation) {
   return is_by_esp(network->spec) ? 3 : 2;
 }
 
-uint32_t state_version() { return 7; }
+uint32_t state_version() { return 8; }
 
 }  // namespace shoal::manager
 
