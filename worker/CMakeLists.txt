@@ -145,12 +145,13 @@ shoal_test(worker_runtime_test
   ALONE runtime/oci_spec_test.cc runtime/container_spec_test.cc runtime/log_files_test.cc
         runtime/program_test.cc runtime/volumes_test.cc
   DEPS worker_runtime)
-shoal_library(worker_tasks PURE SOURCES tasks/task_core.cc
+shoal_library(worker_tasks PURE SOURCES tasks/pull_backoff.cc tasks/task_core.cc
   DEPS model_container worker_session model base_types)
 shoal_library(worker_task_runner SHELL
-  SOURCES tasks/task_container.cc tasks/task_runner.cc tasks/task_logs.cc
+  SOURCES tasks/task_container.cc tasks/task_image.cc tasks/task_runner.cc tasks/task_logs.cc
   DEPS model_port worker_tasks worker_runtime base_runtime proto_dispatch_messages)
-shoal_test(worker_tasks_test SOURCES tasks/task_core_test.cc tasks/task_container_test.cc DEPS worker_task_runner)
+shoal_test(worker_tasks_test SOURCES tasks/task_core_test.cc tasks/task_container_test.cc tasks/pull_backoff_test.cc
+  DEPS worker_task_runner)
 # What every container has beside it: small, and soon there.
 shoal_executable(shoal-log SOURCES runtime/log_main.cc DEPS worker_log_files)
 if(NOT SHOAL_SANITIZE)

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "model/registry.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -56,7 +58,10 @@ void TaskCore::take(const AssignedTask& task, bool complete, Moment at) {
   held.wanted = task.task.desired <= TaskState::kRunning;
   // A new leader asks anew who still sends to it; it is on its way out all the same.
   held.may_stop = held.may_stop || task.stop;
-  if (!task.spec.image.empty()) held.image = task.spec.image;
+  if (!task.spec.image.empty()) {
+    held.image = manager::pinned_image(task.spec.image, task.spec.image_digest);
+    held.pull_key = PullBackoff::key_of(task);
+  }
   const TaskStatus& known = task.task.status;
   // After a start of this daemon the managers remember; and a task that they gave up is over.
   if (known.state > held.status.state && !is_over(held.status)) {
@@ -134,6 +139,50 @@ void TaskCore::done(const TaskStep& step, const Result<std::string>& result, Mom
   advance(step.task, at);
 }
 
+// Adds a task to the fetch of its image, and returns what the task reports meanwhile.
+std::string TaskCore::await_image(const TaskId& id, const Held& held, Moment at) {
+  const auto [entry, is_new] = fetching_.try_emplace(held.image);
+  Fetch& fetch = entry->second;
+  fetch.waiting.insert(id);
+  if (is_new || fetch.start_at != Instant::max()) {
+    if (const PullBackoff::Failure* failure = backoff_.delaying(held.pull_key, at.now)) {
+      fetch.start_at = std::min(fetch.start_at, failure->retry_at);
+      // An image that a user loads during the delay is found as during a slow pull.
+      fetch.late = true;
+      fetch.look_at = at.now;
+      return "waiting to retry the pull: " + failure->error;
+    }
+    start_fetch(held.image, fetch, at);
+  }
+  return fetch.late ? "its image is not here yet: its registry is slow, or does not answer; "
+                      "`shoal load` the image on this node to do without"
+                    : "";
+}
+
+void TaskCore::start_fetch(const std::string& image, Fetch& fetch, Moment at) {
+  steps_.push_back({Kind::kFetch, {}, image});
+  fetch.start_at = Instant::max();
+  fetch.late = false;
+  fetch.look_at = at.now + kLateImage;
+}
+
+void TaskCore::start_delayed_fetches(Moment at) {
+  const auto still_waits = [this](const TaskId& id) {
+    const auto held = held_.find(id);
+    return held != held_.end() && !is_over(held->second.status);
+  };
+  for (auto each = fetching_.begin(); each != fetching_.end();) {
+    auto& [image, fetch] = *each;
+    const bool due = fetch.start_at <= at.now;
+    if (due && std::ranges::none_of(fetch.waiting, still_waits)) {
+      each = fetching_.erase(each);
+      continue;
+    }
+    if (due) start_fetch(image, fetch, at);
+    ++each;
+  }
+}
+
 void TaskCore::find_for(const Fetch& fetch, const std::string& image) {
   for (const TaskId& id : fetch.waiting) {
     const auto held = held_.find(id);
@@ -155,9 +204,16 @@ void TaskCore::found_image(const TaskStep& step, bool usable, Moment at) {
 void TaskCore::fetched(const std::string& image, const Status& result, Moment at) {
   const auto fetch = fetching_.extract(image);
   if (fetch.empty()) return;
+  std::set<PullBackoff::Key> failed;
   for (const TaskId& id : fetch.mapped().waiting) {
     const auto found = held_.find(id);
     if (found == held_.end()) continue;
+    const PullBackoff::Key& key = found->second.pull_key;
+    if (result) {
+      backoff_.succeeded(key);
+    } else if (failed.insert(key).second) {
+      backoff_.failed(key, result.error().message, at.now);
+    }
     found->second.has_image = result.ok();
     if (!result) become(id, found->second, TaskState::kRejected, result.error().message, at);
     advance(id, at);
@@ -166,6 +222,7 @@ void TaskCore::fetched(const std::string& image, const Status& result, Moment at
 
 void TaskCore::tick(Moment at) {
   if (at.now >= look_at_) look();
+  start_delayed_fetches(at);
   std::vector<TaskId> due;
   for (const auto& [id, when] : retries_) {
     if (when <= at.now) due.push_back(id);
@@ -220,18 +277,7 @@ void TaskCore::begin(const TaskId& id, Held& held, Moment at) {
     become(id, held, TaskState::kPreparing, "", at);
     return step(id, held, Kind::kMake);
   }
-  const bool is_new = !fetching_.contains(held.image);
-  Fetch& fetch = fetching_[held.image];
-  if (is_new) {
-    steps_.push_back({Kind::kFetch, {}, held.image});
-    fetch.look_at = at.now + kLateImage;
-  }
-  fetch.waiting.insert(id);
-  become(id, held, TaskState::kPreparing,
-         fetch.late ? "its image is not here yet: its registry is slow, or does not answer; "
-                      "`shoal load` the image on this node to do without"
-                    : "",
-         at);
+  become(id, held, TaskState::kPreparing, await_image(id, held, at), at);
 }
 
 // One that has a container.
@@ -306,7 +352,9 @@ std::vector<manager::TaskReport> TaskCore::take_reports(Moment at) {
 
 Instant TaskCore::next_deadline() const {
   Instant out = look_at_;
-  for (const auto& [image, fetch] : fetching_) out = std::min(out, fetch.look_at);
+  for (const auto& [image, fetch] : fetching_) {
+    out = std::min({out, fetch.look_at, fetch.start_at});
+  }
   for (const auto* times : {&untold_, &retries_}) {
     for (const auto& [id, when] : *times) out = std::min(out, when);
   }

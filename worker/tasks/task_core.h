@@ -16,6 +16,7 @@
 //   - What is told is told again until the managers' own word of the task says it, in the next
 //     session too. A state that is soon left is not told at all.
 //   - An image is looked for, or pulled, once for all tasks that wait for it.
+//   - After a pull failed, the next task of that revision waits before it pulls (pull_backoff.h).
 //   - What keeps a task from running is told while it does: an image that does not come, a health
 //     check that does not pass.
 #pragma once
@@ -28,6 +29,7 @@
 
 #include "base/types/result.h"
 #include "worker/session/messages.h"
+#include "worker/tasks/pull_backoff.h"
 
 namespace shoal::worker {
 
@@ -102,7 +104,8 @@ class TaskCore {
     bool has_image = false;
     bool finding = false;  // a step kFind is under way
     bool busy = false;     // a step about its container is under way
-    std::string image;
+    std::string image;     // with its digest, if the service is pinned
+    PullBackoff::Key pull_key;
     manager::TaskStatus status;
     std::optional<TaskContainer> container;
 
@@ -113,6 +116,7 @@ class TaskCore {
     std::set<TaskId> waiting;
     Instant look_at;  // whether it is late, then whether the image has come otherwise
     bool late = false;
+    Instant start_at = Instant::max();  // while the backoff delays it; max: it is under way
   };
 
   void take(const AssignedTask& task, bool complete, Moment at);
@@ -124,6 +128,9 @@ class TaskCore {
   void become(const TaskId& id, Held& held, manager::TaskState state, std::string_view message,
               Moment at);
   void tell(const TaskId& id, const Held& held, Moment at);
+  std::string await_image(const TaskId& id, const Held& held, Moment at);
+  void start_fetch(const std::string& image, Fetch& fetch, Moment at);
+  void start_delayed_fetches(Moment at);
   void find_for(const Fetch& fetch, const std::string& image);
   void found_image(const TaskStep& step, bool usable, Moment at);
   void fetched(const std::string& image, const Status& result, Moment at);
@@ -132,6 +139,7 @@ class TaskCore {
   std::map<std::string, Fetch> fetching_;  // by image
   std::map<TaskId, Instant> untold_;       // when it is to be told
   std::map<TaskId, Instant> retries_;      // what failed, or has not shown yet
+  PullBackoff backoff_;
   bool assigned_ = false;
   bool looking_ = false;
   bool looked_ = false;

@@ -5,61 +5,12 @@
 #include <thread>
 
 #include "base/runtime/log.h"
+#include "worker/tasks/task_image.h"
 
 namespace shoal::worker {
 namespace {
 
 constexpr char kLog[] = "tasks";
-
-// Whether a task wants that image whose revision has had no container on this node.
-bool begins_revision(const Catalogue& catalogue, const std::string& image) {
-  std::map<std::pair<ServiceId, uint64_t>, bool> begun;
-  for (const auto& [id, assigned] : catalogue.tasks()) {
-    const manager::Task& task = assigned.task;
-    const bool has_container = !task.status.container.empty();
-    if (assigned.spec.image != image || (task.is_over() && !has_container)) continue;
-    begun[{task.service_id, task.revision}] |= has_container;
-  }
-  return std::ranges::any_of(begun, [](const auto& revision) { return !revision.second; });
-}
-
-// Whether a task of the same revision has, or had, a container here.
-bool has_begun(const Catalogue& catalogue, const TaskId& id) {
-  const auto own = catalogue.tasks().find(id);
-  return own != catalogue.tasks().end() &&
-         std::ranges::any_of(catalogue.tasks(), [&](const auto& each) {
-           const manager::Task& task = each.second.task;
-           return task.service_id == own->second.task.service_id &&
-                  task.revision == own->second.task.revision && !task.status.container.empty();
-         });
-}
-
-// As fetch(), where that would ask no registry.
-Result<std::string> find_image(Containers& containers, const std::string& image, bool anew) {
-  const auto found = SHOAL_TRY(containers.images().find(image));
-  if (anew && found.pulled_by) return unavailable("its registry may have a newer " + image);
-  return std::string();
-}
-
-// What is here is taken, else a registry is asked. `anew`: its tag may have been pushed again.
-Result<std::string> fetch(Containers& containers, const std::string& image, bool anew) {
-  const auto found = containers.images().find(image);
-  if (found) {
-    const Status refreshed = anew ? containers.images().refresh(*found) : ok_status();
-    if (!refreshed)
-      log::warn(kLog, "image {} is taken as it is here: {}", image, refreshed.error().message);
-    return std::string();
-  }
-  if (found.error().code != ErrorClass::kNotFound) return found.error();
-  containers::PullImageRequest pull;
-  pull.set_name(image);
-  const auto pulled = containers.images().pull(pull);
-  if (pulled) return std::string();
-  if (pulled.error().code != ErrorClass::kNotFound) return pulled.error();
-  return not_found("No such image: " + image +
-                   ": name one that a registry has, or `shoal load` it on this node (" +
-                   pulled.error().message + ")");
-}
 
 Result<std::string> make_container(Containers& containers, containers::ContainerSpec spec) {
   containers::CreateRequest create;
@@ -182,16 +133,15 @@ void TaskRunner::carry_out(const TaskStep& step) {
     case TaskStep::Kind::kLook:
       return look();
     case TaskStep::Kind::kFetch:
-      return run_step(fetches_, step,
-                      [&containers, subject, anew = begins_revision(catalogue_, subject)] {
-                        return fetch(containers, subject, anew);
-                      });
+      return run_step(fetches_, step, [&containers, image = image_to_fetch(catalogue_, subject)] {
+        return fetch_task_image(containers.images(), image);
+      });
     case TaskStep::Kind::kFind:
       // Not behind the fetches, which are what is late.
       return run(
           starts_,
-          [&containers, subject, anew = !has_begun(catalogue_, step.task)] {
-            return find_image(containers, subject, anew);
+          [&containers, image = image_to_find(catalogue_, step.task, subject)] {
+            return find_task_image(containers.images(), image);
           },
           [this, step](const Result<std::string>& result) { core_.done(step, result, now()); });
     case TaskStep::Kind::kMake:
@@ -235,6 +185,7 @@ void TaskRunner::make(const TaskStep& step) {
   auto spec = assigned == catalogue_.tasks().end()
                   ? Result<containers::ContainerSpec>(not_found("the task is not wanted any more"))
                   : container_of_task(assigned->second, catalogue_, place_);
+  if (spec) spec->set_image(image_of_task(assigned->second));
   run_step(starts_, step,
            [&containers = containers_, spec = std::move(spec)]() -> Result<std::string> {
              if (!spec) return spec.error();

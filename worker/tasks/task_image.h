@@ -1,0 +1,37 @@
+// Makes the image of a task available on this node.
+//
+// A pinned image is pulled by its digest, and only if it is missing. For an image that is not
+// pinned, the first task of each revision also asks the registry whether the tag was pushed again.
+//
+// Thread rule: the functions that read the catalogue run on its strand. The others block.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "worker/runtime/images.h"
+#include "worker/session/catalogue.h"
+
+namespace shoal::worker {
+
+struct TaskImage {
+  std::string reference;  // as image_of_task() returns it
+  bool refresh = false;   // the registry may have a newer image under this tag
+  // The different credentials of the tasks that wait for the image.
+  std::vector<manager::RegistryCredentials> logins;
+};
+
+// Returns the task's image, with the digest that its service is pinned to.
+std::string image_of_task(const AssignedTask& task);
+
+// Describes the image for all tasks that wait for it (TaskStep::Kind::kFetch).
+TaskImage image_to_fetch(const Catalogue& catalogue, const std::string& reference);
+// Describes the image for one task (TaskStep::Kind::kFind).
+TaskImage image_to_find(const Catalogue& catalogue, const TaskId& id, const std::string& reference);
+
+// Both return an empty string, as TaskCore::done() expects.
+Result<std::string> fetch_task_image(Images& images, const TaskImage& image);
+// Succeeds if fetch_task_image() would not have to ask a registry.
+Result<std::string> find_task_image(Images& images, const TaskImage& image);
+
+}  // namespace shoal::worker
