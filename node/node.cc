@@ -263,6 +263,8 @@ Status Node::open_manager(const Identity& identity, const std::string& unlock_ke
     manager_view_ = &manager_part_->manager();
     manager_part_view_ = manager_part_.get();
     parts_.manager = &manager_view_->local_cluster();
+    parts_.registry_credentials =
+        std::bind_front(&manager::Manager::registry_credentials, manager_view_);
     manager_view_->on_removed([this] {
       log::warn(kLog, "the managers took this member out of their group");
       want_role(manager::Role::kWorker);

@@ -2,16 +2,22 @@
 
 #include <string_view>
 
+#include "api/backend/cluster_router.h"
+#include "api/backend/registry_routes.h"
 #include "manager/backup/backup.h"
 
 namespace shoal::api {
 
-Backend::Backend(Lifecycle& node, rpc::Handler& cluster, worker::Containers& runtime)
+Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& runtime)
     : cluster_(cluster) {
   add_lifecycle_routes(routes_, node);
   add_container_routes(routes_, runtime);
   add_pull_routes(routes_, runtime);
   add_resource_routes(routes_, *this);
+  add_registry_routes(routes_, runtime);
+  add_service_routes(routes_, cluster,
+                     {std::bind_front(resolve_service_image, std::ref(runtime)),
+                      std::bind_front(&ClusterRouter::stored_credentials, &cluster)});
   for (const rpc::MethodInfo& method : rpc::kMethods) {
     const Routes::Route& route = routes_[method.id];
     const bool for_cluster = std::string_view(method.name).starts_with(rpc::kClusterPrefix);

@@ -13,11 +13,13 @@
 
 namespace shoal::api {
 
+class ClusterRouter;
+
 class Backend final : public rpc::Handler {
  public:
   // `cluster` answers the methods of control.Cluster (cluster_router.h). All three arguments must
   // outlive the backend.
-  Backend(Lifecycle& node, rpc::Handler& cluster, worker::Containers& runtime);
+  Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& runtime);
 
   void handle(std::shared_ptr<rpc::Call> call) override;
   void open(std::shared_ptr<rpc::Stream> stream) override;

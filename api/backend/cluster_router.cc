@@ -159,6 +159,14 @@ void ClusterRouter::handle(std::shared_ptr<ClusterCall> call) {
   });
 }
 
+void ClusterRouter::stored_credentials(
+    const manager::ServiceId& service, const std::string& image,
+    std::function<void(std::optional<manager::RegistryCredentials>)> done) {
+  strand_.post([this, service, image, done = std::move(done)] {
+    done(parts_.manager == nullptr ? std::nullopt : parts_.registry_credentials(service, image));
+  });
+}
+
 void ClusterRouter::open(std::shared_ptr<rpc::Stream> stream) {
   strand_.post([this, stream = std::move(stream)] {
     if (const Status running = parts_.require_running(); !running) return stream->finish(running);

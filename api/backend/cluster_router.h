@@ -16,6 +16,9 @@ class ClusterRouter final : public rpc::Handler {
   void handle(std::shared_ptr<rpc::Call> call) override;
   void open(std::shared_ptr<rpc::Stream> stream) override;
   void after(std::function<void()> work) override { strand_.post(std::move(work)); }
+  // Reads a service's credentials from this node's manager. A worker has none.
+  void stored_credentials(const manager::ServiceId& service, const std::string& image,
+                          std::function<void(std::optional<manager::RegistryCredentials>)> done);
 
  private:
   Strand& strand_;

@@ -8,6 +8,7 @@
 #include <stop_token>
 
 #include "base/types/result.h"
+#include "model/services.h"
 
 namespace shoal::rpc {
 class Handler;
@@ -30,6 +31,11 @@ struct Parts {
   worker::Worker* worker = nullptr;
   worker::LocalNetworks* local = nullptr;
   bool locked = false;  // the manager waits for its unlock key
+
+  // Manager::registry_credentials(). It may be called only while `manager` is set.
+  std::function<std::optional<manager::RegistryCredentials>(const manager::ServiceId&,
+                                                            const std::string&)>
+      registry_credentials;
 
   // The next two may be called only while `local` is set.
   // Returns whether the configuration gives an address for "host-gateway".

@@ -136,7 +136,7 @@ Value container_row(const containers::Container& container, WallTime now, bool f
   std::sort(labels.begin(), labels.end());
   return Value::object(
       {{"ID", full ? container.id() : container.id().substr(0, kShortId)},
-       {"Image", spec.image()},
+       {"Image", full ? spec.image() : spec.image().substr(0, spec.image().find('@'))},
        {"Command", "\"" + command + "\""},
        {"CreatedAt", to_rfc3339({container.created_at()})},
        {"RunningFor", rough_duration(now - WallTime{container.created_at()}) + " ago"},

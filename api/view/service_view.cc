@@ -6,6 +6,7 @@
 
 #include "api/view/container_settings.h"
 #include "api/view/container_view.h"
+#include "model/registry.h"
 
 namespace shoal::cli {
 namespace {
@@ -118,7 +119,8 @@ Value files_value(const services::TaskSpec& task, services::FileKind kind) {
 }
 
 Value container_value(const services::TaskSpec& task) {
-  Value out = task_container_spec(task.image(), readable(task));
+  Value out =
+      task_container_spec(manager::pinned_image(task.image(), task.image_digest()), readable(task));
   out.set("Secrets", files_value(task, services::SECRET));
   out.set("Configs", files_value(task, services::CONFIG));
   return out;
@@ -209,6 +211,7 @@ Value task_row(const control::ListedTask& listed, const std::string& name, WallT
       {{"ID", id_text(listed.task().id(), full)},
        {"Name", name},
        {"Image", listed.image()},
+       {"ImageDigest", listed.image_digest()},
        {"Node", listed.node()},
        {"DesiredState", capitalised(desired_name(listed.task()))},
        {"CurrentState", capitalised(state_name(status.state())) + " " + since + " ago"},
@@ -367,7 +370,7 @@ std::string service_text(const control::InspectServiceResponse& response) {
   }
   line("Constraints:", joined(task.placement().constraints()));
   line("Spread over:", joined(task.placement().spread()));
-  line("Image:", task.image());
+  line("Image:", manager::pinned_image(task.image(), task.image_digest()));
   const auto container = readable(task);
   line("Args:", joined(container.command()));
   line("Env:", joined(container.env()));

@@ -74,6 +74,7 @@
   SHOAL_CONTAINERS_RPC(X, CreateVolume, CreateVolume, kWrite) \
   SHOAL_CONTAINERS_RPC(X, ListVolumes, ListVolumes, kRead) \
   SHOAL_CONTAINERS_RPC(X, RemoveVolume, RemoveVolume, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, Login, Login, kRead) \
   SHOAL_RESOURCES_RPC(X, FindNetworks, kRead, FindNetworksRequest, control, ListNetworksResponse) \
   SHOAL_RESOURCES_RPC(X, FindServices, kRead, FindServicesRequest, control, ListServicesResponse) \
   SHOAL_RESOURCES_RPC(X, FindTasks, kRead, FindTasksRequest, control, ListTasksResponse) \

@@ -1,0 +1,172 @@
+// When a service's image is resolved, against a fake cluster and a fake registry.
+#include "api/backend/service_routes.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "model/wire/registry_wire.h"
+#include "proto/control.pb.h"
+
+namespace shoal::api {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
+class ServiceRoutes : public testing::Test, public rpc::Handler {
+ protected:
+  // Stores whatever it is asked to.
+  struct Cluster final : rpc::Handler {
+    void handle(std::shared_ptr<rpc::Call> call) override { routes[call->method].unary(call); }
+    void open(StreamPtr) override {}
+    void after(std::function<void()> work) override { work(); }
+    Routes routes;
+  };
+
+  ServiceRoutes() {
+    add_node("manager", 1, manager::kRegistryVersion);
+    stored_.set_id(std::string(kIdLength, 's'));
+    cluster_.routes.add(rpc::kListNodes, [this](const auto&, const auto& reply) { reply(nodes_); });
+    cluster_.routes.add(rpc::kInspectService, [this](const auto&, const auto& reply) {
+      control::InspectServiceResponse response;
+      *response.mutable_service()->mutable_service() = stored_;
+      reply(response);
+    });
+    cluster_.routes.add(rpc::kCreateService, [this](const auto& request, const auto& reply) {
+      *stored_.mutable_spec() = request.spec();
+      reply(control::CreateServiceResponse());
+    });
+    cluster_.routes.add(rpc::kUpdateService, [this](const auto& request, const auto& reply) {
+      *stored_.mutable_spec() = request.spec();
+      reply(control::UpdateServiceResponse());
+    });
+    const auto resolve = [this](const std::string& image, const auto& login, Duration, auto done) {
+      asked_.push_back(image + (login ? " as " + login->username : ""));
+      done(registry_);
+    };
+    const auto stored = [this](const auto&, const auto&, auto done) { done(stored_login_); };
+    add_service_routes(routes_, cluster_, {resolve, stored});
+  }
+
+  void handle(std::shared_ptr<rpc::Call> call) override { routes_[call->method].unary(call); }
+  void open(StreamPtr) override {}
+  void after(std::function<void()> work) override { work(); }
+
+  void add_node(const std::string& name, uint64_t raft_id, uint32_t version) {
+    common::Node& node = *nodes_.add_nodes();
+    node.mutable_manager()->set_raft_id(raft_id);
+    node.mutable_description()->set_hostname(name);
+    node.mutable_description()->set_state_version(version);
+  }
+  // Returns the warnings, or the error.
+  template <typename Request, typename Response>
+  std::string send(const rpc::Method<Request, Response>& method, Request request) {
+    request.set_resolve_image(when_);
+    manager::wire::put_credentials(login_, request);
+    std::string out;
+    call(method, std::move(request), rpc::kNoDeadline,
+         [&out](const Result<Response>& response, const std::string&) {
+           if (!response) out = "error: " + response.error().message;
+           if (response && !response->warnings().empty()) out = response->warnings(0);
+         });
+    return out;
+  }
+  std::string create(const std::string& image) {
+    control::CreateServiceRequest request;
+    request.mutable_spec()->mutable_task()->set_image(image);
+    return send(rpc::kCreateService, request);
+  }
+  // As the released client does, this keeps the stored pin in the request.
+  std::string update(const std::string& image, uint64_t force = 0) {
+    control::UpdateServiceRequest request;
+    *request.mutable_spec() = stored_.spec();
+    request.mutable_spec()->mutable_task()->set_image(image);
+    request.mutable_spec()->mutable_task()->set_force(force);
+    return send(rpc::kUpdateService, request);
+  }
+  std::string pin() const {
+    std::string out = stored_.spec().task().image_digest();
+    for (const auto& platform : stored_.spec().task().placement().platforms())
+      out += " " + platform;
+    return out;
+  }
+
+  Cluster cluster_;
+  Routes routes_;
+  control::ListNodesResponse nodes_;
+  services::Service stored_;
+  Result<ImagePin> registry_ = ImagePin{"one", {"linux/amd64"}};
+  std::vector<std::string> asked_;
+  control::ResolveImage when_ = control::RESOLVE_IMAGE_CHANGED;
+  ServiceImagePorts::Credentials login_;
+  ServiceImagePorts::Credentials stored_login_;
+};
+
+TEST_F(ServiceRoutes, ThePinMovesOnlyWithTheImageOrByForce) {
+  EXPECT_EQ(create("web"), "");
+  EXPECT_EQ(pin(), "one linux/amd64");
+  registry_ = ImagePin{"two", {"linux/arm64"}};
+  update("web");
+  EXPECT_EQ(pin(), "one linux/amd64");
+  update("web", 1);
+  EXPECT_EQ(pin(), "two linux/arm64");
+  registry_ = ImagePin{"three", {}};
+  update("web:3", 1);
+  EXPECT_EQ(pin(), "three");
+  registry_ = ImagePin{"four", {}};
+  when_ = control::RESOLVE_IMAGE_ALWAYS;
+  update("web:3", 1);
+  EXPECT_EQ(pin(), "four");
+}
+
+TEST_F(ServiceRoutes, AFailureKeepsThePinOfTheSameImageOnly) {
+  create("web");
+  registry_ = unavailable("no route");
+  EXPECT_THAT(update("web", 1), HasSubstr("(no route). The service stays pinned to one."));
+  EXPECT_EQ(pin(), "one linux/amd64");
+  EXPECT_THAT(update("web:2", 1), HasSubstr("Each node will access web:2 independently"));
+  EXPECT_EQ(pin(), "");
+}
+
+TEST_F(ServiceRoutes, NoResolveDropsAStalePinAndForceDoesNotPinAgain) {
+  create("web");
+  when_ = control::RESOLVE_IMAGE_NEVER;
+  update("web:2");
+  when_ = control::RESOLVE_IMAGE_CHANGED;
+  update("web:2", 1);
+  EXPECT_EQ(pin(), "");
+  EXPECT_THAT(asked_, ElementsAre("web"));
+}
+
+TEST_F(ServiceRoutes, AGivenDigestGetsPlatformsAndAnIdIsNotLookedUp) {
+  for (const char* image : {"sha256:0123456789ab", "0123456789ab", "Not A Name"}) create(image);
+  EXPECT_THAT(asked_, IsEmpty());
+  create("web@sha256:" + std::string(64, 'a'));
+  EXPECT_EQ(pin(), " linux/amd64");
+}
+
+TEST_F(ServiceRoutes, TheRegistrySeesOnlyItsOwnCredentials) {
+  stored_login_ = manager::RegistryCredentials{"hub.test", "stored", "x", ""};
+  login_ = manager::RegistryCredentials{"hub.test", "given", "x", ""};
+  create("other.test/web");
+  update("hub.test/web:1");
+  login_.reset();
+  update("hub.test/web:2");
+  EXPECT_THAT(asked_, ElementsAre("hub.test/web:1 as given", "hub.test/web:2 as stored"));
+}
+
+TEST_F(ServiceRoutes, OlderNodesAreNamed) {
+  login_ = manager::RegistryCredentials{"docker.io", "user", "x", ""};
+  add_node("w", 0, manager::kRegistryVersion - 1);
+  EXPECT_THAT(create("web"), HasSubstr("node w runs an older shoald"));
+  EXPECT_EQ(pin(), "one linux/amd64");
+  add_node("m", 2, manager::kRegistryVersion - 1);
+  EXPECT_THAT(create("web"), HasSubstr("error: cannot store registry credentials"));
+  login_.reset();
+  EXPECT_EQ(create("web"), "");
+  EXPECT_EQ(pin(), "");
+}
+
+}  // namespace
+}  // namespace shoal::api
