@@ -6,9 +6,14 @@ shoal_library(cli_flags SHELL SOURCES commands/option_values.cc commands/mount_f
 shoal_library(cli_commands SHELL
   SOURCES commands/parse.cc commands/completion.cc commands/endpoint_flags.cc
           commands/container_parse.cc commands/service_parse.cc commands/volume_parse.cc commands/file_parse.cc
+          commands/registry_parse.cc
   LOCAL_NAMES Builder
   DEPS cli_flags base_types)
 target_compile_definitions(cli_commands PRIVATE SHOAL_VERSION="${PROJECT_VERSION}")
+shoal_library(cli_credentials SHELL
+  SOURCES client/credential_helper.cc client/credential_store.cc client/docker_config.cc
+  DEPS base_codec base_json model)
+shoal_test(cli_credentials_test SOURCES client/credential_store_test.cc DEPS cli_credentials)
 shoal_library(cli_client SHELL
   SOURCES client/client.cc client/call.cc client/endpoint_spec.cc client/network_commands.cc client/filters.cc
           client/network_spec.cc client/raft_view.cc
@@ -16,9 +21,10 @@ shoal_library(cli_client SHELL
           client/container_spec.cc client/container_commands.cc client/session.cc
           client/service_spec.cc client/service_ports.cc client/service_progress.cc
           client/service_commands.cc client/service_log.cc client/volume_commands.cc client/file_commands.cc
-          client/file_uses.cc client/image_pull.cc
+          client/file_uses.cc client/image_pull.cc client/registry_commands.cc
   LOCAL_NAMES Executor refusal write_all
-  DEPS model_port model_spec base_types base_codec base_prompt api_view cli_commands cli_render proto_resources)
+  DEPS model_port model_spec base_types base_codec base_prompt api_view cli_commands cli_render proto_resources
+       cli_credentials)
 shoal_executable(shoal SOURCES main.cc DEPS cli_client)
 # Half of what is left of its start would be the dynamic linker's.
 if(NOT SHOAL_SANITIZE)

@@ -13,6 +13,7 @@
 #include "cli/client/container_spec.h"
 #include "cli/client/filters.h"
 #include "cli/client/image_pull.h"
+#include "cli/client/registry_commands.h"
 #include "cli/client/session.h"
 #include "cli/render/render.h"
 
@@ -262,6 +263,7 @@ class Executor {
     containers::PullImageRequest request;
     request.set_name(name);
     request.set_insecure(insecure);
+    add_registry_login(request);
     return pull_image(client_, request, shown);
   }
 

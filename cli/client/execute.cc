@@ -12,6 +12,7 @@
 #include "cli/client/file_commands.h"
 #include "cli/client/network_commands.h"
 #include "cli/client/raft_view.h"
+#include "cli/client/registry_commands.h"
 #include "cli/client/service_commands.h"
 #include "cli/client/volume_commands.h"
 #include "cli/render/render.h"
@@ -422,6 +423,9 @@ class Executor {
     return execute_service_command(client_, output_, command, out_);
   }
 
+  Status operator()(const RegistryCommand& command) {
+    return execute_registry_command(client_, command, out_);
+  }
   Status operator()(const FileCommand& command) {
     return execute_file_command(client_, output_, command, out_);
   }

@@ -13,6 +13,7 @@
 #include "base/runtime/until.h"
 #include "cli/client/container_spec.h"
 #include "cli/client/filters.h"
+#include "cli/client/registry_commands.h"
 #include "cli/client/service_log.h"
 #include "cli/client/service_progress.h"
 #include "cli/client/service_spec.h"
@@ -91,7 +92,9 @@ class Executor {
     control::CreateServiceRequest request;
     *request.mutable_spec() = new_service(command.name, command.mode);
     SHOAL_TRY(apply_flags(command.flags, *request.mutable_spec()));
+    SHOAL_TRY(apply_registry_flags(command.flags, request));
     const auto made = SHOAL_TRY(client_.call(kCreateService, request));
+    print_warnings(made);
     return follow(made.service(), made.service().id(), command.detach, false);
   }
 
@@ -108,10 +111,11 @@ class Executor {
     ServiceFlags flags = command.flags;
     SHOAL_TRY(resolve_networks(flags.networks.remove));
     const auto changed =
-        SHOAL_TRY(change(command.service, [&](services::ServiceSpec& spec) -> Status {
+        SHOAL_TRY(change(command.service, [&](control::UpdateServiceRequest& request) -> Status {
+          services::ServiceSpec& spec = *request.mutable_spec();
           SHOAL_TRY(apply_flags(flags, spec));
           if (command.force) spec.mutable_task()->set_force(spec.task().force() + 1);
-          return ok_status();
+          return apply_registry_flags(flags, request);
         }));
     return follow(changed, command.service, command.detach, false);
   }
@@ -119,8 +123,9 @@ class Executor {
   Status operator()(const ServiceScaleCommand& command) {
     std::vector<services::Service> changed;
     for (const auto& [name, replicas] : command.services) {
-      changed.push_back(
-          SHOAL_TRY(change(name, [&, wanted = replicas](services::ServiceSpec& spec) -> Status {
+      changed.push_back(SHOAL_TRY(
+          change(name, [&, wanted = replicas](control::UpdateServiceRequest& request) -> Status {
+            services::ServiceSpec& spec = *request.mutable_spec();
             if (spec.mode() != services::REPLICATED && spec.mode() != services::REPLICATED_JOB) {
               return invalid_argument(
                   "scale can only be used with replicated or replicated-job mode: service \"" +
@@ -222,9 +227,29 @@ class Executor {
     return client_.call(kInspectService, request);
   }
 
+  template <typename Request>
+  Status apply_registry_flags(const ServiceFlags& flags, Request& request) {
+    if (flags.no_resolve_image) {
+      request.set_resolve_image(control::RESOLVE_IMAGE_NEVER);
+    } else if (!flags.image.empty()) {
+      request.set_resolve_image(control::RESOLVE_IMAGE_ALWAYS);
+    }
+    if (!flags.with_registry_auth) return ok_status();
+    const auto login = SHOAL_TRY(login_for_service(client_, request.spec().task().image()));
+    if (login) *request.mutable_registry_credentials() = *login;
+    return ok_status();
+  }
+
+  template <typename Response>
+  static void print_warnings(const Response& response) {
+    for (const std::string& warning : response.warnings()) {
+      std::fprintf(stderr, "WARNING: %s\n", warning.c_str());
+    }
+  }
+
   // What it becomes is made of what it is; when somebody else has changed it meanwhile, of that.
-  Result<services::Service> change(const std::string& name,
-                                   const std::function<Status(services::ServiceSpec&)>& edit) {
+  Result<services::Service> change(
+      const std::string& name, const std::function<Status(control::UpdateServiceRequest&)>& edit) {
     uint64_t tried = 0;
     Error refusal;
     for (int tries = 0; tries < kMostTries; ++tries) {
@@ -235,9 +260,12 @@ class Executor {
       request.set_service(service.id());
       request.set_spec_version(tried);
       *request.mutable_spec() = service.spec();
-      SHOAL_TRY(edit(*request.mutable_spec()));
+      SHOAL_TRY(edit(request));
       const auto changed = client_.call(kUpdateService, request);
-      if (changed) return changed->service();
+      if (changed) {
+        print_warnings(*changed);
+        return changed->service();
+      }
       refusal = changed.error();
       if (refusal.code != ErrorClass::kConflict) break;
     }

@@ -227,7 +227,11 @@ services::ServiceSpec new_service(const std::string& name, const std::string& mo
 Status apply_flags(const ServiceFlags& flags, services::ServiceSpec& spec) {
   SHOAL_TRY(check_mode(flags, spec));
   services::TaskSpec& task = *spec.mutable_task();
-  if (!flags.image.empty()) task.set_image(flags.image);
+  if (!flags.image.empty()) {
+    task.set_image(flags.image);
+    task.clear_image_digest();
+    task.mutable_placement()->clear_platforms();
+  }
   if (flags.replicas) spec.set_replicas(*flags.replicas);
   if (flags.most_concurrent) spec.set_most_concurrent(*flags.most_concurrent);
   if (!flags.endpoint_mode.empty()) {

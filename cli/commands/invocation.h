@@ -12,6 +12,7 @@
 #include "cli/commands/container_commands.h"
 #include "cli/commands/endpoint_kinds.h"
 #include "cli/commands/file_commands.h"
+#include "cli/commands/registry_commands.h"
 #include "cli/commands/service_commands.h"
 
 namespace shoal::cli {
@@ -161,7 +162,8 @@ using Command =
                  NetworkListCommand, NetworkPruneCommand, NetworkConnectCommand,
                  NetworkInspectCommand, NetworkRemoveCommand, AttachCommand, DetachCommand,
                  EndpointListCommand, EndpointInspectCommand, RaftStatusCommand, BackupCommand,
-                 RestoreCommand, ContainerCommand, VolumeCommand, ServiceCommand, FileCommand>;
+                 RestoreCommand, ContainerCommand, VolumeCommand, ServiceCommand, FileCommand,
+                 RegistryCommand>;
 
 struct Invocation {
   std::string socket;

@@ -7,6 +7,7 @@
 #include "cli/commands/file_parse.h"
 #include "cli/commands/invocation.h"
 #include "cli/commands/option_kinds.h"
+#include "cli/commands/registry_parse.h"
 #include "cli/commands/service_parse.h"
 #include "cli/commands/volume_parse.h"
 
@@ -48,6 +49,8 @@ class Parser {
     add_service_commands(
         app_, *app_.get_subcommand("node"), invocation_.output,
         [this](ServiceCommand command) { invocation_.command = std::move(command); });
+    add_registry_commands(
+        app_, [this](RegistryCommand typed) { invocation_.command = std::move(typed); });
     add_file_commands(app_, invocation_.output,
                       [this](FileCommand command) { invocation_.command = std::move(command); });
     add_completion();

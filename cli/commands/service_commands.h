@@ -32,6 +32,8 @@ struct UpdateFlags {
 // the default. So it is with empty texts, but those that are optional.
 struct ServiceFlags {
   std::string image;
+  bool with_registry_auth = false;
+  bool no_resolve_image = false;
   std::optional<std::vector<std::string>> args;
   std::optional<uint32_t> replicas;
   std::optional<uint32_t> most_concurrent;

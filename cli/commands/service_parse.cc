@@ -150,6 +150,7 @@ class Builder {
         ->check(CLI::IsMember({"replicated", "global", "replicated-job", "global-job"}))
         ->capture_default_str();
     FlagAdder(create, made->flags, false).add_all();
+    add_registry_flags(create, made->flags);
     add_following(create, made->detach);
     create->callback([take = take_, create = create, made = made] {
       std::vector<std::string> args;
@@ -170,6 +171,7 @@ class Builder {
         "Command of its tasks");
     update->add_flag("--force", changed->force, "New tasks, although nothing changes");
     update->add_flag("--rollback", changed->rollback, "Back to what it was before");
+    add_registry_flags(update, changed->flags);
     add_following(update, changed->detach);
     update->callback([take = take_, update = update, changed = changed] {
       if (changed->rollback) check_alone(*update);
@@ -274,6 +276,15 @@ class Builder {
 
   static void add_service(CLI::App* app, std::string& service) {
     app->add_option("SERVICE", service, "Name or id")->required();
+  }
+
+  static void add_registry_flags(CLI::App* app, ServiceFlags& flags) {
+    app->add_flag("--with-registry-auth", flags.with_registry_auth,
+                  "Send your login for the image's registry to the nodes that run the tasks")
+        ->check(boolean_value());
+    app->add_flag("--no-resolve-image", flags.no_resolve_image,
+                  "Do not ask the registry for the image's digest and platforms")
+        ->check(boolean_value());
   }
 
   void add_following(CLI::App* app, bool& detach) {

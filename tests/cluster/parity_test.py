@@ -167,7 +167,8 @@ INVALID = [
 COMMAND_FLAGS = {"--help", "--detach", "--quiet", "--name", "--pull"}
 SERVICE_FLAGS = re.compile(
     r"--(mode|replicas.*|max-concurrent|network|publish|endpoint-mode|client-affinity|constraint"
-    r"|placement-pref|label|secret|config|(reserve|restart|update|rollback)-.*)")
+    r"|placement-pref|label|secret|config|(reserve|restart|update|rollback)-.*"
+    r"|with-registry-auth|no-resolve-image)")
 
 
 def value_at(document, path):
