@@ -57,7 +57,7 @@ shoal_library(worker_balancer SHELL
   DEPS worker_services worker_attach vxlan_filter vxlan_netlink base_runtime)
 shoal_test(worker_balance_test SOURCES service/balance/service_map_test.cc DEPS worker_services)
 
-shoal_library(worker_publish PURE SOURCES host/publish/publish.cc DEPS model_port base_types)
+shoal_library(worker_publish PURE SOURCES host/publish/publish.cc host/publish/port_index.cc DEPS model_port base_types)
 shoal_test(worker_publish_test SOURCES host/publish/publish_test.cc DEPS worker_publish)
 shoal_library(worker_drivers PURE
   SOURCES host/drivers/drivers.cc host/drivers/bridge.cc host/drivers/bridge_options.cc

@@ -21,11 +21,12 @@ std::string told(const PortBinding& binding, uint16_t port) {
          ip;
 }
 
-Error refused(int error, const PortBinding& binding, uint16_t port) {
+Error refused(int error, const PortBinding& binding, uint16_t port, bool find_owner) {
   const std::string what = told(binding, port);
   switch (error) {
     case EADDRINUSE: {
-      const std::string owner = find_port_owner(binding.protocol, binding.host_ip, port);
+      const std::string owner =
+          find_owner ? find_port_owner(binding.protocol, binding.host_ip, port) : "";
       return already_exists(what + " is in use" + (owner.empty() ? "" : " by " + owner) +
                             ": publish another, or end what uses it");
     }
@@ -89,22 +90,32 @@ int bind_port(const PortBinding& binding, uint16_t port, UniqueFd& out) {
 
 }  // namespace
 
-size_t Reservations::count() const {
-  size_t sum = 0;
-  for (const auto& [id, holding] : held_) sum += holding.sockets.size();
-  return sum;
+void Reservations::record(const PortBinding& binding, Holding& holding) {
+  holding.bindings.push_back(binding);
+  index_.add({binding, &holding.owner});
 }
 
-Status Reservations::bind_all(const PortBinding& binding, Holding& holding) const {
-  for (const auto& [id, other] : held_) {
-    for (const PortBinding& each : other.bindings) {
-      if (!in_the_way(binding, each)) continue;
-      return already_exists(told(binding, std::max(binding.host.first, each.host.first)) +
-                            " is published already, by endpoint " + other.owner + " (" +
-                            each.str() + "): publish another, or detach that");
-    }
+void Reservations::truncate(Holding& holding, size_t bindings, size_t sockets) {
+  for (; holding.bindings.size() > bindings; holding.bindings.pop_back()) {
+    index_.remove({holding.bindings.back(), &holding.owner});
   }
-  if (count() + holding.sockets.size() + binding.host.size() > kMostReservations) {
+  for (; holding.sockets.size() > sockets; holding.sockets.pop_back()) --sockets_;
+}
+
+void Reservations::release(const EndpointId& id) {
+  const auto found = held_.find(id);
+  if (found == held_.end()) return;
+  truncate(*found->second, 0, 0);
+  held_.erase(found);
+}
+
+Status Reservations::bind_all(const PortBinding& binding, Detail detail, Holding& holding) {
+  if (const PortIndex::Claim* const other = index_.find_conflict(binding)) {
+    return already_exists(told(binding, std::max(binding.host.first, other->binding.host.first)) +
+                          " is published already, by endpoint " + *other->owner + " (" +
+                          other->binding.str() + "): publish another, or detach that");
+  }
+  if (sockets_ + binding.host.size() > kMostReservations) {
     return resource_exhausted("this host can have " + std::to_string(kMostReservations) +
                               " ports published, and this would be more");
   }
@@ -113,50 +124,57 @@ Status Reservations::bind_all(const PortBinding& binding, Holding& holding) cons
   for (uint32_t port = binding.host.first; port <= binding.host.last; ++port) {
     UniqueFd fd;
     const int error = bind_port(binding, static_cast<uint16_t>(port), fd);
-    if (error != 0) return refused(error, binding, static_cast<uint16_t>(port));
+    if (error != 0) {
+      return refused(error, binding, static_cast<uint16_t>(port), detail == Detail::kOwner);
+    }
     const uint32_t to = binding.port.first + (port - binding.host.first);
     holding.sockets.push_back({std::move(fd), static_cast<uint16_t>(to), loopback});
+    ++sockets_;
   }
   return ok_status();
 }
 
 // Each of the addresses, from port `first` on; nothing of it when one is refused.
-Status Reservations::take_at(const PortRequest& request, uint16_t first, Holding& holding) {
+Status Reservations::take_at(const PortRequest& request, uint16_t first, Detail detail,
+                             Holding& holding) {
   const size_t sockets = holding.sockets.size();
   const size_t bindings = holding.bindings.size();
   const auto last = static_cast<uint16_t>(first + request.port.size() - 1);
   for (const Ip& ip : request.host_ips) {
     const PortBinding binding{request.protocol, ip, {first, last}, request.port};
-    Status bound = bind_all(binding, holding);
-    if (bound.ok()) {
-      holding.bindings.push_back(binding);
-      continue;
+    Status bound = bind_all(binding, detail, holding);
+    if (!bound.ok()) {
+      truncate(holding, bindings, sockets);
+      return bound;
     }
-    while (holding.sockets.size() > sockets) holding.sockets.pop_back();
-    holding.bindings.resize(bindings);
-    return bound;
+    record(binding, holding);
   }
   if (request.also_loopback6) {
     const PortRequest beside{request.protocol, {Ip::v6({}).plus(1)}, request.host, request.port};
-    std::ignore = take_at(beside, first, holding);  // the bindings say whether it could be had
+    // The bindings say whether it could be had.
+    std::ignore = take_at(beside, first, Detail::kNone, holding);
   }
   return ok_status();
 }
 
-Status Reservations::take_one(const PortRequest& request, Holding& holding) {
+Status Reservations::take_one(const PortRequest& request, Cursors& cursors, Holding& holding) {
   if (request.host && request.host->size() == request.port.size()) {
-    return take_at(request, request.host->first, holding);
+    return take_at(request, request.host->first, Detail::kOwner, holding);
   }
   const PortRange choice = request.host.value_or(kDrawnPorts);
   // Ports that were just given back are not drawn again at once.
-  uint32_t port = request.host ? choice.first : next_drawn_;
+  uint16_t& cursor =
+      request.host
+          ? cursors.try_emplace({request.protocol, request.host_ips, choice}, choice.first)
+                .first->second
+          : next_drawn_;
+  uint16_t port = cursor;
   Error last = internal_error("no port was tried");
-  for (size_t tries = 0; tries < choice.size(); ++tries) {
-    const auto tried = static_cast<uint16_t>(port);
-    port = port == choice.last ? choice.first : port + 1;
-    const Status taken = take_at(request, tried, holding);
+  for (size_t left = choice.size(); left > 0; --left) {
+    Status taken = take_at(request, port, left == 1 ? Detail::kOwner : Detail::kNone, holding);
+    port = port == choice.last ? choice.first : static_cast<uint16_t>(port + 1);
     if (taken.ok()) {
-      if (!request.host) next_drawn_ = static_cast<uint16_t>(port);
+      cursor = port;
       return taken;
     }
     last = taken.error();
@@ -169,25 +187,31 @@ Status Reservations::take_one(const PortRequest& request, Holding& holding) {
 
 Result<std::vector<PortBinding>> Reservations::take(const EndpointId& id, const std::string& owner,
                                                     std::span<const PortRequest> requests) {
-  Holding holding;
-  holding.owner = owner;
-  for (const PortRequest& request : requests) SHOAL_TRY(take_one(request, holding));
-  std::vector<PortBinding> bindings = holding.bindings;
-  held_.insert_or_assign(id, std::move(holding));
-  return bindings;
+  auto holding = std::make_unique<Holding>();
+  holding->owner = owner;
+  Cursors cursors;
+  for (const PortRequest& request : requests) {
+    const Status taken = take_one(request, cursors, *holding);
+    if (taken.ok()) continue;
+    truncate(*holding, 0, 0);
+    return taken.error();
+  }
+  release(id);
+  return held_.emplace(id, std::move(holding)).first->second->bindings;
 }
 
 Status Reservations::take_again(const EndpointId& id, const std::string& owner,
                                 std::span<const PortBinding> bindings) {
-  Holding holding;
-  holding.owner = owner;
+  auto holding = std::make_unique<Holding>();
+  holding->owner = owner;
   Status result = ok_status();
   for (const PortBinding& binding : bindings) {
-    const Status bound = bind_all(binding, holding);
+    const Status bound = bind_all(binding, result.ok() ? Detail::kOwner : Detail::kNone, *holding);
     if (!bound.ok() && result.ok()) result = bound;
+    record(binding, *holding);
   }
-  holding.bindings.assign(bindings.begin(), bindings.end());
-  held_.insert_or_assign(id, std::move(holding));
+  release(id);
+  held_.emplace(id, std::move(holding));
   return result;
 }
 
@@ -196,7 +220,7 @@ std::vector<std::pair<UniqueFd, uint16_t>> Reservations::loopback_sockets(
   std::vector<std::pair<UniqueFd, uint16_t>> out;
   const auto found = held_.find(id);
   if (found == held_.end()) return out;
-  for (const Held& held : found->second.sockets) {
+  for (const Held& held : found->second->sockets) {
     if (!held.loopback) continue;
     UniqueFd copy(fcntl(held.socket.get(), F_DUPFD_CLOEXEC, 0));
     if (copy.valid()) out.emplace_back(std::move(copy), held.port);

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <span>
 #include <string>
 #include <vector>
@@ -17,6 +18,7 @@
 #include "base/runtime/unique_fd.h"
 #include "base/types/id.h"
 #include "base/types/result.h"
+#include "worker/host/publish/port_index.h"
 #include "worker/host/publish/publish.h"
 
 namespace shoal::worker {
@@ -37,7 +39,7 @@ class Reservations {
   Status take_again(const EndpointId& id, const std::string& owner,
                     std::span<const PortBinding> bindings);
   // What is not held is released.
-  void release(const EndpointId& id) { held_.erase(id); }
+  void release(const EndpointId& id);
 
   // Of the endpoint's TCP ports that ::1 is among: the socket, copied, and the endpoint's port.
   std::vector<std::pair<UniqueFd, uint16_t>> loopback_sockets(const EndpointId& id) const;
@@ -54,12 +56,21 @@ class Reservations {
     std::vector<Held> sockets;
   };
 
-  Status bind_all(const PortBinding& binding, Holding& holding) const;
-  Status take_at(const PortRequest& request, uint16_t first, Holding& holding);
-  Status take_one(const PortRequest& request, Holding& holding);
-  size_t count() const;
+  // Finding the process that uses a port scans /proc, so only a reported error may do it.
+  enum class Detail { kNone, kOwner };
+  // Maps a search for a free port to the port where it continues, during one take().
+  using Cursors = std::map<std::tuple<PortProtocol, std::vector<Ip>, PortRange>, uint16_t>;
 
-  std::map<EndpointId, Holding> held_;
+  Status bind_all(const PortBinding& binding, Detail detail, Holding& holding);
+  Status take_at(const PortRequest& request, uint16_t first, Detail detail, Holding& holding);
+  Status take_one(const PortRequest& request, Cursors& cursors, Holding& holding);
+  void record(const PortBinding& binding, Holding& holding);
+  // Frees all but the first `bindings` bindings and the first `sockets` sockets.
+  void truncate(Holding& holding, size_t bindings, size_t sockets);
+
+  std::map<EndpointId, std::unique_ptr<Holding>> held_;
+  PortIndex index_;     // points to the owners in `held_`
+  size_t sockets_ = 0;  // of all holdings
   uint16_t next_drawn_ = kDrawnPorts.first;
 };
 

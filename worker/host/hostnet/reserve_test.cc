@@ -5,6 +5,9 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
+#include <ctime>
+#include <set>
+
 namespace shoal::worker {
 namespace {
 
@@ -96,6 +99,32 @@ TEST(ReservationsTest, WhatWasPublishedStaysInTheBooks) {
   }
   EXPECT_THAT(reservations.take(id(2), "b", {{fixed(binding)}}).error().message,
               HasSubstr("by endpoint web"));
+}
+
+// Scanning /proc for each port that a search skipped made this take minutes.
+TEST(ReservationsTest, SearchingOneRangeManyTimesIsLinear) {
+  std::vector<UniqueFd> others;
+  for (uint16_t port = 21000; port < 21300; ++port) {
+    others.emplace_back(bind_here(port));
+    listen(others.back().get(), 1);
+  }
+  std::vector<PortRequest> requests(400, any());
+  for (PortRequest& request : requests) request.host = PortRange{21000, 23000};
+  Reservations reservations;
+  const std::clock_t start = std::clock();
+  const auto taken = reservations.take(id(1), "web", requests);
+  EXPECT_LT(std::clock() - start, 2 * CLOCKS_PER_SEC);
+  ASSERT_TRUE(taken.ok()) << taken.error().message;
+  EXPECT_EQ(std::set(taken->begin(), taken->end()).size(), 400U);
+  EXPECT_GE(taken->front().host.first, 21300);
+}
+
+TEST(ReservationsTest, ARefusedRequestLeavesNoClaim) {
+  Reservations reservations;
+  const PortRequest port = request_of(reservations.take(id(1), "web", {{any()}})->at(0));
+  reservations.release(id(1));
+  EXPECT_FALSE(reservations.take(id(1), "web", {{port, port}}).ok());
+  EXPECT_TRUE(reservations.take(id(2), "db", {{port}}).ok());
 }
 
 TEST(ReservationsTest, AnAddressThatIsNotTheHostsIsRefused) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/quote.h"
+#include "worker/host/publish/port_index.h"
 
 namespace shoal::worker {
 namespace {
@@ -35,20 +36,16 @@ Result<std::vector<Ip>> host_ips(const std::string& text, const PortSpec& spec,
   return std::vector<Ip>{ip};
 }
 
-Status check_apart(const std::vector<PortRequest>& requests, const PortRequest& next,
-                   const std::string& text) {
+// Adds a request for fixed host ports to `taken`, unless it conflicts with an earlier one.
+Status claim_fixed(PortIndex& taken, const PortRequest& next, const std::string& text) {
   if (!next.host || next.host->size() != next.port.size()) return ok_status();
-  for (const PortRequest& other : requests) {
-    if (!other.host || other.host->size() != other.port.size()) continue;
-    for (const Ip& a : next.host_ips) {
-      for (const Ip& b : other.host_ips) {
-        const PortBinding one{next.protocol, a, *next.host, next.port};
-        const PortBinding two{other.protocol, b, *other.host, other.port};
-        if (in_the_way(one, two)) {
-          return invalid_port(text, "another of this endpoint's is in its way, " + two.str());
-        }
-      }
+  for (const Ip& ip : next.host_ips) {
+    const PortBinding binding{next.protocol, ip, *next.host, next.port};
+    if (const PortIndex::Claim* const other = taken.find_conflict(binding)) {
+      return invalid_port(text,
+                          "another of this endpoint's is in its way, " + other->binding.str());
     }
+    taken.add({binding, nullptr});
   }
   return ok_status();
 }
@@ -78,6 +75,7 @@ bool in_the_way(const PortBinding& a, const PortBinding& b) {
 Result<std::vector<PortRequest>> plan_ports(const std::vector<std::string>& specs,
                                             const PublishGround& ground) {
   std::vector<PortRequest> out;
+  PortIndex taken;
   size_t ports = 0;
   for (const std::string& text : specs) {
     const PortSpec spec = SHOAL_TRY(parse_port_spec(text));
@@ -96,7 +94,7 @@ Result<std::vector<PortRequest>> plan_ports(const std::vector<std::string>& spec
     request.also_loopback6 =
         spec.protocol == PortProtocol::kTcp && is_on_every_address(spec, ground) && !ground.has_v6;
     if (request.host) {
-      SHOAL_TRY(check_apart(out, request, text));
+      SHOAL_TRY(claim_fixed(taken, request, text));
       out.push_back(std::move(request));
       continue;
     }
