@@ -162,6 +162,7 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   Done pending_;                 // of bootstrap() or join()
   Instant join_deadline_;
   bool flush_due_ = false;                   // the driver's, of proposals
+  uint64_t pending_addresses_ = 0;           // that unanswered proposals may allocate
   bool refounding_ = false;                  // pending_ is refound()'s
   std::optional<RaftMemberFile> refounded_;  // to be written once it leads
   std::map<raft::RaftId, Instant> heard_;    // of other members, by messages

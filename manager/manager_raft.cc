@@ -14,6 +14,7 @@ void ManagerImpl::propose(Command command, AnswerDone done) {
   if (const Status known = store().check_version(version_of(command.operation)); !known) {
     return done(known.error());
   }
+  command.reuse_quarantined = store().needs_address_reuse(command.operation, pending_addresses_);
   std::string bytes = wire::encode_command(command);
   // A command that cannot be read would stop every manager.
   if (const auto readable = wire::decode_command(bytes); !readable) return done(readable.error());
@@ -25,8 +26,11 @@ void ManagerImpl::propose(Command command, AnswerDone done) {
       driver_->flush();
     });
   }
+  const uint64_t addresses = Store::addresses_needed(command.operation);
+  pending_addresses_ += addresses;
   driver_->propose(std::move(bytes),
-                   [this, done = std::move(done)](const Result<std::string>& result) {
+                   [this, addresses, done = std::move(done)](const Result<std::string>& result) {
+                     pending_addresses_ -= addresses;
                      // Called right after apply: the last answer is this command's.
                      done(result ? machine_->last_answer() : Result<Answer>(result.error()));
                    });

@@ -3,6 +3,7 @@
 
 #include "model/bound_port.h"
 #include "model/command.h"
+#include "model/ipam/address_space.h"
 
 namespace shoal::manager {
 namespace {

@@ -42,6 +42,7 @@ bool has_family(const std::vector<Prefix>& pools, Family family) {
 
 Result<Command> propose(const Store& store, Operation operation, Draw draw) {
   Command command{draw.now, draw.rng.next(), std::move(operation)};
+  command.reuse_quarantined = store.needs_address_reuse(command.operation);
   SHOAL_TRY(store.check(command));
   return command;
 }

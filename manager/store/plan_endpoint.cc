@@ -55,7 +55,9 @@ Result<Store::Plan> Store::plan(const AttachEndpoint& op, const Context& context
 
 Result<Endpoint> Store::lease(const NetworkState& state, Endpoint endpoint, Rng& rng,
                               const Context& context, std::vector<Change>& changes) {
-  auto choice = SHOAL_TRY(state.addresses.choose(endpoint.spec.addresses, context.now));
+  const auto reuse =
+      context.reuse_quarantined ? AddressSpace::Reuse::kOldest : AddressSpace::Reuse::kNever;
+  auto choice = SHOAL_TRY(state.addresses.choose(endpoint.spec.addresses, context.now, reuse));
   endpoint.addresses = std::move(choice.addresses);
   // Ends: a network cannot hold 2^46 endpoints, and the sequence of a seed does not repeat before.
   do {

@@ -12,7 +12,9 @@ Outcome Store::apply(uint64_t index, const Command& command) {
   Outcome outcome{std::move(planned->answer), std::move(planned->changes)};
   for (const Change& change : outcome.changes) commit(change);
   if (const auto* tasks = std::get_if<ChangeTasks>(&command.operation)) {
-    carry_out(*tasks, {index, command.request, command.proposed_at, command.seed}, outcome.changes);
+    const Context context{index, command.request, command.proposed_at, command.seed,
+                          command.reuse_quarantined};
+    carry_out(*tasks, context, outcome.changes);
   }
   for (Change& change : plan_expiry(command.proposed_at)) {
     commit(change);
@@ -27,7 +29,8 @@ Status Store::check(const Command& command) const {
 }
 
 Result<Store::Plan> Store::plan(const Command& command, uint64_t index) const {
-  const Context context{index, command.request, command.proposed_at, command.seed};
+  const Context context{index, command.request, command.proposed_at, command.seed,
+                        command.reuse_quarantined};
   if (!cluster_ && !std::holds_alternative<InitCluster>(command.operation)) {
     return conflict("the cluster is not initialised: run \"shoal init\" first");
   }

@@ -117,6 +117,12 @@ class Store {
   size_t manager_count() const { return managers_; }
   // Refuses (kUnimplemented, naming a node) what not all managers of the raft group can apply.
   Status check_version(uint32_t version) const;
+  // Decides Command::reuse_quarantined before a proposal. It is true only if the operation could
+  // run out of free addresses and all managers support the flag, so that other commands keep their
+  // version. `pending` is the sum of addresses_needed() over the proposals not yet applied.
+  bool needs_address_reuse(const Operation& operation, uint64_t pending = 0) const;
+  // Returns how many addresses of one family the operation allocates at most in one network.
+  static uint64_t addresses_needed(const Operation& operation);
   // What became of a request that is tried (again: `since` is not 0; see Command). Nothing: it was
   // not carried out so far. kDeadlineExceeded: it was tried so long ago that it is not known.
   Result<std::optional<HandledRequest>> handled(const std::string& request, uint64_t since) const;
@@ -148,6 +154,7 @@ class Store {
     const std::string& request;
     WallTime now;
     uint64_t seed = 0;
+    bool reuse_quarantined = false;
   };
   struct Plan {
     Answer answer;

@@ -4,9 +4,11 @@
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 #include <google/protobuf/wire_format_lite.h>
 
+#include <algorithm>
 #include <cstring>
 
 #include "manager/wire/store_messages.h"
+#include "model/ipam/address_space.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
 
@@ -57,7 +59,9 @@ Status known_version(uint32_t version, uint32_t newest, const char* what) {
 
 std::string encode_command(const Command& command) {
   store::Command message;
-  message.set_version(version_of(command.operation));
+  const uint32_t reuse_version = command.reuse_quarantined ? kAddressReuseVersion : 0;
+  message.set_version(std::max(version_of(command.operation), reuse_version));
+  message.set_reuse_quarantined(command.reuse_quarantined);
   message.set_proposed_at(command.proposed_at.nanoseconds);
   message.set_seed(command.seed);
   message.set_request(command.request);
@@ -79,7 +83,8 @@ Result<Command> decode_command(std::string_view bytes) {
                  message.seed(),
                  std::move(*operation),
                  message.request(),
-                 message.since()};
+                 message.since(),
+                 message.reuse_quarantined()};
 }
 
 std::string encode_object(const Object& object) { return serialize(to_wire(object)); }

@@ -299,6 +299,17 @@ TEST(WireTest, ATunnelKeyThatIsNoneIsReadAllTheSame) {
   EXPECT_TRUE(*back == Object(odd));
 }
 
+TEST(WireTest, OnlyACommandThatReusesAddressesNeedsVersion7) {
+  for (const bool reuse : {false, true}) {
+    Command command{{1}, 2, operations()[2]};
+    command.reuse_quarantined = reuse;
+    const std::string bytes = wire::encode_command(command);
+    // The version is field 1, so its varint is the second byte.
+    EXPECT_EQ(bytes[1], reuse ? 7 : 1);
+    EXPECT_EQ(wire::decode_command(bytes)->reuse_quarantined, reuse);
+  }
+}
+
 TEST(WireTest, ANewerFormatIsRefusedWithAdvice) {
   // Field 1 (version), a varint, comes last and wins.
   const uint32_t next = state_version() + 1;

@@ -64,7 +64,7 @@ AddressSpace::SubnetState& AddressSpace::at(const Ip& ip) {
 }
 
 Result<AddressSpace::Choice> AddressSpace::choose(std::span<const Ip> requested,
-                                                  WallTime now) const {
+                                                  WallTime now, Reuse reuse) const {
   Choice choice;
   for (const Ip& ip : requested) SHOAL_TRY(choose_requested(ip));
   for (const Family family : {Family::kV4, Family::kV6}) {
@@ -76,7 +76,7 @@ Result<AddressSpace::Choice> AddressSpace::choose(std::span<const Ip> requested,
     if (asked != requested.end()) {
       choice.addresses.push_back({*asked, find(*asked)->subnet.prefix.length});
     } else if (has_subnet) {
-      SHOAL_TRY(draw(family, now, choice));
+      SHOAL_TRY(draw(family, now, reuse, choice));
     }
   }
   for (const Prefix& address : choice.addresses) {
@@ -111,16 +111,30 @@ Status AddressSpace::choose_requested(const Ip& ip) const {
   return ok_status();
 }
 
-Status AddressSpace::draw(Family family, WallTime now, Choice& choice) const {
+Status AddressSpace::draw(Family family, WallTime now, Reuse reuse, Choice& choice) const {
+  const auto pick = [&](const SubnetState& state, const Ip& ip) {
+    choice.addresses.push_back({ip, state.subnet.prefix.length});
+    choice.cursors.push_back({network_id_, state.subnet.prefix, ip.plus(1)});
+    return ok_status();
+  };
+  const SubnetState* oldest = nullptr;
   for (const SubnetState& state : subnets_) {
     if (state.window.ip.family() != family) continue;
-    const auto ip = next_free(state, now);
-    if (!ip) continue;
-    choice.addresses.push_back({*ip, state.subnet.prefix.length});
-    choice.cursors.push_back({network_id_, state.subnet.prefix, ip->plus(1)});
-    return ok_status();
+    if (const auto ip = next_free(state, now)) return pick(state, *ip);
+    if (state.resting.empty()) continue;
+    if (oldest == nullptr || *state.resting.begin() < *oldest->resting.begin()) oldest = &state;
   }
-  return full(family, now);
+  if (reuse == Reuse::kNever || oldest == nullptr) return full(family, now);
+  return pick(*oldest, oldest->resting.begin()->second);
+}
+
+bool AddressSpace::has_free(uint64_t count) const {
+  std::map<Family, unsigned __int128> unused;
+  for (const SubnetState& state : subnets_) {
+    const Count& window = state.drawn;
+    unused[state.window.ip.family()] += window.size - window.used - window.quarantined;
+  }
+  return std::ranges::all_of(unused, [&](const auto& family) { return family.second >= count; });
 }
 
 std::optional<Ip> AddressSpace::next_free(const SubnetState& state, WallTime now) const {

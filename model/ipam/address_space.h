@@ -5,6 +5,7 @@
 // quarantined, free. Addresses are drawn serially, each subnet from its cursor on and around, so
 // that a released one is reused as late as possible; besides, it rests in quarantine. Who asks for
 // an address by itself gets it also then: a workload that starts again keeps its own.
+// With Reuse::kOldest, a subnet that has no free address ends its oldest quarantine early.
 #pragma once
 
 #include <map>
@@ -26,11 +27,15 @@ namespace shoal::manager {
 // How long a released address rests. Longer than what may still remember its last holder: gossip's
 // spreading of the removal, neighbour caches (60 s is Linux' gc_stale_time), short DNS answers.
 inline constexpr Duration kQuarantine = std::chrono::seconds(60);
+// The version of raft commands that may end a quarantine early (Command::reuse_quarantined).
+inline constexpr uint32_t kAddressReuseVersion = 7;
 
 class AddressSpace {
  public:
   explicit AddressSpace(const Network& network);
 
+  // Says whether an allocation may take a quarantined address when no other is free.
+  enum class Reuse { kNever, kOldest };
   struct Choice {
     std::vector<Prefix> addresses;       // IPv4 first
     std::vector<AddressCursor> cursors;  // that move
@@ -39,7 +44,10 @@ class AddressSpace {
   // One address of each family the network has, as `requested` where it says so (at most one of
   // each family). Changes nothing. kInvalidArgument (outside, reserved), kAlreadyExists (held,
   // naming the endpoint), kResourceExhausted (full, with the numbers).
-  Result<Choice> choose(std::span<const Ip> requested, WallTime now) const;
+  Result<Choice> choose(std::span<const Ip> requested, WallTime now,
+                        Reuse reuse = Reuse::kNever) const;
+  // Returns true if each family can allocate `count` addresses without touching the quarantine.
+  bool has_free(uint64_t count) const;
 
   // `holder` must outlive its holding. All of these want what choose() would have answered.
   void take(const Ip& ip, const Endpoint* holder);
@@ -83,7 +91,7 @@ class AddressSpace {
   SubnetState& at(const Ip& ip);
   const SubnetState* find(const Ip& ip) const;
   Status choose_requested(const Ip& ip) const;
-  Status draw(Family family, WallTime now, Choice& choice) const;
+  Status draw(Family family, WallTime now, Reuse reuse, Choice& choice) const;
   std::optional<Ip> next_free(const SubnetState& state, WallTime now) const;
   Error full(Family family, WallTime now) const;
 

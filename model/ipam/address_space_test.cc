@@ -77,6 +77,26 @@ TEST_F(AddressSpaceTest, TheNextSubnetServesWhenOneIsFull) {
                                "larger --subnet"));
 }
 
+TEST_F(AddressSpaceTest, ReusesTheOldestQuarantinedAddressOfAllSubnetsLast) {
+  AddressSpace space(
+      network({subnet("10.0.0.0/29", "10.0.0.1"), subnet("10.0.1.0/29", "10.0.1.1")}));
+  const auto next = [&] {
+    const auto choice = space.choose({}, kNow, AddressSpace::Reuse::kOldest);
+    return choice ? choice->addresses[0].str() : choice.error().message;
+  };
+  for (int i = 0; i < 10; ++i) give(space);
+  EXPECT_THAT(next(), HasSubstr("10 used, 0 quarantined"));
+  rest(space, "10.0.0.2", std::chrono::seconds(50));
+  rest(space, "10.0.1.5", std::chrono::seconds(20));
+  rest(space, "10.0.1.3", std::chrono::seconds(30));
+  EXPECT_FALSE(space.has_free(1));
+  EXPECT_EQ(next(), "10.0.1.5/29");
+  space.release(ip("10.0.1.6"));
+  EXPECT_EQ(next(), "10.0.1.6/29");
+  EXPECT_TRUE(space.has_free(1));
+  EXPECT_FALSE(space.has_free(2));
+}
+
 TEST_F(AddressSpaceTest, FullWithQuarantineSaysWhenItIsOver) {
   AddressSpace space(network({subnet("10.0.0.0/24", "10.0.0.1")}));
   for (int i = 0; i < 253; ++i) give(space);

@@ -80,7 +80,7 @@ class Refusals(ClusterTest):
         asked = ("attach", "tiny", "--netns", second.netns, "--name", "second")
         self.says("h2", EXHAUSTED, "1 addresses, 1 used, 0 quarantined, 0 free", asked)
         only.detach("tiny")
-        self.says("h2", EXHAUSTED, "1 addresses, 0 used, 1 quarantined, 0 free", asked)
+        self.assertEqual(second.attach("tiny").ip4(), "10.98.0.2", "the quarantine ends early")
 
     def test_joins_that_reach_no_manager_of_this_cluster(self):
         token, other = self.token("h1"), self.lab.env("h3")["ADDRESS"]
