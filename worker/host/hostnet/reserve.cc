@@ -2,8 +2,10 @@
 
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <tuple>
@@ -48,6 +50,25 @@ Error refused(int error, const PortBinding& binding, uint16_t port, bool find_ow
   }
 }
 
+// The daemon refuses a connection that gets this descriptor number or a higher one (see
+// base/rpc/listener.h).
+int connection_descriptor_limit() {
+  constexpr rlim_t kMax = 8192;
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return kMax;
+  return static_cast<int>(std::min(kMax, limit.rlim_cur - limit.rlim_cur / 4));
+}
+
+// Copies a port's descriptor to a number that connections do not need. Otherwise a few thousand
+// ports would lock all clients out. If those numbers run out, ports take the upper half of the
+// rest.
+UniqueFd copy_out_of_the_way(const UniqueFd& socket) {
+  const int limit = connection_descriptor_limit();
+  UniqueFd high(fcntl(socket.get(), F_DUPFD_CLOEXEC, limit));
+  if (high.valid()) return high;
+  return UniqueFd(fcntl(socket.get(), F_DUPFD_CLOEXEC, limit / 2));
+}
+
 // Bound, or an errno.
 int bind_port(const PortBinding& binding, uint16_t port, UniqueFd& out) {
   const bool v6 = binding.host_ip.is_v6();
@@ -84,8 +105,8 @@ int bind_port(const PortBinding& binding, uint16_t port, UniqueFd& out) {
       return errno;
     }
   }
-  out = std::move(fd);
-  return 0;
+  out = copy_out_of_the_way(fd);
+  return out.valid() ? 0 : EMFILE;
 }
 
 }  // namespace
@@ -164,10 +185,9 @@ Status Reservations::take_one(const PortRequest& request, Cursors& cursors, Hold
   const PortRange choice = request.host.value_or(kDrawnPorts);
   // Ports that were just given back are not drawn again at once.
   uint16_t& cursor =
-      request.host
-          ? cursors.try_emplace({request.protocol, request.host_ips, choice}, choice.first)
-                .first->second
-          : next_drawn_;
+      request.host ? cursors.try_emplace({request.protocol, request.host_ips, choice}, choice.first)
+                         .first->second
+                   : next_drawn_;
   uint16_t port = cursor;
   Error last = internal_error("no port was tried");
   for (size_t left = choice.size(); left > 0; --left) {
@@ -222,7 +242,7 @@ std::vector<std::pair<UniqueFd, uint16_t>> Reservations::loopback_sockets(
   if (found == held_.end()) return out;
   for (const Held& held : found->second->sockets) {
     if (!held.loopback) continue;
-    UniqueFd copy(fcntl(held.socket.get(), F_DUPFD_CLOEXEC, 0));
+    UniqueFd copy = copy_out_of_the_way(held.socket);
     if (copy.valid()) out.emplace_back(std::move(copy), held.port);
   }
   return out;
