@@ -5,12 +5,14 @@ shoal_library(model_credentials SHELL SOURCES security/credentials.cc
   DEPS base_types base_rpc model_policy model_x509 shoal_grpc)
 shoal_library(model_ipam PURE
   SOURCES ipam/interval_set.cc ipam/subnet_index.cc ipam/subnet_plan.cc ipam/address_space.cc
+          ipam/ipam_driver.cc
   LOCAL_NAMES family_name
   DEPS model base_types base_ports)
 shoal_library(model_port PURE SOURCES port.cc DEPS model base_types)
 shoal_library(model_container PURE
   SOURCES container/capabilities.cc container/image_name.cc container/name_rules.cc container/placeholders.cc
   DEPS model base_types)
+shoal_library(model_driver_options PURE SOURCES container/driver_options.cc DEPS base_codec base_types)
 shoal_library(model_rules PURE
   SOURCES rules/rules.cc rules/service_rules.cc rules/file_rules.cc
   LOCAL_NAMES is_alnum

@@ -6,6 +6,7 @@
 
 #include "base/codec/nearest.h"
 #include "manager/control/encryption.h"
+#include "model/ipam/ipam_driver.h"
 #include "model/ipam/subnet_index.h"
 #include "model/rules/rules.h"
 
@@ -105,6 +106,7 @@ Result<NetworkSpec> normalise(NetworkSpec spec, bool encrypt_by_default) {
         ", or take a driver of one host, for example \"bridge\"");
   }
   SHOAL_TRY(check_options(spec.options));
+  SHOAL_TRY(check_ipam_settings(spec));
   SHOAL_TRY(settle_encryption(spec.options, encrypt_by_default));
   for (const SubnetSpec& subnet : spec.subnets) {
     if (subnet.subnet && subnet.subnet->ip.is_v6()) spec.ipv6 = true;

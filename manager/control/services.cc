@@ -6,6 +6,7 @@
 #include "manager/control/queries.h"
 #include "manager/scheduler/constraint.h"
 #include "model/bound_port.h"
+#include "model/container/driver_options.h"
 #include "model/registry.h"
 #include "model/rules/rules.h"
 
@@ -154,6 +155,9 @@ Result<NetworkId> service_network(const Store& store, std::string_view network) 
 Result<ServiceSpec> normalise(ServiceSpec spec) {
   for (const std::string& text : spec.task.placement.constraints) {
     SHOAL_TRY(Constraint::parse(text));
+  }
+  for (const NetworkUse& use : spec.task.networks) {
+    SHOAL_TRY(check_driver_options(use.driver_options));
   }
   for (const std::string& label : spec.task.placement.spread) SHOAL_TRY(spread_label(label));
   const bool global = spec.mode == ServiceMode::kGlobal || spec.mode == ServiceMode::kGlobalJob;

@@ -79,12 +79,8 @@ Result<Command> decode_command(std::string_view bytes) {
   if (!message.request().empty() && !is_id(message.request())) {
     return data_loss("a raft entry cannot be read: its request's id is no id");
   }
-  return Command{{message.proposed_at()},
-                 message.seed(),
-                 std::move(*operation),
-                 message.request(),
-                 message.since(),
-                 message.reuse_quarantined()};
+  return Command{{message.proposed_at()}, message.seed(),  std::move(*operation),
+                 message.request(),       message.since(), message.reuse_quarantined()};
 }
 
 std::string encode_object(const Object& object) { return serialize(to_wire(object)); }

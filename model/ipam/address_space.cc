@@ -63,8 +63,8 @@ AddressSpace::SubnetState& AddressSpace::at(const Ip& ip) {
   return *it;
 }
 
-Result<AddressSpace::Choice> AddressSpace::choose(std::span<const Ip> requested,
-                                                  WallTime now, Reuse reuse) const {
+Result<AddressSpace::Choice> AddressSpace::choose(std::span<const Ip> requested, WallTime now,
+                                                  Reuse reuse) const {
   Choice choice;
   for (const Ip& ip : requested) SHOAL_TRY(choose_requested(ip));
   for (const Family family : {Family::kV4, Family::kV6}) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/types/result.h"
+#include "model/container/driver_options.h"
 #include "model/objects.h"
 #include "vxlan/model/model.h"
 
@@ -22,7 +23,7 @@ struct EndpointOptions {
 };
 
 // Whose the keys are that Shoal does not know: nobody's, or a plugin's.
-enum class Others { kRefused, kPassedOver };
+using Others = manager::UnknownOptions;
 
 // kInvalidArgument for a bad value, for a setting that is not the interface's own, and for a key
 // that is none, naming the nearest. Whether the kernel has the setting is found when it is set.

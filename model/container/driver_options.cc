@@ -1,0 +1,95 @@
+#include "model/container/driver_options.h"
+
+#include <algorithm>
+#include <array>
+
+#include "base/codec/nearest.h"
+#include "model/quote.h"
+
+namespace shoal::manager {
+namespace {
+
+constexpr std::string_view kSysctls = "com.docker.network.endpoint.sysctls";
+constexpr std::array<std::string_view, 2> kKnown = {kIfnameOption, kSysctls};
+// What Docker's users write where the interface's name belongs: they do not know it yet.
+constexpr std::string_view kPlaceholder = "IFNAME";
+constexpr size_t kMaxSysctls = 64;  // an interface has some ninety in all
+constexpr size_t kLongestWord = 64;
+constexpr size_t kMaxIfname = 15;  // the kernel's IFNAMSIZ, without the terminator
+
+// Up to `end`, which is taken off too.
+std::string_view cut(std::string_view& text, char end) {
+  const std::string_view part = text.substr(0, text.find(end));
+  text.remove_prefix(std::min(part.size() + 1, text.size()));
+  return part;
+}
+
+// Each becomes part of a path below /proc/sys, or what is written there.
+bool is_word(std::string_view text, std::string_view others) {
+  return !text.empty() && text.size() <= kLongestWord &&
+         std::all_of(text.begin(), text.end(), [&](char c) {
+           return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') ||
+                  others.find(c) != std::string_view::npos;
+         });
+}
+
+Result<InterfaceSysctl> parse_sysctl(std::string_view text) {
+  std::string_view rest = text;
+  std::string_view key = cut(rest, '=');
+  const bool net = cut(key, '.') == "net";
+  const std::string_view family = cut(key, '.');
+  const std::string_view table = cut(key, '.');
+  const std::string_view link = cut(key, '.');
+  const bool known = net && (family == "ipv4" || family == "ipv6" || family == "mpls") &&
+                     (table == "conf" || table == "neigh") && link == kPlaceholder;
+  if (!known || !is_word(key, "_")) {
+    return invalid_argument(
+        "sysctl " + quote_input(text) +
+        " is not one of the endpoint's interface: net.ipv4.conf.IFNAME.NAME=VALUE is expected, or "
+        "ipv6, mpls and neigh in their places, several with commas between");
+  }
+  // "stable_secret" is an address.
+  if (!is_word(rest, ":-")) {
+    return invalid_argument("sysctl " + quote_input(text) + " has a value that none can have");
+  }
+  return InterfaceSysctl{std::string(family), std::string(table), std::string(key),
+                         std::string(rest)};
+}
+
+}  // namespace
+
+Result<DriverOptions> parse_driver_options(const std::map<std::string, std::string>& options,
+                                           UnknownOptions unknown) {
+  DriverOptions out;
+  for (const auto& [key, value] : options) {
+    if (key == kIfnameOption) {
+      if (value.empty()) return invalid_argument("option " + key + " has no name in it");
+      out.ifname = value;  // what an interface can be called is checked with its namespace
+    } else if (key == kSysctls) {
+      for (std::string_view rest = value; !rest.empty();) {
+        if (out.sysctls.size() == kMaxSysctls) {
+          return invalid_argument("an endpoint can have " + std::to_string(kMaxSysctls) +
+                                  " sysctls at most");
+        }
+        out.sysctls.push_back(SHOAL_TRY(parse_sysctl(cut(rest, ','))));
+      }
+    } else if (unknown == UnknownOptions::kRefused) {
+      return invalid_argument("unknown endpoint option " + quote_input(key) + ": did you mean " +
+                              std::string(nearest(key, kKnown)) + "?");
+    }
+  }
+  return out;
+}
+
+Status check_driver_options(const std::map<std::string, std::string>& options) {
+  const std::string name =
+      SHOAL_TRY(parse_driver_options(options, UnknownOptions::kRefused)).ifname;
+  if (name.size() <= kMaxIfname && name.find_first_of(" /:\t\n%") == std::string::npos &&
+      name != "." && name != "..") {
+    return ok_status();
+  }
+  return invalid_argument("invalid interface name " + quote_input(name) +
+                          ": expected 1 to 15 characters without space, '/', ':' and '%'");
+}
+
+}  // namespace shoal::manager
