@@ -65,9 +65,9 @@ shoal_library(worker_drivers PURE
           host/drivers/parent_options.cc host/drivers/parent_driver.cc host/drivers/option_values.cc
           host/drivers/endpoint_options.cc
   LOCAL_NAMES kSmallestMtuV6 has_v6 kKnown Known kToldText
-  DEPS vxlan_model model base_codec base_types)
+  DEPS vxlan_model model_driver_options model base_codec base_types)
 shoal_library(worker_plugins PURE
-  SOURCES host/plugins/ledger.cc host/plugins/messages.cc host/plugins/plugins.cc
+  SOURCES host/plugins/ledger.cc host/plugins/messages.cc host/plugins/plugins.cc host/plugins/plugins_ipam.cc
   DEPS worker_drivers worker_publish worker_persist model base_json base_codec base_types)
 shoal_library(worker_plugin_client SHELL SOURCES host/plugins/client.cc host/plugins/discovery.cc
   DEPS worker_plugins base_json base_runtime Boost::headers Threads::Threads)

@@ -77,7 +77,8 @@ worker::Containers::Networks Attachments::for_containers() {
               const manager::NetworkSpec& spec = found->spec;
               const bool routed = spec.driver == "bridge" || spec.driver == "overlay";
               done(worker::Containers::FoundNetwork{found->id.str(), routed && !spec.internal,
-                                                    host_known(network)});
+                                                    host_known(network),
+                                                    worker::is_plugin(spec.driver)});
             });
           }};
 }

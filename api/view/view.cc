@@ -72,7 +72,9 @@ Value ipam_config(const common::Network& network) {
   Value configs = Value::array();
   for (const auto& subnet : subnets_of(network)) {
     Value config = Value::object({{"Subnet", subnet.subnet()}});
-    if (!subnet.gateway().empty()) config.set("Gateway", subnet.gateway());
+    // A network plugin may decline a gateway, which leaves the unspecified address.
+    const std::string& gateway = subnet.gateway();
+    if (!gateway.empty() && gateway != "0.0.0.0" && gateway != "::") config.set("Gateway", gateway);
     if (!subnet.ip_range().empty()) config.set("IPRange", subnet.ip_range());
     if (!subnet.aux_addresses().empty()) {
       config.set("AuxiliaryAddresses", map_value(subnet.aux_addresses()));

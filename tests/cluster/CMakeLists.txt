@@ -13,7 +13,7 @@ set_tests_properties(lab PROPERTIES LABELS netns TIMEOUT 300 RESOURCE_LOCK kerne
 # how soon something must have happened.
 set(suites connectivity isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
     readme lifecycle certificates ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
-    teardown snapshot encryption injection containers health adoption volumes services ingress secrets logs tasks parity source chaos
+    many_ports plugin_protocol teardown snapshot encryption injection containers health adoption volumes services ingress secrets logs tasks parity source chaos
     backend load_images pull_images logins)
 set(suites_alone transfer partition failover scale rounds gossip quickstart soak load)
 foreach(suite IN LISTS suites suites_alone)

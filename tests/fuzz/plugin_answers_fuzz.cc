@@ -24,6 +24,7 @@ class Life {
   }
 
   void live() {
+    plugins_.settle();
     manager::Network network;
     network.id = NetworkId("nnnnnnnnnnnnnnnnnnnnnnnnn");
     network.spec.driver = "weaver";
@@ -31,7 +32,7 @@ class Life {
     network.spec.ipv6 = true;
     plugins_.prepare(network.id, network.spec, [&](const Result<manager::NetworkSpec>& spec) {
       if (!spec) return check(spec.error());
-      SHOAL_CHECK(spec->subnets.size() == 2, "one of each family");
+      SHOAL_CHECK(spec->subnets.size() <= 2, "at most one of each family");
     });
     run();
     plugins_.make(network, told());
@@ -39,9 +40,17 @@ class Life {
     manager::Endpoint endpoint;
     endpoint.id = EndpointId("eeeeeeeeeeeeeeeeeeeeeeeee");
     endpoint.network_id = network.id;
-    plugins_.address(endpoint.id, network.id, {}, Mac(), [&](const Result<std::vector<Ip>>& ips) {
-      if (!ips) return check(ips.error());
-      SHOAL_CHECK(ips->size() <= 2, "one of each family");
+    plugins_.address(endpoint.id, network.id, {}, Mac(),
+                     [&](const Result<std::vector<Prefix>>& ips) {
+                       if (!ips) return check(ips.error());
+                       SHOAL_CHECK(ips->size() <= 2, "one of each family");
+                     });
+    run();
+    plugins_.replay(network, {&endpoint});
+    run();
+    plugins_.create_endpoint(network, endpoint, [&](const Result<manager::Endpoint>& created) {
+      if (!created) return check(created.error());
+      SHOAL_CHECK(created->addresses.size() <= 2, "at most one of each family");
     });
     run();
     plugins_.join(network, endpoint, "/run/netns/a", told());
@@ -66,7 +75,7 @@ class Life {
                 "nothing in it moves a terminal's cursor");
   }
   static void check(const JoinAnswer& answer) {
-    SHOAL_CHECK(!answer.link.empty() && answer.link.size() <= kLongestName, "the kernel's name");
+    SHOAL_CHECK(answer.link.size() <= kLongestName, "the kernel's name");
     SHOAL_CHECK(answer.link.find('/') == std::string::npos, "a name, no path");
     SHOAL_CHECK(answer.ifname_prefix.size() < kLongestName, "a number follows");
     SHOAL_CHECK(answer.gateways.size() <= 2 && answer.ways.size() <= kMaxWays, "bounded");

@@ -61,6 +61,7 @@ class Containers {
     std::string id;
     bool publishes = false;  // ports can be published by it
     bool has_host = false;   // "host-gateway" means something on it
+    bool is_plugin = false;  // its driver is a plugin, which may publish ports itself
   };
   // How a container gets onto networks, as the daemon does it for any workload. Answered on any
   // thread.

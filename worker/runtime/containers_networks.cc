@@ -179,7 +179,8 @@ Attachments Containers::share_out(Attachments all, bool has_run) {
   const bool chosen = !first.endpoint_id().empty();
   const bool has_ports = !chosen && !first.spec().ports().empty();
   const bool has_gateway = !chosen && std::ranges::any_of(first.spec().names().hosts(), is_gateway);
-  const size_t with_ports = has_ports ? first_that(&FoundNetwork::publishes) : 0;
+  size_t with_ports = has_ports ? first_that(&FoundNetwork::publishes) : 0;
+  if (with_ports == all.size()) with_ports = first_that(&FoundNetwork::is_plugin);
   const size_t with_gateway = has_gateway ? first_that(&FoundNetwork::has_host) : 0;
   all[0].mutable_spec()->clear_ports();
   for (size_t i = 0; i < all.size(); ++i) {

@@ -33,6 +33,7 @@ struct PlumbedInterface {
   std::string ifname;
   uint32_t mtu = 0;
   std::vector<std::string> ports;  // every published port, as PortBinding's text
+  Mac mac;                         // if not zero, the address that the interface came with
 };
 
 class NetworkDriver {

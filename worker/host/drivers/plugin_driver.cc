@@ -21,7 +21,9 @@ vxlan::DesiredEndpoint PluginDriver::endpoint(const manager::Network& network,
   out.ifname = placement.ifname;
   out.mac = placement.mac;
   out.addresses = placement.addresses;
-  for (const manager::Subnet& subnet : network.subnets) out.subnets.push_back(subnet.prefix);
+  // The plugin decides which other subnets are on-link, with its static routes.
+  for (const Prefix& address : placement.addresses) out.subnets.push_back(address.network());
+  out.port.bridge.clear();
   return out;
 }
 

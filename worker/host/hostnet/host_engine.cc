@@ -451,6 +451,7 @@ Status HostEngine::pass_endpoint(const HostEndpoint& wanted, const HostSight* se
   handle.applied = wanted.desired;
   if (seen != nullptr && !changed) handle.port = std::move(port);
   result.attached[id] = {handle.ifname, mtu_of(wanted.desired)};
+  if (!wanted.desired.lent.empty()) result.plugin_macs[id] = lent_mac(handle);
   return ok_status();
 }
 

@@ -52,6 +52,7 @@ struct HostPass {
   Duration elapsed{};
   // Endpoints that are new or changed since the pass before, or were looked at.
   std::map<EndpointId, AttachedInterface> attached;
+  std::map<EndpointId, Mac> plugin_macs;  // of those whose interface a plugin made
   std::map<NetworkId, Error> network_errors;
   std::map<EndpointId, Error> endpoint_errors;
   std::vector<Error> problems;  // the rest

@@ -36,6 +36,11 @@ Status bring_lent(const vxlan::DesiredEndpoint& wanted, vxlan::NetlinkSocket& ho
                           vxlan::endpoint_alias(wanted.id));
 }
 
+Mac lent_mac(EndpointHandle& handle) {
+  const Result<vxlan::Link> link = vxlan::get_link(handle.socket, handle.ifname);
+  return link.ok() && link->kind != vxlan::LinkKind::kIpvlan ? link->mac : Mac();
+}
+
 Status return_lent(const DepartedEndpoint& departed, const vxlan::NamespaceFd& host) {
   const Result<OpenedNamespace> opened = open_namespace(departed.space);
   if (!opened) {

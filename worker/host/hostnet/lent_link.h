@@ -18,4 +18,8 @@ Status bring_lent(const vxlan::DesiredEndpoint& wanted, vxlan::NetlinkSocket& ho
 // Under the name that it had. Nothing when it is gone, or its namespace is.
 Status return_lent(const DepartedEndpoint& departed, const vxlan::NamespaceFd& host);
 
+// Returns the MAC address of the interface in the endpoint's namespace, or zero if it has none of
+// its own.
+Mac lent_mac(EndpointHandle& handle);
+
 }  // namespace shoal::worker

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/types/check.h"
+#include "model/ipam/ipam_driver.h"
 #include "model/ipam/subnet_plan.h"
 #include "model/rules/rules.h"
 #include "worker/host/local/predefined.h"
@@ -22,6 +23,29 @@ std::string told(const std::vector<std::string>& names) {
   }
   if (names.size() <= kToldNames) return out;
   return out + " and " + std::to_string(names.size() - kToldNames) + " more";
+}
+
+bool plugins_own_addresses(const manager::NetworkSpec& spec) {
+  return is_plugin(spec.driver) && !manager::has_default_ipam(spec);
+}
+
+// Keeps the planning from adding a subnet for a family that the plugins serve without one.
+manager::NetworkSpec for_planning(manager::NetworkSpec spec) {
+  if (!plugins_own_addresses(spec)) return spec;
+  spec.no_ipv4 = true;
+  spec.ipv6 = false;
+  return spec;
+}
+
+bool is_untracked(const manager::Network& network, const Ip& ip) {
+  return plugins_own_addresses(network.spec) &&
+         std::ranges::none_of(network.subnets, [&](const manager::Subnet& subnet) {
+           return subnet.prefix.contains(ip);
+         });
+}
+
+void drop_gateway(manager::Subnet& subnet) {
+  subnet.gateway = subnet.prefix.ip.is_v4() ? Ip() : Ip::v6({});
 }
 
 }  // namespace
@@ -75,7 +99,8 @@ Result<manager::NetworkSpec> Book::configured(manager::NetworkSpec spec) const {
 }
 
 Result<manager::Network> Book::create(const manager::NetworkSpec& spec, const NetworkId& id,
-                                      WallTime now, std::span<const Prefix> avoid, Maker maker) {
+                                      WallTime now, std::span<const Prefix> avoid, Maker maker,
+                                      const std::set<Family>& without_gateway) {
   SHOAL_TRY(check_creation(spec));
   // It may have gone since.
   if (!spec.config_from.empty()) SHOAL_TRY(find_template(spec.config_from));
@@ -85,7 +110,7 @@ Result<manager::Network> Book::create(const manager::NetworkSpec& spec, const Ne
                             " are the cluster's: use \"bridge\"");
   }
   SHOAL_TRY(check_new(spec, *driver, maker));
-  return make(spec, *driver, id, now, avoid);
+  return make(spec, *driver, id, now, avoid, without_gateway);
 }
 
 Result<manager::Network> Book::predefine(const manager::NetworkSpec& spec, const NetworkId& id,
@@ -98,16 +123,23 @@ Result<manager::Network> Book::predefine(const manager::NetworkSpec& spec, const
 
 Result<manager::Network> Book::make(const manager::NetworkSpec& spec, const Driver& driver,
                                     const NetworkId& id, WallTime now,
-                                    std::span<const Prefix> avoid) {
+                                    std::span<const Prefix> avoid,
+                                    const std::set<Family>& without_gateway) {
   manager::Network network;
   network.id = id;
   network.spec = spec;
   if (driver.gives_addresses()) {
-    const manager::NetworkSpec whole = SHOAL_TRY(draw_subnets(spec, pools_, index_, avoid));
-    network.spec.ipv6 =
-        std::any_of(whole.subnets.begin(), whole.subnets.end(),
-                    [](const manager::SubnetSpec& subnet) { return subnet.subnet->ip.is_v6(); });
+    const manager::NetworkSpec whole =
+        SHOAL_TRY(draw_subnets(for_planning(spec), pools_, index_, avoid));
+    network.spec.ipv6 = spec.ipv6 || std::any_of(whole.subnets.begin(), whole.subnets.end(),
+                                                 [](const manager::SubnetSpec& subnet) {
+                                                   return subnet.subnet->ip.is_v6();
+                                                 });
     network.subnets = SHOAL_TRY(manager::plan_subnets(whole, manager::Pools(), index_, {}));
+    for (size_t i = 0; i < network.subnets.size(); ++i) {
+      const bool unwanted = without_gateway.contains(network.subnets[i].prefix.ip.family());
+      if (unwanted && !whole.subnets.at(i).gateway) drop_gateway(network.subnets[i]);
+    }
     SHOAL_TRY(driver.complete(network));
     SHOAL_TRY(check_bridge(network, driver));
   }
@@ -186,7 +218,9 @@ Result<manager::Endpoint> Book::lease(const NetworkId& network, const EndpointId
                               " endpoints, which is as many as a network of driver " +
                               told(entry.driver->name()) + " can have");
   }
-  const auto choice = SHOAL_TRY(entry.space->choose(spec.addresses, now));
+  std::vector<Ip> requested = spec.addresses;
+  std::erase_if(requested, [&](const Ip& ip) { return is_untracked(entry.network, ip); });
+  const auto choice = SHOAL_TRY(entry.space->choose(requested, now));
   manager::Endpoint endpoint;
   endpoint.id = id;
   endpoint.network_id = network;
@@ -226,15 +260,24 @@ Status Book::restore(const manager::Network& network) {
     add(network, *driver);
     return ok_status();
   }
-  if (network.subnets.empty()) return impossible("it has no subnet");
-  manager::NetworkSpec whole = network.spec;
+  if (network.subnets.empty() && !plugins_own_addresses(network.spec)) {
+    return impossible("it has no subnet");
+  }
+  const auto lacks_gateway = [&](const manager::Subnet& subnet) {
+    return is_plugin(network.spec.driver) && subnet.gateway.is_unspecified();
+  };
+  manager::NetworkSpec whole = for_planning(network.spec);
   whole.subnets.clear();
   for (const manager::Subnet& subnet : network.subnets) {
     whole.subnets.push_back(
         {subnet.prefix, subnet.gateway, subnet.ip_range, subnet.aux_addresses, {}});
+    if (lacks_gateway(subnet)) whole.subnets.back().gateway.reset();
   }
-  const auto planned = manager::plan_subnets(whole, manager::Pools(), index_, {});
+  auto planned = manager::plan_subnets(whole, manager::Pools(), index_, {});
   if (!planned) return impossible(planned.error().message);
+  for (size_t i = 0; i < std::min(planned->size(), network.subnets.size()); ++i) {
+    if (lacks_gateway(network.subnets[i])) drop_gateway((*planned)[i]);
+  }
   if (*planned != network.subnets) return impossible("its subnets are not in their form");
   if (const Status own = check_bridge(network, *driver); !own) {
     return impossible(own.error().message);
@@ -253,12 +296,15 @@ Status Book::restore(const manager::Endpoint& endpoint) {
   if (homes_.contains(endpoint.id) || has_name(entry, endpoint.spec.name)) {
     return impossible("it is there twice");
   }
-  for (const Prefix& address : endpoint.addresses) {
+  manager::Endpoint tracked = endpoint;
+  std::erase_if(tracked.addresses,
+                [&](const Prefix& address) { return is_untracked(entry.network, address.ip); });
+  for (const Prefix& address : tracked.addresses) {
     if (entry.space->holder(address.ip) != nullptr || !entry.space->can_be_given(address.ip)) {
       return impossible(address.ip.str() + " is not to be given");
     }
   }
-  hold(entry, endpoint);
+  hold(entry, tracked);
   return ok_status();
 }
 

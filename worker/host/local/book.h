@@ -6,6 +6,9 @@
 //   - an address and, whatever its case, a name is held by one endpoint of its network
 //   - a refusal changes nothing
 //
+// A network of a plugin may lack subnets if another IPAM driver than Shoal's serves it. Addresses
+// outside its subnets are the plugins' own, and the Book does not track them.
+//
 // An address is free as soon as it is released: what remembers its last holder is on this host, and
 // is told of the next when that is attached. Addresses are drawn in turn all the same.
 //
@@ -48,10 +51,12 @@ class Book {
   // Of a spec that was configured. `avoid`: routes of the host and subnets of the cluster. Subnets
   // asked for are refused when they overlap a network of this host; one of the host's routes they
   // may (as Docker's may): whoever names a subnet knows why. kInvalidArgument, kAlreadyExists (the
-  // name), kConflict (overlap, a bridge that another network has), kResourceExhausted.
+  // name), kConflict (overlap, a bridge that another network has), kResourceExhausted. Subnets of
+  // the families `without_gateway` get the unspecified gateway unless the spec names one.
   Result<manager::Network> create(const manager::NetworkSpec& spec, const NetworkId& id,
                                   WallTime now, std::span<const Prefix> avoid,
-                                  Maker maker = Maker::kUser);
+                                  Maker maker = Maker::kUser,
+                                  const std::set<Family>& without_gateway = {});
   // The same for those that every host has (predefined.h).
   Result<manager::Network> predefine(const manager::NetworkSpec& spec, const NetworkId& id,
                                      WallTime now, std::span<const Prefix> avoid);
@@ -96,7 +101,8 @@ class Book {
   Status check_new(const manager::NetworkSpec& spec, const Driver& driver, Maker maker) const;
   Status check_bridge(const manager::Network& network, const Driver& driver) const;
   Result<manager::Network> make(const manager::NetworkSpec& spec, const Driver& driver,
-                                const NetworkId& id, WallTime now, std::span<const Prefix> avoid);
+                                const NetworkId& id, WallTime now, std::span<const Prefix> avoid,
+                                const std::set<Family>& without_gateway = {});
   void add(manager::Network network, const Driver& driver);
   static bool has_name(const Entry& entry, std::string_view name);
   void hold(Entry& entry, const manager::Endpoint& endpoint);

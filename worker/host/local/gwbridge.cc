@@ -106,6 +106,15 @@ void Gwbridge::lead(const NamespaceRef& space, bool wanted, const std::vector<Pr
   review(key);
 }
 
+void Gwbridge::serve_plugin(const NamespaceRef& space, bool wanted) {
+  const std::string key = space_key(space);
+  if (!wanted && !spaces_.contains(key)) return;
+  spaces_[key].ref = space;
+  spaces_[key].for_plugin = wanted;
+  review(key);
+  if (!wanted) tell(key);
+}
+
 void Gwbridge::when_led(const NamespaceRef& space, std::function<void(Status)> done) {
   const std::string key = space_key(space);
   const auto found = spaces_.find(key);
@@ -138,16 +147,19 @@ bool Gwbridge::on_gone(const EndpointId& id) {
   });
   if (found == spaces_.end()) return false;
   found->second.wanted = false;
+  found->second.for_plugin.reset();
   take_leg(found->first, found->second);
   return true;
 }
 
 bool Gwbridge::is_due(const std::string& key, const Space& space) const {
-  const bool wanted = space.wanted || (!settled_ && space.leg);
-  if (!wanted || moving_) return false;
+  // An adopted leg stays until the overlays have reported, unless it was there for a plugin.
+  const bool for_overlay =
+      space.wanted || (!settled_ && space.leg && !space.for_plugin.has_value());
+  if ((!for_overlay && !space.is_needed()) || moving_) return false;
   // A local network wins a tie, because it needs no additional interface.
   const manager::Endpoint* const local = home_.way_out(key);
-  return local == nullptr || space.priority > local->spec.gateway_priority;
+  return local == nullptr || (for_overlay && space.priority > local->spec.gateway_priority);
 }
 
 bool Gwbridge::has_leg(const std::string& key) const {
@@ -253,11 +265,11 @@ void Gwbridge::tell(const std::string& key) {
   const auto found = spaces_.find(key);
   if (found == spaces_.end()) return;
   Space& space = found->second;
-  const bool coming = !space.leg && (changing_ || moving_) && space.wanted;
+  const bool coming = !space.leg && (changing_ || moving_) && space.is_needed();
   if (space.passes > 0 || coming) return;
   const Status last = space.last;
   const auto waiting = std::exchange(space.waiting, {});
-  if (!space.wanted && !space.leg) spaces_.erase(found);
+  if (!space.is_needed() && !space.leg) spaces_.erase(found);
   for (const auto& done : waiting) done(last);
 }
 
@@ -361,6 +373,13 @@ void Gwbridge::move() {
 }
 
 void Gwbridge::rest() {
+  const auto keeps_leg = [](const auto& item) { return item.second.leg.has_value(); };
+  const auto is_busy = [](const auto& item) { return item.second.passes > 0; };
+  // The legs that close() left belong to plugins, so the bridge stays.
+  if (!closing_.empty() && std::ranges::any_of(spaces_, keeps_leg) &&
+      std::ranges::none_of(spaces_, is_busy)) {
+    for (const auto& done : std::exchange(closing_, {})) done();
+  }
   if (!is_idle()) return;
   if (network_.empty()) {
     for (const auto& done : std::exchange(closing_, {})) done();

@@ -2,7 +2,8 @@
 // alone; so a namespace that is on one that is not internal, and on no other network that leads
 // out, gets a leg: an endpoint of the host's bridge "shoal_gwbridge", with the default routes of
 // both families. Legs do not reach each other, and nobody attaches or detaches them. A namespace
-// also gets a leg when an overlay has a higher gateway priority than each of its local networks.
+// also gets a leg when an overlay has a higher gateway priority than each of its local networks,
+// and when a network plugin gives it no gateway and no other network does.
 //
 // What should be is a function of which namespaces the overlays want led and of what else those are
 // on; review() makes it so, whatever changed. The bridge is made for the first leg and goes
@@ -65,9 +66,11 @@ class Gwbridge final : public WaysOut {
   void publish_again(const EndpointId& id, const NamespaceRef& space, std::string owner,
                      const std::vector<std::string>& bindings) override;
   void withdraw(const EndpointId& id) override;
+  // Says whether the namespace has an endpoint of a plugin that relies on the gwbridge.
+  void serve_plugin(const NamespaceRef& space, bool wanted);
   // Published by overlays, for the way out of that namespace; PortBinding's text.
   std::vector<std::string> ports_of(const std::string& key) const;
-  // Takes everything away, at once.
+  // Takes everything away that plugins do not need, at once.
   void close(std::function<void()> done);
 
   // What an earlier process left: the network is looked for in the book, then each leg is named
@@ -104,11 +107,14 @@ class Gwbridge final : public WaysOut {
   struct Space {
     NamespaceRef ref;
     bool wanted = false;
-    int32_t priority = 0;  // the leg's record keeps it across a restart
+    std::optional<bool> for_plugin;  // empty: the namespace never had such an endpoint
+    int32_t priority = 0;            // the leg's record keeps it across a restart
     std::optional<Leg> leg;
     int passes = 0;  // of the kernel that it waits for
     Status last = ok_status();
     std::vector<std::function<void(Status)>> waiting;
+
+    bool is_needed() const { return wanted || for_plugin.value_or(false); }
   };
 
   std::shared_ptr<const HostEndpoint> wanted_of(const Attachment& record) const;

@@ -1,4 +1,5 @@
 // This file holds LocalNetworks' side of NetworkDriver. See local_networks.h.
+#include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/local/local_networks.h"
 #include "worker/host/local/published.h"
 
@@ -37,17 +38,20 @@ void LocalNetworks::allocate(AllocateRequest request, Done<manager::Endpoint> do
     plugins_->leave(id, [done, error = endpoint.error()](const Status&) { done(error); });
   };
   const Mac mac = Mac::from_random(ports_.rng.next());
-  const auto lease = guarded([this, request, network, mac, finish,
-                              done = std::move(done)](const Result<std::vector<Ip>>& addresses) {
+  const auto lease = guarded([this, request, network, mac, finish, done = std::move(done)](
+                                 const Result<std::vector<Prefix>>& addresses) {
     if (!addresses) return done(addresses.error());
     manager::EndpointSpec spec = request.spec;
-    spec.addresses = *addresses;
-    const Result<manager::Endpoint> leased =
+    if (!addresses->empty()) spec.addresses.clear();
+    for (const Prefix& address : *addresses) spec.addresses.push_back(address.ip);
+    Result<manager::Endpoint> leased =
         book_->lease(network, request.id, spec, mac, ports_.clock.wall());
-    // A plugin publishes the ports of its own endpoints.
-    if (!leased || spec.ports.empty() || is_plugin(book_->network(network)->spec.driver)) {
-      return finish(leased);
+    if (leased.ok() && is_of_plugin(*leased)) {
+      // An IPAM plugin also chooses the prefix length, such as /32.
+      if (!addresses->empty()) leased->addresses = *addresses;
+      return plugins_->create_endpoint(*book_->network(network), *leased, finish);
     }
+    if (!leased || spec.ports.empty()) return finish(leased);
     reserve_ports(*leased, finish);
   });
   prepare_network(network, [this, request = std::move(request), network, mac, lease] {
@@ -98,23 +102,40 @@ void LocalNetworks::join(const Attachment& record, const Done<void>& done) {
   const NamespaceRef& space = record.space;
   const std::string sandbox =
       space.path.empty() ? "/proc/" + std::to_string(space.pid) + "/ns/net" : space.path;
-  plugins_->join(*book_->network(record.endpoint.network_id), record.endpoint, sandbox, done);
+  plugins_->join(
+      *book_->network(record.endpoint.network_id), record.endpoint, sandbox,
+      [this, record, done](const Status& joined) {
+        const JoinAnswer* const answer = plugins_->answer(record.endpoint.id);
+        if (!joined || answer == nullptr || !answer->link.empty()) return done(joined);
+        const manager::EndpointSpec& spec = record.endpoint.spec;
+        const auto options = parse_endpoint_options(spec.driver_options, Others::kPassedOver);
+        const bool has_sysctls = options.ok() && !options->sysctls.empty();
+        if (record.ifname.empty() && spec.link_local.empty() && !has_sysctls) return done(joined);
+        done(invalid_argument("the plugin of network \"" + record.network_name +
+                              "\" gave no interface to configure: remove the interface name, "
+                              "sysctls and link-local addresses"));
+      });
 }
 
 void LocalNetworks::update(const NamespaceRef& space) {
+  if (needs_gwbridge(space)) gwbridge_.serve_plugin(space, true);
   gwbridge_.review(space_key(space));
   update_wanted(space);
 }
 
 void LocalNetworks::plumb(const Attachment& record, Done<PlumbedInterface> done) {
-  refresh_kernel([endpoint = record.endpoint, done = std::move(done)](const HostPass& pass) {
+  refresh_kernel([this, record, done = std::move(done)](const HostPass& pass) {
+    const manager::Endpoint& endpoint = record.endpoint;
     const auto failed = pass.endpoint_errors.find(endpoint.id);
     if (failed != pass.endpoint_errors.end()) return done(failed->second);
     const auto made = pass.attached.find(endpoint.id);
     if (made == pass.attached.end()) {
       return done(internal_error("the host's reconcile loop did not create the interface"));
     }
-    done(PlumbedInterface{made->second.ifname, made->second.mtu, endpoint.ports});
+    PlumbedInterface link{made->second.ifname, made->second.mtu, endpoint.ports};
+    if (!is_of_plugin(endpoint)) return done(std::move(link));
+    if (pass.plugin_macs.contains(endpoint.id)) link.mac = pass.plugin_macs.at(endpoint.id);
+    connect_externally(record, std::move(link), done);
   });
 }
 
@@ -128,6 +149,10 @@ void LocalNetworks::unplumb(const Attachment& record, std::function<void()> done
   const manager::Endpoint& endpoint = record.endpoint;
   ports_.sandboxes.names().remove(endpoint.network_id, endpoint.id.str());
   wanted_.erase(endpoint.id);
+  if (needs_gwbridge(endpoint)) {
+    gwbridge_.withdraw(endpoint.id);
+    gwbridge_.serve_plugin(record.space, needs_gwbridge(record.space));
+  }
   if (endpoint.network_id == default_bridge_ && --on_default_bridge_ == 0) note_networks();
   refresh_kernel([this, id = endpoint.id, key = space_key(record.space),
                   done = std::move(done)](const HostPass&) {

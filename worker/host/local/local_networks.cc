@@ -68,6 +68,7 @@ Status LocalNetworks::start(const LocalRecords& records, const EndpointRecords& 
     const Status served = ports_.sandboxes.sync(Scope::kLocal, space);
     if (!served) log::warn(kLog, "no DNS in a namespace: {}", served.error().message);
   }
+  restore_plugin_egress(attachments);
   start_plugins();
   // Published when they are held, so that nobody has them in between.
   take_ports_again([this] { refresh_kernel([this](const HostPass&) { plugins_->settle(); }); });
@@ -98,7 +99,7 @@ void LocalNetworks::take_ports_again(std::function<void()> done) {
   });
   for (const auto& [id, local] : locals()) {
     const manager::Endpoint& endpoint = local.record.endpoint;
-    if (endpoint.ports.empty()) continue;
+    if (endpoint.ports.empty() || is_of_plugin(endpoint)) continue;
     ++*left;
     ports_.host_ports.take_again(id, owner_text(local.record), bindings_of(endpoint),
                                  relayed_to(endpoint), guarded([one_less](const Status& taken) {
@@ -121,6 +122,8 @@ void LocalNetworks::create(manager::NetworkSpec spec,
   }
   done = unanswered_.keep(std::move(done));
   const NetworkId id = draw_id<NetworkId>();
+  // A plugin is not asked for a network that cannot be created.
+  if (const Status possible = check_creation(spec); !possible) return done(possible.error());
   const bool plugins = !spec.config_only && plugin::Plugins::concerned(spec);
   if (plugins) return create_with_plugins(id, spec, done);
   create_whole(id, std::move(spec), std::move(done));
@@ -145,7 +148,8 @@ void LocalNetworks::create_at(const NetworkId& id, const manager::NetworkSpec& s
   std::vector<Prefix> avoid = ports_.cluster_subnets();
   avoid.insert(avoid.end(), routes.begin(), routes.end());
   avoid.insert(avoid.end(), settings_.gwbridge.subnets.begin(), settings_.gwbridge.subnets.end());
-  const Result<manager::Network> network = book_->create(spec, id, ports_.clock.wall(), avoid);
+  const Result<manager::Network> network = book_->create(
+      spec, id, ports_.clock.wall(), avoid, Book::Maker::kUser, plugins_->skipped_gateways(id));
   if (!network && !spec.config_from.empty()) {
     return done(network.error().wrap("with the configuration of \"" + spec.config_from + "\""));
   }
@@ -261,9 +265,7 @@ const SandboxEndpoint* LocalNetworks::way_out(const EndpointTable::List& endpoin
   };
   for (const SandboxEndpoint* each : endpoints) {
     const SandboxEndpoint& local = *each;
-    if (!leads_out(local.record.endpoint)) continue;
-    const auto is_of_family = [&](const Prefix& own) { return own.ip.family() == family; };
-    if (family && std::ranges::none_of(local.record.endpoint.addresses, is_of_family)) continue;
+    if (!leads_out(local.record.endpoint, family)) continue;
     if (out == nullptr || priority(local) > priority(*out)) out = &local;
   }
   return out;
@@ -279,6 +281,8 @@ HostEndpoint LocalNetworks::wanted_of(const SandboxEndpoint& local,
   const Attachment& record = local.record;
   const manager::Network& network = *book_->network(record.endpoint.network_id);
   manager::Endpoint endpoint = record.endpoint;
+  // The gwbridge publishes these ports, through whichever endpoint has the default route.
+  if (is_plugin(network.spec.driver)) endpoint.ports.clear();
   if (leads(std::nullopt)) {
     const auto overlays = gwbridge_.ports_of(space_key(record.space));
     endpoint.ports.insert(endpoint.ports.end(), overlays.begin(), overlays.end());

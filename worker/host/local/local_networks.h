@@ -139,7 +139,15 @@ class LocalNetworks final : private NetworkDriver {
                            const std::function<void(Result<manager::Network>)>& done);
   // What its options and ports say, as the network's driver reads them.
   static Status read_request(const manager::Network& network, AttachRequest& request);
-  bool leads_out(const manager::Endpoint& endpoint) const;
+  bool is_of_plugin(const manager::Endpoint& endpoint) const;
+  // Returns true if the endpoint can carry the default route of `family`, or else of any family.
+  bool leads_out(const manager::Endpoint& endpoint, std::optional<Family> family) const;
+  bool needs_gwbridge(const manager::Endpoint& endpoint) const;
+  bool needs_gwbridge(const NamespaceRef& space) const;
+  void restore_plugin_egress(const EndpointRecords& attachments);
+  // The last step of plumb() for a plugin: the default route and the published ports.
+  void connect_externally(const Attachment& record, PlumbedInterface link,
+                          const Done<PlumbedInterface>& done);
   void add_answer(const EndpointId& id, bool gateway, vxlan::DesiredEndpoint& wanted) const;
   void tell_ways_out(const std::string& key);
 

@@ -1,8 +1,11 @@
 // LocalNetworks: what networks of plugins need besides; see local_networks.h and
 // worker/host/plugins/plugins.h.
+#include <algorithm>
+
 #include "base/runtime/log.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/local/local_networks.h"
+#include "worker/host/local/published.h"
 
 namespace shoal::worker {
 namespace {
@@ -48,6 +51,26 @@ void LocalNetworks::start_plugins() {
   for (const manager::Network* network : book_->networks()) owners.insert(network->id.str());
   for (const auto& [id, local] : locals()) owners.insert(id.str());
   plugins_->start(owners);
+  // The Book's endpoints lack the addresses outside subnets, so the records are replayed.
+  std::map<NetworkId, std::vector<const manager::Endpoint*>> endpoints;
+  for (const auto& [id, local] : locals()) {
+    endpoints[local.record.endpoint.network_id].push_back(&local.record.endpoint);
+  }
+  for (const manager::Network* network : book_->networks()) {
+    plugins_->replay(*network, endpoints[network->id]);
+  }
+}
+
+void LocalNetworks::restore_plugin_egress(const EndpointRecords& attachments) {
+  for (const auto& [id, record] : attachments) {
+    if (!is_of_plugin(record.endpoint)) continue;
+    if (!locals().contains(id)) {
+      // The attach was interrupted, and it may have left an endpoint on the gwbridge.
+      gwbridge_.serve_plugin(record.space, needs_gwbridge(record.space));
+    } else if (!record.endpoint.ports.empty()) {
+      gwbridge_.publish_again(id, record.space, owner_text(record), record.endpoint.ports);
+    }
+  }
 }
 
 void LocalNetworks::create_with_plugins(const NetworkId& id, const manager::NetworkSpec& spec,
@@ -82,16 +105,61 @@ Status LocalNetworks::read_request(const manager::Network& network, AttachReques
                             " ports at most");
 }
 
-bool LocalNetworks::leads_out(const manager::Endpoint& endpoint) const {
+bool LocalNetworks::is_of_plugin(const manager::Endpoint& endpoint) const {
+  const manager::Network* const network = book_->network(endpoint.network_id);
+  return network != nullptr && is_plugin(network->spec.driver);
+}
+
+bool LocalNetworks::leads_out(const manager::Endpoint& endpoint,
+                              std::optional<Family> family) const {
+  const NetworkId& network = endpoint.network_id;
+  if (!book_->driver(network).leads_out(*book_->network(network))) return false;
+  const auto matches = [&](const Ip& ip) { return !family || ip.family() == *family; };
+  if (const JoinAnswer* const answer = plugins_->answer(endpoint.id)) {
+    return std::ranges::any_of(answer->gateways, matches);
+  }
+  return !family || std::ranges::any_of(endpoint.addresses, matches, &Prefix::ip);
+}
+
+bool LocalNetworks::needs_gwbridge(const manager::Endpoint& endpoint) const {
   const JoinAnswer* const answer = plugins_->answer(endpoint.id);
-  if (answer != nullptr && answer->gateways.empty()) return false;
-  return book_->driver(endpoint.network_id).leads_out(*book_->network(endpoint.network_id));
+  return answer != nullptr && answer->needs_gwbridge &&
+         !book_->network(endpoint.network_id)->spec.internal;
+}
+
+bool LocalNetworks::needs_gwbridge(const NamespaceRef& space) const {
+  return std::ranges::any_of(locals_in(space_key(space)), [this](const SandboxEndpoint* local) {
+    return needs_gwbridge(local->record.endpoint);
+  });
+}
+
+void LocalNetworks::connect_externally(const Attachment& record, PlumbedInterface link,
+                                       const Done<PlumbedInterface>& done) {
+  const manager::Endpoint& endpoint = record.endpoint;
+  const auto finish = [link, done](const Status& connected) {
+    if (!connected) return done(connected.error().wrap("cannot set up external connectivity"));
+    done(link);
+  };
+  if (!needs_gwbridge(endpoint)) {
+    // The previous gateway endpoint is revoked first.
+    tell_ways_out(space_key(record.space));
+    const bool leads = !wanted_.at(endpoint.id)->desired.gateways.empty();
+    return plugins_->lead_out(*book_->network(endpoint.network_id), endpoint, leads, finish);
+  }
+  if (endpoint.spec.ports.empty()) return gwbridge_.when_led(record.space, finish);
+  gwbridge_.publish(endpoint.id, record.space, owner_text(record), endpoint.spec.ports,
+                    [link = std::move(link), done](const Result<std::vector<std::string>>& ports) {
+                      if (!ports) return done(ports.error());
+                      done(PlumbedInterface{link.ifname, link.mtu, *ports, link.mac});
+                    });
 }
 
 void LocalNetworks::add_answer(const EndpointId& id, bool gateway,
                                vxlan::DesiredEndpoint& wanted) const {
   const JoinAnswer* const answer = plugins_->answer(id);
   if (answer == nullptr) return;
+  // A plugin that names no interface configures the namespace itself.
+  if (answer->link.empty()) wanted.ifname = vxlan::kLoopbackName;
   wanted.lent = answer->link;
   wanted.ifname_prefix = answer->ifname_prefix;
   wanted.ways = answer->ways;

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "model/ipam/ipam_driver.h"
+#include "worker/host/drivers/driver.h"
+
 namespace shoal::worker {
 
 bool is_predefined(std::string_view network) {
@@ -23,7 +26,14 @@ Status check_creation(const manager::NetworkSpec& spec) {
     return invalid_argument("network name \"" + spec.name +
                             "\" is reserved: it is predefined, and every host has it already");
   }
+  // A config-only network was checked when it was created, possibly by an older version.
+  if (spec.config_from.empty()) SHOAL_TRY(manager::check_ipam_settings(spec));
   if (spec.config_only) return ok_status();
+  if (manager::has_null_ipam(spec) && !is_plugin(spec.driver)) {
+    return invalid_argument("driver \"" + spec.driver +
+                            "\" needs a subnet, and the null IPAM driver allocates none: remove "
+                            "--ipam-driver, or use a network plugin that assigns addresses");
+  }
   for (const std::string_view driver : {"host", "null", "none"}) {
     if (spec.driver != driver) continue;
     return invalid_argument("only one network of driver \"" + spec.driver +
@@ -42,10 +52,13 @@ Status check_removal(const manager::NetworkSpec& spec) {
 }
 
 Status check_joining(const manager::NetworkSpec& network, const manager::EndpointSpec& endpoint) {
-  if (!is_predefined(network.name)) return ok_status();
   const auto refuse = [&](const std::string& what, const std::string& why) {
     return invalid_argument(what + " on network \"" + network.name + "\": " + why);
   };
+  if (manager::has_null_ipam(network) && !endpoint.addresses.empty()) {
+    return refuse("--ip and --ip6 are not possible", "its driver chooses the addresses");
+  }
+  if (!is_predefined(network.name)) return ok_status();
   if (!endpoint.addresses.empty()) {
     return refuse("an address cannot be asked for", "only user-defined networks give one");
   }
@@ -58,6 +71,9 @@ Status check_joining(const manager::NetworkSpec& network, const manager::Endpoin
   }
   if (!endpoint.link_local.empty()) {
     return refuse("--link-local-ip is not possible", "its endpoints get no interface");
+  }
+  if (endpoint.gateway_priority != 0) {
+    return refuse("--gw-priority is not possible", "its endpoints get no default route");
   }
   if (endpoint.ports.empty()) return ok_status();
   return refuse("ports cannot be published", network.name == kHostNetwork

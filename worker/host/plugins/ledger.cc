@@ -100,6 +100,9 @@ Bytes encode_ledger(const Ledger& ledger) {
     out.text(id);
     put_entry(out, entry);
   }
+  for (const auto& [id, entry] : ledger) {
+    if (entry.answer.needs_gwbridge) out.text(id);
+  }
   return encode_frame(kLedgerKind, out.view());
 }
 
@@ -112,6 +115,14 @@ Result<Ledger> decode_ledger(ByteView file, const std::string& path) {
   for (uint64_t i = 0; i < count && in.ok(); ++i) {
     std::string id = in.text(kMaxName);
     out.emplace(std::move(id), get_entry(in));
+  }
+  while (in.ok() && !in.done()) {
+    const auto found = out.find(in.text(kMaxName));
+    if (found == out.end()) {
+      in.fail();
+    } else {
+      found->second.answer.needs_gwbridge = true;
+    }
   }
   if (!in.done()) return data_loss(path + " has a good checksum and impossible content");
   return out;

@@ -3,7 +3,8 @@
 // An entry is written down before a plugin makes what it is about, with the calls that take that
 // back. So after a crash an entry whose network or endpoint is not there is a debt, and paid. (What
 // a pool is called is known only once a plugin gave it: one asked for at the very moment of a crash
-// stays the plugin's.) Codec: one frame, every list bounded. Pure.
+// stays the plugin's.) Codec: one frame, every list bounded. Version 2 appends
+// the endpoints that need the gwbridge. Pure.
 #pragma once
 
 #include <map>
@@ -31,7 +32,7 @@ using Ledger = std::map<std::string, Entry>;
 
 inline constexpr FrameKind kLedgerKind{
     {'S', 'H', 'P', 'L'},
-    1,
+    2,
     "what network plugins hold for this host",
     "remove it, and remove by hand what plugins have of networks that are not there"};
 

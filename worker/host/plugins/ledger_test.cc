@@ -17,7 +17,23 @@ Ledger example() {
                      {*Ip::parse("10.9.0.1"), *Ip::parse("fd00::1")},
                      {{*Prefix::parse("10.8.0.0/16"), *Ip::parse("10.9.0.3")},
                       {*Prefix::parse("10.7.0.0/16"), {}}}};
+  out["ggggggggggggggggggggggggg"].answer = {"wv1", "eth", {}, {}, true};
   return out;
+}
+
+// Version 1 did not record DisableGatewayService, so its endpoints keep their routes as they are.
+TEST(PluginLedger, Version1IsRead) {
+  ByteWriter payload;
+  payload.varint(1);
+  payload.text("e");
+  payload.varint(0);  // calls
+  payload.varint(0);  // pools
+  for (const char* text : {"", "wv0", "eth"}) payload.text(text);
+  payload.varint(0);  // gateways
+  payload.varint(0);  // routes
+  const auto read = decode_ledger(encode_frame({kLedgerKind.magic, 1}, payload.view()), "x");
+  ASSERT_TRUE(read.ok()) << read.error().message;
+  EXPECT_EQ(read->at("e").answer, (JoinAnswer{"wv0", "eth", {}, {}, false}));
 }
 
 TEST(PluginLedger, IsReadAsItWasWritten) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <boost/json/serialize.hpp>
+#include <cctype>
 
 #include "base/codec/json.h"
 
@@ -41,6 +42,17 @@ json::object strings(const std::map<std::string, std::string>& pairs) {
   return out;
 }
 
+// Go's JSON decoder ignores the case of keys, so plugins get away with "err" or "PoolId".
+const json::value* field(const json::object& object, std::string_view key) {
+  if (object.contains(key)) return find_json(object, key);
+  const auto lower = [](unsigned char c) { return std::tolower(c); };
+  for (const auto& entry : object) {
+    const std::string_view name(entry.key().data(), entry.key().size());
+    if (std::ranges::equal(name, key, {}, lower, lower)) return find_json(object, name);
+  }
+  return nullptr;
+}
+
 // The answer's fields, once it says that nothing went wrong.
 class Answer {
  public:
@@ -63,23 +75,29 @@ class Answer {
 
   // Empty when there is none.
   Result<std::string> text(std::string_view key) const { return text_of(object_, key); }
+  Result<bool> flag(std::string_view key) const {
+    const json::value* const found = field(object_, key);
+    if (found == nullptr) return false;
+    if (!found->is_bool()) return wrong(std::string(key) + " is neither true nor false");
+    return found->get_bool();
+  }
   // Null when there is none.
   Result<const json::object*> object(std::string_view key) const {
-    const json::value* const found = find_json(object_, key);
+    const json::value* const found = field(object_, key);
     if (found == nullptr || found->is_object()) {
       return found == nullptr ? nullptr : &found->get_object();
     }
     return wrong(std::string(key) + " is no object");
   }
   Result<const json::array*> list(std::string_view key, size_t most) const {
-    const json::value* const found = find_json(object_, key);
+    const json::value* const found = field(object_, key);
     if (found == nullptr) return nullptr;
     if (!found->is_array()) return wrong(std::string(key) + " is no list");
     if (found->get_array().size() > most) return wrong(std::string(key) + " is too long");
     return &found->get_array();
   }
   static Result<std::string> text_of(const json::object& object, std::string_view key) {
-    const json::value* const found = find_json(object, key);
+    const json::value* const found = field(object, key);
     if (found == nullptr) return std::string();
     if (!found->is_string()) return wrong(std::string(key) + " is no text");
     const json::string& text = found->get_string();
@@ -101,14 +119,28 @@ Call call(const std::string& plugin, const char* method, const json::object& bod
   return {plugin, method, json::serialize(body)};
 }
 
-json::array subnets_of(const manager::Network& network, Family family) {
+json::object network_options(const manager::NetworkSpec& spec) {
+  json::object out{
+      {kGeneric, strings(spec.options)}, {kEnable4, !spec.no_ipv4}, {kEnable6, spec.ipv6}};
+  if (spec.internal) out[kInternal] = true;
+  return out;
+}
+
+json::array subnets_of(const manager::Network& network, const Addressing& addressing,
+                       Family family) {
   json::array out;
+  for (const OpenPool& pool : addressing.open_pools) {
+    if (pool.family != family) continue;
+    json::object item{{"AddressSpace", addressing.space},
+                      {"Pool", family == Family::kV4 ? "0.0.0.0/0" : "::/0"}};
+    if (pool.gateway) item["Gateway"] = pool.gateway->str();
+    out.push_back(std::move(item));
+  }
   for (const manager::Subnet& subnet : network.subnets) {
     if (subnet.prefix.ip.family() != family) continue;
     const auto with_length = [&](const Ip& ip) { return Prefix{ip, subnet.prefix.length}.str(); };
-    json::object item{{"AddressSpace", "LocalDefault"},
-                      {"Pool", subnet.prefix.str()},
-                      {"Gateway", with_length(subnet.gateway)}};
+    json::object item{{"AddressSpace", addressing.space}, {"Pool", subnet.prefix.str()}};
+    if (!subnet.gateway.is_unspecified()) item["Gateway"] = with_length(subnet.gateway);
     json::object aux;
     for (const auto& [name, ip] : subnet.aux_addresses) aux[name] = with_length(ip);
     if (!aux.empty()) item["AuxAddresses"] = std::move(aux);
@@ -170,12 +202,11 @@ Result<vxlan::Way> way_of(const json::value& value) {
   const std::string destination = SHOAL_TRY(Answer::text_of(route, "Destination"));
   const std::string next_hop = SHOAL_TRY(Answer::text_of(route, "NextHop"));
   const Result<Prefix> prefix = Prefix::parse(destination);
-  // A default route is a gateway's business.
-  if (!prefix || prefix->length == 0) {
+  if (!prefix) {
     return wrong("\"" + told(destination) + "\" is no destination of a static route");
   }
   vxlan::Way out{prefix->network(), {}};
-  const json::value* const type = find_json(route, "RouteType");
+  const json::value* const type = field(route, "RouteType");
   if (type != nullptr && !type->is_int64()) return wrong("a RouteType is no number");
   if ((type == nullptr ? kNextHop : type->get_int64()) != kNextHop) return out;
   const Result<Ip> ip = Ip::parse(next_hop);
@@ -184,6 +215,34 @@ Result<vxlan::Way> way_of(const json::value& value) {
   }
   out.gateway = *ip;
   return out;
+}
+
+// A static default route competes with the gateways of other networks, so it becomes a gateway.
+void add_route(const vxlan::Way& route, JoinAnswer& out) {
+  if (route.destination.length != 0) return out.ways.push_back(route);
+  const Ip& all = route.destination.ip;
+  if (std::ranges::count(out.gateways, all.family(), &Ip::family) == 0) {
+    out.gateways.push_back(route.gateway.value_or(all));
+  }
+}
+
+Status take_address(const json::object& interface, const char* key, Family family,
+                    manager::Endpoint& endpoint) {
+  const std::string text = SHOAL_TRY(Answer::text_of(interface, key));
+  if (text.empty()) return ok_status();
+  const Result<Prefix> address = Prefix::parse(text);
+  if (!address || address->ip.family() != family || address->ip.is_unspecified() ||
+      address->ip.is_multicast()) {
+    return wrong(std::string(key) + " \"" + told(text) + "\" is not an interface address");
+  }
+  if (const Prefix* const own = address_of(endpoint, family)) {
+    if (*own == *address) return ok_status();
+    return wrong("it replaces the address " + own->str() + " with " + address->str() +
+                 "; a driver that chooses addresses needs --ipam-driver null");
+  }
+  auto& all = endpoint.addresses;
+  all.insert(family == Family::kV4 ? all.begin() : all.end(), *address);
+  return ok_status();
 }
 
 }  // namespace
@@ -212,14 +271,30 @@ Result<bool> parse_is_global(std::string_view text) {
   return wrong("the scope \"" + told(scope) + "\" is neither local nor global");
 }
 
-Call create_network(const std::string& plugin, const manager::Network& network) {
+Result<bool> parse_checks_gateways(std::string_view text) {
+  return SHOAL_TRY(Answer::parse(text)).flag("GwAllocChecker");
+}
+
+Call check_gateways(const std::string& plugin, const manager::NetworkSpec& spec) {
+  json::object body;
+  body["Options"] = network_options(spec);
+  return call(plugin, "NetworkDriver.GwAllocCheck", body);
+}
+
+Result<std::set<Family>> parse_skipped_gateways(std::string_view text) {
+  const Answer answer = SHOAL_TRY(Answer::parse(text));
+  std::set<Family> out;
+  if (SHOAL_TRY(answer.flag("SkipIPv4"))) out.insert(Family::kV4);
+  if (SHOAL_TRY(answer.flag("SkipIPv6"))) out.insert(Family::kV6);
+  return out;
+}
+
+Call create_network(const std::string& plugin, const manager::Network& network,
+                    const Addressing& addressing) {
   json::object body = named(network.id);
-  body["Options"] = json::object{{kGeneric, strings(network.spec.options)},
-                                 {kEnable4, !network.spec.no_ipv4},
-                                 {kEnable6, network.spec.ipv6}};
-  if (network.spec.internal) body["Options"].get_object()[kInternal] = true;
-  body["IPv4Data"] = subnets_of(network, Family::kV4);
-  body["IPv6Data"] = subnets_of(network, Family::kV6);
+  body["Options"] = network_options(network.spec);
+  body["IPv4Data"] = subnets_of(network, addressing, Family::kV4);
+  body["IPv6Data"] = subnets_of(network, addressing, Family::kV6);
   return call(plugin, "NetworkDriver.CreateNetwork", body);
 }
 
@@ -234,41 +309,38 @@ Call create_endpoint(const std::string& plugin, const manager::Endpoint& endpoin
     return address == nullptr ? std::string() : address->str();
   };
   json::object body = named(endpoint);
-  body["Interface"] = json::object{{"Address", text(Family::kV4)},
-                                   {"AddressIPv6", text(Family::kV6)},
-                                   {"MacAddress", endpoint.mac.str()}};
+  body["Interface"] =
+      json::object{{"Address", text(Family::kV4)},
+                   {"AddressIPv6", text(Family::kV6)},
+                   {"MacAddress", endpoint.mac.is_zero() ? "" : endpoint.mac.str()}};
   json::object options = strings(endpoint.spec.driver_options);
   put_ports(ports, options);
   body["Options"] = std::move(options);
   return call(plugin, "NetworkDriver.CreateEndpoint", body);
 }
 
-Status check_endpoint_answer(std::string_view text, const manager::Endpoint& endpoint) {
+Result<manager::Endpoint> parse_endpoint(std::string_view text, manager::Endpoint endpoint) {
   const Answer answer = SHOAL_TRY(Answer::parse(text));
   const json::object* const interface = SHOAL_TRY(answer.object("Interface"));
-  if (interface == nullptr) return ok_status();
-  const auto same = [&](const std::string& said, Family family) {
-    const Prefix* const own = address_of(endpoint, family);
-    return said.empty() || (own != nullptr && said == own->str());
-  };
-  const std::string v4 = SHOAL_TRY(Answer::text_of(*interface, "Address"));
-  const std::string v6 = SHOAL_TRY(Answer::text_of(*interface, "AddressIPv6"));
+  if (interface == nullptr) return endpoint;
+  SHOAL_TRY(take_address(*interface, "Address", Family::kV4, endpoint));
+  SHOAL_TRY(take_address(*interface, "AddressIPv6", Family::kV6, endpoint));
   const std::string mac = SHOAL_TRY(Answer::text_of(*interface, "MacAddress"));
+  if (mac.empty()) return endpoint;
   const Result<Mac> parsed = Mac::parse(mac);
-  const bool same_mac = mac.empty() || (parsed.ok() && *parsed == endpoint.mac);
-  if (same(v4, Family::kV4) && same(v6, Family::kV6) && same_mac) return ok_status();
-  return wrong("it changes the interface's addresses, which were given");
+  if (!parsed) return wrong("\"" + told(mac) + "\" is not a MAC address");
+  if (!endpoint.mac.is_zero() && *parsed != endpoint.mac) {
+    return wrong("it replaces the MAC address " + endpoint.mac.str() + " with " + parsed->str());
+  }
+  endpoint.mac = *parsed;
+  return endpoint;
 }
 
-Call endpoint_info(const std::string& plugin, const manager::Endpoint& endpoint) {
-  return call(plugin, "NetworkDriver.EndpointOperInfo", named(endpoint));
-}
-
-Call join(const std::string& plugin, const manager::Endpoint& endpoint,
-          const std::string& sandbox) {
+Call join(const std::string& plugin, const manager::Endpoint& endpoint, const std::string& sandbox,
+          const std::vector<PortSpec>& ports) {
   json::object body = named(endpoint);
   body["SandboxKey"] = sandbox;
-  body["Options"] = json::object();
+  put_ports(ports, body["Options"].emplace_object());
   return call(plugin, "NetworkDriver.Join", body);
 }
 
@@ -289,8 +361,11 @@ Result<JoinAnswer> parse_join(std::string_view text) {
   SHOAL_TRY(add_gateway(answer, "GatewayIPv6", Family::kV6, out));
   const json::array* const routes = SHOAL_TRY(answer.list("StaticRoutes", kMaxWays));
   for (size_t i = 0; routes != nullptr && i < routes->size(); ++i) {
-    out.ways.push_back(SHOAL_TRY(way_of((*routes)[i])));
+    add_route(SHOAL_TRY(way_of((*routes)[i])), out);
   }
+  // The kernel accepts a next hop only if it already has an on-link route to it.
+  std::ranges::stable_partition(out.ways, [](const vxlan::Way& way) { return !way.gateway; });
+  out.needs_gwbridge = !SHOAL_TRY(answer.flag("DisableGatewayService")) && out.gateways.empty();
   return out;
 }
 
@@ -315,6 +390,18 @@ Call delete_endpoint(const std::string& plugin, const manager::Endpoint& endpoin
   return call(plugin, "NetworkDriver.DeleteEndpoint", named(endpoint));
 }
 
+Call get_ipam_capabilities(const std::string& plugin) {
+  return call(plugin, "IpamDriver.GetCapabilities", {});
+}
+
+Result<IpamCapabilities> parse_ipam_capabilities(std::string_view text) {
+  const Answer answer = SHOAL_TRY(Answer::parse(text));
+  IpamCapabilities out;
+  out.needs_mac = SHOAL_TRY(answer.flag("RequiresMACAddress"));
+  out.needs_replay = SHOAL_TRY(answer.flag("RequiresRequestReplay"));
+  return out;
+}
+
 Call get_address_spaces(const std::string& plugin) {
   return call(plugin, "IpamDriver.GetDefaultAddressSpaces", {});
 }
@@ -326,10 +413,9 @@ Result<std::string> parse_local_space(std::string_view text) {
 Call request_pool(const std::string& plugin, const std::string& space,
                   const manager::SubnetSpec& asked, Family family,
                   const std::map<std::string, std::string>& options) {
-  const bool given = asked.subnet && !asked.subnet->ip.is_unspecified();
   return call(plugin, "IpamDriver.RequestPool",
               {{"AddressSpace", space},
-               {"Pool", given ? asked.subnet->str() : ""},
+               {"Pool", asked.subnet ? asked.subnet->str() : ""},
                {"SubPool", asked.ip_range ? asked.ip_range->str() : ""},
                {"Options", strings(options)},
                {"V6", family == Family::kV6}});
@@ -349,6 +435,17 @@ Result<Pool> parse_pool(std::string_view text, Family family) {
   return out;
 }
 
+Result<std::optional<Prefix>> parse_pool_gateway(std::string_view text, Family family) {
+  const Answer answer = SHOAL_TRY(Answer::parse(text));
+  const json::object* const data = SHOAL_TRY(answer.object("Data"));
+  if (data == nullptr) return std::optional<Prefix>();
+  const std::string gateway = SHOAL_TRY(Answer::text_of(*data, kGateway));
+  if (gateway.empty()) return std::optional<Prefix>();
+  const Result<Prefix> prefix = Prefix::parse(gateway);
+  if (prefix && prefix->ip.family() == family) return std::optional(*prefix);
+  return wrong("\"" + told(gateway) + "\" is not a gateway of the pool in CIDR form");
+}
+
 Call release_pool(const std::string& plugin, const Pool& pool) {
   return call(plugin, "IpamDriver.ReleasePool", {{"PoolID", pool.id}});
 }
@@ -357,18 +454,18 @@ Call request_address(const std::string& plugin, const Pool& pool, const std::opt
                      AddressUse use, const Mac& mac) {
   json::object options;
   if (use == AddressUse::kGateway) options[kAddressType] = kGateway;
-  if (use == AddressUse::kEndpoint) options[kMacAddress] = mac.str();
+  if (!mac.is_zero()) options[kMacAddress] = mac.str();
   return call(plugin, "IpamDriver.RequestAddress",
               {{"PoolID", pool.id},
                {"Address", asked ? asked->str() : ""},
                {"Options", std::move(options)}});
 }
 
-Result<Ip> parse_address(std::string_view text, const Pool& pool) {
+Result<Prefix> parse_address(std::string_view text, const Pool& pool) {
   const Answer answer = SHOAL_TRY(Answer::parse(text));
   const std::string address = SHOAL_TRY(answer.text("Address"));
   const Result<Prefix> prefix = Prefix::parse(address);
-  if (prefix && pool.subnet.contains(prefix->ip)) return prefix->ip;
+  if (prefix && pool.subnet.contains(prefix->ip)) return *prefix;
   return wrong("\"" + told(address) + "\" is no address of " + pool.subnet.str());
 }
 

@@ -60,9 +60,12 @@ TEST(PluginMessages, AnEndpointIsSaidWithItsPorts) {
         R"({"Proto":17,"IP":"","Port":53,"HostIP":"","HostPort":0,"HostPortEnd":0})"}) {
     EXPECT_THAT(call.body, HasSubstr(part));
   }
-  EXPECT_EQ(join("weaver", endpoint(), "/run/netns/a").body,
+  EXPECT_EQ(join("weaver", endpoint(), "/run/netns/a", {ports[1]}).body,
             R"({"NetworkID":"nnnnnnnnnnnnnnnnnnnnnnnnn","EndpointID":"eeeeeeeeeeeeeeeeeeeeeeeee",)"
-            R"("SandboxKey":"/run/netns/a","Options":{}})");
+            R"("SandboxKey":"/run/netns/a","Options":{)"
+            R"("com.docker.network.endpoint.exposedports":[{"Proto":17,"Port":53}],)"
+            R"("com.docker.network.portmap":[)"
+            R"({"Proto":17,"IP":"","Port":53,"HostIP":"","HostPort":0,"HostPortEnd":0}]}})");
 }
 
 TEST(PluginMessages, AJoinIsReadWhole) {
@@ -74,10 +77,27 @@ TEST(PluginMessages, AJoinIsReadWhole) {
   EXPECT_EQ(answer->link, "wv0");
   EXPECT_EQ(answer->ifname_prefix, "lan");
   EXPECT_EQ(answer->gateways, (std::vector{ip("10.9.0.1"), ip("fd00::1")}));
-  EXPECT_EQ(answer->ways, (std::vector<vxlan::Way>{{prefix("10.8.0.0/16"), ip("10.9.0.3")},
-                                                   {prefix("10.7.0.0/16"), {}}}));
+  EXPECT_EQ(answer->ways, (std::vector<vxlan::Way>{{prefix("10.7.0.0/16"), {}},
+                                                   {prefix("10.8.0.0/16"), ip("10.9.0.3")}}));
   EXPECT_EQ(parse_join("{}")->link, "");
   EXPECT_EQ(parse_join("")->ifname_prefix, "eth");
+}
+
+TEST(PluginMessages, AStaticDefaultRouteIsAGateway) {
+  const auto answer = parse_join(R"({"StaticRoutes": [
+      {"Destination": "0.0.0.0/0", "NextHop": "10.9.0.1"},
+      {"Destination": "::/0", "RouteType": 1}]})");
+  ASSERT_TRUE(answer.ok()) << answer.error().message;
+  EXPECT_EQ(answer->gateways, (std::vector{ip("10.9.0.1"), ip("::")}));
+  EXPECT_TRUE(answer->ways.empty());
+  EXPECT_FALSE(answer->needs_gwbridge);
+  EXPECT_TRUE(parse_join("{}")->needs_gwbridge);
+  EXPECT_FALSE(parse_join(R"({"DisableGatewayService": true})")->needs_gwbridge);
+}
+
+TEST(PluginMessages, KeysIgnoreCaseAsInGo) {
+  EXPECT_EQ(parse_done(R"({"err": "full"})").error().message, "it refused: full");
+  EXPECT_EQ(parse_pool(R"({"poolId": "p", "pool": "10.9.0.0/24"})", Family::kV4)->id, "p");
 }
 
 TEST(PluginMessages, AnAnswerThatCannotBeIsNone) {
@@ -102,7 +122,7 @@ TEST(PluginMessages, AnAnswerThatCannotBeIsNone) {
            R"({"GatewayIPv6": "ff02::1"})",
            R"({"StaticRoutes": {}})",
            R"({"StaticRoutes": [7]})",
-           R"({"StaticRoutes": [{"Destination": "0.0.0.0/0", "NextHop": "10.9.0.1"}]})",
+           R"({"DisableGatewayService": "yes"})",
            R"({"StaticRoutes": [{"Destination": "10.8.0.0/16", "NextHop": "fd00::1"}]})",
            R"({"StaticRoutes": [{"Destination": "10.8.0.0/16", "RouteType": "0"}]})"}) {
     const auto answer = parse_join(bad);
@@ -125,21 +145,20 @@ TEST(PluginMessages, ARefusalIsToldInItsWords) {
 }
 
 TEST(PluginMessages, AnInterfaceKeepsTheAddressesThatItWasGiven) {
-  EXPECT_TRUE(check_endpoint_answer("{}", endpoint()).ok());
-  EXPECT_TRUE(check_endpoint_answer(R"({"Interface": {"MacAddress": ""}})", endpoint()).ok());
-  EXPECT_TRUE(
-      check_endpoint_answer(R"({"Interface": {"Address": "10.9.0.2/24"}})", endpoint()).ok());
+  EXPECT_TRUE(parse_endpoint("{}", endpoint()).ok());
+  EXPECT_TRUE(parse_endpoint(R"({"Interface": {"MacAddress": ""}})", endpoint()).ok());
+  EXPECT_TRUE(parse_endpoint(R"({"Interface": {"Address": "10.9.0.2/24"}})", endpoint()).ok());
   for (const char* bad : {R"({"Interface": {"Address": "10.9.0.3/24"}})",
                           R"({"Interface": {"MacAddress": "02:00:00:00:00:08"}})",
                           R"({"Interface": {"MacAddress": "x"}})", R"({"Interface": []})"}) {
-    EXPECT_EQ(check_endpoint_answer(bad, endpoint()).error().code, ErrorClass::kDataLoss) << bad;
+    EXPECT_EQ(parse_endpoint(bad, endpoint()).error().code, ErrorClass::kDataLoss) << bad;
   }
 }
 
 TEST(PluginMessages, Addresses) {
   const auto pool = parse_pool(R"({"PoolID": "p1", "Pool": "10.9.0.0/24"})", Family::kV4);
   ASSERT_TRUE(pool.ok()) << pool.error().message;
-  EXPECT_EQ(*parse_address(R"({"Address": "10.9.0.7/24"})", *pool), ip("10.9.0.7"));
+  EXPECT_EQ(*parse_address(R"({"Address": "10.9.0.7/24"})", *pool), prefix("10.9.0.7/24"));
   EXPECT_FALSE(parse_address(R"({"Address": "10.9.1.7/24"})", *pool).ok());
   EXPECT_FALSE(parse_address("{}", *pool).ok());
   EXPECT_FALSE(parse_pool(R"({"PoolID": "", "Pool": "10.9.0.0/24"})", Family::kV4).ok());

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/ipam/ipam_driver.h"
 #include "worker/host/drivers/driver.h"
 
 namespace shoal::worker::plugin {
@@ -9,10 +10,6 @@ namespace {
 
 constexpr size_t kMostSilent = 256;  // plugins that do not answer, and are told of
 constexpr std::string_view kRevoke = "NetworkDriver.RevokeExternalConnectivity";
-
-bool has_ipam(const manager::NetworkSpec& spec) {
-  return !spec.ipam_driver.empty() && spec.ipam_driver != "default";
-}
 
 // They were read when the attach was asked for.
 std::vector<PortSpec> ports_of(const manager::Endpoint& endpoint) {
@@ -35,19 +32,7 @@ Status done_by(const std::string& plugin, const Result<std::string>& answer) {
   return done ? done : Status(done.error().wrap(named(plugin)));
 }
 
-void put_first(std::vector<Call>& calls, Call call) {
-  calls.insert(calls.begin(), std::move(call));
-}
-
 }  // namespace
-
-// A network's subnets, as its IPAM plugin gives them.
-struct Plugins::Request {
-  std::string key;
-  manager::NetworkSpec spec;
-  std::string space;
-  std::vector<manager::SubnetSpec> subnets;
-};
 
 Plugins::Plugins(Ports ports, Ledger ledger)
     : ports_(std::move(ports)),
@@ -55,7 +40,7 @@ Plugins::Plugins(Ports ports, Ledger ledger)
       serial_([this](std::function<void()> work) { ports_.post(guarded(std::move(work))); }) {}
 
 bool Plugins::concerned(const manager::NetworkSpec& spec) {
-  return is_plugin(spec.driver) || has_ipam(spec);
+  return is_plugin(spec.driver) || manager::has_ipam_plugin(spec);
 }
 
 void Plugins::start(const std::set<std::string>& owners) {
@@ -70,6 +55,11 @@ void Plugins::start(const std::set<std::string>& owners) {
       if (!answer) ports_.warn(answer.error().message);
     });
   }
+}
+
+void Plugins::settle() {
+  settled_ = true;
+  pay("");
 }
 
 void Plugins::ask(const Call& call, Duration patience, Answered done) {
@@ -93,6 +83,8 @@ void Plugins::talk(std::vector<Step> steps, Done done) {
 }
 
 void Plugins::go_on(const std::shared_ptr<Talk>& talk) {
+  const auto is_skipped = [](const Step& step) { return step.skip && step.skip(); };
+  while (talk->at < talk->steps.size() && is_skipped(talk->steps[talk->at])) ++talk->at;
   if (talk->at == talk->steps.size()) {
     talk->done(ok_status());
     return pay(talk->plugin);
@@ -101,10 +93,30 @@ void Plugins::go_on(const std::shared_ptr<Talk>& talk) {
   const Call call = step.ask();
   talk->plugin = call.plugin;
   ask(call, kPatience, [this, talk, &step](const Result<std::string>& answer) {
-    if (!answer) return talk->done(answer.error());
-    const Status taken = step.take(*answer);
-    if (!taken) return talk->done(taken.error().wrap(named(talk->plugin)));
+    if (!answer && is_silence(answer.error())) return talk->done(answer.error());
+    Status taken = answer ? step.take(*answer) : Status(answer.error());
+    if (answer.ok() && !taken) taken = Status(taken.error().wrap(named(talk->plugin)));
+    if (!taken && step.on_error) taken = step.on_error(taken.error());
+    if (!taken) return talk->done(taken);
     go_on(talk);
+  });
+}
+
+void Plugins::push_undo(const std::string& key, Call call) {
+  std::vector<Call>& undo = ledger_[key].undo;
+  undo.insert(undo.begin(), std::move(call));
+}
+
+void Plugins::create(const std::string& key, const Call& undo, Step step, Done done) {
+  push_undo(key, undo);
+  step.on_error = [this, key, undo](const Error& error) -> Status {
+    const auto found = ledger_.find(key);
+    if (found != ledger_.end() && !is_silence(error)) std::erase(found->second.undo, undo);
+    return error;
+  };
+  save([this, step = std::move(step), done = std::move(done)](const Status& saved) {
+    if (!saved) return done(saved);
+    talk({step}, done);
   });
 }
 
@@ -119,36 +131,28 @@ void Plugins::prepare(const NetworkId& id, manager::NetworkSpec spec,
   std::vector<Step> steps;
   if (is_plugin(wanted.driver)) {
     steps.push_back({[request] { return get_capabilities(request->spec.driver); },
-                     [](std::string_view answer) -> Status {
+                     [request](std::string_view answer) -> Status {
+                       request->checks_gateways = SHOAL_TRY(parse_checks_gateways(answer));
                        if (!SHOAL_TRY(parse_is_global(answer))) return ok_status();
                        return unimplemented(
                            "its networks are a whole cluster's (scope global), which is not "
                            "supported yet: one host's are");
                      }});
-  }
-  if (has_ipam(wanted)) {
-    ledger_[request->key].ipam = wanted.ipam_driver;
-    steps.push_back({[request] { return get_address_spaces(request->spec.ipam_driver); },
+    steps.push_back({[request] { return check_gateways(request->spec.driver, request->spec); },
                      [request](std::string_view answer) -> Status {
-                       request->space = SHOAL_TRY(parse_local_space(answer));
+                       request->skipped_gateways = SHOAL_TRY(parse_skipped_gateways(answer));
                        return ok_status();
-                     }});
-    for (const Family family : {Family::kV4, Family::kV6}) {
-      const auto& given = wanted.subnets;
-      const auto found = std::find_if(given.begin(), given.end(), [&](const auto& subnet) {
-        return (subnet.subnet ? subnet.subnet->ip.family() : Family::kV4) == family;
-      });
-      const bool asked = family == Family::kV4 ? !wanted.no_ipv4 : wanted.ipv6;
-      if (found == given.end() && !asked) continue;
-      add_pool(request, found == given.end() ? manager::SubnetSpec() : *found, family, steps);
-    }
+                     },
+                     [request] { return !request->checks_gateways; }});
   }
+  add_pools(request, steps);
   talk(std::move(steps), [this, request, done = std::move(done)](const Status& talked) {
     const auto refuse = [this, request, done](const Error& error) {
       give_back(request->key, [done, error](const Status&) { done(error); });
     };
     if (!talked) return refuse(talked.error());
-    if (!request->subnets.empty()) request->spec.subnets = request->subnets;
+    if (manager::has_ipam_plugin(request->spec)) request->spec.subnets = request->subnets;
+    prepared_[request->key] = request;
     if (!ledger_.contains(request->key)) return done(request->spec);
     save([request, done, refuse](const Status& saved) {
       if (!saved) return refuse(saved.error());
@@ -157,147 +161,117 @@ void Plugins::prepare(const NetworkId& id, manager::NetworkSpec spec,
   });
 }
 
-void Plugins::add_pool(const std::shared_ptr<Request>& request, const manager::SubnetSpec& asked,
-                       Family family, std::vector<Step>& steps) {
-  const std::string& plugin = request->spec.ipam_driver;
-  const auto pool = [this, request]() -> const Pool& { return ledger_[request->key].pools.back(); };
-  steps.push_back({[request, asked, family] {
-                     return request_pool(request->spec.ipam_driver, request->space, asked, family,
-                                         request->spec.ipam_options);
-                   },
-                   [this, request, asked, family](std::string_view answer) -> Status {
-                     const Pool given = SHOAL_TRY(parse_pool(answer, family));
-                     Entry& entry = ledger_[request->key];
-                     entry.pools.push_back(given);
-                     put_first(entry.undo, release_pool(request->spec.ipam_driver, given));
-                     request->subnets.push_back(asked);
-                     request->subnets.back().subnet = given.subnet;
-                     return ok_status();
-                   }});
-  const auto add_address = [&](const std::optional<Ip>& ip, AddressUse use) {
-    steps.push_back(
-        {[plugin, pool, ip, use] { return request_address(plugin, pool(), ip, use, Mac()); },
-         [this, request, plugin, pool, use](std::string_view answer) -> Status {
-           const Ip given = SHOAL_TRY(parse_address(answer, pool()));
-           put_first(ledger_[request->key].undo, release_address(plugin, pool(), given));
-           if (use == AddressUse::kGateway) request->subnets.back().gateway = given;
-           return ok_status();
-         }});
-  };
-  add_address(asked.gateway, AddressUse::kGateway);
-  for (const auto& [name, ip] : asked.aux_addresses) add_address(ip, AddressUse::kAuxiliary);
+std::set<Family> Plugins::skipped_gateways(const NetworkId& id) const {
+  const auto found = prepared_.find(id.str());
+  return found == prepared_.end() ? std::set<Family>() : found->second->skipped_gateways;
 }
 
 void Plugins::make(const manager::Network& network, Done done) {
-  if (!is_plugin(network.spec.driver)) return done(ok_status());
-  put_first(ledger_[network.id.str()].undo, delete_network(network.spec.driver, network.id));
-  save([this, network, done = std::move(done)](const Status& saved) {
-    if (!saved) return done(saved);
-    talk({{[network] { return create_network(network.spec.driver, network); }, parse_done}}, done);
-  });
+  const auto prepared = prepared_.extract(network.id.str());
+  const std::string& plugin = network.spec.driver;
+  if (!is_plugin(plugin)) return done(ok_status());
+  const Addressing addressing = prepared.empty() ? Addressing() : prepared.mapped()->addressing;
+  create(network.id.str(), delete_network(plugin, network.id),
+         {[call = create_network(plugin, network, addressing)] { return call; }, parse_done},
+         std::move(done));
 }
 
-void Plugins::address(const EndpointId& id, const NetworkId& network, std::vector<Ip> asked,
-                      const Mac& mac, std::function<void(Result<std::vector<Ip>>)> done) {
-  const auto found = ledger_.find(network.str());
-  if (found == ledger_.end() || found->second.pools.empty()) return done(std::move(asked));
-  const auto given = std::make_shared<std::vector<Ip>>();
-  const std::string plugin = found->second.ipam;
-  std::vector<Step> steps;
-  for (const Pool& pool : found->second.pools) {
-    std::optional<Ip> wanted;
-    for (const Ip& ip : asked) {
-      if (ip.family() == pool.subnet.ip.family()) wanted = ip;
-    }
-    steps.push_back(
-        {[plugin, pool, wanted, mac] {
-           return request_address(plugin, pool, wanted, AddressUse::kEndpoint, mac);
-         },
-         [this, plugin, pool, given, key = id.str()](std::string_view answer) -> Status {
-           given->push_back(SHOAL_TRY(parse_address(answer, pool)));
-           put_first(ledger_[key].undo, release_address(plugin, pool, given->back()));
-           return ok_status();
-         }});
-  }
-  talk(std::move(steps), [this, id, given, done = std::move(done)](const Status& talked) {
-    const auto refuse = [this, id, done](const Error& error) {
-      leave(id, [done, error](const Status&) { done(error); });
-    };
-    if (!talked) return refuse(talked.error());
-    save([given, done, refuse](const Status& saved) {
-      if (!saved) return refuse(saved.error());
-      done(*given);
-    });
-  });
+void Plugins::create_endpoint(const manager::Network& network, manager::Endpoint endpoint,
+                              const std::function<void(Result<manager::Endpoint>)>& done) {
+  const std::string& driver = network.spec.driver;
+  const auto ipam = capabilities_.find(network.spec.ipam_driver);
+  const bool ipam_knows_mac = ipam != capabilities_.end() && ipam->second.needs_mac;
+  if (!endpoint.spec.mac && !ipam_knows_mac) endpoint.mac = Mac();
+  const Call call = plugin::create_endpoint(driver, endpoint, ports_of(endpoint));
+  const auto created = std::make_shared<manager::Endpoint>(std::move(endpoint));
+  const auto take = [created](std::string_view answer) -> Status {
+    *created = SHOAL_TRY(parse_endpoint(answer, *created));
+    return ok_status();
+  };
+  create(created->id.str(), delete_endpoint(driver, *created), {[call] { return call; }, take},
+         [created, done](const Status& status) {
+           if (!status) return done(status.error());
+           done(*created);
+         });
 }
 
 void Plugins::join(const manager::Network& network, const manager::Endpoint& endpoint,
                    const std::string& sandbox, Done done) {
-  const std::string plugin = network.spec.driver;
-  if (!is_plugin(plugin)) return done(ok_status());
-  std::vector<Call>& undo = ledger_[endpoint.id.str()].undo;
-  put_first(undo, delete_endpoint(plugin, endpoint));
-  put_first(undo, plugin::leave(plugin, endpoint));
-  const auto joined = [this, endpoint](std::string_view text) -> Status {
+  const std::string& driver = network.spec.driver;
+  if (!is_plugin(driver)) return done(ok_status());
+  const std::string key = endpoint.id.str();
+  const auto joined = [this, key](std::string_view text) -> Status {
     JoinAnswer answer = SHOAL_TRY(parse_join(text));
-    if (answer.link.empty()) return data_loss("it made no interface for the endpoint");
-    for (const auto& [key, entry] : ledger_) {
-      if (entry.answer.link != answer.link) continue;
+    if (answer.link.empty() && !(answer.gateways.empty() && answer.ways.empty())) {
+      return data_loss("it gave routes, but no interface for the endpoint");
+    }
+    for (const auto& [other, entry] : ledger_) {
+      if (answer.link.empty() || entry.answer.link != answer.link) continue;
       return data_loss("the interface " + answer.link + " is another endpoint's already");
     }
-    ledger_[endpoint.id.str()].answer = std::move(answer);
+    ledger_[key].answer = std::move(answer);
     return ok_status();
   };
-  save([=, this, done = std::move(done)](const Status& saved) {
-    if (!saved) return done(saved);
-    talk({{[=] { return create_endpoint(plugin, endpoint, ports_of(endpoint)); },
-           [=](std::string_view answer) { return check_endpoint_answer(answer, endpoint); }},
-          {[=] { return plugin::join(plugin, endpoint, sandbox); }, joined}},
-         [this, done](const Status& talked) {
-           if (!talked) return done(talked);
+  const Call call = plugin::join(driver, endpoint, sandbox, ports_of(endpoint));
+  create(key, plugin::leave(driver, endpoint), {[call] { return call; }, joined},
+         [this, done = std::move(done)](const Status& status) {
+           if (!status) return done(status);
            save(done);
          });
-  });
 }
 
 const JoinAnswer* Plugins::answer(const EndpointId& id) const {
   const auto found = ledger_.find(id.str());
-  return found == ledger_.end() || found->second.answer.link.empty() ? nullptr
-                                                                     : &found->second.answer;
+  // Every answer to Join has a prefix, but some have no interface.
+  const bool joined = found != ledger_.end() && !found->second.answer.ifname_prefix.empty();
+  return joined ? &found->second.answer : nullptr;
 }
 
 void Plugins::lead_out(const manager::Network& network, const manager::Endpoint& endpoint,
-                       bool leads) {
-  if (answer(endpoint.id) == nullptr) return;
+                       bool leads, Done done) {
+  if (!done) {
+    done = [this](const Status& status) {
+      if (!status) ports_.warn(status.error().message);
+    };
+  }
+  if (answer(endpoint.id) == nullptr) return done(ok_status());
   const std::string key = endpoint.id.str();
-  serial_.run(key, [=, this, plugin = network.spec.driver](std::function<void()> over) {
+  serial_.run(key, [=, this, driver = network.spec.driver](std::function<void()> over) {
+    const Done finish = [done, over = std::move(over)](const Status& status) {
+      over();
+      done(status);
+    };
     const auto found = ledger_.find(key);
     // It left meanwhile, or knows.
-    if (found == ledger_.end() || found->second.undo.empty()) return over();
+    if (found == ledger_.end() || found->second.undo.empty()) return finish(ok_status());
     std::vector<Call>& undo = found->second.undo;
-    if ((undo.front().method == kRevoke) == leads) return over();
+    if ((undo.front().method == kRevoke) == leads) return finish(ok_status());
+    const Call revoke = revoke_external(driver, endpoint);
     if (leads) {
-      put_first(undo, revoke_external(plugin, endpoint));
+      push_undo(key, revoke);
     } else {
       undo.erase(undo.begin());
     }
-    const Call call = leads ? program_external(plugin, endpoint, ports_of(endpoint))
-                            : revoke_external(plugin, endpoint);
+    const Call call = leads ? program_external(driver, endpoint, ports_of(endpoint)) : revoke;
     save([=, this](const Status&) {
       ask(call, kPatience, [=, this](const Result<std::string>& answer) {
-        const Status done = done_by(plugin, answer);
-        // Not every plugin wants to know.
-        if (!done && done.error().code != ErrorClass::kUnimplemented) {
-          ports_.warn(done.error().message);
+        const Status status = done_by(driver, answer);
+        // Both calls are optional.
+        if (status.ok() || status.error().code == ErrorClass::kUnimplemented) {
+          return finish(ok_status());
         }
-        over();
+        if (!leads || is_silence(status.error())) return finish(status);
+        std::erase(ledger_.at(key).undo, revoke);
+        save([finish, status](const Status&) { finish(status); });
       });
     });
   });
 }
 
 void Plugins::give_back(const std::string& key, Done done) {
+  prepared_.erase(key);
   if (!ledger_.contains(key)) return done(ok_status());
+  if (wait_for_replay(key, [this, key, done](const Status&) { give_back(key, done); })) return;
   serial_.run(key, [this, key, done = std::move(done)](std::function<void()> over) {
     give_back_next(key, [done, over = std::move(over)](const Status& status) {
       over();
@@ -334,6 +308,7 @@ void Plugins::owe(const std::string& key, const Error& error, const Done& done) 
 }
 
 void Plugins::pay(const std::string& plugin) {
+  if (!settled_) return;
   const std::set<std::string> owed = owed_;
   for (const std::string& key : owed) {
     const std::vector<Call>& undo = ledger_.at(key).undo;

@@ -70,10 +70,18 @@ class PluginsTest : public testing::Test {
   Status make() {
     return wait([&](const Plugins::Done& done) { plugins_->make(network(), done); });
   }
+  void create_endpoint(const Plugins::Done& done) {
+    plugins_->create_endpoint(network(), endpoint(), [done](const Result<manager::Endpoint>& made) {
+      done(made ? ok_status() : Status(made.error()));
+    });
+  }
   Status join() {
     answers_.try_emplace("Join", R"({"InterfaceName": {"SrcName": "wv0"}})");
     return wait([&](const Plugins::Done& done) {
-      plugins_->join(network(), endpoint(), "/run/netns/a", done);
+      create_endpoint([this, done](const Status& created) {
+        if (!created) return done(created);
+        plugins_->join(network(), endpoint(), "/run/netns/a", done);
+      });
     });
   }
   Status leave() {
@@ -132,6 +140,7 @@ TEST_F(PluginsTest, WhatACrashLeftIsGivenBackAndTheRestKept) {
   for (size_t steps = 1; steps < 8; ++steps) {
     SCOPED_TRACE(steps);
     say("Join", R"({"InterfaceName": {"SrcName": "wv0"}})");
+    ASSERT_TRUE(wait([&](const Plugins::Done& done) { create_endpoint(done); }).ok());
     plugins_->join(network(), endpoint(), "/run/netns/a", [](const Status&) {});
     run(steps);
     EXPECT_TRUE(disk_.contains(endpoint().id.str()));
@@ -171,9 +180,9 @@ TEST_F(PluginsTest, ARefusalEndsTheWishAndNamesThePlugin) {
   EXPECT_EQ(join().error().code, ErrorClass::kDataLoss);
   EXPECT_THAT(asked_, ElementsAre("CreateEndpoint"));
   // What it says that it has not got is given back.
-  say("Leave", conflict("it refused: who?"));
+  say("DeleteEndpoint", conflict("it refused: who?"));
   EXPECT_TRUE(leave().ok());
-  EXPECT_THAT(asked_, ElementsAre("Leave", "DeleteEndpoint"));
+  EXPECT_THAT(asked_, ElementsAre("DeleteEndpoint"));
   EXPECT_THAT(warnings_, ElementsAre(HasSubstr("who?")));
 }
 
@@ -185,8 +194,27 @@ TEST_F(PluginsTest, NoInterfaceOrAnothersIsRefused) {
     return wait([&](const Plugins::Done& done) { plugins_->join(network(), other, "/b", done); });
   };
   EXPECT_THAT(join_other().error().message, HasSubstr("another endpoint's"));
-  say("Join", "{}");
+  say("Join", R"({"Gateway": "10.9.0.1"})");
   EXPECT_THAT(join_other().error().message, HasSubstr("no interface"));
+}
+
+TEST_F(PluginsTest, ARefusedCallIsNotUndone) {
+  say("Join", R"({"Err": "no"})");
+  EXPECT_FALSE(join().ok());
+  EXPECT_TRUE(leave().ok());
+  EXPECT_THAT(asked_, ElementsAre("DeleteEndpoint"));
+  answers_.clear();
+  ASSERT_TRUE(join().ok());
+  const auto program = [&](const Plugins::Done& done) {
+    plugins_->lead_out(network(), endpoint(), true, done);
+  };
+  say("ProgramExternalConnectivity", R"({"Err": "port is already allocated"})");
+  EXPECT_THAT(wait(program).error().message, HasSubstr("port is already allocated"));
+  EXPECT_TRUE(leave().ok());
+  EXPECT_THAT(asked_, ElementsAre("Leave", "DeleteEndpoint"));
+  ASSERT_TRUE(join().ok());
+  say("ProgramExternalConnectivity", unimplemented("404"));
+  EXPECT_TRUE(wait(program).ok()) << "the call is optional";
 }
 
 TEST_F(PluginsTest, SubnetsAndAddressesOfAnIpamPlugin) {
@@ -208,11 +236,11 @@ TEST_F(PluginsTest, SubnetsAndAddressesOfAnIpamPlugin) {
   ASSERT_EQ(whole->subnets.size(), 1U);
   EXPECT_EQ(whole->subnets[0].subnet->str(), "10.9.0.0/24");
   EXPECT_EQ(whole->subnets[0].gateway->str(), "10.9.0.5");
-  std::vector<Ip> given;
+  std::vector<Prefix> given;
   plugins_->address(endpoint().id, network().id, {}, Mac(),
-                    [&](const Result<std::vector<Ip>>& ips) { given = *ips; });
+                    [&](const Result<std::vector<Prefix>>& ips) { given = *ips; });
   run();
-  EXPECT_THAT(given, ElementsAre(*Ip::parse("10.9.0.5")));
+  EXPECT_THAT(given, ElementsAre(*Prefix::parse("10.9.0.5/24")));
   EXPECT_TRUE(leave().ok());
   EXPECT_THAT(asked_, ElementsAre("ReleaseAddress"));
   EXPECT_TRUE(wait([&](const Plugins::Done& done) { plugins_->end(network().id, done); }).ok());
@@ -221,8 +249,8 @@ TEST_F(PluginsTest, SubnetsAndAddressesOfAnIpamPlugin) {
   say("RequestAddress", R"({"Address": "10.8.0.5/24"})");
   prepare();
   EXPECT_EQ(whole.error().code, ErrorClass::kDataLoss);
-  EXPECT_THAT(asked_, ElementsAre("GetDefaultAddressSpaces", "RequestPool", "RequestAddress",
-                                  "ReleasePool"));
+  EXPECT_THAT(asked_, ElementsAre("GetCapabilities", "GetDefaultAddressSpaces", "RequestPool",
+                                  "RequestAddress", "ReleasePool"));
   EXPECT_THAT(disk_, IsEmpty());
 }
 
