@@ -29,6 +29,10 @@ Status add_networks(const RunFlags& flags, containers::ContainerSpec& spec) {
                               " with ports, an address or aliases, which it does not give: leave "
                               "them out");
     }
+    if (!flags.endpoint.mac.empty() || !flags.endpoint.links.empty()) {
+      return invalid_argument("conflicting options: --network " + flags.networks.front() +
+                              " gives the container no endpoint: remove --mac-address and --link");
+    }
     spec.set_network_mode(flags.networks.front());
     return ok_status();
   }

@@ -10,6 +10,7 @@ common::EndpointSpec endpoint_spec(const EndpointFlags& flags) {
   }
   for (const auto& link : flags.links) out.mutable_names()->add_links(link);
   out.mutable_driver_options()->insert(flags.driver_options.begin(), flags.driver_options.end());
+  out.set_mac(flags.mac);
   out.set_gateway_priority(flags.gateway_priority);
   for (const auto& address : flags.link_local) out.add_link_local(address);
   return out;

@@ -10,6 +10,7 @@ void add_endpoint_flags(CLI::App* app, EndpointFlags& flags) {
                  "Another endpoint, found by this one as ALIAS too: ENDPOINT[:ALIAS]; repeatable");
   app->add_option("--ip", flags.ip, "IPv4 address to take");
   app->add_option("--ip6", flags.ip6, "IPv6 address to take");
+  app->add_option("--mac-address", flags.mac, "MAC address, on local networks (default: random)");
   add_repeatable(app, "--link-local-ip", flags.link_local,
                  "Link-local address to have besides, IPv4 or IPv6; repeatable");
   app->add_option("--ifname", flags.ifname, "Interface name inside (default: the next free ethN)");

@@ -13,6 +13,7 @@ struct EndpointFlags {
   std::vector<std::string> links;
   std::string ip;
   std::string ip6;
+  std::string mac;
   std::vector<std::string> link_local;
   std::string ifname;
   int32_t gateway_priority = 0;

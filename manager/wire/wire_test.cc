@@ -62,6 +62,7 @@ Endpoint endpoint() {
   out.spec.driver_options = {{"ifname", "lan0"}};
   out.spec.gateway_priority = -7;
   out.spec.link_local = {ip("169.254.7.7"), ip("fe80::7")};
+  out.spec.mac = Mac::from_random(5);
   out.addresses = {prefix("10.0.0.9/24"), prefix("fd00::9/64")};
   out.mac = Mac::from_random(5);
   out.created_at = {20};

@@ -1,5 +1,6 @@
 #include "model/wire/common_wire.h"
 
+#include "model/mac_address.h"
 #include "model/wire/checks.h"
 
 namespace shoal::manager::wire {
@@ -94,6 +95,7 @@ common::EndpointSpec to_wire(const EndpointSpec& spec) {
   out.mutable_driver_options()->insert(spec.driver_options.begin(), spec.driver_options.end());
   out.set_gateway_priority(spec.gateway_priority);
   for (const Ip& address : spec.link_local) out.add_link_local(address.str());
+  if (spec.mac) out.set_mac(spec.mac->str());
   put_unknown(spec.unknown, out);
   return out;
 }
@@ -113,6 +115,7 @@ Result<EndpointSpec> from_wire(const common::EndpointSpec& spec) {
   out.names = SHOAL_TRY(from_wire(spec.names()));
   out.driver_options = SHOAL_TRY(labels(spec.driver_options(), "driver options"));
   out.gateway_priority = spec.gateway_priority();
+  if (!spec.mac().empty()) out.mac = SHOAL_TRY(parse_endpoint_mac(spec.mac()));
   out.link_local = SHOAL_TRY(list<Ip>(spec.link_local(), "link-local addresses", kMaxList,
                                       [](const std::string& ip) { return Ip::parse(ip); }));
   out.unknown = SHOAL_TRY(unknown_of(spec));

@@ -17,6 +17,7 @@ const char* differing_option(const AttachRequest& request, const Attachment& rec
   if (asked.name != held.name) return "name";
   if (asked.ports != held.ports) return "published ports";
   if (asked.driver_options != held.driver_options) return "driver options";
+  if (asked.mac && *asked.mac != record.endpoint.mac) return "MAC address";
   if (asked.link_local != held.link_local) return "link-local addresses";
   if (asked.gateway_priority != held.gateway_priority) return "gateway priority";
   if (!request.ifname.empty() && request.ifname != record.ifname) return "interface name";

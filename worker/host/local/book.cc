@@ -192,6 +192,20 @@ bool Book::has_name(const Entry& entry, std::string_view name) {
   return entry.names.contains(manager::folded(name));
 }
 
+Status Book::check_mac(const Entry& entry, const Mac& mac) {
+  const std::string network = told(entry.network.spec.name);
+  if (!entry.driver->gives_addresses() || !entry.driver->has_macs(entry.network)) {
+    return invalid_argument("cannot use --mac-address on network " + network +
+                            ": its endpoints have no MAC address of their own; remove the flag");
+  }
+  for (const auto& [id, other] : entry.endpoints) {
+    if (other.mac != mac) continue;
+    return already_exists("MAC address " + mac.str() + " is already used by endpoint " +
+                          told(other.spec.name) + " on network " + network + ": choose another");
+  }
+  return ok_status();
+}
+
 void Book::hold(Entry& entry, const manager::Endpoint& endpoint) {
   const manager::Endpoint& holder = entry.endpoints.emplace(endpoint.id, endpoint).first->second;
   entry.names.insert(manager::folded(endpoint.spec.name));
@@ -218,6 +232,7 @@ Result<manager::Endpoint> Book::lease(const NetworkId& network, const EndpointId
                               " endpoints, which is as many as a network of driver " +
                               told(entry.driver->name()) + " can have");
   }
+  if (spec.mac) SHOAL_TRY(check_mac(entry, *spec.mac));
   std::vector<Ip> requested = spec.addresses;
   std::erase_if(requested, [&](const Ip& ip) { return is_untracked(entry.network, ip); });
   const auto choice = SHOAL_TRY(entry.space->choose(requested, now));

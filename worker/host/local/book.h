@@ -105,6 +105,7 @@ class Book {
                                 const std::set<Family>& without_gateway = {});
   void add(manager::Network network, const Driver& driver);
   static bool has_name(const Entry& entry, std::string_view name);
+  static Status check_mac(const Entry& entry, const Mac& mac);
   void hold(Entry& entry, const manager::Endpoint& endpoint);
 
   std::vector<LocalPool> pools_;

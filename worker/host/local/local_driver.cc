@@ -37,7 +37,7 @@ void LocalNetworks::allocate(AllocateRequest request, Done<manager::Endpoint> do
     free_lease(id);
     plugins_->leave(id, [done, error = endpoint.error()](const Status&) { done(error); });
   };
-  const Mac mac = Mac::from_random(ports_.rng.next());
+  const Mac mac = request.spec.mac.value_or(Mac::from_random(ports_.rng.next()));
   const auto lease = guarded([this, request, network, mac, finish, done = std::move(done)](
                                  const Result<std::vector<Prefix>>& addresses) {
     if (!addresses) return done(addresses.error());
