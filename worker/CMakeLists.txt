@@ -119,6 +119,8 @@ shoal_library(worker_oci PURE
   SOURCES runtime/oci_spec.cc runtime/restart.cc runtime/container_names.cc runtime/seccomp.cc runtime/image_config.cc
           runtime/accounts.cc runtime/image_platform.cc
   DEPS model_container base_types base_codec base_json base_crypto)
+shoal_library(worker_link_variables PURE SOURCES runtime/link_variables.cc DEPS model_port base_types)
+shoal_test(worker_link_variables_test SOURCES runtime/link_variables_test.cc DEPS worker_link_variables)
 shoal_library(worker_log_line PURE SOURCES runtime/log_line.cc DEPS base_types)
 shoal_library(worker_log_files SHELL SOURCES runtime/log_files.cc DEPS worker_log_line)
 shoal_library(worker_registry SHELL
@@ -136,10 +138,12 @@ shoal_library(worker_runtime SHELL
           runtime/containers_logs.cc runtime/given_files.cc runtime/containers_run.cc runtime/containers_networks.cc
           runtime/containers_exec.cc runtime/containers_health.cc runtime/containers_volumes.cc runtime/volumes.cc
           runtime/image_root.cc
-  ALONE runtime/images.cc runtime/image_pull.cc runtime/image_writer.cc
+  ALONE runtime/images.cc
+          runtime/containers_events.cc runtime/containers_leftovers.cc runtime/containers_links.cc
+  ALONE runtime/image_pull.cc runtime/image_writer.cc
   LOCAL_NAMES kLostExitCode kLookAgain kLog kPiece kMostName kKill kShortestId
   DEPS model_spec worker_oci worker_log_files worker_naming base_rpc base_runtime proto_containerd proto_containers_messages
-       proto_control_messages worker_archive worker_registry)
+       proto_control_messages worker_archive worker_registry worker_link_variables)
 shoal_test(worker_runtime_test
   SOURCES runtime/container_record_test.cc runtime/restart_test.cc runtime/image_test.cc
   ALONE runtime/oci_spec_test.cc runtime/container_spec_test.cc runtime/log_files_test.cc

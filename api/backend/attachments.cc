@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "manager/security/data_key.h"
+#include "model/quote.h"
 #include "model/wire/common_wire.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/local/local_networks.h"
@@ -80,7 +81,24 @@ worker::Containers::Networks Attachments::for_containers() {
                                                     host_known(network),
                                                     worker::is_plugin(spec.driver)});
             });
+          },
+          [this](std::string network, std::string endpoint, Done<common::Endpoint> done) {
+            strand_.post([this, network = std::move(network), endpoint = std::move(endpoint),
+                          done = std::move(done)] { done(find_endpoint(network, endpoint)); });
           }};
+}
+
+Result<common::Endpoint> Attachments::find_endpoint(const std::string& network,
+                                                    const std::string& endpoint) const {
+  const manager::Network found = SHOAL_TRY(find_network(network));
+  const bool local = parts_.local != nullptr && is_local(network);
+  for (const auto& each : local ? parts_.local->attachments() : parts_.worker->attachments()) {
+    const manager::Endpoint& own = each.endpoint;
+    const bool meant = own.spec.name == endpoint || own.id.view() == endpoint;
+    if (meant && own.network_id == found.id) return manager::wire::to_wire(own);
+  }
+  return not_found("this host has no endpoint " + quote_input(endpoint) + " on network " +
+                   found.spec.name);
 }
 
 Status Attachments::require_cluster() const {
@@ -102,6 +120,14 @@ void Attachments::attach(control::AttachRequest request, rpc::Deadline deadline,
     }
     Result<worker::AttachRequest> out = from_wire(request);
     if (!out) return done(out.error());
+    if (out->spec.mac && !local) {
+      const auto network = find_network(request.network());
+      return done(network ? invalid_argument("cannot use --mac-address on overlay network " +
+                                             network->spec.name +
+                                             ": the managers assign its MAC addresses; remove the "
+                                             "flag, or use a bridge or macvlan network")
+                          : network.error());
+    }
     if (const Status found = resolve_endpoint(*out); !found) return done(found.error());
     if (const Status possible = worker::check_link_local(out->spec.link_local); !possible) {
       return done(possible.error());

@@ -34,6 +34,8 @@ class Attachments {
   Status require_cluster() const;
   bool is_local(const std::string& network) const;
   Result<manager::Network> find_network(const std::string& network) const;
+  Result<common::Endpoint> find_endpoint(const std::string& network,
+                                         const std::string& endpoint) const;
   // Whether "host-gateway" means something to its endpoints.
   bool host_known(const std::string& network) const;
   // "endpoint:NAME" in place of a path: the namespace of that endpoint of this host, and its name

@@ -90,6 +90,7 @@ class LogSender : public std::enable_shared_from_this<LogSender> {
       if (!more && runs) return next(kLookAtLog);
     }
     if (response.lines().empty()) return stream_->finish(ok_status());
+    response.set_tag(view_->tag());
     stream_->write(response, [self = shared_from_this()] { self->next({}); });
   }
 

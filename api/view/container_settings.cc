@@ -54,6 +54,7 @@ Value log_options_value(const containers::ContainerSpec& spec) {
   Value out = Value::object({});
   if (spec.log_max_files() != 0) out.set("max-file", std::to_string(spec.log_max_files()));
   if (spec.log_max_bytes() != 0) out.set("max-size", exact_size(spec.log_max_bytes()));
+  if (!spec.log_tag().empty()) out.set("tag", spec.log_tag());
   return out;
 }
 
@@ -205,6 +206,7 @@ Value endpoint_settings(const common::EndpointSpec& spec) {
   return Value::object({{"Aliases", list_value(spec.aliases())},
                         {"IPAMConfig", std::move(ipam)},
                         {"Links", list_value(spec.names().links())},
+                        {"MacAddress", spec.mac()},
                         {"DriverOpts", map_value(spec.driver_options())},
                         {"GwPriority", spec.gateway_priority()}});
 }

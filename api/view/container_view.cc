@@ -169,6 +169,7 @@ Value container_document(const containers::Container& container) {
   Value state = Value::object({{"Status", state_text(container)},
                                {"Running", status.state() == ContainerStatus::RUNNING},
                                {"Restarting", status.state() == ContainerStatus::RESTARTING},
+                               {"OOMKilled", status.oom_killed()},
                                {"Pid", status.pid()},
                                {"ExitCode", status.exit_code()},
                                {"Error", status.error()},

@@ -14,6 +14,7 @@
 #include "cli/client/filters.h"
 #include "cli/client/image_pull.h"
 #include "cli/client/registry_commands.h"
+#include "cli/client/service_log.h"
 #include "cli/client/session.h"
 #include "cli/render/render.h"
 
@@ -83,6 +84,7 @@ class Executor {
       containers::StopRequest request;
       request.set_container(name);
       request.set_signal(command.signal);
+      request.set_restarting(command.restart);
       if (command.timeout) request.set_timeout(*command.timeout);
       const uint32_t time = command.timeout.value_or(kForEver / 2) + kStopSeconds;
       SHOAL_TRY(client_.call(kStopContainer, request, time));
@@ -167,7 +169,7 @@ class Executor {
     if (!command.until.empty()) {
       request.set_until(SHOAL_TRY(parse_until(command.until, wall_now())).nanoseconds);
     }
-    return logs(request, command.timestamps);
+    return logs(request, command.timestamps, command.details);
   }
 
   Status operator()(const ContainerInspectCommand& command) {
@@ -374,11 +376,12 @@ class Executor {
   }
 
   // Printed as it comes.
-  Status logs(const containers::LogsRequest& request, bool timestamps) {
+  Status logs(const containers::LogsRequest& request, bool timestamps, bool details = false) {
     return client_.each(kLogs, request, kForEver, [&](const containers::LogsResponse& response) {
       for (const auto& line : response.lines()) {
         std::FILE* const to = line.from_stderr() ? stderr : stdout;
         if (timestamps) std::fprintf(to, "%s ", to_rfc3339({line.time()}).c_str());
+        if (details) std::fputs(log_details(response.tag()).c_str(), to);
         std::fwrite(line.text().data(), 1, line.text().size(), to);
       }
       std::fflush(stdout);

@@ -207,7 +207,7 @@ class Executor {
       request.set_since(SHOAL_TRY(parse_until(command.since, wall_now())).nanoseconds);
     }
     ServiceLog log({command.timestamps, command.raw, command.no_resolve, command.no_task_ids,
-                    output_.no_trunc});
+                    output_.no_trunc, command.details});
     return client_.each(kServiceLogs, request, kForEver,
                         [&](const control::ServiceLogsResponse& response) {
                           for (const ServiceLog::Text& text : log.render(response)) {

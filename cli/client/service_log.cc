@@ -1,6 +1,7 @@
 #include "cli/client/service_log.h"
 
 #include <algorithm>
+#include <cctype>
 
 #include "api/view/service_view.h"
 #include "base/types/time.h"
@@ -11,6 +12,22 @@ namespace {
 constexpr size_t kShortId = 12;
 
 }  // namespace
+
+std::string log_details(const std::string& tag) {
+  constexpr char kHexDigits[] = "0123456789ABCDEF";
+  std::string out = tag.empty() ? "" : "tag=";
+  for (const char c : tag) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (std::isalnum(byte) != 0 || c == '-' || c == '_' || c == '.' || c == '~') {
+      out += c;
+    } else if (c == ' ') {
+      out += '+';
+    } else {
+      out += {'%', kHexDigits[byte >> 4U], kHexDigits[byte & 15U]};
+    }
+  }
+  return out + " ";
+}
 
 void ServiceLog::meet(const control::ListedTask& task) {
   control::ListedTask shown = task;
@@ -45,11 +62,16 @@ std::vector<ServiceLog::Text> ServiceLog::render(const control::ServiceLogsRespo
   for (const control::ListedTask& task : response.tasks()) meet(task);
   const services::LogPiece& piece = response.piece();
   std::vector<std::string> prefixes;
-  for (const auto& task : piece.tasks()) prefixes.push_back(prefix_of(task.task_id()));
+  for (const auto& task : piece.tasks()) {
+    prefixes.push_back(options_.raw ? "" : prefix_of(task.task_id()));
+    if (!options_.details) continue;
+    const auto tag = piece.tags().find(task.task_id());
+    prefixes.back() += log_details(tag == piece.tags().end() ? "" : tag->second);
+  }
   for (const services::LogPiece::Line& line : piece.lines()) {
     std::string text;
     if (options_.timestamps) text += to_rfc3339({line.time()}) + " ";
-    if (!options_.raw && line.task() < prefixes.size()) text += prefixes[line.task()];
+    if (line.task() < prefixes.size()) text += prefixes[line.task()];
     text += line.text();
     // Of a line in parts each is one here: others' may come between them.
     if (!options_.raw && !text.ends_with('\n')) text += '\n';

@@ -14,6 +14,10 @@
 
 namespace shoal::cli {
 
+// Returns the text that --details prints before a line: "tag=VALUE ", URL-encoded as in Docker, or
+// only the space when there is no tag.
+std::string log_details(const std::string& tag);
+
 class ServiceLog {
  public:
   struct Options {
@@ -22,6 +26,7 @@ class ServiceLog {
     bool no_resolve = false;
     bool no_task_ids = false;
     bool full_ids = false;
+    bool details = false;  // the log tag before each line
   };
   struct Text {
     bool is_error = false;  // for standard error

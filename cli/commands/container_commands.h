@@ -72,6 +72,7 @@ struct LogsCommand {
   std::string container;
   bool follow = false;
   bool timestamps = false;
+  bool details = false;
   std::string tail = "all";
   std::string since;
   std::string until;

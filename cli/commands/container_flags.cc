@@ -184,8 +184,11 @@ Status add_log_option(const FlagValue& value, Spec& spec) {
     spec.set_log_max_bytes(static_cast<uint64_t>(SHOAL_TRY(parse_bytes(value_of(value.text)))));
   } else if (key == "max-file") {
     spec.set_log_max_files(SHOAL_TRY(parse_unsigned(key, value_of(value.text))));
+  } else if (key == "tag") {
+    spec.set_log_tag(value_of(value.text));
   } else {
-    return invalid_argument("unknown log opt '" + key + "': valid options are max-size, max-file");
+    return invalid_argument("unknown log opt '" + key +
+                            "': valid options are max-size, max-file, tag");
   }
   return ok_status();
 }
@@ -261,7 +264,8 @@ constexpr ContainerFlag kContainerFlags[] = {
      set_stop_timeout},
     {"", "--stop-grace-period", kValue, "Time from the stop signal to the kill (default 10s)",
      set_stop_grace_period},
-    {"--log-opt", "--log-opt", kPairs, "Log option: max-size=10m or max-file=3", add_log_option},
+    {"--log-opt", "--log-opt", kPairs, "Log option: max-size=10m, max-file=3 or tag=TEMPLATE",
+     add_log_option},
 
     {"-v,--volume", "", kList, "Mount a volume or a host directory: SOURCE:TARGET[:ro]",
      add_mount<parse_volume>},

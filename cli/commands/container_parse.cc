@@ -86,6 +86,7 @@ class Builder {
     logs->add_option("CONTAINER", command->container, "Name or id")->required();
     logs->add_flag("-f,--follow", command->follow, "Go on until it ends");
     logs->add_flag("-t,--timestamps", command->timestamps, "Show when");
+    logs->add_flag("--details", command->details, "Show the tag of --log-opt tag");
     logs->add_option("-n,--tail", command->tail, "Only this many lines from the end")
         ->capture_default_str();
     logs->add_option("--since", command->since, "Only later than this: a time, or 10m ago");

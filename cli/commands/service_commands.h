@@ -99,6 +99,7 @@ struct ServiceLogsCommand {
   std::string target;  // a service or a task
   bool follow = false;
   bool timestamps = false;
+  bool details = false;
   std::string tail = "all";
   std::string since;
   bool raw = false;         // lines alone

@@ -232,6 +232,7 @@ class Builder {
         ->required();
     logs->add_flag("-f,--follow", command->follow, "Go on, with tasks that start later, too");
     logs->add_flag("-t,--timestamps", command->timestamps, "Show when");
+    logs->add_flag("--details", command->details, "Show the tag of --log-opt tag");
     logs->add_option("-n,--tail", command->tail, "Only this many lines from the end of each task")
         ->capture_default_str();
     logs->add_option("--since", command->since, "Only later than this: a time, or 10m ago");

@@ -8,7 +8,9 @@
 
 #include "model/container/capabilities.h"
 #include "model/container/image_name.h"
+#include "model/container/log_tag.h"
 #include "model/container/name_rules.h"
+#include "model/mac_address.h"
 #include "model/port.h"
 #include "model/quote.h"
 
@@ -131,6 +133,7 @@ Status check_attachments(const containers::ContainerSpec& spec) {
   SHOAL_TRY(check_names(names, true));
   for (const containers::Attachment& attachment : spec.networks()) {
     SHOAL_TRY(checked_names(attachment.spec().names()));
+    if (!attachment.spec().mac().empty()) SHOAL_TRY(parse_endpoint_mac(attachment.spec().mac()));
     for (const std::string& port : attachment.spec().ports()) SHOAL_TRY(parse_port_spec(port));
   }
   return ok_status();
@@ -241,6 +244,7 @@ Status check_container_spec(const containers::ContainerSpec& spec) {
   SHOAL_TRY(check_sysctls(spec));
   SHOAL_TRY(check_process(spec));
   SHOAL_TRY(check_ulimits(spec));
+  SHOAL_TRY(check_log_tag(spec.log_tag()));
   if (!spec.stop_signal().empty()) SHOAL_TRY(parse_signal(spec.stop_signal()));
   SHOAL_TRY(capabilities({spec.cap_add().begin(), spec.cap_add().end()},
                          {spec.cap_drop().begin(), spec.cap_drop().end()}, spec.privileged()));

@@ -102,7 +102,8 @@ class TasksTest : public testing::Test {
           done(control::AttachResponse());
         },
         [](const control::DetachRequest&, const auto& done) { done(control::DetachResponse()); },
-        [](const std::string&, const auto& done) { done(Containers::FoundNetwork()); }};
+        [](const std::string&, const auto& done) { done(Containers::FoundNetwork()); },
+        [](const std::string&, const std::string&, const auto& done) { done(common::Endpoint()); }};
     containers_ = std::make_unique<Containers>(
         Containers::Places{containerd_->socket, directory_ + "/containers", directory_ + "/run",
                            "/etc/resolv.conf", SHOAL_LOG_PROGRAM},

@@ -34,6 +34,10 @@ class Took {
   const Duration waited_ = Containerd::waited();
 };
 
+// The first letter of an exec's id. It tells the next daemon who started the process.
+inline constexpr char kUserExec = 'x';
+inline constexpr char kHealthExec = 'h';
+
 struct Exec {
   bool detached = false;
   bool started = false;
@@ -54,11 +58,12 @@ struct Container {
   std::vector<containerd::Mount> rootfs;
   bool made = false;  // containerd knows it
   bool gone = false;
-  bool settled = true;    // false from adoption until containerd has reported its task's state
-  uint64_t run = 0;       // counts its starts: what is about another one is void
-  Duration last_delay{};  // before it was started again; zero: somebody started it
-  size_t readers = 0;     // of its log
-  bool awaited = false;   // a reader was announced and has not come yet
+  bool settled = true;      // false from adoption until containerd has reported its task's state
+  uint64_t run = 0;         // counts its starts: what is about another one is void
+  Duration last_delay{};    // before it was started again; zero: somebody started it
+  size_t readers = 0;       // of its log
+  bool awaited = false;     // a reader was announced and has not come yet
+  bool restarting = false;  // `restart` stops it, so its next exit does not remove it
   std::vector<std::function<void(Result<int32_t>)>> waiters;
   std::map<std::string, Exec> execs;                     // the oldest first, by their names
   std::deque<containers::HealthCheckResult> health_log;  // oldest first; not persisted
@@ -81,6 +86,7 @@ struct Container {
     status.clear_finished_at();
     status.clear_exit_code();
     status.clear_stopped();
+    status.clear_oom_killed();
     status.clear_failing_streak();
     status.set_health(spec().health().test().empty() ? "" : "starting");
   }

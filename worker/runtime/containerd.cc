@@ -205,9 +205,10 @@ void Containerd::wait(const std::string& container, const std::string& exec,
 
 // A call with messages both ways, one step at a time.
 struct Containerd::Stream {
-  Stream(const Containerd& containerd, const char* method, const std::string& lease)
+  Stream(const Containerd& containerd, const char* method, const std::string& lease,
+         Duration time = kUnpackTime)
       : calls(*containerd.calls_) {
-    containerd.prepare(context, kUnpackTime, lease);
+    containerd.prepare(context, time, lease);
     if (!calls.enter(&context)) context.TryCancel();
     call = grpc::GenericStub(containerd.channel_).PrepareCall(&context, method, &queue);
     call->StartCall(nullptr);
@@ -254,6 +255,23 @@ struct Containerd::Stream {
   grpc::CompletionQueue queue;
   std::unique_ptr<grpc::GenericClientAsyncReaderWriter> call;
 };
+
+Status Containerd::each(const char* method, const google::protobuf::MessageLite& request,
+                        google::protobuf::MessageLite& response, Duration time,
+                        const std::function<void()>& take) {
+  if (access(socket_.c_str(), F_OK) != 0) return absent();
+  Stream stream(*this, method, "", time);
+  if (stream.send(request)) stream.end();
+  while (true) {
+    grpc::ByteBuffer buffer;
+    stream.call->Read(&buffer, nullptr);
+    if (!stream.step()) break;
+    if (!unpack(buffer, response)) return data_loss("containerd's answer cannot be read");
+    take();
+  }
+  const grpc::Status status = stream.finish();
+  return status.ok() ? ok_status() : Status(error_of(status));
+}
 
 Result<std::string> Containerd::read_blob(const Blob& blob) {
   if (blob.size > kMaxSmallBlob) return invalid_argument("the image's description is too large");

@@ -43,6 +43,15 @@ class Containerd {
     return response;
   }
 
+  // Passes each message of the answer to `take`, until the stream ends. A `time` of zero means no
+  // deadline.
+  template <typename Request, typename Response, typename Take>
+  Status each(const StreamMethod<Request, Response>& method, const Request& request, Duration time,
+              Take take) {
+    Response response;
+    return each(method.name, request, response, time, [&] { take(response); });
+  }
+
   // Calls `done` when the process has ended, on a thread that must not be blocked. `exec` empty:
   // the container's first process.
   void wait(const std::string& container, const std::string& exec,
@@ -67,6 +76,9 @@ class Containerd {
 
   Status call(const char* method, const google::protobuf::MessageLite& request,
               google::protobuf::MessageLite& response, Duration time, const std::string& lease);
+  Status each(const char* method, const google::protobuf::MessageLite& request,
+              google::protobuf::MessageLite& response, Duration time,
+              const std::function<void()>& take);
   Status write(const Blob& blob, const Source& source,
                const std::map<std::string, std::string>& labels, const std::string& lease);
   void prepare(grpc::ClientContext& context, Duration time, const std::string& lease) const;

@@ -106,6 +106,9 @@ void Containers::tell(const Ptr& of) {
     if (!listener_) return;
     listener = listener_;
     news = {of->record, of->gone, ++news_};
+    if (!of->health_log.empty()) {
+      *news.container.mutable_status()->add_health_log() = of->health_log.back();
+    }
   }
   (*listener)(news);
 }
@@ -175,7 +178,9 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
   SHOAL_TRY(check_container_spec(request.spec()));
   const Took took;
   const Images::Found image = SHOAL_TRY(images_.find(request.spec().image()));
-  const Ptr of = SHOAL_TRY(reserve(request.spec()));
+  containers::ContainerSpec spec = request.spec();
+  SHOAL_TRY(resolve_links(spec));
+  const Ptr of = SHOAL_TRY(reserve(std::move(spec)));
   const std::lock_guard turn(of->turn);
   const Status made = make(of, image);
   if (!made) {
@@ -200,6 +205,7 @@ Status Containers::make(const Ptr& of, const Images::Found& image) {
   containers::ContainerSpec& spec = *record.mutable_spec();
   inherit(*image.config, spec);
   record.set_image_digest(image.image.id());
+  record.mutable_image_ports()->Assign(image.config->exposed.begin(), image.config->exposed.end());
   OciProcess process = SHOAL_TRY(process_of(spec, *image.config));
   process.capabilities =
       available_capabilities(std::move(process.capabilities), bounding_capabilities());
@@ -288,6 +294,8 @@ Result<containers::RemoveResponse> Containers::remove(const containers::RemoveRe
   const Ptr of = SHOAL_TRY(find(request.container()));
   bool active = false;
   {
+    const std::lock_guard turn(of->turn);
+    SHOAL_TRY(settle(of));
     const std::lock_guard lock(mutex_);
     active = of->is_active();
   }
@@ -314,7 +322,7 @@ Status Containers::remove_now(const Ptr& of) {
     const std::lock_guard lock(mutex_);
     if (of->gone) return ok_status();
   }
-  if (of->made) end_task(of);
+  if (of->made) SHOAL_TRY(end_task(of));  // a process that may still run keeps its files
   const auto is_gone = [](const auto& result) {
     return result.ok() || result.error().code == ErrorClass::kNotFound;
   };
@@ -329,31 +337,44 @@ Status Containers::remove_now(const Ptr& of) {
   if (const auto removed = containerd_.call(kDeleteContainer, record); !is_gone(removed)) {
     return removed.error();
   }
-  std::error_code ignored;
-  std::filesystem::remove_all(directory_of(of), ignored);
   {
     const std::lock_guard lock(mutex_);
     of->gone = true;
     containers_.erase(of->id());
-    if (departed_.size() >= kMostDeparted) departed_.clear();
-    if (of->spec().auto_remove()) departed_[of->id()] = of->record.status().exit_code();
+    if (of->spec().auto_remove()) {
+      departed_[of->id()] = {of->record.status().exit_code(), of};
+      departures_.push_back(of->id());
+    }
+    if (departures_.size() > kMostDeparted) {
+      departed_.erase(departures_.front());
+      departures_.pop_front();
+    }
     changed_.notify_all();
   }
+  remove_unread_log(of);
   tell(of);
   return ok_status();
 }
 
+// With the turn held. Removes an exited container that has auto_remove, and retries for as long as
+// containerd does not answer.
 void Containers::remove_if_unwanted(const Ptr& of) {
-  const std::lock_guard turn(of->turn);
   {
     const std::lock_guard lock(mutex_);
     const bool ended = of->record.status().state() == containers::ContainerStatus::EXITED;
-    if (!of->spec().auto_remove() || !ended || of->readers > 0 || of->awaited) return;
+    if (!of->spec().auto_remove() || !ended) return;
   }
   const Status removed = remove_now(of);
-  if (!removed) {
-    log::warn(kLog, "container {} is not removed: {}", of->id(), removed.error().message);
+  if (removed) return;
+  const ErrorClass code = removed.error().code;
+  if (code != ErrorClass::kUnavailable && code != ErrorClass::kDeadlineExceeded) {
+    return log::warn(kLog, "cannot remove a container id={} name={} error={}", of->id(),
+                     of->spec().name(), removed.error().message);
   }
+  crew_.after(kWatchAgain, [this, of] {
+    const std::lock_guard turn(of->turn);
+    remove_if_unwanted(of);
+  });
 }
 
 Result<containers::ListResponse> Containers::list(const containers::ListRequest& request) {

@@ -22,6 +22,7 @@
 
 #include <atomic>
 #include <condition_variable>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -71,6 +72,9 @@ class Containers {
         attach;
     std::function<void(control::DetachRequest, Done<control::DetachResponse>)> detach;
     std::function<void(std::string network, Done<FoundNetwork>)> find;
+    // Finds this host's endpoint on a network by its name or its full id.
+    std::function<void(std::string network, std::string endpoint, Done<common::Endpoint>)>
+        find_endpoint;
   };
   struct Places {
     std::string socket;       // containerd's
@@ -133,7 +137,7 @@ class Containers {
       const containers::RemoveVolumeRequest& request);
   Result<containers::RemoveImageResponse> remove_image(
       const containers::RemoveImageRequest& request);
-  // Answers once it has ended; that may be at once.
+  // Answers once the container has ended and, with auto_remove, has been removed. May block.
   void wait(const containers::WaitRequest& request, Done<containers::WaitResponse> done);
 
   // A user's attach and detach. Those that name a container (`network connect` and `disconnect`)
@@ -154,6 +158,8 @@ class Containers {
     bool is_running() const;
     // The same, and of one that has not started yet.
     bool may_run() const;
+    // The expanded value of --log-opt tag, or empty.
+    std::string tag() const;
 
    private:
     friend class Containers;
@@ -166,6 +172,12 @@ class Containers {
 
  private:
   using Ptr = std::shared_ptr<Container>;
+  // A container that was removed because of auto_remove. Its client may still ask for its exit code
+  // and its log.
+  struct Departed {
+    int32_t exit_code = 0;
+    std::weak_ptr<Container> container;  // expires when the removal and all readers are done
+  };
 
   // containers_adopt.cc
   Status ready();
@@ -174,6 +186,30 @@ class Containers {
   Status settle(const Ptr& of);
   void settle_later(const Ptr& of);
   void resume(const Ptr& of, const containerd::Process* task);
+  void recover_endpoints(const Ptr& of, uint64_t run);
+
+  // containers_leftovers.cc
+  void remove_leftovers(const std::set<std::string>& stored);
+  void finish_removal(const std::string& id);
+  void adopt_execs(const Ptr& of);
+  void reap_exec(const Ptr& of, const std::string& exec);
+
+  // containers_events.cc
+  void follow_events();
+  void on_oom(const containerd::Envelope& envelope);
+  void find_missed_ooms();
+  Result<bool> has_oom_kills(const Ptr& of);
+  void note_oom(const Ptr& of, uint64_t run);
+
+  // containers_links.cc
+  Status resolve_links(containers::ContainerSpec& spec);
+  Status update_link_variables(const Ptr& of);
+  Result<std::vector<std::string>> link_variables_of(const Ptr& of, const std::string& link,
+                                                     const std::string& bridge);
+
+  // containers_logs.cc
+  Result<Ptr> find_log(const std::string& reference);
+  void remove_unread_log(const Ptr& of);
 
   // containers.cc
   Result<Ptr> find(const std::string& reference);
@@ -199,13 +235,14 @@ class Containers {
   Status begin(const Ptr& of, const std::vector<GivenFile>& files = {});
   Status begin_task(const Ptr& of, const std::vector<GivenFile>& files);
   Result<uint32_t> create_task(const Ptr& of);
-  void end_task(const Ptr& of);
+  Status end_task(const Ptr& of);  // logs its error, too
   void watch(const Ptr& of, uint64_t run);
   void ended(const Ptr& of, uint64_t run, int32_t exit_code);
   void restart_later(const Ptr& of, uint64_t run, Duration delay);
   void tell_waiters(const Ptr& of);
   Status signal(const Ptr& of, const std::string& exec, uint32_t signal, bool all);
   bool wait_for_end(const Ptr& of, uint64_t run, Duration time);
+  Status wait_for_kill(const Ptr& of, uint64_t run);
 
   // containers_networks.cc
   Status attach_all(const Ptr& of, uint32_t pid);
@@ -216,6 +253,7 @@ class Containers {
                                              std::chrono::system_clock::time_point deadline);
   Result<control::DetachResponse> detach_one(control::DetachRequest request);
   Result<FoundNetwork> find_network(const std::string& network);
+  Result<common::Endpoint> find_endpoint(const std::string& network, const std::string& endpoint);
   bool is_same_network(const std::string& one, const std::string& other);
   std::vector<containers::Attachment> share_out(std::vector<containers::Attachment> all,
                                                 bool has_run);
@@ -233,7 +271,7 @@ class Containers {
 
   // containers_exec.cc
   Result<std::string> prepare_exec(const Ptr& of, const containers::ExecRequest& request,
-                                   containers::ExecResponse& response);
+                                   containers::ExecResponse& response, char kind);
   void watch_exec(const Ptr& of, const std::string& exec);
   void wait_for_exec(const Ptr& of, std::string exec, const Done<int32_t>& done);
   void exec_ended(const Ptr& of, const std::string& exec, int32_t exit_code);
@@ -257,8 +295,9 @@ class Containers {
 
   std::mutex mutex_;  // guards all below, and the values of containers
   std::condition_variable changed_;
-  std::map<std::string, Ptr> containers_;    // by id
-  std::map<std::string, int32_t> departed_;  // exit codes of those that were removed at their end
+  std::map<std::string, Ptr> containers_;     // by id
+  std::map<std::string, Departed> departed_;  // by id
+  std::deque<std::string> departures_;        // the keys of departed_, oldest first
   std::shared_ptr<const Listener> listener_;
   uint64_t news_ = 0;  // told so far
 

@@ -5,7 +5,9 @@
 // state and is left untouched until its shim answers.
 #include <filesystem>
 #include <map>
+#include <set>
 #include <string_view>
+#include <vector>
 
 #include "base/runtime/log.h"
 #include "worker/runtime/container.h"
@@ -21,6 +23,7 @@ constexpr char kLog[] = "containers";
 // containerd may start after shoald.
 constexpr std::chrono::seconds kLookAgain{5};
 constexpr int kLostExitCode = 255;
+constexpr std::chrono::minutes kListTime{5};  // for the records of kMostContainers on a slow disk
 
 bool has_live_process(const containerd::Process& task) {
   return task.status() == containerd::RUNNING || task.status() == containerd::PAUSED ||
@@ -44,22 +47,32 @@ Status Containers::ready() {
   SHOAL_TRY(adopt());
   adopted_ = true;
   crew_.post([this] { images_.remove_leftovers(); });
+  crew_.post([this] { follow_events(); });
   return ok_status();
 }
 
 Status Containers::adopt() {
-  const auto records =
-      SHOAL_TRY(containerd_.call(kListContainers, containerd::ListContainersRequest()));
-  const auto tasks = SHOAL_TRY(containerd_.call(kListTasks, containerd::ListTasksRequest()));
+  std::vector<containerd::Container> records;
+  SHOAL_TRY(containerd_.each(kListContainers, containerd::ListContainersRequest(), kListTime,
+                             [&](containerd::ListContainerMessage& message) {
+                               records.push_back(std::move(*message.mutable_container()));
+                             }));
+  // There is no streaming call for tasks, and each slow shim delays the list by two seconds. If the
+  // list is too large or too late, all states are unknown, and each task is asked for by itself.
+  const auto tasks = containerd_.call(kListTasks, containerd::ListTasksRequest());
+  if (!tasks && tasks.error().code == ErrorClass::kUnavailable) return tasks.error();
+  const containerd::Process unknown;
   std::map<std::string_view, const containerd::Process*> listed;
-  for (const containerd::Process& task : tasks.tasks()) listed[task.id()] = &task;
-  for (const containerd::Container& stored : records.containers()) {
-    adopt_one(stored, listed[stored.id()]);
+  if (tasks) {
+    for (const containerd::Process& task : tasks->tasks()) listed[task.id()] = &task;
   }
-  if (!records.containers().empty()) {
-    log::info(kLog, "{} containers are here, {} of them run", records.containers_size(),
-              tasks.tasks_size());
+  std::set<std::string> ids;
+  for (const containerd::Container& stored : records) {
+    ids.insert(stored.id());
+    adopt_one(stored, tasks ? listed[stored.id()] : &unknown);
   }
+  remove_leftovers(ids);
+  if (!records.empty()) log::info(kLog, "found containers count={}", records.size());
   return ok_status();
 }
 
@@ -80,6 +93,7 @@ void Containers::adopt_one(const containerd::Container& stored, const containerd
     const std::lock_guard lock(mutex_);
     containers_[of->id()] = of;
   }
+  adopt_execs(of);
   if (listed != nullptr && listed->status() != containerd::UNKNOWN) return resume(of, listed);
   if (listed == nullptr && settle(of)) return;
   log::warn(kLog, "waiting for a container's shim to answer id={} name={}", of->id(),
@@ -120,7 +134,10 @@ void Containers::resume(const Ptr& of, const containerd::Process* task) {
   const uint64_t run = of->run;
   containers::ContainerStatus& status = *of->record.mutable_status();
   if (task != nullptr && has_live_process(*task)) {
-    if (status.pid() != task->pid()) of->note_start(task->pid(), start_of_process(task->pid()));
+    if (status.pid() != task->pid()) {
+      of->note_start(task->pid(), start_of_process(task->pid()));
+      crew_.post([this, of, run] { recover_endpoints(of, run); });
+    }
     status.set_state(containers::ContainerStatus::RUNNING);
     lock.unlock();
     watch(of, run);
@@ -143,16 +160,46 @@ void Containers::resume(const Ptr& of, const containerd::Process* task) {
   const bool again =
       rebooted && starts_with_host(policy_of(of->spec().restart()), status.stopped());
   if (again) status.set_state(containers::ContainerStatus::RESTARTING);
-  if (task == nullptr && !again) return;
-  crew_.post([this, of, run, again] {
+  // With auto_remove, a container is also removed when its start fails.
+  const bool used = task != nullptr || status.state() == containers::ContainerStatus::EXITED;
+  const bool unwanted = used && of->spec().auto_remove();
+  if (task == nullptr && !again && !unwanted) return;
+  crew_.post([this, of, run, again, unwanted] {
     const std::lock_guard turn(of->turn);
     {
       const std::lock_guard guard(mutex_);
       if (of->gone || of->run != run) return;  // it was removed or started in the meantime
     }
-    end_task(of);  // what is left of a start that was interrupted
+    // Either call deletes the task of a start that was interrupted.
+    (void)(unwanted ? remove_now(of) : end_task(of));
     if (again) restart_later(of, run, kFirstRestartDelay);
   });
+}
+
+// The last daemon was killed after it had started the container and before it had saved that. The
+// container is on its networks, but its record lacks the endpoints.
+void Containers::recover_endpoints(const Ptr& of, uint64_t run) {
+  const std::lock_guard turn(of->turn);
+  {
+    const std::lock_guard lock(mutex_);
+    if (of->run != run || !of->is_running()) return;
+  }
+  std::vector<common::Endpoint> endpoints;
+  for (const containers::Attachment& attachment : of->spec().networks()) {
+    const std::string& id = attachment.endpoint_id();
+    auto found = find_endpoint(attachment.network(), id.empty() ? of->spec().name() : id);
+    if (!found && found.error().code == ErrorClass::kUnavailable) {
+      crew_.after(kWatchAgain, [this, of, run] { recover_endpoints(of, run); });
+      return;
+    }
+    if (!found) break;  // endpoints are listed in the order of the networks, without gaps
+    endpoints.push_back(std::move(*found));
+  }
+  {
+    const std::lock_guard lock(mutex_);
+    of->record.mutable_status()->mutable_endpoints()->Assign(endpoints.begin(), endpoints.end());
+  }
+  (void)save(of);
 }
 
 }  // namespace shoal::worker

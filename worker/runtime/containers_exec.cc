@@ -17,16 +17,16 @@ constexpr size_t kMostExecs = 1000;  // of one container, at a time
 constexpr int32_t kLostExitCode = 255;
 constexpr char kDiscard[] = "/dev/null";
 
-std::string new_exec_id() {
+std::string new_exec_id(char kind) {
   static std::atomic<uint64_t> number{0};
   // Those of a daemon before this one may still run.
-  return "x" + std::to_string(wall_now()) + "-" + std::to_string(++number);
+  return kind + std::to_string(wall_now()) + "-" + std::to_string(++number);
 }
 
 }  // namespace
 
 Result<std::string> Containers::prepare_exec(const Ptr& of, const containers::ExecRequest& request,
-                                             containers::ExecResponse& response) {
+                                             containers::ExecResponse& response, char kind) {
   OciProcess process;
   uint32_t pid = 0;
   std::string abandoned;
@@ -59,19 +59,22 @@ Result<std::string> Containers::prepare_exec(const Ptr& of, const containers::Ex
     process.user = SHOAL_TRY(resolve_user(request.user(), read_in_root(root, "etc/passwd"),
                                           read_in_root(root, "etc/group")));
   }
-  const std::string id = new_exec_id();
+  const std::string id = new_exec_id(kind);
   containerd::ExecProcessRequest exec;
   exec.set_container_id(of->id());
   exec.set_exec_id(id);
   exec.set_terminal(request.tty());
   exec.mutable_spec()->set_type_url(kOciProcessType);
   exec.mutable_spec()->set_value(render_oci_process(process));
+  const std::string base = directory_of(of) + "/io/" + id;
   if (request.detach()) {
+    // Nobody opens this pipe. containerd cannot list execs, so the next daemon finds them by
+    // theirs.
+    SHOAL_TRY(make_pipe(base + ".out"));
     // Without a destination, containerd gives the process a read-only /dev/null, and writes fail.
     exec.set_stdout(kDiscard);
     if (!request.tty()) exec.set_stderr(kDiscard);
   } else {
-    const std::string base = directory_of(of) + "/io/" + id;
     const auto pipe = [&](const char* name) -> Result<std::string> {
       SHOAL_TRY(make_pipe(base + name));
       return base + name;
@@ -97,7 +100,7 @@ Result<containers::ExecResponse> Containers::exec(const containers::ExecRequest&
   if (request.command().empty()) return invalid_argument("say what to run in the container");
   const Ptr of = SHOAL_TRY(running(request.container()));
   containers::ExecResponse response;
-  SHOAL_TRY(prepare_exec(of, request, response));
+  SHOAL_TRY(prepare_exec(of, request, response, kUserExec));
   return response;
 }
 
@@ -122,7 +125,8 @@ Result<containers::StartExecResponse> Containers::start_exec(
 
 void Containers::watch_exec(const Ptr& of, const std::string& exec) {
   containerd_.wait(of->id(), exec, [this, of, exec](const Result<containerd::WaitResponse>& ended) {
-    if (!ended && ended.error().code == ErrorClass::kUnavailable) {
+    // Other errors say nothing about the process. It is not found once its container has ended.
+    if (!ended && ended.error().code != ErrorClass::kNotFound) {
       crew_.after(kWatchAgain, [this, of, exec] { watch_exec(of, exec); });
       return;
     }

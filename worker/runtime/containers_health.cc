@@ -92,7 +92,7 @@ void Containers::check_health(const Ptr& of, uint64_t run) {
     checked(of, run, check->finish(kNoExitCode, error.message));
   };
   containers::ExecResponse response;
-  const auto exec = prepare_exec(of, request, response);
+  const auto exec = prepare_exec(of, request, response, kHealthExec);
   if (!exec) return not_run(exec.error());
   if (const Status opened = check->output.open(response.stdout(), response.stderr()); !opened) {
     forget_exec(of, *exec);
@@ -130,6 +130,7 @@ void Containers::checked(const Ptr& of, uint64_t run, containers::HealthCheckRes
   {
     const std::lock_guard lock(mutex_);
     if (of->run != run || !of->is_running()) return;
+    const bool first = of->health_log.empty();
     of->health_log.push_back(std::move(result));
     if (of->health_log.size() > kMaxHealthLog) of->health_log.pop_front();
     containers::ContainerStatus& status = *of->record.mutable_status();
@@ -146,8 +147,8 @@ void Containers::checked(const Ptr& of, uint64_t run, containers::HealthCheckRes
       if (status.failing_streak() >= health.retries()) status.set_health("unhealthy");
     }
     // Who waits for it to become healthy hears why it does not.
-    is_news =
-        status.health() != before || (before == "starting" && status.failing_streak() != failures);
+    is_news = status.health() != before ||
+              (before == "starting" && (first || status.failing_streak() != failures));
     changed_.notify_all();
   }
   if (is_news) tell(of);

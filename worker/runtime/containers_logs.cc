@@ -1,4 +1,7 @@
 // Reading what containers wrote; see containers.h.
+#include <filesystem>
+
+#include "model/container/log_tag.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containers.h"
 
@@ -11,10 +14,10 @@ Containers::LogView::LogView(Containers& containers, std::shared_ptr<Container> 
 Containers::LogView::~LogView() {
   {
     const std::lock_guard lock(containers_.mutex_);
-    --of_->readers;
+    if (--of_->readers > 0 || !of_->gone) return;
   }
   containers_.crew_.post(
-      [&containers = containers_, of = of_] { containers.remove_if_unwanted(of); });
+      [&containers = containers_, of = of_] { containers.remove_unread_log(of); });
 }
 
 bool Containers::LogView::is_running() const {
@@ -30,9 +33,39 @@ bool Containers::LogView::may_run() const {
   return begins || of_->is_active();
 }
 
+std::string Containers::LogView::tag() const {
+  const std::lock_guard lock(containers_.mutex_);
+  const containers::ContainerSpec& spec = of_->spec();
+  const auto tag = expand_log_tag(
+      spec.log_tag(), {of_->id(), spec.name(), of_->record.image_digest(), spec.image()});
+  return tag ? *tag : spec.log_tag();
+}
+
+// A short job with auto_remove may be gone before `run` asks for its output.
+Result<Containers::Ptr> Containers::find_log(const std::string& reference) {
+  auto found = find(reference);
+  if (found) return found;
+  const std::lock_guard lock(mutex_);
+  const auto departed = departed_.find(reference);
+  if (departed == departed_.end()) return found;
+  Ptr of = departed->second.container.lock();
+  if (of == nullptr || !of->awaited) return found;
+  return of;
+}
+
+// Readers do not delay the removal of a container. Only its directory stays until they are done.
+void Containers::remove_unread_log(const Ptr& of) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (!of->gone || of->readers > 0 || of->awaited) return;
+  }
+  std::error_code ignored;  // the next daemon tries again
+  std::filesystem::remove_all(directory_of(of), ignored);
+}
+
 Result<std::unique_ptr<Containers::LogView>> Containers::logs(
     const containers::LogsRequest& request) {
-  const Ptr of = SHOAL_TRY(find(request.container()));
+  const Ptr of = SHOAL_TRY(find_log(request.container()));
   if (of->spec().interactive()) {
     return conflict("container " + of->spec().name() +
                     " has no log: what it says goes to who runs it (-i or -t without -d)");

@@ -155,6 +155,13 @@ Result<Containers::FoundNetwork> Containers::find_network(const std::string& net
   return answer.wait(stopping_.get_token());
 }
 
+Result<common::Endpoint> Containers::find_endpoint(const std::string& network,
+                                                   const std::string& endpoint) {
+  Answer<common::Endpoint> answer;
+  networks_.find_endpoint(network, endpoint, answer.taker());
+  return answer.wait(stopping_.get_token());
+}
+
 bool Containers::is_same_network(const std::string& one, const std::string& other) {
   if (one == other) return true;
   const auto first = find_network(one);

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <thread>
+#include <utility>
 
 #include "base/runtime/log.h"
 #include "worker/runtime/container.h"
@@ -64,6 +65,10 @@ Result<containers::StartResponse> Containers::start(const containers::StartReque
     of->awaited = request.attached();
   }
   if (const Status begun = begin(of, files); !begun) {
+    {
+      const std::lock_guard lock(mutex_);
+      of->awaited = false;
+    }
     // Of what never ran nothing is to be seen.
     if (of->spec().auto_remove()) (void)remove_now(of);
     return begun.error();
@@ -74,7 +79,7 @@ Result<containers::StartResponse> Containers::start(const containers::StartReque
         const std::lock_guard lock(mutex_);
         of->awaited = false;
       }
-      remove_if_unwanted(of);
+      remove_unread_log(of);
     });
   }
   return containers::StartResponse();
@@ -110,6 +115,7 @@ Status Containers::begin(const Ptr& of, const std::vector<GivenFile>& files) {
 
 Status Containers::begin_task(const Ptr& of, const std::vector<GivenFile>& files) {
   const Took took;
+  SHOAL_TRY(update_link_variables(of));
   SHOAL_TRY(use_space(of));
   const uint32_t pid = SHOAL_TRY(create_task(of));
   const auto run = [&]() -> Status {
@@ -123,7 +129,7 @@ Status Containers::begin_task(const Ptr& of, const std::vector<GivenFile>& files
     return ok_status();
   }();
   if (!run) {
-    end_task(of);
+    (void)end_task(of);
     return run;
   }
   uint64_t number = 0;
@@ -192,7 +198,7 @@ Result<uint32_t> Containers::create_task(const Ptr& of) {
   auto created = containerd_.call(kCreateTask, request);
   if (!created && created.error().code == ErrorClass::kAlreadyExists) {
     // Left by a start that was cut short.
-    end_task(of);
+    (void)end_task(of);
     created = containerd_.call(kCreateTask, request);
   }
   if (!created) return start_error(created.error());
@@ -200,7 +206,7 @@ Result<uint32_t> Containers::create_task(const Ptr& of) {
 }
 
 // With the turn held. What is left of its last run goes, whatever its state.
-void Containers::end_task(const Ptr& of) {
+Status Containers::end_task(const Ptr& of) {
   (void)signal(of, "", kKill, true);  // mostly there is nothing any more
   containerd::DeleteTaskRequest request;
   request.set_container_id(of->id());
@@ -209,10 +215,10 @@ void Containers::end_task(const Ptr& of) {
     std::this_thread::sleep_for(kLookAgain);  // it is on its way out
     deleted = containerd_.call(kDeleteTask, request);
   }
-  if (!deleted && deleted.error().code != ErrorClass::kNotFound) {
-    log::warn(kLog, "container {}: {}", of->id(), deleted.error().message);
-  }
   detach_all(of);
+  if (deleted || deleted.error().code == ErrorClass::kNotFound) return ok_status();
+  log::warn(kLog, "container {}: {}", of->id(), deleted.error().message);
+  return deleted.error();
 }
 
 void Containers::watch(const Ptr& of, uint64_t run) {
@@ -233,11 +239,17 @@ void Containers::ended(const Ptr& of, uint64_t run, int32_t exit_code) {
     const std::lock_guard lock(mutex_);
     if (of->gone || of->run != run || !of->is_running()) return;
   }
-  end_task(of);
+  // The event for an OOM kill may arrive after the exit, or while no daemon runs.
+  const bool suspect = exit_code != 0 || of->spec().resources().memory() > 0;
+  const Result<bool> oom = suspect ? has_oom_kills(of) : Result<bool>(false);
+  (void)end_task(of);
   std::optional<Duration> delay;
+  bool restarting = false;
   {
     const std::lock_guard lock(mutex_);
     containers::ContainerStatus& status = *of->record.mutable_status();
+    restarting = std::exchange(of->restarting, false);
+    if (oom && *oom) status.set_oom_killed(true);
     status.set_exit_code(exit_code);
     status.set_finished_at(wall_now());
     status.set_pid(0);
@@ -253,14 +265,12 @@ void Containers::ended(const Ptr& of, uint64_t run, int32_t exit_code) {
     changed_.notify_all();
   }
   tell(of);
-  if (!delay) tell_waiters(of);
-  if (delay) {
-    restart_later(of, run, *delay);
-  } else if (of->spec().auto_remove()) {
-    crew_.post([this, of] { remove_if_unwanted(of); });
-    return;
-  }
+  if (delay) restart_later(of, run, *delay);
+  if (!restarting) remove_if_unwanted(of);
   (void)save(of);
+  // Last, so that a caller finds the container saved or removed. Callers who do not register as
+  // waiters take the turn for the same reason.
+  if (!delay) tell_waiters(of);
 }
 
 void Containers::restart_later(const Ptr& of, uint64_t run, Duration delay) {
@@ -311,6 +321,18 @@ bool Containers::wait_for_end(const Ptr& of, uint64_t run, Duration time) {
   });
 }
 
+// Returns when the run has ended and ended() has done all that follows from it.
+Status Containers::wait_for_kill(const Ptr& of, uint64_t run) {
+  if (!wait_for_end(of, run, kKillTime)) {
+    return deadline_exceeded("container " + of->spec().name() +
+                             " does not end although it was killed: a process in it waits for a "
+                             "disk or another device");
+  }
+  const std::lock_guard turn(of->turn);
+  if (stopping_.stop_requested()) return unavailable("shoald is stopping: try again when it runs");
+  return ok_status();
+}
+
 Result<containers::StopResponse> Containers::stop(const containers::StopRequest& request) {
   const Ptr of = SHOAL_TRY(find(request.container()));
   const std::string name = !request.signal().empty()           ? request.signal()
@@ -322,19 +344,23 @@ Result<containers::StopResponse> Containers::stop(const containers::StopRequest&
   {
     // After a start that is under way.
     const std::lock_guard turn(of->turn);
-    const std::lock_guard lock(mutex_);
+    SHOAL_TRY(settle(of));
+    std::unique_lock lock(mutex_);
     if (!of->is_active()) return containers::StopResponse();
+    of->restarting = request.restarting() && of->is_running();
     containers::ContainerStatus& status = *of->record.mutable_status();
     status.set_stopped(true);
     run = of->run;
     waits = status.state() == containers::ContainerStatus::RESTARTING;
     if (waits) status.set_state(containers::ContainerStatus::EXITED);
     changed_.notify_all();
+    lock.unlock();
+    // If this daemon is killed now, the next one must not apply the restart policy.
+    if (of->spec().restart().condition() != containers::RestartPolicy::NO) (void)save(of);
   }
   if (waits) {
     tell(of);
     tell_waiters(of);
-    (void)save(of);
     return containers::StopResponse();
   }
   const uint32_t seconds = request.has_timeout()           ? request.timeout()
@@ -342,15 +368,9 @@ Result<containers::StopResponse> Containers::stop(const containers::StopRequest&
                                                            : kStopSeconds;
   const Status sent = this->signal(of, "", signal, false);
   if (!sent && sent.error().code != ErrorClass::kNotFound) return sent.error();
-  if (!wait_for_end(of, run, std::chrono::seconds(seconds))) {
+  if (!wait_for_end(of, run, std::chrono::seconds(seconds)))
     (void)this->signal(of, "", kKill, true);
-    if (!wait_for_end(of, run, kKillTime)) {
-      return deadline_exceeded("container " + of->spec().name() +
-                               " does not end although it was killed: a process in it waits for a "
-                               "disk or another device");
-    }
-  }
-  if (stopping_.stop_requested()) return unavailable("shoald is stopping: try again when it runs");
+  SHOAL_TRY(wait_for_kill(of, run));
   return containers::StopResponse();
 }
 
@@ -365,7 +385,7 @@ Result<containers::KillResponse> Containers::kill(const containers::KillRequest&
     run = of->run;
   }
   SHOAL_TRY(this->signal(of, "", signal, false));
-  if (signal == kKill) wait_for_end(of, run, kKillTime);
+  if (signal == kKill) SHOAL_TRY(wait_for_kill(of, run));
   return containers::KillResponse();
 }
 
@@ -381,16 +401,23 @@ void Containers::wait(const containers::WaitRequest& request, Done<containers::W
     std::unique_lock lock(mutex_);
     const auto departed = departed_.find(request.container());
     if (departed == departed_.end()) return done(found.error());
-    const int32_t code = departed->second;
+    const int32_t code = departed->second.exit_code;
+    const Ptr leaving = departed->second.container.lock();
     lock.unlock();
+    if (leaving != nullptr) {
+      const std::lock_guard turn(leaving->turn);  // its removal may be under way
+    }
     return answer(code);
   }
   const Ptr& of = *found;
   if (!request.exec().empty()) return wait_for_exec(of, request.exec(), answer);
+  const std::lock_guard turn(of->turn);
+  const Status settled = settle(of);
   std::unique_lock lock(mutex_);
   if (of->is_active()) return of->waiters.push_back(answer);
   const int32_t code = of->record.status().exit_code();
   lock.unlock();
+  if (!settled) return answer(settled.error());
   answer(code);
 }
 

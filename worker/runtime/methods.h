@@ -13,8 +13,15 @@ struct ContainerdMethod {
 template <typename Request, typename Response = containerd::Nothing>
 using Method = ContainerdMethod<Request, Response>;
 
-inline constexpr Method<containerd::ListContainersRequest, containerd::ListContainersResponse>
-    kListContainers{"/containerd.services.containers.v1.Containers/List"};
+// A call that answers with any number of messages.
+template <typename Request, typename Response>
+struct StreamMethod {
+  const char* name;
+};
+
+// Containers/List would put all records into one message, and containerd sends none above 16 MiB.
+inline constexpr StreamMethod<containerd::ListContainersRequest, containerd::ListContainerMessage>
+    kListContainers{"/containerd.services.containers.v1.Containers/ListStream"};
 inline constexpr Method<containerd::CreateContainerRequest, containerd::CreateContainerResponse>
     kCreateContainer{"/containerd.services.containers.v1.Containers/Create"};
 inline constexpr Method<containerd::UpdateContainerRequest, containerd::UpdateContainerResponse>
@@ -44,6 +51,11 @@ inline constexpr Method<containerd::CloseIoRequest> kCloseIo{
     "/containerd.services.tasks.v1.Tasks/CloseIO"};
 inline constexpr Method<containerd::WaitRequest, containerd::WaitResponse> kWaitTask{
     "/containerd.services.tasks.v1.Tasks/Wait"};
+inline constexpr Method<containerd::TaskMetricsRequest, containerd::TaskMetricsResponse>
+    kTaskMetrics{"/containerd.services.tasks.v1.Tasks/Metrics"};
+
+inline constexpr StreamMethod<containerd::SubscribeRequest, containerd::Envelope> kSubscribe{
+    "/containerd.services.events.v1.Events/Subscribe"};
 
 inline constexpr Method<containerd::ListImagesRequest, containerd::ListImagesResponse> kListImages{
     "/containerd.services.images.v1.Images/List"};
@@ -61,6 +73,8 @@ inline constexpr Method<containerd::AbortRequest> kAbortContent{
 
 inline constexpr Method<containerd::PrepareSnapshotRequest, containerd::PrepareSnapshotResponse>
     kPrepareSnapshot{"/containerd.services.snapshots.v1.Snapshots/Prepare"};
+inline constexpr StreamMethod<containerd::WalkSnapshotsRequest, containerd::WalkSnapshotsResponse>
+    kWalkSnapshots{"/containerd.services.snapshots.v1.Snapshots/List"};
 inline constexpr Method<containerd::MountsRequest, containerd::MountsResponse> kSnapshotMounts{
     "/containerd.services.snapshots.v1.Snapshots/Mounts"};
 inline constexpr Method<containerd::RemoveSnapshotRequest> kRemoveSnapshot{

@@ -62,17 +62,31 @@ TaskContainer::Health health_of(const std::string& text) {
   return TaskContainer::Health::kUnchecked;
 }
 
-std::string why_unready(const containers::Health& health, uint32_t failures) {
+// See TaskContainer::failed_check.
+std::string failed_check_of(const containers::ContainerStatus& status) {
+  constexpr size_t kMaxOutput = 300;  // bytes; the rest of a task's message must fit too
+  if (status.health_log().empty()) return "";
+  const containers::HealthCheckResult& check = *status.health_log().rbegin();
+  if (check.exit_code() == 0) return "";
+  std::string text = check.output().substr(0, check.output().find_last_not_of(" \t\r\n") + 1);
+  if (text.size() > kMaxOutput) text = text.substr(0, kMaxOutput) + "...";
+  if (check.exit_code() < 0) return " (" + text + ")";
+  return " (exit code " + std::to_string(check.exit_code()) + (text.empty() ? "" : ": ") + text +
+         ")";
+}
+
+std::string why_unready(const containers::Health& health, uint32_t failures,
+                        const std::string& failed_check) {
   if (failures > 0) {
     return "its health check failed " + std::to_string(failures) + " of " +
-           std::to_string(health.retries()) +
-           " times: try that command in the container (shoal exec), or give it more time to start "
+           std::to_string(health.retries()) + " times" + failed_check +
+           ": try that command in the container (shoal exec), or give it more time to start "
            "(--health-start-period)";
   }
   std::ostringstream seconds;
   seconds << std::chrono::duration<double>(Duration(health.interval())).count();
-  return "its health check has not passed yet: the next is within " + seconds.str() +
-         " s: wait for it, or check more often (--health-interval)";
+  return "its health check has not passed yet" + failed_check + ": the next is within " +
+         seconds.str() + " s: wait for it, or check more often (--health-interval)";
 }
 
 }  // namespace
@@ -116,8 +130,11 @@ std::optional<std::pair<TaskId, TaskContainer>> task_of(const Containers::News& 
   TaskContainer out;
   out.id = news.container.id();
   out.health = health_of(status.health());
+  out.failed_check = failed_check_of(status);
+  out.oom_killed = status.oom_killed();
   if (out.health == TaskContainer::Health::kStarting) {
-    out.unready = why_unready(news.container.spec().health(), status.failing_streak());
+    out.unready =
+        why_unready(news.container.spec().health(), status.failing_streak(), out.failed_check);
   }
   out.exit_code = status.exit_code();
   out.number = news.number;

@@ -25,6 +25,14 @@ std::string told(std::string_view text) {
   return out;
 }
 
+std::string why_failed(const TaskId& id, const TaskContainer& container) {
+  const std::string code = "exit code " + std::to_string(container.exit_code) + ": ";
+  if (container.oom_killed) {
+    return code + "out of memory (OOMKilled): raise --limit-memory, or free memory on the node";
+  }
+  return code + "`shoal service logs " + id.str() + "` shows what it wrote";
+}
+
 // Whether the managers know all that there is to say.
 bool is_known(const TaskStatus& status, const TaskStatus& by_managers) {
   if (is_over(by_managers) || by_managers.state > status.state) return true;
@@ -287,10 +295,7 @@ void TaskCore::go_on(const TaskId& id, Held& held, Moment at) {
     held.status.exit_code = code;
     if (held.may_stop || !held.wanted) return become(id, held, TaskState::kShutdown, "", at);
     if (code == 0) return become(id, held, TaskState::kComplete, "", at);
-    return become(id, held, TaskState::kFailed,
-                  "exit code " + std::to_string(code) + ": `shoal service logs " + id.str() +
-                      "` shows what it wrote",
-                  at);
+    return become(id, held, TaskState::kFailed, why_failed(id, *held.container), at);
   }
   if (held.has(State::kMade)) {
     if (held.may_stop || !held.wanted) return become(id, held, TaskState::kShutdown, "", at);
@@ -301,8 +306,9 @@ void TaskCore::go_on(const TaskId& id, Held& held, Moment at) {
   if (held.container->health == Health::kUnhealthy) {
     // Told before it stops: nobody should be led to it meanwhile.
     become(id, held, TaskState::kFailed,
-           "unhealthy: its health check fails: try that command in a container, or give it more "
-           "time to start (--health-start-period)",
+           "unhealthy: its health check fails" + held.container->failed_check +
+               ": try that command in a container, or give it more time to start "
+               "(--health-start-period)",
            at);
     return step(id, held, Kind::kStop);
   }

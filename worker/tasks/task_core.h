@@ -44,6 +44,9 @@ struct TaskContainer {
   int32_t exit_code = 0;
   uint64_t number = 0;  // the higher the newer
   std::string unready;  // why it is not healthy yet, a sentence
+  // If the last health check failed, a clause such as " (exit code 1: connection refused)".
+  std::string failed_check;
+  bool oom_killed = false;
 };
 
 struct TaskStep {

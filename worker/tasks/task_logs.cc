@@ -109,6 +109,8 @@ size_t TaskLogs::Errand::add(Source& source, services::LogPiece& piece) {
   if (!source.place) {
     source.place = static_cast<uint32_t>(piece.tasks_size());
     piece.add_tasks()->set_task_id(source.read.task.str());
+    const std::string tag = source.view->tag();
+    if (!tag.empty()) (*piece.mutable_tags())[source.read.task.str()] = tag;
   }
   const bool same = line.time == source.read.time;
   source.read = {source.read.task, line.time, same ? source.read.lines + 1 : 1};

@@ -1,0 +1,23 @@
+// The template of `--log-opt tag`. It has Docker's fields: .ID, .FullID, .Name, .ImageID,
+// .ImageFullID, .ImageName and .DaemonName. Pure.
+#pragma once
+
+#include <string>
+
+#include "base/types/result.h"
+
+namespace shoal {
+
+struct LogTagValues {
+  std::string id;
+  std::string name;
+  std::string image_id;  // "sha256:..."
+  std::string image_name;
+};
+
+Result<std::string> expand_log_tag(const std::string& tag, const LogTagValues& values);
+
+// Fails with kInvalidArgument when the template is too long or cannot be expanded.
+Status check_log_tag(const std::string& tag);
+
+}  // namespace shoal

@@ -1,0 +1,144 @@
+// Removes what a killed daemon left half-done; see containers.h. This runs during adoption, before
+// any container can be created.
+//
+// A container is created in the order directory, snapshot, record, and removed in the order task,
+// snapshot, record, directory. So a snapshot or a directory without a record is garbage, and a
+// record without a snapshot belongs to an unfinished removal. containers_adopt.cc handles tasks.
+#include <fcntl.h>
+
+#include <filesystem>
+#include <set>
+#include <string_view>
+#include <vector>
+
+#include "base/runtime/log.h"
+#include "base/runtime/unique_fd.h"
+#include "worker/runtime/container.h"
+#include "worker/runtime/containers.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr char kLog[] = "containers";
+constexpr uint32_t kKill = 9;
+constexpr std::chrono::minutes kWalkTime{5};  // for the snapshots of kMostContainers on a slow disk
+
+bool is_container_id(std::string_view name) {
+  constexpr size_t kIdDigits = 64;
+  return name.size() == kIdDigits && name.find_first_not_of("0123456789abcdef") == name.npos;
+}
+
+std::vector<std::string> file_names_in(const std::string& directory) {
+  std::vector<std::string> names;
+  std::error_code error;
+  for (std::filesystem::directory_iterator it(directory, error), end; !error && it != end;
+       it.increment(error)) {
+    names.push_back(it->path().filename());
+  }
+  return names;
+}
+
+bool has_reader(const std::string& pipe) {
+  return UniqueFd(open(pipe.c_str(), O_WRONLY | O_NONBLOCK | O_CLOEXEC)).valid();
+}
+
+}  // namespace
+
+// `stored` holds the ids of all records, including those that this daemon cannot read.
+void Containers::remove_leftovers(const std::set<std::string>& stored) {
+  containerd::WalkSnapshotsRequest request;
+  request.set_snapshotter(kSnapshotter);
+  using Info = containerd::WalkSnapshotsResponse::Info;
+  bool any = false;
+  std::set<std::string> writable;
+  const Status walked = containerd_.each(kWalkSnapshots, request, kWalkTime,
+                                         [&](const containerd::WalkSnapshotsResponse& response) {
+                                           for (const Info& info : response.info()) {
+                                             any = true;
+                                             if (info.kind() == Info::ACTIVE)
+                                               writable.insert(info.name());
+                                           }
+                                         });
+  if (!walked) return log::warn(kLog, "cannot list snapshots error={}", walked.error().message);
+  // A containerd without even an image layer may be the wrong one, or may lack its disk. Nothing
+  // follows from what it does not have.
+  if (!any) return;
+  for (const std::string& id : stored) {
+    // Not on this thread: the holder of the container's turn may be waiting for the adoption.
+    if (!writable.contains(id)) crew_.post([this, id] { finish_removal(id); });
+  }
+  for (const std::string& id : writable) {
+    if (!is_container_id(id) || stored.contains(id)) continue;
+    containerd::RemoveSnapshotRequest remove;
+    remove.set_snapshotter(kSnapshotter);
+    remove.set_key(id);
+    if (const auto removed = containerd_.call(kRemoveSnapshot, remove); !removed) {
+      log::warn(kLog, "cannot remove a leftover snapshot id={} error={}", id,
+                removed.error().message);
+    } else {
+      log::info(kLog, "removed a leftover snapshot id={}", id);
+    }
+  }
+  for (const std::string& id : file_names_in(places_.directory)) {
+    if (!is_container_id(id) || stored.contains(id)) continue;
+    std::error_code error;
+    std::filesystem::remove_all(std::filesystem::path(places_.directory) / id, error);
+    if (error) {
+      log::warn(kLog, "cannot remove a leftover directory id={} error={}", id, error.message());
+    } else {
+      log::info(kLog, "removed a leftover directory id={}", id);
+    }
+  }
+}
+
+void Containers::finish_removal(const std::string& id) {
+  std::unique_lock lock(mutex_);
+  const auto found = containers_.find(id);
+  if (found == containers_.end()) return;
+  const Ptr of = found->second;
+  lock.unlock();
+  const std::lock_guard turn(of->turn);
+  lock.lock();
+  if (of->gone || !of->settled || of->is_running()) return;
+  lock.unlock();
+  if (const Status removed = remove_now(of); !removed) {
+    return log::warn(kLog, "cannot remove a container id={} name={} error={}", id,
+                     of->spec().name(), removed.error().message);
+  }
+  log::info(kLog, "finished removing a container id={} name={}", id, of->spec().name());
+}
+
+// containerd cannot list execs, but each has pipes in io/ that are named after it.
+void Containers::adopt_execs(const Ptr& of) {
+  std::set<std::string> execs;
+  for (const std::string& name : file_names_in(directory_of(of) + "/io")) {
+    if (!name.starts_with(kUserExec) && !name.starts_with(kHealthExec)) continue;
+    execs.insert(name.substr(0, name.find('.')));
+  }
+  for (const std::string& exec : execs) crew_.post([this, of, exec] { reap_exec(of, exec); });
+}
+
+// Deletes an exec of an earlier daemon once it has ended and its client has left. A user's process
+// runs on. A health check is killed, because nobody reads its output or enforces its timeout.
+void Containers::reap_exec(const Ptr& of, const std::string& exec) {
+  const auto again = [this, of, exec] {
+    crew_.after(kWatchAgain, [this, of, exec] { reap_exec(of, exec); });
+  };
+  containerd::GetTaskRequest request;
+  request.set_container_id(of->id());
+  request.set_exec_id(exec);
+  const auto found = containerd_.call(kGetTask, request);
+  if (!found) {
+    return found.error().code == ErrorClass::kNotFound ? forget_exec(of, exec) : again();
+  }
+  const containerd::TaskStatus state = found->process().status();
+  const bool health_check = exec.starts_with(kHealthExec);
+  if (state == containerd::STOPPED || state == containerd::CREATED) {
+    const bool has_client = !health_check && has_reader(directory_of(of) + "/io/" + exec + ".out");
+    return has_client ? again() : forget_exec(of, exec);
+  }
+  if (health_check) (void)signal(of, exec, kKill, false);
+  containerd_.wait(of->id(), exec, [again](const Result<containerd::WaitResponse>&) { again(); });
+}
+
+}  // namespace shoal::worker
