@@ -15,6 +15,7 @@ set(suites connectivity isolation crash repair managers roles quorum backup stat
     readme lifecycle certificates ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
     many_ports plugin_protocol teardown snapshot encryption injection containers health adoption volumes services ingress secrets logs tasks parity source chaos
     backend load_images pull_images logins)
+list(APPEND suites runtime completion links)
 set(suites_alone transfer partition failover scale rounds gossip quickstart soak load)
 foreach(suite IN LISTS suites suites_alone)
   add_test(NAME cluster_${suite}
@@ -33,4 +34,14 @@ foreach(part IN ITEMS soak chaos load)
   add_test(NAME long_${part} COMMAND ${Python3_EXECUTABLE} -B -u ${CMAKE_CURRENT_SOURCE_DIR}/${part}.py)
   set_tests_properties(long_${part} PROPERTIES LABELS ${part} TIMEOUT 2400 RUN_SERIAL TRUE SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
+endforeach()
+# The container suites again, on newer versions of containerd. with-containerd names their Debian suites.
+foreach(version IN ITEMS 1.7 2)
+  foreach(suite IN ITEMS containers health adoption volumes tasks logs runtime completion links)
+    add_test(NAME containerd_${version}_${suite}
+      COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/with-containerd ${version}
+              ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py -v)
+    set_tests_properties(containerd_${version}_${suite} PROPERTIES LABELS containerd TIMEOUT 900 SKIP_RETURN_CODE 77
+      ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
+  endforeach()
 endforeach()

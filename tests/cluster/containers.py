@@ -16,6 +16,9 @@ from lab import ClusterTest, wait_until
 
 BUSYBOX = Path("/usr/bin/busybox")
 PROGRAMS = ("containerd", "containerd-shim-runc-v2", "runc", "ctr", "skopeo", "docker-registry")
+# These plugins of containerd 1.6 to 2.x would create files and sockets outside its directory.
+UNUSED_PLUGINS = ["io.containerd." + name for name in (
+    "grpc.v1.cri", "cri.v1.images", "cri.v1.runtime", "nri.v1.nri", "internal.v1.opt")]
 
 
 def missing():
@@ -40,7 +43,7 @@ class Containerd:
         self.directory = Path(tempfile.mkdtemp(prefix="shoal-containerd-", dir="/var/lib"))
         self.socket = self.directory / "containerd.sock"
         self.config = self.directory / "config.toml"
-        self.config.write_text('version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]\n')
+        self.config.write_text(f"version = 2\ndisabled_plugins = {json.dumps(UNUSED_PLUGINS)}\n")
         self.log = open(self.directory / "log", "wb")
         self.start()
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
 DEFAULT = {"style", "unit", "netns", "cluster", "vm-short"}
-LONG = {"mutants", "vm", "upgrade", "faults", "soak", "chaos", "load"}
+LONG = {"mutants", "containerd", "vm", "upgrade", "faults", "soak", "chaos", "load"}
 PROJECT = """cmake_minimum_required(VERSION 3.25)
 project(sample NONE)
 enable_testing()
