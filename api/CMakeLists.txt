@@ -3,19 +3,22 @@ shoal_library(api_view SHELL
   SOURCES view/view.cc view/container_settings.cc view/container_view.cc view/service_view.cc
   LOCAL_NAMES kShortId id_text time_text capitalised
   DEPS model_port api_value base_codec proto_control_messages proto_containers_messages)
+shoal_library(api_system_view SHELL SOURCES view/system_view.cc DEPS api_view proto_resources)
 
-shoal_library(api_resources SHELL SOURCES backend/filters.cc backend/resource_routes.cc
-  DEPS api_view base_time_text proto_resources proto_rpc)
+shoal_library(api_resources SHELL
+  SOURCES backend/filters.cc backend/resource_routes.cc backend/system_routes.cc
+  DEPS api_view base_time_text proto_resources proto_rpc shoal_re2)
 shoal_library(api_service_routes SHELL SOURCES backend/service_routes.cc
   DEPS model_container model_wire proto_control_messages proto_rpc)
 shoal_library(api_backend SHELL
   SOURCES backend/backend.cc backend/lifecycle_routes.cc backend/container_routes.cc backend/cluster_router.cc
-          backend/local_router.cc backend/attachments.cc backend/pull_routes.cc backend/registry_routes.cc
+          backend/local_router.cc backend/attachments.cc backend/pull_routes.cc backend/registry_routes.cc backend/describe_image_route.cc
   LOCAL_NAMES list_endpoints inspect_network inspect_endpoint
   DEPS api_resources manager_backup manager_control manager_data_key model_wire worker_local worker_runtime
        worker_worker api_service_routes)
 shoal_library(api_grpc SHELL SOURCES grpc/local_server.cc
   DEPS api_backend base_listener base_plain_calls proto_rpc_service)
-shoal_test(api_resources_test SOURCES backend/filters_test.cc backend/resource_routes_test.cc DEPS api_resources)
+shoal_test(api_resources_test SOURCES backend/filters_test.cc backend/resource_routes_test.cc
+  DEPS api_resources)
 shoal_test(api_service_routes_test SOURCES backend/service_routes_test.cc DEPS api_service_routes)
 shoal_test(api_router_test SOURCES backend/cluster_router_test.cc DEPS api_backend)

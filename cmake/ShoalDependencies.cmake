@@ -43,6 +43,10 @@ target_link_libraries(shoal_protobuf INTERFACE ${SHOAL_PROTOBUF} Threads::Thread
 find_library(SHOAL_LIBARCHIVE libarchive.a REQUIRED)
 add_library(shoal_libarchive INTERFACE)
 target_link_libraries(shoal_libarchive INTERFACE ${SHOAL_LIBARCHIVE} bz2 lz4 lzma z PkgConfig::ZSTD)
+# RE2 has the syntax of Docker's regular expressions. gRPC links the same archive.
+find_library(SHOAL_RE2 libre2.a REQUIRED)
+add_library(shoal_re2 INTERFACE)
+target_link_libraries(shoal_re2 INTERFACE ${SHOAL_RE2} Threads::Threads)
 add_library(shoal_sodium INTERFACE)
 target_link_libraries(shoal_sodium INTERFACE PkgConfig::SODIUM)
 add_library(shoal_zstd INTERFACE)

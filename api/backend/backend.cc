@@ -18,6 +18,8 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
   add_service_routes(routes_, cluster,
                      {std::bind_front(resolve_service_image, std::ref(runtime)),
                       std::bind_front(&ClusterRouter::stored_credentials, &cluster)});
+  add_system_routes(routes_, *this);
+  add_describe_image_route(routes_, runtime);
   for (const rpc::MethodInfo& method : rpc::kMethods) {
     const Routes::Route& route = routes_[method.id];
     const bool for_cluster = std::string_view(method.name).starts_with(rpc::kClusterPrefix);

@@ -1,7 +1,12 @@
 #include "api/backend/filters.h"
 
+#include <fnmatch.h>
+#include <re2/re2.h>
+
 #include <algorithm>
 #include <array>
+#include <charconv>
+#include <memory>
 #include <span>
 #include <string>
 #include <vector>
@@ -16,14 +21,22 @@ namespace {
 
 constexpr size_t kMaxQuotedBytes = 64;  // of a caller's text, in an error message
 
-// How several values of one key combine.
-enum class Combine : uint8_t { kAny, kAll };
+constexpr size_t kShortIdSize = 12;  // as `node ls` prints an ID
+
+// Limits the memory of one regular expression, because a request may hold kMaxFilters of them.
+constexpr int64_t kMaxPatternMemoryBytes = int64_t{128} * 1024;
+
+// How several values of one key combine. With kOne, different values are an error.
+enum class Combine : uint8_t { kAny, kAll, kOne };
 
 // One value of a filter. The key's `parse` function fills the fields that follow the text.
 struct Term {
+  std::string_view key;
   std::string text;
-  bool flag = false;
   WallTime time;  // the current time until `parse` replaces it
+  bool flag = false;
+  int32_t number = 0;
+  std::shared_ptr<const RE2> pattern = nullptr;
 };
 
 template <typename T>
@@ -36,18 +49,70 @@ struct Key {
 
 std::string excerpt(const std::string& text) { return '"' + text.substr(0, kMaxQuotedBytes) + '"'; }
 
+Error invalid_term(const Term& term, const std::string& expected) {
+  return invalid_argument("invalid filter " + excerpt(std::string(term.key) + "=" + term.text) +
+                          ": expected " + expected);
+}
+
+Status expect_one_of(const Term& term, std::initializer_list<std::string_view> values) {
+  if (std::ranges::find(values, term.text) != values.end()) return ok_status();
+  std::string expected;
+  for (const std::string_view& value : values) {
+    if (!expected.empty()) expected += &value + 1 == values.end() ? " or " : ", ";
+    expected += value;
+  }
+  return invalid_term(term, expected);
+}
+
+// Swarm ignores the case of its enumerations.
+void fold_case(Term& term) {
+  for (char& c : term.text) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+}
+
 Status parse_dangling(Term& term) {
-  term.flag = term.text == "true" || term.text == "1";
-  if (term.flag || term.text == "false" || term.text == "0") return ok_status();
-  return invalid_argument("invalid filter " + excerpt("dangling=" + term.text) +
-                          ": expected true or false");
+  if (term.text == "1" || term.text == "0") term.text = term.text == "1" ? "true" : "false";
+  term.flag = term.text == "true";
+  return expect_one_of(term, {"true", "false"});
 }
 
 Status parse_network_type(Term& term) {
   term.flag = term.text == "builtin";
-  if (term.flag || term.text == "custom") return ok_status();
-  return invalid_argument("invalid filter " + excerpt("type=" + term.text) +
-                          ": expected custom or builtin");
+  return expect_one_of(term, {"custom", "builtin"});
+}
+
+Status parse_status(Term& term) {
+  return expect_one_of(
+      term, {"created", "restarting", "running", "removing", "paused", "exited", "dead"});
+}
+
+Status parse_health(Term& term) {
+  return expect_one_of(term, {"starting", "healthy", "unhealthy", "none"});
+}
+
+Status parse_role(Term& term) {
+  fold_case(term);
+  term.flag = term.text == "manager";
+  return expect_one_of(term, {"manager", "worker"});
+}
+
+Status parse_membership(Term& term) {
+  fold_case(term);
+  term.flag = term.text == "accepted";
+  return expect_one_of(term, {"accepted", "pending"});
+}
+
+Status parse_task_state(Term& term) {
+  fold_case(term);
+  return expect_one_of(
+      term, {"new", "pending", "assigned", "accepted", "preparing", "ready", "starting", "running",
+             "complete", "shutdown", "failed", "rejected", "remove", "orphaned"});
+}
+
+Status parse_exit_code(Term& term) {
+  const char* const end = term.text.data() + term.text.size();
+  const auto parsed = std::from_chars(term.text.data(), end, term.number);
+  if (parsed.ec == std::errc() && parsed.ptr == end) return ok_status();
+  return invalid_term(term, "an exit code");
 }
 
 Status parse_time(Term& term) {
@@ -55,8 +120,18 @@ Status parse_time(Term& term) {
   return ok_status();
 }
 
-bool contains(const std::string& text, const Term& term) {
-  return text.find(term.text) != std::string::npos;
+Status parse_pattern(Term& term) {
+  RE2::Options options;
+  options.set_log_errors(false);
+  options.set_max_mem(kMaxPatternMemoryBytes);
+  term.pattern = std::make_shared<const RE2>(term.text, options);
+  if (term.pattern->ok()) return ok_status();
+  const std::string& why = term.pattern->error();
+  return invalid_term(term, "a regular expression (" + why.substr(0, why.find(':')) + ")");
+}
+
+bool has_match(const std::string& text, const Term& term) {
+  return RE2::PartialMatch(text, *term.pattern);
 }
 
 // The term is KEY or KEY=VALUE.
@@ -67,6 +142,40 @@ bool has_label(const google::protobuf::Map<std::string, std::string>& labels, co
          (equals == std::string::npos || label->second == term.text.substr(equals + 1));
 }
 
+// In Swarm, "KEY=" matches any value.
+bool has_swarm_label(const google::protobuf::Map<std::string, std::string>& labels,
+                     const Term& term) {
+  const size_t equals = term.text.find('=');
+  if (equals + 1 != term.text.size()) return has_label(labels, term);
+  return labels.contains(term.text.substr(0, equals));
+}
+
+// The term is the name of a network or a prefix of its ID.
+bool is_on_network(const containers::Container& container, const Term& term) {
+  const auto is_named = [&](const auto& each) { return each.network() == term.text; };
+  const auto has_id = [&](const auto& each) { return each.network_id().starts_with(term.text); };
+  return container.spec().network_mode() == term.text ||
+         std::ranges::any_of(container.spec().networks(), is_named) ||
+         std::ranges::any_of(container.status().endpoints(), has_id);
+}
+
+// The term is a volume's name, a bind mount's source, or a mount point.
+bool has_mount(const containers::Container& container, const Term& term) {
+  return std::ranges::any_of(container.spec().mounts(), [&](const containers::Mount& mount) {
+    return mount.source() == term.text || mount.target() == term.text;
+  });
+}
+
+std::string image_field(const containers::Image& image, const char* field) {
+  return cli::image_row(image, {}, true).find(field)->text();
+}
+
+// The term is a shell pattern for the image's name, with or without the tag.
+bool has_reference(const containers::Image& image, const Term& term) {
+  return fnmatch(term.text.c_str(), image.name().c_str(), FNM_PATHNAME) == 0 ||
+         fnmatch(term.text.c_str(), image_field(image, "Repository").c_str(), FNM_PATHNAME) == 0;
+}
+
 bool has_mode(const services::ServiceSpec& spec, const Term& term) {
   constexpr std::array kModes = {"replicated", "global", "replicated-job", "global-job"};
   const auto mode = static_cast<size_t>(spec.mode());
@@ -75,8 +184,9 @@ bool has_mode(const services::ServiceSpec& spec, const Term& term) {
 
 // clang-format off
 constexpr Key<NetworkWithUse> kNetworkKeys[] = {
-    {"dangling", Combine::kAny,
-     [](auto& n, auto& term) { return term.flag != n.used; }, parse_dangling},
+    {"dangling", Combine::kOne,
+     [](auto& n, auto& term) { return term.flag != (n.used || is_builtin(n.network)); },
+     parse_dangling},
     {"driver", Combine::kAny,
      [](auto& n, auto& term) { return n.network.spec().driver() == term.text; }},
     {"id", Combine::kAny,
@@ -86,20 +196,20 @@ constexpr Key<NetworkWithUse> kNetworkKeys[] = {
     {"label!", Combine::kAll,
      [](auto& n, auto& term) { return !has_label(n.network.spec().labels(), term); }},
     {"name", Combine::kAny,
-     [](auto& n, auto& term) { return contains(n.network.spec().name(), term); }},
+     [](auto& n, auto& term) { return has_match(n.network.spec().name(), term); }, parse_pattern},
     {"scope", Combine::kAny,
      [](auto& n, auto& term) { return cli::scope_of(n.network.spec()) == term.text; }},
     {"type", Combine::kAny,
      [](auto& n, auto& term) { return is_builtin(n.network) == term.flag; }, parse_network_type},
-    {"until", Combine::kAny,
+    {"until", Combine::kOne,
      [](auto& n, auto& term) { return n.network.created_at() < term.time.nanoseconds; },
      parse_time}};
 
 constexpr Key<control::ServiceState> kServiceKeys[] = {
     {"id", Combine::kAny,
      [](auto& s, auto& term) { return s.service().id().starts_with(term.text); }},
-    {"label", Combine::kAny,
-     [](auto& s, auto& term) { return has_label(s.service().spec().labels(), term); }},
+    {"label", Combine::kAll,
+     [](auto& s, auto& term) { return has_swarm_label(s.service().spec().labels(), term); }},
     {"mode", Combine::kAny,
      [](auto& s, auto& term) { return has_mode(s.service().spec(), term); }},
     {"name", Combine::kAny,
@@ -107,37 +217,71 @@ constexpr Key<control::ServiceState> kServiceKeys[] = {
 
 constexpr Key<control::ListedTask> kTaskKeys[] = {
     {"desired-state", Combine::kAny,
-     [](auto& t, auto& term) { return cli::desired_name(t.task()) == term.text; }},
+     [](auto& t, auto& term) { return cli::desired_name(t.task()) == term.text; },
+     parse_task_state},
     {"id", Combine::kAny,
      [](auto& t, auto& term) { return t.task().id().starts_with(term.text); }},
     {"name", Combine::kAny,
      [](auto& t, auto& term) { return cli::task_name(t).starts_with(term.text); }},
-    {"node", Combine::kAny,
-     [](auto& t, auto& term) { return t.node() == term.text || t.task().node_id() == term.text; }}};
+    {"node", Combine::kAny, [](auto& t, auto& term) {
+       // A hostname such as "h1" must not match the beginning of another node's ID.
+       const bool is_id = term.text.size() >= kShortIdSize;
+       return t.node() == term.text || (is_id && t.task().node_id().starts_with(term.text));
+     }}};
 
 constexpr Key<services::File> kFileKeys[] = {
     {"id", Combine::kAny, [](auto& f, auto& term) { return f.id().starts_with(term.text); }},
-    {"label", Combine::kAny, [](auto& f, auto& term) { return has_label(f.labels(), term); }},
+    {"label", Combine::kAll, [](auto& f, auto& term) { return has_swarm_label(f.labels(), term); }},
     {"name", Combine::kAny, [](auto& f, auto& term) { return f.name().starts_with(term.text); }}};
 
 constexpr Key<containers::Container> kContainerKeys[] = {
-    {"health", Combine::kAll, [](auto& c, auto& term) { return c.status().health() == term.text; }},
-    {"id", Combine::kAll, [](auto& c, auto& term) { return c.id().starts_with(term.text); }},
+    {"exited", Combine::kAny, [](auto& c, auto& term) {
+       return c.status().state() == containers::ContainerStatus::EXITED &&
+              c.status().exit_code() == term.number;
+     }, parse_exit_code},
+    {"health", Combine::kAny, [](auto& c, auto& term) {
+       return term.text == (c.status().health().empty() ? "none" : c.status().health());
+     }, parse_health},
+    {"id", Combine::kAny, [](auto& c, auto& term) { return c.id().starts_with(term.text); }},
     {"label", Combine::kAll,
      [](auto& c, auto& term) { return has_label(c.spec().labels(), term); }},
-    {"name", Combine::kAll, [](auto& c, auto& term) { return contains(c.spec().name(), term); }},
-    {"network", Combine::kAll, [](auto& c, auto& term) {
-       return std::ranges::any_of(c.spec().networks(),
-                                  [&](auto& each) { return each.network() == term.text; });
-     }},
-    {"status", Combine::kAll,
-     [](auto& c, auto& term) { return cli::state_text(c) == term.text; }}};
+    // Docker stores a container's name with a leading slash, and scripts rely on "^/NAME$".
+    {"name", Combine::kAny, [](auto& c, auto& term) {
+       return has_match(c.spec().name(), term) || has_match("/" + c.spec().name(), term);
+     }, parse_pattern},
+    {"network", Combine::kAny, is_on_network},
+    {"status", Combine::kAny,
+     [](auto& c, auto& term) { return cli::state_text(c) == term.text; }, parse_status},
+    {"volume", Combine::kAny, has_mount}};
 
 constexpr Key<containers::Volume> kVolumeKeys[] = {
-    {"dangling", Combine::kAll,
+    {"dangling", Combine::kOne,
      [](auto& v, auto& term) { return v.containers().empty() == term.flag; }, parse_dangling},
+    {"driver", Combine::kAny, [](auto&, auto& term) { return term.text == "local"; }},
     {"label", Combine::kAll, [](auto& v, auto& term) { return has_label(v.labels(), term); }},
-    {"name", Combine::kAll, [](auto& v, auto& term) { return contains(v.name(), term); }}};
+    {"label!", Combine::kAll, [](auto& v, auto& term) { return !has_label(v.labels(), term); }},
+    {"name", Combine::kAny,
+     [](auto& v, auto& term) { return has_match(v.name(), term); }, parse_pattern}};
+
+constexpr Key<common::Node> kNodeKeys[] = {
+    {"id", Combine::kAny, [](auto& n, auto& term) { return n.id().starts_with(term.text); }},
+    // As in Docker, "label" selects by the daemon's labels, and shoald has none.
+    {"label", Combine::kAll, [](auto&, auto&) { return false; }},
+    // A node is accepted as soon as it joins.
+    {"membership", Combine::kAny, [](auto&, auto& term) { return term.flag; }, parse_membership},
+    {"name", Combine::kAny,
+     [](auto& n, auto& term) { return n.description().hostname().starts_with(term.text); }},
+    {"node.label", Combine::kAll,
+     [](auto& n, auto& term) { return has_swarm_label(n.spec().labels(), term); }},
+    {"role", Combine::kAny,
+     [](auto& n, auto& term) { return term.flag == (n.spec().role() == common::ROLE_MANAGER); },
+     parse_role}};
+
+constexpr Key<containers::Image> kImageKeys[] = {
+    {"dangling", Combine::kOne,
+     [](auto& i, auto& term) { return term.flag == (image_field(i, "Repository") == "<none>"); },
+     parse_dangling},
+    {"reference", Combine::kAny, has_reference}};
 // clang-format on
 
 template <typename T>
@@ -154,9 +298,13 @@ Result<Predicate<T>> compile(std::span<const Key<T>> keys, const Filters& filter
       for (const Key<T>& each : keys) valid.append(valid.empty() ? "" : ", ").append(each.name);
       return invalid_argument("invalid filter " + excerpt(filter.key()) + "; valid keys: " + valid);
     }
-    Term term{filter.value(), false, now};
+    Term term{key->name, filter.value(), now};
     if (key->parse != nullptr) SHOAL_TRY(key->parse(term));
-    terms[static_cast<size_t>(key - keys.begin())].push_back(std::move(term));
+    std::vector<Term>& values = terms[static_cast<size_t>(key - keys.begin())];
+    if (key->combine == Combine::kOne && !values.empty() && values.front().text != term.text) {
+      return invalid_term(term, "only one value for this key");
+    }
+    values.push_back(std::move(term));
   }
   return Predicate<T>([keys, terms = std::move(terms)](const T& object) {
     for (size_t i = 0; i < keys.size(); ++i) {
@@ -199,6 +347,12 @@ Result<Predicate<containers::Container>> container_filter(const Filters& filters
 }
 Result<Predicate<containers::Volume>> volume_filter(const Filters& filters) {
   return compile<containers::Volume>(kVolumeKeys, filters);
+}
+Result<Predicate<common::Node>> node_filter(const Filters& filters) {
+  return compile<common::Node>(kNodeKeys, filters);
+}
+Result<Predicate<containers::Image>> image_filter(const Filters& filters) {
+  return compile<containers::Image>(kImageKeys, filters);
 }
 
 }  // namespace shoal::api

@@ -2,7 +2,7 @@
 //
 // An object must match every key. The table of each kind says whether it must match any or all of
 // the values that are given for one key. Each function returns kInvalidArgument for an unknown key,
-// a bad value, or more than kMaxFilters filters.
+// a bad value, conflicting values, or more than kMaxFilters filters.
 #pragma once
 
 #include <functional>
@@ -35,6 +35,8 @@ Result<Predicate<control::ListedTask>> task_filter(const Filters& filters);
 Result<Predicate<services::File>> file_filter(const Filters& filters);
 Result<Predicate<containers::Container>> container_filter(const Filters& filters);
 Result<Predicate<containers::Volume>> volume_filter(const Filters& filters);
+Result<Predicate<common::Node>> node_filter(const Filters& filters);
+Result<Predicate<containers::Image>> image_filter(const Filters& filters);
 
 // Returns whether the network is one of those that every host has from the start.
 bool is_builtin(const common::Network& network);

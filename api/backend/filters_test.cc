@@ -82,6 +82,110 @@ TEST(VolumeFilter, DanglingMustBeTrueOrFalse) {
   EXPECT_FALSE(volume_filter(filters_of({"dangling=perhaps"})).ok());
 }
 
+TEST(NetworkFilter, APredefinedNetworkIsNeverDangling) {
+  common::Network host = network();
+  host.mutable_spec()->set_name("host");
+  EXPECT_FALSE(network_filter(filters_of({"dangling=true"}), kNow).value()({host, false}));
+  EXPECT_TRUE(network_filter(filters_of({"dangling=false"}), kNow).value()({host, false}));
+}
+
+using FilterCases = std::vector<std::pair<std::vector<std::string>, bool>>;
+
+template <typename T>
+void expect_matches(Result<Predicate<T>> (*make)(const Filters&), const T& object,
+                    const FilterCases& cases) {
+  for (const auto& [texts, wanted] : cases) {
+    const auto filter = make(filters_of(texts));
+    ASSERT_TRUE(filter.ok()) << filter.error().message;
+    EXPECT_EQ((*filter)(object), wanted) << testing::PrintToString(texts);
+  }
+}
+
+TEST(Filters, ContainersMatchAsInDocker) {
+  containers::Container web;
+  web.set_id("abc");
+  web.mutable_spec()->set_name("web1");
+  (*web.mutable_spec()->mutable_labels())["tier"] = "1";
+  web.mutable_spec()->add_networks()->set_network("front");
+  web.mutable_spec()->add_mounts()->set_source("data");
+  web.mutable_status()->add_endpoints()->set_network_id("xyz");
+  web.mutable_status()->set_state(containers::ContainerStatus::EXITED);
+  web.mutable_status()->set_exit_code(3);
+  expect_matches(container_filter, web,
+                 {{{"status=running", "status=exited"}, true},
+                  {{"name=db", "name=eb"}, true},
+                  {{"id=x", "id=ab"}, true},
+                  {{"network=back", "network=front"}, true},
+                  {{"network=xy"}, true},
+                  {{"network=host"}, false},
+                  {{"name=^web1$"}, true},
+                  {{"name=^/web1$"}, true},
+                  {{"name=^web$"}, false},
+                  {{"health=none"}, true},
+                  {{"exited=3", "volume=data"}, true},
+                  {{"exited=0"}, false},
+                  {{"volume=logs"}, false},
+                  {{"label=tier", "label=other"}, false}});
+  containers::Container on_host;
+  on_host.mutable_spec()->set_network_mode("host");
+  expect_matches(container_filter, on_host, {{{"network=host"}, true}, {{"exited=0"}, false}});
+}
+
+TEST(Filters, VolumesMatchAsInDocker) {
+  containers::Volume data;
+  data.set_name("data");
+  expect_matches(volume_filter, data,
+                 {{{"name=logs", "name=^d.t"}, true},
+                  {{"name=^at"}, false},
+                  {{"driver=local", "label!=keep"}, true},
+                  {{"driver=nfs"}, false}});
+}
+
+TEST(Filters, SwarmObjectsNeedEveryLabel) {
+  const auto cases = [](const std::string& key) -> FilterCases {
+    return {{{key + "=a=1", key + "=b"}, false}, {{key + "=a="}, true}, {{key + "=a=2"}, false}};
+  };
+  control::ServiceState service;
+  (*service.mutable_service()->mutable_spec()->mutable_labels())["a"] = "1";
+  expect_matches(service_filter, service, cases("label"));
+  services::File file;
+  (*file.mutable_labels())["a"] = "1";
+  expect_matches(file_filter, file, cases("label"));
+  common::Node node;
+  (*node.mutable_spec()->mutable_labels())["a"] = "1";
+  expect_matches(node_filter, node, cases("node.label"));
+  expect_matches(node_filter, node, {{{"label=a"}, false}, {{"membership=Accepted"}, true}});
+}
+
+TEST(Filters, ATaskIsFoundByItsNodesShortId) {
+  control::ListedTask task;
+  task.mutable_task()->set_node_id("h1cdefghijklmnopqrstuvwxy");
+  expect_matches(task_filter, task, {{{"node=h1cdefghijkl"}, true}, {{"node=h1"}, false}});
+}
+
+TEST(Filters, ImagesMatchAShellPattern) {
+  containers::Image image;
+  image.set_name("team/web:1");
+  expect_matches(image_filter, image,
+                 {{{"reference=team/web"}, true},
+                  {{"reference=*/w*:1"}, true},
+                  {{"reference=team/web:2"}, false},
+                  {{"reference=*"}, false},
+                  {{"reference=web"}, false}});
+}
+
+TEST(Filters, BadAndConflictingValuesAreRefused) {
+  for (const char* text : {"status=up", "health=fine", "exited=x", "exited=", "name=("}) {
+    EXPECT_FALSE(container_filter(filters_of({text})).ok()) << text;
+  }
+  EXPECT_FALSE(task_filter(filters_of({"desired-state=up"})).ok());
+  EXPECT_EQ(node_filter(filters_of({"role=boss"})).error().message,
+            "invalid filter \"role=boss\": expected manager or worker");
+  EXPECT_FALSE(volume_filter(filters_of({"dangling=true", "dangling=false"})).ok());
+  EXPECT_TRUE(volume_filter(filters_of({"dangling=true", "dangling=1"})).ok());
+  EXPECT_FALSE(network_filter(filters_of({"until=1m", "until=2m"}), kNow).ok());
+}
+
 TEST(Filters, AnUnknownKeyNamesTheValidOnes) {
   EXPECT_EQ(service_filter(filters_of({"colour=red"})).error().message,
             "invalid filter \"colour\"; valid keys: id, label, mode, name");

@@ -61,6 +61,30 @@ void find_networks(rpc::Handler& backend, const resources::FindNetworksRequest& 
                });
 }
 
+// The filter "node=self" selects the tasks of the node that receives the call.
+void find_tasks(rpc::Handler& backend, const resources::FindTasksRequest& request,
+                const Reply<control::ListTasksResponse>& reply) {
+  const auto list = [&backend, &request, reply](const Filters& filters) {
+    find_objects(backend, rpc::kListTasks, request.list(),
+                 &control::ListTasksResponse::mutable_tasks, task_filter(filters), reply);
+  };
+  const auto is_self = [](const auto& each) {
+    return each.key() == "node" && each.value() == "self";
+  };
+  if (std::ranges::none_of(request.filters(), is_self)) return list(request.filters());
+  control::InspectNodeRequest inspect;
+  inspect.set_node("self");
+  backend.call(rpc::kInspectNode, std::move(inspect), reply.deadline(),
+               [&request, list, is_self, reply](const auto& self, const auto&) {
+                 if (!self) return reply(self.error());
+                 Filters filters = request.filters();
+                 for (resources::Filter& each : filters) {
+                   if (is_self(each)) each.set_value(self->node().id());
+                 }
+                 list(filters);
+               });
+}
+
 // Removes candidates one at a time and reports each removal before it starts the next. The removal
 // itself checks that the object is unused, so an object that came into use meanwhile stays.
 class Prune : public std::enable_shared_from_this<Prune> {
@@ -190,8 +214,16 @@ void add_resource_routes(Routes& routes, rpc::Handler& backend) {
                  service_filter(request.filters()), reply);
   });
   routes.add(rpc::kFindTasks, [&backend](const auto& request, const auto& reply) {
-    find_objects(backend, rpc::kListTasks, request.list(),
-                 &control::ListTasksResponse::mutable_tasks, task_filter(request.filters()), reply);
+    find_tasks(backend, request, reply);
+  });
+  routes.add(rpc::kFindNodes, [&backend](const auto& request, const auto& reply) {
+    find_objects(backend, rpc::kListNodes, request.list(),
+                 &control::ListNodesResponse::mutable_nodes, node_filter(request.filters()), reply);
+  });
+  routes.add(rpc::kFindImages, [&backend](const auto& request, const auto& reply) {
+    find_objects(backend, rpc::kListImages, request.list(),
+                 &containers::ListImagesResponse::mutable_images, image_filter(request.filters()),
+                 reply);
   });
   routes.add(rpc::kFindFiles, [&backend](const auto& request, const auto& reply) {
     find_objects(backend, rpc::kListFiles, request.list(),

@@ -73,7 +73,9 @@ class Routes {
 void add_lifecycle_routes(Routes& routes, Lifecycle& node);
 void add_container_routes(Routes& routes, worker::Containers& runtime);
 void add_pull_routes(Routes& routes, worker::Containers& runtime);
+void add_describe_image_route(Routes& routes, worker::Containers& runtime);
 // These routes are composed of other calls to `backend`.
 void add_resource_routes(Routes& routes, rpc::Handler& backend);
+void add_system_routes(Routes& routes, rpc::Handler& backend);
 
 }  // namespace shoal::api

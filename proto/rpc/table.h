@@ -81,6 +81,11 @@
   SHOAL_RESOURCES_RPC(X, FindFiles, kRead, FindFilesRequest, control, ListFilesResponse) \
   SHOAL_RESOURCES_RPC(X, FindContainers, kRead, FindContainersRequest, containers, ListResponse) \
   SHOAL_RESOURCES_RPC(X, FindVolumes, kRead, FindVolumesRequest, containers, ListVolumesResponse) \
+  SHOAL_RESOURCES_RPC(X, FindNodes, kRead, FindNodesRequest, control, ListNodesResponse) \
+  SHOAL_RESOURCES_RPC(X, FindImages, kRead, FindImagesRequest, containers, ListImagesResponse) \
+  SHOAL_RESOURCES_RPC(X, DescribeImage, kRead, DescribeImageRequest, resources, ImageDescription) \
+  SHOAL_RESOURCES_RPC(X, DescribeSystem, kRead, DescribeSystemRequest, \
+                      resources, SystemDescription) \
   SHOAL_RESOURCES_RPC(X, PruneNetworks, kWrite, PruneRequest, resources, Pruned) \
   SHOAL_RESOURCES_RPC(X, PruneVolumes, kWrite, PruneRequest, resources, Pruned) \
   SHOAL_RESOURCES_RPC(X, CreateScopedNetwork, kWrite, CreateScopedNetworkRequest, \

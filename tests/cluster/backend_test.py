@@ -125,7 +125,7 @@ class Backend(ContainerdTest):
         self.assert_filters("network", {
             "label=tier": "back front", "label=tier label=tier=1": "front",
             "scope=swarm label!=old": "young", "name=ron name=ack": "back front",
-            "type=builtin": "bridge host none", "dangling=false": "busy",
+            "type=builtin": "bridge host none", "dangling=false": "bridge busy host none",
             "driver=overlay until=0s": "front young", "type=custom until=1h": ""})
         refused = self.call("PruneNetworks", with_filters("lable=old"))
         self.assertEqual((refused["code"], refused["messages"]), ("INVALID_ARGUMENT", []))
