@@ -6,7 +6,7 @@ shoal_library(api_view SHELL
 shoal_library(api_system_view SHELL SOURCES view/system_view.cc DEPS api_view proto_resources)
 
 shoal_library(api_resources SHELL
-  SOURCES backend/filters.cc backend/resource_routes.cc backend/system_routes.cc
+  SOURCES backend/filters.cc backend/resource_routes.cc backend/system_routes.cc backend/default_driver.cc
   DEPS api_view base_time_text proto_resources proto_rpc shoal_re2)
 shoal_library(api_service_routes SHELL SOURCES backend/service_routes.cc
   DEPS model_container model_wire proto_control_messages proto_rpc)
@@ -19,6 +19,6 @@ shoal_library(api_backend SHELL
 shoal_library(api_grpc SHELL SOURCES grpc/local_server.cc
   DEPS api_backend base_listener base_plain_calls proto_rpc_service)
 shoal_test(api_resources_test SOURCES backend/filters_test.cc backend/resource_routes_test.cc
-  DEPS api_resources)
+  backend/default_driver_test.cc DEPS api_resources)
 shoal_test(api_service_routes_test SOURCES backend/service_routes_test.cc DEPS api_service_routes)
 shoal_test(api_router_test SOURCES backend/cluster_router_test.cc DEPS api_backend)

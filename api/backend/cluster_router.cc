@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "api/backend/default_driver.h"
 #include "api/backend/local_router.h"
 #include "manager/control/encryption.h"
 #include "manager/security/data_key.h"
@@ -133,15 +134,43 @@ Status answer_as_worker(const worker::Worker& worker, const ClusterCall& call) {
   }
 }
 
+// A manager counts as one also while its manager part is locked, starts or restarts.
+ClusterRole role_of(const Parts& parts) {
+  if (parts.manager != nullptr || parts.locked) return ClusterRole::kManager;
+  if (parts.worker == nullptr) return ClusterRole::kNone;
+  const auto& cluster = parts.worker->cluster();
+  return cluster && cluster->node.spec.role == manager::Role::kManager ? ClusterRole::kManager
+                                                                       : ClusterRole::kWorker;
+}
+
+// Routes a copy of the request that names the default driver.
+void create_with_default_driver(rpc::Handler& router, ClusterRole role,
+                                const std::shared_ptr<ClusterCall>& call) {
+  control::CreateNetworkRequest request = request_of<control::CreateNetworkRequest>(*call);
+  call->notice = choose_default_driver(role, request);
+  router.call(rpc::kCreateNetwork, std::move(request), call->deadline,
+              [call](Result<control::CreateNetworkResponse> created, const std::string& notice) {
+                if (!created) {
+                  call->notice = notice;
+                  return call->done(created.error());
+                }
+                if (!notice.empty()) call->notice += (call->notice.empty() ? "" : "; ") + notice;
+                response_of<control::CreateNetworkResponse>(*call) = std::move(*created);
+                call->done(ok_status());
+              });
+}
+
 }  // namespace
 
 void ClusterRouter::handle(std::shared_ptr<ClusterCall> call) {
   strand_.post([this, call = std::move(call)] {
     if (const Status running = parts_.require_running(); !running) return call->done(running);
+    if (call->method == ClusterMethod::kCreateNetwork &&
+        request_of<control::CreateNetworkRequest>(*call).spec().driver().empty()) {
+      return create_with_default_driver(*this, role_of(parts_), call);
+    }
     if (parts_.local != nullptr) {
-      const bool in_cluster =
-          parts_.manager != nullptr || parts_.worker != nullptr || parts_.locked;
-      if (answer_locally(*parts_.local, in_cluster, call)) return;
+      if (answer_locally(*parts_.local, call)) return;
       add_local(*parts_.local, *call);
     }
     if (parts_.manager != nullptr) {

@@ -25,14 +25,10 @@ bool names_network(const LocalNetworks& local, const std::string& reference) {
   return found.ok() || found.error().code != ErrorClass::kNotFound;
 }
 
-// Without a driver it is a network of the cluster where there is one, but for templates and what is
-// made from them, which are of one host.
-bool create(LocalNetworks& local, bool in_cluster, const std::shared_ptr<ClusterCall>& call) {
+bool create(LocalNetworks& local, const std::shared_ptr<ClusterCall>& call) {
   const auto& wire = request_of<control::CreateNetworkRequest>(*call).spec();
-  const bool templated = wire.config_only() || !wire.config_from().empty();
-  const bool chosen = wire.driver().empty() && (templated || !in_cluster);
   const auto* end = std::end(kLocalDrivers);
-  if (!chosen && std::find(std::begin(kLocalDrivers), end, wire.driver()) == end &&
+  if (std::find(std::begin(kLocalDrivers), end, wire.driver()) == end &&
       !worker::is_plugin(wire.driver())) {
     return false;
   }
@@ -40,14 +36,6 @@ bool create(LocalNetworks& local, bool in_cluster, const std::shared_ptr<Cluster
   if (!spec) {
     call->done(spec.error());
     return true;
-  }
-  if (chosen) {
-    spec->driver = "bridge";
-    // A template has no driver.
-    if (!wire.config_only()) {
-      call->notice = std::string("driver: bridge, a network of this host alone, as ") +
-                     (in_cluster ? "templates are for those" : "the host is in no cluster");
-    }
   }
   local.create(std::move(*spec), [call](const Result<manager::Network>& made) {
     if (!made) return call->done(made.error());
@@ -113,11 +101,10 @@ bool inspect_endpoint(const LocalNetworks& local, const ClusterCall& call) {
 
 }  // namespace
 
-bool answer_locally(LocalNetworks& local, bool in_cluster,
-                    const std::shared_ptr<ClusterCall>& call) {
+bool answer_locally(LocalNetworks& local, const std::shared_ptr<ClusterCall>& call) {
   switch (call->method) {
     case ClusterMethod::kCreateNetwork:
-      return create(local, in_cluster, call);
+      return create(local, call);
     case ClusterMethod::kRemoveNetwork:
       return remove(local, call);
     case ClusterMethod::kInspectNetwork:
