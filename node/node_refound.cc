@@ -24,7 +24,7 @@ Status check_only_advertise(const control::InitRequest& request) {
                      request.default_addr_pools_size() > 0 ||
                      request.default_addr_pool_mask_length() != 0 ||
                      request.cert_expiry_seconds() != 0 || request.encrypt_by_default() ||
-                     request.dispatcher_heartbeat_ms() != 0 ||
+                     request.dispatcher_heartbeat_ms() != 0 || request.autolock() ||
                      request.availability() == common::AVAILABILITY_PAUSE ||
                      request.availability() == common::AVAILABILITY_DRAIN;
   if (!other) return ok_status();
