@@ -7,8 +7,9 @@ shoal_library(cli_commands SHELL
   SOURCES commands/parse.cc commands/completion.cc commands/endpoint_flags.cc
           commands/container_parse.cc commands/service_parse.cc commands/volume_parse.cc commands/file_parse.cc
           commands/registry_parse.cc
+          commands/system_parse.cc commands/spellings.cc commands/suggestions.cc commands/flag_conflicts.cc
   LOCAL_NAMES Builder
-  DEPS cli_flags base_types)
+  DEPS cli_flags base_types base_codec)
 target_compile_definitions(cli_commands PRIVATE SHOAL_VERSION="${PROJECT_VERSION}")
 shoal_library(cli_credentials SHELL
   SOURCES client/credential_helper.cc client/credential_store.cc client/docker_config.cc
@@ -16,14 +17,14 @@ shoal_library(cli_credentials SHELL
 shoal_test(cli_credentials_test SOURCES client/credential_store_test.cc DEPS cli_credentials)
 shoal_library(cli_client SHELL
   SOURCES client/client.cc client/call.cc client/endpoint_spec.cc client/network_commands.cc client/filters.cc
-          client/network_spec.cc client/raft_view.cc
+          client/network_spec.cc client/raft_view.cc client/node_commands.cc client/system_commands.cc
           client/backup_file.cc client/execute.cc client/exit_code.cc
           client/container_spec.cc client/container_commands.cc client/session.cc
           client/service_spec.cc client/service_ports.cc client/service_progress.cc
           client/service_commands.cc client/service_log.cc client/volume_commands.cc client/file_commands.cc
           client/file_uses.cc client/image_pull.cc client/registry_commands.cc
   LOCAL_NAMES Executor refusal write_all
-  DEPS model_port model_spec base_types base_codec base_prompt api_view cli_commands cli_render proto_resources
+  DEPS model_port model_spec base_types base_codec base_prompt api_view api_system_view cli_commands cli_render proto_resources
        cli_credentials)
 shoal_executable(shoal SOURCES main.cc DEPS cli_client)
 # Half of what is left of its start would be the dynamic linker's.
@@ -36,3 +37,4 @@ shoal_test(cli_test
         commands/service_parse_test.cc client/service_spec_test.cc client/service_view_test.cc
         client/service_log_test.cc client/file_commands_test.cc
   DEPS cli_client)
+shoal_test(cli_spellings_test SOURCES commands/spellings_test.cc client/system_commands_test.cc DEPS cli_client)

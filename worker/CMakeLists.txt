@@ -138,9 +138,8 @@ shoal_library(worker_runtime SHELL
           runtime/containers_logs.cc runtime/given_files.cc runtime/containers_run.cc runtime/containers_networks.cc
           runtime/containers_exec.cc runtime/containers_health.cc runtime/containers_volumes.cc runtime/volumes.cc
           runtime/image_root.cc
-  ALONE runtime/images.cc
           runtime/containers_events.cc runtime/containers_leftovers.cc runtime/containers_links.cc
-  ALONE runtime/image_pull.cc runtime/image_writer.cc
+  ALONE runtime/images.cc runtime/image_pull.cc runtime/image_writer.cc
   LOCAL_NAMES kLostExitCode kLookAgain kLog kPiece kMostName kKill kShortestId
   DEPS model_spec worker_oci worker_log_files worker_naming base_rpc base_runtime proto_containerd proto_containers_messages
        proto_control_messages worker_archive worker_registry worker_link_variables)

@@ -128,12 +128,14 @@ class Executor {
 
   Status operator()(const ListCommand& command) {
     containers::ListRequest request;
-    request.set_all(command.all);
+    const int last = command.latest ? 1 : command.last;
+    request.set_all(command.all || last > 0);
     const auto response = SHOAL_TRY(
         list_filtered(client_, kListContainers, kFindContainers, request, command.filters));
     Value::Array rows;
     for (const containers::Container& container : response.containers()) {
       rows.push_back(container_row(container, wall_now(), output_.no_trunc));
+      if (std::ssize(rows) == last) break;  // the daemon lists the newest first
     }
     return print_list(kContainerColumns, rows);
   }
@@ -184,13 +186,17 @@ class Executor {
     return ok_status();
   }
 
-  Status operator()(const ImageListCommand&) {
-    const auto response = SHOAL_TRY(client_.call(kListImages, containers::ListImagesRequest()));
+  Status operator()(const ImageListCommand& command) {
+    std::vector<std::string> filters = command.filters;
+    if (!command.reference.empty()) filters.push_back("reference=" + command.reference);
+    const auto response = SHOAL_TRY(list_filtered(client_, kListImages, kFindImages, {}, filters));
     Value::Array rows;
     for (const containers::Image& image : response.images()) {
       rows.push_back(image_row(image, wall_now(), output_.no_trunc));
     }
-    return print_list(kImageColumns, rows);
+    std::vector<Column> columns = kImageColumns;
+    if (command.digests) columns.insert(columns.begin() + 2, {"DIGEST", "{{.Digest}}"});
+    return print_list(columns, rows);
   }
 
   Status operator()(const LoadCommand& command) {

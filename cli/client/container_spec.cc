@@ -12,6 +12,16 @@ namespace {
 constexpr char kDefaultNetwork[] = "bridge";
 constexpr char kIfnameOption[] = "com.docker.network.endpoint.ifname";
 
+// Returns the first of these flags that was given, or null. Each needs an endpoint of its own.
+const char* given_endpoint_flag(const EndpointFlags& flags) {
+  if (!flags.ip6.empty()) return "--ip6";
+  if (!flags.links.empty()) return "--link";
+  if (!flags.link_local.empty()) return "--link-local-ip";
+  if (!flags.ifname.empty()) return "--ifname";
+  if (flags.gateway_priority != 0) return "--gw-priority";
+  return flags.driver_options.empty() ? nullptr : "--driver-opt";
+}
+
 Status add_networks(const RunFlags& flags, containers::ContainerSpec& spec) {
   const bool own = std::any_of(flags.networks.begin(), flags.networks.end(), [](const auto& name) {
     return name == "host" || name == "none" || name.starts_with("container:");
@@ -32,6 +42,11 @@ Status add_networks(const RunFlags& flags, containers::ContainerSpec& spec) {
     if (!flags.endpoint.mac.empty() || !flags.endpoint.links.empty()) {
       return invalid_argument("conflicting options: --network " + flags.networks.front() +
                               " gives the container no endpoint: remove --mac-address and --link");
+    }
+    if (const char* flag = given_endpoint_flag(flags.endpoint)) {
+      return invalid_argument(std::string("conflicting options: ") + flag +
+                              " has no effect with --network " + flags.networks.front() +
+                              ": remove it");
     }
     spec.set_network_mode(flags.networks.front());
     return ok_status();

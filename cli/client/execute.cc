@@ -10,10 +10,13 @@
 #include "cli/client/container_commands.h"
 #include "cli/client/endpoint_spec.h"
 #include "cli/client/file_commands.h"
+#include "cli/client/filters.h"
 #include "cli/client/network_commands.h"
+#include "cli/client/node_commands.h"
 #include "cli/client/raft_view.h"
 #include "cli/client/registry_commands.h"
 #include "cli/client/service_commands.h"
+#include "cli/client/system_commands.h"
 #include "cli/client/volume_commands.h"
 #include "cli/render/render.h"
 
@@ -52,12 +55,6 @@ constexpr char kAfterRefounding[] =
     "The former managers are workers from now on; those that come back find that out. Make nodes "
     "managers with 'shoal node promote NODE', and remove what is lost for good with 'shoal node rm "
     "--force NODE'.\n";
-
-common::Availability availability_of(const std::string& text) {
-  if (text == "pause") return common::AVAILABILITY_PAUSE;
-  if (text == "drain") return common::AVAILABILITY_DRAIN;
-  return common::AVAILABILITY_ACTIVE;
-}
 
 control::InitRequest first_manager(const AddressFlags& addresses) {
   control::InitRequest request;
@@ -238,18 +235,16 @@ class Executor {
     return ok_status();
   }
 
-  Status operator()(const NodeListCommand&) {
-    const auto response = SHOAL_TRY(client_.call(kListNodes, control::ListNodesRequest()));
+  Status operator()(const NodeListCommand& command) {
+    const auto response =
+        SHOAL_TRY(list_filtered(client_, kListNodes, kFindNodes, {}, command.filters));
     Value::Array rows;
     for (const auto& node : response.nodes()) rows.push_back(node_row(node, full_ids()));
     return print_list(kNodeColumns, rows);
   }
 
   Status operator()(const NodeInspectCommand& command) {
-    Value::Array items;
-    for (const auto& name : command.nodes)
-      items.push_back(node_document(SHOAL_TRY(inspect_node(name))));
-    return print_inspect(items);
+    return inspect_nodes(client_, output_, command, out_);
   }
 
   Status operator()(const NodeRoleCommand& command) {
@@ -267,27 +262,7 @@ class Executor {
   }
 
   Status operator()(const NodeUpdateCommand& command) {
-    control::UpdateNodeRequest request;
-    request.set_node(command.node);
-    if (!command.availability.empty()) {
-      request.mutable_spec()->set_availability(availability_of(command.availability));
-      request.add_fields("availability");
-    }
-    if (!command.label_add.empty() || !command.label_rm.empty()) {
-      *request.mutable_spec()->mutable_labels() =
-          SHOAL_TRY(inspect_node(command.node)).spec().labels();
-      for (const auto& [key, value] : command.label_add) {
-        (*request.mutable_spec()->mutable_labels())[key] = value;
-      }
-      for (const auto& key : command.label_rm) request.mutable_spec()->mutable_labels()->erase(key);
-      request.add_fields("labels");
-    }
-    if (request.fields().empty()) {
-      return invalid_argument("nothing to change: give --availability, --label-add or --label-rm");
-    }
-    SHOAL_TRY(client_.call(kUpdateNode, request));
-    out_ += command.node + "\n";
-    return ok_status();
+    return update_node(client_, command, out_);
   }
 
   Status operator()(const NodeRemoveCommand& command) {
@@ -341,7 +316,9 @@ class Executor {
     for (const auto& name : command.networks) {
       control::RemoveNetworkRequest request;
       request.set_network(name);
-      SHOAL_TRY(client_.call(kRemoveNetwork, request));
+      const auto removed = client_.call(kRemoveNetwork, request);
+      if (!removed && command.force && removed.error().code == ErrorClass::kNotFound) continue;
+      if (!removed) return removed.error();
       out_ += name + "\n";
     }
     return ok_status();
@@ -419,6 +396,10 @@ class Executor {
     return execute_container_command(client_, output_, command, out_, code_);
   }
 
+  Status operator()(const SystemCommand& command) {
+    return execute_system_command(client_, output_, command, out_);
+  }
+
   Status operator()(const ServiceCommand& command) {
     return execute_service_command(client_, output_, command, out_);
   }
@@ -464,11 +445,6 @@ class Executor {
     return ok_status();
   }
 
-  Result<common::Node> inspect_node(const std::string& name) {
-    control::InspectNodeRequest request;
-    request.set_node(name);
-    return SHOAL_TRY(client_.call(kInspectNode, request)).node();
-  }
   Result<std::map<std::string, std::string>> network_names() {
     const auto response = SHOAL_TRY(client_.call(kListNetworks, control::ListNetworksRequest()));
     std::map<std::string, std::string> names;
@@ -494,6 +470,7 @@ class Executor {
 }  // namespace
 
 Status execute(const Invocation& invocation, Client& client, std::string& out, int& code) {
+  for (const auto& warning : invocation.warnings) std::cerr << "WARNING: " << warning << "\n";
   return std::visit(Executor(invocation.output, client, out, code), invocation.command);
 }
 

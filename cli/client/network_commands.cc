@@ -10,6 +10,7 @@ Result<control::CreateNetworkResponse> create_network(Client& client,
                                                       const NetworkCreateCommand& command) {
   resources::CreateScopedNetworkRequest request;
   *request.mutable_create()->mutable_spec() = SHOAL_TRY(network_spec(command));
+  request.mutable_create()->set_not_attachable(command.not_attachable);
   if (command.scope.empty()) return client.call(kCreateNetwork, request.create());
   request.set_scope(command.scope);
   return client.call(kCreateScopedNetwork, request);
@@ -34,6 +35,11 @@ Status connect_network(Client& client, const NetworkConnectCommand& command) {
   request.set_netns("endpoint:" + command.endpoint);
   request.set_ifname(command.flags.ifname);
   *request.mutable_spec() = endpoint_spec(command.flags);
+  // A container stores only the spec, and needs the name again each time that it starts.
+  if (!command.flags.ifname.empty()) {
+    request.mutable_spec()->mutable_driver_options()->insert(
+        {"com.docker.network.endpoint.ifname", command.flags.ifname});
+  }
   SHOAL_TRY(client.call(kAttach, request));
   return ok_status();
 }

@@ -2,6 +2,8 @@
 
 #include <CLI/CLI.hpp>
 
+#include "cli/commands/spellings.h"
+
 namespace shoal::cli {
 namespace {
 
@@ -9,8 +11,12 @@ namespace {
 void add_cases(const CLI::App& app, const std::string& path, std::string& cases) {
   std::string words;
   for (const CLI::App* command : app.get_subcommands({})) {
-    words += command->get_name() + " ";
-    add_cases(*command, path + " " + command->get_name(), cases);
+    std::vector<std::string> names = command->get_aliases();
+    names.insert(names.begin(), command->get_name());
+    for (const std::string& name : names) {
+      words += name + " ";
+      add_cases(target_of(*command), (path + " ").append(name), cases);
+    }
   }
   for (const CLI::Option* option : app.get_options({})) {
     for (const std::string& name : option->get_lnames()) words += "--" + name + " ";

@@ -55,6 +55,8 @@ struct WaitCommand {
 };
 struct ListCommand {
   bool all = false;
+  bool latest = false;
+  int last = 0;  // if positive, lists only that many of the newest containers, in any state
   std::vector<std::string> filters;
 };
 struct ExecCommand {
@@ -84,7 +86,11 @@ struct ContainerAttachCommand {
 struct ContainerInspectCommand {
   std::vector<std::string> containers;
 };
-struct ImageListCommand {};
+struct ImageListCommand {
+  std::string reference;  // a pattern for REPOSITORY[:TAG]; empty for all images
+  std::vector<std::string> filters;
+  bool digests = false;
+};
 struct LoadCommand {
   std::string input;  // empty: standard input
 };

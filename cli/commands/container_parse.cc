@@ -75,7 +75,11 @@ class Builder {
     auto [list, list_command] = leaf<ListCommand>("ps", "List containers");
     list->add_flag("-a,--all", list_command->all, "Also those that do not run");
     add_repeatable(list, "-f,--filter", list_command->filters,
-                   "Only containers with KEY=VALUE: health, id, label, name, network, status");
+                   "Only containers with KEY=VALUE: exited, health, id, label, name, network, "
+                   "status, volume");
+    list->add_option("-n,--last", list_command->last,
+                     "Show only this many of the newest containers, in any state")
+        ->excludes(list->add_flag("-l,--latest", list_command->latest, "Same as --last 1"));
     add_list_output(list);
     auto [inspect, inspect_command] =
         leaf<ContainerInspectCommand>("inspect", "Show containers in detail");
@@ -94,7 +98,13 @@ class Builder {
   }
 
   void add_images() {
-    add_list_output(leaf<ImageListCommand>("images", "List images").first);
+    auto [list, list_command] = leaf<ImageListCommand>("images", "List images");
+    list->add_option("IMAGE", list_command->reference, "List only this REPOSITORY[:TAG]");
+    list->add_flag("-a,--all")->description("Show all images (the default: none is intermediate)");
+    list->add_flag("--digests", list_command->digests, "Show digests");
+    add_repeatable(list, "-f,--filter", list_command->filters,
+                   "Only images with KEY=VALUE: dangling, reference");
+    add_list_output(list);
     auto [load, load_command] = leaf<LoadCommand>("load", "Load images from an archive");
     load->add_option("-i,--input", load_command->input,
                      "File of `docker save` or of an OCI layout (default: standard input)");

@@ -14,6 +14,7 @@
 #include "cli/commands/file_commands.h"
 #include "cli/commands/registry_commands.h"
 #include "cli/commands/service_commands.h"
+#include "cli/commands/system_commands.h"
 
 namespace shoal::cli {
 
@@ -66,9 +67,12 @@ struct JoinTokenCommand {
   bool rotate = false;
 };
 struct StatusCommand {};
-struct NodeListCommand {};
+struct NodeListCommand {
+  std::vector<std::string> filters;
+};
 struct NodeInspectCommand {
   std::vector<std::string> nodes;
+  bool pretty = false;
 };
 struct NodeRoleCommand {
   bool promote = false;
@@ -77,6 +81,7 @@ struct NodeRoleCommand {
 struct NodeUpdateCommand {
   std::string node;
   std::string availability;
+  std::string role;
   std::map<std::string, std::string> label_add;
   std::vector<std::string> label_rm;
 };
@@ -89,6 +94,7 @@ struct NetworkCreateCommand {
   std::string driver;
   std::string scope;  // "local", "swarm"; "": the driver's
   bool attachable = false;
+  bool not_attachable = false;  // --attachable=false was given
   bool internal = false;
   bool ipv4 = true;
   bool ipv6 = false;
@@ -121,6 +127,7 @@ struct NetworkInspectCommand {
 };
 struct NetworkRemoveCommand {
   std::vector<std::string> networks;
+  bool force = false;
 };
 struct AttachCommand {
   std::string network;
@@ -163,13 +170,14 @@ using Command =
                  NetworkInspectCommand, NetworkRemoveCommand, AttachCommand, DetachCommand,
                  EndpointListCommand, EndpointInspectCommand, RaftStatusCommand, BackupCommand,
                  RestoreCommand, ContainerCommand, VolumeCommand, ServiceCommand, FileCommand,
-                 RegistryCommand>;
+                 RegistryCommand, SystemCommand>;
 
 struct Invocation {
   std::string socket;
   uint32_t timeout_seconds = 0;
   Output output;
   Command command;
+  std::vector<std::string> warnings;  // about the flags; printed before the command runs
 };
 
 // Nothing to execute: print `text` (help, version, completion: exit 0; a usage error: stderr, exit

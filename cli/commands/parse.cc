@@ -5,10 +5,13 @@
 #include "cli/commands/container_parse.h"
 #include "cli/commands/endpoint_flags.h"
 #include "cli/commands/file_parse.h"
+#include "cli/commands/flag_conflicts.h"
 #include "cli/commands/invocation.h"
 #include "cli/commands/option_kinds.h"
 #include "cli/commands/registry_parse.h"
 #include "cli/commands/service_parse.h"
+#include "cli/commands/spellings.h"
+#include "cli/commands/system_parse.h"
 #include "cli/commands/volume_parse.h"
 
 #ifndef SHOAL_VERSION
@@ -28,10 +31,12 @@ class Parser {
     invocation_.socket = kDefaultSocket;
     invocation_.timeout_seconds = kDefaultTimeoutSeconds;
     app_.require_subcommand(1);
-    app_.set_version_flag("--version", std::string("shoal version ") + SHOAL_VERSION);
+    app_.set_version_flag("-v,--version", std::string("shoal version ") + SHOAL_VERSION);
     app_.add_option("--socket", invocation_.socket, "Path of the daemon's socket")
         ->capture_default_str();
-    app_.add_option("--timeout", invocation_.timeout_seconds, "Give up after this many seconds")
+    app_.add_option("--timeout", invocation_.timeout_seconds,
+                    "Seconds to wait for each reply of the daemon; does not limit image "
+                    "transfers, logs, or waiting for a container")
         ->check(CLI::Range(1, 3600))
         ->capture_default_str();
     app_.footer("Run 'shoal COMMAND --help' for more on a command.");
@@ -54,6 +59,8 @@ class Parser {
     add_file_commands(app_, invocation_.output,
                       [this](FileCommand command) { invocation_.command = std::move(command); });
     add_completion();
+    add_system_commands(app_, invocation_);
+    add_spellings(app_);
   }
 
   std::variant<Invocation, Message> run(std::vector<std::string> arguments) {
@@ -65,14 +72,28 @@ class Parser {
     } catch (const CLI::CallForHelp&) {
       return Message{app_.help(), 0};
     } catch (const CLI::ParseError& error) {
-      return Message{"shoal: " + sentence_of(error) + "\nRun 'shoal --help' for usage.\n", 2};
+      return usage_error(unknown_.empty() ? sentence_of(error) : unknown_);
     }
     if (!text_.empty()) return Message{text_, 0};
     if (auto refused = cross_check()) return Message{"shoal: " + *refused + "\n", 2};
+    if (const Status checked = check_flag_conflicts(app_, invocation_); !checked) {
+      return usage_error(checked.error().message);
+    }
     return invocation_;
   }
 
+  // Must precede run(), which knows only the top-level spelling of each command.
+  std::vector<std::string> respelled(const std::vector<std::string>& typed) {
+    Respelled out = respell(app_, typed);
+    unknown_ = std::move(out.unknown);
+    return std::move(out.arguments);
+  }
+
  private:
+  static Message usage_error(const std::string& message) {
+    return {"shoal: " + message + "\nRun 'shoal --help' for usage.\n", 2};
+  }
+
   // Of a word that means nothing here CLI11 says only that something else is missing.
   std::string sentence_of(const CLI::ParseError& error) const {
     const std::vector<std::string> extras = app_.remaining(true);
@@ -241,11 +262,15 @@ class Parser {
   void add_node_commands() {
     CLI::App* node = app_.add_subcommand("node", "Manage the cluster's nodes");
     node->require_subcommand(1);
-    add_list_output(leaf<NodeListCommand>(node, "ls", "List nodes").first);
+    auto [list, list_command] = leaf<NodeListCommand>(node, "ls", "List nodes");
+    add_repeatable(list, "-f,--filter", list_command->filters,
+                   "Only nodes with KEY=VALUE: id, label, membership, name, node.label, role");
+    add_list_output(list);
 
     auto [inspect, inspect_command] =
         leaf<NodeInspectCommand>(node, "inspect", "Show nodes in detail");
     inspect->add_option("NODE", inspect_command->nodes, "Id, hostname or 'self'")->required();
+    inspect->add_flag("--pretty", inspect_command->pretty, "Print a summary instead of JSON");
     add_inspect_output(inspect);
 
     for (const bool promote : {true, false}) {
@@ -260,6 +285,8 @@ class Parser {
     update->add_option("NODE", update_command->node, "Id or hostname")->required();
     update->add_option("--availability", update_command->availability, "active, pause or drain")
         ->check(CLI::IsMember({"active", "pause", "drain"}));
+    update->add_option("--role", update_command->role, "worker or manager")
+        ->check(CLI::IsMember({"worker", "manager"}));
     add_pairs(update, "--label-add", update_command->label_add, "Add or change a label: KEY=VALUE");
     add_repeatable(update, "--label-rm", update_command->label_rm, "Remove a label");
 
@@ -275,12 +302,16 @@ class Parser {
     auto [create, command] = leaf<NetworkCreateCommand>(network, "create", "Create a network");
     create->add_option("NAME", command->name, "Name of the network")->required();
     create->add_option("-d,--driver", command->driver,
-                       "Driver of the network (default: overlay; bridge on a host in no cluster)");
+                       "Network driver (default: an attachable overlay on a manager, else bridge)");
     create
         ->add_option("--scope", command->scope,
                      "local: of this host; swarm: of the cluster (default: the driver's)")
         ->check(CLI::IsMember({"local", "swarm"}));
     create->add_flag("--attachable", command->attachable, "Let `shoal attach` use it");
+    create->callback([this, create = create, command = command] {
+      command->not_attachable = create->count("--attachable") > 0 && !command->attachable;
+      invocation_.command = *command;
+    });
     create->add_flag("--internal", command->internal, "No way out of the network");
     create->add_flag("--ipv4", command->ipv4, "Give IPv4 addresses (default true)")
         ->check(boolean_value());
@@ -304,7 +335,7 @@ class Parser {
     create->add_flag("-q,--quiet", invocation_.output.quiet, "Print nothing");
 
     auto [list, list_command] = leaf<NetworkListCommand>(network, "ls", "List networks");
-    add_filters(list, list_command->filters);
+    add_filters(list, "-f,--filter", list_command->filters);
     add_list_output(list);
     auto [inspect, inspect_command] = leaf<NetworkInspectCommand>(
         network, "inspect", "Show networks in detail, with address usage");
@@ -312,12 +343,13 @@ class Parser {
     add_inspect_output(inspect);
     auto [remove, remove_command] = leaf<NetworkRemoveCommand>(network, "rm", "Remove networks");
     remove->add_option("NETWORK", remove_command->networks, "Name or id")->required();
+    remove->add_flag("-f,--force", remove_command->force, "Ignore networks that do not exist");
     add_network_uses(network);
   }
 
-  void add_filters(CLI::App* app, std::vector<std::string>& filters) {
+  void add_filters(CLI::App* app, const std::string& names, std::vector<std::string>& filters) {
     add_repeatable(
-        app, "--filter", filters,
+        app, names, filters,
         "Only networks with KEY=VALUE: dangling, driver, id, label, label!, name, scope, "
         "type, until");
   }
@@ -325,7 +357,7 @@ class Parser {
   void add_network_uses(CLI::App* network) {
     auto [prune, prune_command] =
         leaf<NetworkPruneCommand>(network, "prune", "Remove all networks that no endpoint is on");
-    add_filters(prune, prune_command->filters);
+    add_filters(prune, "--filter", prune_command->filters);
     prune->add_flag("-f,--force", prune_command->force, "Do not ask");
     auto [connect, command] = leaf<NetworkConnectCommand>(
         network, "connect", "Put the namespace of an endpoint on a network too");
@@ -435,12 +467,14 @@ class Parser {
   CLI::App app_;
   Invocation invocation_;
   std::string text_;
+  std::string unknown_;  // the error for an unknown command or flag, if there is one
 };
 
 }  // namespace
 
 std::variant<Invocation, Message> parse(const std::vector<std::string>& arguments) {
-  return Parser().run(arguments);
+  Parser parser;
+  return parser.run(parser.respelled(arguments));
 }
 
 }  // namespace shoal::cli

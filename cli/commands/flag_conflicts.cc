@@ -1,0 +1,51 @@
+#include "cli/commands/flag_conflicts.h"
+
+#include <CLI/CLI.hpp>
+
+namespace shoal::cli {
+namespace {
+
+bool was_given(const CLI::App& command, const std::string& flag) {
+  const CLI::Option* const option = command.get_option_no_throw(flag);
+  return option != nullptr && option->count() > 0;
+}
+
+// `attach` is two commands in one, and --no-stdin is the only flag of the container's form.
+Status check_attach_flags(const CLI::App& attach, bool to_container) {
+  for (const CLI::Option* option : attach.get_options({})) {
+    if (option->count() == 0 || option->get_positional()) continue;
+    const std::string flag = option->get_name();
+    if (to_container == (flag == "--no-stdin")) continue;
+    return invalid_argument(
+        to_container ? flag +
+                           " has no effect when attaching to a container: remove it, or attach "
+                           "a network namespace with --name and --netns or --pid"
+                     : "--no-stdin has no effect when attaching a network namespace: remove it");
+  }
+  return ok_status();
+}
+
+}  // namespace
+
+Status check_flag_conflicts(const CLI::App& root, Invocation& invocation) {
+  const CLI::App* command = &root;
+  while (!command->get_subcommands().empty()) command = command->get_subcommands().front();
+  if (command->get_name() == "attach") {
+    const bool to_container = std::holds_alternative<ContainerCommand>(invocation.command);
+    SHOAL_TRY(check_attach_flags(*command, to_container));
+  }
+  const Output& output = invocation.output;
+  if (output.json && output.quiet) return invalid_argument("--json and --quiet exclude each other");
+  const bool formatted = output.json || !output.format.empty();
+  if (formatted && was_given(*command, "--pretty") && (*command)["--pretty"]->as<bool>()) {
+    return invalid_argument(std::string(output.json ? "--json" : "--format") +
+                            " and --pretty exclude each other");
+  }
+  if (formatted && output.quiet) {
+    invocation.warnings.emplace_back(
+        "Ignoring custom format, because both --format and --quiet are set.");
+  }
+  return ok_status();
+}
+
+}  // namespace shoal::cli
