@@ -13,14 +13,14 @@ shoal_library(manager_store PURE
           store/task_changes.cc store/plan_file.cc store/address_reuse.cc
   DEPS model_rules manager_allocator model base_ports base_types)
 shoal_library(manager_scheduler PURE
-  SOURCES scheduler/constraint.cc scheduler/scheduler.cc
+  SOURCES scheduler/constraint.cc scheduler/platform.cc scheduler/scheduler.cc
   DEPS model_rules model base_types)
 shoal_library(manager_orchestrator PURE
-  SOURCES orchestrator/plan_tasks.cc orchestrator/plan_update.cc orchestrator/orchestrator.cc
+  SOURCES orchestrator/plan_tasks.cc orchestrator/plan_update.cc orchestrator/restart_policy.cc orchestrator/orchestrator.cc
   DEPS manager_scheduler manager_store model base_ports base_types)
 shoal_test(manager_services_test
   SOURCES scheduler/constraint_test.cc ALONE scheduler/scheduler_test.cc orchestrator/plan_tasks_test.cc
-        orchestrator/orchestrator_test.cc store/service_test.cc
+        orchestrator/orchestrator_test.cc orchestrator/restart_policy_test.cc store/service_test.cc
   DEPS manager_scheduler manager_orchestrator)
 shoal_library(manager_quorum PURE SOURCES quorum.cc DEPS base_types)
 shoal_library(manager_backup PURE SOURCES backup/backup.cc DEPS base_types base_codec base_crypto)

@@ -126,6 +126,21 @@ Value container_value(const services::TaskSpec& task) {
   return out;
 }
 
+// Docker's Platform has no variant, so that field appears only when the image names one.
+Value platforms_value(const services::Placement& placement) {
+  Value out = Value::array();
+  for (const std::string& text : placement.platforms()) {
+    const size_t first = std::min(text.find('/'), text.size());
+    const std::string rest = text.substr(std::min(first + 1, text.size()));
+    const size_t second = rest.find('/');
+    Value platform =
+        Value::object({{"Architecture", rest.substr(0, second)}, {"OS", text.substr(0, first)}});
+    if (second != std::string::npos) platform.set("Variant", rest.substr(second + 1));
+    out.push(std::move(platform));
+  }
+  return out;
+}
+
 Value task_value(const services::TaskSpec& task) {
   const auto container = readable(task);
   Value networks = Value::array();
@@ -154,7 +169,8 @@ Value task_value(const services::TaskSpec& task) {
        {"RestartPolicy", restart_value(task.restart())},
        {"Placement", Value::object({{"Constraints", list_value(task.placement().constraints())},
                                     {"Preferences", std::move(preferences)},
-                                    {"MaxReplicas", task.placement().most_per_node()}})},
+                                    {"MaxReplicas", task.placement().most_per_node()},
+                                    {"Platforms", platforms_value(task.placement())}})},
        {"Networks", std::move(networks)},
        {"LogDriver", task_log_driver(container)},
        {"ForceUpdate", task.force()}});
@@ -370,6 +386,7 @@ std::string service_text(const control::InspectServiceResponse& response) {
   }
   line("Constraints:", joined(task.placement().constraints()));
   line("Spread over:", joined(task.placement().spread()));
+  line("Platforms:", joined(task.placement().platforms()));
   line("Image:", manager::pinned_image(task.image(), task.image_digest()));
   const auto container = readable(task);
   line("Args:", joined(container.command()));

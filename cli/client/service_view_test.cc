@@ -52,6 +52,17 @@ TEST(ServiceView, PortsThatFollowEachOtherAreOne) {
   EXPECT_EQ(ports_text(ports), "*:8000-8010->80/tcp");
 }
 
+TEST(ServiceView, InspectShowsThePlatforms) {
+  control::InspectServiceResponse response;
+  *response.mutable_service() = state(1, 1);
+  auto& task = *response.mutable_service()->mutable_service()->mutable_spec()->mutable_task();
+  task.mutable_placement()->add_platforms("linux/amd64");
+  task.mutable_placement()->add_platforms("linux/arm/v7");
+  EXPECT_THAT(service_document(response).json(),
+              HasSubstr(R"("Platforms":[{"Architecture":"amd64","OS":"linux"},)"
+                        R"({"Architecture":"arm","OS":"linux","Variant":"v7"}])"));
+}
+
 TEST(ServiceView, ReplicasAsDockerSaysThem) {
   control::ServiceState web = state(3, 2);
   EXPECT_EQ(at(service_row(web, false), "Replicas"), "2/3");

@@ -129,15 +129,24 @@ void Orchestrator::count(const TaskId& id, const NodeId& node, const ServiceId& 
   counted_.insert_or_assign(id, Counted{node, known->second, revision});
 }
 
+void Orchestrator::set_stopping(const TaskId& id, bool stopping) {
+  const auto known = counted_.find(id);
+  if (known == counted_.end() || known->second.stopping == stopping) return;
+  known->second.stopping = stopping;
+  scheduler_.count_stopping(known->second.node, known->second.service->id, stopping);
+}
+
 // Makes the scheduler's counts follow what the store says of a task.
 void Orchestrator::recount(const TaskId& id) {
   const Task* task = store_.task(id);
   const bool there = task != nullptr && task->status.state != TaskState::kPending &&
                      !task->node_id.empty() && !task->is_over();
+  const bool stopping = there && task->desired != TaskState::kRunning;
   const auto known = counted_.find(id);
   if (known != counted_.end()) {
     const Counted& was = known->second;
-    if (there && was.node == task->node_id) return;
+    if (there && was.node == task->node_id) return set_stopping(id, stopping);
+    set_stopping(id, false);
     scheduler_.remove_task(was.node, *was.service, *was.service->task_of(was.revision));
     counted_.erase(known);
   }
@@ -146,6 +155,7 @@ void Orchestrator::recount(const TaskId& id) {
   if (const auto now = counted_.find(id); now != counted_.end()) {
     const Service& service = *now->second.service;
     scheduler_.add_task(task->node_id, service, *service.task_of(task->revision));
+    set_stopping(id, stopping);
   }
 }
 
@@ -235,7 +245,7 @@ void Orchestrator::place(const Service& service, const std::vector<NewTask>& fre
     const std::string reason = scheduler_.refuses(task.node, service, service.spec.task);
     if (!reason.empty()) {
       return wait(std::move(task),
-                  "node " + store_.node_name(task.node) + " cannot take it: it is " + reason);
+                  "node " + store_.node_name(task.node) + " cannot take it " + reason);
     }
     scheduler_.add_task(task.node, service, service.spec.task);
     count(task.id, task.node, service.id, service.revision);
@@ -311,6 +321,8 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
       change.forget.push_back(task->id);
   }
   change.update = std::move(plan.update);
+  for (const TaskId& task : change.stop) set_stopping(task, true);
+  for (const TaskId& task : change.remove) set_stopping(task, true);
   place(*service, plan.create, now, change);
   const bool nothing = change.create.empty() && change.stop.empty() && change.remove.empty() &&
                        change.forget.empty() && !change.update;
@@ -337,6 +349,8 @@ std::vector<Orchestrator::Proposal> Orchestrator::take_proposals(WallTime now) {
     std::vector<TaskId>& placed = proposed_[id];
     if (const auto* change = std::get_if<ChangeTasks>(&*operation)) {
       for (const PlacedTask& task : change->create) placed.push_back(task.id);
+      placed.insert(placed.end(), change->stop.begin(), change->stop.end());
+      placed.insert(placed.end(), change->remove.begin(), change->remove.end());
     }
     proposals.push_back({id, *std::move(operation)});
   }

@@ -62,6 +62,7 @@ class Orchestrator {
     NodeId node;
     std::shared_ptr<const Service> service;
     uint64_t revision = 0;
+    bool stopping = false;
   };
 
   void look_at_all();
@@ -70,6 +71,7 @@ class Orchestrator {
   void note_node(const Node& node, bool removed);
   void note_task(const Task& task, bool removed, WallTime now);
   void count(const TaskId& id, const NodeId& node, const ServiceId& service, uint64_t revision);
+  void set_stopping(const TaskId& id, bool stopping);
   void recount(const TaskId& id);
   std::optional<Operation> plan(const ServiceId& id, WallTime now);
   // Of one node; no reports when no task of the service is due.
@@ -87,7 +89,7 @@ class Orchestrator {
   std::unordered_map<ServiceId, std::shared_ptr<const Service>> services_;
   std::map<NodeId, std::optional<WallTime>> down_;  // since the first plan that knew of it
   std::set<ServiceId> dirty_;
-  std::map<ServiceId, std::vector<TaskId>> proposed_;  // and whom they place
+  std::map<ServiceId, std::vector<TaskId>> proposed_;  // and the tasks they place or stop
   std::set<std::pair<WallTime, ServiceId>> later_;
   std::unordered_map<ServiceId, WallTime> later_by_service_;
 };

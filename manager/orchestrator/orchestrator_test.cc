@@ -4,102 +4,13 @@
 #include <algorithm>
 #include <set>
 
-#include "manager/store/store_fixture.h"
+#include "manager/orchestrator/orchestrator_fixture.h"
 
 namespace shoal::manager {
 namespace {
 
 using std::chrono::seconds;
 using testing::HasSubstr;
-
-class OrchestratorTest : public StoreTest {
- protected:
-  OrchestratorTest() {
-    run(network_op("shop"));
-    for (const char* name : {"h1", "h2", "h3"}) set_state(name, NodeState::kReady);
-    orchestrator_.become_leader();
-  }
-
-  void apply(Operation operation) {
-    orchestrator_.applied(run(std::move(operation)).changes, now_);
-  }
-  void set_state(const std::string& node, NodeState state) {
-    UpdateNode op;
-    op.id = id_of<NodeId>(node);
-    op.status = NodeStatus{state, "", {}};
-    apply(op);
-  }
-  void set_availability(const std::string& node, Availability availability) {
-    UpdateNode op;
-    op.id = id_of<NodeId>(node);
-    op.spec = store_.node(op.id)->spec;
-    op.spec->availability = availability;
-    apply(op);
-  }
-  static ServiceSpec spec(uint32_t replicas) {
-    ServiceSpec spec;
-    spec.name = "web";
-    spec.replicas = replicas;
-    spec.task.image = "web:1";
-    spec.task.networks.push_back({id_of<NetworkId>("shop"), {}, {}});
-    return spec;
-  }
-  void create(const ServiceSpec& spec) { apply(CreateService{id_of<ServiceId>("web"), spec}); }
-  void update(const ServiceSpec& spec) {
-    apply(UpdateService{id_of<ServiceId>("web"), 0, spec, false});
-  }
-
-  // Proposes what is wanted till nothing is; returns how many commands it took.
-  size_t propose() {
-    size_t count = 0;
-    for (;; ++count) {
-      auto proposals = orchestrator_.take_proposals(now_);
-      if (proposals.empty()) return count;
-      EXPECT_LT(count, 50U) << "it never comes to rest";
-      if (count > 50) return count;
-      for (auto& proposal : proposals) {
-        const Outcome outcome = run(std::move(proposal.operation));
-        orchestrator_.applied(outcome.changes, now_);
-        orchestrator_.answered(proposal.service, outcome.answer.ok(), now_);
-      }
-    }
-  }
-  // A second passes: nodes that are ready carry out what they have.
-  void pass(int times = 1) {
-    for (; times > 0; --times) {
-      now_ = now_ + seconds(1);
-      for (const Node* node : store_.nodes()) {
-        if (node->status.state != NodeState::kReady) continue;
-        ReportTasks news{node->id, {}};
-        for (const Task* task : store_.tasks_of_node(node->id)) {
-          if (task->is_over()) continue;
-          TaskStatus status;
-          status.at = now_;
-          status.state =
-              task->desired == TaskState::kRunning ? TaskState::kRunning : TaskState::kShutdown;
-          if (node->id == rejecting_) status.state = TaskState::kRejected;
-          if (status.state == TaskState::kRunning) status.running_at = now_;
-          if (status.state != task->status.state) news.reports.push_back({task->id, status});
-        }
-        if (!news.reports.empty()) apply(news);
-      }
-      propose();
-    }
-  }
-  std::map<std::string, size_t> running() const {
-    std::map<std::string, size_t> out;
-    for (const Task* task : store_.tasks_of(id_of<ServiceId>("web"))) {
-      const bool runs =
-          task->status.state == TaskState::kRunning && task->desired == TaskState::kRunning;
-      if (runs) ++out[store_.node_name(task->node_id)];
-    }
-    return out;
-  }
-
-  NodeId rejecting_;  // all its tasks, as one without their image does
-  SeededRng rng_{5};
-  Orchestrator orchestrator_{store_, rng_};
-};
 
 class OrchestratorSeedTest : public OrchestratorTest, public testing::WithParamInterface<int> {};
 INSTANTIATE_TEST_SUITE_P(Seeds, OrchestratorSeedTest, testing::Range(1, 21));
@@ -142,6 +53,28 @@ TEST_F(OrchestratorTest, TasksOfALostOrDrainedNodeAreElsewhere) {
   propose();
   pass();
   EXPECT_EQ(running(), (Nodes{{"h1", 3}}));
+}
+
+TEST_F(OrchestratorTest, AReplacementStaysInTheZoneOfALostNode) {
+  for (const char* name : {"h1", "h2", "h3"}) {
+    UpdateNode label;
+    label.id = id_of<NodeId>(name);
+    label.spec = store_.node(label.id)->spec;
+    label.spec->labels = {{"zone", name == std::string("h1") ? "a" : "b"}};
+    apply(label);
+  }
+  ServiceSpec web = spec(8);
+  web.task.placement.spread = {"node.labels.zone"};
+  create(web);
+  pass(2);
+  EXPECT_EQ(running(), (Nodes{{"h1", 4}, {"h2", 2}, {"h3", 2}}));
+  set_state("h3", NodeState::kDown);
+  pass(2);
+  EXPECT_EQ(running(), (Nodes{{"h1", 4}, {"h2", 4}}));
+  web.replicas = 10;
+  update(web);
+  pass(2);
+  EXPECT_EQ(running(), (Nodes{{"h1", 5}, {"h2", 5}})) << "the lost tasks do not count";
 }
 
 TEST_F(OrchestratorTest, WhatANodeRejectsAgainAndAgainGoesToAnother) {
@@ -308,8 +241,8 @@ TEST_F(OrchestratorTest, AGlobalServiceSaysWhichNodeCannotHaveItAndWhy) {
   ASSERT_EQ(on_h2.size(), 1U);
   EXPECT_EQ(on_h2[0]->status.state, TaskState::kPending);
   EXPECT_EQ(on_h2[0]->status.message,
-            "node h2 cannot take it: it is without 512 MiB of memory to reserve (reserve less, or "
-            "add a node)");
+            "node h2 cannot take it (less than 512 MiB of memory left to reserve): reserve less or "
+            "add a node");
   EXPECT_EQ(store_.endpoint_count(), 3U) << "no address for what does not run, and the VIP";
   now_ = now_ + seconds(2);
   EXPECT_EQ(propose(), 0U) << "to say the same again is no news";

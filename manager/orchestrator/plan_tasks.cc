@@ -4,6 +4,7 @@
 #include <set>
 #include <tuple>
 
+#include "manager/orchestrator/restart_policy.h"
 #include "manager/orchestrator/slots.h"
 
 namespace shoal::manager {
@@ -44,10 +45,9 @@ void shrink(const Service& service, Slots& slots, ServicePlan& plan) {
     home.erase(home.begin());
     stand(std::get<NodeId>(first), home);
     const auto victim = slots.find({static_cast<uint32_t>(-std::get<3>(first)), NodeId()});
-    for (const Task* task : {victim->second.old, victim->second.fresh}) {
-      if (task != nullptr) plan.remove.push_back(task->id);
+    for (const Task* task : victim->second.tasks) {
+      (task->is_over() ? plan.forget : plan.remove).push_back(task->id);
     }
-    for (const Task* task : victim->second.over) plan.forget.push_back(task->id);
     slots.erase(victim);
   }
 }
@@ -79,42 +79,18 @@ void fill(const Service& service, const Slots& slots, WallTime now, ServicePlan&
     if (slot.is_inhabited() || slot.leaves || is_done(service, slot)) continue;
     const uint32_t most = service.spec.most_concurrent;
     if (service.is_job() && most != 0 && at_work >= most) break;
-    NewTask task{key.first, key.second, 0};
-    if (slot.last != nullptr && slot.last->desired == TaskState::kRunning && slot.last->is_over()) {
-      const auto when = restart_at(service, *slot.last);
-      if (!when) continue;
-      if (*when > now) {
-        look_at(plan, *when);
-        continue;
-      }
-      task.attempt = next_attempt(service, *slot.last);
+    const std::optional<NextStart> next = next_start(service, slot, now);
+    if (!next) continue;
+    if (next->at > now) {
+      look_at(plan, next->at);
+      continue;
     }
-    plan.create.push_back(std::move(task));
+    plan.create.push_back({key.first, key.second, next->attempt});
     ++at_work;
   }
 }
 
 }  // namespace
-
-std::optional<WallTime> restart_at(const Service& service, const Task& last) {
-  const Restart& policy = service.spec.task.restart;
-  const bool same = last.revision == service.revision;
-  const bool on_failure = policy.condition == RestartCondition::kOnFailure || service.is_job();
-  if (same && policy.condition == RestartCondition::kNone) return std::nullopt;
-  if (same && on_failure && !has_failed(last)) return std::nullopt;
-  if (same && policy.most_attempts != 0 && last.attempt >= policy.most_attempts) {
-    return std::nullopt;
-  }
-  return last.status.at + policy.delay;
-}
-
-uint32_t next_attempt(const Service& service, const Task& last) {
-  if (last.revision != service.revision) return 0;
-  const Duration window = service.spec.task.restart.window;
-  const bool lasted = window != Duration() && last.status.running_at != WallTime() &&
-                      last.status.at - last.status.running_at >= window;
-  return lasted ? 1 : last.attempt + 1;
-}
 
 Slots find_slots(const Service& service, std::span<const Task* const> tasks,
                  const Surroundings& around, ServicePlan& plan) {
@@ -137,10 +113,13 @@ Slots find_slots(const Service& service, std::span<const Task* const> tasks,
     }
     Slot& slot = slots[key_of(service, *task)];
     slot.last = task;
+    slot.tasks.push_back(task);
+    const bool stopped = task->desired != TaskState::kRunning;
+    if (stopped && !around.keeps(task->node_id, task->revision)) slot.evicted.insert(task);
     slot.paused = around.paused.contains(task->node_id);
     if (task->is_over()) {
       slot.over.push_back(task);
-    } else if (task->desired != TaskState::kRunning) {
+    } else if (stopped) {
       slot.leaves = slot.leaves || (answers && around.keeps(task->node_id, task->revision));
     } else if (placed && !around.keeps(task->node_id, task->revision)) {
       plan.stop.push_back(task->id);
@@ -165,6 +144,7 @@ ServicePlan plan_tasks(const Service& service, std::span<const Task* const> task
     // A job counts what it has done.
     if (is_done(service, slot) || slot.over.size() <= kTaskHistory) continue;
     for (size_t i = 0; i + kTaskHistory < slot.over.size(); ++i) {
+      if (is_in_restart_window(service, slot, *slot.over[i])) continue;
       plan.forget.push_back(slot.over[i]->id);
     }
   }

@@ -4,9 +4,9 @@
 //
 //   a slot      one of a service's replicas, or a node of a global service: has one task that is to
 //               run (two while one takes the other's place), and those that were before
-//   ended       a task that ended by itself gets a successor as the restart policy says
-//   told to     one that was stopped (by an update, or since its node is drained or lost) gets one
-//               at once; in an update with the order stop-first when it has stopped
+//   ended       a task that exited gets a successor as the restart policy says, after its delay
+//   evicted     so does a task whose node is drained or lost, but without the delay
+//   told to     one that an update stopped gets a successor; with stop-first, once it has stopped
 //   update      tasks of other revisions are replaced, so many at once; it pauses, or is rolled
 //               back, when too many of the new ones fail
 #pragma once

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <string>
 
+#include "manager/orchestrator/restart_policy.h"
 #include "manager/orchestrator/slots.h"
 
 namespace shoal::manager {
@@ -11,6 +12,11 @@ namespace {
 bool ended_in_update(const Service& service, const Task& task) {
   return task.is_over() && task.revision == service.revision &&
          task.desired == TaskState::kRunning && task.created_at >= service.update.started_at;
+}
+
+// The restart policy applies to an update's own failed tasks.
+std::optional<NextStart> next_in_update(const Service& service, const Slot& slot, WallTime now) {
+  return ended_in_update(service, *slot.last) ? next_start(service, slot, now) : NextStart();
 }
 
 // Slots in which a task of this update ended too soon, however often.
@@ -57,11 +63,10 @@ Progress progress_of(const Service& service, const Slots& slots, const UpdateCon
   for (const auto& [key, slot] : slots) {
     if (slot.paused) continue;
     if (slot.old != nullptr && slot.fresh == nullptr) {
-      const std::optional<WallTime> when =
-          ended_in_update(service, *slot.last) ? restart_at(service, *slot.last) : now;
-      if (!when) {
+      const std::optional<NextStart> next = next_in_update(service, slot, now);
+      if (!next) {
         ++out.given_up;
-      } else if (is_ahead(*when)) {
+      } else if (is_ahead(next->at)) {
         out.waits = true;
       } else {
         out.due.push_back(&slot);
@@ -75,7 +80,8 @@ Progress progress_of(const Service& service, const Slots& slots, const UpdateCon
       // A slot whose new task ended waits for its restart, which is no reason to wait for it.
       const bool ended = slot.fresh == nullptr && !slot.leaves && slot.last != nullptr &&
                          slot.last->revision == service.revision && slot.last->is_over();
-      if (!ended) ++out.busy;
+      const bool stays_empty = !slot.is_inhabited() && !next_start(service, slot, now);
+      if (!ended && !stays_empty) ++out.busy;
     }
   }
   return out;
@@ -135,9 +141,8 @@ void plan_update(const Service& service, const Slots& slots, WallTime now, Servi
       plan.stop.push_back(slot->old->id);
       continue;
     }
-    const bool again = ended_in_update(service, *slot->last);
     plan.create.push_back({slot->old->slot, service.is_global() ? slot->old->node_id : NodeId(),
-                           again ? next_attempt(service, *slot->last) : 0});
+                           next_in_update(service, *slot, now).value_or(NextStart()).attempt});
   }
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "manager/scheduler/platform.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager {
@@ -21,12 +22,11 @@ std::string_view trimmed(std::string_view text) {
   return text;
 }
 
-// Go and the kernel have each a name for it.
-std::string architecture(std::string_view name) {
-  const std::string lower = folded(name);
-  if (lower == "x86_64") return "amd64";
-  if (lower == "aarch64") return "arm64";
-  return lower;
+// Keys ignore case, but the name of a label does not.
+std::string normalized_key(std::string_view key) {
+  const bool label = folded(key).starts_with(kLabelPrefix);
+  if (!label) return folded(key);
+  return std::string(kLabelPrefix) + std::string(key.substr(kLabelPrefix.size()));
 }
 
 }  // namespace
@@ -39,7 +39,7 @@ Result<Constraint> Constraint::parse(std::string_view text) {
   const size_t at = std::min(text.find("=="), text.find("!="));
   if (at == std::string_view::npos) return refuse("compares nothing");
   Constraint out;
-  out.key_ = trimmed(text.substr(0, at));
+  out.key_ = normalized_key(trimmed(text.substr(0, at)));
   out.equal_ = text[at] == '=';
   const std::string_view value = trimmed(text.substr(at + 2));
   const bool label = out.key_.starts_with(kLabelPrefix) && out.key_.size() > kLabelPrefix.size();
@@ -47,7 +47,7 @@ Result<Constraint> Constraint::parse(std::string_view text) {
     return refuse("is about something that nodes do not have");
   }
   if (value.empty()) return refuse("has no value");
-  out.value_ = out.key_ == "node.platform.arch" ? architecture(value) : folded(value);
+  out.value_ = out.key_ == "node.platform.arch" ? normalized_architecture(value) : folded(value);
   if (out.key_ == "node.role" && out.value_ != "manager" && out.value_ != "worker") {
     return refuse("names a role that is neither manager nor worker");
   }
@@ -73,7 +73,7 @@ bool Constraint::allows(const Node& node) const {
     if (key_ == "node.role") return (node.spec.role == Role::kManager) == (value_ == "manager");
     if (key_ == "node.platform.os") return folded(node.description.os) == value_;
     if (key_ == "node.platform.arch") {
-      return architecture(node.description.architecture) == value_;
+      return normalized_architecture(node.description.architecture) == value_;
     }
     const auto label = node.spec.labels.find(key_.substr(kLabelPrefix.size()));
     // As in Docker, a label that is not there equals nothing.
@@ -85,9 +85,9 @@ bool Constraint::allows(const Node& node) const {
 std::string Constraint::str() const { return key_ + (equal_ ? "==" : "!=") + value_; }
 
 Result<std::string> spread_label(std::string_view text) {
-  const std::string_view name = trimmed(text);
+  const std::string name = normalized_key(trimmed(text));
   if (name.starts_with(kLabelPrefix) && name.size() > kLabelPrefix.size()) {
-    return std::string(name.substr(kLabelPrefix.size()));
+    return name.substr(kLabelPrefix.size());
   }
   return invalid_argument("tasks cannot be spread over \"" + printable(text) +
                           "\": node.labels.NAME is possible");

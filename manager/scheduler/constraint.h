@@ -1,6 +1,6 @@
 // Constraint: one condition on the nodes of a service's tasks, in Docker's words:
-// "node.labels.zone==b", "node.role != manager", "node.ip==10.1.0.0/16". Values are compared
-// without regard to the case of their letters. Pure.
+// "node.labels.zone==b", "node.role != manager", "node.ip==10.1.0.0/16". Keys and values ignore
+// case, except for the name of a label. Pure.
 #pragma once
 
 #include <optional>

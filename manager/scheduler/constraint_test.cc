@@ -42,6 +42,16 @@ TEST(ConstraintTest, ComparesWhatNodesHave) {
   EXPECT_TRUE(allows("node.ip!=fd00::/8"));
 }
 
+TEST(ConstraintTest, KeysIgnoreCaseButLabelNamesDoNot) {
+  EXPECT_TRUE(allows("Node.Role==worker"));
+  EXPECT_TRUE(allows("NODE.HOSTNAME==host-1"));
+  EXPECT_TRUE(allows("node.Platform.Arch==amd64"));
+  EXPECT_TRUE(allows("node.IP==10.1.0.0/16"));
+  EXPECT_TRUE(allows("Node.Labels.zone==east"));
+  EXPECT_FALSE(allows("node.labels.Zone==east"));
+  EXPECT_EQ(*spread_label("Node.Labels.Zone"), "Zone");
+}
+
 TEST(ConstraintTest, SaysWhatIsPossible) {
   for (const char* text :
        {"", "node.id", "node.id=x", "node.name==x", "node.labels.==x", "node.role==leader",

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "manager/scheduler/constraint.h"
+#include "manager/scheduler/platform.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager {
@@ -21,7 +22,7 @@ std::string processors(int64_t nano) {
     text += static_cast<char>('0' + hundredths / 10);
     if (hundredths % 10 != 0) text += static_cast<char>('0' + hundredths % 10);
   }
-  return text + (text == "1" ? " processor" : " processors");
+  return text + (text == "1" ? " CPU" : " CPUs");
 }
 
 }  // namespace
@@ -36,6 +37,12 @@ struct Scheduler::Branch {
 
   bool empty() const { return values.empty() && places.empty(); }
 
+  // Removes the label values that have no suitable node.
+  void prune() {
+    for (auto& [value, branch] : values) branch.prune();
+    std::erase_if(values, [](const auto& value) { return value.second.empty(); });
+  }
+
   Branch* lightest() {
     const auto found = std::min_element(
         values.begin(), values.end(),
@@ -43,6 +50,13 @@ struct Scheduler::Branch {
     return found == values.end() ? nullptr : &found->second;
   }
 };
+
+size_t Scheduler::Load::active_tasks(const ServiceId& service) const {
+  const auto all = of_service.find(service);
+  if (all == of_service.end()) return 0;
+  const auto leaving = stopping.find(service);
+  return all->second - (leaving == stopping.end() ? 0 : std::min(leaving->second, all->second));
+}
 
 void Scheduler::set_node(const Node& node, const Resources& capacity) {
   Load& load = loads_[node.id];
@@ -89,6 +103,18 @@ void Scheduler::remove_task(const NodeId& node, const Service& service, const Ta
   }
 }
 
+void Scheduler::count_stopping(const NodeId& node, const ServiceId& service, bool stopping) {
+  const auto found = loads_.find(node);
+  if (found == loads_.end()) return;
+  std::map<ServiceId, size_t>& counts = found->second.stopping;
+  if (stopping) {
+    ++counts[service];
+  } else if (const auto count = counts.find(service);
+             count != counts.end() && --count->second == 0) {
+    counts.erase(count);
+  }
+}
+
 void Scheduler::note_failure(const NodeId& node, const ServiceId& service, WallTime now) {
   const auto found = loads_.find(node);
   if (found == loads_.end()) return;
@@ -98,53 +124,76 @@ void Scheduler::note_failure(const NodeId& node, const ServiceId& service, WallT
   times.push_back(now);
 }
 
-// A short reason that many nodes can share, or nothing.
-std::string Scheduler::why_not(const Load& load, const Service& service, const TaskSpec& spec) {
+std::optional<Scheduler::Obstacle> Scheduler::why_not(const Load& load, const Service& service,
+                                                      const TaskSpec& spec) {
   const Node& node = load.node;
-  if (node.status.state != NodeState::kReady) return "not ready";
-  if (node.spec.availability == Availability::kPause) return "paused";
-  if (node.spec.availability == Availability::kDrain) return "drained";
+  if (node.status.state != NodeState::kReady) return Obstacle{"status is not ready", ""};
+  if (node.spec.availability == Availability::kPause) return Obstacle{"availability is pause", ""};
+  if (node.spec.availability == Availability::kDrain) return Obstacle{"availability is drain", ""};
   if (!spec.files.empty() && node.description.state_version < kFilesVersion) {
-    return "of an older shoald, which knows no secrets and configs: upgrade it";
+    return Obstacle{"shoald is too old for secrets and configs", "upgrade shoald"};
   }
   for (const std::string& text : spec.placement.constraints) {
     const auto constraint = Constraint::parse(text);
-    if (!constraint || !constraint->allows(node))
-      return "not " + printable(text) + " (change the constraint, or the node)";
+    if (constraint && constraint->allows(node)) continue;
+    return Obstacle{"constraint " + printable(text) + " not satisfied",
+                    "change the constraint or the node"};
+  }
+  if (!supports_platform(node.description, spec.placement.platforms)) {
+    return Obstacle{"unsupported platform", "use an image that is built for the node's platform"};
   }
   const Resources& wanted = spec.reserved;
   const Resources& has = load.capacity;
+  const auto lacks = [](const std::string& amount) {
+    return Obstacle{"less than " + amount + " left to reserve", "reserve less or add a node"};
+  };
   if (has.memory != 0 && load.reserved.memory + wanted.memory > has.memory) {
-    return "without " + megabytes(wanted.memory) + " to reserve (reserve less, or add a node)";
+    return lacks(megabytes(wanted.memory));
   }
   if (has.nano_cpus != 0 && load.reserved.nano_cpus + wanted.nano_cpus > has.nano_cpus) {
-    return "without " + processors(wanted.nano_cpus) + " to reserve (reserve less, or add a node)";
+    return lacks(processors(wanted.nano_cpus));
   }
   const auto own = load.of_service.find(service.id);
-  if (spec.placement.most_per_node != 0 && own != load.of_service.end() &&
-      own->second >= spec.placement.most_per_node) {
-    return "full: " + std::to_string(spec.placement.most_per_node) +
-           " tasks of it are the most (raise --replicas-max-per-node, or add a node)";
+  const uint32_t limit = spec.placement.most_per_node;
+  if (limit != 0 && own != load.of_service.end() && own->second >= limit) {
+    return Obstacle{"replica limit of " + std::to_string(limit) + " reached",
+                    "raise --replicas-max-per-node or add a node"};
   }
   const auto& features = node.description.features;  // none: not known
   const bool sctp = features.empty() ||
                     std::find(features.begin(), features.end(), kSctpFeature) != features.end();
   for (const ServicePort& port : service.spec.ports) {
     if (port.protocol == Protocol::kSctp && !sctp) {
-      return "without SCTP (load the module sctp and start shoald again)";
+      return Obstacle{"SCTP is unavailable", "load the sctp module and restart shoald"};
     }
     if (port.mode == PublishMode::kHost && load.ports.contains({port.protocol, port.published})) {
-      return "without port " + std::to_string(port.published) +
-             ", which another task holds (publish another, or add a node)";
+      return Obstacle{"host-mode port " + std::to_string(port.published) + " already in use",
+                      "publish another port or add a node"};
     }
   }
-  return "";
+  return std::nullopt;
+}
+
+std::string Scheduler::explain(const std::map<Obstacle, size_t>& obstacles) {
+  if (obstacles.empty()) return "the cluster has no nodes";
+  std::string reasons;
+  std::string remedies;
+  for (const auto& [obstacle, nodes] : obstacles) {
+    if (!reasons.empty()) reasons += "; ";
+    reasons += obstacle.reason + " on " + std::to_string(nodes) + (nodes == 1 ? " node" : " nodes");
+    if (remedies.find(obstacle.remedy) != std::string::npos) continue;
+    remedies += (remedies.empty() ? ": " : "; ") + obstacle.remedy;
+  }
+  return "no suitable node (" + reasons + ")" + remedies;
 }
 
 std::string Scheduler::refuses(const NodeId& node, const Service& service,
                                const TaskSpec& spec) const {
   const auto found = loads_.find(node);
-  return found == loads_.end() ? "not known" : why_not(found->second, service, spec);
+  if (found == loads_.end()) return "(the node is unknown)";
+  const std::optional<Obstacle> obstacle = why_not(found->second, service, spec);
+  if (!obstacle) return "";
+  return "(" + obstacle->reason + ")" + (obstacle->remedy.empty() ? "" : ": " + obstacle->remedy);
 }
 
 Scheduler::Placed Scheduler::place(const Service& service, const TaskSpec& spec, size_t count,
@@ -154,22 +203,16 @@ Scheduler::Placed Scheduler::place(const Service& service, const TaskSpec& spec,
     if (auto label = spread_label(text)) labels.push_back(*std::move(label));
   }
   const auto place_of = [&](Load& load) {
-    const auto own = load.of_service.find(service.id);
     const auto failures = load.failures.find(service.id);
     const bool failing = failures != load.failures.end() &&
                          failures->second.size() == kMostFailures &&
                          failures->second.front() + kFailuresWithin >= now;
-    return Branch::Place(failing, own == load.of_service.end() ? 0 : own->second, load.tasks,
-                         load.node.id, &load);
+    return Branch::Place(failing, load.active_tasks(service.id), load.tasks, load.node.id, &load);
   };
 
   Branch root;
-  std::map<std::string, size_t> reasons;
+  std::map<Obstacle, size_t> obstacles;
   for (auto& [id, load] : loads_) {
-    if (const std::string reason = why_not(load, service, spec); !reason.empty()) {
-      ++reasons[reason];
-      continue;
-    }
     const Branch::Place place = place_of(load);
     Branch* branch = &root;
     for (const std::string& label : labels) {
@@ -177,8 +220,13 @@ Scheduler::Placed Scheduler::place(const Service& service, const TaskSpec& spec,
       branch = &branch->values[value == load.node.spec.labels.end() ? "" : value->second];
       branch->tasks += std::get<1>(place);
     }
-    branch->places.insert(place);
+    if (const auto obstacle = why_not(load, service, spec)) {
+      ++obstacles[*obstacle];
+    } else {
+      branch->places.insert(place);
+    }
   }
+  root.prune();
 
   Placed placed;
   while (placed.nodes.size() < count && !root.empty()) {
@@ -190,21 +238,16 @@ Scheduler::Placed Scheduler::place(const Service& service, const TaskSpec& spec,
     put(load, service, spec);
     placed.nodes.push_back(load.node.id);
     for (Branch* branch : way) ++branch->tasks;
-    if (const std::string reason = why_not(load, service, spec); reason.empty()) {
-      places.insert(place_of(load));
+    if (const auto obstacle = why_not(load, service, spec)) {
+      ++obstacles[*obstacle];
     } else {
-      ++reasons[reason];
+      places.insert(place_of(load));
     }
     for (size_t i = way.size(); i-- > 1 && way[i]->empty();) {
       std::erase_if(way[i - 1]->values, [&](const auto& value) { return &value.second == way[i]; });
     }
   }
-  if (placed.nodes.size() == count) return placed;
-  placed.refusal = loads_.empty() ? "the cluster has no nodes" : "no node can take it:";
-  for (const auto& [reason, nodes] : reasons) {
-    placed.refusal += (placed.refusal.back() == ':' ? " " : "; ") + std::to_string(nodes) +
-                      (nodes == 1 ? " is " : " are ") + reason;
-  }
+  if (placed.nodes.size() < count) placed.refusal = explain(obstacles);
   return placed;
 }
 

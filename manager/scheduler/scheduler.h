@@ -1,14 +1,16 @@
 // Scheduler: which node runs a task. It holds what each node has and carries, told by the leader as
 // that changes; place() chooses for many tasks of one kind at once, O(log nodes) each.
 //
-// A node is possible when it is ready and active, fulfils all constraints, and has memory,
-// processors, ports and places left; and SCTP, where the service publishes a port of it. Of those,
-// tasks are spread over the values of the labels asked for, outermost first; then over nodes that
-// have fewest of the service, then fewest of all. Where tasks of the service keep failing is taken
-// last. Pure.
+// A node is suitable when it is ready and active, supports the image's platform, satisfies all
+// constraints, has memory, CPUs, ports and replicas left, and has SCTP if the service publishes an
+// SCTP port. Tasks are spread over the values of the preferred labels, outermost first. The count
+// of a label value includes the tasks on its unsuitable nodes, and excludes tasks that are
+// stopping. Within a value, the node with the fewest tasks of the service wins, then the node with
+// the fewest tasks overall. A node where the service keeps failing comes last. Pure.
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <unordered_map>
@@ -35,6 +37,8 @@ class Scheduler {
   // Tasks that are on a node and not over. A node that is not known is passed over.
   void add_task(const NodeId& node, const Service& service, const TaskSpec& spec);
   void remove_task(const NodeId& node, const Service& service, const TaskSpec& spec);
+  // Marks one added task as stopping, or removes the mark. A stopping task still holds resources.
+  void count_stopping(const NodeId& node, const ServiceId& service, bool stopping);
   void note_failure(const NodeId& node, const ServiceId& service, WallTime now);
 
   struct Placed {
@@ -44,7 +48,7 @@ class Scheduler {
   };
   // `spec`: a revision of the service that was checked (constraints can be read).
   Placed place(const Service& service, const TaskSpec& spec, size_t count, WallTime now);
-  // Whether a global service has a task there; empty, or why not.
+  // Returns "" if a global service can have a task on the node, or else "(REASON): REMEDY".
   std::string refuses(const NodeId& node, const Service& service, const TaskSpec& spec) const;
 
  private:
@@ -54,12 +58,24 @@ class Scheduler {
     Resources reserved;
     size_t tasks = 0;
     std::map<ServiceId, size_t> of_service;
+    std::map<ServiceId, size_t> stopping;           // a part of of_service
     std::set<std::pair<Protocol, uint16_t>> ports;  // held on the host itself
     std::map<ServiceId, std::vector<WallTime>> failures;
+
+    size_t active_tasks(const ServiceId& service) const;
   };
   struct Branch;
+  // Why a node is unsuitable. The texts name no node, so that many nodes can share them.
+  struct Obstacle {
+    std::string reason;
+    std::string remedy;  // may be empty
 
-  static std::string why_not(const Load& load, const Service& service, const TaskSpec& spec);
+    friend auto operator<=>(const Obstacle&, const Obstacle&) = default;
+  };
+
+  static std::optional<Obstacle> why_not(const Load& load, const Service& service,
+                                         const TaskSpec& spec);
+  static std::string explain(const std::map<Obstacle, size_t>& obstacles);
   static void put(Load& load, const Service& service, const TaskSpec& spec);
 
   std::map<NodeId, Load> loads_;

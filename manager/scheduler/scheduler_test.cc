@@ -72,9 +72,9 @@ TEST_F(SchedulerTest, ANodeOfAnOlderVersionCannotGiveSecrets) {
   EXPECT_EQ(place(web, 2), "b2");
   scheduler_.remove_node(id("b"));
   place(web, 1);
-  EXPECT_EQ(refusal_,
-            "no node can take it: 1 is of an older shoald, which knows no secrets and configs: "
-            "upgrade it");
+  EXPECT_EQ(
+      refusal_,
+      "no suitable node (shoald is too old for secrets and configs on 1 node): upgrade shoald");
 }
 
 TEST_F(SchedulerTest, PortsOfSctpAreForNodesThatHaveIt) {
@@ -87,7 +87,8 @@ TEST_F(SchedulerTest, PortsOfSctpAreForNodesThatHaveIt) {
   EXPECT_EQ(place(web, 2), "b1 c1") << "of c it is not known";
   web.spec.task.placement.constraints = {"node.id==" + id("a").str()};
   EXPECT_EQ(place(web, 1), "");
-  EXPECT_NE(refusal_.find("1 is without SCTP (load the module sctp"), std::string::npos);
+  EXPECT_NE(refusal_.find("SCTP is unavailable on 1 node"), std::string::npos);
+  EXPECT_NE(refusal_.find("load the sctp module"), std::string::npos);
 }
 
 TEST_F(SchedulerTest, SpreadsOverTheValuesOfALabelFirst) {
@@ -98,6 +99,59 @@ TEST_F(SchedulerTest, SpreadsOverTheValuesOfALabelFirst) {
   Service web = service("web");
   web.spec.task.placement.spread = {"node.labels.zone"};
   EXPECT_EQ(place(web, 6), "a1 b1 c1 d3");
+}
+
+TEST_F(SchedulerTest, SpreadingCountsTasksOnNodesThatCanTakeNoMore) {
+  add_node("a", "east");
+  add_node("b", "east");
+  add_node("c", "west");
+  add_node("d", "west");
+  Service web = service("web");
+  web.spec.task.placement = {{}, {"node.labels.zone"}, 1};
+  EXPECT_EQ(place(web, 1), "a1");
+  EXPECT_EQ(place(web, 1), "c1") << "the full node a counts for the east";
+  EXPECT_EQ(place(web, 3), "b1 d1");
+}
+
+TEST_F(SchedulerTest, SpreadingCountsPausedNodesButNotStoppingTasks) {
+  add_node("a", "east");
+  add_node("b", "east");
+  add_node("c", "west");
+  Service web = service("web");
+  web.spec.task.placement.spread = {"node.labels.zone"};
+  for (int i = 0; i < 2; ++i) scheduler_.add_task(id("a"), web, web.spec.task);
+  nodes_["a"].spec.availability = Availability::kPause;
+  scheduler_.set_node(nodes_["a"], {});
+  EXPECT_EQ(place(web, 2), "c2");
+  for (int i = 0; i < 2; ++i) scheduler_.count_stopping(id("a"), web.id, true);
+  EXPECT_EQ(place(web, 2), "b2");
+}
+
+TEST_F(SchedulerTest, TasksGoOnlyToNodesOfTheImagesPlatforms) {
+  const std::map<std::string, std::string> machines = {
+      {"a", "x86_64"}, {"b", "aarch64"}, {"c", "armv7l"}, {"d", "armv6l"}};
+  for (const auto& [name, machine] : machines) {
+    add_node(name);
+    nodes_[name].description.os = "linux";
+    nodes_[name].description.architecture = machine;
+    scheduler_.set_node(nodes_[name], {});
+  }
+  char letter = 'a';
+  const auto nodes_for = [&](std::vector<std::string> platforms) {
+    Service web = service(std::string(1, letter++));
+    web.spec.task.placement.platforms = std::move(platforms);
+    web.spec.task.placement.most_per_node = 1;
+    return place(web, 4);
+  };
+  EXPECT_EQ(nodes_for({}), "a1 b1 c1 d1");
+  EXPECT_EQ(nodes_for({"linux"}), "a1 b1 c1 d1");
+  EXPECT_EQ(nodes_for({"linux/amd64", "unknown/unknown"}), "a1");
+  EXPECT_EQ(nodes_for({"linux/x86_64", "linux/arm64/v8"}), "a1 b1");
+  EXPECT_EQ(nodes_for({"linux/arm/v7"}), "c1");
+  EXPECT_EQ(nodes_for({"linux/arm/v6"}), "c1 d1");
+  EXPECT_EQ(nodes_for({"windows/amd64", "linux/s390x"}), "");
+  EXPECT_TRUE(refusal_.starts_with("no suitable node (unsupported platform on 4 nodes)"))
+      << refusal_;
 }
 
 TEST_F(SchedulerTest, SaysOfEachNodeWhyNot) {
@@ -113,12 +167,13 @@ TEST_F(SchedulerTest, SaysOfEachNodeWhyNot) {
   web.spec.task.reserved = {500'000'000, 200 * kMiB};
   EXPECT_EQ(place(web, 3), "a2");
   EXPECT_EQ(refusal_,
-            "no node can take it: 1 is drained; 1 is not node.labels.zone==east (change the "
-            "constraint, or the node); 1 is not ready; 1 "
-            "is without 200 MiB of memory to reserve (reserve less, or add a node)");
+            "no suitable node (availability is drain on 1 node; constraint node.labels.zone==east "
+            "not satisfied on 1 node; less than 200 MiB of memory left to reserve on 1 node; "
+            "status is not ready on 1 node): change the constraint or the node; reserve less or "
+            "add a node");
   web.spec.task.reserved = {1'500'000'000, 0};
   EXPECT_EQ(place(web, 1), "");
-  EXPECT_NE(refusal_.find("1 is without 1.5 processors to reserve"), std::string::npos);
+  EXPECT_NE(refusal_.find("less than 1.5 CPUs left to reserve on 1 node"), std::string::npos);
   scheduler_.remove_node(id("a"));
   EXPECT_EQ(place(web, 1), "");
 }
@@ -139,14 +194,14 @@ TEST_F(SchedulerTest, PortsOfTheHostAndPlacesAreBounded) {
   web.spec.ports = {{80, 8080, Protocol::kTcp, PublishMode::kHost, {}}};
   EXPECT_EQ(place(web, 3), "a1 b1");
   EXPECT_EQ(refusal_,
-            "no node can take it: 2 are without port 8080, which another task holds (publish "
-            "another, or add a node)");
+            "no suitable node (host-mode port 8080 already in use on 2 nodes): publish another "
+            "port or add a node");
   Service api = service("api");
   api.spec.task.placement.most_per_node = 2;
   EXPECT_EQ(place(api, 9), "a2 b2");
   EXPECT_EQ(refusal_,
-            "no node can take it: 2 are full: 2 tasks of it are the most (raise "
-            "--replicas-max-per-node, or add a node)");
+            "no suitable node (replica limit of 2 reached on 2 nodes): raise "
+            "--replicas-max-per-node or add a node");
 }
 
 TEST_F(SchedulerTest, WhereItKeepsFailingIsTakenLast) {

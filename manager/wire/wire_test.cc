@@ -126,7 +126,7 @@ ServiceSpec service_spec() {
   out.task.reserved = {500'000'000, 1 << 20};
   out.task.restart = {RestartCondition::kOnFailure, std::chrono::seconds(1), 3,
                       std::chrono::minutes(1)};
-  out.task.placement = {{"node.role==worker"}, {"node.labels.zone"}, 2};
+  out.task.placement = {{"node.role==worker"}, {"node.labels.zone"}, 2, {"linux/arm/v7"}};
   out.task.networks = {{id<NetworkId>('n'), {"www"}, {{"o", "v"}}}};
   out.task.force = 5;
   out.task.files = {{id<TaskFileId>('f'), FileKind::kConfig, "site", "/etc/site", 33, 34, 0640}};

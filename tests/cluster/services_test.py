@@ -100,7 +100,7 @@ class Services(ShopTest):
                        "1000"], "shop", "health check failed 1 of 1000 times"),
             "addressless": (["--network", "small", "--replicas", "9"], "shop", '"small"'),
             "portless": (["--replicas", "2", "--constraint", "node.hostname==h2", "--publish",
-                          "published=9999,target=80,mode=host"], "shop", "without port 9999"),
+                          "published=9999,target=80,mode=host"], "shop", "port 9999 already"),
             "crashing": (["--restart-delay", "1s", "--entrypoint", "false"], "shop", "exit code 1"),
         }
         advice = {

@@ -1,0 +1,101 @@
+// A test fixture: the orchestrator on a real store, with three nodes that obey it.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "manager/orchestrator/orchestrator.h"
+#include "manager/store/store_fixture.h"
+
+namespace shoal::manager {
+
+class OrchestratorTest : public StoreTest {
+ protected:
+  OrchestratorTest() {
+    run(network_op("shop"));
+    for (const char* name : {"h1", "h2", "h3"}) set_state(name, NodeState::kReady);
+    orchestrator_.become_leader();
+  }
+
+  void apply(Operation operation) {
+    orchestrator_.applied(run(std::move(operation)).changes, now_);
+  }
+  void set_state(const std::string& node, NodeState state) {
+    UpdateNode op;
+    op.id = id_of<NodeId>(node);
+    op.status = NodeStatus{state, "", {}};
+    apply(op);
+  }
+  void set_availability(const std::string& node, Availability availability) {
+    UpdateNode op;
+    op.id = id_of<NodeId>(node);
+    op.spec = store_.node(op.id)->spec;
+    op.spec->availability = availability;
+    apply(op);
+  }
+  static ServiceSpec spec(uint32_t replicas) {
+    ServiceSpec spec;
+    spec.name = "web";
+    spec.replicas = replicas;
+    spec.task.image = "web:1";
+    spec.task.networks.push_back({id_of<NetworkId>("shop"), {}, {}});
+    return spec;
+  }
+  void create(const ServiceSpec& spec) { apply(CreateService{id_of<ServiceId>("web"), spec}); }
+  void update(const ServiceSpec& spec) {
+    apply(UpdateService{id_of<ServiceId>("web"), 0, spec, false});
+  }
+
+  // Proposes what is wanted till nothing is; returns how many commands it took.
+  size_t propose() {
+    size_t count = 0;
+    for (;; ++count) {
+      auto proposals = orchestrator_.take_proposals(now_);
+      if (proposals.empty()) return count;
+      EXPECT_LT(count, 50U) << "it never comes to rest";
+      if (count > 50) return count;
+      for (auto& proposal : proposals) {
+        const Outcome outcome = run(std::move(proposal.operation));
+        orchestrator_.applied(outcome.changes, now_);
+        orchestrator_.answered(proposal.service, outcome.answer.ok(), now_);
+      }
+    }
+  }
+  // A second passes: nodes that are ready carry out what they have.
+  void pass(int times = 1) {
+    for (; times > 0; --times) {
+      now_ = now_ + std::chrono::seconds(1);
+      for (const Node* node : store_.nodes()) {
+        if (node->status.state != NodeState::kReady) continue;
+        ReportTasks news{node->id, {}};
+        for (const Task* task : store_.tasks_of_node(node->id)) {
+          if (task->is_over()) continue;
+          TaskStatus status;
+          status.at = now_;
+          status.state =
+              task->desired == TaskState::kRunning ? TaskState::kRunning : TaskState::kShutdown;
+          if (node->id == rejecting_) status.state = TaskState::kRejected;
+          if (status.state == TaskState::kRunning) status.running_at = now_;
+          if (status.state != task->status.state) news.reports.push_back({task->id, status});
+        }
+        if (!news.reports.empty()) apply(news);
+      }
+      propose();
+    }
+  }
+  std::map<std::string, size_t> running() const {
+    std::map<std::string, size_t> out;
+    for (const Task* task : store_.tasks_of(id_of<ServiceId>("web"))) {
+      const bool runs =
+          task->status.state == TaskState::kRunning && task->desired == TaskState::kRunning;
+      if (runs) ++out[store_.node_name(task->node_id)];
+    }
+    return out;
+  }
+
+  NodeId rejecting_;  // all its tasks, as one without their image does
+  SeededRng rng_{5};
+  Orchestrator orchestrator_{store_, rng_};
+};
+
+}  // namespace shoal::manager

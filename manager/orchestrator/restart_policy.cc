@@ -1,0 +1,86 @@
+#include "manager/orchestrator/restart_policy.h"
+
+#include <chrono>
+
+namespace shoal::manager {
+namespace {
+
+// A task that ends this long after a rollback was not stopped by the update before that rollback.
+// Draining connections takes a minute at most, which leaves the rest for the stop grace period.
+constexpr Duration kMaxStopTime = std::chrono::minutes(10);
+
+// Returns the task whose end left the slot empty. That is the newest task, unless an older task
+// outlived it, as happens when a start-first update is rolled back.
+const Task* last_to_end(const Service& service, const Slot& slot) {
+  if (slot.last == nullptr || slot.last->revision == service.revision) return slot.last;
+  const Task* found = slot.last;
+  for (const Task* task : slot.tasks) {
+    if (task->revision != service.revision) continue;
+    const bool alive = task->desired == TaskState::kRunning && !task->is_over();
+    if (alive || task->version > slot.last->version) found = task;
+  }
+  return found;
+}
+
+// An update stops only tasks of other revisions. A rollback can make such a revision current again.
+bool was_stopped_by_update(const Service& service, const Slot& slot, const Task& task) {
+  if (task.desired == TaskState::kRunning || task.created_at >= service.updated_at) return false;
+  if (service.update.state == UpdateState::kRollingBack) return true;
+  const bool restored = service.previous && service.previous->task != service.spec.task;
+  return restored && !slot.evicted.contains(&task) &&
+         task.status.at < service.updated_at + kMaxStopTime;
+}
+
+// swarmkit dates a restart at the failure that caused it, which is before the restart delay.
+bool restarted_within_window(const Restart& policy, const Task& task, WallTime until) {
+  return until - task.created_at < policy.window - policy.delay;
+}
+
+uint32_t count_restarts(const Service& service, const Slot& slot, const Task& last, WallTime now) {
+  const Restart& policy = service.spec.task.restart;
+  if (policy.window == Duration()) return last.attempt;
+  const WallTime end = last.is_over() ? last.status.at : now;
+  uint32_t restarts = 0;
+  uint32_t previous = 0;
+  for (const Task* task : slot.tasks) {
+    const uint32_t attempt = task->revision == service.revision ? task->attempt : 0;
+    if (attempt == 0) restarts = 0;
+    if (attempt != 0 && attempt != previous && restarted_within_window(policy, *task, end)) {
+      ++restarts;
+    }
+    previous = attempt;
+  }
+  return restarts;
+}
+
+}  // namespace
+
+std::optional<NextStart> next_start(const Service& service, const Slot& slot, WallTime now) {
+  const Task* last = last_to_end(service, slot);
+  if (last == nullptr) return NextStart();
+  const Restart& policy = service.spec.task.restart;
+  const bool exited = last->desired == TaskState::kRunning && last->is_over();
+  const WallTime at = exited ? last->status.at + policy.delay : WallTime();
+  if (last->revision != service.revision || was_stopped_by_update(service, slot, *last)) {
+    return NextStart{at, 0};
+  }
+  if (policy.condition == RestartCondition::kNone) return std::nullopt;
+  const bool on_failure = policy.condition == RestartCondition::kOnFailure || service.is_job();
+  if (on_failure && last->status.state == TaskState::kComplete) return std::nullopt;
+  if (policy.most_attempts != 0 &&
+      count_restarts(service, slot, *last, now) >= policy.most_attempts) {
+    return std::nullopt;
+  }
+  // A global service that returns to a node uses up no attempt.
+  const bool counts = exited || !service.is_global();
+  return NextStart{at, counts ? last->attempt + 1 : last->attempt};
+}
+
+bool is_in_restart_window(const Service& service, const Slot& slot, const Task& task) {
+  const Restart& policy = service.spec.task.restart;
+  return policy.window != Duration() && task.revision == service.revision && task.attempt != 0 &&
+         slot.last->attempt - task.attempt < policy.most_attempts &&
+         restarted_within_window(policy, task, slot.last->created_at);
+}
+
+}  // namespace shoal::manager

@@ -1,0 +1,28 @@
+// Decides whether and when an empty slot gets another task. The rules are those of swarmkit's
+// restart supervisor, but the history comes from the slot's tasks, so a new leader reaches the same
+// decisions. Private to this folder.
+//
+// The policy covers tasks that exited and tasks that were evicted, because their node was drained,
+// went down or stopped matching a constraint. The policy does not cover tasks that an update stops.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "manager/orchestrator/slots.h"
+
+namespace shoal::manager {
+
+struct NextStart {
+  WallTime at;           // the earliest time; 0: immediately
+  uint32_t attempt = 0;  // the new task's Task::attempt
+};
+
+// Returns nothing if the restart policy forbids another task of the service's current revision.
+std::optional<NextStart> next_start(const Service& service, const Slot& slot, WallTime now);
+
+// Returns true if `task` records a restart that next_start() may still have to count. Such a task
+// is kept beyond kTaskHistory. A slot has at most Restart::most_attempts of them.
+bool is_in_restart_window(const Service& service, const Slot& slot, const Task& task);
+
+}  // namespace shoal::manager
