@@ -1,4 +1,4 @@
-shoal_library(api_value PURE SOURCES view/value.cc DEPS base_types)
+shoal_library(api_value PURE DEPS base_template)
 shoal_library(api_view SHELL
   SOURCES view/view.cc view/container_settings.cc view/container_view.cc view/service_view.cc
   LOCAL_NAMES kShortId id_text time_text capitalised

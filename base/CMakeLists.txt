@@ -3,6 +3,10 @@ shoal_library(base_codec PURE SOURCES codec/bytes.cc codec/text.cc codec/nearest
 shoal_library(base_json PURE ALONE codec/json.cc DEPS base_types)
 shoal_library(base_compress PURE SOURCES codec/compress.cc DEPS base_types base_codec shoal_zstd)
 shoal_library(base_crypto PURE SOURCES crypto/crypto.cc crypto/sealer.cc DEPS base_types base_codec shoal_sodium)
+shoal_library(base_template PURE
+  SOURCES template/characters.cc template/value.cc template/lexer.cc template/parser.cc template/print.cc
+          template/functions.cc template/lookup.cc template/template.cc
+  DEPS base_types)
 shoal_library(base_ports PURE DEPS base_types)
 shoal_library(base_runtime SHELL
   SOURCES runtime/crew.cc runtime/log.cc runtime/strand.cc runtime/files.cc runtime/pace.cc runtime/real_time.cc runtime/system_ports.cc
@@ -21,3 +25,4 @@ shoal_test(base_test
 shoal_test(base_plain_calls_test SOURCES rpc/plain_calls_test.cc DEPS base_plain_calls)
 shoal_test(base_rpc_test SOURCES rpc/callback_threads_test.cc rpc/status_test.cc DEPS base_rpc)
 shoal_test(base_time_text_test SOURCES runtime/duration_test.cc runtime/until_test.cc DEPS base_time_text)
+shoal_test(base_template_test SOURCES template/template_test.cc DEPS base_template)

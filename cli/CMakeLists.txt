@@ -31,6 +31,7 @@ shoal_executable(shoal SOURCES main.cc DEPS cli_client)
 if(NOT SHOAL_SANITIZE)
   target_link_options(shoal PRIVATE -static)
 endif()
+shoal_test(cli_format_test SOURCES render/format_test.cc DEPS cli_render)
 shoal_test(cli_test
   SOURCES render/render_test.cc commands/parse_test.cc client/backup_file_test.cc client/filters_test.cc
   ALONE commands/container_parse_test.cc client/container_spec_test.cc

@@ -1,9 +1,12 @@
 // `shoal`: parse, call the daemon, print. Results on stdout, one-sentence errors on stderr.
+#include <unistd.h>
+
 #include <cstdio>
 #include <string>
 #include <vector>
 
 #include "cli/client/execute.h"
+#include "cli/render/render.h"
 
 namespace {
 
@@ -15,6 +18,7 @@ int run(int argc, char** argv) {
     return message->exit_code;
   }
   const auto& invocation = std::get<cli::Invocation>(parsed);
+  cli::set_stdout_is_terminal(isatty(STDOUT_FILENO) != 0);
   cli::Client client(invocation.socket, invocation.timeout_seconds);
   std::string out;
   int code = 0;

@@ -22,7 +22,7 @@ shoal_library(model_wire SHELL
   SOURCES wire/common_wire.cc wire/network_wire.cc wire/node_wire.cc wire/service_wire.cc wire/registry_wire.cc
   DEPS model proto_common proto_services)
 shoal_library(model_spec SHELL SOURCES spec/container_rules.cc spec/service_defaults.cc spec/task_spec.cc
-  DEPS model_port model_container model_wire proto_containers_messages)
+  DEPS base_template model_port model_container model_wire proto_containers_messages)
 shoal_library(model_service_messages SHELL SOURCES wire/service_messages.cc
   DEPS model_wire model proto_dispatch)
 

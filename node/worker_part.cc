@@ -108,7 +108,8 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   part->kernel_ = std::make_unique<worker::KernelAdapter>(
       SHOAL_TRY(worker::DataPlane::start(std::move(options))), strand);
 
-  const worker::TaskPlace place{identity.node, description.hostname};
+  const worker::TaskPlace place{identity.node, description.hostname, description.os,
+                                description.architecture};
   worker::BalancerOptions balancer;
   balancer.on_problems = [raw, &strand](std::vector<std::string> problems) {
     strand.post([raw, problems = std::move(problems)]() mutable {

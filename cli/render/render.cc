@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/template/template.h"
+
 namespace shoal::cli {
 namespace {
 
@@ -13,52 +15,19 @@ std::string_view trim(std::string_view text) {
   return text.substr(first, text.find_last_not_of(" \t") - first + 1);
 }
 
-// The value named by ".", ".A" or ".A.B".
-Result<const Value*> resolve(std::string_view path, const Value& value) {
-  if (path.empty() || path[0] != '.') {
-    return invalid_argument("\"{{" + std::string(path) +
-                            "}}\" is not understood: write {{.Field}}");
-  }
-  const Value* at = &value;
-  std::string_view rest = path.substr(1);
-  while (!rest.empty()) {
-    const size_t dot = rest.find('.');
-    const std::string_view key = rest.substr(0, dot);
-    const Value* next = at->find(key);
-    if (next == nullptr) {
-      std::string known;
-      if (const auto* object = at->as_object()) {
-        for (const auto& [name, unused] : *object) known += (known.empty() ? "" : ", ") + name;
-      }
-      return invalid_argument("there is no field \"" + std::string(key) +
-                              "\" here; fields are: " + known);
-    }
-    at = next;
-    rest = dot == std::string_view::npos ? std::string_view() : rest.substr(dot + 1);
-  }
-  return at;
+using gotemplate::Controls;
+using gotemplate::Template;
+
+// For templates outside of tables. main() sets it once, before any command runs.
+Controls stdout_controls = Controls::kKeep;
+
+Result<Template> parse_format(std::string_view text) {
+  return Template::parse(text, gotemplate::Dialect::kFormat);
 }
 
-Result<std::string> evaluate(std::string_view expression, const Value& value) {
-  constexpr std::string_view kJson = "json ";
-  if (expression.starts_with(kJson)) {
-    const Value* found = SHOAL_TRY(resolve(trim(expression.substr(kJson.size())), value));
-    return found->json();
-  }
-  const Value* found = SHOAL_TRY(resolve(expression, value));
-  return found->text();
-}
-
-std::string unescape(std::string_view text) {
-  std::string out;
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '\\' && i + 1 < text.size() && (text[i + 1] == 't' || text[i + 1] == 'n')) {
-      out += text[++i] == 't' ? '\t' : '\n';
-    } else {
-      out += text[i];
-    }
-  }
-  return out;
+Result<std::string> fill(const Template& format, const Value& value, Controls controls) {
+  gotemplate::Budget budget;
+  return format.execute(value, budget, controls);
 }
 
 std::vector<std::string> split(const std::string& text, char separator) {
@@ -105,35 +74,37 @@ std::string align(const std::vector<std::vector<std::string>>& lines) {
   return out;
 }
 
+// Tabs in the template's output separate the columns. A tab in a value is escaped.
+Result<std::string> render_custom_table(std::string_view text, const Value::Array& rows) {
+  const Template format = SHOAL_TRY(parse_format(text));
+  std::vector<std::vector<std::string>> lines = {split(heading(format.outline()), '\t')};
+  for (const Value& row : rows) {
+    lines.push_back(split(SHOAL_TRY(fill(format, row, Controls::kEscape)), '\t'));
+  }
+  return align(lines);
+}
+
 }  // namespace
 
+void set_stdout_is_terminal(bool terminal) {
+  stdout_controls = terminal ? Controls::kEscape : Controls::kKeep;
+}
+
 Result<std::string> render_template(std::string_view text, const Value& value) {
-  const std::string source = unescape(text);
-  std::string out;
-  size_t at = 0;
-  while (true) {
-    const size_t open = source.find("{{", at);
-    out += source.substr(at, open == std::string::npos ? open : open - at);
-    if (open == std::string::npos) return out;
-    const size_t close = source.find("}}", open);
-    if (close == std::string::npos) {
-      return invalid_argument("the format has \"{{\" without \"}}\" at position " +
-                              std::to_string(open + 1));
-    }
-    const std::string_view inner(source.data() + open + 2, close - open - 2);
-    out += SHOAL_TRY(evaluate(trim(inner), value));
-    at = close + 2;
-  }
+  return fill(SHOAL_TRY(parse_format(text)), value, stdout_controls);
 }
 
 Result<std::string> render_table(const std::vector<Column>& columns, const Value::Array& rows) {
   std::vector<std::vector<std::string>> lines(1);
-  for (const Column& column : columns) lines[0].push_back(column.header);
+  std::vector<Template> cells;
+  for (const Column& column : columns) {
+    lines[0].push_back(column.header);
+    cells.push_back(SHOAL_TRY(parse_format(column.template_text)));
+  }
   for (const Value& row : rows) {
     auto& line = lines.emplace_back();
-    for (const Column& column : columns) {
-      line.push_back(SHOAL_TRY(render_template(column.template_text, row)));
-    }
+    for (const Template& cell : cells)
+      line.push_back(SHOAL_TRY(fill(cell, row, Controls::kEscape)));
   }
   return align(lines);
 }
@@ -143,15 +114,11 @@ Result<std::string> render_list(std::string_view format, const std::vector<Colum
   constexpr std::string_view kTable = "table";
   if (format.empty() || format == kTable) return render_table(columns, rows);
   if (format.starts_with("table ")) {
-    std::vector<Column> asked;
-    for (const auto& cell : split(unescape(trim(format.substr(kTable.size()))), '\t')) {
-      asked.push_back({heading(cell), cell});
-    }
-    return render_table(asked, rows);
+    return render_custom_table(trim(format.substr(kTable.size())), rows);
   }
-  const std::string_view text = format == "json" ? "{{json .}}" : format;
+  const Template parsed = SHOAL_TRY(parse_format(format == "json" ? "{{json .}}" : format));
   std::string out;
-  for (const Value& row : rows) out += SHOAL_TRY(render_template(text, row)) + "\n";
+  for (const Value& row : rows) out += SHOAL_TRY(fill(parsed, row, stdout_controls)) + "\n";
   return out;
 }
 

@@ -1,7 +1,7 @@
 // From rows of values to text: tables for people, JSON and templates for programs.
 //
 // --format takes what Docker users type: "json" (one object a line), "table {{.Name}}\t{{.ID}}", or
-// a template of {{.Field}}, {{.Field.Inner}}, {{json .}} and {{json .Field}} with \t and \n.
+// a Go template (base/template/template.h).
 #pragma once
 
 #include <string>
@@ -18,6 +18,9 @@ struct Column {
   std::string template_text;  // "{{.ID}}"
 };
 
+// Tables always escape the control characters in values. Other templates do so on a terminal.
+void set_stdout_is_terminal(bool terminal);
+
 // One line per row, columns padded to the widest cell and three spaces, as Docker prints.
 Result<std::string> render_table(const std::vector<Column>& columns, const Value::Array& rows);
 
@@ -29,7 +32,7 @@ Result<std::string> render_list(std::string_view format, const std::vector<Colum
 // Inspect: "" prints a pretty JSON array of all items, else the template applied to each.
 Result<std::string> render_inspect(std::string_view format, const Value::Array& items);
 
-// One template applied to one value. kInvalidArgument names the position or the unknown field.
+// One template applied to one value. kInvalidArgument quotes the invalid action.
 Result<std::string> render_template(std::string_view text, const Value& value);
 
 }  // namespace shoal::cli

@@ -1,29 +1,65 @@
 #include "model/spec/task_spec.h"
 
-#include "model/container/placeholders.h"
+#include "base/template/characters.h"
+#include "base/template/template.h"
 #include "model/port.h"
 #include "model/spec/container_rules.h"
 
 namespace shoal {
 namespace {
 
-Placeholders placeholders_of(const TaskContext& context, const std::string& name) {
+using gotemplate::Value;
+
+// The same fields as in swarmkit's template context.
+Value template_data(const TaskContext& context, const std::string& name) {
   const uint32_t slot = context.task.slot;
-  Placeholders out = {
-      {"Service.ID", context.task.service_id.str()},
-      {"Service.Name", context.service_name},
-      {"Task.ID", context.task.id.str()},
-      {"Task.Name", name},
-      {"Task.Slot", slot != 0 ? std::to_string(slot) : context.node.str()},
-      {"Node.ID", context.node.str()},
-      {"Node.Hostname", context.hostname},
-  };
-  for (const auto& [key, value] : context.service_labels) out["Service.Labels." + key] = value;
-  return out;
+  const Value labels(Value::Object(context.service_labels.begin(), context.service_labels.end()));
+  const Value platform =
+      Value::object({{"Architecture", context.architecture}, {"OS", context.os}});
+  return Value::object(
+      {{"Service", Value::object({{"ID", context.task.service_id.str()},
+                                  {"Name", context.service_name},
+                                  {"Labels", labels}})},
+       {"Node",
+        Value::object(
+            {{"ID", context.node.str()}, {"Hostname", context.hostname}, {"Platform", platform}})},
+       {"Task", Value::object({{"ID", context.task.id.str()},
+                               {"Name", name},
+                               {"Slot", slot != 0 ? std::to_string(slot) : context.node.str()}})}});
 }
 
-Status fill(std::string* text, const Placeholders& values) {
-  *text = SHOAL_TRY(fill_placeholders(*text, values));
+// A container's record is a protobuf message, which cannot be read back with invalid UTF-8 in it.
+bool is_protobuf_text(std::string_view text) {
+  while (!text.empty()) {
+    const size_t length = gotemplate::utf8_length(text);
+    if (length == 0 || text[0] == '\0') return false;
+    text.remove_prefix(length);
+  }
+  return true;
+}
+
+Status expand_templates(containers::ContainerSpec& spec, const Value& data) {
+  // All templates of a task share one budget, because the leader expands them on its main thread.
+  gotemplate::Budget budget{.steps = 200'000, .bytes = size_t{8} << 20};
+  const auto expand = [&](std::string& text) -> Status {
+    if (text.find("{{") == std::string::npos) return ok_status();
+    const auto parsed = SHOAL_TRY(gotemplate::Template::parse(text, gotemplate::Dialect::kTask));
+    std::string expanded = SHOAL_TRY(parsed.execute(data, budget));
+    if (!is_protobuf_text(expanded)) {
+      return invalid_argument("template " + gotemplate::excerpt(text) +
+                              " produces a null byte or text that is not UTF-8");
+    }
+    text = std::move(expanded);
+    return ok_status();
+  };
+  SHOAL_TRY(expand(*spec.mutable_hostname()));
+  for (std::string& variable : *spec.mutable_env()) SHOAL_TRY(expand(variable));
+  for (containers::Mount& mount : *spec.mutable_mounts()) {
+    SHOAL_TRY(expand(*mount.mutable_source()));
+    SHOAL_TRY(expand(*mount.mutable_target()));
+    for (auto& option : *mount.mutable_volume_options()) SHOAL_TRY(expand(option.second));
+    for (auto& label : *mount.mutable_volume_labels()) SHOAL_TRY(expand(label.second));
+  }
   return ok_status();
 }
 
@@ -52,13 +88,7 @@ Result<containers::ContainerSpec> expand_task_spec(const manager::TaskSpec& task
   service.spec.name = context.service_name;
   spec.set_name(manager::name_of(service, context.task));
   spec.set_image(task.image);
-  const Placeholders values = placeholders_of(context, spec.name());
-  SHOAL_TRY(fill(spec.mutable_hostname(), values));
-  for (std::string& variable : *spec.mutable_env()) SHOAL_TRY(fill(&variable, values));
-  for (containers::Mount& mount : *spec.mutable_mounts()) {
-    SHOAL_TRY(fill(mount.mutable_source(), values));
-    SHOAL_TRY(fill(mount.mutable_target(), values));
-  }
+  SHOAL_TRY(expand_templates(spec, template_data(context, spec.name())));
   // The managers start another task in its place; until then its log is there.
   spec.clear_restart();
   spec.clear_auto_remove();
@@ -71,7 +101,9 @@ Result<containers::ContainerSpec> expand_task_spec(const manager::TaskSpec& task
   return spec;
 }
 
-Status check_tasks_can_run(const manager::ServiceSpec& spec) {
+namespace {
+
+Status check_sample_task(const manager::ServiceSpec& spec, const std::string& hostname) {
   const std::string id(kIdLength, 'a');
   const bool global =
       spec.mode == manager::ServiceMode::kGlobal || spec.mode == manager::ServiceMode::kGlobalJob;
@@ -80,12 +112,25 @@ Status check_tasks_can_run(const manager::ServiceSpec& spec) {
   sample.service_id = manager::ServiceId(id);
   sample.node_id = NodeId(id);
   sample.slot = global ? 0 : 1;
-  // The hostname is short, so that a name is too long only if it is too long on every node.
-  const std::string hostname = "h1";
-  const containers::ContainerSpec container = SHOAL_TRY(
-      expand_task_spec(spec.task, {sample, spec.name, spec.labels, sample.node_id, hostname}));
+  const std::string os = "linux";
+  const std::string architecture = "x86_64";
+  const TaskContext context{sample,   spec.name, spec.labels, sample.node_id,
+                            hostname, os,        architecture};
+  const containers::ContainerSpec container = SHOAL_TRY(expand_task_spec(spec.task, context));
   SHOAL_TRY(check_container_spec(container));
   return check_task_networks(spec, container.network_mode());
+}
+
+}  // namespace
+
+Status check_tasks_can_run(const manager::ServiceSpec& spec) {
+  // With the short hostname, a name is too long only if it is too long on every node. The long one
+  // suits templates that take a part of the hostname.
+  Status status = check_sample_task(spec, "h1");
+  if (status || check_sample_task(spec, "sample-node-0001.rack-01.zone-a.example.com")) {
+    return ok_status();
+  }
+  return status;
 }
 
 }  // namespace shoal

@@ -17,6 +17,8 @@ struct TaskContext {
   const manager::Labels& service_labels;
   const NodeId& node;
   const std::string& hostname;
+  const std::string& os;
+  const std::string& architecture;  // as the kernel names it: "x86_64"
 };
 
 // Returns the container without networks. Returns kInvalidArgument for an invalid template.

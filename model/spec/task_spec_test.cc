@@ -67,6 +67,51 @@ TEST(TaskSpec, TemplatesAndSettingsThatDependOnTheNodeAreAccepted) {
   }
 }
 
+Result<containers::ContainerSpec> expanded(const std::string& container) {
+  manager::Task task;
+  task.slot = 3;
+  const manager::Labels labels = {{"com", "1"}, {"com.example.tier", "front"}, {"my-key", "v"}};
+  return expand_task_spec(service_with(container).task,
+                          {task, "web", labels, NodeId(), "h1", "linux", "aarch64"});
+}
+
+TEST(TaskSpec, TemplatesExpandAsInSwarm) {
+  const std::vector<std::pair<std::string, std::string>> cases = {
+      {"web-{{.Task.Slot}}.{{ .Node.Hostname }}!", "web-3.h1!"},
+      {"{ }", "{ }"},
+      {"{{.Node.Platform.OS}}/{{.Node.Platform.Architecture}}", "linux/aarch64"},
+      {R"({{index .Service.Labels "com.example.tier"}}{{index .Service.Labels "no"}})", "front"},
+      {R"({{"{{"}}.Name}})", "{{.Name}}"},
+      {R"({{join "-" .Service.Name .Task.Slot}})", "web-3"},
+      {R"({{if eq .Task.Slot "3"}}third{{end}})", "third"},
+      {"{{.Service.Labels.com.example.tier}} {{.Service.Labels.my-key}}", "front v"}};
+  for (const auto& [text, result] : cases) {
+    const auto spec = expanded("env: 'A=" + text + "'");
+    ASSERT_TRUE(spec.ok()) << spec.error().message;
+    EXPECT_EQ(spec->env(0), "A=" + result);
+  }
+  const auto spec = expanded(
+      "mounts { volume_options { key: 'device' value: ':/{{.Task.Slot}}' }"
+      "         volume_labels { key: 'node' value: '{{.Node.Hostname}}' } }");
+  EXPECT_EQ(spec->mounts(0).volume_options().at("device"), ":/3");
+  EXPECT_EQ(spec->mounts(0).volume_labels().at("node"), "h1");
+}
+
+TEST(TaskSpec, InvalidTemplatesAreRefused) {
+  const std::vector<std::pair<std::string, std::string>> cases = {
+      {"{{.Task.Slit}}", "ID, Name, Slot"},
+      {"{{.Task.Slot", "closing }}"},
+      {"{{Task.Slot}}", "is not defined"},
+      {"{{if .Service.Labels.nope}}{{end}}", "is not known"},
+      {"{{range 1000000000}}{{end}}", "too many steps"},
+      {R"({{printf "%c" 0}})", "null byte"},
+      {R"({{truncate (printf "%c" 228) 1}})", "not UTF-8"}};
+  for (const auto& [text, words] : cases) {
+    EXPECT_THAT(error_of(service_with("env: 'A=" + text + "'")), HasSubstr(words)) << text;
+  }
+  EXPECT_EQ(error_of(service_with("env: 'A={{slice .Node.Hostname 0 8}}'")), "");
+}
+
 TEST(TaskSpec, TheHostNetworkExcludesIngressPortsAndOtherNetworks) {
   manager::ServiceSpec spec = service_with("network_mode: 'host'");
   spec.ports = {{80, 80}};

@@ -15,7 +15,7 @@ set(suites connectivity spellings isolation crash repair managers roles quorum b
     readme lifecycle certificates ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
     many_ports plugin_protocol teardown snapshot encryption injection containers health adoption volumes services ingress secrets logs tasks parity source chaos
     backend load_images pull_images logins)
-list(APPEND suites runtime completion links)
+list(APPEND suites runtime completion links scheduling)
 set(suites_alone transfer partition failover scale rounds gossip quickstart soak load)
 foreach(suite IN LISTS suites suites_alone)
   add_test(NAME cluster_${suite}

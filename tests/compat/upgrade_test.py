@@ -114,5 +114,30 @@ class Upgrade(ContainerdTest):
         scenario.check_changes()
 
 
+class StoredInvalidTemplate(ContainerdTest):
+    HOSTS = 1
+    replace_daemon = Upgrade.replace_daemon
+
+    @classmethod
+    def setUpClass(cls):
+        os.environ["SHOAL_BIN_DIR"] = str(released_programs())
+        super().setUpClass()
+
+    def test_the_service_can_be_scaled_corrected_and_removed(self):
+        def service(*arguments, check=True):
+            return self.lab.shoal("h1", "service", *arguments, check=check)
+
+        for name in ("corrected", "removed"):
+            service("create", "-d", "--name", name, "--replicas", "0", "-e", "A={{.Nope}}", "box")
+        self.replace_daemon("h1", BIN)
+        wait_for(lambda: service("ls", "--format", "{{.Name}}", check=False).stdout.split(),
+                 ["corrected", "removed"], "the services open")
+        service("scale", "-d", "removed=1")
+        wait_for(lambda: "Nope" in service("ps", "removed").stdout, True, "the task is rejected")
+        service("rm", "removed")
+        self.assertIn("Nope", service("update", "-d", "--force", "corrected", check=False).stderr)
+        service("update", "-d", "--env-add", "A={{.Task.Slot}}", "corrected")
+
+
 if __name__ == "__main__":
     main()

@@ -62,6 +62,7 @@ shoal_fuzz(parent_options_fuzz CORPUS parent_options SOURCES parent_options_fuzz
 shoal_fuzz(plugin_answers_fuzz CORPUS plugin_answers SOURCES plugin_answers_fuzz.cc DEPS worker_plugins ROUNDS 5000)
 shoal_fuzz(tunnel_keys_fuzz CORPUS tunnel_keys SOURCES tunnel_keys_fuzz.cc DEPS vxlan_handshake vxlan_tunnel ROUNDS 3000)
 shoal_fuzz(tunnel_records_fuzz CORPUS tunnel_records SOURCES tunnel_records_fuzz.cc DEPS vxlan_records)
+shoal_fuzz(template_fuzz CORPUS template SOURCES template_fuzz.cc DEPS base_template ROUNDS 30000)
 shoal_fuzz(text_fuzz CORPUS text SOURCES text_fuzz.cc DEPS manager_token model_x509)
 
 # Writes gossip's corpora: gossip_corpus tests/fuzz/corpus

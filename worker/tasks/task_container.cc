@@ -94,8 +94,9 @@ std::string why_unready(const containers::Health& health, uint32_t failures,
 Result<containers::ContainerSpec> container_of_task(const AssignedTask& task,
                                                     const Catalogue& catalogue,
                                                     const TaskPlace& place) {
-  containers::ContainerSpec spec = SHOAL_TRY(expand_task_spec(
-      task.spec, {task.task, task.service_name, task.service_labels, place.node, place.hostname}));
+  const TaskContext context{task.task,      task.service_name, task.service_labels, place.node,
+                            place.hostname, place.os,          place.architecture};
+  containers::ContainerSpec spec = SHOAL_TRY(expand_task_spec(task.spec, context));
   auto& labels = *spec.mutable_labels();
   labels[kTaskLabel] = task.task.id.str();
   labels["com.docker.swarm.task.name"] = spec.name();

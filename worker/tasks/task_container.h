@@ -21,6 +21,8 @@ inline constexpr char kTaskLabel[] = "com.docker.swarm.task.id";
 struct TaskPlace {
   NodeId node;
   std::string hostname;
+  std::string os;
+  std::string architecture;
 };
 
 // `catalogue`: its endpoints and their networks. kInvalidArgument, kNotFound: what the service's

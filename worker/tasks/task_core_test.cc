@@ -3,8 +3,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "model/container/placeholders.h"
-
 namespace shoal::worker {
 namespace {
 
@@ -346,16 +344,6 @@ TEST_F(TaskCoreTest, OlderNewsArePassedOver) {
   EXPECT_EQ(state(), TaskState::kComplete);
   core_.changed(id_of('a'), {"a", State::kRuns, Health::kUnchecked, 0, number_ - 1}, at());
   EXPECT_THAT(core_.take_steps(), IsEmpty());
-}
-
-TEST(PlaceholdersTest, AreFilledOrRefused) {
-  const Placeholders values = {{"Task.Slot", "3"}, {"Node.Hostname", "h1"}};
-  EXPECT_EQ(*fill_placeholders("web-{{.Task.Slot}}.{{ .Node.Hostname }}!", values), "web-3.h1!");
-  EXPECT_EQ(*fill_placeholders("{ }", values), "{ }");
-  EXPECT_THAT(fill_placeholders("{{.Task.Slit}}", values).error().message,
-              HasSubstr("{{.Task.Slot}}"));
-  EXPECT_FALSE(fill_placeholders("{{.Task.Slot", values).ok());
-  EXPECT_FALSE(fill_placeholders("{{Task.Slot}}", values).ok());
 }
 
 }  // namespace

@@ -1,32 +1,12 @@
-#include "api/view/value.h"
+#include "base/template/value.h"
 
 #include <cstdio>
 
+#include "base/template/characters.h"
 #include "base/types/check.h"
 
-namespace shoal::cli {
+namespace shoal::gotemplate {
 namespace {
-
-// Length of the well-formed UTF-8 sequence at `text`, 0 when there is none.
-size_t utf8_length(std::string_view text) {
-  const auto byte = [&](size_t i) { return static_cast<unsigned char>(text[i]); };
-  const auto continues = [&](size_t i) { return i < text.size() && (byte(i) & 0xc0) == 0x80; };
-  if (byte(0) < 0x80) return 1;
-  if (byte(0) >= 0xc2 && byte(0) <= 0xdf) return continues(1) ? 2 : 0;
-  if (byte(0) >= 0xe0 && byte(0) <= 0xef) {
-    if (!continues(1) || !continues(2)) return 0;
-    if (byte(0) == 0xe0 && byte(1) < 0xa0) return 0;  // overlong
-    if (byte(0) == 0xed && byte(1) > 0x9f) return 0;  // surrogates
-    return 3;
-  }
-  if (byte(0) >= 0xf0 && byte(0) <= 0xf4) {
-    if (!continues(1) || !continues(2) || !continues(3)) return 0;
-    if (byte(0) == 0xf0 && byte(1) < 0x90) return 0;
-    if (byte(0) == 0xf4 && byte(1) > 0x8f) return 0;
-    return 4;
-  }
-  return 0;
-}
 
 void write_string(std::string& out, std::string_view text) {
   out += '"';
@@ -45,7 +25,8 @@ void write_string(std::string& out, std::string_view text) {
       std::snprintf(escape, sizeof escape, "\\u%04x", static_cast<unsigned>(c));
       out += escape;
     } else if ((length = utf8_length(text)) > 0) {
-      out += text.substr(0, length);
+      const std::string_view character = text.substr(0, length);
+      out += length == 2 ? escape_controls(character) : std::string(character);
     } else {
       out += "\\ufffd";
       length = 1;
@@ -135,4 +116,4 @@ void Value::write(std::string& out, int indent, int depth) const {
   }
 }
 
-}  // namespace shoal::cli
+}  // namespace shoal::gotemplate
