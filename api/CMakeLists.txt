@@ -15,7 +15,7 @@ shoal_library(api_backend SHELL
           backend/local_router.cc backend/attachments.cc backend/pull_routes.cc backend/registry_routes.cc backend/describe_image_route.cc
   LOCAL_NAMES list_endpoints inspect_network inspect_endpoint
   DEPS api_resources manager_backup manager_control manager_data_key model_wire worker_local worker_runtime
-       worker_worker api_service_routes)
+       worker_worker api_service_routes model_limits)
 shoal_library(api_grpc SHELL SOURCES grpc/local_server.cc
   DEPS api_backend base_listener base_plain_calls proto_rpc_service)
 shoal_test(api_resources_test SOURCES backend/filters_test.cc backend/resource_routes_test.cc

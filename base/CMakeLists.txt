@@ -1,5 +1,6 @@
 shoal_library(base_types PURE SOURCES types/check.cc types/error.cc types/ip.cc types/id.cc types/time.cc)
-shoal_library(base_codec PURE SOURCES codec/bytes.cc codec/text.cc codec/nearest.cc codec/crc32c.cc codec/call_frame.cc DEPS base_types)
+shoal_library(base_codec PURE SOURCES codec/bytes.cc codec/text.cc codec/nearest.cc codec/crc32c.cc codec/call_frame.cc
+  codec/unicode.cc DEPS base_types)
 shoal_library(base_json PURE ALONE codec/json.cc DEPS base_types)
 shoal_library(base_compress PURE SOURCES codec/compress.cc DEPS base_types base_codec shoal_zstd)
 shoal_library(base_crypto PURE SOURCES crypto/crypto.cc crypto/sealer.cc DEPS base_types base_codec shoal_sodium)
@@ -10,7 +11,7 @@ shoal_library(base_template PURE
 shoal_library(base_ports PURE DEPS base_types)
 shoal_library(base_runtime SHELL
   SOURCES runtime/crew.cc runtime/log.cc runtime/strand.cc runtime/files.cc runtime/pace.cc runtime/real_time.cc runtime/system_ports.cc
-  DEPS base_types base_ports base_crypto Boost::headers spdlog::spdlog fmt::fmt Threads::Threads)
+  DEPS base_types base_codec base_ports base_crypto Boost::headers spdlog::spdlog fmt::fmt Threads::Threads)
 shoal_library(base_prompt SHELL SOURCES runtime/prompt.cc DEPS base_types)
 shoal_library(base_time_text SHELL SOURCES runtime/duration.cc runtime/until.cc DEPS base_types)
 shoal_library(base_rpc SHELL SOURCES rpc/callback_threads.cc rpc/status.cc DEPS base_types shoal_grpc)
@@ -22,6 +23,7 @@ shoal_test(base_test
           codec/text_test.cc codec/json_test.cc codec/nearest_test.cc codec/compress_test.cc codec/call_frame_test.cc crypto/crypto_test.cc crypto/sealer_test.cc runtime/files_test.cc
           runtime/crew_test.cc runtime/pace_test.cc runtime/real_time_test.cc runtime/strand_test.cc
   DEPS base_types base_codec base_json base_compress base_crypto base_runtime)
+shoal_test(base_unicode_test SOURCES codec/unicode_test.cc DEPS base_codec)
 shoal_test(base_plain_calls_test SOURCES rpc/plain_calls_test.cc DEPS base_plain_calls)
 shoal_test(base_rpc_test SOURCES rpc/callback_threads_test.cc rpc/status_test.cc DEPS base_rpc)
 shoal_test(base_time_text_test SOURCES runtime/duration_test.cc runtime/until_test.cc DEPS base_time_text)

@@ -1,13 +1,14 @@
-shoal_library(cli_render PURE SOURCES render/render.cc DEPS api_value)
+shoal_library(cli_render PURE SOURCES render/render.cc DEPS api_value base_codec)
 shoal_library(cli_flags SHELL SOURCES commands/option_values.cc commands/mount_flags.cc
-          commands/container_values.cc commands/container_flags.cc
-  DEPS base_types base_time_text proto_containers_messages)
+          commands/container_values.cc commands/container_flags.cc commands/pair_file.cc
+  DEPS base_codec base_types base_time_text proto_containers_messages)
 # Not PURE: CLI11, which it is made of, can read files and the environment (we never ask it to).
 shoal_library(cli_commands SHELL
   SOURCES commands/parse.cc commands/completion.cc commands/endpoint_flags.cc
           commands/container_parse.cc commands/service_parse.cc commands/volume_parse.cc commands/file_parse.cc
           commands/registry_parse.cc
           commands/system_parse.cc commands/spellings.cc commands/suggestions.cc commands/flag_conflicts.cc
+  ALONE commands/arguments.cc
   LOCAL_NAMES Builder
   DEPS cli_flags base_types base_codec)
 target_compile_definitions(cli_commands PRIVATE SHOAL_VERSION="${PROJECT_VERSION}")
@@ -16,7 +17,7 @@ shoal_library(cli_credentials SHELL
   DEPS base_codec base_json model)
 shoal_test(cli_credentials_test SOURCES client/credential_store_test.cc DEPS cli_credentials)
 shoal_library(cli_client SHELL
-  SOURCES client/client.cc client/call.cc client/endpoint_spec.cc client/network_commands.cc client/filters.cc
+  SOURCES client/client.cc client/terminal.cc client/call.cc client/endpoint_spec.cc client/network_commands.cc client/filters.cc
           client/network_spec.cc client/raft_view.cc client/node_commands.cc client/system_commands.cc
           client/backup_file.cc client/execute.cc client/exit_code.cc
           client/container_spec.cc client/container_commands.cc client/session.cc
@@ -39,3 +40,4 @@ shoal_test(cli_test
         client/service_log_test.cc client/file_commands_test.cc
   DEPS cli_client)
 shoal_test(cli_spellings_test SOURCES commands/spellings_test.cc client/system_commands_test.cc DEPS cli_client)
+shoal_test(cli_input_test SOURCES commands/input_test.cc DEPS cli_client)

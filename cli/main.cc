@@ -5,16 +5,19 @@
 #include <string>
 #include <vector>
 
+#include "base/codec/unicode.h"
 #include "cli/client/execute.h"
+#include "cli/client/terminal.h"
 #include "cli/render/render.h"
 
 namespace {
 
 int run(int argc, char** argv) {
   using namespace shoal;
+  const cli::EscapedWarnings escaped_warnings;
   const auto parsed = cli::parse(std::vector<std::string>(argv + 1, argv + argc));
   if (const auto* message = std::get_if<cli::Message>(&parsed)) {
-    std::fputs(message->text.c_str(), message->exit_code == 0 ? stdout : stderr);
+    std::fputs(escape_text(message->text).c_str(), message->exit_code == 0 ? stdout : stderr);
     return message->exit_code;
   }
   const auto& invocation = std::get<cli::Invocation>(parsed);
@@ -23,14 +26,14 @@ int run(int argc, char** argv) {
   std::string out;
   int code = 0;
   const Status status = cli::execute(invocation, client, out, code);
-  std::fputs(out.c_str(), stdout);
+  std::fputs(cli::printable_result(invocation, out, isatty(STDOUT_FILENO) == 1).c_str(), stdout);
   if (!client.notice().empty()) {
     std::fflush(stdout);
-    std::fprintf(stderr, "shoal: %s\n", client.notice().c_str());
+    std::fprintf(stderr, "shoal: %s\n", escape_line(client.notice()).c_str());
   }
   if (status.ok()) return std::fflush(stdout) == 0 ? code : 1;
   std::fflush(stdout);
-  std::fprintf(stderr, "shoal: %s\n", status.error().message.c_str());
+  std::fprintf(stderr, "shoal: %s\n", escape_line(status.error().message).c_str());
   return code != 0 ? code : cli::exit_code(status.error().code);
 }
 

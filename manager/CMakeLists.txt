@@ -61,7 +61,7 @@ shoal_library(manager_api SHELL
   SOURCES api/replica.cc api/leader_calls.cc api/cluster_service.cc api/cluster_api.cc
           api/autolock.cc api/raft_members.cc api/raft_status.cc api/ca_service.cc api/membership_service.cc
           api/service_calls.cc api/log_calls.cc api/log_fetch.cc api/file_calls.cc
-  DEPS model_spec manager_control manager_store manager_wire manager_data_key manager_token model_policy model_x509
+  DEPS model_limits model_spec manager_control manager_store manager_wire manager_data_key manager_token model_policy model_x509
        model_credentials raft_driver base_runtime base_rpc base_crypto proto_rpc_service proto_ca)
 shoal_library(manager_dispatcher_server SHELL
   SOURCES dispatcher/wire.cc dispatcher/session_stream.cc dispatcher/server.cc dispatcher/log_broker.cc

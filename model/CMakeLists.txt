@@ -23,9 +23,11 @@ shoal_library(model_wire SHELL
   DEPS model proto_common proto_services)
 shoal_library(model_spec SHELL SOURCES spec/container_rules.cc spec/service_defaults.cc spec/task_spec.cc
   DEPS base_template model_port model_container model_wire proto_containers_messages)
+shoal_library(model_limits SHELL SOURCES spec/limits.cc DEPS model_port proto_containers_messages)
 shoal_library(model_service_messages SHELL SOURCES wire/service_messages.cc
   DEPS model_wire model proto_dispatch)
 
+shoal_test(model_limits_test SOURCES spec/limits_test.cc DEPS model_limits)
 shoal_test(model_test
   SOURCES ipam/interval_set_test.cc ipam/subnet_index_test.cc rules/rules_test.cc
   ALONE ipam/address_space_test.cc ipam/subnet_plan_test.cc

@@ -1,7 +1,7 @@
 shoal_library(node_addresses PURE SOURCES addresses.cc DEPS base_types)
 shoal_library(node_config PURE SOURCES config/config.cc config/default_bridge.cc config/docker_keys.cc
-  config/registries.cc
-  DEPS vxlan_filter_render worker_drivers worker_book worker_dns_policy worker_naming model_rules base_codec base_types)
+  config/address_pools.cc config/docker_values.cc config/registries.cc config/toml_limits.cc
+  DEPS vxlan_filter_render worker_drivers worker_book worker_dns_policy worker_naming model_container model_rules base_codec base_types)
 shoal_library(node_config_file SHELL SOURCES config/syntax.cc config/load.cc
   DEPS node_config base_json base_types base_runtime Boost::headers)
 shoal_library(node_identity SHELL SOURCES identity.cc tunnel_key.cc
@@ -29,6 +29,6 @@ endif()
 target_compile_definitions(shoald PRIVATE SHOAL_VERSION="${PROJECT_VERSION}")
 shoal_test(node_test SOURCES addresses_test.cc identity_test.cc tunnel_key_test.cc DEPS node_addresses node_identity)
 shoal_test(node_config_test SOURCES config/config_test.cc
-  ALONE config/default_bridge_test.cc
+  ALONE config/default_bridge_test.cc config/variants_test.cc
   DEPS node_config_file)
 shoal_test(node_gossip_keys_test SOURCES gossip_keys_test.cc DEPS node_inspect)

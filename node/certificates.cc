@@ -5,6 +5,7 @@
 #include <deque>
 #include <mutex>
 
+#include "base/codec/unicode.h"
 #include "manager/security/token.h"
 #include "model/security/x509.h"
 #include "model/wire/common_wire.h"
@@ -116,7 +117,7 @@ Result<Issued> request_certificate(const std::string& token, const std::vector<H
   out.private_key = signing.private_key;
   ca::IssueCertificateRequest request;
   request.set_csr(signing.csr);
-  request.set_token(token);
+  request.set_token(std::string(trim_space(token)));  // Older managers do not trim it.
   *request.mutable_description() = manager::wire::to_wire(description);
   request.set_availability(manager::wire::to_wire(availability));
   ca::IssueCertificateResponse response;

@@ -15,6 +15,7 @@
 #include <memory>
 #include <set>
 
+#include "base/codec/unicode.h"
 #include "manager/scheduler/scheduler.h"
 #include "model/command.h"
 #include "vxlan/netlink/dump.h"
@@ -139,6 +140,8 @@ manager::NodeDescription describe_host(const std::vector<std::string>& missing) 
   manager::NodeDescription out;
   char name[256] = {};
   if (gethostname(name, sizeof name - 1) == 0) out.hostname = name;
+  // The kernel allows any bytes, but a message with text that is not UTF-8 cannot be read back.
+  if (!is_utf8(out.hostname)) out.hostname = escape_line(out.hostname);
   utsname kernel{};
   if (uname(&kernel) == 0) {
     out.architecture = kernel.machine;

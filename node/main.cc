@@ -10,6 +10,7 @@
 #include <cstdio>
 
 #include "api/grpc/local_server.h"
+#include "base/codec/unicode.h"
 #include "base/rpc/callback_threads.h"
 #include "base/runtime/files.h"
 #include "node/config/load.h"
@@ -89,7 +90,7 @@ void reload(const Options& options, Node& node) {
   for (const std::string& key : fixed_differences(options.config, *config)) {
     log::warn(kLog, "{} has changed: it is read at the start of shoald only", key);
   }
-  for (const std::string& note : config->notes) log::info(kLog, "{}", note);
+  for (const std::string& note : config->notes) log::warn(kLog, "{}", note);
   node.configure(*config);
   if (!options.log_level_given) log::set_level(log_level_of(*config));
   log::info(kLog, "SIGHUP: {} is in effect", file);
@@ -109,7 +110,7 @@ Status run(const Options& options) {
     return held ? lock.error().wrap("two daemons on one state directory") : lock.error();
   }
   Node::Missing missing = SHOAL_TRY(probe());
-  for (const std::string& note : options.config.notes) log::info(kLog, "{}", note);
+  for (const std::string& note : options.config.notes) log::warn(kLog, "{}", note);
   SystemClock clock;
   SystemRng rng;
   const CallbackThreads callbacks;
@@ -149,6 +150,6 @@ int main(int argc, char** argv) {
   shoal::log::set_level(options->log_level);
   const shoal::Status ran = shoal::node::run(*options);
   if (ran) return 0;
-  std::fprintf(stderr, "shoald: %s\n", ran.error().message.c_str());
+  std::fprintf(stderr, "shoald: %s\n", shoal::escape_line(ran.error().message).c_str());
   return shoal::node::kFailureExit;
 }

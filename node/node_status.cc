@@ -41,6 +41,9 @@ void Node::status(Done<control::StatusResponse> done) {
 void Node::fill_status(control::StatusResponse& out) const {
   out.set_version(SHOAL_VERSION);
   for (const std::string& sentence : missing_.sentences) out.add_warnings(sentence);
+  for (const std::string& warning : config_.security_warnings) {
+    out.add_warnings("daemon.json: " + warning);
+  }
   if (local_view_ != nullptr) {
     for (const std::string& problem : local_view_->problems()) out.add_warnings(problem);
     auto& counters = *out.mutable_counters();

@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "base/codec/unicode.h"
 #include "node/config/load.h"
 #include "node/node.h"
 
@@ -99,7 +100,7 @@ std::optional<Options> parse_options(int argc, char** argv, int& exit_code) {
       exit_code = app.exit(error);
       return std::nullopt;
     }
-    std::cerr << "shoald: " << error.what() << "\nRun 'shoald --help' for usage.\n";
+    std::cerr << "shoald: " << escape_line(error.what()) << "\nRun 'shoald --help' for usage.\n";
     exit_code = kUsageExit;
     return std::nullopt;
   }
@@ -117,14 +118,14 @@ std::optional<Options> parse_options(int argc, char** argv, int& exit_code) {
                              &paths.containers_dir},
                             {log_level, "log-level", &Config::log_level, &level}});
   if (!merged) {
-    std::cerr << "shoald: " << merged.error().message << "\n";
+    std::cerr << "shoald: " << escape_line(merged.error().message) << "\n";
     exit_code = kFailureExit;
     return std::nullopt;
   }
   options.config = std::move(*config);
   options.log_level_given = log_level->count() > 0;
   if (check) {
-    for (const std::string& note : options.config.notes) std::cout << note << "\n";
+    for (const std::string& note : options.config.notes) std::cout << "warning: " << note << "\n";
     std::cout << (options.config_file.empty() ? "no configuration file: defaults"
                                               : options.config_file + ": configuration OK")
               << "\n";

@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <cstdio>
 
+#include "base/codec/unicode.h"
 #include "base/runtime/prompt.h"
 #include "node/gossip_keys.h"
 #include "node/inspect.h"
@@ -58,7 +59,7 @@ int main(int argc, char** argv) {
   if (keys->parsed()) {
     const auto listed = shoal::node::list_gossip_keys(directory);
     if (!listed) {
-      std::fprintf(stderr, "shoal-state: %s\n", listed.error().message.c_str());
+      std::fprintf(stderr, "shoal-state: %s\n", shoal::escape_line(listed.error().message).c_str());
       return exit_code(listed.error().code);
     }
     std::fputs(listed->c_str(), stdout);
@@ -68,12 +69,13 @@ int main(int argc, char** argv) {
     return shoal::read_secret("Please enter unlock key: ", key_file);
   });
   if (!inspected) {
-    std::fprintf(stderr, "shoal-state: %s\n", inspected.error().message.c_str());
+    std::fprintf(stderr, "shoal-state: %s\n",
+                 shoal::escape_line(inspected.error().message).c_str());
     return exit_code(inspected.error().code);
   }
-  std::fputs(inspected->text.c_str(), stdout);
+  std::fputs(shoal::escape_text(inspected->text).c_str(), stdout);
   for (const std::string& problem : inspected->problems) {
-    std::printf("PROBLEM: %s\n", problem.c_str());
+    std::printf("PROBLEM: %s\n", shoal::escape_line(problem).c_str());
   }
   std::printf("%s\n", inspected->problems.empty() ? "sound" : "damaged");
   return inspected->problems.empty() ? 0 : exit_code(shoal::ErrorClass::kDataLoss);

@@ -2,6 +2,7 @@
 // block.
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
+#include "model/spec/limits.h"
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
 
@@ -21,8 +22,21 @@ Status check_labels(const containers::ContainerSpec& spec) {
   return ok_status();
 }
 
+Result<containers::ExecResponse> create_exec(Containers& runtime,
+                                             const containers::ExecRequest& request) {
+  SHOAL_TRY(check_exec_limits(request));
+  return runtime.exec(request);
+}
+
+Result<containers::CreateVolumeResponse> create_volume(
+    Containers& runtime, const containers::CreateVolumeRequest& request) {
+  SHOAL_TRY(check_volume_limits(request));
+  return runtime.create_volume(request);
+}
+
 Result<containers::CreateResponse> create_container(Containers& runtime,
                                                     const containers::CreateRequest& request) {
+  SHOAL_TRY(check_container_limits(request.spec()));
   SHOAL_TRY(check_labels(request.spec()));
   return runtime.create(request);
 }
@@ -131,7 +145,7 @@ void add_container_routes(Routes& routes, Containers& runtime) {
   add_blocking(rpc::kListContainers, &Containers::list);
   add_blocking(rpc::kInspectContainer, &Containers::inspect);
   add_blocking(rpc::kAttachContainer, &Containers::attach);
-  add_blocking(rpc::kExec, &Containers::exec);
+  add_blocking(rpc::kExec, create_exec);
   add_blocking(rpc::kStartExec, &Containers::start_exec);
   add_blocking(rpc::kCloseInput, &Containers::close_input);
   add_blocking(rpc::kResize, &Containers::resize);
@@ -140,7 +154,7 @@ void add_container_routes(Routes& routes, Containers& runtime) {
   add_blocking(rpc::kImportImage, import_image);
   add_blocking(rpc::kPullImage, pull_image);
   add_blocking(rpc::kRemoveImage, &Containers::remove_image);
-  add_blocking(rpc::kCreateVolume, &Containers::create_volume);
+  add_blocking(rpc::kCreateVolume, create_volume);
   add_blocking(rpc::kListVolumes, &Containers::list_volumes);
   add_blocking(rpc::kRemoveVolume, &Containers::remove_volume);
 

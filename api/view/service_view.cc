@@ -6,6 +6,7 @@
 
 #include "api/view/container_settings.h"
 #include "api/view/container_view.h"
+#include "base/codec/unicode.h"
 #include "model/registry.h"
 
 namespace shoal::cli {
@@ -367,7 +368,8 @@ std::string service_text(const control::InspectServiceResponse& response) {
   std::string out;
   const auto line = [&out](const std::string& name, const std::string& value) {
     if (!value.empty())
-      out += name + std::string(name.size() < 16 ? 16 - name.size() : 1, ' ') + value + "\n";
+      out += name + std::string(name.size() < 16 ? 16 - name.size() : 1, ' ') + escape_line(value) +
+             "\n";
   };
   const auto joined = [](const auto& list) {
     std::string text;

@@ -4,6 +4,7 @@
 
 #include "api/view/container_settings.h"
 #include "base/codec/text.h"
+#include "base/codec/unicode.h"
 #include "base/types/time.h"
 
 namespace shoal::cli {
@@ -315,15 +316,17 @@ std::string status_text(const control::StatusResponse& status) {
     out +=
         "This host is not part of a cluster: start one with `shoal init`, or `shoal join` one.\n";
   } else {
-    out += "Node:       " + status.node().id() + " (" + status.node().description().hostname() +
-           ", " + role_text(status.node().spec().role()) + ")\n";
+    out += "Node:       " + status.node().id() + " (" +
+           escape_line(status.node().description().hostname()) + ", " +
+           role_text(status.node().spec().role()) + ")\n";
     for (const auto& manager : status.managers()) {
       out += "Manager:    " + manager.address() + (manager.leader() ? " leader" : "") +
              (manager.connected() ? " connected" : "") + "\n";
     }
     for (const auto& member : status.members()) {
-      out += "Member:     " + (member.hostname().empty() ? member.node_id() : member.hostname()) +
-             " " + member.gossip_address() + " " + member.state() + "\n";
+      out += "Member:     " +
+             escape_line(member.hostname().empty() ? member.node_id() : member.hostname()) + " " +
+             member.gossip_address() + " " + member.state() + "\n";
     }
     out += "Networks:   " + std::to_string(status.networks()) +
            (status.encrypt_by_default() ? ", encrypted by default" : "") + "\n";
@@ -334,7 +337,9 @@ std::string status_text(const control::StatusResponse& status) {
              std::to_string(status.raft().applied_index()) + "\n";
     }
   }
-  for (const auto& warning : status.warnings()) out += "WARNING:    " + warning + "\n";
+  for (const auto& warning : status.warnings()) {
+    out += "WARNING:    " + escape_line(warning) + "\n";
+  }
   return out;
 }
 

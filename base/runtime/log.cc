@@ -3,6 +3,8 @@
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 
+#include "base/codec/unicode.h"
+
 namespace shoal::log {
 namespace {
 
@@ -38,7 +40,7 @@ void set_level(Level level) { logger().set_level(spdlog_level(level)); }
 bool enabled(Level level) { return logger().should_log(spdlog_level(level)); }
 
 void write(Level level, std::string_view component, std::string_view message) {
-  logger().log(spdlog_level(level), "{} {}", component, message);
+  logger().log(spdlog_level(level), "{} {}", component, escape_line(message));
 }
 
 }  // namespace shoal::log

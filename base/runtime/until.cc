@@ -1,6 +1,7 @@
 #include "base/runtime/until.h"
 
 #include <charconv>
+#include <chrono>
 #include <ctime>
 #include <optional>
 #include <string>
@@ -48,6 +49,14 @@ std::optional<int64_t> zone_of(std::string_view text) {
   return (text[0] == '+' ? 1 : -1) * (*hour * 3600 + *minute * 60);
 }
 
+// Refuses 31 February, and years whose nanoseconds since 1970 would overflow.
+bool is_valid_day(const std::tm& parts) {
+  const int year = parts.tm_year + 1900;
+  const std::chrono::year_month_day day =
+      std::chrono::year(year) / (parts.tm_mon + 1) / parts.tm_mday;
+  return day.ok() && year >= 1678 && year <= 2261;
+}
+
 std::optional<WallTime> parse_date(const std::string& text) {
   // The longest that fits is meant.
   for (const char* format : {"%Y-%m-%dT%H:%M:%S", "%Y-%m-%dT%H:%M", "%Y-%m-%dT%H", "%Y-%m-%d"}) {
@@ -57,6 +66,7 @@ std::optional<WallTime> parse_date(const std::string& text) {
     std::string_view rest(end);
     const auto fraction = take_fraction(rest);
     if (!fraction) return {};
+    if (!is_valid_day(parts)) return {};
     parts.tm_isdst = -1;
     if (rest.empty()) return WallTime{int64_t{std::mktime(&parts)} * kSecond + *fraction};
     const auto zone = zone_of(rest);

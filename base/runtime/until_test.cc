@@ -37,9 +37,9 @@ TEST(ParseUntil, WithoutAZoneItIsTheLocalOne) {
 }
 
 TEST(ParseUntil, RefusesWhatIsNoTime) {
-  for (const char* text :
-       {"", "soon", "-1", "2026-13-01", "2026-01-02T", "2026-01-02Tx", "2026-01-02T03:04:05.Z",
-        "2026-01-02T03:04:05+2", "99999999999999999999", "1767323045.", "1.0000000000"}) {
+  for (const char* text : {"", "soon", "-1", "2026-13-01", "2026-01-02T", "2026-01-02Tx",
+                           "2026-01-02T03:04:05.Z", "2026-01-02T03:04:05+2", "99999999999999999999",
+                           "1767323045.", "1.0000000000", "2026-02-31", "9999-12-31"}) {
     const auto time = parse_until(text, kNow);
     ASSERT_FALSE(time.ok()) << text;
     EXPECT_EQ(time.error().code, ErrorClass::kInvalidArgument);

@@ -20,6 +20,8 @@ constexpr Duration kGrace = std::chrono::seconds(5);
 constexpr size_t kFlushAt = 1U << 20;
 // Of an answer: more than a daemon's whole state.
 constexpr uint32_t kMaxMessage = 1U << 30;
+// The daemon closes the connection without an answer when a request is larger.
+constexpr size_t kMaxRequestBytes = 4U << 20;
 constexpr char kLate[] = "Deadline Exceeded";  // gRPC's word
 
 Instant now() {
@@ -86,10 +88,13 @@ void Call::append(CallFrameKind kind, ByteView payload) {
 }
 
 void Call::send(const google::protobuf::MessageLite& message) {
-  append(CallFrameKind::kMessage, as_bytes(message.SerializeAsString()));
+  const std::string bytes = message.SerializeAsString();
+  if (bytes.size() > kMaxRequestBytes) oversized_ = bytes.size();
+  if (oversized_ == 0) append(CallFrameKind::kMessage, as_bytes(bytes));
 }
 
 void Call::end() {
+  if (oversized_ != 0) return;
   append(CallFrameKind::kEnd, {});
   flush();
 }
@@ -131,6 +136,10 @@ Status Call::read(uint8_t* to, size_t size) {
 }
 
 Result<bool> Call::receive(google::protobuf::MessageLite& message) {
+  if (oversized_ != 0) {
+    return invalid_argument("the request is too large: " + std::to_string(oversized_) +
+                            " bytes (the limit is " + std::to_string(kMaxRequestBytes) + ")");
+  }
   std::array<uint8_t, kCallFrameHeader> bytes{};
   SHOAL_TRY(read(bytes.data(), bytes.size()));
   const auto header = decode_call_frame_header(bytes);

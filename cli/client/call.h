@@ -46,6 +46,7 @@ class Call {
   uint32_t timeout_seconds_;
   Instant until_;
   Bytes unsent_;
+  size_t oversized_ = 0;  // The size of a message that was too large to send.
   std::string notice_;
 };
 

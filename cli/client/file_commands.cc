@@ -6,6 +6,7 @@
 
 #include "api/view/container_view.h"
 #include "base/codec/text.h"
+#include "base/codec/unicode.h"
 #include "cli/client/filters.h"
 #include "cli/render/render.h"
 
@@ -145,7 +146,9 @@ Value file_document(const services::File& file) {
 std::string file_text(const services::File& file) {
   std::string out = "ID:              " + file.id() + "\nName:            " + file.name() + "\n";
   const std::map<std::string, std::string> labels(file.labels().begin(), file.labels().end());
-  for (const auto& [key, value] : labels) out += "Label:           " + key + "=" + value + "\n";
+  for (const auto& [key, value] : labels) {
+    out += "Label:           " + escape_line(key) + "=" + escape_line(value) + "\n";
+  }
   out += "Created at:      " + to_rfc3339({file.created_at()}) + "\n";
   if (file.kind() != services::CONFIG) return out;
   return out + "Data:\n" + file.data() + (file.data().ends_with('\n') ? "" : "\n");

@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "api/view/service_view.h"
+#include "base/codec/unicode.h"
 #include "base/runtime/until.h"
 #include "cli/client/container_spec.h"
 #include "cli/client/filters.h"
@@ -71,7 +72,7 @@ class Painter {
     for (size_t i = 0; i < lines.size(); ++i) {
       const bool same = i < shown_.size() && shown_[i] == lines[i];
       if (terminal_) std::fputs("\x1b[2K", stdout);
-      if (terminal_ || !same) std::printf("%s\n", lines[i].c_str());
+      if (terminal_ || !same) std::printf("%s\n", escape_line(lines[i]).c_str());
     }
     if (terminal_) std::fputs("\x1b[J", stdout);
     shown_ = lines;
@@ -290,7 +291,7 @@ class Executor {
                 bool rollback) {
     if (!first.empty()) out_ += first + "\n";
     if (detach) return ok_status();
-    std::fputs(out_.c_str(), stdout);
+    std::fputs(escape_text(out_).c_str(), stdout);
     std::fflush(stdout);
     out_.clear();
     const Interruption interruption;

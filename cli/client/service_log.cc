@@ -4,6 +4,7 @@
 #include <cctype>
 
 #include "api/view/service_view.h"
+#include "base/codec/unicode.h"
 #include "base/types/time.h"
 
 namespace shoal::cli {
@@ -39,7 +40,7 @@ void ServiceLog::meet(const control::ListedTask& task) {
   source.name = task_name(shown);
   const std::string& id = task.task().id();
   if (!options_.no_task_ids) source.name += "." + (options_.full_ids ? id : id.substr(0, kShortId));
-  source.name += "@" + shown.node();
+  source.name += "@" + escape_line(shown.node());
   source.digits = std::to_string(task.task().slot()).size();
   most_digits_ = std::max(most_digits_, source.digits);
   sources_[id] = std::move(source);
@@ -77,7 +78,9 @@ std::vector<ServiceLog::Text> ServiceLog::render(const control::ServiceLogsRespo
     if (!options_.raw && !text.ends_with('\n')) text += '\n';
     put(line.from_stderr(), text);
   }
-  for (const std::string& notice : response.notices()) put(true, "shoal: " + notice + "\n");
+  for (const std::string& notice : response.notices()) {
+    put(true, "shoal: " + escape_line(notice) + "\n");
+  }
   return out;
 }
 

@@ -1,6 +1,12 @@
+#include <algorithm>
+#include <map>
+#include <set>
+#include <tuple>
+
 #include "cli/client/service_spec.h"
 #include "cli/commands/option_values.h"
 #include "model/port.h"
+#include "model/wire/common_wire.h"
 #include "model/wire/service_wire.h"
 
 namespace shoal::cli {
@@ -34,6 +40,36 @@ Result<PortSpec> parse_long_port(const std::string& text, manager::ServicePort& 
       text, {fields["ip"], fields["published"], fields["target"], fields["protocol"]});
 }
 
+using ServicePorts = google::protobuf::RepeatedPtrField<services::Port>;
+
+// Two entries with the same identity publish the same port, perhaps on different addresses.
+using PortIdentity = std::tuple<uint32_t, uint32_t, int, int>;
+
+PortIdentity identity_of(const services::Port& port) {
+  return {port.target(), port.published(), port.protocol(),
+          port.published() == 0 ? static_cast<int>(port.mode()) : 0};
+}
+
+// Removes the entries whose target port and protocol one of `texts` names, as in "80" or "80/udp".
+Status remove_ports(const std::vector<std::string>& texts, ServicePorts& ports) {
+  std::set<std::pair<uint32_t, int>> targets;
+  for (const std::string& text : texts) {
+    ServicePorts named;
+    SHOAL_TRY(add_ports(text, named));
+    for (const services::Port& port : named) {
+      if (port.published() != 0 && text.find('=') == text.npos) {
+        return invalid_argument("--publish-rm takes the port that a task listens on: 80 or 80/udp");
+      }
+      targets.emplace(port.target(), port.protocol());
+    }
+  }
+  const auto is_named = [&targets](const services::Port& port) {
+    return targets.contains({port.target(), port.protocol()});
+  };
+  ports.erase(std::remove_if(ports.begin(), ports.end(), is_named), ports.end());
+  return ok_status();
+}
+
 }  // namespace
 
 Status add_ports(const std::string& text, google::protobuf::RepeatedPtrField<services::Port>& to) {
@@ -48,6 +84,36 @@ Status add_ports(const std::string& text, google::protobuf::RepeatedPtrField<ser
     port.target = static_cast<uint16_t>(spec.port.first + (spec.port.size() == 1 ? 0 : i));
     if (spec.host) port.published = static_cast<uint16_t>(spec.host->first + i);
     *to.Add() = manager::wire::to_wire(port);
+  }
+  return ok_status();
+}
+
+Status change_ports(const ListFlag& flag, ServicePorts& ports) {
+  SHOAL_TRY(remove_ports(flag.remove, ports));
+  ServicePorts added;
+  for (const std::string& text : flag.add) {
+    SHOAL_TRY(add_ports(text, added));
+    // The daemon has the same limit. Stopping here avoids expanding further ranges.
+    if (static_cast<size_t>(added.size()) <= manager::wire::kMaxPublished) continue;
+    return invalid_argument("too many published ports: " + std::to_string(added.size()) +
+                            " (the limit is " + std::to_string(manager::wire::kMaxPublished) + ")");
+  }
+  std::map<PortIdentity, const services::Port*> latest;
+  for (const services::Port& port : added) {
+    const services::Port*& entry = latest[identity_of(port)];
+    if (entry != nullptr && entry->address() != port.address()) {
+      return invalid_argument("port " + std::to_string(port.target()) +
+                              " is published twice but for the address: give each address a port "
+                              "of its own, or name none for all");
+    }
+    entry = &port;
+  }
+  const auto is_replaced = [&latest](const services::Port& port) {
+    return latest.contains(identity_of(port));
+  };
+  ports.erase(std::remove_if(ports.begin(), ports.end(), is_replaced), ports.end());
+  for (const services::Port& port : added) {
+    if (latest.at(identity_of(port)) == &port) *ports.Add() = port;
   }
   return ok_status();
 }

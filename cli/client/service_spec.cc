@@ -110,43 +110,6 @@ Status change_networks(const ListFlag& flag, Networks& networks, std::string& mo
   return invalid_argument("conflicting options: network " + alone + " excludes other networks");
 }
 
-// "80", "80/udp": by where it leads.
-Status remove_ports(const std::string& text, services::ServiceSpec& spec) {
-  google::protobuf::RepeatedPtrField<services::Port> named;
-  SHOAL_TRY(add_ports(text, named));
-  for (const services::Port& port : named) {
-    if (port.published() != 0 && text.find('=') == text.npos) {
-      return invalid_argument("--publish-rm takes the port that a task listens on: 80 or 80/udp");
-    }
-    remove_if(*spec.mutable_ports(), [&](const services::Port& there) {
-      return there.target() == port.target() && there.protocol() == port.protocol();
-    });
-  }
-  return ok_status();
-}
-
-// What was published the same way before is said anew.
-Status publish(const std::vector<std::string>& texts, services::ServiceSpec& spec) {
-  google::protobuf::RepeatedPtrField<services::Port> added;
-  for (const std::string& text : texts) SHOAL_TRY(add_ports(text, added));
-  for (const services::Port& port : added) {
-    const auto is_same = [&](const services::Port& there) {
-      return there.target() == port.target() && there.published() == port.published() &&
-             there.protocol() == port.protocol() &&
-             (port.published() != 0 || there.mode() == port.mode());
-    };
-    for (const services::Port& other : added) {
-      if (!is_same(other) || other.address() == port.address()) continue;
-      return invalid_argument("port " + std::to_string(port.target()) +
-                              " is published twice but for the address: give each address a port "
-                              "of its own, or name none for all");
-    }
-    remove_if(*spec.mutable_ports(), is_same);
-    *spec.add_ports() = port;
-  }
-  return ok_status();
-}
-
 Status change_update(const UpdateFlags& flags, services::UpdateConfig& config) {
   using services::UpdateConfig;
   if (flags.parallelism) config.set_parallelism(*flags.parallelism);
@@ -245,8 +208,7 @@ Status apply_flags(const ServiceFlags& flags, services::ServiceSpec& spec) {
   SHOAL_TRY(change_restart(flags, *task.mutable_restart()));
   SHOAL_TRY(change_update(flags.update, *spec.mutable_update()));
   SHOAL_TRY(change_update(flags.rollback, *spec.mutable_rollback()));
-  for (const std::string& text : flags.ports.remove) SHOAL_TRY(remove_ports(text, spec));
-  SHOAL_TRY(publish(flags.ports.add, spec));
+  SHOAL_TRY(change_ports(flags.ports, *spec.mutable_ports()));
 
   containers::ContainerSpec container = SHOAL_TRY(container_of(task));
   // An empty section and a missing one must not count as different revisions.

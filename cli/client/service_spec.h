@@ -21,4 +21,9 @@ Status apply_flags(const ServiceFlags& flags, services::ServiceSpec& spec);
 // "8080:80/udp", ranges, or "published=8080,target=80,protocol=udp,mode=host,ip=ADDRESS".
 Status add_ports(const std::string& text, google::protobuf::RepeatedPtrField<services::Port>& to);
 
+// Applies --publish, --publish-add and --publish-rm. A port that is published again replaces the
+// earlier entry.
+Status change_ports(const ListFlag& flag,
+                    google::protobuf::RepeatedPtrField<services::Port>& ports);
+
 }  // namespace shoal::cli

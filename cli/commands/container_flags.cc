@@ -85,13 +85,7 @@ void remove_variable(const std::string& key, Spec& spec) {
 }
 
 Status add_variable(const FlagValue& value, Spec& spec) {
-  Texts resolved;
-  SHOAL_TRY(add_env({value.text}, resolved));
-  for (const std::string& variable : resolved) {
-    remove_variable(key_of(variable), spec);
-    spec.add_env(variable);
-  }
-  return ok_status();
+  return add_env({value.text}, *spec.mutable_env());
 }
 
 Status add_env_file(const FlagValue& value, Spec& spec) {
@@ -247,6 +241,7 @@ constexpr ContainerFlag kContainerFlags[] = {
      set_text<&Spec::mutable_working_dir>},
     {"-u,--user", "-u,--user", kText, "USER[:GROUP], as names or numbers",
      set_text<&Spec::mutable_user>},
+    {"--label-file", "", kList, "Read labels from a file", add_label_file},
     {"-l,--label", "--container-label", kPairs, "Container label: KEY=VALUE",
      add_pair<&Spec::mutable_labels>, remove_pair<&Spec::mutable_labels>},
     {"-i,--interactive", "", kSwitch, "Keep standard input open",
@@ -292,7 +287,7 @@ constexpr ContainerFlag kContainerFlags[] = {
     {"-m,--memory", "--limit-memory", kValue, "Memory limit, such as 512m or 2g",
      set_size<&Limits::set_memory>},
     {"--cpus", "--limit-cpu", kValue, "CPU limit, such as 1.5", set_cpus},
-    {"-c,--cpu-shares", "", kInteger, "Relative CPU weight (default 1024)",
+    {"-c,--cpu-shares", "", kCount, "Relative CPU weight (default 1024)",
      set_limit<&Limits::set_cpu_shares>},
     {"--cpuset-cpus", "", kValue, "CPUs that the container may use, such as 0-3 or 0,1",
      set_cpuset},
@@ -347,6 +342,7 @@ Status apply_container_flags(const ContainerFlags& flags, containers::ContainerS
     for (const std::string& text : typed->second.add) {
       SHOAL_TRY(flag.set({typed->first, text, flags}, spec));
     }
+    if (typed->first.starts_with("--env")) drop_overridden_env(*spec.mutable_env());
   }
   return ok_status();
 }

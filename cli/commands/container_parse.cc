@@ -35,6 +35,7 @@ class Builder {
     exec->add_flag("-t,--tty", command->tty, "Give it a terminal");
     exec->add_flag("--privileged", command->privileged, "With every capability");
     add_repeatable(exec, "-e,--env", command->env, "Environment variable: KEY=VALUE; repeatable");
+    add_env_files(exec, command->env);
     exec->add_option("-w,--workdir", command->working_dir, "Directory it begins in");
     exec->add_option("-u,--user", command->user, "USER[:GROUP], names or numbers");
     exec->callback([take = take_, exec = exec, command = command] {

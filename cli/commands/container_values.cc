@@ -2,9 +2,11 @@
 
 #include <charconv>
 #include <cstdlib>
-#include <fstream>
+#include <unordered_set>
 
+#include "base/codec/unicode.h"
 #include "cli/commands/option_values.h"
+#include "cli/commands/pair_file.h"
 
 namespace shoal::cli {
 
@@ -58,21 +60,39 @@ Status add_env(const std::vector<std::string>& variables,
     if (variable.find('=') != variable.npos) {
       *to.Add() = variable;
     } else if (const char* value = std::getenv(variable.c_str())) {
+      if (!is_utf8(value)) {
+        return invalid_argument("cannot pass the environment variable " + variable +
+                                ": its value is not valid UTF-8");
+      }
       *to.Add() = variable + "=" + value;
     }
   }
   return ok_status();
 }
 
-Result<std::vector<std::string>> read_env_file(const std::string& path) {
-  std::ifstream file(path);
-  if (!file) return not_found("cannot read the environment file " + path);
-  std::vector<std::string> lines;
-  for (std::string line; std::getline(file, line);) {
-    const bool says = line.find_first_not_of(" \t\r") != line.npos && !line.starts_with('#');
-    if (says) lines.push_back(line);
+void drop_overridden_env(google::protobuf::RepeatedPtrField<std::string>& env) {
+  std::unordered_set<std::string> seen;
+  std::vector<std::string> kept;
+  for (int i = env.size() - 1; i >= 0; --i) {
+    std::string& variable = env[i];
+    const bool is_last = seen.insert(variable.substr(0, variable.find('='))).second;
+    if (is_last) kept.push_back(std::move(variable));
   }
-  return lines;
+  env.Assign(kept.rbegin(), kept.rend());
+}
+
+Result<std::vector<std::string>> read_env_file(const std::string& path) {
+  return read_pair_file("environment file", path);
+}
+
+Status add_label_file(const FlagValue& value, containers::ContainerSpec& spec) {
+  const std::vector<std::string> lines = SHOAL_TRY(read_pair_file("label file", value.text));
+  for (const std::string& line : lines) {
+    const size_t equals = line.find('=');
+    (*spec.mutable_labels())[line.substr(0, equals)] =
+        equals == line.npos ? "" : line.substr(equals + 1);
+  }
+  return ok_status();
 }
 
 }  // namespace shoal::cli

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/types/result.h"
+#include "cli/commands/container_flags.h"
 #include "proto/containers.pb.h"
 
 namespace shoal::cli {
@@ -16,7 +17,11 @@ Status add_restart(const std::string& text, containers::ContainerSpec& spec);
 // KEY without a value is that of this process; unset there, it is left out.
 Status add_env(const std::vector<std::string>& variables,
                google::protobuf::RepeatedPtrField<std::string>& to);
+// Keeps only the last variable of each name.
+void drop_overridden_env(google::protobuf::RepeatedPtrField<std::string>& env);
 // Returns the lines of an --env-file, without comments and blank lines.
 Result<std::vector<std::string>> read_env_file(const std::string& path);
+// Adds the labels of a --label-file. A KEY without a value is a label with an empty value.
+Status add_label_file(const FlagValue& value, containers::ContainerSpec& spec);
 
 }  // namespace shoal::cli

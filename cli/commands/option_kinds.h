@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "cli/commands/option_values.h"
+#include "cli/commands/pair_file.h"
 
 namespace shoal::cli {
 
@@ -41,6 +42,21 @@ inline void add_pairs(CLI::App* app, const std::string& name,
            }
          },
          description)
+      ->allow_extra_args(false)
+      ->multi_option_policy(CLI::MultiOptionPolicy::TakeAll);
+}
+
+// Adds --env-file. Call this after adding --env, whose variables override those of the files.
+inline void add_env_files(CLI::App* app, std::vector<std::string>& env) {
+  const auto read = [&env](const std::vector<std::string>& paths) {
+    for (auto path = paths.rbegin(); path != paths.rend(); ++path) {
+      const auto lines = read_pair_file("environment file", *path);
+      if (!lines) throw CLI::ValidationError("--env-file", lines.error().message);
+      env.insert(env.begin(), lines->begin(), lines->end());
+    }
+  };
+  app->add_option_function<std::vector<std::string>>(
+         "--env-file", read, "Read environment variables from a file; repeatable")
       ->allow_extra_args(false)
       ->multi_option_policy(CLI::MultiOptionPolicy::TakeAll);
 }

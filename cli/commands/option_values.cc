@@ -36,6 +36,17 @@ std::optional<std::string> next_field(std::string_view& rest) {
   return field;
 }
 
+// Returns the power of two that a unit such as "", "b", "m", "mb" or " mib" stands for.
+std::optional<int> unit_shift(std::string_view unit) {
+  if (unit.starts_with(' ')) unit.remove_prefix(1);
+  if (unit.empty() || unit == "b") return 0;
+  const size_t power = std::string_view("kmgtp").find(unit.front());
+  unit.remove_prefix(1);
+  const bool known_suffix = unit.empty() || unit == "b" || unit == "i" || unit == "ib";
+  if (power == unit.npos || !known_suffix) return std::nullopt;
+  return 10 * (static_cast<int>(power) + 1);
+}
+
 }  // namespace
 
 std::string to_lowercase(std::string_view text) {
@@ -72,18 +83,18 @@ Result<uint32_t> parse_unsigned(std::string_view key, std::string_view text, int
 }
 
 Result<int64_t> parse_bytes(const std::string& text) {
-  int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  std::string unit = to_lowercase({end, text.data() + text.size()});
-  if (unit.size() > 1 && unit.ends_with("b")) unit.pop_back();
-  if (unit.size() > 1 && unit.ends_with("i")) unit.pop_back();
-  constexpr std::string_view kUnits = "bkmgt";
-  const size_t power = unit.empty() ? 0 : kUnits.find(unit);
-  if (error != std::errc() || number < 0 || power == kUnits.npos ||
-      number > (INT64_MAX >> (10 * power))) {
-    return invalid_argument("invalid size: '" + text + "': give bytes, or 512m, 2g");
+  const size_t digits = std::min(text.find_first_not_of("0123456789."), text.size());
+  long double number = 0;  // Its 64-bit mantissa holds every int64_t exactly.
+  const auto [end, error] =
+      std::from_chars(text.data(), text.data() + digits, number, std::chars_format::fixed);
+  const std::optional<int> shift = unit_shift(to_lowercase(std::string_view(text).substr(digits)));
+  if (error == std::errc() && end == text.data() + digits && shift) {
+    const long double bytes = std::ldexp(number, *shift);
+    // A size of zero usually means "unlimited", so a fraction must not be rounded down to it.
+    if (bytes < 0x1p63L && (bytes >= 1 || number == 0)) return static_cast<int64_t>(bytes);
   }
-  return number << (10 * power);
+  return invalid_argument("invalid size: '" + text +
+                          "': expected a number of bytes, or a size such as 512m or 1.5g");
 }
 
 Result<int64_t> parse_cpus(const std::string& flag, const std::string& text) {

@@ -1,6 +1,7 @@
 #include <CLI/CLI.hpp>
 
 #include "base/runtime/duration.h"
+#include "cli/commands/arguments.h"
 #include "cli/commands/completion.h"
 #include "cli/commands/container_parse.h"
 #include "cli/commands/endpoint_flags.h"
@@ -64,6 +65,9 @@ class Parser {
   }
 
   std::variant<Invocation, Message> run(std::vector<std::string> arguments) {
+    auto checked = checked_arguments(app_, arguments);
+    if (!checked) return Message{"shoal: " + checked.error().message + "\n", 2};
+    arguments = std::move(*checked);
     std::reverse(arguments.begin(), arguments.end());  // CLI11 takes them last first
     try {
       app_.parse(std::move(arguments));

@@ -5,6 +5,7 @@
 #include "manager/api/listed_task.h"
 #include "manager/control/files.h"
 #include "manager/control/services.h"
+#include "model/spec/limits.h"
 #include "model/spec/service_defaults.h"
 #include "model/spec/task_spec.h"
 #include "model/wire/common_wire.h"
@@ -34,6 +35,7 @@ Result<ServiceSpec> spec_of(const Store& store, services::ServiceSpec asked) {
 
 // Refuses a spec whose tasks every node would reject.
 Status check_runnable(const Store& store, const ServiceSpec& spec) {
+  SHOAL_TRY(check_service_limits(spec));
   SHOAL_TRY(check_tasks_can_run(spec));
   const auto is_host_port = [](const ServicePort& port) { return port.mode == PublishMode::kHost; };
   const auto is_internal = [&store](const NetworkUse& use) {

@@ -6,6 +6,7 @@
 #include <array>
 
 #include "base/codec/crc32c.h"
+#include "base/codec/unicode.h"
 #include "base/crypto/sealer.h"
 #include "base/runtime/files.h"
 #include "base/runtime/system_ports.h"
@@ -89,6 +90,7 @@ std::string format_unlock_key(std::string_view key) {
 }
 
 Result<std::string> parse_unlock_key(std::string_view text) {
+  text = trim_space(text);
   if (!text.starts_with(kPrefix)) {
     return invalid_argument("an unlock key begins with " + std::string(kPrefix) +
                             ": `shoal unlock-key` on a manager that is not locked shows it");

@@ -103,6 +103,7 @@ TEST(UnlockKey, IsWrittenAsDockerDoes) {
   const std::string text = format_unlock_key(key);
   EXPECT_EQ(text, "SWMKEY-1-WuYH/IX284+lcXXuoVf38viIDK3HJEYKY13MHIX+tTs");
   EXPECT_EQ(*parse_unlock_key(text), key);
+  EXPECT_EQ(*parse_unlock_key("\ufeff    " + text + "\r\n"), key);
   for (const std::string& bad :
        {std::string(), text.substr(9), text.substr(0, 51), text + "A", text + "=",
         "SWMTKN-1-" + text.substr(9), text.substr(0, 20) + "!" + text.substr(21)}) {

@@ -1,6 +1,7 @@
 #include "manager/security/token.h"
 
 #include "base/codec/text.h"
+#include "base/codec/unicode.h"
 #include "base/types/check.h"
 
 namespace shoal::manager {
@@ -25,6 +26,7 @@ std::string format_token(std::string_view root_certificate, std::string_view sec
 }
 
 Result<JoinToken> parse_token(std::string_view text) {
+  text = trim_space(text);
   if (!text.starts_with(kPrefix)) return bad_token("it does not begin with SWMTKN-1-");
   const std::string_view rest = text.substr(kPrefix.size());
   if (rest.size() != kDigestDigits + 1 + kSecretDigits) {

@@ -20,6 +20,10 @@ TEST(Token, RoundTrip) {
   EXPECT_FALSE(token_names_root(*token, kRoot + "x"));
 }
 
+TEST(Token, WhiteSpaceAroundItIsIgnored) {
+  EXPECT_EQ(parse_token(" " + format_token(kRoot, kSecret) + " \r\n")->secret, kSecret);
+}
+
 TEST(Token, SaysWhatIsWrong) {
   const std::string good = format_token(kRoot, kSecret);
   const auto expect = [](const std::string& text, std::string_view why) {

@@ -7,8 +7,11 @@
 
 #include "base/codec/nearest.h"
 #include "model/ipam/subnet_index.h"
+#include "model/rules/rules.h"
+#include "node/config/address_pools.h"
 #include "node/config/default_bridge.h"
 #include "node/config/docker_keys.h"
+#include "node/config/docker_values.h"
 #include "node/config/registries.h"
 #include "node/config/value_errors.h"
 #include "worker/dns/policy/forwarder.h"
@@ -35,7 +38,7 @@ Result<std::string> path_of(const Value& value, std::string_view key) {
 
 Result<std::string> level_of(const Value& value, std::string_view key) {
   constexpr std::array<std::string_view, 4> kLevels = {"debug", "info", "warn", "error"};
-  auto level = SHOAL_TRY(as<std::string>(value, key, "a string"));
+  auto level = manager::folded(SHOAL_TRY(as<std::string>(value, key, "a string")));
   if (std::find(kLevels.begin(), kLevels.end(), level) != kLevels.end()) return level;
   return wrong(value, key, told(level) + " is none of debug, info, warn, error");
 }
@@ -143,21 +146,6 @@ Result<std::vector<Ip>> upstreams_of(const Value& value, std::string_view key) {
   return out;
 }
 
-Result<Prefix> subnet_of(const Value& value, std::string_view key, std::string_view text) {
-  const Result<Prefix> prefix = Prefix::parse(text);
-  if (!prefix) return wrong(value, key, told(text) + " is no subnet");
-  for (const char* const special : {"0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/4",
-                                    "::/127", "fe80::/10", "ff00::/8"}) {
-    if (!prefix->network().overlaps(*Prefix::parse(special))) continue;
-    return wrong(value, key,
-                 told(text) + " overlaps " + special +
-                     ", which is for this-host, loopback, multicast or link-local use");
-  }
-  if (*prefix == prefix->network()) return *prefix;
-  return wrong(value, key,
-               told(text) + " has host bits set: " + prefix->network().str() + " is the subnet");
-}
-
 Result<std::vector<Prefix>> gwbridge_subnets_of(const Value& value, std::string_view key) {
   std::vector<Prefix> out;
   for (const Value& each : SHOAL_TRY(as<List>(value, key, "a list of subnets"))) {
@@ -175,48 +163,6 @@ Result<std::vector<Prefix>> gwbridge_subnets_of(const Value& value, std::string_
       return wrong(each, key, "one IPv4 and one IPv6 subnet are possible");
     }
     out.push_back(subnet);
-  }
-  return out;
-}
-
-Result<worker::LocalPool> pool_of(const Value& value, std::string_view key) {
-  const Table table = SHOAL_TRY(as<Table>(value, key, "a list of {base, size}"));
-  for (const auto& [name, part] : table) {
-    if (name != "base" && name != "size") {
-      return wrong(part, key, "a pool has a base and a size, and no " + told(name));
-    }
-  }
-  const auto base = table.find("base");
-  const auto size = table.find("size");
-  if (base == table.end() || size == table.end()) {
-    return wrong(value, key, "a pool needs a base (as \"172.30.0.0/16\") and a size (as 24)");
-  }
-  const auto text = SHOAL_TRY(as<std::string>(base->second, key, "a base that is a string"));
-  const Prefix prefix = SHOAL_TRY(subnet_of(base->second, key, text));
-  const auto length = SHOAL_TRY(as<int64_t>(size->second, key, "a size that is a number"));
-  // Beside the gateway, the network's own address and broadcast there is one for an endpoint.
-  const int64_t longest = prefix.ip.bits() - 2;
-  if (length < prefix.length || length > longest) {
-    return wrong(size->second, key,
-                 "the size of " + prefix.str() + " must be from " + std::to_string(prefix.length) +
-                     " to " + std::to_string(longest));
-  }
-  return worker::LocalPool{prefix, static_cast<uint8_t>(length)};
-}
-
-Result<std::vector<worker::LocalPool>> pools_of(const Value& value, std::string_view key) {
-  const List list = SHOAL_TRY(as<List>(value, key, "a list of {base, size}"));
-  if (list.size() > kMaxPools) {
-    return wrong(value, key, "at most " + std::to_string(kMaxPools) + " pools");
-  }
-  std::vector<worker::LocalPool> out;
-  for (const Value& each : list) {
-    const worker::LocalPool pool = SHOAL_TRY(pool_of(each, key));
-    for (const worker::LocalPool& other : out) {
-      if (!other.base.overlaps(pool.base)) continue;
-      return wrong(each, key, pool.base.str() + " overlaps " + other.base.str());
-    }
-    out.push_back(pool);
   }
   return out;
 }
@@ -325,7 +271,7 @@ const std::vector<Key>& keys() {
       key("state-dir", false, &Config::state_dir, path_of),
       key("run-dir", false, &Config::run_dir, path_of),
       key("socket", false, &Config::socket, path_of),
-      key("resolv-conf", false, &Config::resolv_conf, path_of),
+      key("resolv-conf", true, &Config::resolv_conf, path_of),
       key("containerd", false, &Config::containerd, path_of),
       key("containers-dir", false, &Config::containers_dir, path_of),
       key("ip-forward", true, &Config::ip_forward, flag_of),
@@ -362,40 +308,13 @@ const std::vector<Key>& keys() {
   return all;
 }
 
-// How Docker's own example says that a key is not given.
-bool is_empty_text(const Value& value) {
-  const auto* const text = std::get_if<std::string>(&value.held);
-  return text != nullptr && text->empty();
-}
-
 Error unknown(const Value& value, std::string_view name, Dialect dialect) {
   std::vector<std::string_view> names;
   for (const Key& key : keys()) {
     if (dialect == Dialect::kShoal || key.docker) names.push_back(key.name);
   }
-  const std::string_view close = nearest(name, names);
+  const std::string_view close = nearest(manager::folded(name), names);
   return wrong(value, told(name), "unknown key; " + told(close) + " is the nearest that is known");
-}
-
-// Docker has default options for every driver. Who asks for encryption must not go without.
-Status pass_over_other_drivers(Table& root, std::vector<std::string>& notes) {
-  const auto found = root.find("default-network-opts");
-  if (found == root.end() || !std::holds_alternative<Table>(found->second.held)) return ok_status();
-  Table& drivers = std::get<Table>(found->second.held);
-  std::erase_if(drivers, [](const auto& item) { return is_empty_text(item.second); });
-  for (const auto& [driver, given] : drivers) {
-    if (driver == "bridge") continue;
-    const Table options = SHOAL_TRY(as<Table>(given, found->first, "a table for each driver"));
-    if (options.contains(manager::kEncryptedOption)) {
-      return wrong(given, found->first,
-                   "a host does not decide what is encrypted: take that out, and use `shoal init "
-                   "--encrypt-by-default`, or give -o encrypted to each `network create`");
-    }
-    notes.push_back("default-network-opts of driver " + told(driver) +
-                    " are passed over: give them to `network create` with -o");
-  }
-  std::erase_if(drivers, [](const auto& item) { return item.first != "bridge"; });
-  return ok_status();
 }
 
 }  // namespace
@@ -403,10 +322,7 @@ Status pass_over_other_drivers(Table& root, std::vector<std::string>& notes) {
 Result<Config> interpret(const Table& root, Dialect dialect) {
   Config out;
   Table said = root;
-  if (dialect == Dialect::kDocker) {
-    out.notes = adapt_docker_values(said);
-    SHOAL_TRY(pass_over_other_drivers(said, out.notes));
-  }
+  if (dialect == Dialect::kDocker) SHOAL_TRY(adapt_docker_values(said, out));
   for (const auto& [name, value] : said) {
     const auto known = std::find_if(keys().begin(), keys().end(),
                                     [&name = name](const Key& key) { return key.name == name; });
@@ -417,10 +333,9 @@ Result<Config> interpret(const Table& root, Dialect dialect) {
     if (dialect == Dialect::kDocker && is_empty_text(value)) continue;
     if (taken) {
       SHOAL_TRY(known->take(value, name, out));
-    } else if (passed->refused) {
-      return wrong(value, name, passed->why);
     } else {
-      out.notes.push_back(name + " " + passed->why);
+      out.notes.push_back(passed->warning);
+      if (passed->affects_security) out.security_warnings.push_back(passed->warning);
     }
   }
   SHOAL_TRY(default_bridge_of(out));

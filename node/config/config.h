@@ -66,7 +66,8 @@ struct Config {
   std::optional<std::map<std::string, std::map<std::string, std::string>>> default_network_opts;
   std::optional<std::vector<Prefix>> gwbridge_subnets;  // one of a family at most
 
-  std::vector<std::string> notes;  // what was passed over, a sentence each
+  std::vector<std::string> notes;              // One warning for each setting that has no effect.
+  std::vector<std::string> security_warnings;  // The notes that `shoal status` shows too.
 
   friend bool operator==(const Config&, const Config&) = default;
 };

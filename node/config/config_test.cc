@@ -87,7 +87,8 @@ TEST(Config, TakesTheHostsDaemonJson) {
 TEST(Config, RegistriesAreNormalized) {
   const auto config = toml(R"(
 insecure-registries = ["Hub.Example:5000", "http://plain/", "10.1.2.3/8", "[FD00::1]:80", "plain"]
-registry-mirrors = ["HTTPS://Mirror.example/", "http://10.0.0.1:5000/Hub/", "https://mirror.example"]
+registry-mirrors = ["HTTPS://Mirror.example/", "http://10.0.0.1:5000/Hub/",
+                    "https://mirror.example"]
 )");
   ASSERT_TRUE(config) << config.error().message;
   EXPECT_THAT(config->insecure_registries,
@@ -112,14 +113,14 @@ TEST(Config, InvalidRegistriesAreRefusedByName) {
   EXPECT_THAT(refusal(json(R"({"insecure-registries": "hub"})")), HasSubstr("a list"));
 }
 
-TEST(Config, DockersOtherNetworkKeysAreSoAnywayOrRefused) {
+TEST(Config, DockersOtherNetworkKeysAreIgnoredWithAWarning) {
   const auto config = json(R"({"iptables": true, "ip6tables": true, "userland-proxy": false,
     "firewall-backend": "iptables", "tlscert": "/x", "bridge": "", "bip": "", "host-gateway-ip": "",
     "swarm-default-advertise-addr": "eth0", "dns-search": ["corp.example"], "dns-opts": []})");
   ASSERT_TRUE(config) << config.error().message;
   EXPECT_EQ(config->notes.size(), 6U);
   EXPECT_FALSE(config->bridge || config->bip) << "an empty string gives nothing";
-  EXPECT_THAT(refusal(json(R"({"iptables": false})")), HasSubstr("only true"));
+  EXPECT_THAT(json(R"({"iptables": false})")->security_warnings, ElementsAre(HasSubstr("rules")));
   EXPECT_THAT(refusal(json(R"({"iptable": ""})")), HasSubstr("unknown key"));
   EXPECT_THAT(refusal(toml("iptables = true")), HasSubstr("unknown key"));
 }
@@ -194,7 +195,7 @@ TEST(Config, ErrorsSayWhereAndWhat) {
   EXPECT_THAT(refusal(toml("log-level = 'info'\nlog-level = 'warn'")), HasSubstr("line 2"));
   EXPECT_THAT(refusal(json("{\n\"dns\": [}")), HasSubstr("line 2"));
   EXPECT_THAT(refusal(json("[]")), HasSubstr("object"));
-  EXPECT_THAT(refusal(json("")), HasSubstr("line 1"));
+  EXPECT_THAT(refusal(json("{")), HasSubstr("line 1"));
   EXPECT_THAT(refusal(json("{} {}")), HasSubstr("follows"));
   EXPECT_THAT(refusal(json("{\"dsn\": null}")), HasSubstr("unknown key"));
 }

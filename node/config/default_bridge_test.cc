@@ -58,16 +58,26 @@ TEST(DefaultBridge, KeysThatDoNotGoTogetherAreRefused) {
       {R"({"bip": "192.168.1.5"})", "address with a length"},
       {R"({"bip": "192.168.1.5/24", "fixed-cidr": "192.168.2.0/25"})", "192.168.2.0/25"},
       {R"({"bip": "192.168.1.5/24", "default-gateway": "192.168.2.1"})", "192.168.2.1"},
-      {R"({"default-gateway": "192.168.2.1"})", "needs bip"},
-      {R"({"default-gateway": "fd00::1"})", "other family"},
-      {R"({"fixed-cidr-v6": "fd00:1::/64"})", "ipv6 = true"},
+      {R"({"bip": "192.168.1.5/24", "default-gateway": "fd00::1"})", "other family"},
       {R"({"ipv6": true, "mtu": 1200})", "1280"},
       {R"({"mtu": 70000})", "65535"},
       {R"({"mtu": 20})", "68"},
       {R"({"ip": "front"})", "no IP address"},
-      {R"({"bridge": "br0"})", "takes over none"},
       {R"({"bridge": "none", "bip": "192.168.1.5/24"})", "take them out"}};
   for (const auto& [text, part] : bad) EXPECT_THAT(refusal(text), HasSubstr(part)) << text;
+}
+
+// A daemon.json gets a warning for these instead, because dockerd starts with them.
+TEST(DefaultBridge, TomlKeysWithoutEffectAreRefused) {
+  const std::vector<std::pair<const char*, const char*>> bad = {
+      {"default-gateway = '192.168.2.1'", "needs bip"},
+      {"fixed-cidr-v6 = 'fd00:1::/64'", "ipv6 = true"},
+      {"bridge = 'br0'", "takes over none"}};
+  for (const auto& [text, part] : bad) {
+    const auto config = interpret(*parse_toml(text), Dialect::kShoal);
+    ASSERT_FALSE(config) << text;
+    EXPECT_THAT(config.error().message, HasSubstr(part));
+  }
 }
 
 TEST(DefaultBridge, NoneTurnsItOffAtTheNextStart) {

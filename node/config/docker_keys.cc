@@ -1,132 +1,84 @@
 #include "node/config/docker_keys.h"
 
 #include <algorithm>
-#include <array>
+#include <initializer_list>
 
 namespace shoal::node {
 namespace {
 
-constexpr std::array<std::string_view, 59> kOtherThanNetworks = {"add-runtime",
-                                                                 "allow-nondistributable-artifacts",
-                                                                 "api-cors-header",
-                                                                 "authorization-plugins",
-                                                                 "builder",
-                                                                 "cdi-spec-dirs",
-                                                                 "cgroup-parent",
-                                                                 "containerd",
-                                                                 "containerd-namespace",
-                                                                 "containerd-plugin-namespace",
-                                                                 "containerd-plugins-namespace",
-                                                                 "cpu-rt-period",
-                                                                 "cpu-rt-runtime",
-                                                                 "data-root",
-                                                                 "debug",
-                                                                 "default-cgroupns-mode",
-                                                                 "default-ipc-mode",
-                                                                 "default-runtime",
-                                                                 "default-shm-size",
-                                                                 "default-ulimits",
-                                                                 "exec-opts",
-                                                                 "exec-root",
-                                                                 "experimental",
-                                                                 "features",
-                                                                 "group",
-                                                                 "hosts",
-                                                                 "http-proxy",
-                                                                 "https-proxy",
-                                                                 "init",
-                                                                 "init-path",
-                                                                 "labels",
-                                                                 "live-restore",
-                                                                 "log-driver",
-                                                                 "log-format",
-                                                                 "log-opts",
-                                                                 "max-concurrent-downloads",
-                                                                 "max-concurrent-uploads",
-                                                                 "max-download-attempts",
-                                                                 "metrics-addr",
-                                                                 "min-api-version",
-                                                                 "no-new-privileges",
-                                                                 "no-proxy",
-                                                                 "node-generic-resources",
-                                                                 "oom-score-adjust",
-                                                                 "pidfile",
-                                                                 "proxies",
-                                                                 "raw-logs",
-                                                                 "runtimes",
-                                                                 "seccomp-profile",
-                                                                 "selinux-enabled",
-                                                                 "shutdown-timeout",
-                                                                 "storage-driver",
-                                                                 "storage-opts",
-                                                                 "tls",
-                                                                 "tlscacert",
-                                                                 "tlscert",
-                                                                 "tlskey",
-                                                                 "tlsverify",
-                                                                 "userns-remap"};
+// Each name is surrounded by spaces.
+constexpr std::string_view kUnsupportedKeys =
+    " add-runtime allow-nondistributable-artifacts api-cors-header authorization-plugins builder"
+    " cdi-spec-dirs cgroup-parent cluster-advertise cluster-store cluster-store-opts containerd"
+    " containerd-namespace containerd-plugin-namespace containerd-plugins-namespace cpu-rt-period"
+    " cpu-rt-runtime cri-containerd data-root debug default-cgroupns-mode default-ipc-mode"
+    " default-runtime default-shm-size default-ulimits deprecated-key-path disable-legacy-registry"
+    " exec-opts exec-root experimental features graph group hosts http-proxy https-proxy init"
+    " init-path labels live-restore log-driver log-format log-opts max-concurrent-downloads"
+    " max-concurrent-uploads max-download-attempts metrics-addr min-api-version"
+    " network-diagnostic-port no-new-privileges no-proxy node-generic-resources nri-opts"
+    " oom-score-adjust pidfile proxies raw-logs restart rootless runtimes seccomp-profile"
+    " selinux-enabled shutdown-timeout storage-driver storage-opts swarm-raft-election-tick"
+    " swarm-raft-heartbeat-tick tls tlscacert tlscert tlskey tlsverify userns-remap"
+    // dockerd accepts the names of its flags as keys too, and ignores them.
+    " authorization-plugin cdi-spec-dir config-file default-address-pool default-network-opt"
+    " default-ulimit dns-opt exec-opt feature host insecure-registry label log-opt"
+    " node-generic-resource registry-mirror storage-opt validate ";
 
-struct SoAnyway {
+struct KeyReason {
   std::string_view key;
-  std::string_view why;
+  std::string_view reason;
 };
-constexpr std::array<SoAnyway, 6> kSoAnyway = {{
-    {"firewall-backend", "is passed over: the rules are nftables'"},
-    {"ip-forward-no-drop", "is passed over: no other table's policy is changed"},
-    {"network-control-plane-mtu", "is passed over: gossip finds out what a path carries"},
-    {"userland-proxy", "is passed over: the kernel leads ports, without a proxy"},
-    {"userland-proxy-path", "is passed over: the kernel leads ports, without a proxy"},
-    {"swarm-default-advertise-addr", "is passed over: shoal init and join have --advertise-addr"},
-}};
-constexpr std::array<std::string_view, 2> kRules = {"ip6tables", "iptables"};
 
-template <typename List>
-bool holds(const List& list, std::string_view key) {
-  return std::find(list.begin(), list.end(), key) != list.end();
+constexpr KeyReason kUnnecessaryKeys[] = {
+    {"firewall-backend", "Shoal always uses nftables"},
+    {"ip-forward-no-drop", "Shoal never changes the policy of another firewall table"},
+    {"ip6tables", "Shoal always installs its own nftables rules, which also publish ports"},
+    {"iptables", "Shoal always installs its own nftables rules, which also publish ports"},
+    {"network-control-plane-mtu", "gossip discovers the path MTU"},
+    {"userland-proxy", "the kernel forwards published ports without a proxy"},
+    {"userland-proxy-path", "the kernel forwards published ports without a proxy"},
+    {"swarm-default-advertise-addr", "use --advertise-addr with `shoal init` or `shoal join`"},
+};
+
+constexpr KeyReason kSecurityKeys[] = {
+    {"authorization-plugins", "no plugin authorizes requests to the daemon"},
+    {"default-runtime", "containers run with runc, without that runtime's isolation"},
+    {"no-new-privileges", "containers lack this protection, so setuid programs gain privileges"},
+    {"rootless", "containers lack this protection, because the daemon runs as root"},
+    {"seccomp-profile", "containers lack this profile's protection and use the built-in profile"},
+    {"selinux-enabled", "containers lack the protection of SELinux labels"},
+    {"userns-remap", "containers lack this protection, so their root user is root on the host"},
+};
+
+// Reports whether the value of a security key asks for more than Shoal does anyway.
+bool asks_for_protection(const Value& value) {
+  if (const auto* flag = std::get_if<bool>(&value.held)) return *flag;
+  if (const auto* list = std::get_if<List>(&value.held)) return !list->empty();
+  const auto* text = std::get_if<std::string>(&value.held);
+  const std::initializer_list<std::string_view> defaults = {"builtin", "unconfined", "runc",
+                                                            "io.containerd.runc.v2"};
+  return text == nullptr || std::ranges::find(defaults, *text) == defaults.end();
 }
 
 }  // namespace
 
-std::optional<PassedOver> docker_key(std::string_view key, const Value& value) {
-  if (holds(kOtherThanNetworks, key)) {
-    return PassedOver{false, "says nothing about networks and is passed over"};
+std::optional<IgnoredKey> docker_key(std::string_view key, const Value& value) {
+  const std::string ignored = "option \"" + std::string(key) + "\" is ignored";
+  for (const auto& [name, reason] : kSecurityKeys) {
+    if (name != key || !asks_for_protection(value)) continue;
+    return IgnoredKey{"unsupported " + ignored + ": " + std::string(reason), true};
   }
-  for (const SoAnyway& known : kSoAnyway) {
-    if (known.key == key) return PassedOver{false, std::string(known.why)};
+  for (const auto& [name, reason] : kUnnecessaryKeys) {
+    if (name != key) continue;
+    // An administrator who turns Docker's rules off may not expect ports to be reachable.
+    const bool rules_off = key.ends_with("tables") && !asks_for_protection(value);
+    return IgnoredKey{ignored + ": " + std::string(reason), rules_off};
   }
-  if (holds(kRules, key)) {
-    const bool* const wanted = std::get_if<bool>(&value.held);
-    if (wanted != nullptr && *wanted) return PassedOver{false, "is passed over: it is always so"};
-    return PassedOver{true,
-                      "only true is possible: without rules networks are not apart and no port is "
-                      "published. Shoal's are in tables of their own, and write to no other"};
-  }
-  return std::nullopt;
-}
-
-std::vector<std::string> adapt_docker_values(Table& root) {
-  std::vector<std::string> notes;
-  const auto says = [&root](const char* name, std::string_view word) {
-    const auto found = root.find(name);
-    if (found == root.end()) return false;
-    const auto* const said = std::get_if<std::string>(&found->second.held);
-    return said != nullptr && *said == word;
-  };
-  for (const auto& [theirs, ours] : {std::pair<std::string, std::string>{"trace", "debug"},
-                                     {"warning", "warn"},
-                                     {"fatal", "error"},
-                                     {"panic", "error"}}) {
-    if (!says("log-level", theirs)) continue;
-    root.at("log-level").held = ours;
-    notes.push_back("log-level " + theirs + " is taken as " + ours);
-  }
-  // Not bip and bip6, which Docker refuses beside it too.
-  for (const char* const name : {"default-gateway", "default-gateway-v6", "fixed-cidr",
-                                 "fixed-cidr-v6", "icc", "ip", "ip-masq", "ipv6", "mtu"}) {
-    if (!says("bridge", "none") || root.erase(name) == 0) continue;
-    notes.push_back(std::string(name) + " is passed over: there is no default bridge");
-  }
-  return notes;
+  const bool known = key.find(' ') == key.npos &&
+                     kUnsupportedKeys.find(" " + std::string(key) + " ") != std::string_view::npos;
+  if (!known) return std::nullopt;
+  return IgnoredKey{"unsupported " + ignored, false};
 }
 
 }  // namespace shoal::node

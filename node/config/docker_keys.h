@@ -1,28 +1,23 @@
-// Keys of Docker's daemon.json that nothing here is set by. Pure.
+// The keys of Docker's daemon.json that have no effect in Shoal. Pure.
 //
-// One is passed over where what it says is so here anyway, or is not about networks: the host's own
-// file can be used as it is. One that would ask for something else is refused.
+// Each is accepted with a warning, so that the host's own file can be used as it is.
 #pragma once
 
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "node/config/document.h"
 
 namespace shoal::node {
 
-struct PassedOver {
-  bool refused = false;
-  std::string why;  // what follows the key in a sentence
+struct IgnoredKey {
+  std::string warning;
+  // The administrator may rely on the key for security, so `shoal status` repeats the warning.
+  bool affects_security = false;
 };
 
-// Null: no such key (of Docker's documentation of dockerd, version 29).
-std::optional<PassedOver> docker_key(std::string_view key, const Value& value);
-
-// Replaces log levels that only Docker has, and takes out the keys of a default bridge that is
-// turned off. Returns a note for each.
-std::vector<std::string> adapt_docker_values(Table& root);
+// Returns nothing if dockerd, in versions 20.10 to 29, does not know `key` either.
+std::optional<IgnoredKey> docker_key(std::string_view key, const Value& value);
 
 }  // namespace shoal::node

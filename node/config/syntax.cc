@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <boost/json.hpp>
 
+#include "base/codec/unicode.h"
+#include "node/config/toml_limits.h"
+
 // toml++ 3.3 takes some texts that are no TOML for its own mistake, and promises the compiler that
 // letters beyond ASCII do not come where blanks may. Here the former is an error of the text, and
 // such a letter is no blank, in every build.
@@ -23,9 +26,11 @@ struct GaveUp {};
 namespace shoal::node {
 namespace {
 
-constexpr int kMaxDepth = 32;
-
 std::string at_line(uint32_t line) { return "line " + std::to_string(line) + ": "; }
+
+std::string too_deep() {
+  return "nested too deep: the limit is " + std::to_string(kMaxConfigDepth) + " levels";
+}
 
 Result<Value> from_toml(const toml::node& node, int depth);
 
@@ -40,7 +45,7 @@ Result<Table> from_toml_table(const toml::table& table, int depth) {
 Result<Value> from_toml(const toml::node& node, int depth) {
   Value out;
   out.line = node.source().begin.line;
-  if (depth == 0) return invalid_argument(at_line(out.line) + "nested too deep");
+  if (depth == 0) return invalid_argument(at_line(out.line) + too_deep());
   if (const auto* table = node.as_table()) {
     out.held = SHOAL_TRY(from_toml_table(*table, depth - 1));
   } else if (const auto* array = node.as_array()) {
@@ -104,11 +109,29 @@ Result<Value> from_json(const boost::json::value& node) {
   return out;
 }
 
+// Names the cause if the text is valid in a more lenient dialect of JSON.
+std::string json_problem(const std::string& text, const boost::system::error_code& error) {
+  if (error == boost::json::error::too_deep) return too_deep();
+  boost::json::parse_options lenient;
+  const auto parses = [&] {
+    boost::system::error_code again;
+    (void)boost::json::parse(text, again, {}, lenient);
+    return !again;
+  };
+  lenient.allow_trailing_commas = true;
+  if (parses()) return "JSON does not allow a comma before } or ]: remove the comma";
+  lenient.allow_comments = true;
+  if (parses()) return "JSON does not allow comments: remove them";
+  return error ? error.message() : "something follows the end";
+}
+
 }  // namespace
 
-Result<Table> parse_toml(std::string_view text) {
+Result<Table> parse_toml(std::string_view bytes) {
+  const std::string text = SHOAL_TRY(decode_text_file(bytes));
+  SHOAL_TRY(check_toml_limits(text));
   try {
-    return from_toml_table(toml::parse(text), kMaxDepth);
+    return from_toml_table(toml::parse(text), kMaxConfigDepth);
   } catch (const toml::parse_error& error) {
     return invalid_argument(at_line(error.source().begin.line) + std::string(error.description()));
   } catch (const GaveUp&) {
@@ -117,17 +140,18 @@ Result<Table> parse_toml(std::string_view text) {
 }
 
 // Boost.JSON keeps the last of several equal keys, as Go's reader, Docker's, does.
-Result<Table> parse_json(std::string_view text) {
+Result<Table> parse_json(std::string_view bytes) {
+  const std::string text = SHOAL_TRY(decode_text_file(bytes));
+  if (skip_space(text).empty()) return Table();
   boost::json::parse_options options;
-  options.max_depth = kMaxDepth;
+  options.max_depth = kMaxConfigDepth;
   boost::json::stream_parser parser({}, options);
   boost::system::error_code error;
   const size_t read = parser.write_some(text.data(), text.size(), error);
   if (!error && read == text.size()) parser.finish(error);
   if (error || read != text.size()) {
     const auto lines = std::count(text.begin(), text.begin() + static_cast<ptrdiff_t>(read), '\n');
-    return invalid_argument(at_line(static_cast<uint32_t>(lines) + 1) +
-                            (error ? error.message() : "something follows the end"));
+    return invalid_argument(at_line(static_cast<uint32_t>(lines) + 1) + json_problem(text, error));
   }
   const boost::json::value root = parser.release();
   if (!root.is_object()) return invalid_argument("the file must hold an object: { ... }");

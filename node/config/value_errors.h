@@ -19,6 +19,12 @@ inline Error wrong(const Value& value, std::string_view key, std::string_view wh
   return invalid_argument(where + std::string(key) + ": " + std::string(what));
 }
 
+// In a daemon.json, an empty string means that the key is not given.
+inline bool is_empty_text(const Value& value) {
+  const auto* const text = std::get_if<std::string>(&value.held);
+  return text != nullptr && text->empty();
+}
+
 // Returns the value if it is a T. Otherwise the error says that the value must be `kind`.
 template <typename T>
 Result<T> as(const Value& value, std::string_view key, std::string_view kind) {

@@ -11,6 +11,7 @@
 
 #include "base/rpc/status.h"
 #include "proto/rpc/call_stream.h"
+#include "proto/rpc/invalid_text.h"
 
 namespace shoal::rpc {
 namespace {
@@ -33,9 +34,16 @@ grpc::Status grpc_status(const Status& status) {
   return status ? grpc::Status::OK : to_grpc(status.error());
 }
 
-Status parse(ByteBuffer bytes, Message& message) {
-  if (Codec::Deserialize(&bytes, &message).ok()) return ok_status();
-  return invalid_argument("the request is not a valid " + message.GetTypeName());
+Status parse(const ByteBuffer& bytes, Message& message) {
+  ByteBuffer consumed = bytes;
+  if (Codec::Deserialize(&consumed, &message).ok()) return ok_status();
+  const std::string invalid = "the request is not a valid " + message.GetTypeName();
+  grpc::Slice whole;
+  if (!bytes.DumpToSingleSlice(&whole).ok()) return invalid_argument(invalid);
+  const std::string field =
+      field_with_invalid_text(*message.GetDescriptor(), std::string(whole.begin(), whole.end()));
+  if (field.empty()) return invalid_argument(invalid);
+  return invalid_argument(invalid + ": the text in " + field + " is not valid UTF-8");
 }
 
 grpc::Status serialize(const Message& message, ByteBuffer& bytes) {

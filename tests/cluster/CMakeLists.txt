@@ -11,7 +11,7 @@ add_test(NAME lab COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/l
 set_tests_properties(lab PROPERTIES LABELS netns TIMEOUT 300 RESOURCE_LOCK kernel COST 1000 SKIP_RETURN_CODE 77)
 # Labs live side by side, and a suite mostly waits: several run at once. Alone are those that load the machine, or that say
 # how soon something must have happened.
-set(suites connectivity spellings isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
+set(suites input connectivity spellings isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
     readme lifecycle certificates ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
     many_ports plugin_protocol teardown snapshot encryption injection containers health adoption volumes services ingress secrets logs tasks parity source chaos
     backend load_images pull_images logins)

@@ -69,7 +69,7 @@ class Configuration(ClusterTest):
         self.assertIn("both as a flag and in the configuration file", both.stderr)
         docker = self.check('{"storage-driver": "overlay2", "dns": ["9.9.9.9"]}', ".json")
         self.assertEqual(docker.returncode, 0, docker.stderr)
-        self.assertIn("storage-driver says nothing about networks", docker.stdout)
+        self.assertIn('warning: unsupported option "storage-driver" is ignored', docker.stdout)
         absent = self.lab.on("h1", "shoald", "--config-file", "/nowhere/x.toml", check=False)
         self.assertEqual(absent.returncode, 1)
         self.assertIn("/nowhere/x.toml", absent.stderr)

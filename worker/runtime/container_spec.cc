@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <unordered_map>
 
 namespace shoal::worker {
 namespace {
@@ -11,19 +12,6 @@ constexpr char kPath[] = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin
 
 std::string_view key_of(std::string_view variable) {
   return variable.substr(0, variable.find('='));
-}
-
-// In the place of one of that name, if there is one. A name without a value takes it away.
-void put(std::vector<std::string>& env, const std::string& variable) {
-  const auto same = [&](const std::string& other) { return key_of(other) == key_of(variable); };
-  const auto found = std::find_if(env.begin(), env.end(), same);
-  if (variable.find('=') == variable.npos) {
-    if (found != env.end()) env.erase(found);
-  } else if (found != env.end()) {
-    *found = variable;
-  } else {
-    env.push_back(variable);
-  }
 }
 
 }  // namespace
@@ -42,7 +30,17 @@ Result<SpaceNames> first_names_of(const containers::ContainerSpec& spec) {
 
 std::vector<std::string> merge_env(std::vector<std::string> base,
                                    const std::vector<std::string>& env) {
-  for (const std::string& variable : env) put(base, variable);
+  std::unordered_map<std::string, size_t> places;
+  for (size_t i = 0; i < base.size(); ++i) places.emplace(key_of(base[i]), i);
+  for (const std::string& variable : env) {
+    const auto [place, is_new] = places.emplace(key_of(variable), base.size());
+    if (is_new) base.emplace_back();
+    // A name without a value removes the variable. Its entry stays empty until the end.
+    const bool removes = variable.find('=') == variable.npos;
+    base[place->second] = removes ? "" : variable;
+    if (removes) places.erase(place);
+  }
+  std::erase(base, "");
   return base;
 }
 

@@ -54,6 +54,7 @@ TEST(ContainerProcess, TheEnvironmentIsMerged) {
   EXPECT_THAT(process->env, ElementsAre("PATH=/bin", "HOSTNAME=web", "A=user", "B=2"));
   EXPECT_EQ(process->cwd, "/srv");
   EXPECT_THAT(merge_env({"A=1", "B=2"}, {"A"}), ElementsAre("B=2"));
+  EXPECT_THAT(merge_env({"A=1", "B=2"}, {"C", "A", "B=3", "A=4"}), ElementsAre("B=3", "A=4"));
 }
 
 TEST(ContainerSpec, WhatCannotBeIsRefusedInDockersWords) {

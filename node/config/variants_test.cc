@@ -1,0 +1,190 @@
+// A configuration file gives the same result however an editor saved it, or an error that names the
+// cause. A daemon.json that dockerd starts with is accepted.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "node/config/config.h"
+#include "node/config/syntax.h"
+#include "tests/text/saved_forms.h"
+
+namespace shoal::node {
+namespace {
+
+using test::replace_all;
+using ::testing::AllOf;
+using ::testing::Contains;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+
+constexpr char kJson[] = R"({
+"log-level": "warn",
+"dns": ["9.9.9.9"],
+"icc": false,
+"labels": ["site=café"],
+"default-address-pools": [{"base": "fd00:ab::/48", "size": 64}]
+}
+)";
+constexpr char kToml[] = R"(# café
+log-level = "warn"
+dns = ["9.9.9.9"]
+icc = false
+[[default-address-pools]]
+base = "fd00:ab::/48"
+size = 64
+)";
+
+Result<Config> read(Dialect dialect, std::string_view text) {
+  const Table root = SHOAL_TRY(dialect == Dialect::kDocker ? parse_json(text) : parse_toml(text));
+  return interpret(root, dialect);
+}
+
+std::string error_of(Dialect dialect, std::string_view text) {
+  const Result<Config> config = read(dialect, text);
+  return config ? "accepted" : config.error().message;
+}
+
+Config accepted(std::string_view json) {
+  const Result<Config> config = read(Dialect::kDocker, json);
+  EXPECT_TRUE(config) << json << ": " << config.error().message;
+  return config ? *config : Config();
+}
+
+void expect_forms(Dialect dialect, const std::string& clean, std::vector<test::SavedForm> forms) {
+  const Result<Config> expected = read(dialect, clean);
+  ASSERT_TRUE(expected) << expected.error().message;
+  ASSERT_EQ(expected->log_level, "warn");
+  for (test::SavedForm& form : test::saved_forms(clean)) forms.push_back(std::move(form));
+  forms.push_back({"trailing spaces", replace_all(clean, "\n", " \t\n"), ""});
+  forms.push_back({"upper-case level", replace_all(clean, "warn", "WARN"), ""});
+  forms.push_back({"upper-case address", replace_all(clean, "fd00:ab", "FD00:AB"), ""});
+  forms.push_back({"upper-case key", replace_all(clean, "dns", "DNS"), "\"dns\" is the nearest"});
+  forms.push_back({"underscore", replace_all(clean, "log-", "log_"), "\"log-level\" is the near"});
+  forms.push_back({"quoted boolean", replace_all(clean, "false", "\"false\""), "icc: must be"});
+  forms.push_back({"upper-case boolean", replace_all(clean, "false", "False"), "line 4"});
+  for (const test::SavedForm& form : forms) {
+    SCOPED_TRACE(form.name);
+    EXPECT_THAT(error_of(dialect, form.bytes),
+                HasSubstr(form.error.empty() ? "accepted" : form.error));
+    if (const auto config = read(dialect, form.bytes)) {
+      EXPECT_EQ(*config, *expected);
+    }
+  }
+}
+
+TEST(ConfigVariants, DaemonJson) {
+  expect_forms(Dialect::kDocker, kJson,
+               {{"one line", replace_all(kJson, "\n", ""), ""},
+                {"spaces around colons", replace_all(kJson, "\": ", "\"\t :  "), ""},
+                {"upper-case pool field", replace_all(kJson, "base", "Base"), ""},
+                {"comment", std::string("// ours\n") + kJson, "line 1: JSON does not allow comm"},
+                {"trailing comma", replace_all(kJson, "}]", "}],"), "does not allow a comma"}});
+}
+
+TEST(ConfigVariants, Toml) {
+  expect_forms(Dialect::kShoal, kToml,
+               {{"no spaces", replace_all(kToml, " = ", "="), ""},
+                {"single quotes", replace_all(kToml, "\"", "'"), ""},
+                {"upper-case pool field", replace_all(kToml, "base", "Base"), "\"Base\""}});
+}
+
+TEST(DaemonJson, AnEmptyFileSetsNothing) {
+  EXPECT_EQ(accepted(""), Config());
+  EXPECT_EQ(accepted("\ufeff \r\n"), Config());
+}
+
+TEST(DaemonJson, EachSettingWithoutEffectGivesOneWarning) {
+  const std::pair<const char*, const char*> cases[] = {
+      {R"({"ipv6": false, "fixed-cidr-v6": "2001:db8:1::/64"})", "\"fixed-cidr-v6\" is ignored"},
+      {R"({"default-gateway-v6": "2001:db8::1"})", "\"default-gateway-v6\" is ignored"},
+      {R"({"bip6": "2001:db8::1/64"})", "\"bip6\" is ignored"},
+      {R"({"default-gateway": "172.17.0.254"})", "\"default-gateway\" is ignored"},
+      {R"({"bridge": "br0"})", "instead of \"br0\""},
+      {R"({"dns-opts": ["ndots: 1"]})", "\"ndots: 1\" is ignored"},
+      {R"({"insecure-registry": ["hub"]})", "\"insecure-registry\" is ignored"},
+      {R"({"cluster-store": "consul://db"})", "\"cluster-store\" is ignored"},
+      {R"({"selinux-enabled": false})", "\"selinux-enabled\" is ignored"},
+      {R"({"seccomp-profile": "unconfined"})", "\"seccomp-profile\" is ignored"},
+      {R"({"iptables": true})", "\"iptables\" is ignored"}};
+  for (const auto& [json, warning] : cases) {
+    Config config = accepted(json);
+    EXPECT_THAT(config.notes, ElementsAre(HasSubstr(warning))) << json;
+    EXPECT_THAT(config.security_warnings, IsEmpty()) << json;
+    EXPECT_FALSE(config.fixed_cidr_v6 || config.default_gateway_v6 || config.bridge) << json;
+  }
+}
+
+TEST(DaemonJson, PoolsAreReadAsDockerdReadsThem) {
+  const Config config = accepted(R"({"default-address-pools": [
+    {"base": "172.17.0.0/12", "size": 24}, {"base": "172.20.0.0/16", "size": 28, "scope": "local"},
+    {"base": "169.254.0.0/16", "size": 24}, {"base": "10.0.0.0/8", "size": 32}]})");
+  ASSERT_TRUE(config.default_address_pools);
+  EXPECT_THAT(*config.default_address_pools,
+              ElementsAre(worker::LocalPool{*Prefix::parse("172.16.0.0/12"), 24},
+                          worker::LocalPool{*Prefix::parse("172.20.0.0/16"), 28}));
+  EXPECT_THAT(config.notes, ElementsAre(HasSubstr("treated as 172.16.0.0/12"), HasSubstr("scope"),
+                                        HasSubstr("169.254.0.0/16"), HasSubstr("10.0.0.0/8")));
+  EXPECT_THAT(error_of(Dialect::kDocker,
+                       R"({"default-address-pools": [{"base": "10.0.0.0/16", "size": 8}]})"),
+              HasSubstr("from 16 to 30"));
+}
+
+TEST(DaemonJson, UsableValuesSurviveNextToIgnoredOnes) {
+  const Config config = accepted(R"({"bip": "192.168.1.1/24", "fixed-cidr": "192.168.1.5/25",
+    "dns": ["0.0.0.0", "10.20.1.2"], "resolv-conf": "/run/resolv.conf",
+    "default-network-opts": {"bridge": {"com.docker.network.driver.mtu": "1400", "x": "y"}}})");
+  EXPECT_EQ(config.fixed_cidr, *Prefix::parse("192.168.1.0/25"));
+  EXPECT_EQ(config.dns, std::vector{*Ip::parse("10.20.1.2")});
+  EXPECT_EQ(config.resolv_conf, "/run/resolv.conf");
+  ASSERT_TRUE(config.default_network_opts);
+  EXPECT_EQ(config.default_network_opts->at("bridge").size(), 1U);
+  EXPECT_THAT(config.notes, ElementsAre(HasSubstr("0.0.0.0"), HasSubstr("\"x\"")));
+  EXPECT_FALSE(accepted(R"({"bip": "10.1.0.1/24", "fixed-cidr": "10.1.0.0/16"})").fixed_cidr);
+}
+
+TEST(DaemonJson, AMissingProtectionIsAStatusWarning) {
+  const std::pair<std::string, std::string> cases[] = {
+      {"userns-remap", "\"default\""},
+      {"seccomp-profile", "\"/etc/docker/seccomp.json\""},
+      {"no-new-privileges", "true"},
+      {"selinux-enabled", "true"},
+      {"default-runtime", "\"runsc\""},
+      {"authorization-plugins", "[\"opa\"]"},
+      {"rootless", "true"},
+      {"iptables", "false"}};
+  for (const auto& [key, value] : cases) {
+    const Config config = accepted(std::string("{\"").append(key).append("\": ") + value + "}");
+    EXPECT_THAT(config.security_warnings, ElementsAre(HasSubstr(key)));
+    EXPECT_THAT(config.notes, Contains(HasSubstr(key)));
+  }
+}
+
+std::string repeated(const std::string& text, int count) {
+  std::string out;
+  for (int i = 0; i < count; ++i) out += text;
+  return out;
+}
+
+TEST(ConfigLimits, DeepFilesAreRefused) {
+  const std::string key = repeated("a.", 400'000) + "a";
+  for (const std::string& text :
+       {"\n" + key + " = 1", "\n[" + key + "]", "\n[[" + key + "]]", "\nx = {" + key + " = 1}",
+        "x = '''a'b''''\n" + key + " = 1", "x = \"\\\"#\"\n" + repeated("'a' . ", 99) + "a = 1",
+        "\nx = " + repeated("[", 400'000)}) {
+    EXPECT_THAT(error_of(Dialect::kShoal, text), AllOf(HasSubstr("line 2"), HasSubstr("32 levels")))
+        << text.substr(0, 20);
+  }
+  EXPECT_THAT(error_of(Dialect::kDocker, "{\"dns\": " + repeated("[", 400'000)),
+              HasSubstr("32 levels"));
+}
+
+TEST(ConfigLimits, OnlyKeysCount) {
+  std::string many;
+  for (int i = 0; i < 60'000; ++i) many += "k" + std::to_string(i) + ".a = 1\n";
+  EXPECT_THAT(error_of(Dialect::kShoal, many), HasSubstr("too many keys"));
+  const std::string dots = repeated("a.[", 20'000);
+  EXPECT_EQ(error_of(Dialect::kShoal, "# " + dots + "\nsocket = '/" + dots + "'"), "accepted");
+}
+
+}  // namespace
+}  // namespace shoal::node
