@@ -8,13 +8,14 @@ namespace shoal::cli {
 
 std::string printable_result(const Invocation& invocation, const std::string& result,
                              bool to_terminal) {
-  // Only a template with control characters or backslashes of its own needs the exception.
   const std::string& format = invocation.output.format;
-  if (format.find('\\') != format.npos || escape_text(format) != format) return result;
+  const bool has_own_controls = format.find('\\') != format.npos || escape_text(format) != format;
+  if (has_own_controls) return result;
   const auto* file = std::get_if<FileCommand>(&invocation.command);
   const auto* inspect = file == nullptr ? nullptr : std::get_if<FileInspectCommand>(file);
   const bool has_content = inspect != nullptr && inspect->config && inspect->pretty;
-  return has_content && !to_terminal ? result : escape_text(result);
+  const bool has_template = !format.empty() && format != "json";
+  return (has_content || has_template) && !to_terminal ? result : escape_text(result);
 }
 
 EscapedWarnings::EscapedWarnings() : target_(std::cerr.rdbuf(this)) {}

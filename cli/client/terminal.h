@@ -9,13 +9,14 @@
 
 namespace shoal::cli {
 
-// Returns the result of a command as it is printed. Two kinds of result stay unchanged: the output
-// of a --format template, which escapes the values but not its own text, and the content of a
-// config that goes to a file or a pipe.
+// Returns the result of a command as it is printed. Scripts get exact values: the output of a
+// --format template and the content of a config stay unchanged in a file or a pipe. A template may
+// also contain control characters of its own, such as colours. Its output is then left unchanged.
 std::string printable_result(const Invocation& invocation, const std::string& result,
                              bool to_terminal);
 
 // While this object exists, everything written to std::cerr is escaped, except newlines and tabs.
+// A progress display that moves the cursor must write to std::clog instead.
 class EscapedWarnings final : private std::streambuf {
  public:
   EscapedWarnings();

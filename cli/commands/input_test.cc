@@ -163,6 +163,8 @@ TEST(Terminal, ResultsAreEscapedExceptForContentAndTemplates) {
   EXPECT_EQ(printed({"inspect", "web"}, false), "a\\r\n\\u009b");
   EXPECT_EQ(printed({"ps", "--format", "json"}, false), "a\\r\n\\u009b");
   EXPECT_EQ(printed({"ps", "--format", "{{.Names}}\r"}, true), "a\r\n\xc2\x9b");
+  EXPECT_EQ(printed({"ps", "--format", "{{.Names}}"}, true), "a\\r\n\\u009b");
+  EXPECT_EQ(printed({"ps", "--format", "{{.Names}}"}, false), "a\r\n\xc2\x9b");
   EXPECT_EQ(printed({"config", "inspect", "--pretty", "site"}, true), "a\\r\n\\u009b");
   EXPECT_EQ(printed({"config", "inspect", "--pretty", "site"}, false), "a\r\n\xc2\x9b");
 }
