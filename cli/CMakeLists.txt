@@ -1,7 +1,7 @@
 shoal_library(cli_render PURE SOURCES render/render.cc DEPS api_value base_codec)
 shoal_library(cli_flags SHELL SOURCES commands/option_values.cc commands/mount_flags.cc
-          commands/container_values.cc commands/container_flags.cc commands/pair_file.cc
-  DEPS base_codec base_types base_time_text proto_containers_messages)
+          commands/container_values.cc commands/container_flags.cc commands/pair_file.cc commands/access_flags.cc
+  DEPS base_codec model_spec base_json base_types base_time_text proto_containers_messages)
 # Not PURE: CLI11, which it is made of, can read files and the environment (we never ask it to).
 shoal_library(cli_commands SHELL
   SOURCES commands/parse.cc commands/completion.cc commands/endpoint_flags.cc
@@ -41,3 +41,4 @@ shoal_test(cli_test
   DEPS cli_client)
 shoal_test(cli_spellings_test SOURCES commands/spellings_test.cc client/system_commands_test.cc DEPS cli_client)
 shoal_test(cli_input_test SOURCES commands/input_test.cc DEPS cli_client)
+shoal_test(cli_flags_test SOURCES commands/mount_flags_test.cc DEPS cli_flags)

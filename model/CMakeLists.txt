@@ -22,6 +22,7 @@ shoal_library(model_wire SHELL
   SOURCES wire/common_wire.cc wire/network_wire.cc wire/node_wire.cc wire/service_wire.cc wire/registry_wire.cc
   DEPS model proto_common proto_services)
 shoal_library(model_spec SHELL SOURCES spec/container_rules.cc spec/service_defaults.cc spec/task_spec.cc
+          spec/mount_rules.cc spec/security_options.cc
   DEPS base_template model_port model_container model_wire proto_containers_messages)
 shoal_library(model_limits SHELL SOURCES spec/limits.cc DEPS model_port proto_containers_messages)
 shoal_library(model_service_messages SHELL SOURCES wire/service_messages.cc

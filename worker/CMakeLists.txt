@@ -117,7 +117,7 @@ shoal_test(worker_sandbox_test SOURCES sandbox/endpoint_directory_test.cc sandbo
 
 shoal_library(worker_oci PURE
   SOURCES runtime/oci_spec.cc runtime/restart.cc runtime/container_names.cc runtime/seccomp.cc runtime/image_config.cc
-          runtime/accounts.cc runtime/image_platform.cc
+          runtime/accounts.cc runtime/image_platform.cc runtime/seccomp_file.cc
   DEPS model_container base_types base_codec base_json base_crypto)
 shoal_library(worker_link_variables PURE SOURCES runtime/link_variables.cc DEPS model_port base_types)
 shoal_test(worker_link_variables_test SOURCES runtime/link_variables_test.cc DEPS worker_link_variables)
@@ -135,6 +135,8 @@ shoal_test(worker_images_test
 shoal_library(worker_runtime SHELL
   SOURCES runtime/containers.cc runtime/containers_adopt.cc runtime/container_record.cc runtime/health_output.cc
           runtime/containerd.cc runtime/container_spec.cc runtime/host_files.cc
+          runtime/apparmor.cc runtime/containers_host.cc runtime/host_devices.cc runtime/mount_namespace.cc
+          runtime/volume_device.cc
           runtime/containers_logs.cc runtime/given_files.cc runtime/containers_run.cc runtime/containers_networks.cc
           runtime/containers_exec.cc runtime/containers_health.cc runtime/containers_volumes.cc runtime/volumes.cc
           runtime/image_root.cc
@@ -147,6 +149,9 @@ shoal_test(worker_runtime_test
   SOURCES runtime/container_record_test.cc runtime/restart_test.cc runtime/image_test.cc
   ALONE runtime/oci_spec_test.cc runtime/container_spec_test.cc runtime/log_files_test.cc
         runtime/program_test.cc runtime/volumes_test.cc
+  DEPS worker_runtime)
+shoal_test(worker_mounts_test
+  SOURCES runtime/apparmor_test.cc runtime/host_access_test.cc runtime/mounts_test.cc
   DEPS worker_runtime)
 shoal_library(worker_tasks PURE SOURCES tasks/pull_backoff.cc tasks/task_core.cc
   DEPS model_container worker_session model base_types)

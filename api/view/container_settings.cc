@@ -58,18 +58,62 @@ Value log_options_value(const containers::ContainerSpec& spec) {
   return out;
 }
 
+Value bind_options_value(const containers::Mount& mount) {
+  Value out = Value::object({});
+  if (!mount.propagation().empty()) out.set("Propagation", mount.propagation());
+  if (mount.bind_recursive() == "disabled") out.set("NonRecursive", true);
+  if (mount.bind_recursive() == "writable") out.set("ReadOnlyNonRecursive", true);
+  if (mount.bind_recursive() == "readonly") out.set("ReadOnlyForceRecursive", true);
+  return out;
+}
+
+Value volume_options_value(const containers::Mount& mount) {
+  Value out = Value::object({});
+  if (mount.no_copy()) out.set("NoCopy", true);
+  if (!mount.volume_labels().empty()) out.set("Labels", map_value(mount.volume_labels()));
+  if (!mount.volume_driver().empty() || !mount.volume_options().empty()) {
+    out.set("DriverConfig", Value::object({{"Name", mount.volume_driver()},
+                                           {"Options", map_value(mount.volume_options())}}));
+  }
+  return out;
+}
+
 Value mount_value(const containers::Mount& mount) {
   Value out = Value::object({{"Type", mount.type()},
-                             {"Source", mount.source()},
+                             {"Source", mount.anonymous() ? "" : mount.source()},
                              {"Target", mount.target()},
                              {"ReadOnly", mount.read_only()}});
-  if (!mount.propagation().empty()) {
-    out.set("BindOptions", Value::object({{"Propagation", mount.propagation()}}));
+  if (Value bind = bind_options_value(mount); !bind.as_object()->empty()) {
+    out.set("BindOptions", std::move(bind));
   }
-  if (mount.no_copy()) out.set("VolumeOptions", Value::object({{"NoCopy", true}}));
+  if (Value volume = volume_options_value(mount); !volume.as_object()->empty()) {
+    out.set("VolumeOptions", std::move(volume));
+  }
   if (mount.tmpfs_bytes() != 0 || mount.tmpfs_mode() != 0) {
     out.set("TmpfsOptions",
             Value::object({{"SizeBytes", mount.tmpfs_bytes()}, {"Mode", mount.tmpfs_mode()}}));
+  }
+  return out;
+}
+
+// Docker lists the image's VOLUME paths and each `--volume TARGET` under Config.Volumes.
+Value config_volumes_value(const containers::ContainerSpec& spec) {
+  std::set<std::string> paths(spec.volumes().begin(), spec.volumes().end());
+  for (const containers::Mount& mount : spec.mounts()) {
+    const bool listed = paths.contains(mount.target() + "/");
+    if (mount.anonymous() && mount.short_form() && !listed) paths.insert(mount.target());
+  }
+  Value out = Value::object({});
+  for (const std::string& path : paths) out.set(path, Value::object({}));
+  return out;
+}
+
+Value devices_value(const containers::ContainerSpec& spec) {
+  Value out = Value::array();
+  for (const containers::Device& device : spec.devices()) {
+    out.push(Value::object({{"PathOnHost", device.host_path()},
+                            {"PathInContainer", device.container_path()},
+                            {"CgroupPermissions", device.permissions()}}));
   }
   return out;
 }
@@ -86,6 +130,7 @@ std::string short_mount_options(const containers::Mount& mount) {
     char* end = std::to_chars(octal.begin(), octal.end(), mount.tmpfs_mode(), 8).ptr;
     out += ",mode=" + std::string(octal.data(), end);
   }
+  for (const std::string& option : mount.tmpfs_options()) out += "," + option;
   return out.empty() ? out : out.substr(1);
 }
 
@@ -100,7 +145,7 @@ void set_host_mounts(const containers::ContainerSpec& spec, Value& host_config) 
       mounts.push(mount_value(mount));
     } else if (mount.type() == "tmpfs") {
       tmpfs.set(mount.target(), options);
-    } else {
+    } else if (!mount.anonymous()) {
       binds.push(mount.source() + ":" + mount.target() + (options.empty() ? "" : ":" + options));
     }
   }
@@ -140,6 +185,7 @@ Value container_config(const containers::Container& container) {
   const containers::ContainerSpec& spec = container.spec();
   PortBindings ports = port_bindings(spec);
   for (const std::string& text : spec.exposed()) add_port_bindings(text, ports);
+  for (const std::string& text : container.image_ports()) add_port_bindings(text, ports);
   Value exposed = Value::object({});
   for (const auto& port : ports) exposed.set(port.first, Value::object({}));
   Value entrypoint = list_value(spec.entrypoint());
@@ -152,6 +198,7 @@ Value container_config(const containers::Container& container) {
                         {"Cmd", list_value(container.status().command())},
                         {"Image", spec.image()},
                         {"WorkingDir", spec.working_dir()},
+                        {"Volumes", config_volumes_value(spec)},
                         {"Labels", map_value(spec.labels())},
                         {"StopSignal", spec.stop_signal()},
                         {"StopTimeout", stop_seconds(spec)},
@@ -186,6 +233,10 @@ Value container_host_config(const containers::ContainerSpec& spec) {
        {"Sysctls", map_value(spec.sysctls())},
        {"CapAdd", list_value(spec.cap_add())},
        {"CapDrop", list_value(spec.cap_drop())},
+       {"Devices", devices_value(spec)},
+       {"GroupAdd", list_value(spec.group_add())},
+       {"SecurityOpt", list_value(spec.security_options())},
+       {"PidMode", spec.pid_mode()},
        {"Dns", list_value(names.servers())},
        {"DnsSearch", list_value(names.search())},
        {"DnsOptions", list_value(names.options())},
@@ -194,6 +245,19 @@ Value container_host_config(const containers::ContainerSpec& spec) {
        {"PublishAllPorts", spec.publish_all()},
        {"LogConfig", Value::object({{"Type", kLogDriver}, {"Config", log_options_value(spec)}})}});
   set_host_mounts(spec, out);
+  return out;
+}
+
+Value mount_point_value(const containers::Mount& mount) {
+  const bool is_volume = mount.type() == "volume";
+  Value out = Value::object({{"Type", mount.type()}});
+  if (is_volume) out.set("Name", mount.source());
+  out.set("Source", is_volume ? mount.volume_path() : mount.source());
+  out.set("Destination", mount.target());
+  if (is_volume) out.set("Driver", "local");
+  out.set("Mode", mount.short_form() ? short_mount_options(mount) : "");
+  out.set("RW", !mount.read_only());
+  out.set("Propagation", mount.propagation());
   return out;
 }
 
@@ -224,6 +288,7 @@ Value task_container_spec(const std::string& image, const containers::ContainerS
        {"Dir", spec.working_dir()},
        {"User", spec.user()},
        {"Init", spec.init()},
+       {"Groups", list_value(spec.group_add())},
        {"TTY", spec.tty()},
        {"ReadOnly", spec.read_only()},
        {"StopSignal", spec.stop_signal()},

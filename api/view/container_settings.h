@@ -29,6 +29,8 @@ Value map_value(const Map& map) {
 Value container_config(const containers::Container& container);
 Value container_host_config(const containers::ContainerSpec& spec);
 Value endpoint_settings(const common::EndpointSpec& spec);
+// Returns one entry of a container's Mounts.
+Value mount_point_value(const containers::Mount& mount);
 
 // These return a service's ContainerSpec, without secrets and configs, and its LogDriver.
 Value task_container_spec(const std::string& image, const containers::ContainerSpec& spec);

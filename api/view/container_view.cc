@@ -188,13 +188,9 @@ Value container_document(const containers::Container& container) {
                                        {"Log", std::move(log)}}));
   }
   Value mounts = Value::array();
-  for (const containers::Mount& mount : spec.mounts()) {
-    mounts.push(Value::object({{"Type", mount.type()},
-                               {mount.type() == "volume" ? "Name" : "Source", mount.source()},
-                               {"Destination", mount.target()},
-                               {"RW", !mount.read_only()},
-                               {"Propagation", mount.propagation()}}));
-  }
+  for (const containers::Mount& mount : spec.mounts()) mounts.push(mount_point_value(mount));
+  Value arguments = Value::array();
+  for (int i = 1; i < status.command_size(); ++i) arguments.push(status.command(i));
   Value ports = Value::array();
   for (const common::Endpoint& endpoint : status.endpoints()) {
     for (const std::string& port : endpoint.ports()) ports.push(port);
@@ -203,6 +199,8 @@ Value container_document(const containers::Container& container) {
       {{"Id", container.id()},
        {"Created", to_rfc3339({container.created_at()})},
        {"Name", spec.name()},
+       {"Path", status.command().empty() ? "" : status.command(0)},
+       {"Args", std::move(arguments)},
        {"State", std::move(state)},
        {"Image", container.image_digest()},
        {"RestartCount", status.restarts()},

@@ -111,6 +111,7 @@ class Executor {
       containers::RemoveRequest request;
       request.set_container(name);
       request.set_force(command.force);
+      request.set_volumes(command.volumes);
       const auto removed = client_.call(kRemoveContainer, request);
       if (removed) return ok_status();
       // As `rm -f`: that it is gone is what was wanted.

@@ -131,7 +131,7 @@ TEST(ContainerSpecFlags, TheLastValueOfASwitchCounts) {
 }
 
 TEST(ContainerSpecFlags, WhatCannotBeReadIsSaid) {
-  RunFlags run = run_flags({"-v", "/a"});
+  RunFlags run = run_flags({"-v", ":/a"});
   EXPECT_THAT(refusal(run), HasSubstr("invalid volume specification"));
   run = run_flags({"--restart", "sometimes"});
   EXPECT_THAT(refusal(run), HasSubstr("unknown policy 'sometimes'"));

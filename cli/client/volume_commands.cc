@@ -3,6 +3,7 @@
 #include <map>
 #include <vector>
 
+#include "api/view/container_settings.h"
 #include "base/types/time.h"
 #include "cli/client/filters.h"
 #include "cli/render/render.h"
@@ -14,14 +15,12 @@ const std::vector<Column> kVolumeColumns = {{"DRIVER", "{{.Driver}}"},
                                             {"VOLUME NAME", "{{.Name}}"}};
 
 Value volume_value(const containers::Volume& volume) {
-  const std::map<std::string, std::string> sorted(volume.labels().begin(), volume.labels().end());
-  Value labels = Value::object({});
-  for (const auto& [key, value] : sorted) labels.set(key, value);
   return Value::object({{"CreatedAt", to_rfc3339({volume.created_at()})},
                         {"Driver", "local"},
-                        {"Labels", std::move(labels)},
+                        {"Labels", map_value(volume.labels())},
                         {"Mountpoint", volume.path()},
                         {"Name", volume.name()},
+                        {"Options", map_value(volume.options())},
                         {"Scope", "local"}});
 }
 
@@ -34,6 +33,7 @@ class Executor {
     containers::CreateVolumeRequest request;
     request.set_name(command.name);
     request.mutable_labels()->insert(command.labels.begin(), command.labels.end());
+    request.mutable_options()->insert(command.options.begin(), command.options.end());
     out_ += SHOAL_TRY(client_.call(kCreateVolume, request)).volume().name() + "\n";
     return ok_status();
   }
@@ -76,14 +76,42 @@ class Executor {
   }
 
   Status operator()(const VolumePruneCommand& command) {
-    if (!command.force) {
-      SHOAL_TRY(filtered(command.filters));  // reports a bad filter before the question
-      if (!confirmed("This will remove all volumes that no container has.")) return ok_status();
+    if (command.force) return prune(client_, kPruneVolumes, command.filters, kDeleted, out_);
+    const std::map<std::string, int64_t> listed = SHOAL_TRY(unused(command.filters));
+    if (listed.empty()) return ok_status();
+    std::string warning = "This will remove these unused volumes and their data:";
+    for (const auto& volume : listed) warning += "\n  " + volume.first;
+    if (!confirmed(warning.c_str())) return ok_status();
+    // While the question was open, volumes may have been created, replaced or taken into use.
+    const std::map<std::string, int64_t> current = SHOAL_TRY(unused(command.filters));
+    ErrorList errors;
+    std::string names;
+    for (const auto& [name, created_at] : current) {
+      if (!listed.contains(name) || listed.at(name) != created_at) continue;
+      const Status removed = remove(name);
+      if (removed) {
+        names += name + "\n";
+      } else if (removed.error().code != ErrorClass::kNotFound) {
+        errors.add(removed.error());
+      }
     }
-    return prune(client_, kPruneVolumes, command.filters, "Deleted Volumes:\n", out_);
+    if (!names.empty()) out_ += kDeleted + names;
+    return errors.empty() ? ok_status() : Status(errors.join());
   }
 
  private:
+  static constexpr char kDeleted[] = "Deleted Volumes:\n";
+
+  // Maps the name of each matching volume that no container uses to its creation time.
+  Result<std::map<std::string, int64_t>> unused(const std::vector<std::string>& filters) {
+    const containers::ListVolumesResponse found = SHOAL_TRY(filtered(filters));
+    std::map<std::string, int64_t> out;
+    for (const containers::Volume& volume : found.volumes()) {
+      if (volume.containers().empty()) out[volume.name()] = volume.created_at();
+    }
+    return out;
+  }
+
   Status remove(const std::string& name) {
     containers::RemoveVolumeRequest request;
     request.set_name(name);

@@ -49,6 +49,7 @@ struct KillCommand {
 struct RemoveCommand {
   std::vector<std::string> containers;
   bool force = false;
+  bool volumes = false;
 };
 struct WaitCommand {
   std::vector<std::string> containers;
@@ -117,6 +118,7 @@ using ContainerCommand =
 struct VolumeCreateCommand {
   std::string name;  // empty: one is made up
   std::map<std::string, std::string> labels;
+  std::map<std::string, std::string> options;
 };
 struct VolumeListCommand {
   std::vector<std::string> filters;

@@ -2,11 +2,14 @@
 
 #include <algorithm>
 #include <chrono>
+#include <unordered_set>
 
 #include "base/runtime/duration.h"
+#include "cli/commands/access_flags.h"
 #include "cli/commands/container_values.h"
 #include "cli/commands/mount_flags.h"
 #include "cli/commands/option_values.h"
+#include "model/spec/mount_rules.h"
 
 namespace shoal::cli {
 namespace {
@@ -88,6 +91,15 @@ Status add_variable(const FlagValue& value, Spec& spec) {
   return add_env({value.text}, *spec.mutable_env());
 }
 
+// Keeps the last value of each variable.
+void remove_overridden_variables(Spec& spec) {
+  Texts& env = *spec.mutable_env();
+  std::unordered_set<std::string> seen;
+  std::reverse(env.begin(), env.end());
+  erase_where(env, [&](const std::string& item) { return !seen.insert(key_of(item)).second; });
+  std::reverse(env.begin(), env.end());
+}
+
 Status add_env_file(const FlagValue& value, Spec& spec) {
   const std::vector<std::string> lines = SHOAL_TRY(read_env_file(value.text));
   for (const std::string& line : lines) {
@@ -97,7 +109,8 @@ Status add_env_file(const FlagValue& value, Spec& spec) {
 }
 
 void remove_mount(const std::string& target, Spec& spec) {
-  erase_where(*spec.mutable_mounts(), [&](const auto& mount) { return mount.target() == target; });
+  erase_where(*spec.mutable_mounts(),
+              [&](const auto& mount) { return clean_path(mount.target()) == clean_path(target); });
 }
 
 // An update replaces the mount at the same target. Otherwise the daemon refuses the duplicate.
@@ -106,6 +119,27 @@ Status add_mount(const FlagValue& value, Spec& spec) {
   containers::Mount mount = SHOAL_TRY(Parse(value.text));
   if (value.all.scope == FlagScope::kServiceUpdate) remove_mount(mount.target(), spec);
   *spec.add_mounts() = std::move(mount);
+  return ok_status();
+}
+
+Status add_device(const FlagValue& value, Spec& spec) {
+  containers::Device device = SHOAL_TRY(parse_device(value.text));
+  *spec.add_devices() = std::move(device);
+  return ok_status();
+}
+
+void remove_group(const std::string& group, Spec& spec) {
+  erase_where(*spec.mutable_group_add(), [&](const auto& item) { return item == group; });
+}
+
+Status add_group(const FlagValue& value, Spec& spec) {
+  remove_group(value.text, spec);
+  spec.add_group_add(value.text);
+  return ok_status();
+}
+
+Status add_security_option(const FlagValue& value, Spec& spec) {
+  spec.add_security_options(SHOAL_TRY(inline_seccomp_profile(value.text)));
   return ok_status();
 }
 
@@ -149,6 +183,11 @@ Status set_limit(const FlagValue& value, Spec& spec) {
   return ok_status();
 }
 
+Status set_cpu_shares(const FlagValue& value, Spec& spec) {
+  spec.mutable_resources()->set_cpu_shares(SHOAL_TRY(parse_unsigned(value.flag, value.text)));
+  return ok_status();
+}
+
 Status set_cpus(const FlagValue& value, Spec& spec) {
   spec.mutable_resources()->set_nano_cpus(SHOAL_TRY(parse_cpus(value.flag, value.text)));
   return ok_status();
@@ -174,6 +213,9 @@ Status set_stop_grace_period(const FlagValue& value, Spec& spec) {
 
 Status add_log_option(const FlagValue& value, Spec& spec) {
   const std::string key = key_of(value.text);
+  if (value.text == "max-size=0" || value.text == "max-file=0") {
+    return invalid_argument("invalid log opt " + value.text + ": the value must be positive");
+  }
   if (key == "max-size") {
     spec.set_log_max_bytes(static_cast<uint64_t>(SHOAL_TRY(parse_bytes(value_of(value.text)))));
   } else if (key == "max-file") {
@@ -215,7 +257,8 @@ Status set_health_time(const FlagValue& value, Spec& spec) {
 
 Status set_health_retries(const FlagValue& value, Spec& spec) {
   const uint32_t retries = SHOAL_TRY(parse_unsigned(value.flag, value.text));
-  if (retries != 0) SHOAL_TRY(enabled_health(value, spec))->set_retries(retries);
+  if (retries != 0) SHOAL_TRY(enabled_health(value, spec));
+  if (spec.has_health()) spec.mutable_health()->set_retries(retries);  // 0 restores the default.
   return ok_status();
 }
 
@@ -262,16 +305,16 @@ constexpr ContainerFlag kContainerFlags[] = {
     {"--log-opt", "--log-opt", kPairs, "Log option: max-size=10m, max-file=3 or tag=TEMPLATE",
      add_log_option},
 
-    {"-v,--volume", "", kList, "Mount a volume or a host directory: SOURCE:TARGET[:ro]",
+    {"-v,--volume", "", kList, "Mount a volume or a host directory: [SOURCE:]TARGET[:ro]",
      add_mount<parse_volume>},
     {"--mount", "--mount", kList,
      "Mount: type=volume|bind|tmpfs,source=NAME|PATH,target=PATH[,readonly]",
      add_mount<parse_mount>, remove_mount},
-    {"--tmpfs", "", kList, "Mount a tmpfs: TARGET[:size=64m]", add_mount<parse_tmpfs>},
+    {"--tmpfs", "", kList, "Mount a tmpfs: TARGET[:size=64m,exec]", add_mount<parse_tmpfs>},
     {"--read-only", "--read-only", kSwitch, "Mount the root file system read-only",
      set_switch<&Spec::set_read_only>},
 
-    {"--hostname", "--hostname", kText, "Hostname of the container",
+    {"-h,--hostname", "--hostname", kText, "Hostname of the container",
      set_text<&Spec::mutable_hostname>},
     {"--dns", "--dns", kList, "DNS server for external names (default: the host's)",
      add_name<&Names::mutable_servers>, remove_name<&Names::mutable_servers>},
@@ -287,8 +330,7 @@ constexpr ContainerFlag kContainerFlags[] = {
     {"-m,--memory", "--limit-memory", kValue, "Memory limit, such as 512m or 2g",
      set_size<&Limits::set_memory>},
     {"--cpus", "--limit-cpu", kValue, "CPU limit, such as 1.5", set_cpus},
-    {"-c,--cpu-shares", "", kCount, "Relative CPU weight (default 1024)",
-     set_limit<&Limits::set_cpu_shares>},
+    {"-c,--cpu-shares", "", kCount, "Relative CPU weight (default 1024)", set_cpu_shares},
     {"--cpuset-cpus", "", kValue, "CPUs that the container may use, such as 0-3 or 0,1",
      set_cpuset},
     {"--pids-limit", "--limit-pids", kInteger, "Maximum number of processes and threads",
@@ -304,6 +346,14 @@ constexpr ContainerFlag kContainerFlags[] = {
      move_capability<&Spec::mutable_cap_add, &Spec::mutable_cap_drop>},
     {"--privileged", "", kSwitch, "Give the container all capabilities and devices",
      set_switch<&Spec::set_privileged>},
+    {"--device", "", kList, "Add a device of the host: PATH[:CONTAINER_PATH][:rwm]", add_device},
+    {"--group-add", "--group", kList, "Supplementary group, as a name or a number", add_group,
+     remove_group},
+    {"--security-opt", "", kList,
+     "Security option: no-new-privileges, seccomp=FILE|unconfined or apparmor=PROFILE",
+     add_security_option},
+    {"--pid", "", kValue, "PID namespace to join: host or container:NAME",
+     set_text<&Spec::mutable_pid_mode>},
 
     {"--health-cmd", "--health-cmd", kValue, "Shell command that checks the container's health",
      set_health_command},
@@ -344,6 +394,7 @@ Status apply_container_flags(const ContainerFlags& flags, containers::ContainerS
     }
     if (typed->first.starts_with("--env")) drop_overridden_env(*spec.mutable_env());
   }
+  remove_overridden_variables(spec);
   return ok_status();
 }
 

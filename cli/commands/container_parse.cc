@@ -67,6 +67,7 @@ class Builder {
     auto [remove, remove_command] = leaf<RemoveCommand>("rm", "Remove containers");
     add_containers(remove, remove_command->containers);
     remove->add_flag("-f,--force", remove_command->force, "Also when they run");
+    remove->add_flag("-v,--volumes", remove_command->volumes, "Remove their anonymous volumes too");
     auto [wait, wait_command] =
         leaf<WaitCommand>("wait", "Wait until containers end, and print their exit codes");
     add_containers(wait, wait_command->containers);

@@ -5,7 +5,8 @@
 namespace shoal::cli {
 
 void add_endpoint_flags(CLI::App* app, EndpointFlags& flags) {
-  add_repeatable(app, "--alias,--network-alias", flags.aliases, "Further name; repeatable");
+  add_repeatable(app, "--alias,--network-alias,--net-alias", flags.aliases,
+                 "Further name; repeatable");
   add_repeatable(app, "--link", flags.links,
                  "Another endpoint, found by this one as ALIAS too: ENDPOINT[:ALIAS]; repeatable");
   app->add_option("--ip", flags.ip, "IPv4 address to take");

@@ -1,4 +1,6 @@
-// Parsers for the three flags that describe a mount. The daemon checks paths and volume names.
+// Parsers for the three flags that describe a mount. The daemon checks paths, volume names, volume
+// options and tmpfs flags. A bind source that starts with a dot is relative to the current
+// directory.
 #pragma once
 
 #include <string>
@@ -10,9 +12,9 @@ namespace shoal::cli {
 
 // --mount type=bind,source=PATH,target=PATH[,readonly]
 Result<containers::Mount> parse_mount(const std::string& text);
-// --volume SOURCE:TARGET[:OPTION,...]
+// --volume [SOURCE:]TARGET[:OPTION,...]
 Result<containers::Mount> parse_volume(const std::string& text);
-// --tmpfs TARGET[:size=64m,mode=1770,ro]
+// --tmpfs TARGET[:size=64m,mode=1770,ro,exec]
 Result<containers::Mount> parse_tmpfs(const std::string& text);
 
 }  // namespace shoal::cli

@@ -21,9 +21,11 @@ void add_volume_commands(CLI::App& app, Output& output,
   };
   auto [create, created] = leaf(VolumeCreateCommand(), "create", "Make a volume on this host");
   create->add_option("NAME", created->name, "Its name (default: one is made up)");
-  create->add_option("-d,--driver", "Who keeps it: local, a directory of this host")
+  create->add_option("-d,--driver", "Volume driver; the only one is local")
       ->check(CLI::IsMember({"local"}));
   add_pairs(create, "--label", created->labels, "Label: KEY=VALUE; repeatable");
+  add_pairs(create, "-o,--opt", created->options,
+            "File system to mount: type=TYPE, device=DEVICE or o=OPTIONS; repeatable");
 
   auto [list, listed] = leaf(VolumeListCommand(), "ls", "List volumes");
   add_repeatable(list, "-f,--filter", listed->filters,
@@ -43,9 +45,9 @@ void add_volume_commands(CLI::App& app, Output& output,
   remove->add_flag("-f,--force", removed->force, "One that is not there is no error");
 
   auto [prune, pruned] =
-      leaf(VolumePruneCommand(), "prune", "Remove all volumes that no container has");
+      leaf(VolumePruneCommand(), "prune", "Remove all volumes that no container uses");
   prune->add_flag("-f,--force", pruned->force, "Do not ask");
-  prune->add_flag("-a,--all")->description("As Docker's: all of them have names here");
+  prune->add_flag("-a,--all")->description("Remove named volumes too (the default)");
   add_repeatable(prune, "--filter", pruned->filters, "Only volumes with label=KEY=VALUE");
 }
 

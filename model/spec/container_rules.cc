@@ -4,7 +4,6 @@
 #include <array>
 #include <charconv>
 #include <csignal>
-#include <set>
 
 #include "model/container/capabilities.h"
 #include "model/container/image_name.h"
@@ -13,6 +12,8 @@
 #include "model/mac_address.h"
 #include "model/port.h"
 #include "model/quote.h"
+#include "model/spec/mount_rules.h"
+#include "model/spec/security_options.h"
 
 namespace shoal {
 namespace {
@@ -41,38 +42,6 @@ bool is_name(std::string_view name) {
   return name.size() >= 2 && name.size() <= kMostName && is_word(name.front()) &&
          std::all_of(name.begin(), name.end(),
                      [&](char c) { return is_word(c) || c == '_' || c == '.' || c == '-'; });
-}
-
-Status check_mounts(const containers::ContainerSpec& spec) {
-  std::set<std::string> targets;
-  for (const containers::Mount& mount : spec.mounts()) {
-    if (!mount.target().starts_with('/') || mount.target() == "/") {
-      return invalid_argument("invalid mount path: '" + mount.target() +
-                              "': it must be absolute, and not the root");
-    }
-    if (!targets.insert(mount.target()).second) {
-      return invalid_argument("Duplicate mount point: " + mount.target() + ": leave one out");
-    }
-    if (mount.type() == "tmpfs") continue;
-    if (mount.type() == "volume") {
-      SHOAL_TRY(check_volume_name(mount.source()));
-      continue;
-    }
-    if (mount.type() != "bind") {
-      return invalid_argument("mount type \"" + mount.type() +
-                              "\" is not known: bind, volume and tmpfs are");
-    }
-    if (!mount.source().starts_with('/')) {
-      return invalid_argument("invalid mount path: '" + mount.source() +
-                              "': the source of a bind must be absolute");
-    }
-  }
-  for (const std::string& target : spec.files()) {
-    if (targets.insert(target).second) continue;
-    return invalid_argument("a secret or config and a mount are both to be at " + target +
-                            ": leave one out, or give it another target");
-  }
-  return ok_status();
 }
 
 // By getrlimit(2).
@@ -239,6 +208,7 @@ Status check_container_spec(const containers::ContainerSpec& spec) {
   }
   SHOAL_TRY(whole_image_name(spec.image()));
   SHOAL_TRY(check_mounts(spec));
+  SHOAL_TRY(check_host_access(spec));
   SHOAL_TRY(check_network(spec));
   SHOAL_TRY(check_attachments(spec));
   SHOAL_TRY(check_sysctls(spec));

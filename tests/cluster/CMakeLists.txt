@@ -16,6 +16,7 @@ set(suites input connectivity spellings isolation crash repair managers roles qu
     many_ports plugin_protocol teardown snapshot encryption injection containers health adoption volumes services ingress secrets logs tasks parity source chaos
     backend load_images pull_images logins)
 list(APPEND suites runtime completion links scheduling)
+list(APPEND suites mounts host_access)
 set(suites_alone transfer partition failover scale rounds gossip quickstart soak load)
 foreach(suite IN LISTS suites suites_alone)
   add_test(NAME cluster_${suite}

@@ -109,6 +109,8 @@ SHARED = [[
     both("--read-only=True", "HostConfig.ReadonlyRootfs", SPEC + "ReadOnly", True,
          probe="touch /tmp/new 2>&1", output="touch: /tmp/new: Read-only file system"),
     health("--no-healthcheck", "Test", ["NONE"]),
+    both("--group-add 44", "HostConfig.GroupAdd", SPEC + "Groups", ["44"],
+         service_words="--group 44", probe="id -G", output="33 44"),
     both("--stop-signal 9", "Config.StopSignal", SPEC + "StopSignal", "9"),
 ]]
 
@@ -121,6 +123,12 @@ RUN_ONLY = [[
     Option("--tmpfs /scratch:size=1m,mode=750",
            {"HostConfig.Tmpfs": {"/scratch": "size=1m,mode=750"}}),
     Option("--cpu-shares 512", {"HostConfig.CpuShares": 512}),
+    Option("--device /dev/zero:/dev/nil:r",
+           {"HostConfig.Devices": [{"PathOnHost": "/dev/zero", "PathInContainer": "/dev/nil",
+                                    "CgroupPermissions": "r"}]},
+           probe="stat -c %t:%T /dev/nil", output="1:5"),
+    Option("--security-opt no-new-privileges", {"HostConfig.SecurityOpt": ["no-new-privileges"]},
+           probe="awk '/NoNewPrivs/ {print $2}' /proc/1/status", output="1"),
     Option("--cpuset-cpus 0", {"HostConfig.CpusetCpus": "0"}, probe="nproc", output="1"),
     Option("--shm-size 2m", {"HostConfig.ShmSize": 2 << 20},
            probe="grep /dev/shm /proc/mounts | grep -o 'size=[0-9]*k'", output="size=2048k"),
@@ -144,6 +152,7 @@ RUN_ONLY = [[
 ], [
     Option("--rm", {"HostConfig.AutoRemove": True}),
     Option("--privileged", {"HostConfig.Privileged": True}),
+    Option("--pid host", {"HostConfig.PidMode": "host"}),
     Option("--publish-all", {"HostConfig.PublishAllPorts": True}),
 ]]
 
@@ -157,6 +166,10 @@ INVALID = [
     ("--memory 1k", "--limit-memory 1k", "Minimum memory"),
     ("--mount type=bind,src=data,dst=/d", "", "must be absolute"),
     ("--mount src=data,dst=/d,readonly=yes", "", "expected true or false"),
+    ("--mount dst=/d,volume-opt=typo=nfs", "", "invalid volume option"),
+    ("--mount dst=/d,volume-driver=rexray", "", "the only driver is local"),
+    ("--mount type=bind,src=/a,dst=/d,bind-recursive=yes", "", "for bind-recursive"),
+    ("--group-add a:b", "--group a:b", "invalid group"),
     ("--mount type=tmpfs,dst=/d --mount type=tmpfs,dst=/d", "", "Duplicate mount point"),
     ("--log-opt tag={{.Colour}}", "", "invalid log tag"),
     ("--hostname a/b", "", "hostname"),

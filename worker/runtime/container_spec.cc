@@ -3,7 +3,12 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <set>
 #include <unordered_map>
+
+#include "model/spec/mount_rules.h"
+#include "model/spec/security_options.h"
+#include "worker/runtime/accounts.h"
 
 namespace shoal::worker {
 namespace {
@@ -12,6 +17,41 @@ constexpr char kPath[] = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin
 
 std::string_view key_of(std::string_view variable) {
   return variable.substr(0, variable.find('='));
+}
+
+std::vector<std::string> tmpfs_options_of(const containers::Mount& mount) {
+  std::array<char, 16> mode{};
+  std::to_chars(mode.data(), mode.data() + 15, mount.tmpfs_mode() ? mount.tmpfs_mode() : 01777, 8);
+  std::vector<std::string> out = {"nosuid", "nodev", "noexec", std::string("mode=") + mode.data()};
+  if (mount.tmpfs_bytes() > 0) out.push_back("size=" + std::to_string(mount.tmpfs_bytes()));
+  // A later option overrides an earlier one.
+  out.insert(out.end(), mount.tmpfs_options().begin(), mount.tmpfs_options().end());
+  return out;
+}
+
+OciMount oci_mount_of(const containers::Mount& mount) {
+  OciMount out{mount.type(), mount.source(), clean_path(mount.target()), {}};
+  if (mount.type() == "tmpfs") {
+    out.source = "tmpfs";
+    out.options = tmpfs_options_of(mount);
+  } else {
+    const std::string& recursive = mount.bind_recursive();
+    out.options = {recursive == "disabled" ? "bind" : "rbind",
+                   mount.propagation().empty() ? "rprivate" : mount.propagation()};
+    // "ro" alone leaves the mounts below the source writable.
+    if (mount.read_only() && recursive != "writable") out.options.emplace_back("rro");
+  }
+  out.options.emplace_back(mount.read_only() ? "ro" : "rw");
+  return out;
+}
+
+// As in Docker, the user's variables come first, followed by the image's other variables.
+void inherit_env(const ImageConfig& image, containers::ContainerSpec& spec) {
+  std::set<std::string, std::less<>> given;
+  for (const std::string& variable : spec.env()) given.emplace(key_of(variable));
+  for (const std::string& variable : image.env) {
+    if (!given.contains(key_of(variable))) spec.add_env(variable);
+  }
 }
 
 }  // namespace
@@ -70,6 +110,7 @@ Result<OciProcess> process_of(const containers::ContainerSpec& spec, const Image
             : !image.working_dir.empty() ? image.working_dir
                                          : "/";
   out.terminal = spec.tty();
+  out.no_new_privileges = SHOAL_TRY(parse_security_options(spec)).no_new_privileges;
   for (const containers::Ulimit& limit : spec.ulimits()) {
     std::string type = "RLIMIT_" + limit.name();
     std::transform(type.begin(), type.end(), type.begin(), [](char c) {
@@ -92,6 +133,11 @@ OciContainer container_of(const containers::ContainerSpec& spec, OciProcess proc
   out.hostname = spec.hostname();
   out.read_only = spec.read_only();
   out.privileged = spec.privileged();
+  out.host_pid = spec.pid_mode() == "host";
+  if (const Result<SecurityOptions> security = parse_security_options(spec)) {
+    out.unmasked_paths = security->unmasked_paths;
+    out.seccomp = security->seccomp;
+  }
   const containers::Resources& limits = spec.resources();
   out.memory = limits.memory();
   out.nano_cpus = limits.nano_cpus();
@@ -107,29 +153,16 @@ OciContainer container_of(const containers::ContainerSpec& spec, OciProcess proc
   }
   for (const auto& [key, value] : spec.sysctls()) out.sysctls.emplace_back(key, value);
   for (const char* file : {"resolv.conf", "hosts", "hostname"}) {
-    out.mounts.push_back(
-        {"bind", files + "/" + file, std::string("/etc/") + file, {"rbind", "rprivate", "rw"}});
+    const std::string target = std::string("/etc/") + file;
+    const bool replaced = std::ranges::any_of(
+        spec.mounts(), [&](const auto& mount) { return clean_path(mount.target()) == target; });
+    if (replaced) continue;
+    out.mounts.push_back({"bind",
+                          files + "/" + file,
+                          target,
+                          {"rbind", "rprivate", spec.read_only() ? "ro" : "rw"}});
   }
-  for (const containers::Mount& mount : spec.mounts()) {
-    std::erase_if(out.mounts, [&](const OciMount& own) { return own.target == mount.target(); });
-    OciMount made{mount.type(), mount.source(), mount.target(), {}};
-    if (mount.type() == "tmpfs") {
-      made.source = "tmpfs";
-      made.options = {"nosuid", "nodev", "noexec"};
-      std::array<char, 16> mode{};
-      *std::to_chars(mode.data(), mode.data() + 15, mount.tmpfs_mode() ? mount.tmpfs_mode() : 01777,
-                     8)
-           .ptr = '\0';
-      made.options.push_back(std::string("mode=") + mode.data());
-      if (mount.tmpfs_bytes() > 0) {
-        made.options.push_back("size=" + std::to_string(mount.tmpfs_bytes()));
-      }
-    } else {
-      made.options = {"rbind", mount.propagation().empty() ? "rprivate" : mount.propagation()};
-    }
-    made.options.emplace_back(mount.read_only() ? "ro" : "rw");
-    out.mounts.push_back(std::move(made));
-  }
+  for (const containers::Mount& mount : spec.mounts()) out.mounts.push_back(oci_mount_of(mount));
   // Their places, which runc makes: given_files.h covers them.
   for (const std::string& target : spec.files()) {
     out.mounts.push_back({"bind", "/dev/null", target, {"bind", "rprivate", "ro"}});
@@ -159,7 +192,45 @@ containers::Health health_of(const containers::ContainerSpec& spec, const ImageC
   return out;
 }
 
+Status add_groups(const containers::ContainerSpec& spec, std::string_view group_file,
+                  OciUser& user) {
+  for (const std::string& group : spec.group_add()) {
+    const uint32_t id = SHOAL_TRY(resolve_user("0:" + group, "", group_file)).gid;
+    if (id != user.gid && std::ranges::count(user.groups, id) == 0) user.groups.push_back(id);
+  }
+  return ok_status();
+}
+
+Status add_image_volumes(const ImageConfig& image, containers::ContainerSpec& spec) {
+  std::set<std::string> covered(spec.files().begin(), spec.files().end());
+  for (const containers::Mount& mount : spec.mounts()) covered.insert(clean_path(mount.target()));
+  const std::set<std::string> outer = covered;
+  const bool is_task = spec.labels().contains(std::string(kTaskLabels) + "task.id");
+  for (const std::string& path : image.volumes) spec.add_volumes(path);
+  for (const std::string& path : spec.volumes()) {
+    const std::string target = clean_path(path);
+    if (target == "/") {
+      return invalid_argument("invalid VOLUME in image " + spec.image() +
+                              ": a volume cannot be mounted at /");
+    }
+    // The first release kept such files in the outer mount. A volume on top of that mount would
+    // hide a service's data as soon as a node is upgraded.
+    const bool inside = is_task && std::ranges::any_of(outer, [&](const std::string& other) {
+                          return target.starts_with(other + "/");
+                        });
+    if (inside || !covered.insert(target).second) continue;
+    containers::Mount& mount = *spec.add_mounts();
+    mount.set_type("volume");
+    mount.set_target(target);
+    mount.set_short_form(true);
+  }
+  return ok_status();
+}
+
 void inherit(const ImageConfig& image, containers::ContainerSpec& spec) {
+  inherit_env(image, spec);
+  if (spec.user().empty()) spec.set_user(image.user);
+  if (spec.working_dir().empty()) spec.set_working_dir(image.working_dir);
   if (spec.publish_all() && !spec.networks().empty()) {
     for (const std::string& port : image.exposed) {
       spec.mutable_networks(0)->mutable_spec()->add_ports(port);

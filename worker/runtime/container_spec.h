@@ -3,6 +3,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "model/spec/container_rules.h"
@@ -36,7 +37,15 @@ OciContainer container_of(const containers::ContainerSpec& spec, OciProcess proc
 // What is checked, and how: the user's, else the image's. An empty test: nothing is.
 containers::Health health_of(const containers::ContainerSpec& spec, const ImageConfig& image);
 
-// Adds what the spec leaves to its image: ports for -P, labels, the stop signal, the health check.
+// Adds the groups of --group-add. `group_file` is the container's /etc/group. kInvalidArgument.
+Status add_groups(const containers::ContainerSpec& spec, std::string_view group_file,
+                  OciUser& user);
+
+// Adds a volume mount without a source for each VOLUME that no mount covers. kInvalidArgument.
+Status add_image_volumes(const ImageConfig& image, containers::ContainerSpec& spec);
+
+// Adds what the spec leaves to its image: the environment, the user, the working directory, ports
+// for -P, labels, the stop signal and the health check.
 void inherit(const ImageConfig& image, containers::ContainerSpec& spec);
 RestartPolicy policy_of(const containers::RestartPolicy& policy);
 

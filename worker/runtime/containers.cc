@@ -55,7 +55,7 @@ Containers::Containers(Places places, Networks networks)
       containerd_(places_.socket, space_of(places_.directory)),
       images_(containerd_, places_.directory + "/incoming", stopping_.get_token(),
               places_.registries),
-      volumes_(places_.directory + "/volumes") {}
+      volumes_(places_.directory + "/volumes", places_.socket) {}
 
 void Containers::stop() {
   stopping_.request_stop();
@@ -178,7 +178,7 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
   SHOAL_TRY(check_container_spec(request.spec()));
   const Took took;
   const Images::Found image = SHOAL_TRY(images_.find(request.spec().image()));
-  containers::ContainerSpec spec = request.spec();
+  containers::ContainerSpec spec = SHOAL_TRY(complete_spec(request.spec(), *image.config));
   SHOAL_TRY(resolve_links(spec));
   const Ptr of = SHOAL_TRY(reserve(std::move(spec)));
   const std::lock_guard turn(of->turn);
@@ -187,6 +187,7 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
     (void)remove_now(of);
     return made.error();
   }
+  set_volumes_disposable(of, false);
   log::info(kLog, "container {} is made: {}", of->id(), took.text());
   containers::CreateResponse response;
   response.set_platform_warning(image.image.platform_warning());
@@ -230,8 +231,9 @@ Status Containers::make(const Ptr& of, const Images::Found& image) {
   const std::string passwd = SHOAL_TRY(read_in_image(rootfs, "etc/passwd"));
   const std::string group = SHOAL_TRY(read_in_image(rootfs, "etc/group"));
   process.user = SHOAL_TRY(resolve_user(user, passwd, group));
+  SHOAL_TRY(add_groups(spec, group, process.user));
 
-  SHOAL_TRY(prepare_host(spec, rootfs));
+  SHOAL_TRY(prepare_host(spec, rootfs, process));
 
   containerd::CreateContainerRequest create;
   containerd::Container& made = *create.mutable_container();
@@ -260,7 +262,6 @@ google::protobuf::Any Containers::oci_spec_of(const containers::Container& recor
       container_of(record.spec(), process, directory_of(names_of) + "/names", has_all_groups());
   use_host(record.spec(), container);
   container.netns = netns;
-  if (container.privileged) container.devices = host_devices();
   container.cgroup_path = "/" + containerd_.space() + "/" + record.id();
   container.cgroup_namespace = has_unified_cgroups();
   container.counts_swap = counts_swap();
@@ -312,6 +313,7 @@ Result<containers::RemoveResponse> Containers::remove(const containers::RemoveRe
     if (!stopped && stopped.error().code != ErrorClass::kNotFound) return stopped.error();
   }
   const std::lock_guard turn(of->turn);
+  set_volumes_disposable(of, request.volumes());
   SHOAL_TRY(remove_now(of));
   return containers::RemoveResponse();
 }
@@ -323,6 +325,7 @@ Status Containers::remove_now(const Ptr& of) {
     if (of->gone) return ok_status();
   }
   if (of->made) SHOAL_TRY(end_task(of));  // a process that may still run keeps its files
+  if (of->spec().auto_remove()) set_volumes_disposable(of, true);
   const auto is_gone = [](const auto& result) {
     return result.ok() || result.error().code == ErrorClass::kNotFound;
   };
@@ -337,6 +340,7 @@ Status Containers::remove_now(const Ptr& of) {
   if (const auto removed = containerd_.call(kDeleteContainer, record); !is_gone(removed)) {
     return removed.error();
   }
+  dispose_of_volumes(of);
   {
     const std::lock_guard lock(mutex_);
     of->gone = true;

@@ -36,6 +36,7 @@
 #include "base/runtime/crew.h"
 #include "proto/containers.pb.h"
 #include "proto/control.pb.h"
+#include "worker/runtime/apparmor.h"
 #include "worker/runtime/containerd.h"
 #include "worker/runtime/given_files.h"
 #include "worker/runtime/images.h"
@@ -225,10 +226,24 @@ class Containers {
   std::string directory_of(const Ptr& of) const;
   void tell(const Ptr& of);  // with mutex_ free
 
-  // containers_volumes.cc
+  // containers_host.cc
+  Result<containers::ContainerSpec> complete_spec(containers::ContainerSpec spec,
+                                                  const ImageConfig& image);
   Status prepare_host(const containers::ContainerSpec& spec,
-                      const std::vector<containerd::Mount>& rootfs);
+                      const std::vector<containerd::Mount>& rootfs, OciProcess& process);
+  Status prepare_start(const Ptr& of);
+  void restore_tmpfs_modes(const Ptr& of, uint32_t pid) const;
   void use_host(const containers::ContainerSpec& spec, OciContainer& container) const;
+
+  // containers_volumes.cc
+  Status name_volumes(const ImageConfig& image, containers::ContainerSpec& spec) const;
+  Status make_volumes(const containers::ContainerSpec& spec,
+                      const std::vector<containerd::Mount>& rootfs);
+  Status acquire_volumes(const Ptr& of);
+  void release_volumes(const Ptr& of);
+  void set_volumes_disposable(const Ptr& of, bool disposable);
+  void dispose_of_volumes(const Ptr& of);
+  void recover_volumes();
   std::vector<std::string> users_of(const std::string& volume);
 
   // containers_run.cc
@@ -284,16 +299,13 @@ class Containers {
   Images images_;
 
   std::mutex volumes_turn_;  // of who makes or removes one; taken before mutex_
-  // Minutes, for a large one: only who wants the same one waits. Nobody removes it meanwhile, as a
-  // container names it.
-  std::set<std::string> filling_;
-  std::condition_variable filled_;
   Volumes volumes_;
+  AppArmor apparmor_{places_.directory};
 
   std::mutex adopting_;
   std::atomic<bool> adopted_{false};
 
-  std::mutex mutex_;  // guards all below, and the values of containers
+  mutable std::mutex mutex_;  // guards all below, and the values of containers
   std::condition_variable changed_;
   std::map<std::string, Ptr> containers_;     // by id
   std::map<std::string, Departed> departed_;  // by id

@@ -45,6 +45,7 @@ Status Containers::ready() {
   const std::lock_guard lock(adopting_);
   if (adopted_) return ok_status();
   SHOAL_TRY(adopt());
+  recover_volumes();
   adopted_ = true;
   crew_.post([this] { images_.remove_leftovers(); });
   crew_.post([this] { follow_events(); });

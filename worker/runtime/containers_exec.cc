@@ -58,6 +58,7 @@ Result<std::string> Containers::prepare_exec(const Ptr& of, const containers::Ex
     const std::string root = "/proc/" + std::to_string(pid) + "/root";
     process.user = SHOAL_TRY(resolve_user(request.user(), read_in_root(root, "etc/passwd"),
                                           read_in_root(root, "etc/group")));
+    SHOAL_TRY(add_groups(of->spec(), read_in_root(root, "etc/group"), process.user));
   }
   const std::string id = new_exec_id(kind);
   containerd::ExecProcessRequest exec;

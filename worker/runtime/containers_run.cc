@@ -88,6 +88,7 @@ Result<containers::StartResponse> Containers::start(const containers::StartReque
 // With the turn held.
 Status Containers::begin(const Ptr& of, const std::vector<GivenFile>& files) {
   const Status begun = begin_task(of, files);
+  if (!begun) release_volumes(of);
   bool ended = !begun;
   {
     const std::lock_guard lock(mutex_);
@@ -116,8 +117,10 @@ Status Containers::begin(const Ptr& of, const std::vector<GivenFile>& files) {
 Status Containers::begin_task(const Ptr& of, const std::vector<GivenFile>& files) {
   const Took took;
   SHOAL_TRY(update_link_variables(of));
+  SHOAL_TRY(prepare_start(of));
   SHOAL_TRY(use_space(of));
   const uint32_t pid = SHOAL_TRY(create_task(of));
+  restore_tmpfs_modes(of, pid);
   const auto run = [&]() -> Status {
     SHOAL_TRY(attach_all(of, pid));
     SHOAL_TRY(give_files(pid, files));
@@ -243,6 +246,7 @@ void Containers::ended(const Ptr& of, uint64_t run, int32_t exit_code) {
   const bool suspect = exit_code != 0 || of->spec().resources().memory() > 0;
   const Result<bool> oom = suspect ? has_oom_kills(of) : Result<bool>(false);
   (void)end_task(of);
+  release_volumes(of);
   std::optional<Duration> delay;
   bool restarting = false;
   {

@@ -2,11 +2,17 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <atomic>
 #include <filesystem>
 
+#include "base/codec/text.h"
 #include "base/runtime/files.h"
+#include "base/runtime/log.h"
+#include "base/runtime/system_ports.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/host_files.h"
 
@@ -14,16 +20,20 @@ namespace shoal::worker {
 namespace {
 
 constexpr char kVolume[] = "volume";
-constexpr char kInitInside[] = "/sbin/docker-init";  // as Docker's
-// Debian's package tini has the second, Docker's own the others.
-constexpr const char* kInits[] = {"/usr/bin/docker-init", "/usr/bin/tini-static",
-                                  "/usr/libexec/docker/docker-init"};
+constexpr char kAnonymousLabel[] = "com.docker.volume.anonymous";
 
-const char* find_init() {
-  for (const char* const path : kInits) {
-    if (access(path, X_OK) == 0) return path;
-  }
-  return nullptr;
+// Returns 64 hexadecimal digits, as Docker does.
+std::string new_volume_name() {
+  SystemRng rng;
+  std::array<uint8_t, 32> bytes{};
+  for (uint8_t& byte : bytes) byte = static_cast<uint8_t>(rng.next());
+  return to_hex(bytes);
+}
+
+void warn_of_volume(const Status& status, const std::string& name, const std::string& container) {
+  if (status || status.error().code == ErrorClass::kNotFound) return;
+  log::warn("volumes", "cannot clean up a volume name={} container={} error=\"{}\"", name,
+            container, status.error().message);
 }
 
 // Pipes that nobody reads any more. One that was just made has not been opened yet.
@@ -39,42 +49,92 @@ void remove_old_pipes(const std::string& directory) {
 
 }  // namespace
 
-// What a container needs of this host beside its image.
-Status Containers::prepare_host(const containers::ContainerSpec& spec,
-                                const std::vector<containerd::Mount>& rootfs) {
-  if (spec.init() && find_init() == nullptr) {
-    return unimplemented("--init needs the program tini on this host: apt-get install tini");
-  }
-  for (const containers::Mount& mount : spec.mounts()) {
-    if (mount.type() != kVolume) continue;
-    std::unique_lock lock(volumes_turn_);
-    SHOAL_TRY(volumes_.make(mount.source(), {}));
-    if (mount.no_copy()) continue;
-    filled_.wait(lock, [&] { return !filling_.contains(mount.source()); });
-    filling_.insert(mount.source());
-    lock.unlock();
-    const Status filled =
-        volumes_.fill(mount.source(), rootfs, mount.target(), stopping_.get_token());
-    lock.lock();
-    filling_.erase(mount.source());
-    filled_.notify_all();
-    SHOAL_TRY(filled);
+// Adds a mount for each VOLUME of the image, and names the anonymous volumes.
+Status Containers::name_volumes(const ImageConfig& image, containers::ContainerSpec& spec) const {
+  SHOAL_TRY(add_image_volumes(image, spec));
+  for (containers::Mount& mount : *spec.mutable_mounts()) {
+    mount.set_anonymous(mount.type() == kVolume && mount.source().empty());
+    if (mount.anonymous()) mount.set_source(new_volume_name());
+    mount.set_volume_path(mount.type() == kVolume ? volumes_.path_of(mount.source()) : "");
   }
   return ok_status();
 }
 
-void Containers::use_host(const containers::ContainerSpec& spec, OciContainer& container) const {
-  for (OciMount& mount : container.mounts) {
-    if (mount.type != kVolume) continue;
-    mount.type = "bind";
-    mount.source = volumes_.path_of(mount.source);
+// An anonymous volume is disposable until its container has been created.
+Status Containers::make_volumes(const containers::ContainerSpec& spec,
+                                const std::vector<containerd::Mount>& rootfs) {
+  for (const containers::Mount& mount : spec.mounts()) {
+    if (mount.type() != kVolume) continue;
+    std::map<std::string, std::string> labels(mount.volume_labels().begin(),
+                                              mount.volume_labels().end());
+    if (mount.anonymous()) labels[kAnonymousLabel] = "";
+    const VolumeOptions options(mount.volume_options().begin(), mount.volume_options().end());
+    {
+      const std::lock_guard lock(volumes_turn_);
+      SHOAL_TRY(volumes_.make(mount.source(), labels, options, mount.anonymous()));
+    }
+    if (mount.no_copy()) continue;
+    SHOAL_TRY(volumes_.fill(mount.source(), rootfs, mount.target(), stopping_.get_token()));
   }
-  const char* const init = spec.init() ? find_init() : nullptr;
-  if (init == nullptr) return;
-  container.mounts.push_back({"bind", init, kInitInside, {"rbind", "rprivate", "ro"}});
-  std::vector<std::string>& args = container.process.args;
-  // One that was read back from its record has it already.
-  if (args.front() != kInitInside) args.insert(args.begin(), {kInitInside, "--"});
+  return ok_status();
+}
+
+Status Containers::acquire_volumes(const Ptr& of) {
+  for (const containers::Mount& mount : of->spec().mounts()) {
+    if (mount.type() == kVolume) SHOAL_TRY(volumes_.acquire(mount.source(), of->id()));
+  }
+  return ok_status();
+}
+
+// With the turn held, when the container has no process.
+void Containers::release_volumes(const Ptr& of) {
+  for (const containers::Mount& mount : of->spec().mounts()) {
+    if (mount.type() != kVolume) continue;
+    warn_of_volume(volumes_.release(mount.source(), of->id()), mount.source(), of->id());
+  }
+}
+
+// With the turn held. Persists whether the anonymous volumes go when the container is removed.
+void Containers::set_volumes_disposable(const Ptr& of, bool disposable) {
+  for (const containers::Mount& mount : of->spec().mounts()) {
+    if (!mount.anonymous()) continue;
+    const std::lock_guard lock(volumes_turn_);
+    if (!volumes_.find(mount.source())) continue;
+    warn_of_volume(volumes_.set_disposable(mount.source(), disposable), mount.source(), of->id());
+  }
+}
+
+// With the turn held, after containerd has deleted the container. A volume that another container
+// names is kept.
+void Containers::dispose_of_volumes(const Ptr& of) {
+  release_volumes(of);
+  for (const containers::Mount& mount : of->spec().mounts()) {
+    if (!mount.anonymous()) continue;
+    const std::string& name = mount.source();
+    const std::lock_guard lock(volumes_turn_);
+    if (!volumes_.is_disposable(name)) continue;
+    const bool shared =
+        std::ranges::any_of(users_of(name), [&](const std::string& id) { return id != of->id(); });
+    warn_of_volume(shared ? volumes_.set_disposable(name, false) : volumes_.remove(name), name,
+                   of->id());
+  }
+}
+
+// Runs at the end of the adoption, before any call creates or starts a container.
+void Containers::recover_volumes() {
+  std::set<std::string> referenced;
+  std::set<std::string> active;
+  const std::lock_guard turn(volumes_turn_);
+  {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [id, of] : containers_) {
+      if (of->is_active() || !of->settled) active.insert(id);
+      for (const containers::Mount& mount : of->spec().mounts()) {
+        if (mount.type() == kVolume) referenced.insert(mount.source());
+      }
+    }
+  }
+  volumes_.recover(referenced, active);
 }
 
 Result<containers::CreateVolumeResponse> Containers::create_volume(
@@ -85,7 +145,8 @@ Result<containers::CreateVolumeResponse> Containers::create_volume(
   const std::lock_guard lock(volumes_turn_);
   containers::CreateVolumeResponse response;
   *response.mutable_volume() =
-      SHOAL_TRY(volumes_.make(name, {request.labels().begin(), request.labels().end()}));
+      SHOAL_TRY(volumes_.make(name, {request.labels().begin(), request.labels().end()},
+                              {request.options().begin(), request.options().end()}));
   return response;
 }
 

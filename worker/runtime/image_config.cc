@@ -4,6 +4,8 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
+#include <iterator>
+#include <sstream>
 
 #include "base/codec/json.h"
 #include "base/codec/text.h"
@@ -238,7 +240,10 @@ Status apply_change(ImageConfig& config, std::string_view line) {
   } else if (word == "USER") {
     config.user = text;
   } else if (word == "VOLUME") {
-    config.volumes.push_back(text);
+    std::istringstream words(text);
+    std::vector<std::string> paths(std::istream_iterator<std::string>(words), {});
+    if (const auto list = parse_json(text); list && list->is_array()) paths = words_of(text);
+    config.volumes.insert(config.volumes.end(), paths.begin(), paths.end());
   } else if (word == "WORKDIR") {
     config.working_dir = text;
   } else {

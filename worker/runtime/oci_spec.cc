@@ -8,6 +8,7 @@
 
 #include "base/codec/json.h"
 #include "worker/runtime/seccomp.h"
+#include "worker/runtime/seccomp_file.h"
 
 namespace shoal::worker {
 namespace {
@@ -19,17 +20,11 @@ constexpr int64_t kCpuPeriod = 100'000;  // microseconds; the kernel's own
 constexpr int64_t kNanosPerCpu = 1'000'000'000;
 
 // What of /proc and /sys says things of the host, or changes it.
-constexpr std::array kMasked = {"/proc/asound",
-                                "/proc/acpi",
-                                "/proc/kcore",
-                                "/proc/keys",
-                                "/proc/latency_stats",
-                                "/proc/timer_list",
-                                "/proc/timer_stats",
-                                "/proc/sched_debug",
-                                "/proc/scsi",
-                                "/sys/firmware",
-                                "/sys/devices/virtual/powercap"};
+constexpr std::array kMasked = {
+    "/proc/asound",     "/proc/acpi",        "/proc/interrupts",
+    "/proc/kcore",      "/proc/keys",        "/proc/latency_stats",
+    "/proc/timer_list", "/proc/timer_stats", "/proc/sched_debug",
+    "/proc/scsi",       "/sys/firmware",     "/sys/devices/virtual/powercap"};
 constexpr std::array kReadOnly = {"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys",
                                   "/proc/sysrq-trigger"};
 
@@ -62,7 +57,8 @@ json::object process_of(const OciProcess& process) {
           {"cwd", process.cwd},
           {"capabilities", std::move(capabilities)},
           {"rlimits", std::move(limits)},
-          {"noNewPrivileges", process.no_new_privileges}};
+          {"noNewPrivileges", process.no_new_privileges},
+          {"apparmorProfile", process.apparmor_profile}};
 }
 
 json::object mount_of(const OciMount& mount) {
@@ -125,6 +121,12 @@ json::object resources_of(const OciContainer& container) {
       device["major"] = major;
       if (minor >= 0) device["minor"] = minor;
     }
+    for (const OciDevice& given : container.devices) {
+      json::object& device = allow(true, given.access.c_str());
+      device["type"] = given.block ? "b" : "c";
+      device["major"] = given.major;
+      device["minor"] = given.minor;
+    }
   }
   json::object out{{"devices", std::move(devices)}};
   if (container.memory > 0) {
@@ -145,11 +147,39 @@ json::object resources_of(const OciContainer& container) {
   return out;
 }
 
+// A mount can propagate no further than the container's root mount allows.
+const char* root_propagation(const OciContainer& container) {
+  const char* out = nullptr;
+  for (const OciMount& mount : container.mounts) {
+    for (const std::string& option : mount.options) {
+      if (option == "shared" || option == "rshared") return "shared";
+      if (option == "slave" || option == "rslave") out = "rslave";
+    }
+  }
+  return out;
+}
+
+void add_seccomp(const OciContainer& container, json::object& out) {
+  const std::string& chosen = container.seccomp;
+  if (chosen == "unconfined" || (chosen.empty() && container.privileged)) return;
+  const std::vector<std::string>& held = container.process.capabilities;
+  if (!chosen.starts_with('{')) {
+    out["seccomp"] = seccomp_profile(held);
+    return;
+  }
+  // The profile was checked when the container was created. If it fails now, nothing may run.
+  const auto converted = convert_seccomp_profile(chosen, held, container.kernel);
+  out["seccomp"] = converted ? *converted : json::object{{"defaultAction", "SCMP_ACT_ERRNO"}};
+}
+
 json::object linux_of(const OciContainer& container) {
   json::array namespaces;
-  for (const char* type : {"mount", "uts", "ipc", "pid"}) {
+  for (const char* type : {"mount", "uts", "ipc"}) {
     namespaces.emplace_back(json::object{{"type", type}});
   }
+  json::object pid{{"type", "pid"}};
+  if (!container.pid_namespace.empty()) pid["path"] = container.pid_namespace;
+  if (!container.host_pid) namespaces.emplace_back(std::move(pid));
   json::object network{{"type", "network"}};
   if (!container.netns.empty()) network["path"] = container.netns;
   namespaces.emplace_back(std::move(network));
@@ -157,11 +187,12 @@ json::object linux_of(const OciContainer& container) {
   json::object out{{"namespaces", std::move(namespaces)},
                    {"cgroupsPath", container.cgroup_path},
                    {"resources", resources_of(container)}};
-  if (!container.privileged) {
+  if (!container.privileged && !container.unmasked_paths) {
     out["maskedPaths"] = strings(kMasked);
     out["readonlyPaths"] = strings(kReadOnly);
-    out["seccomp"] = seccomp_profile(container.process.capabilities);
   }
+  add_seccomp(container, out);
+  if (const char* propagation = root_propagation(container)) out["rootfsPropagation"] = propagation;
   json::array& devices = out["devices"].emplace_array();
   for (const OciDevice& device : container.devices) {
     devices.emplace_back(json::object{{"path", device.path},
@@ -222,6 +253,11 @@ OciProcess parse_oci_process(std::string_view spec) {
   if (cwd != nullptr && cwd->is_string()) out.cwd = std::string(cwd->get_string());
   const json::value* terminal = find_json(process, "terminal");
   out.terminal = terminal != nullptr && terminal->is_bool() && terminal->get_bool();
+  const json::value* restricted = find_json(process, "noNewPrivileges");
+  out.no_new_privileges = restricted != nullptr && restricted->is_bool() && restricted->get_bool();
+  const json::value* profile = find_json(process, "apparmorProfile");
+  if (profile != nullptr && profile->is_string())
+    out.apparmor_profile = profile->get_string().c_str();
   const json::value* capabilities = find_json(process, "capabilities");
   if (capabilities != nullptr && capabilities->is_object()) {
     out.capabilities = texts(capabilities->get_object(), "bounding");

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/types/result.h"
@@ -43,6 +44,7 @@ struct OciProcess {
   std::vector<std::string> capabilities;  // "CAP_CHOWN"
   std::vector<OciLimit> limits;
   bool no_new_privileges = false;
+  std::string apparmor_profile;  // Empty means that the host has no AppArmor.
 };
 
 struct OciMount {
@@ -60,6 +62,7 @@ struct OciDevice {
   uint32_t mode = 0;  // permission bits
   uint32_t uid = 0;
   uint32_t gid = 0;
+  std::string access = "rwm";  // The container may read, write and mknod it.
 };
 
 struct OciContainer {
@@ -80,6 +83,11 @@ struct OciContainer {
   int64_t pids = 0;
   std::string cpuset_cpus;
   uint64_t shm_bytes = 0;  // 0: 64 MiB
+  bool host_pid = false;
+  std::string pid_namespace;  // The path of a namespace to join. Empty means a new one.
+  bool unmasked_paths = false;
+  std::string seccomp;                   // As SecurityOptions::seccomp.
+  std::pair<unsigned, unsigned> kernel;  // The host's version, for rules of a seccomp profile.
 };
 
 std::string render_oci_spec(const OciContainer& container);  // JSON

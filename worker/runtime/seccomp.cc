@@ -55,7 +55,10 @@ constexpr std::string_view kForAll =
     "timer_settime timer_settime64 timerfd_create timerfd_gettime timerfd_gettime64 "
     "timerfd_settime timerfd_settime64 times tkill truncate truncate64 ugetrlimit umask uname "
     "unlink unlinkat utime utimensat utimensat_time64 utimes vfork vmsplice wait4 waitid "
-    "waitpid write writev";
+    "waitpid write writev "
+    "cachestat fchmodat2 futex_requeue futex_wait futex_wake getxattrat listmount listxattrat "
+    "map_shadow_stack mseal name_to_handle_at process_vm_readv process_vm_writev removexattrat "
+    "setxattrat statmount uretprobe";
 
 #if defined(__x86_64__)
 constexpr std::array kArchitectures = {"SCMP_ARCH_X86_64", "SCMP_ARCH_X86", "SCMP_ARCH_X32"};
@@ -76,7 +79,8 @@ constexpr std::array kGrants = {
     Grant{"CAP_DAC_READ_SEARCH", "open_by_handle_at"},
     Grant{"CAP_SYS_ADMIN",
           "bpf clone clone3 fanotify_init fsconfig fsmount fsopen fspick lookup_dcookie mount "
-          "mount_setattr move_mount name_to_handle_at open_tree perf_event_open quotactl "
+          "lsm_get_self_attr lsm_list_modules lsm_set_self_attr "
+          "mount_setattr move_mount open_tree perf_event_open quotactl "
           "quotactl_fd setdomainname sethostname setns syslog umount umount2 unshare"},
     Grant{"CAP_SYS_BOOT", "reboot"},
     Grant{"CAP_SYS_CHROOT", "chroot"},
@@ -87,15 +91,17 @@ constexpr std::array kGrants = {
     Grant{"CAP_SYS_RAWIO", "iopl ioperm"},
     Grant{"CAP_SYS_TIME", "settimeofday stime clock_settime clock_settime64"},
     Grant{"CAP_SYS_TTY_CONFIG", "vhangup"},
-    Grant{"CAP_SYS_NICE", "get_mempolicy mbind set_mempolicy"},
+    Grant{"CAP_SYS_NICE", "get_mempolicy mbind set_mempolicy set_mempolicy_home_node"},
     Grant{"CAP_SYSLOG", "syslog"},
     Grant{"CAP_BPF", "bpf"},
     Grant{"CAP_PERFMON", "perf_event_open"}};
 
 // Every CLONE_NEW* flag: a new namespace gives what the container was not given.
 constexpr int64_t kNewNamespaces = 0x7e020000;
-// AF_VSOCK leads to the hypervisor, whatever the namespace.
-constexpr int kVsock = 40;
+// Two address families are denied. AF_ALG (38) exposes the kernel's crypto code (CVE-2026-31431),
+// and AF_VSOCK (40) reaches the hypervisor from any namespace.
+constexpr int kAlgFamily = 38;
+constexpr std::array kLaterFamilies = {39, 41, 42, 43, 44, 45};  // AF_NFC to AF_MCTP.
 constexpr int kNoSuchCall = 38;  // ENOSYS: the C library goes on with clone
 // Those that programs ask for: as they are, Linux 2.6's uname, and to be told which.
 constexpr std::array<int64_t, 5> kPersonalities = {0, 0x8, 0x20000, 0x20008, 0xffffffff};
@@ -124,7 +130,10 @@ json::object seccomp_profile(const std::vector<std::string>& capabilities) {
   for (const int64_t persona : kPersonalities) {
     calls.emplace_back(allow_if("personality", {{"value", persona}, {"op", "SCMP_CMP_EQ"}}));
   }
-  calls.emplace_back(allow_if("socket", {{"value", kVsock}, {"op", "SCMP_CMP_NE"}}));
+  calls.emplace_back(allow_if("socket", {{"value", kAlgFamily}, {"op", "SCMP_CMP_LT"}}));
+  for (const int family : kLaterFamilies) {
+    calls.emplace_back(allow_if("socket", {{"value", family}, {"op", "SCMP_CMP_EQ"}}));
+  }
   for (const Grant& grant : kGrants) {
     const auto held = std::find(capabilities.begin(), capabilities.end(), grant.capability);
     if (held != capabilities.end()) calls.emplace_back(rule(grant.calls, "SCMP_ACT_ALLOW"));

@@ -1,19 +1,29 @@
-// Volumes: directories of this host that outlive the containers that have them, by name.
+// Volumes are named directories of this host that outlive the containers that use them.
 //
-//     DIRECTORY/NAME/volume   what is known of it; without this there is no such volume
-//     DIRECTORY/NAME/_data    its files
-//     DIRECTORY/NAME/filling  all that an image has for it, on its way into _data
+//     DIRECTORY/NAME/volume      The record. A volume exists only if its record does.
+//     DIRECTORY/NAME/_data       The files.
+//     DIRECTORY/NAME/filling     A complete copy of an image's files, on its way into _data.
+//     DIRECTORY/NAME/disposable  A marker: its container is being created or removed with it.
+//     DIRECTORY/NAME/users/ID    A container that needs the volume's device to stay mounted.
 //
-// Thread rule: any thread, one call at a time; beside others fill(), once for a volume.
+// A volume with options has a device. Its _data exists only as the mount point of that device, and
+// is never deleted recursively. The kernel and users/ hold all state, so a restart loses nothing.
+//
+// Thread rule: any thread. The caller serializes make(), remove() and set_disposable(), and does
+// not remove a volume that is in use. The other calls wait only for calls on the same volume.
 #pragma once
 
+#include <condition_variable>
 #include <map>
+#include <mutex>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <vector>
 
 #include "base/types/result.h"
 #include "model/spec/container_rules.h"
+#include "model/spec/mount_rules.h"
 #include "proto/containerd.pb.h"
 #include "proto/containers.pb.h"
 
@@ -25,26 +35,58 @@ class Volumes {
   // The version of the record's format. It rises only when older daemons would misread a record.
   static constexpr uint32_t kVersion = 1;
 
-  explicit Volumes(std::string directory) : directory_(std::move(directory)) {}
+  // Devices are mounted where the containerd at `socket` sees them; see mount_namespace.h.
+  explicit Volumes(std::string directory, std::string socket = "")
+      : directory_(std::move(directory)), socket_(std::move(socket)) {}
 
-  // One that is there stays as it is. `name` was checked.
+  // Returns an existing volume unchanged, or kConflict if `options` contradict its options. The
+  // caller has checked `name`.
   Result<containers::Volume> make(const std::string& name,
-                                  const std::map<std::string, std::string>& labels);
+                                  const std::map<std::string, std::string>& labels,
+                                  const VolumeOptions& options = {}, bool disposable = false);
   // kNotFound; kDataLoss for a damaged record; kUnimplemented for a record of a later version.
   Result<containers::Volume> find(const std::string& name) const;
   std::vector<containers::Volume> list() const;  // by name
+  // Deletes the volume's files, but never the files on its device.
   Status remove(const std::string& name);
   // Of its files.
   std::string path_of(const std::string& name) const { return directory_ + "/" + name + "/_data"; }
 
   // Copies what a root file system that is not mounted has at `target` into a volume that is empty,
   // with owners and modes; one that has something stays as it is. Long for large directories.
-  // When it fails or is cut short, the next call does it.
+  // When it fails or is cut short, the next call does it, unless the volume has a device.
   Status fill(const std::string& name, const std::vector<containerd::Mount>& rootfs,
-              const std::string& target, const std::stop_token& stop) const;
+              const std::string& target, const std::stop_token& stop);
+
+  // The first user mounts the volume's device, and the last one unmounts it. Both calls can be
+  // repeated, and neither has an effect on a volume without a device.
+  Status acquire(const std::string& name, const std::string& user);
+  Status release(const std::string& name, const std::string& user);
+
+  Status set_disposable(const std::string& name, bool disposable);
+  bool is_disposable(const std::string& name) const;
+
+  // Finishes the work of a daemon that was killed. It removes the disposable volumes that are not
+  // in `referenced`, and releases each device for the users that are not in `active`.
+  void recover(const std::set<std::string>& referenced, const std::set<std::string>& active);
 
  private:
+  class VolumeLock;
+
+  Status mount(const containers::Volume& volume) const;
+  Status unmount(const std::string& name) const;
+  Status unmount_if_unused(const std::string& name) const;
+  Status clear_leftovers(const std::string& name) const;
+  Status fill_device(const containers::Volume& volume, const std::string& source,
+                     const std::stop_token& stop) const;
+  Status recover_one(const std::string& name, bool referenced, const std::set<std::string>& active);
+
   const std::string directory_;
+  const std::string socket_;
+
+  std::mutex mutex_;  // Guards locked_.
+  std::condition_variable unlocked_;
+  std::set<std::string> locked_;
 };
 
 }  // namespace shoal::worker

@@ -38,6 +38,7 @@ Result<std::string> remove_container(Containers& containers, const std::string& 
   containers::RemoveRequest remove;
   remove.set_container(id);
   remove.set_force(true);
+  remove.set_volumes(true);
   SHOAL_TRY(containers.remove(remove));
   return std::string();
 }

@@ -1,0 +1,100 @@
+#include "model/spec/security_options.h"
+
+#include <algorithm>
+#include <set>
+
+#include "model/quote.h"
+#include "model/spec/mount_rules.h"
+
+namespace shoal {
+namespace {
+
+// Accepts the spellings of Go's strconv.ParseBool, as Docker does.
+Result<bool> security_switch(const std::string& key, const std::string& value) {
+  for (const char* word : {"1", "t", "T", "true", "True", "TRUE"}) {
+    if (value == word) return true;
+  }
+  for (const char* word : {"0", "f", "F", "false", "False", "FALSE"}) {
+    if (value == word) return false;
+  }
+  return invalid_argument("invalid value " + quote_input(value) + " for " + key +
+                          ": expected true or false");
+}
+
+Status add_security_option(const std::string& text, SecurityOptions& out) {
+  // Docker still accepts a colon, which was the separator in its first versions.
+  const size_t end = text.find_first_of("=:");
+  const std::string key = text.substr(0, end);
+  const std::string value = end == text.npos ? "" : text.substr(end + 1);
+  if (key == "no-new-privileges") {
+    out.no_new_privileges = end == text.npos || SHOAL_TRY(security_switch(key, value));
+  } else if (key == "seccomp" && value.size() > kMaxSeccompProfile) {
+    return invalid_argument("the seccomp profile is too large: the limit is " +
+                            std::to_string(kMaxSeccompProfile) + " bytes");
+  } else if (key == "seccomp" &&
+             (value == "unconfined" || value == "builtin" || value.starts_with('{'))) {
+    out.seccomp = value;
+  } else if (key == "apparmor" && !value.empty()) {
+    out.apparmor = value;
+  } else if (key == "systempaths" && value == "unconfined") {
+    out.unmasked_paths = true;
+  } else if (key != "label" || value != "disable") {  // Shoal never sets SELinux labels.
+    return invalid_argument("invalid --security-opt " + quote_input(text) +
+                            ": expected no-new-privileges, seccomp=unconfined|builtin|FILE, "
+                            "apparmor=PROFILE, systempaths=unconfined or label=disable");
+  }
+  return ok_status();
+}
+
+Status check_device(const containers::Device& device, bool privileged) {
+  const std::string& inside = device.container_path();
+  if (!device.host_path().starts_with('/') || (!inside.empty() && !inside.starts_with('/'))) {
+    return invalid_argument(
+        "invalid device path " +
+        quote_input(device.host_path().starts_with('/') ? inside : device.host_path()) +
+        ": the path must be absolute");
+  }
+  const std::string& access = device.permissions();
+  const std::set<char> letters(access.begin(), access.end());
+  if (access.find_first_not_of("rwm") != access.npos || letters.size() != access.size()) {
+    return invalid_argument("invalid device permissions " + quote_input(access) +
+                            ": expected a combination of r, w and m");
+  }
+  if (!privileged || access.empty() || access.size() == 3) return ok_status();
+  return invalid_argument("cannot restrict device " + quote_input(device.host_path()) +
+                          " in a privileged container: remove --privileged or the permissions");
+}
+
+}  // namespace
+
+Result<SecurityOptions> parse_security_options(const containers::ContainerSpec& spec) {
+  SecurityOptions out;
+  for (const std::string& text : spec.security_options()) SHOAL_TRY(add_security_option(text, out));
+  return out;
+}
+
+Status check_host_access(const containers::ContainerSpec& spec) {
+  SHOAL_TRY(parse_security_options(spec));
+  std::set<std::string> paths;
+  for (const containers::Device& device : spec.devices()) {
+    SHOAL_TRY(check_device(device, spec.privileged()));
+    const std::string path =
+        clean_path(device.container_path().empty() ? device.host_path() : device.container_path());
+    if (paths.insert(path).second) continue;
+    return invalid_argument("two devices have the path " + quote_input(path) + ": remove one");
+  }
+  for (const std::string& group : spec.group_add()) {
+    if (!group.empty() && group.find(':') == group.npos) continue;
+    return invalid_argument("invalid group " + quote_input(group) +
+                            ": expected a name or a number");
+  }
+  constexpr std::string_view kContainer = "container:";
+  const std::string& pid = spec.pid_mode();
+  if (pid.empty() || pid == "host" || (pid.starts_with(kContainer) && pid != kContainer)) {
+    return ok_status();
+  }
+  return invalid_argument("invalid PID mode " + quote_input(pid) +
+                          ": expected host or container:NAME");
+}
+
+}  // namespace shoal

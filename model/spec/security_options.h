@@ -1,0 +1,28 @@
+// The settings that widen or narrow a container's access to its host: --security-opt, --device,
+// --group-add and --pid. These checks depend on neither the host nor the image.
+#pragma once
+
+#include <cstddef>
+#include <string>
+
+#include "base/types/result.h"
+#include "proto/containers.pb.h"
+
+namespace shoal {
+
+inline constexpr size_t kMaxSeccompProfile = 256U << 10;  // Docker's own profile has 13 KiB.
+
+struct SecurityOptions {
+  bool no_new_privileges = false;
+  bool unmasked_paths = false;  // The container sees all of /proc and /sys.
+  std::string seccomp;          // Empty, "builtin", "unconfined", or a profile as JSON.
+  std::string apparmor;         // Empty, "unconfined", or the name of a loaded profile.
+};
+
+// Parses spec.security_options. The last value of an option counts. Returns kInvalidArgument.
+Result<SecurityOptions> parse_security_options(const containers::ContainerSpec& spec);
+
+// Checks all four settings. Returns kInvalidArgument.
+Status check_host_access(const containers::ContainerSpec& spec);
+
+}  // namespace shoal
