@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
 """An endpoint may publish thousands of ports without slowing the daemon or locking clients out."""
+import contextlib
+import socket
+
 from lab import ClusterTest, main
 from workload import Workload
 
@@ -11,6 +14,13 @@ class ManyPorts(ClusterTest):
     def test_the_daemon_still_accepts_connections(self):
         # Each port holds three descriptors: IPv4, [::1], and the relay's copy.
         web = Workload(self, "h1", "web").attach("bridge", "-p", "10000-12999:10000-12999")
+        path = self.lab.env("h1")["SOCKET"]
+        with contextlib.ExitStack() as stack:
+            # Idle connections fill the few low descriptor numbers that were freed meanwhile.
+            for _ in range(100):
+                idle = stack.enter_context(socket.socket(socket.AF_UNIX))
+                idle.connect(path)
+            self.assertEqual(self.lab.endpoint_names("h1", "bridge"), ["web"])
         web.serve("echo", 12999)
         client = Workload(self, "h1", "client").attach("bridge")
         said = client.traffic("say", self.lab.env("h1")["ADDRESS"], 12999, "tcp")
