@@ -10,9 +10,8 @@ shoal_library(model_ipam PURE
   DEPS model base_types base_ports)
 shoal_library(model_port PURE SOURCES port.cc DEPS model base_types)
 shoal_library(model_container PURE
-  SOURCES container/capabilities.cc container/image_name.cc container/name_rules.cc container/placeholders.cc
-          container/log_tag.cc
-  DEPS model base_types)
+  SOURCES container/capabilities.cc container/image_name.cc container/name_rules.cc container/log_tag.cc
+  DEPS model base_template base_types)
 shoal_library(model_driver_options PURE SOURCES container/driver_options.cc DEPS base_codec base_types)
 shoal_library(model_rules PURE
   SOURCES rules/rules.cc rules/service_rules.cc rules/file_rules.cc

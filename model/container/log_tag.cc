@@ -1,6 +1,6 @@
 #include "model/container/log_tag.h"
 
-#include "model/container/placeholders.h"
+#include "base/template/template.h"
 #include "model/quote.h"
 
 namespace shoal {
@@ -8,17 +8,19 @@ namespace shoal {
 Result<std::string> expand_log_tag(const std::string& tag, const LogTagValues& values) {
   constexpr size_t kShortIdLength = 12;
   const std::string image_hex = values.image_id.substr(values.image_id.find(':') + 1);
-  auto expanded = fill_placeholders(tag, {{"ID", values.id.substr(0, kShortIdLength)},
-                                          {"FullID", values.id},
-                                          {"Name", values.name},
-                                          {"ImageID", image_hex.substr(0, kShortIdLength)},
-                                          {"ImageFullID", values.image_id},
-                                          {"ImageName", values.image_name},
-                                          {"DaemonName", "shoal"}});
+  const auto data = gotemplate::Value::object({{"ID", values.id.substr(0, kShortIdLength)},
+                                               {"FullID", values.id},
+                                               {"Name", values.name},
+                                               {"ImageID", image_hex.substr(0, kShortIdLength)},
+                                               {"ImageFullID", values.image_id},
+                                               {"ImageName", values.image_name},
+                                               {"DaemonName", "shoal"}});
+  // The tag is expanded for every chunk of a log.
+  gotemplate::Budget budget{.steps = 10'000, .bytes = size_t{64} << 10};
+  const auto parsed = gotemplate::Template::parse(tag, gotemplate::Dialect::kTask);
+  auto expanded = parsed ? parsed->execute(data, budget) : Result<std::string>(parsed.error());
   if (expanded) return expanded;
-  return invalid_argument("invalid log tag " + quote_input(tag) +
-                          ": valid fields are {{.ID}}, {{.FullID}}, {{.Name}}, {{.ImageID}}, "
-                          "{{.ImageFullID}}, {{.ImageName}} and {{.DaemonName}}");
+  return invalid_argument("invalid log tag: " + expanded.error().message);
 }
 
 Status check_log_tag(const std::string& tag) {
@@ -27,7 +29,8 @@ Status check_log_tag(const std::string& tag) {
     return invalid_argument("log tag " + quote_input(tag) + " is too long: the limit is " +
                             std::to_string(kMaxTagBytes) + " bytes");
   }
-  SHOAL_TRY(expand_log_tag(tag, {}));
+  const std::string id(64, '0');
+  SHOAL_TRY(expand_log_tag(tag, {id, "name", "sha256:" + id, "image"}));
   return ok_status();
 }
 
