@@ -279,7 +279,7 @@ constexpr Key<common::Node> kNodeKeys[] = {
 
 constexpr Key<containers::Image> kImageKeys[] = {
     {"dangling", Combine::kOne,
-     [](auto& i, auto& term) { return term.flag == (image_field(i, "Repository") == "<none>"); },
+     [](auto& i, auto& term) { return term.flag == (image_field(i, "Tag") == "<none>"); },
      parse_dangling},
     {"reference", Combine::kAny, has_reference}};
 // clang-format on

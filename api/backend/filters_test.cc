@@ -171,7 +171,10 @@ TEST(Filters, ImagesMatchAShellPattern) {
                   {{"reference=*/w*:1"}, true},
                   {{"reference=team/web:2"}, false},
                   {{"reference=*"}, false},
-                  {{"reference=web"}, false}});
+                  {{"reference=web"}, false},
+                  {{"dangling=true"}, false}});
+  image.set_name("team/web@sha256:ab");
+  expect_matches(image_filter, image, {{{"dangling=true", "reference=team/web"}, true}});
 }
 
 TEST(Filters, BadAndConflictingValuesAreRefused) {

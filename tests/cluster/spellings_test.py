@@ -56,7 +56,7 @@ class OneHost(Tutorial):
         self.enter("network create --driver bridge alpine-net")
         self.assertEqual(self.words("network list -f type=custom --format {{.Name}}"),
                          ["alpine-net"])
-        self.enter("run -dit --name alpine1 --network alpine-net alpine ash")
+        self.enter("run -dit --name alpine1 --net alpine-net --net-alias first alpine ash")
         self.enter("container run -dit --name alpine2 --network alpine-net alpine ash")
         self.enter("run -dit --name alpine3 alpine ash")
         self.enter("network connect bridge alpine2")
@@ -66,7 +66,10 @@ class OneHost(Tutorial):
                          ["alpine2", "alpine3"])
         self.assertIn("alpine3", self.out("network inspect bridge"))
         self.enter("container exec alpine1 ping -c 1 alpine2")
-        self.assertEqual(self.out("container inspect -f {{.State.Status}} alpine1"), "running")
+        address = self.out("container inspect alpine1 "
+                           "-f='{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}'")
+        self.assertIn(address, self.out("exec alpine2 ping -c 1 first"))
+        self.assertRegex(address, r"^172\.")
         self.enter("container stop -t 0 alpine1 alpine2 alpine3")
         self.assertEqual(self.out("ps -l --format {{.Names}}"), "alpine3")
         self.assertEqual(self.words("ps -n 2 --format {{.Names}}"), ["alpine2", "alpine3"])
