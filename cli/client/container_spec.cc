@@ -22,16 +22,6 @@ const char* given_endpoint_flag(const EndpointFlags& flags) {
   return flags.driver_options.empty() ? nullptr : "--driver-opt";
 }
 
-// Returns one of the given flags that need an interface on a network, or null if there is none.
-const char* endpoint_flag_in(const EndpointFlags& flags) {
-  if (!flags.ip6.empty()) return "--ip6";
-  if (!flags.links.empty()) return "--link";
-  if (!flags.link_local.empty()) return "--link-local-ip";
-  if (!flags.ifname.empty()) return "--ifname";
-  if (!flags.driver_options.empty()) return "--driver-opt";
-  return flags.gateway_priority != 0 ? "--gw-priority" : nullptr;
-}
-
 Status add_networks(const RunFlags& flags, containers::ContainerSpec& spec) {
   const bool own = std::any_of(flags.networks.begin(), flags.networks.end(), [](const auto& name) {
     return name == "host" || name == "none" || name.starts_with("container:");
@@ -57,10 +47,6 @@ Status add_networks(const RunFlags& flags, containers::ContainerSpec& spec) {
       return invalid_argument(std::string("conflicting options: ") + flag +
                               " has no effect with --network " + flags.networks.front() +
                               ": remove it");
-    }
-    if (const char* flag = endpoint_flag_in(flags.endpoint)) {
-      return invalid_argument(std::string("conflicting options: ") + flag + " has no effect with " +
-                              "--network " + flags.networks.front() + ": remove one of them");
     }
     spec.set_network_mode(flags.networks.front());
     return ok_status();

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <unordered_set>
 
 #include "base/runtime/duration.h"
 #include "cli/commands/access_flags.h"
@@ -89,15 +88,6 @@ void remove_variable(const std::string& key, Spec& spec) {
 
 Status add_variable(const FlagValue& value, Spec& spec) {
   return add_env({value.text}, *spec.mutable_env());
-}
-
-// Keeps the last value of each variable.
-void remove_overridden_variables(Spec& spec) {
-  Texts& env = *spec.mutable_env();
-  std::unordered_set<std::string> seen;
-  std::reverse(env.begin(), env.end());
-  erase_where(env, [&](const std::string& item) { return !seen.insert(key_of(item)).second; });
-  std::reverse(env.begin(), env.end());
 }
 
 Status add_env_file(const FlagValue& value, Spec& spec) {
@@ -394,7 +384,6 @@ Status apply_container_flags(const ContainerFlags& flags, containers::ContainerS
     }
     if (typed->first.starts_with("--env")) drop_overridden_env(*spec.mutable_env());
   }
-  remove_overridden_variables(spec);
   return ok_status();
 }
 

@@ -109,6 +109,15 @@ class Mounts(ContainerdTest):
         self.shoal("rm", "-v", "db")
         self.assertCountEqual(self.volumes(), [kept, shared, "named"])
 
+    def test_rm_flag_covers_a_container_that_exits_without_a_daemon(self):
+        self.start("job", "--rm", image="db")
+        self.assertEqual(len(self.volumes()), 1)
+        pid = self.inspect("inspect", "job")["State"]["Pid"]
+        self.lab("kill", "h1")
+        run("kill", "-KILL", pid)
+        self.lab("start", "h1")
+        wait_until(lambda: not self.volumes(), "the volume goes with the container")
+
     def test_a_task_has_volumes_until_it_is_removed(self):
         device = self.directory("for-service")
         self.shoal("service", "create", "--name", "db", "--read-only", "--stop-signal", "KILL",

@@ -112,7 +112,8 @@ void Containers::dispose_of_volumes(const Ptr& of) {
     if (!mount.anonymous()) continue;
     const std::string& name = mount.source();
     const std::lock_guard lock(volumes_turn_);
-    if (!volumes_.is_disposable(name)) continue;
+    // recover_volumes() may clear the marker while the adoption removes an exited container.
+    if (!of->spec().auto_remove() && !volumes_.is_disposable(name)) continue;
     const bool shared =
         std::ranges::any_of(users_of(name), [&](const std::string& id) { return id != of->id(); });
     warn_of_volume(shared ? volumes_.set_disposable(name, false) : volumes_.remove(name), name,
