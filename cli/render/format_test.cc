@@ -34,6 +34,7 @@ TEST(Format, TablesTakeAnyTemplate) {
 TEST(Format, ControlCharactersAreEscapedInTablesAndOnTerminals) {
   EXPECT_EQ(formatted(""), "NAME\na\\tb\\x1b[2J\n");
   EXPECT_EQ(formatted("table {{.Name}}"), "NAME\na\\tb\\x1b[2J\n");
+  EXPECT_EQ(formatted("table {{.ID}}\\n"), "ID\n\nabcdef\n\n");
   EXPECT_EQ(formatted("{{.Name}}"), "a\tb\x1b[2J\n");
   set_stdout_is_terminal(true);
   EXPECT_EQ(formatted("\x1b[1m{{.Name}}\\t"), "\x1b[1ma\\tb\\x1b[2J\t\n");

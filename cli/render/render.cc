@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/codec/unicode.h"
 #include "base/template/template.h"
 
 namespace shoal::cli {
@@ -58,10 +57,9 @@ std::string heading(std::string_view cell) {
   return out;
 }
 
-std::string align(std::vector<std::vector<std::string>> lines) {
+std::string align(const std::vector<std::vector<std::string>>& lines) {
   std::vector<size_t> widths;
-  for (auto& line : lines) {
-    for (std::string& cell : line) cell = escape_line(cell);
+  for (const auto& line : lines) {
     widths.resize(std::max(widths.size(), line.size()));
     for (size_t i = 0; i < line.size(); ++i) widths[i] = std::max(widths[i], line[i].size());
   }
@@ -108,7 +106,7 @@ Result<std::string> render_table(const std::vector<Column>& columns, const Value
     for (const Template& cell : cells)
       line.push_back(SHOAL_TRY(fill(cell, row, Controls::kEscape)));
   }
-  return align(std::move(lines));
+  return align(lines);
 }
 
 Result<std::string> render_list(std::string_view format, const std::vector<Column>& columns,
