@@ -11,12 +11,11 @@ add_test(NAME lab COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/l
 set_tests_properties(lab PROPERTIES LABELS netns TIMEOUT 300 RESOURCE_LOCK kernel COST 1000 SKIP_RETURN_CODE 77)
 # Labs live side by side, and a suite mostly waits: several run at once. Alone are those that load the machine, or that say
 # how soon something must have happened.
-set(suites input connectivity spellings isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
+set(suites connectivity isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
     readme lifecycle certificates ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
-    many_ports plugin_protocol teardown snapshot encryption injection containers health adoption volumes services ingress secrets logs tasks parity source chaos
-    backend load_images pull_images logins)
-list(APPEND suites runtime completion links scheduling)
-list(APPEND suites mounts host_access)
+    teardown snapshot encryption injection containers health adoption volumes services ingress secrets logs tasks parity source chaos
+    backend input spellings many_ports plugin_protocol load_images pull_images logins runtime completion links scheduling mounts
+    host_access real_shop)
 set(suites_alone transfer partition failover scale rounds gossip quickstart soak load)
 foreach(suite IN LISTS suites suites_alone)
   add_test(NAME cluster_${suite}
@@ -25,7 +24,7 @@ foreach(suite IN LISTS suites suites_alone)
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
 # Minutes: they begin first, so that they do not end last.
-foreach(suite IN ITEMS snapshot managers quorum roles teardown encryption local repair services)
+foreach(suite IN ITEMS snapshot managers quorum roles teardown encryption local repair services real_shop)
   set_tests_properties(cluster_${suite} PROPERTIES COST 100)
 endforeach()
 list(TRANSFORM suites_alone PREPEND cluster_)
