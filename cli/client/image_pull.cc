@@ -5,6 +5,7 @@
 #include <iostream>
 
 #include "api/view/container_view.h"
+#include "base/codec/unicode.h"
 
 namespace shoal::cli {
 namespace {
@@ -41,7 +42,7 @@ class PullDisplay {
  public:
   explicit PullDisplay(PullOutput output)
       : output_(output),
-        out_(output == PullOutput::kStdout ? std::cout : std::cerr),
+        out_(output == PullOutput::kStdout ? std::cout : std::clog),
         terminal_(isatty(output == PullOutput::kStdout ? STDOUT_FILENO : STDERR_FILENO) != 0) {}
   PullDisplay(const PullDisplay&) = delete;
   PullDisplay& operator=(const PullDisplay&) = delete;
@@ -55,7 +56,7 @@ class PullDisplay {
       out_ << "Downloading " << rough_size(progress.current_bytes()) << "/"
            << rough_size(progress.total_bytes());
     }
-    out_ << pull_step_lines(progress) << std::flush;
+    out_ << escape_text(pull_step_lines(progress)) << std::flush;
   }
 
  private:

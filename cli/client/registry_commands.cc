@@ -22,7 +22,7 @@ using manager::RegistryCredentials;
 // The daemon gives up on a silent registry before this, and then says why.
 constexpr uint32_t kLoginSeconds = 90;
 
-void warn_of_login(const std::string& text) { std::fprintf(stderr, "WARNING: %s\n", text.c_str()); }
+void warn_of_login(const std::string& text) { std::cerr << "WARNING: " << text << "\n"; }
 
 // An image name could not refer to any other server.
 Result<std::string> login_registry(const std::string& server) {

@@ -244,7 +244,7 @@ class Executor {
   template <typename Response>
   static void print_warnings(const Response& response) {
     for (const std::string& warning : response.warnings()) {
-      std::fprintf(stderr, "WARNING: %s\n", warning.c_str());
+      std::fprintf(stderr, "WARNING: %s\n", escape_line(warning).c_str());
     }
   }
 
