@@ -19,9 +19,10 @@ auto search_order(const SandboxResolvers::Member& member) {
 }  // namespace
 
 Status SandboxResolvers::sync(const NamespaceRef& space, std::vector<Member> members) {
-  // The networks "host" and "none" have no subnets and no DNS records.
+  // The networks "host" and "none" have no DNS records.
   std::erase_if(members, [](const Member& member) {
-    return member.network != nullptr && member.network->subnets.empty();
+    if (member.network == nullptr) return false;
+    return member.network->spec.driver == "host" || member.network->spec.driver == "null";
   });
   std::stable_sort(members.begin(), members.end(), [](const Member& a, const Member& b) {
     return search_order(a) < search_order(b);
