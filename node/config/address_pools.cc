@@ -34,7 +34,7 @@ Result<worker::LocalPool> pool_of(const Value& value, std::string_view key) {
   }
   const auto text = SHOAL_TRY(as<std::string>(base->second, key, "a base that is a string"));
   const Prefix prefix = SHOAL_TRY(subnet_of(base->second, key, text));
-  const auto length = SHOAL_TRY(as<int64_t>(size->second, key, "a size that is a number"));
+  const auto length = SHOAL_TRY(as<int64_t>(size->second, key, "pools whose size is an integer"));
   // Beside the gateway, the network's own address and broadcast there is one for an endpoint.
   const int64_t longest = prefix.ip.bits() - 2;
   if (length < prefix.length || length > longest) {

@@ -68,6 +68,7 @@ class Configuration(ClusterTest):
         self.assertEqual(both.returncode, 1)
         self.assertIn("both as a flag and in the configuration file", both.stderr)
         docker = self.check('{"storage-driver": "overlay2", "dns": ["9.9.9.9"]}', ".json")
+        self.assertIn("configuration OK", self.check("{}", ".JSON").stdout)
         self.assertEqual(docker.returncode, 0, docker.stderr)
         self.assertIn('warning: unsupported option "storage-driver" is ignored', docker.stdout)
         absent = self.lab.on("h1", "shoald", "--config-file", "/nowhere/x.toml", check=False)
