@@ -10,7 +10,7 @@ from backend_test import CLIENT, PROTOS, PYTHON
 from containers import ContainerdTest, main, root_file_system
 from lab import SOURCE, run, wait_until
 
-INVALID_ARGUMENT = 2
+INVALID_ARGUMENT, NOT_STARTED = 2, 125  # exit codes of `shoal`
 CONTROL = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 HOSTILE = "x\x1b[2J\x9b\x7f\nforged"
 CREATE = ("create", "--pull", "never")
@@ -42,7 +42,7 @@ class Input(ContainerdTest):
     def assert_refused(self, cause, *arguments):
         done = self.quickly(*arguments, check=False)
         self.assertIn(cause, done.stderr)
-        self.assertEqual(done.returncode, INVALID_ARGUMENT)
+        self.assertEqual(done.returncode, NOT_STARTED if "exec" in arguments else INVALID_ARGUMENT)
 
     def variables(self, count, value="1"):
         path = self.files / "variables"
