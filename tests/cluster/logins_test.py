@@ -6,10 +6,11 @@ import os
 import stat
 import subprocess
 import tempfile
+import termios
 from pathlib import Path
 
 from containers import ContainerdTest, main, root_file_system
-from lab import SOURCE, wait_until
+from lab import SOURCE, run, wait_until
 from registry import PASSWORD, USER, Registry, docker_archive
 from secrets_test import in_memory
 
@@ -75,6 +76,12 @@ class Logins(ContainerdTest):
     def errors(self, name):
         return self.shoal("service", "ps", "--no-trunc", "--format", "{{.Error}}", name).stdout
 
+    def files_with(self, text):
+        """Searches the state directories and logs of all hosts, and containerd's files."""
+        lab_files = Path(self.lab.env("h1")["STATE_DIR"]).parent.parent
+        return run("grep", "-rlFs", "-D", "skip", "-e", text, lab_files, self.containerd.directory,
+                   check=False).stdout.split()
+
     def test_login_pull_and_logout(self):
         image = self.push("tool:1")
         self.config.write_text('{"psFormat": "table {{.ID}}"}')
@@ -93,6 +100,22 @@ class Logins(ContainerdTest):
         self.assertIn("Not logged in", self.shoal("logout", self.registry.address).stdout)
         self.assertEqual(json.loads(self.config.read_text()),
                          {"psFormat": "table {{.ID}}", "auths": {}})
+
+    def test_a_terminal_is_asked_for_the_login_and_does_not_show_the_password(self):
+        keyboard, terminal = os.openpty()
+        self.addCleanup(os.close, keyboard)
+        self.addCleanup(os.close, terminal)
+        command = self.lab.command("h1", "env", f"DOCKER_CONFIG={self.config.parent}", "shoal",
+                                   "login", self.registry.address)
+        login = self.enterContext(subprocess.Popen(
+            command, stdin=terminal, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
+            env=self.lab.environment, cwd=SOURCE))
+        self.addCleanup(login.kill)
+        os.write(keyboard, f"{USER}\n".encode())
+        wait_until(lambda: not termios.tcgetattr(terminal)[3] & termios.ECHO, "the echo is off")
+        os.write(keyboard, f"{PASSWORD}\n".encode())
+        self.assertEqual(login.communicate(timeout=60)[0], "Login Succeeded\n")
+        self.assertEqual(os.read(keyboard, 1000).decode().split(), [USER])
 
     def test_bad_logins_are_refused_by_name(self):
         server = self.registry.address
@@ -143,10 +166,9 @@ class Logins(ContainerdTest):
 
         self.shoal("service", "inspect", "--pretty", "app")
         self.shoal("service", "ps", "--json", "app")
-        lab_files = Path(self.lab.env("h1")["STATE_DIR"]).parent.parent
-        found = subprocess.run(["grep", "-rlFs", "-D", "skip", "-e", SECRETS[0], "-e", SECRETS[1],
-                                lab_files, self.containerd.directory], capture_output=True)
-        self.assertEqual(found.stdout, b"")
+        self.assertNotEqual(self.files_with("shoald"), [])
+        for secret in SECRETS:
+            self.assertEqual(self.files_with(secret), [])
 
     def test_a_node_without_a_task_never_has_the_login(self):
         self.lab("restart", "h3")
