@@ -85,7 +85,9 @@ Result<const Value*> select_index(const Value& from, const Value& key, Budget& b
   if (const auto* object = from.as_object(); object != nullptr && name != nullptr) {
     SHOAL_TRY(spend_on_search(from, *name, budget));
     if (const Value* found = from.find(*name)) return found;
-    const bool strings = object->empty() || object->front().second.as<std::string>() != nullptr;
+    const bool strings = std::ranges::all_of(*object, [](const Value::Object::value_type& member) {
+      return member.second.as<std::string>() != nullptr;
+    });
     return strings ? &kEmptyString : null_value();
   }
   // Docker's nil maps are null here.
