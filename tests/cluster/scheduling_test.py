@@ -27,6 +27,13 @@ class Scheduling(ShopTest):
         wait_until(lambda: "Shutdown" in self.shoal(*states), "the task has stopped")
         self.assertEqual(self.shoal(*states), "Shutdown\n")
 
+    def test_the_restart_window_slides(self):
+        # Each run takes two seconds, so the window never holds two restarts.
+        self.service("often", "-d", *QUICK, "--restart-delay", "0s", "--restart-window", "3500ms",
+                     "--restart-max-attempts", "2", command=["2"])
+        wait_until(lambda: len(self.shoal("service", "ps", "-q", "often").split()) > 3,
+                   "the task is restarted a third time")
+
     def test_spreading_counts_tasks_on_full_nodes(self):
         for node, zone in (("h1", "a"), ("h2", "a"), ("h3", "b")):
             self.shoal("node", "update", "--label-add", f"zone={zone}", node)

@@ -127,6 +127,8 @@ class StoredInvalidTemplate(ContainerdTest):
         def service(*arguments, check=True):
             return self.lab.shoal("h1", "service", *arguments, check=check)
 
+        run(SOURCE / "deploy/shop/image", self.files / "box.tar")
+        self.lab.shoal("h1", "import", self.files / "box.tar", "box")
         for name in ("corrected", "removed"):
             service("create", "-d", "--name", name, "--replicas", "0", "-e", "A={{.Nope}}", "box")
         self.replace_daemon("h1", BIN)
