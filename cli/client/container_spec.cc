@@ -15,7 +15,6 @@ constexpr char kIfnameOption[] = "com.docker.network.endpoint.ifname";
 // Returns the first of these flags that was given, or null. Each needs an endpoint of its own.
 const char* given_endpoint_flag(const EndpointFlags& flags) {
   if (!flags.ip6.empty()) return "--ip6";
-  if (!flags.links.empty()) return "--link";
   if (!flags.link_local.empty()) return "--link-local-ip";
   if (!flags.ifname.empty()) return "--ifname";
   if (flags.gateway_priority != 0) return "--gw-priority";

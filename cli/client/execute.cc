@@ -313,15 +313,7 @@ class Executor {
   }
 
   Status operator()(const NetworkRemoveCommand& command) {
-    for (const auto& name : command.networks) {
-      control::RemoveNetworkRequest request;
-      request.set_network(name);
-      const auto removed = client_.call(kRemoveNetwork, request);
-      if (!removed && command.force && removed.error().code == ErrorClass::kNotFound) continue;
-      if (!removed) return removed.error();
-      out_ += name + "\n";
-    }
-    return ok_status();
+    return remove_networks(client_, command, out_);
   }
 
   Status operator()(const AttachCommand& command) {

@@ -1,10 +1,25 @@
 #include "cli/client/network_commands.h"
 
+#include <algorithm>
+
 #include "cli/client/endpoint_spec.h"
 #include "cli/client/filters.h"
 #include "cli/client/network_spec.h"
 
 namespace shoal::cli {
+namespace {
+
+// A host that is not a manager answers "not a manager" for a name that it does not know, so only
+// its list of networks shows that the network does not exist.
+bool network_is_absent(Client& client, const std::string& name, const Error& error) {
+  if (error.code != ErrorClass::kConflict) return error.code == ErrorClass::kNotFound;
+  const auto listed = client.call(kListNetworks, {});
+  return listed && std::ranges::none_of(listed->networks(), [&](const common::Network& network) {
+           return network.spec().name() == name || network.id().starts_with(name);
+         });
+}
+
+}  // namespace
 
 Result<control::CreateNetworkResponse> create_network(Client& client,
                                                       const NetworkCreateCommand& command) {
@@ -19,6 +34,20 @@ Result<control::CreateNetworkResponse> create_network(Client& client,
 Result<control::ListNetworksResponse> list_networks(Client& client,
                                                     const std::vector<std::string>& filters) {
   return list_filtered(client, kListNetworks, kFindNetworks, {}, filters);
+}
+
+Status remove_networks(Client& client, const NetworkRemoveCommand& command, std::string& out) {
+  for (const std::string& name : command.networks) {
+    control::RemoveNetworkRequest request;
+    request.set_network(name);
+    const auto removed = client.call(kRemoveNetwork, request);
+    if (removed) {
+      out += name + "\n";
+    } else if (!command.force || !network_is_absent(client, name, removed.error())) {
+      return removed.error();
+    }
+  }
+  return ok_status();
 }
 
 Status prune_networks(Client& client, const NetworkPruneCommand& command, std::string& out) {

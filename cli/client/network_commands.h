@@ -12,6 +12,7 @@ Result<control::CreateNetworkResponse> create_network(Client& client,
                                                       const NetworkCreateCommand& command);
 Result<control::ListNetworksResponse> list_networks(Client& client,
                                                     const std::vector<std::string>& filters);
+Status remove_networks(Client& client, const NetworkRemoveCommand& command, std::string& out);
 // Removes every network that nothing is on and the filters match, after asking (on standard input)
 // unless forced; adds what was removed to `out`.
 Status prune_networks(Client& client, const NetworkPruneCommand& command, std::string& out);

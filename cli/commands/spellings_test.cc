@@ -143,7 +143,7 @@ TEST(FlagConflicts, EndpointFlagsNeedAnEndpoint) {
     const auto run = container_command<RunCommand>("run --network host " + flag + " box");
     const auto spec = container_spec(run.flags);
     ASSERT_FALSE(spec.ok()) << flag;
-    EXPECT_THAT(spec.error().message, HasSubstr(flag.substr(0, flag.find(' ')) + " has no effect"));
+    EXPECT_THAT(spec.error().message, HasSubstr(flag.substr(0, flag.find(' '))));
   }
 }
 

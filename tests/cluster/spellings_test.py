@@ -70,6 +70,7 @@ class OneHost(Tutorial):
                            "-f='{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}'")
         self.assertIn(address, self.out("exec alpine2 ping -c 1 first"))
         self.assertRegex(address, r"^172\.")
+        self.refused(CONFLICT, "alpine-net", "network rm -f alpine-net")
         self.enter("container stop -t 0 alpine1 alpine2 alpine3")
         self.assertEqual(self.out("ps -l --format {{.Names}}"), "alpine3")
         self.assertEqual(self.words("ps -n 2 --format {{.Names}}"), ["alpine2", "alpine3"])
@@ -77,7 +78,7 @@ class OneHost(Tutorial):
                          ["alpine1", "alpine3"])
         self.enter("container rm alpine1 alpine2 alpine3")
         self.assertEqual(self.out("network remove -f absent alpine-net"), "alpine-net")
-        self.refused(NOT_FOUND, "alpine-net", "network rm alpine-net")
+        self.assertEqual(self.out("network ls -q -f name=alpine-net"), "")
 
     def test_an_interface_name_applies_to_a_stopped_container(self):
         self.enter("network create side")
@@ -210,7 +211,7 @@ class Swarm(Tutorial):
         self.assertEqual(len(created.stdout.split()), 1)
         self.enter("run -d --name web --network test-net nginx")
         self.addCleanup(self.enter, "rm -f web")
-        wait_until(lambda: self.out("run --rm --network test-net alpine wget -T2 -qO- web", "h2"),
+        wait_until(lambda: self.out("run --rm --network test-net alpine wget -qO- web", "h2"),
                    "a container on the worker reaches the one on the manager")
         self.assertEqual(self.enter("network create -d overlay explicit").stderr, "")
         self.enter("network create --attachable=false closed")
@@ -219,7 +220,9 @@ class Swarm(Tutorial):
 
         self.assertIn("driver: bridge", self.enter("network create own", "h2").stderr)
         self.assertEqual(self.out(shown + "own", "h2"), "bridge false")
-        self.enter("network rm own", "h2")
+        for host, name in (("h2", "own"), ("h1", "closed")):
+            self.assertEqual(self.out(f"network rm -f absent {name}", host), name)
+        self.refused(CONFLICT, "run this on a manager", "network rm -f explicit", "h2")
         self.refused(INVALID_ARGUMENT, "encrypted", "network create -o encrypted own", "h2")
         self.refused(CONFLICT, "run this on a manager", "network create --ingress own", "h2")
 
