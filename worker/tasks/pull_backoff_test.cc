@@ -48,7 +48,8 @@ class PullBackoffTest : public testing::Test {
   Duration pull(const Result<std::string>& result = unavailable("connection refused")) {
     const Instant begun = now_;
     restart();
-    core_.done(await(TaskStep::Kind::kFetch), result, at());
+    const TaskStep fetch = await(TaskStep::Kind::kFetch);
+    core_.done(fetch, result, at());
     return now_ - begun;
   }
 
@@ -77,7 +78,8 @@ TEST_F(PullBackoffTest, AnImageThatIsLoadedDuringTheDelayIsUsed) {
   for (int failures = 0; failures < 5; ++failures) pull();
   const Instant begun = now_;
   restart();
-  core_.done(await(TaskStep::Kind::kFind), std::string(), at());
+  const TaskStep find = await(TaskStep::Kind::kFind);
+  core_.done(find, std::string(), at());
   await(TaskStep::Kind::kMake);
   EXPECT_LE(now_ - begun, TaskCore::kFindAgain);
 }
