@@ -1,4 +1,6 @@
 #include <algorithm>
+#include <map>
+#include <tuple>
 
 #include "manager/store/store.h"
 #include "model/registry.h"
@@ -12,9 +14,9 @@ namespace {
 constexpr uint16_t kFirstDrawn = 30000;
 constexpr uint16_t kLastDrawn = 32767;
 
-bool is_same_but_published(const ServicePort& a, const ServicePort& b) {
-  return a.target == b.target && a.protocol == b.protocol && a.mode == b.mode;
-}
+// An updated service keeps the published port of an earlier port with the same key.
+using PortKey = std::tuple<uint16_t, Protocol, PublishMode>;
+PortKey port_key(const ServicePort& port) { return {port.target, port.protocol, port.mode}; }
 
 // The revision of `spec`: the present one, a former one that it is equal to, or a new one.
 void set_task(Service& service, const TaskSpec& spec) {
@@ -79,17 +81,19 @@ Result<std::vector<ServicePort>> Store::publish(const ServiceSpec& spec,
     return conflict("port " + text_of(port) + " is already in use by service \"" +
                     other->spec.name + "\": publish another, or let one be drawn");
   }
+  std::multimap<PortKey, uint16_t> earlier;
+  if (before != nullptr) {
+    for (const ServicePort& old : before->ports) earlier.emplace(port_key(old), old.published);
+  }
+  std::map<Protocol, uint16_t> cursors;  // every number below a protocol's cursor is in use
   for (ServicePort& port : ports) {
     if (port.published != 0 || port.mode == PublishMode::kHost) continue;
-    if (before != nullptr) {
-      const auto kept =
-          std::find_if(before->ports.begin(), before->ports.end(), [&](const ServicePort& old) {
-            return is_same_but_published(old, port) &&
-                   !taken.contains({old.protocol, old.published});
-          });
-      if (kept != before->ports.end()) port.published = kept->published;
+    for (auto [old, end] = earlier.equal_range(port_key(port)); old != end && port.published == 0;
+         old = earlier.erase(old)) {
+      if (!taken.contains({port.protocol, old->second})) port.published = old->second;
     }
-    for (uint16_t number = kFirstDrawn; port.published == 0 && number <= kLastDrawn; ++number) {
+    uint16_t& number = cursors.try_emplace(port.protocol, kFirstDrawn).first->second;
+    for (; port.published == 0 && number <= kLastDrawn; ++number) {
       const std::pair key(port.protocol, number);
       if (!taken.contains(key) && !published_.contains(key)) port.published = number;
     }

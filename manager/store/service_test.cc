@@ -105,6 +105,24 @@ TEST_F(ServiceTest, PortsAreDrawnKeptAndRefused) {
   EXPECT_EQ(create(other).ports[0].published, 30000) << "and given back";
 }
 
+TEST_F(ServiceTest, AllocatedPortsSkipUsedNumbersAndKeepTheirOrder) {
+  const auto published = [this] {
+    std::vector<uint16_t> out;
+    for (const ServicePort& port : service("web").ports) out.push_back(port.published);
+    return out;
+  };
+  ServiceSpec web = spec("web");
+  web.ports = {{80, 0, Protocol::kTcp, PublishMode::kIngress, {}},
+               {80, 0, Protocol::kUdp, PublishMode::kIngress, {}},
+               {81, 0, Protocol::kTcp, PublishMode::kIngress, {}},
+               {82, 30001, Protocol::kTcp, PublishMode::kIngress, {}}};
+  create(web);
+  EXPECT_THAT(published(), testing::ElementsAre(30000, 30000, 30002, 30001));
+  web.ports[3].published = 30000;
+  EXPECT_EQ(update(web), "");
+  EXPECT_THAT(published(), testing::ElementsAre(30003, 30000, 30002, 30000));
+}
+
 TEST_F(ServiceTest, PortsOfHostsAreSharedWithOthersOfHostsOnly) {
   ServiceSpec web = spec("web");
   web.ports = {{80, 80, Protocol::kTcp, PublishMode::kHost, {}}};
