@@ -37,7 +37,7 @@ foreach(part IN ITEMS soak chaos load)
 endforeach()
 # The container suites again, on newer versions of containerd. with-containerd names their Debian suites.
 foreach(version IN ITEMS 1.7 2)
-  foreach(suite IN ITEMS containers health adoption volumes tasks logs runtime completion links)
+  foreach(suite IN ITEMS containers health adoption volumes tasks logs runtime completion links load_images pull_images)
     add_test(NAME containerd_${version}_${suite}
       COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/with-containerd ${version}
               ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py -v)

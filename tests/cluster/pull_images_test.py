@@ -81,13 +81,17 @@ class PullImagesTest(ImagesTest):
         second = self.shoal("pull", two).stdout
         self.assertEqual((second.count("Already exists"), second.count("Pull complete")), (1, 1))
         self.assertEqual(self.version(two), "2")
-        # A layer that came from an archive is known too, although its blob has another digest.
-        self.remove_images()
-        self.shoal("load", "-i", self.archive("loaded:1"))
-        self.assertEqual(self.shoal("pull", "-q", two).stdout, two + "\n")
         self.assertLess(self.registry.blob_bytes_sent() - before, 10_000)
+
+    def test_an_image_has_all_its_blobs_even_if_it_shares_a_snapshot(self):
+        # The same base layer has one digest in an archive and another in the registry.
+        name = self.push("app:2", "2")
+        self.shoal("load", "-i", self.archive("loaded:1"))
+        self.assertEqual(self.shoal("pull", "-q", name).stdout, name + "\n")
         self.shoal("rmi", "loaded:1")
-        self.assertEqual(self.version(two), "2")
+        self.shoal("load", "-i", self.archive("loaded:1"))
+        self.assertEqual([" complete (3/3)" in row for row in self.ctr("images", "check")],
+                         [True, True])
 
     def test_a_broken_connection_is_retried(self):
         name = self.push("app:1").replace(":5000", ":5001")
@@ -115,7 +119,8 @@ class PullImagesTest(ImagesTest):
     def test_errors_name_their_cause_and_credentials_stay_secret(self):
         private = Registry(self.lab, "h1", self.addCleanup, port=5002, password=True)
         name = self.push("app:1", registry=private)
-        self.assert_refused("127.0.0.1:5000/absent:1", NOT_FOUND, "not found")
+        self.assert_refused("127.0.0.1:5000/absent:1", NOT_FOUND,
+                            "not found in registry 127.0.0.1:5000 (reading manifest")
         self.assert_refused("127.0.0.1:5009/app:1", UNAVAILABLE, "unreachable")
         self.assert_refused(name, UNAUTHENTICATED, "authentication required")
 

@@ -1,10 +1,11 @@
 // Tests archive_files and archive_images. tests/cluster/load_images_test.py covers compression.
-#include <archive.h>
-#include <archive_entry.h>
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <filesystem>
+#include <fstream>
+#include <numeric>
 
 #include "worker/runtime/archive_images.h"
 
@@ -15,11 +16,32 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 
 struct Member {
-  enum Kind { kFile, kSymlink, kHardLink };
+  enum Kind : char { kFile = '0', kHardLink = '1', kSymlink = '2' };
   std::string name;
   std::string content;  // or a link's target
   Kind kind = kFile;
 };
+
+constexpr size_t kTarBlock = 512;
+
+// The offsets are those of tar(5). libarchive's writer would need libxml2 and Nettle to link.
+std::string tar_member(const Member& member) {
+  std::string data = member.kind == Member::kFile ? member.content : "";
+  std::string header(kTarBlock, '\0');
+  const auto put = [&](size_t at, const std::string& text) {
+    header.replace(at, text.size(), text);
+  };
+  put(0, member.name);
+  put(124, fmt::format("{:011o}", data.size()));
+  put(148, std::string(8, ' '));
+  header[156] = member.kind;
+  if (member.kind != Member::kFile) put(157, member.content);
+  put(257, "ustar");
+  put(263, "00");
+  put(148, fmt::format("{:07o}", std::accumulate(header.begin(), header.end(), 0)));
+  data.resize((data.size() + kTarBlock - 1) / kTarBlock * kTarBlock);
+  return header + data;
+}
 
 class ArchiveTest : public testing::Test {
  protected:
@@ -28,24 +50,9 @@ class ArchiveTest : public testing::Test {
 
   Result<ArchiveFiles> extract(const std::vector<Member>& members) const {
     const std::string path = directory_ + "/input.tar";
-    archive* tar = archive_write_new();
-    archive_write_set_format_gnutar(tar);
-    archive_write_open_filename(tar, path.c_str());
-    for (const Member& member : members) {
-      archive_entry* entry = archive_entry_new();
-      archive_entry_set_pathname(entry, member.name.c_str());
-      archive_entry_set_filetype(entry, member.kind == Member::kSymlink ? AE_IFLNK : AE_IFREG);
-      if (member.kind == Member::kSymlink) archive_entry_set_symlink(entry, member.content.c_str());
-      if (member.kind == Member::kHardLink) {
-        archive_entry_set_hardlink(entry, member.content.c_str());
-      }
-      const size_t size = member.kind == Member::kFile ? member.content.size() : 0;
-      archive_entry_set_size(entry, static_cast<la_int64_t>(size));
-      archive_write_header(tar, entry);
-      archive_write_data(tar, member.content.data(), size);
-      archive_entry_free(entry);
-    }
-    archive_write_free(tar);
+    std::ofstream tar(path);
+    for (const Member& member : members) tar << tar_member(member);
+    tar << std::string(2 * kTarBlock, '\0') << std::flush;
     return ArchiveFiles::extract(path, directory_, {});
   }
 

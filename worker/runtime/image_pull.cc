@@ -115,12 +115,13 @@ class ImagePull {
     const auto chains = chain_ids(image.config.diff_ids);
     unpacked_.clear();
     missing_.clear();
+    downloaded_.clear();
     for (size_t i = 0; i < layers.size(); ++i) {
       const bool stored = SHOAL_TRY(writer_.hold_blob(layers[i].digest));
       const bool unpacked = SHOAL_TRY(writer_.hold_snapshot(chains[i]));
       unpacked_.push_back(unpacked);
-      if (!stored && !unpacked) missing_[layers[i].digest] = layers[i].size;
-      report_layer(unpacked ? PullProgress::LAYER_EXISTS : PullProgress::LAYER_WAITING,
+      if (!stored) missing_[layers[i].digest] = layers[i].size;
+      report_layer(stored && unpacked ? PullProgress::LAYER_EXISTS : PullProgress::LAYER_WAITING,
                    layers[i].digest);
     }
     std::error_code error;
@@ -183,14 +184,16 @@ class ImagePull {
   Status unpack(const ImageDocuments& image) {
     const auto chains = chain_ids(image.config.diff_ids);
     for (size_t i = 0; i < chains.size(); ++i) {
-      if (unpacked_[i]) continue;
-      if (access_.stop.stop_requested()) return unavailable("the pull was cancelled");
       const Blob& layer = image.manifest.layers[i];
+      if (unpacked_[i] && !missing_.contains(layer.digest)) continue;
+      if (access_.stop.stop_requested()) return unavailable("the pull was cancelled");
       if (missing_.erase(layer.digest) != 0) {
         SHOAL_TRY(writer_.store({path_of(layer.digest), layer}));
         SHOAL_TRY(remove_file(path_of(layer.digest)));
       }
-      SHOAL_TRY(writer_.unpack(layer, image.config.diff_ids[i], i == 0 ? "" : chains[i - 1]));
+      if (!unpacked_[i]) {
+        SHOAL_TRY(writer_.unpack(layer, image.config.diff_ids[i], i == 0 ? "" : chains[i - 1]));
+      }
       report_layer(PullProgress::LAYER_UNPACKED, layer.digest);
     }
     return ok_status();

@@ -75,9 +75,9 @@ Status unpack_archived(const ArchivedImage& image, ImageWriter& writer) {
   const auto chains = chain_ids(diff_ids);
   for (size_t i = 0; i < chains.size(); ++i) {
     const BlobFile& layer = image.layers[i];
-    const bool stored = SHOAL_TRY(writer.hold_blob(layer.blob.digest));
-    if (SHOAL_TRY(writer.hold_snapshot(chains[i]))) continue;
-    if (!stored) SHOAL_TRY(writer.store(layer));
+    const bool unpacked = SHOAL_TRY(writer.hold_snapshot(chains[i]));
+    if (!SHOAL_TRY(writer.hold_blob(layer.blob.digest))) SHOAL_TRY(writer.store(layer));
+    if (unpacked) continue;
     SHOAL_TRY(writer.unpack(layer.blob, diff_ids[i], i == 0 ? "" : chains[i - 1]));
   }
   return ok_status();

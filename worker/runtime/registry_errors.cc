@@ -41,6 +41,11 @@ std::string safe_detail(std::string_view complaint, const containers::RegistryAu
 
 Error registry_error(std::string_view complaint, const std::string& host,
                      const containers::RegistryAuth& auth) {
+  // `skopeo inspect` starts every complaint like this, although the name is valid.
+  if (const size_t end = complaint.find("\": ");
+      complaint.starts_with("Error parsing image name") && end != complaint.npos) {
+    complaint.remove_prefix(end + 3);
+  }
   const std::string detail = safe_detail(complaint, auth);
   // The errors of mirrors come first, in brackets. The registry's own error decides.
   if (const size_t end = complaint.rfind("]): "); end != complaint.npos)
