@@ -46,12 +46,12 @@ class Links(OneHostTest):
         self.assertEqual([key for key in self.env("web") if key.startswith("DB_")], [])
 
     def test_a_link_by_id_resolves(self):
-        self.start("web", "--link", self.start("db")[:12] + ":sql")
+        self.start("web", "--link", self.start("db") + ":sql")
         self.assertIn(self.address("db"),
                       self.shoal("exec", "web", "nslookup", "-type=a", "sql").stdout)
 
     def test_only_the_default_bridge_refuses_an_unknown_container(self):
-        self.refused("No such container: nobody", "create", "--link", "nobody", "box", "true")
+        self.refused('No such container: "nobody"', "create", "--link", "nobody", "box", "true")
         self.assertEqual(self.names(), [])
         self.local_network("own", "-d", "bridge")
         self.start("db", "--network", "own", "--link", "nobody", "--expose", "80")

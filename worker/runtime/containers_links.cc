@@ -62,17 +62,20 @@ Status Containers::resolve_links(containers::ContainerSpec& spec) {
     if (attachment.spec().names().links().empty()) continue;
     if (!is_same_network(attachment.network(), kLinkNetwork)) continue;
     for (std::string& text : *attachment.mutable_spec()->mutable_names()->mutable_links()) {
-      const LinkSpec link = SHOAL_TRY(parse_link(text));
-      if (find_endpoint(kLinkNetwork, link.endpoint)) continue;
-      const auto linked = find(link.endpoint);
+      // Not parse_link(), because a full id is too long for a DNS name.
+      const std::string target = text.substr(0, text.find(':'));
+      const std::string alias = text.substr(text.find(':') + 1);
+      if (find_endpoint(kLinkNetwork, target)) continue;
+      const auto linked = find(target);
       if (!linked && linked.error().code != ErrorClass::kNotFound) return linked.error();
       if (!linked) {
         return not_found("could not get container for link " + quote_input(text) +
-                         ": No such container: " + link.endpoint + ": create it first");
+                         ": No such container: " + quote_input(target) + ": create it first");
       }
       const std::lock_guard lock(mutex_);
       const std::string& name = (*linked)->spec().name();
-      if (name != link.endpoint) text = name + ":" + link.alias;
+      if (name != target) text = alias == (*linked)->id() ? name : name + ":" + alias;
+      SHOAL_TRY(parse_link(text));
     }
   }
   return ok_status();
