@@ -3,9 +3,11 @@ from containers import main
 from lab import wait_until
 from one_host import OneHostTest
 
-# Each holds everything that only one container can have.
-JOB = "shoal run --rm --name job --network net --ip 10.88.0.9 -p 8088:80 -v data:/data"
-CREATE = "shoal network create -d {driver} --attachable --subnet 10.88.0.0/24 net"
+# Each driver has its own subnet: the managers learn only later that a bridge's route is gone.
+SUBNETS = {"overlay": "10.88.0", "bridge": "10.88.1"}
+CREATE = "net={subnet}; shoal network create -d {driver} --attachable --subnet $net.0/24 net"
+# The job holds everything that only one container can have.
+JOB = "shoal run --rm --name job --network net --ip $net.9 -p 8088:80 -v data:/data"
 REMOVE = "shoal volume rm data; shoal network rm net"
 
 
@@ -14,7 +16,7 @@ class Completion(OneHostTest):
         self.addCleanup(self.script, "shoal rm -f job; shoal network rm net || true")
 
     def test_the_name_address_and_port_are_free_after_run(self):
-        self.script(f"""{CREATE.format(driver="overlay")}
+        self.script(f"""{CREATE.format(driver="overlay", subnet=SUBNETS["overlay"])}
             for i in $(seq 10); do test "$({JOB} box echo $i)" = $i; done
             for i in $(seq 3); do echo | {JOB} -i box cat; done
             {REMOVE}""")
@@ -24,9 +26,9 @@ class Completion(OneHostTest):
                 # The container may be gone before `wait` finds it by name, but not by id.
                 "shoal kill -s USR1 job; shoal wait $id")
         command = "sh -c 'trap exit USR1; touch /data/up; sleep 1000 & wait'"
-        for driver in ("bridge", "overlay"):
+        for driver, subnet in SUBNETS.items():
             for end in ends:
-                self.script(f"""{CREATE.format(driver=driver)}
+                self.script(f"""{CREATE.format(driver=driver, subnet=subnet)}
                     id=$({JOB} -d box {command})
                     until test -e {self.directory}/volumes/data/*/up; do sleep 0.05; done
                     {end}; {REMOVE}; test -z "$(shoal ps -aq)" """)
