@@ -14,6 +14,7 @@ from lab import SKIPPED, main, wait_until
 SECOND = 1_000_000_000
 SLEEP = ("sleep", "1000")
 SERVER = ("httpd", "-f", "-h", "/www")
+IMAGE_PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 TASK = "Spec.TaskTemplate."
 SPEC = TASK + "ContainerSpec."
 NETWORK = "NetworkSettings.Networks.local."
@@ -54,8 +55,8 @@ LOG = {"max-file": "2", "max-size": "1m"}
 
 # The options of one group go into the same container.
 SHARED = [[
-    both("--env-file FILES/env --env B=flag", "Config.Env", SPEC + "Env", ["A=file", "B=flag"],
-         probe="echo $A $B", output="file flag"),
+    Option("--env-file FILES/env --env B=flag", {"Config.Env": ["A=file", "B=flag", IMAGE_PATH]},
+           {SPEC + "Env": ["A=file", "B=flag"]}, probe="echo $A $B", output="file flag"),
     both("--workdir /tmp", "Config.WorkingDir", SPEC + "Dir", "/tmp", probe="pwd", output="/tmp"),
     both("--label tier=web", "Config.Labels.tier", SPEC + "Labels.tier", "web",
          service_words="--container-label tier=web"),
@@ -116,6 +117,7 @@ SHARED = [[
 
 # Docker's services do not have these options either.
 RUN_ONLY = [[
+    Option("--label-file FILES/env", {"Config.Labels.A": "file"}),
     Option("--interactive", {"Config.OpenStdin": True}),
     Option("--restart on-failure:3",
            {"HostConfig.RestartPolicy": {"Name": "on-failure", "MaximumRetryCount": 3}}),

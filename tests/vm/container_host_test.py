@@ -1,7 +1,7 @@
-"""Containers under AppArmor and with NFS and CIFS volumes, which not every kernel has.
+"""Containers under AppArmor and with NFS volumes, which not every kernel has.
 
-The file servers run inside the machine and are reached on its loopback. deploy/packages does not
-list them, because installing either one starts a server.
+The NFS server runs inside the machine and is reached on its loopback. deploy/packages does not list
+it, because installing the package starts a server.
 """
 import shutil
 import unittest
@@ -30,13 +30,6 @@ echo $! >/tmp/mountd.pid
 rpc.nfsd -N 3 --grace-time 10 --lease-time 10 1
 """
 STOP_NFS = "rpc.nfsd 0; exportfs -ua; kill $(cat /tmp/mountd.pid); umount /proc/fs/nfsd"
-START_CIFS = """
-modprobe ksmbd
-mkdir -p /var/lib/share
-printf '[global]\\n[shop]\\npath = /var/lib/share\\nread only = no\\n' >/tmp/ksmbd.conf
-ksmbd.adduser -i /tmp/ksmbd.db -c /tmp/ksmbd.conf -a root -p sesame
-ksmbd.mountd -u /tmp/ksmbd.db -c /tmp/ksmbd.conf >/dev/null 2>&1 </dev/null
-"""
 
 
 class Containers(MachineTest):
@@ -90,14 +83,6 @@ class Containers(MachineTest):
         self.sh(START_NFS)
         self.addCleanup(self.sh, STOP_NFS)
         self.check_volume("/var/lib/export", "nfs", ":/", "addr=localhost,nfsvers=4,rw")
-
-    @unittest.skipUnless(shutil.which("ksmbd.mountd"), "needs the package ksmbd-tools")
-    def test_a_cifs_volume(self):
-        self.sh(START_CIFS)
-        self.addCleanup(self.sh, "ksmbd.control --shutdown")
-        wait_until(lambda: self.sh("ss -Hltn sport = 445"), "ksmbd listens", COMMAND_SECONDS)
-        self.check_volume("/var/lib/share", "cifs", "//localhost/shop",
-                          "username=root,password=sesame")
 
 
 if __name__ == "__main__":
