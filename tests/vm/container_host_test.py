@@ -1,7 +1,7 @@
-"""Containers under AppArmor and with NFS volumes, which not every kernel has.
+"""Containers under AppArmor and with NFS and CIFS volumes, which not every kernel has.
 
-The NFS server runs inside the machine and is reached on its loopback. deploy/packages does not list
-it, because installing the package starts a server.
+The file servers run inside the machine and are reached on its loopback. deploy/packages does not
+list them, because installing either one starts a server.
 """
 import shutil
 import unittest
@@ -30,6 +30,13 @@ echo $! >/tmp/mountd.pid
 rpc.nfsd -N 3 --grace-time 10 --lease-time 10 1
 """
 STOP_NFS = "rpc.nfsd 0; exportfs -ua; kill $(cat /tmp/mountd.pid); umount /proc/fs/nfsd"
+START_CIFS = """
+mkdir -p /var/lib/share /var/lib/samba/private /var/log/samba /var/cache/samba /run/samba
+printf '[global]\\ninterfaces = lo\\nbind interfaces only = yes\\n' >/etc/samba/smb.conf
+printf '[shop]\\npath = /var/lib/share\\nread only = no\\n' >>/etc/samba/smb.conf
+printf 'sesame\\nsesame\\n' | smbpasswd -s -a root
+smbd >/dev/null 2>&1 </dev/null
+"""
 
 
 class Containers(MachineTest):
@@ -83,6 +90,14 @@ class Containers(MachineTest):
         self.sh(START_NFS)
         self.addCleanup(self.sh, STOP_NFS)
         self.check_volume("/var/lib/export", "nfs", ":/", "addr=localhost,nfsvers=4,rw")
+
+    @unittest.skipUnless(shutil.which("smbd"), "needs the package samba")
+    def test_a_cifs_volume(self):
+        self.sh(START_CIFS)
+        self.addCleanup(self.sh, "kill $(cat /run/samba/smbd.pid)")
+        wait_until(lambda: self.sh("ss -Hltn sport = 445"), "smbd listens", COMMAND_SECONDS)
+        self.check_volume("/var/lib/share", "cifs", "//localhost/shop",
+                          "username=root,password=sesame")
 
 
 if __name__ == "__main__":
