@@ -144,22 +144,34 @@ Prune::Remove remover(rpc::Handler& backend, const rpc::Method<Request, Response
   };
 }
 
+// A prune destroys data, so its name filters are plain text, where lists take regular expressions.
+// Returns, for each name filter, whether `name` contains it.
+std::set<bool> plain_name_matches(const Filters& filters, const std::string& name) {
+  std::set<bool> matches;
+  for (const auto& filter : filters) {
+    if (filter.key() == "name") matches.insert(name.find(filter.value()) != std::string::npos);
+  }
+  return matches;
+}
+
 void prune_networks(rpc::Handler& backend, const Filters& filters, const StreamPtr& stream) {
   const auto prune = std::make_shared<Prune>(
       stream, remover(backend, rpc::kRemoveNetwork,
                       [](auto& request, const std::string& id) { request.set_network(id); }));
   resources::FindNetworksRequest request;
   *request.mutable_filters() = filters;
-  backend.call(rpc::kFindNetworks, std::move(request), rpc::kNoDeadline,
-               [prune, stream](const Result<control::ListNetworksResponse>& found, const auto&) {
-                 if (!found) return stream->finish(found.error());
-                 for (const common::Network& network : found->networks()) {
-                   const common::NetworkSpec& spec = network.spec();
-                   if (spec.ingress() || spec.config_only() || is_builtin(network)) continue;
-                   prune->add(network.id(), spec.name());
-                 }
-                 prune->next();
-               });
+  backend.call(
+      rpc::kFindNetworks, std::move(request), rpc::kNoDeadline,
+      [prune, stream, filters](const Result<control::ListNetworksResponse>& found, const auto&) {
+        if (!found) return stream->finish(found.error());
+        for (const common::Network& network : found->networks()) {
+          const common::NetworkSpec& spec = network.spec();
+          if (spec.ingress() || spec.config_only() || is_builtin(network)) continue;
+          if (plain_name_matches(filters, spec.name()) == std::set{false}) continue;
+          prune->add(network.id(), spec.name());
+        }
+        prune->next();
+      });
 }
 
 void prune_volumes(rpc::Handler& backend, const Filters& filters, const StreamPtr& stream) {
@@ -168,14 +180,16 @@ void prune_volumes(rpc::Handler& backend, const Filters& filters, const StreamPt
                       [](auto& request, const std::string& id) { request.set_name(id); }));
   resources::FindVolumesRequest request;
   *request.mutable_filters() = filters;
-  backend.call(rpc::kFindVolumes, std::move(request), rpc::kNoDeadline,
-               [prune, stream](const Result<containers::ListVolumesResponse>& found, const auto&) {
-                 if (!found) return stream->finish(found.error());
-                 for (const containers::Volume& volume : found->volumes()) {
-                   if (volume.containers().empty()) prune->add(volume.name(), volume.name());
-                 }
-                 prune->next();
-               });
+  backend.call(
+      rpc::kFindVolumes, std::move(request), rpc::kNoDeadline,
+      [prune, stream, filters](const Result<containers::ListVolumesResponse>& found, const auto&) {
+        if (!found) return stream->finish(found.error());
+        for (const containers::Volume& volume : found->volumes()) {
+          if (plain_name_matches(filters, volume.name()).contains(false)) continue;
+          if (volume.containers().empty()) prune->add(volume.name(), volume.name());
+        }
+        prune->next();
+      });
 }
 
 // A scope is no choice of its own: it says which drivers are meant.

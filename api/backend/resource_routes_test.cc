@@ -121,6 +121,14 @@ TEST_F(ResourceRoutes, PruneSparesProtectedAndUsedNetworks) {
   EXPECT_TRUE(reader_->end.value_or(internal_error("not finished")).ok());
 }
 
+TEST_F(ResourceRoutes, PruneTakesANameAsPlainText) {
+  for (const char* name : {"a.b", "a-b", "c"}) add_network(name);
+  add_filter(*prune_.mutable_filters(), "name", "a.b");
+  add_filter(*prune_.mutable_filters(), "name", "c");
+  prune();
+  EXPECT_THAT(reader_->names, ElementsAre("a.b", "c"));
+}
+
 TEST_F(ResourceRoutes, PruneWithABadFilterRemovesNothing) {
   add_network("spare");
   add_filter(*prune_.mutable_filters(), "lable", "keep");

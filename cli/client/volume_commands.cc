@@ -107,6 +107,13 @@ class Executor {
     const containers::ListVolumesResponse found = SHOAL_TRY(filtered(filters));
     std::map<std::string, int64_t> out;
     for (const containers::Volume& volume : found.volumes()) {
+      // As in the daemon's prune, the name must contain the plain text of every name filter.
+      const auto excludes = [&volume](const std::string& filter) {
+        constexpr std::string_view kName = "name=";
+        return filter.starts_with(kName) &&
+               volume.name().find(filter.substr(kName.size())) == std::string::npos;
+      };
+      if (std::ranges::any_of(filters, excludes)) continue;
       if (volume.containers().empty()) out[volume.name()] = volume.created_at();
     }
     return out;

@@ -29,7 +29,7 @@ void add_volume_commands(CLI::App& app, Output& output,
 
   auto [list, listed] = leaf(VolumeListCommand(), "ls", "List volumes");
   add_repeatable(list, "-f,--filter", listed->filters,
-                 "Only volumes with KEY=VALUE: dangling, label, name");
+                 "Only volumes with KEY=VALUE: dangling, driver, label, label!, name");
   list->add_option("--format", output.format,
                    "'json', 'table TEMPLATE' or a template such as '{{.Name}}'");
   list->add_flag("-q,--quiet", output.quiet, "Print names only");

@@ -189,6 +189,15 @@ class Mounts(ContainerdTest):
         self.assertEqual((prune.returncode, output), (0, "Deleted Volumes:\nlisted\n"))
         self.assertEqual(self.volumes(), ["later", "replaced", "taken"])
 
+    def test_prune_requires_the_plain_text_of_every_name_filter(self):
+        filters = ("--filter", "name=old.", "--filter", "name=db")
+        for force in (["-f"], []):
+            for name in ("old.db", "old-db", "old.web", "new.db"):
+                self.shoal("volume", "create", name)
+            run(*self.lab.command("h1", "shoal", "volume", "prune", *force, *filters),
+                stdin=None, input="y\n", env=self.lab.environment)
+            self.assertEqual(self.volumes(), ["new.db", "old-db", "old.web"])
+
     def test_a_read_only_bind_covers_the_mounts_below_it(self):
         (self.directory("tree/disk", "private") / "file").touch()
         bind = f"type=bind,src={self.files}/tree,dst=/x"
