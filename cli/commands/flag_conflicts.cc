@@ -35,15 +35,14 @@ Status check_flag_conflicts(const CLI::App& root, Invocation& invocation) {
     SHOAL_TRY(check_attach_flags(*command, to_container));
   }
   const Output& output = invocation.output;
-  if (output.json && output.quiet) return invalid_argument("--json and --quiet exclude each other");
-  const bool formatted = output.json || !output.format.empty();
-  if (formatted && was_given(*command, "--pretty") && (*command)["--pretty"]->as<bool>()) {
-    return invalid_argument(std::string(output.json ? "--json" : "--format") +
-                            " and --pretty exclude each other");
-  }
-  if (formatted && output.quiet) {
-    invocation.warnings.emplace_back(
-        "Ignoring custom format, because both --format and --quiet are set.");
+  if (!output.json && output.format.empty()) return ok_status();
+  // Released scripts may combine these flags, so the conflict is a warning.
+  const std::string format = output.json ? "--json" : "--format";
+  if (was_given(*command, "--pretty") && (*command)["--pretty"]->as<bool>()) {
+    invocation.warnings.push_back("Ignoring " + format + ", because --pretty is set.");
+  } else if (output.quiet) {
+    invocation.warnings.push_back("Ignoring custom format, because both " + format +
+                                  " and --quiet are set.");
   }
   return ok_status();
 }

@@ -130,10 +130,13 @@ TEST(FlagConflicts, AFlagWithoutEffectIsRefused) {
   }
   EXPECT_THAT(error_of("attach shop --pid 2 --name web --no-stdin"), HasSubstr("has no effect"));
   EXPECT_TRUE(container_command<ContainerAttachCommand>("attach --no-stdin web").no_stdin);
+}
+
+TEST(FlagConflicts, ConflictingOutputFlagsWarn) {
   for (const char* line :
        {"node ls --json -q", "service inspect --pretty -f json web",
         "secret inspect --pretty -f json key", "node inspect --pretty --json a"}) {
-    EXPECT_THAT(error_of(line), HasSubstr("exclude each other")) << line;
+    EXPECT_THAT(invocation_of(line).warnings, ElementsAre(HasSubstr("Ignoring"))) << line;
   }
 }
 
