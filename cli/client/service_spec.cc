@@ -93,12 +93,13 @@ Status change_networks(const ListFlag& flag, Networks& networks, std::string& mo
   }
   std::string alone;
   for (const std::string& text : flag.add) {
-    if (text == "bridge") {
-      alone = text;
-      continue;
-    }
-    if (text == "host" || text == "none") {
-      mode = text;
+    if (text == "bridge" || text == "host" || text == "none") {
+      const std::string& other = mode.empty() ? alone : mode;
+      if (!other.empty() && other != text) {
+        return invalid_argument("conflicting options: network " + other + " excludes network " +
+                                text + ": remove one of them");
+      }
+      (text == "bridge" ? alone : mode) = text;
       continue;
     }
     services::NetworkUse use = SHOAL_TRY(network_of(text));

@@ -190,6 +190,10 @@ TEST(ServiceSpecFlags, TheNodesOwnNetworkStandsAlone) {
   flags.ports.add.clear();
   flags.networks.add.emplace_back("shop");
   EXPECT_THAT(refusal(flags), HasSubstr("network host excludes other networks"));
+  flags.networks.add = {"host", "none"};
+  EXPECT_THAT(refusal(flags), HasSubstr("network host excludes network none"));
+  flags.networks.add = {"bridge", "host"};
+  EXPECT_THAT(refusal(flags), HasSubstr("network bridge excludes network host"));
   flags.networks.add = {"bridge"};
   EXPECT_TRUE(made(flags).task().networks().empty()) << "there it is when nothing is said";
   flags.networks.add.emplace_back("shop");
