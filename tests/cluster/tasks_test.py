@@ -181,7 +181,8 @@ class Tasks(ContainerdTest):
         self.lab.shoal("h1", *availability, "pause")
         self.addCleanup(self.lab.shoal, "h1", *availability, "active")
         self.lab.shoal("h1", "service", "scale", "-d", "web=2")
-        wait_until(lambda: "1 is paused" in self.said("web"), "the second waits")
+        wait_until(lambda: "availability is pause on 1 node" in self.said("web"),
+                   "the second waits")
         self.assertEqual(self.running(), before)
         self.lab.shoal("h1", *availability, "active")
         wait_until(lambda: len(self.running()) == 2, "and then runs")

@@ -131,7 +131,7 @@ TEST_F(TaskContainerTest, HasDockersLabelsAndWordsOfItsOwn) {
   EXPECT_FALSE(task_of({}));
 
   spec_.add_env("AT={{.Node.Hostnome}}");
-  EXPECT_THAT(make().error().message, HasSubstr("{{.Node.Hostname}}"));
+  EXPECT_THAT(make().error().message, HasSubstr("the fields are: ID, Hostname"));
 }
 
 TEST_F(TaskContainerTest, SaysWhyItIsNotHealthyYet) {
