@@ -110,7 +110,9 @@ TEST_F(DnsServerTest, AnUpstreamThatNeverAnswersCostsItsOwnQueriesASecond) {
 }
 
 TEST_F(DnsServerTest, ALoopEndsAndHurtsNobody) {
-  Fd back;
+  const uint16_t port1 = serve("s1", *one_, "a");
+  const uint16_t port2 = serve("s2", *two_, "b");
+  const Fd back = one_->connect(SOCK_DGRAM, port1);
   std::unique_ptr<FakeUpstream> loop;
   one_->run([&] {
     loop = std::make_unique<FakeUpstream>(
@@ -122,9 +124,6 @@ TEST_F(DnsServerTest, ALoopEndsAndHurtsNobody) {
         },
         uint16_t{53});
   });
-  const uint16_t port1 = serve("s1", *one_, "a");
-  const uint16_t port2 = serve("s2", *two_, "b");
-  back = one_->connect(SOCK_DGRAM, port1);
   ASSERT_TRUE(
       strand_.call([&] { return server_->configure("s1", {.servers = {*Ip::parse("127.0.0.1")}}); })
           .ok());
