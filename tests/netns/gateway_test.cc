@@ -81,6 +81,8 @@ void advertise_router(const vxlan::NamespaceFd& from) {
 class Gateways : public ::testing::Test {
  protected:
   Gateways() : lab_(2) { start({}); }
+  // The plane's thread writes to problems_, so it must end first.
+  ~Gateways() override { plane_.reset(); }
 
   // Anew, when it runs.
   void start(const std::optional<vxlan::PacketMark>& accepted) {

@@ -5,6 +5,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <filesystem>
 #include <fstream>
@@ -122,11 +123,18 @@ INSTANTIATE_TEST_SUITE_P(Underlay, TunnelTraffic, ::testing::Values(Family::kV4,
                            return info.param == Family::kV4 ? "V4Underlay" : "V6Underlay";
                          });
 
+// Returns the threads that run before a test starts any. ThreadSanitizer adds a thread of its own
+// when the first one is created, and that thread wakes ten times a second.
+std::vector<std::filesystem::path> earlier_threads() {
+  std::thread([] {}).join();
+  return {std::filesystem::directory_iterator("/proc/self/task"), {}};
+}
+
 // How often the other threads of this process were put on a core; nothing while one is on it.
-std::optional<uint64_t> switches_of_others() {
+std::optional<uint64_t> switches_of_others(const std::vector<std::filesystem::path>& ignored) {
   uint64_t all = 0;
   for (const auto& task : std::filesystem::directory_iterator("/proc/self/task")) {
-    if (task.path().filename() == std::to_string(gettid())) continue;
+    if (std::ranges::find(ignored, task.path()) != ignored.end()) continue;
     std::ifstream status(task.path() / "status");
     for (std::string word; status >> word;) {
       if (word == "State:" && (status >> word) && word != "S") return std::nullopt;
@@ -140,12 +148,13 @@ std::optional<uint64_t> switches_of_others() {
 }
 
 TEST_F(TunnelTest, LanesLookForMoreOnlyWhileThereIsTraffic) {
+  const auto ignored = earlier_threads();
   connect(Family::kV4);
   ASSERT_TRUE(carry(ip("10.0.1.2"), 16));
-  EXPECT_TRUE(eventually([] {
-    const std::optional<uint64_t> before = switches_of_others();
+  EXPECT_TRUE(eventually([&ignored] {
+    const std::optional<uint64_t> before = switches_of_others(ignored);
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
-    return before && before == switches_of_others();
+    return before > 0U && before == switches_of_others(ignored);
   })) << "they sleep";
 }
 
