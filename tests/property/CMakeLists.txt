@@ -8,7 +8,7 @@ shoal_test(gossip_merkle_property_test OPTIMIZED SOURCES gossip_merkle_property_
 # template instances would be taken instead.
 file(GLOB counted_sources ${CMAKE_SOURCE_DIR}/manager/allocator/*.cc ${CMAKE_SOURCE_DIR}/model/ipam/*.cc
   ${CMAKE_SOURCE_DIR}/model/rules/*.cc
-  ${CMAKE_SOURCE_DIR}/manager/store/*.cc ${CMAKE_SOURCE_DIR}/model/services.cc)
+  ${CMAKE_SOURCE_DIR}/manager/store/*.cc ${CMAKE_SOURCE_DIR}/model/services.cc ${CMAKE_SOURCE_DIR}/model/registry.cc)
 list(FILTER counted_sources EXCLUDE REGEX _test\\.cc$)
 shoal_test(store_scale_test OPTIMIZED
   SOURCES store_scale_test.cc edge_counter.cc ${counted_sources}
