@@ -31,6 +31,10 @@ if(SHOAL_SANITIZE)
   if(SHOAL_SANITIZE MATCHES "thread")
     # ThreadSanitizer does not know fences, and gcc says so; Asio's locks, which it knows, do without.
     add_compile_definitions(BOOST_ASIO_DISABLE_FENCED_BLOCK)
+    # This macro adds members to Protobuf's map fields, which then no longer match Debian's library.
+    # libstdc++ still has to know about the sanitizer, and so do a few tests.
+    add_compile_options(-U__SANITIZE_THREAD__)
+    add_compile_definitions(_GLIBCXX_TSAN=1 SHOAL_THREAD_SANITIZER)
   endif()
 endif()
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)

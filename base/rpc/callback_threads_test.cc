@@ -66,6 +66,9 @@ std::string where_callbacks_run() {
 }
 
 TEST(CallbackThreads, WithoutThemGrpcsSleep) {
+#ifdef SHOAL_THREAD_SANITIZER
+  GTEST_SKIP() << "suppressed reports delay gRPC's threads, so they no longer sleep in step";
+#endif
   keep_callback_queue();
   EXPECT_EQ(where_callbacks_run(), "nexting_thread");
   int all_slept = 0;

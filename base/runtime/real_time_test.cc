@@ -32,6 +32,8 @@ bool is_allowed() {
 // Whoever hangs is ended by the test's own limit.
 void compute_until(const auto& done) {
   while (!done()) {
+    // ThreadSanitizer delivers a signal only inside a call that it intercepts, such as this one.
+    (void)std::chrono::steady_clock::now();
   }
 }
 

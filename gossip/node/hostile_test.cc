@@ -24,7 +24,7 @@ static uint64_t allocations = 0;
 namespace shoal::gossip {
 namespace {
 
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#if defined(__SANITIZE_ADDRESS__) || defined(SHOAL_THREAD_SANITIZER)
 constexpr size_t kPackets = 100'000;
 #else
 constexpr size_t kPackets = 1'000'000;

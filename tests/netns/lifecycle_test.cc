@@ -188,7 +188,7 @@ TEST(AttachTest, IsAMatterOfMillisecondsAlsoOnALargeNetwork) {
     best = std::min(best, milliseconds(result.elapsed));
   }
   // The best of ten: the machine may be busy with other things.
-#ifndef __SANITIZE_THREAD__  // its instrumentation would dominate the time
+#ifndef SHOAL_THREAD_SANITIZER  // its instrumentation would dominate the time
   EXPECT_LT(best, 25);
 #endif
   EXPECT_TRUE(ping(lab.space("e1"), ip("10.0.1.11")));

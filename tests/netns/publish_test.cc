@@ -336,7 +336,7 @@ TEST_F(Published, OneMoreBesideAThousandCostsTheSame) {
   const Duration many = cost(4, 30000);
   RecordProperty("few_us", static_cast<int>(few.count() / 1000));
   RecordProperty("many_us", static_cast<int>(many.count() / 1000));
-#ifndef __SANITIZE_THREAD__  // its instrumentation would dominate the time
+#ifndef SHOAL_THREAD_SANITIZER  // its instrumentation would dominate the time
   EXPECT_LE(static_cast<double>(many.count()), 1.5 * static_cast<double>(few.count()) + 5e5)
       << few.count() / 1000 << " us, and " << many.count() / 1000;
 #endif
