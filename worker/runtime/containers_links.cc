@@ -74,7 +74,11 @@ Status Containers::resolve_links(containers::ContainerSpec& spec) {
       }
       const std::lock_guard lock(mutex_);
       const std::string& name = (*linked)->spec().name();
-      if (name != target) text = alias == (*linked)->id() ? name : name + ":" + alias;
+      if (name != target) {
+        std::string resolved = name;
+        if (alias != (*linked)->id()) resolved.append(":").append(alias);
+        text = std::move(resolved);
+      }
       SHOAL_TRY(parse_link(text));
     }
   }

@@ -18,6 +18,7 @@ struct LinkedPort {
   std::string_view protocol;
   uint32_t number = 0;
 
+  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads a defaulted comparison.
   friend auto operator<=>(const LinkedPort&, const LinkedPort&) = default;
 };
 
