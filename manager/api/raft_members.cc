@@ -126,6 +126,8 @@ void RaftMembers::leave(const NodeId& id, StatusDone done) {
   if (driver_ == nullptr) return done(unavailable("raft is not running here"));
   const Node* node = replica_.store().node(id);
   if (node == nullptr || !is_member(node->raft_id)) return done(ok_status());
+  // Raft allows one change at a time. Callers retry kUnavailable, so the user never sees this race.
+  if (promoting_) return done(unavailable("a new manager is becoming a voter: try again"));
   const auto members = driver_->members();
   const bool voter = std::any_of(members.begin(), members.end(), [&](const auto& member) {
     return member.id == node->raft_id && !member.learner;
