@@ -29,18 +29,6 @@ std::string exact_size(uint64_t bytes) {
   return std::to_string(bytes) + unit;
 }
 
-Value health_value(const containers::Health& health) {
-  Value test = Value::array();
-  if (health.none()) test.push("NONE");
-  if (!health.test().empty()) test.push(health.shell() ? "CMD-SHELL" : "CMD");
-  for (const std::string& word : health.test()) test.push(word);
-  return Value::object({{"Test", std::move(test)},
-                        {"Interval", health.interval()},
-                        {"Timeout", health.timeout()},
-                        {"StartPeriod", health.start_period()},
-                        {"Retries", health.retries()}});
-}
-
 Value ulimits_value(const containers::ContainerSpec& spec) {
   Value out = Value::array();
   for (const containers::Ulimit& limit : spec.ulimits()) {
@@ -180,6 +168,18 @@ PortBindings port_bindings(const containers::ContainerSpec& spec) {
 }
 
 }  // namespace
+
+Value health_value(const containers::Health& health) {
+  Value test = Value::array();
+  if (health.none()) test.push("NONE");
+  if (!health.test().empty()) test.push(health.shell() ? "CMD-SHELL" : "CMD");
+  for (const std::string& word : health.test()) test.push(word);
+  return Value::object({{"Test", std::move(test)},
+                        {"Interval", health.interval()},
+                        {"Timeout", health.timeout()},
+                        {"StartPeriod", health.start_period()},
+                        {"Retries", health.retries()}});
+}
 
 Value container_config(const containers::Container& container) {
   const containers::ContainerSpec& spec = container.spec();

@@ -29,6 +29,8 @@ Value map_value(const Map& map) {
 Value container_config(const containers::Container& container);
 Value container_host_config(const containers::ContainerSpec& spec);
 Value endpoint_settings(const common::EndpointSpec& spec);
+// Returns the Healthcheck of a container, a service or an image.
+Value health_value(const containers::Health& health);
 // Returns one entry of a container's Mounts.
 Value mount_point_value(const containers::Mount& mount);
 

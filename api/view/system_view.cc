@@ -54,17 +54,6 @@ Value set_value(const google::protobuf::RepeatedPtrField<std::string>& items) {
   return out;
 }
 
-Value image_health(const containers::Health& health) {
-  Value test = Value::array();
-  test.push(health.none() ? "NONE" : health.shell() ? "CMD-SHELL" : "CMD");
-  for (const std::string& word : health.test()) test.push(word);
-  return Value::object({{"Test", std::move(test)},
-                        {"Interval", health.interval()},
-                        {"Timeout", health.timeout()},
-                        {"StartPeriod", health.start_period()},
-                        {"Retries", health.retries()}});
-}
-
 Value image_config(const resources::ImageDescription& image) {
   Value config = Value::object({{"User", image.user()},
                                 {"ExposedPorts", set_value(image.exposed_ports())},
@@ -75,7 +64,7 @@ Value image_config(const resources::ImageDescription& image) {
                                 {"Entrypoint", list_value(image.entrypoint())},
                                 {"Labels", map_value(image.labels())},
                                 {"StopSignal", image.stop_signal()}});
-  if (image.has_health()) config.set("Healthcheck", image_health(image.health()));
+  if (image.has_health()) config.set("Healthcheck", health_value(image.health()));
   return config;
 }
 
