@@ -26,7 +26,7 @@ struct DriverOptions {
   std::vector<InterfaceSysctl> sysctls;
 };
 
-// Unknown keys are passed over only for a network plugin, which receives them.
+// Unknown keys are accepted only for a network plugin, which receives them.
 enum class UnknownOptions { kRefused, kPassedOver };
 
 // Returns kInvalidArgument for a bad value or an unknown key.

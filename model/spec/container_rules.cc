@@ -19,7 +19,7 @@ namespace shoal {
 namespace {
 
 constexpr int64_t kMinNanoCpus = 10'000'000;  // The kernel refuses a quota below 1 ms in 100 ms.
-constexpr size_t kMostVolumeName = 255;
+constexpr size_t kMaxVolumeName = 255;
 constexpr size_t kMostName = 63;           // it is a name on networks, too
 constexpr int64_t kLeastMemory = 6 << 20;  // Docker's: less does not start
 constexpr uint32_t kHighestSignal = 64;
@@ -177,7 +177,7 @@ Status check_volume_name(const std::string& name) {
   const auto is_word = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
   };
-  const bool good = name.size() >= 2 && name.size() <= kMostVolumeName && is_word(name.front()) &&
+  const bool good = name.size() >= 2 && name.size() <= kMaxVolumeName && is_word(name.front()) &&
                     std::all_of(name.begin(), name.end(), [&](char c) {
                       return is_word(c) || c == '_' || c == '.' || c == '-';
                     });
