@@ -2,6 +2,8 @@
 """`shoald --cleanup` restores the kernel to its state before Shoal, and keeps the stored state."""
 import hashlib
 import os
+import signal
+import threading
 from pathlib import Path
 
 from containers import ContainerdTest, main, root_file_system
@@ -194,6 +196,19 @@ class Cleanup(ContainerdTest):
             self.assertIn(f"cannot clean up: shoald is running {reason}", refused.stderr)
         same([before], [self.host_snapshot()])
         self.assertEqual(self.cleanup("--check-config", check=False).returncode, 2)
+
+    def test_it_waits_for_a_busy_containerd(self):
+        self.shoal("run", "-d", "--name", "slow", "--stop-timeout", "0", *SERVE,
+                   undo=("rm", "-f", "slow"))
+        pid, = self.container_pids()
+        self.lab("stop", "h2")
+        self.addCleanup(self.lab, "start", "h2")
+        self.containerd.process.send_signal(signal.SIGSTOP)
+        resume = threading.Timer(3, self.containerd.process.send_signal, [signal.SIGCONT])
+        resume.start()
+        self.addCleanup(resume.join)
+        self.cleanup()
+        self.assertFalse(os.path.exists(f"/proc/{pid}"))
 
     def test_it_continues_when_containers_cannot_be_stopped(self):
         bare_host = self.bare_host()

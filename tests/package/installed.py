@@ -68,8 +68,11 @@ class InstalledTest(unittest.TestCase):
         return self.on(host, "shoal", "--timeout", SETTLE_SECONDS, *arguments).stdout.strip()
 
     def apt(self, host, *arguments):
-        return self.on(host, "env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "-q", "-y",
-                       *arguments, timeout=SLOW_SECONDS).stdout
+        done = self.on(host, "env", "DEBIAN_FRONTEND=noninteractive", "apt-get", "-q", "-y",
+                       *arguments, timeout=SLOW_SECONDS)
+        # prerm only warns about a failed cleanup, so that the removal can go on.
+        self.assertNotIn("kernel state remain", done.stdout + done.stderr)
+        return done.stdout
 
     def wait_until(self, condition, what):
         return wait_until(condition, what, SETTLE_SECONDS)

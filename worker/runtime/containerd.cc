@@ -21,6 +21,9 @@ namespace {
 
 constexpr int kReconnectMs = 100;  // a local socket: it is there or not
 constexpr int kLongestReconnectMs = 5000;
+// gRPC uses its "minimum backoff" as the timeout of one connection attempt, which lasts until the
+// server's first frame. A busy containerd needs far longer for that than an absent one to refuse.
+constexpr int kConnectTimeoutMs = 20'000;
 constexpr int kMaxMessage = 64 << 20;
 constexpr size_t kPiece = 1U << 20;
 constexpr int64_t kMaxSmallBlob = 8 << 20;
@@ -45,7 +48,7 @@ bool unpack(const grpc::ByteBuffer& from, google::protobuf::MessageLite& to) {
 std::shared_ptr<grpc::Channel> connect(const std::string& socket) {
   grpc::ChannelArguments arguments;
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, kReconnectMs);
-  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, kReconnectMs);
+  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, kConnectTimeoutMs);
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, kLongestReconnectMs);
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
