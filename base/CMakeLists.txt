@@ -10,7 +10,7 @@ shoal_library(base_template PURE
   DEPS base_types)
 shoal_library(base_ports PURE DEPS base_types)
 shoal_library(base_runtime SHELL
-  SOURCES runtime/crew.cc runtime/log.cc runtime/strand.cc runtime/files.cc runtime/pace.cc runtime/real_time.cc runtime/system_ports.cc
+  SOURCES runtime/crew.cc runtime/health.cc runtime/log.cc runtime/strand.cc runtime/files.cc runtime/pace.cc runtime/real_time.cc runtime/system_ports.cc
   DEPS base_types base_codec base_ports base_crypto Boost::headers shoal_spdlog Threads::Threads)
 
 set(version_source ${CMAKE_CURRENT_BINARY_DIR}/version.cc)
@@ -29,7 +29,7 @@ shoal_library(base_listener SHELL SOURCES rpc/listener.cc DEPS base_types base_r
 shoal_test(base_test EMULATED
   SOURCES types/result_test.cc types/ip_test.cc types/id_test.cc types/deadlines_test.cc types/window_test.cc codec/bytes_test.cc
           codec/text_test.cc codec/json_test.cc codec/nearest_test.cc codec/compress_test.cc codec/call_frame_test.cc crypto/crypto_test.cc crypto/sealer_test.cc runtime/files_test.cc
-          runtime/crew_test.cc runtime/pace_test.cc runtime/real_time_test.cc runtime/strand_test.cc
+          runtime/crew_test.cc runtime/health_test.cc runtime/pace_test.cc runtime/real_time_test.cc runtime/strand_test.cc
   DEPS base_types base_codec base_json base_compress base_crypto base_runtime)
 shoal_test(base_unicode_test EMULATED SOURCES codec/unicode_test.cc DEPS base_codec)
 shoal_test(base_plain_calls_test SOURCES rpc/plain_calls_test.cc DEPS base_plain_calls)

@@ -12,7 +12,7 @@ shoal_library(node_host SHELL SOURCES host.cc certificates.cc
 shoal_library(node_process SHELL SOURCES client_group.cc daemon_locks.cc systemd_notifier.cc
   DEPS base_runtime base_types)
 shoal_library(node_node SHELL
-  SOURCES ingress_part.cc node.cc node_init.cc node_lock.cc node_status.cc worker_part.cc
+  SOURCES ingress_part.cc node.cc node_init.cc node_health.cc node_lock.cc node_status.cc worker_part.cc
           manager_part.cc host_part.cc node_refound.cc node_role.cc node_join.cc
   ALONE cleanup.cc
   LOCAL_NAMES kLog kClusterPort

@@ -28,6 +28,7 @@
 #include "api/backend/cluster_router.h"
 #include "api/backend/lifecycle.h"
 #include "base/runtime/system_ports.h"
+#include "base/types/health_warning.h"
 #include "node/client_group.h"
 #include "node/host_part.h"
 #include "node/life_signs.h"
@@ -145,6 +146,9 @@ class Node final : public api::Lifecycle {
   // On the strand.
   void on_cluster(const worker::ClusterInfo& cluster);
   void fill_status(control::StatusResponse& out) const;
+  // All of this node's warnings: those of health::current(), and those that its parts hold.
+  std::vector<HealthWarning> health_warnings() const;
+  void add_cluster_warnings(std::vector<HealthWarning>& out) const;
   void fill_managers(control::StatusResponse& out) const;
   void fill_raft(control::StatusResponse& out) const;
   void want_role(manager::Role role);

@@ -1,6 +1,5 @@
 // status: what this node knows of itself and the cluster; see node.h.
 #include "base/version/version.h"
-#include "manager/security/data_key.h"
 #include "model/wire/common_wire.h"
 #include "node/node.h"
 
@@ -53,12 +52,14 @@ std::string Node::summary() {
 
 void Node::fill_status(control::StatusResponse& out) const {
   out.set_version(shoal::version());
-  for (const std::string& sentence : missing_.sentences) out.add_warnings(sentence);
-  for (const std::string& warning : config_.security_warnings) {
-    out.add_warnings("daemon.json: " + warning);
+  for (const HealthWarning& warning : health_warnings()) {
+    out.add_warnings(warning.text());
+    common::HealthWarning& item = *out.add_health();
+    item.set_code(warning.code);
+    item.set_cause(warning.cause);
+    item.set_remedy(warning.remedy);
   }
   if (local_view_ != nullptr) {
-    for (const std::string& problem : local_view_->problems()) out.add_warnings(problem);
     auto& counters = *out.mutable_counters();
     counters["local_networks"] = local_view_->book().networks().size();
     counters["local_endpoints"] = local_view_->endpoints({}).size();
@@ -96,26 +97,7 @@ void Node::fill_status(control::StatusResponse& out) const {
   }
   out.set_networks(static_cast<uint32_t>(snapshot.networks));
   out.set_endpoints(static_cast<uint32_t>(snapshot.endpoints));
-  for (const std::string& warning : snapshot.warnings) out.add_warnings(warning);
-  for (const std::string& problem : worker_view_->ingress().problems()) out.add_warnings(problem);
-  if (snapshot.releases > 0) {
-    out.add_warnings(std::to_string(snapshot.releases) +
-                     " addresses will be released when a manager is reachable");
-  }
-  if (locked_view_) {
-    out.set_membership(control::StatusResponse::LOCKED);
-    out.add_warnings(manager::locked_error().message + ". Containers and networks keep working");
-  }
-  if (!role_error_.empty())
-    out.add_warnings("the role change failed and will be retried: " + role_error_);
-  const Error& error = worker_view_->session_error();
-  if (worker_view_->refused()) {
-    out.add_warnings("the managers reject this node (" + error.message +
-                     "): it was probably removed; use `shoal leave --force`, then join again");
-  } else if (!error.message.empty()) {
-    out.add_warnings("no manager is reachable (" + error.message +
-                     "): containers and networks keep working");
-  }
+  if (locked_view_) out.set_membership(control::StatusResponse::LOCKED);
   fill_raft(out);
   for (const auto& [name, value] : snapshot.counters) (*out.mutable_counters())[name] = value;
   (*out.mutable_counters())["worker_peer_endpoints"] = snapshot.peers;
@@ -149,18 +131,6 @@ void Node::fill_raft(control::StatusResponse& out) const {
   (*out.mutable_counters())["cluster_port_connections_refused_total"] =
       manager_part_view_->connections_refused();
   for (const auto& [name, value] : status.counters) (*out.mutable_counters())[name] = value;
-  if (!status.error.empty()) {
-    out.add_warnings(
-        "the manager on this node cannot write to its disk (" + status.error +
-        "): free disk space or repair the disk; until then this manager is unavailable");
-  }
-  if (!status.quorum_lost.empty()) {
-    out.add_warnings(status.quorum_lost);
-  } else if (status.leader.empty()) {
-    out.add_warnings(
-        "the cluster has no leader: changes are not possible until more than half of the managers "
-        "are online");
-  }
 }
 
 }  // namespace shoal::node

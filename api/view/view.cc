@@ -22,6 +22,15 @@ std::string join(const Value& array, const char* separator) {
   return out;
 }
 
+Value health_value(const google::protobuf::RepeatedPtrField<common::HealthWarning>& warnings) {
+  Value list = Value::array();
+  for (const common::HealthWarning& warning : warnings) {
+    list.push(Value::object(
+        {{"Code", warning.code()}, {"Cause", warning.cause()}, {"Remedy", warning.remedy()}}));
+  }
+  return list;
+}
+
 const char* role_text(common::Role role) {
   return role == common::ROLE_MANAGER ? "manager" : "worker";
 }
@@ -130,7 +139,8 @@ Value node_row(const common::Node& node, bool full) {
        {"ManagerStatus", manager_text(node)},
        {"Role", role_text(node.spec().role())},
        {"Address", node.addresses().data_path()},
-       {"EngineVersion", node.description().version()}});
+       {"EngineVersion", node.description().version()},
+       {"Health", health_value(node.health())}});
 }
 
 Value endpoint_row(const common::Endpoint& endpoint, const std::string& network_name,
@@ -225,6 +235,7 @@ Value node_document(const common::Node& node) {
        {"Addresses", Value::object({{"Control", node.addresses().control()},
                                     {"Gossip", node.addresses().gossip()},
                                     {"DataPath", node.addresses().data_path()}})}});
+  document.set("Health", health_value(node.health()));
   if (node.has_manager() && node.manager().raft_id() != 0) {
     document.set(
         "ManagerStatus",
@@ -294,6 +305,7 @@ Value status_document(const control::StatusResponse& status) {
   document.set("Networks", status.networks());
   document.set("Endpoints", status.endpoints());
   document.set("Warnings", list_value(status.warnings()));
+  document.set("Health", health_value(status.health()));
   if (status.has_raft()) {
     document.set("Raft", Value::object({{"ID", status.raft().raft_id()},
                                         {"Leader", status.raft().leader_id()},
@@ -338,10 +350,17 @@ std::string status_text(const control::StatusResponse& status) {
              std::to_string(status.raft().applied_index()) + "\n";
     }
   }
+  for (const auto& warning : status.health()) out += "WARNING:    " + health_text(warning) + "\n";
+  // A daemon of 0.1.0 sends no codes.
+  if (!status.health().empty()) return out;
   for (const auto& warning : status.warnings()) {
     out += "WARNING:    " + escape_line(warning) + "\n";
   }
   return out;
+}
+
+std::string health_text(const common::HealthWarning& warning) {
+  return escape_line(warning.cause() + ": " + warning.remedy() + " [" + warning.code() + "]");
 }
 
 }  // namespace shoal::cli

@@ -24,5 +24,7 @@ const char* scope_of(const common::NetworkSpec& spec);
 
 // `status` for people.
 std::string status_text(const control::StatusResponse& status);
+// Returns one line that is safe for a terminal: the cause, the remedy and the code.
+std::string health_text(const common::HealthWarning& warning);
 
 }  // namespace shoal::cli

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "api/view/view.h"
+#include "base/codec/unicode.h"
 #include "base/runtime/prompt.h"
 #include "base/types/time.h"
 #include "cli/client/backup_file.h"
@@ -237,7 +238,14 @@ class Executor {
     const auto response =
         SHOAL_TRY(list_filtered(client_, kListNodes, kFindNodes, {}, command.filters));
     Value::Array rows;
-    for (const auto& node : response.nodes()) rows.push_back(node_row(node, full_ids()));
+    for (const auto& node : response.nodes()) {
+      rows.push_back(node_row(node, full_ids()));
+      // Scripts read the table by its columns, so the warnings go to stderr.
+      for (const auto& warning : node.health()) {
+        std::cerr << "WARNING: node " << escape_line(node.description().hostname()) << ": "
+                  << health_text(warning) << "\n";
+      }
+    }
     return print_list(kNodeColumns, rows);
   }
 

@@ -1,0 +1,63 @@
+#include "base/runtime/health.h"
+
+#include <algorithm>
+#include <map>
+#include <mutex>
+#include <set>
+#include <utility>
+
+#include "base/runtime/log.h"
+
+namespace shoal::health {
+namespace {
+
+struct Registry {
+  std::mutex mutex;
+  std::map<const Source*, std::vector<HealthWarning>> warnings;
+};
+
+// Never destroyed, because a source may outlive the static objects.
+Registry& registry() {
+  static auto* const instance = new Registry;
+  return *instance;
+}
+
+std::vector<HealthWarning> replace(const Source* source, std::vector<HealthWarning> warnings) {
+  Registry& all = registry();
+  const std::lock_guard lock(all.mutex);
+  auto previous = all.warnings.extract(source);
+  if (!warnings.empty()) all.warnings.emplace(source, std::move(warnings));
+  return previous ? std::move(previous.mapped()) : std::vector<HealthWarning>();
+}
+
+bool has_code(const std::vector<HealthWarning>& warnings, const std::string& code) {
+  return std::ranges::find(warnings, code, &HealthWarning::code) != warnings.end();
+}
+
+}  // namespace
+
+Source::~Source() { replace(this, {}); }
+
+void Source::set(std::vector<HealthWarning> warnings) {
+  const std::vector<HealthWarning> previous = replace(this, warnings);
+  for (const HealthWarning& warning : warnings) {
+    if (has_code(previous, warning.code)) continue;
+    log::warn("health", "{} code={}", warning.text(), warning.code);
+  }
+  for (const HealthWarning& warning : previous) {
+    if (has_code(warnings, warning.code)) continue;
+    log::info("health", "a warning has cleared code={}", warning.code);
+  }
+}
+
+std::vector<HealthWarning> current() {
+  Registry& all = registry();
+  const std::lock_guard lock(all.mutex);
+  std::set<HealthWarning> unique;
+  for (const auto& [source, warnings] : all.warnings) {
+    unique.insert(warnings.begin(), warnings.end());
+  }
+  return {unique.begin(), unique.end()};
+}
+
+}  // namespace shoal::health
