@@ -57,6 +57,12 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
     turn_soon();
   }
   void set_host_routes(std::vector<Prefix> routes);
+  void set_hostname(std::string hostname);
+  void add_managers(const std::vector<HostPort>& managers) {
+    if (stopped_) return;
+    session_.add_managers(managers, clock_.now());
+    turn_soon();
+  }
   void tell_tasks(const std::vector<manager::TaskReport>& reports) {
     if (stream_ && session_.active()) stream_->send_reports(manager::wire::to_wire(reports));
   }
@@ -231,13 +237,17 @@ void SessionClient::Impl::stop() {
 void SessionClient::Impl::set_addresses(manager::NodeAddresses addresses) {
   if (config_.addresses == addresses) return;
   config_.addresses = std::move(addresses);
-  if (!stream_) return;
-  stream_->close();
-  session_.receive(
-      stream_number_,
-      Session::Closed{unavailable("registering again with new addresses"), session_.leader()},
-      clock_.now());
+  if (stopped_) return;
+  // The open connections may be bound to an address that the host no longer has.
+  channels_.clear();
+  session_.reconnect(unavailable("registering again with new addresses"), clock_.now());
   turn_soon();
+}
+
+void SessionClient::Impl::set_hostname(std::string hostname) {
+  if (config_.description.hostname == hostname) return;
+  config_.description.hostname = std::move(hostname);
+  if (stream_) stream_->send_description(manager::wire::to_wire(config_.description));
 }
 
 void SessionClient::Impl::set_host_routes(std::vector<Prefix> routes) {
@@ -382,6 +392,10 @@ void SessionClient::start() { impl_->start(); }
 void SessionClient::stop() { impl_->stop(); }
 void SessionClient::set_addresses(manager::NodeAddresses addresses) {
   impl_->set_addresses(std::move(addresses));
+}
+void SessionClient::set_hostname(std::string hostname) { impl_->set_hostname(std::move(hostname)); }
+void SessionClient::add_managers(const std::vector<HostPort>& managers) {
+  impl_->add_managers(managers);
 }
 void SessionClient::hurry() { impl_->hurry(); }
 void SessionClient::doubt(const HostPort& manager) { impl_->doubt(manager); }

@@ -58,8 +58,12 @@ class SessionClient final : public ManagerCalls {
   void start();
   // Closes the stream; calls that wait are answered kUnavailable.
   void stop();
-  // Registers again with these (the node became a manager, or ceases to be one).
+  // Registers again with these, over a new connection: the node's address or its role changed.
   void set_addresses(manager::NodeAddresses addresses);
+  // Reports a changed hostname; does not disturb the session.
+  void set_hostname(std::string hostname);
+  // More addresses at which a manager may be. Without a session, a new one is tried immediately.
+  void add_managers(const std::vector<HostPort>& managers);
   // Tells the managers what the host's networking uses now; does not disturb the session.
   void set_host_routes(std::vector<Prefix> routes);
   // What became of tasks. Lost with the session: who tells looks at what the managers know of each

@@ -72,6 +72,31 @@ void Session::hint_leader(const HostPort& manager, Instant now) {
   if (state_ == State::kWaiting) deadline_ = std::min(deadline_, now);
 }
 
+void Session::add_managers(const std::vector<HostPort>& managers, Instant now) {
+  std::vector<HostPort> all;
+  for (const HostPort& manager : managers) {
+    if (std::ranges::count(managers_, manager) + std::ranges::count(all, manager) == 0) {
+      all.push_back(manager);
+    }
+  }
+  if (all.empty()) return;
+  append(all, managers_);
+  if (all.size() > kMaxManagers) all.resize(kMaxManagers);
+  managers_ = std::move(all);
+  next_manager_ = 0;
+  if (state_ == State::kActive) return;
+  hint_.reset();
+  reconnect(unavailable("trying the new manager address " + managers_.front().str()), now);
+}
+
+void Session::reconnect(Error reason, Instant now) {
+  if (state_ == State::kStopped) return;
+  if (state_ == State::kActive) hint_ = current_;
+  if (state_ != State::kWaiting) close_and_lose(std::move(reason), now);
+  backoff_ = kBackoffMin;
+  deadline_ = now;
+}
+
 void Session::hurry(Instant now) {
   if (state_ != State::kWaiting && state_ != State::kOpening) return;
   backoff_ = kBackoffMin;

@@ -109,6 +109,11 @@ class Session {
   std::optional<HostPort> leader() const;
   // A unary call was redirected there: try it before the others. Ignored while active.
   void hint_leader(const HostPort& manager, Instant now);
+  // More addresses at which a manager may be. Without a session, a new one is tried immediately.
+  // The next list of managers from the leader replaces them.
+  void add_managers(const std::vector<HostPort>& managers, Instant now);
+  // Ends the current stream, if any, and opens another immediately.
+  void reconnect(Error reason, Instant now);
   // The network seems to be back: tries again within kQuickRetry, and quickly from there on.
   void hurry(Instant now);
   // Whoever is at `manager` may be gone.
