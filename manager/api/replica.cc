@@ -55,7 +55,22 @@ Status admit(const Store& store, const Caller& caller, Method method) {
   if (needs_manager && node != nullptr && node->spec.role != Role::kManager) {
     return permission_denied("node " + caller.node.str() + " was demoted to a worker");
   }
+  // A new leader may not have applied the node's join yet, so the caller may try again.
+  if (method == Method::kCluster && node == nullptr) {
+    return unavailable("node " + caller.node.str() + " is not a known manager of this cluster");
+  }
   return ok_status();
+}
+
+Status admit_forwarder(const Store& store, const Caller& caller) {
+  return admit(store, caller, Method::kCluster);
+}
+
+Status admit_forwarder(const Store& store, const NodeId& caller) {
+  if (caller.empty()) return ok_status();
+  const Cluster* cluster = store.cluster();
+  const ClusterId id = cluster != nullptr ? cluster->id : ClusterId();
+  return admit_forwarder(store, Caller{true, caller, id, Role::kManager});
 }
 
 Error not_leader(const Replica& replica) {

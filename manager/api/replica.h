@@ -74,6 +74,15 @@ void change_again(Replica& replica, std::function<Result<Command>()> build, Answ
 // neither been removed nor lost the role that the method needs.
 Status admit(const Store& store, const Caller& caller, Method method);
 
+// Whether `caller` may act for another node: its certificate and the store both say that it is a
+// manager. Check it on the strand before a call is treated as forwarded, that is, before
+// kOnBehalfOfMetadata or kRequestIdMetadata is believed. On the leader, check it after read(), so
+// that the store holds every acknowledged demotion.
+Status admit_forwarder(const Store& store, const Caller& caller);
+// The same for a call or stream of control.Cluster, whose certificate ClusterService has checked.
+// An empty `caller` is the local socket, which is always admitted.
+Status admit_forwarder(const Store& store, const NodeId& caller);
+
 // The refusal of a follower.
 Error not_leader(const Replica& replica);
 
