@@ -136,11 +136,30 @@ struct RemoveFile {
   TaskFileId id;
 };
 
+// The newest command version. Nodes of this version also follow a rotation of the root CA.
+inline constexpr uint32_t kCaRotationVersion = 8;
+
+// Does nothing while a rotation is in progress.
+struct StartCaRotation {
+  std::string old_root_certificate;  // that signed the cross certificate
+  CaRotation rotation;
+  Duration node_certificate_validity{};  // zero: unchanged
+};
+// Discards the old root and its key, and replaces both join tokens. Idempotent.
+struct FinishCaRotation {
+  std::string new_root_certificate;
+  std::string worker_secret;   // 16 bytes
+  std::string manager_secret;  // 16 bytes
+};
+struct SetCertificateGrace {
+  Duration period{};
+};
+
 using Operation =
     std::variant<InitCluster, CreateNetwork, RemoveNetwork, AttachEndpoint, DetachEndpoint,
                  CreateNode, UpdateNode, RemoveNode, RotateJoinToken, RotateGossipKey, SetUnlockKey,
                  CreateService, UpdateService, RemoveService, ChangeTasks, ReportTasks, CreateFile,
-                 RemoveFile, SetHeartbeat>;
+                 RemoveFile, SetHeartbeat, StartCaRotation, FinishCaRotation, SetCertificateGrace>;
 
 // An operation is of the version that brought it; one whose effect changes is a new operation.
 // Nothing is proposed that a manager cannot apply.

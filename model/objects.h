@@ -189,6 +189,10 @@ struct NodeDescription {
   std::string tunnel_key;
   int64_t nano_cpus = 0;  // 1e9 is one processor; 0: not told
   int64_t memory = 0;     // bytes
+  // The SHA-256 of the root certificates that the node trusts, and the end of its certificate.
+  // Older versions report neither.
+  std::string roots_digest;
+  WallTime certificate_expires_at;
   Unknown unknown;
 
   friend bool operator==(const NodeDescription&, const NodeDescription&) = default;
@@ -250,6 +254,17 @@ struct RemovedNode {
   friend bool operator==(const RemovedNode&, const RemovedNode&) = default;
 };
 
+// The root CA that replaces the cluster's (docs/adr/0013-ca-rotation.md). All fields are PEM.
+struct CaRotation {
+  std::string root_certificate;
+  std::string root_key;
+  std::string cross_certificate;  // the new root's name and key, signed by the old root
+
+  friend bool operator==(const CaRotation&, const CaRotation&) = default;
+};
+
+inline constexpr Duration kDefaultCertificateGrace = std::chrono::hours(24 * 365);
+
 struct Cluster {
   ClusterId id;
   std::string root_certificate;  // PEM
@@ -271,7 +286,15 @@ struct Cluster {
   // How often the cluster was founded anew from one manager's state.
   uint64_t generation = 0;
   uint64_t version = 0;
+  std::optional<CaRotation> ca_rotation;  // present while a rotation is in progress
+  // How long an expired node certificate can still be renewed; absent: kDefaultCertificateGrace.
+  std::optional<Duration> certificate_grace;
   Unknown unknown;
+
+  // Returns the roots that nodes must trust, as PEM.
+  std::string trusted_roots() const {
+    return ca_rotation ? root_certificate + ca_rotation->root_certificate : root_certificate;
+  }
 
   friend bool operator==(const Cluster&, const Cluster&) = default;
 };

@@ -27,6 +27,7 @@ struct ClusterInfo {
   std::vector<HostPort> gossip_seeds;  // managers first
   std::vector<NodeId> removed_nodes;   // the most recent ones
   bool encrypt_by_default = false;
+  std::string root_certificates;  // Cluster::trusted_roots(); empty from an older leader
 
   friend bool operator==(const ClusterInfo&, const ClusterInfo&) = default;
 };

@@ -30,7 +30,9 @@ bool uses_registry_fields(const Operation& operation) {
 // Version 6 brought ports on all nodes at one address, which a manager before it refuses.
 // Version 7 brought registry credentials, image digests and platforms. An older manager would drop
 // the credentials and the platforms, and its store would then differ from the others.
+// Version 8 brought the rotation of the root CA, and the grace period for expired certificates.
 uint32_t version_of(const Operation& operation) {
+  if (operation.index() >= Operation(StartCaRotation()).index()) return kCaRotationVersion;
   if (uses_registry_fields<CreateService>(operation) ||
       uses_registry_fields<UpdateService>(operation)) {
     return kRegistryVersion;
@@ -47,6 +49,6 @@ uint32_t version_of(const Operation& operation) {
   return is_by_esp(network->spec) ? 3 : 2;
 }
 
-uint32_t state_version() { return kRegistryVersion; }
+uint32_t state_version() { return kCaRotationVersion; }
 
 }  // namespace shoal::manager

@@ -109,6 +109,17 @@ struct CommandText {
                std::chrono::duration_cast<std::chrono::milliseconds>(op.period).count()) +
            " ms";
   }
+  std::string operator()(const manager::StartCaRotation&) const {
+    return "start to rotate the root CA";
+  }
+  std::string operator()(const manager::FinishCaRotation&) const {
+    return "finish rotating the root CA";
+  }
+  std::string operator()(const manager::SetCertificateGrace& op) const {
+    return "renew expired certificates for " +
+           std::to_string(std::chrono::duration_cast<std::chrono::seconds>(op.period).count()) +
+           " s";
+  }
   std::string operator()(const manager::CreateService& op) const {
     return "create service " + op.id.str() + " \"" + op.spec.name + "\"";
   }

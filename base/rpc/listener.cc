@@ -1,6 +1,7 @@
 #include "base/rpc/listener.h"
 
 #include <arpa/inet.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -67,6 +68,12 @@ int descriptor_bound() {
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return kMaxDescriptors;
   const auto most = static_cast<rlim_t>(kMaxDescriptors);
   return static_cast<int>(std::min(most, limit.rlim_cur - limit.rlim_cur / kReservedShare));
+}
+
+// Returns 0 if `fd` is not an open socket.
+ino_t socket_inode(int fd) {
+  struct stat status {};
+  return fstat(fd, &status) == 0 && S_ISSOCK(status.st_mode) ? status.st_ino : 0;
 }
 
 }  // namespace
@@ -136,6 +143,17 @@ void Listener::stop() {
   silent_.clear();
 }
 
+void Listener::disconnect_all() {
+  const std::lock_guard lock(accepted_mutex_);
+  for (const auto& [fd, inode] : accepted_) {
+    if (socket_inode(fd) != inode) continue;
+    // The owner may close the descriptor at any moment, and its number may be reused.
+    const UniqueFd held(fcntl(fd, F_DUPFD_CLOEXEC, 0));
+    if (socket_inode(held.get()) == inode) shutdown(held.get(), SHUT_RDWR);
+  }
+  accepted_.clear();
+}
+
 Result<HostPort> Listener::address() const {
   sockaddr_storage storage{};
   socklen_t size = sizeof storage;
@@ -191,6 +209,10 @@ bool Listener::accept_one() {
   }
   const int on = 1;
   setsockopt(fd.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  if (const ino_t inode = socket_inode(fd.get()); inode != 0) {
+    const std::lock_guard lock(accepted_mutex_);
+    accepted_[fd.get()] = inode;
+  }
   sort(std::move(fd));
   return true;
 }

@@ -14,11 +14,14 @@
 
 #include <grpcpp/server_builder.h>
 #include <poll.h>
+#include <sys/types.h>
 
 #include <atomic>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
@@ -66,6 +69,9 @@ class Listener {
   // Begins to accept. The server must have been started and must outlive stop().
   void start(std::unique_ptr<Acceptor> acceptor, GuestProtocol guest = {});
   void stop();
+  // Shuts down every connection that was accepted so far and is still open, whoever owns it now.
+  // Any thread.
+  void disconnect_all();
   uint64_t refused() const { return refused_; }
   // As bound.
   Result<HostPort> address() const;
@@ -95,6 +101,10 @@ class Listener {
   std::deque<Silent> silent_;  // in the order of their ends
   std::vector<pollfd> poll_;   // the wake-up, the listening socket, the silent ones
   std::atomic<uint64_t> refused_{0};
+  std::mutex accepted_mutex_;  // guards accepted_
+  // Maps the descriptors of accepted connections to their inodes. Their owners close them without
+  // notice, so an entry is valid only while the inode matches.
+  std::map<int, ino_t> accepted_;
   std::thread thread_;
 };
 

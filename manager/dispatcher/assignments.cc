@@ -146,6 +146,7 @@ void Dispatcher::refresh_common() {
   info.gossip_keys = cluster->gossip_keys;
   info.data_path_port = cluster->data_path_port;
   info.encrypt_by_default = cluster->encrypt_by_default;
+  info.root_certificates = cluster->trusted_roots();
   const auto& removed = cluster->removed_nodes;
   for (size_t i = removed.size() - std::min(removed.size(), kMaxRemovedNodesTold);
        i < removed.size(); ++i) {

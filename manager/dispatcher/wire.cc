@@ -23,6 +23,7 @@ void put(dispatch::ManagerMessage& out, const ClusterInfo& message) {
   for (const HostPort& seed : message.gossip_seeds) info.add_gossip_seeds(seed.str());
   for (const NodeId& node : message.removed_nodes) info.add_removed_nodes(node.str());
   info.set_encrypt_by_default(message.encrypt_by_default);
+  info.set_root_certificates(message.root_certificates);
 }
 
 void put(dispatch::ManagerMessage& out, const Assignments& message) {

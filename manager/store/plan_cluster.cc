@@ -114,4 +114,52 @@ Result<Store::Plan> Store::plan(const SetHeartbeat& op, const Context& context) 
   return Plan{after, {{after, false}}};
 }
 
+Result<Store::Plan> Store::plan(const StartCaRotation& op, const Context& context) const {
+  if (cluster_->ca_rotation) return Plan{*cluster_, {}};
+  if (op.old_root_certificate != cluster_->root_certificate) {
+    return conflict("the root CA was replaced while this request was in progress: try again");
+  }
+  if (op.node_certificate_validity < Duration::zero()) {
+    return invalid_argument("the validity of node certificates must be positive");
+  }
+  Cluster after = *cluster_;
+  after.ca_rotation = op.rotation;
+  if (op.node_certificate_validity != Duration::zero()) {
+    after.node_certificate_validity = op.node_certificate_validity;
+  }
+  after.version = context.index;
+  return Plan{after, {{after, false}}};
+}
+
+Result<Store::Plan> Store::plan(const FinishCaRotation& op, const Context& context) const {
+  if (op.new_root_certificate == cluster_->root_certificate) return Plan{*cluster_, {}};
+  Cluster after = *cluster_;
+  if (!after.ca_rotation || after.ca_rotation->root_certificate != op.new_root_certificate) {
+    return conflict("no rotation to this root CA is in progress");
+  }
+  SHOAL_TRY(check_secret(op.worker_secret));
+  SHOAL_TRY(check_secret(op.manager_secret));
+  if (op.worker_secret == op.manager_secret) {
+    return invalid_argument("the worker and manager secrets must differ");
+  }
+  after.root_certificate = after.ca_rotation->root_certificate;
+  after.root_key = after.ca_rotation->root_key;
+  after.ca_rotation.reset();
+  after.worker_secret = op.worker_secret;
+  after.manager_secret = op.manager_secret;
+  after.version = context.index;
+  return Plan{after, {{after, false}}};
+}
+
+Result<Store::Plan> Store::plan(const SetCertificateGrace& op, const Context& context) const {
+  if (op.period < Duration::zero()) {
+    return invalid_argument("the grace period for expired certificates must not be negative");
+  }
+  if (op.period == cluster_->certificate_grace) return Plan{*cluster_, {}};
+  Cluster after = *cluster_;
+  after.certificate_grace = op.period;
+  after.version = context.index;
+  return Plan{after, {{after, false}}};
+}
+
 }  // namespace shoal::manager

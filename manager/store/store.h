@@ -174,6 +174,9 @@ class Store {
   Result<Plan> plan(const RotateGossipKey& op, const Context& context) const;
   Result<Plan> plan(const SetUnlockKey& op, const Context& context) const;
   Result<Plan> plan(const SetHeartbeat& op, const Context& context) const;
+  Result<Plan> plan(const StartCaRotation& op, const Context& context) const;
+  Result<Plan> plan(const FinishCaRotation& op, const Context& context) const;
+  Result<Plan> plan(const SetCertificateGrace& op, const Context& context) const;
   // plan_service.cc
   Result<Plan> plan(const CreateService& op, const Context& context) const;
   Result<Plan> plan(const UpdateService& op, const Context& context) const;

@@ -68,6 +68,21 @@ void put(store::Command& out, const SetHeartbeat& op) {
   out.mutable_set_heartbeat()->set_period_ms(static_cast<uint32_t>(
       std::chrono::duration_cast<std::chrono::milliseconds>(op.period).count()));
 }
+void put(store::Command& out, const StartCaRotation& op) {
+  auto* message = out.mutable_start_ca_rotation();
+  message->set_old_root_certificate(op.old_root_certificate);
+  *message->mutable_rotation() = to_wire(op.rotation);
+  message->set_node_certificate_validity(op.node_certificate_validity.count());
+}
+void put(store::Command& out, const FinishCaRotation& op) {
+  auto* message = out.mutable_finish_ca_rotation();
+  message->set_new_root_certificate(op.new_root_certificate);
+  message->set_worker_secret(op.worker_secret);
+  message->set_manager_secret(op.manager_secret);
+}
+void put(store::Command& out, const SetCertificateGrace& op) {
+  out.mutable_set_certificate_grace()->set_period(op.period.count());
+}
 void put(store::Command& out, const CreateService& op) {
   out.mutable_create_service()->set_id(op.id.str());
   *out.mutable_create_service()->mutable_spec() = to_wire(op.spec);
@@ -188,6 +203,26 @@ Result<Operation> read(const store::SetUnlockKey& message) {
   return Operation(SetUnlockKey{message.key()});
 }
 
+Result<Operation> read(const store::StartCaRotation& message) {
+  StartCaRotation op;
+  op.old_root_certificate =
+      SHOAL_TRY(text(message.old_root_certificate(), "the root certificate", kMaxPem));
+  op.rotation = SHOAL_TRY(from_wire(message.rotation()));
+  op.node_certificate_validity = Duration(message.node_certificate_validity());
+  return Operation(std::move(op));
+}
+
+Result<Operation> read(const store::FinishCaRotation& message) {
+  if (message.worker_secret().size() != kSecretSize ||
+      message.manager_secret().size() != kSecretSize) {
+    return invalid_argument("a join secret must be 16 bytes long");
+  }
+  FinishCaRotation op{{}, message.worker_secret(), message.manager_secret()};
+  op.new_root_certificate =
+      SHOAL_TRY(text(message.new_root_certificate(), "the root certificate", kMaxPem));
+  return Operation(std::move(op));
+}
+
 Result<Operation> read(const store::CreateService& message) {
   CreateService op;
   op.id = SHOAL_TRY(ServiceId::parse(message.id()));
@@ -278,6 +313,12 @@ Result<Operation> operation_from_wire(const store::Command& message) {
     case store::Command::kSetHeartbeat:
       return Operation(
           SetHeartbeat{std::chrono::milliseconds(message.set_heartbeat().period_ms())});
+    case store::Command::kStartCaRotation:
+      return read(message.start_ca_rotation());
+    case store::Command::kFinishCaRotation:
+      return read(message.finish_ca_rotation());
+    case store::Command::kSetCertificateGrace:
+      return Operation(SetCertificateGrace{Duration(message.set_certificate_grace().period())});
     case store::Command::kCreateService:
       return read(message.create_service());
     case store::Command::kUpdateService:

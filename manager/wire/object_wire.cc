@@ -85,6 +85,24 @@ Result<Quarantined> from_wire(const store::Quarantined& quarantined) {
 
 }  // namespace
 
+store::CaRotation to_wire(const CaRotation& rotation) {
+  store::CaRotation out;
+  out.set_root_certificate(rotation.root_certificate);
+  out.set_root_key(rotation.root_key);
+  out.set_cross_certificate(rotation.cross_certificate);
+  return out;
+}
+
+Result<CaRotation> from_wire(const store::CaRotation& rotation) {
+  CaRotation out;
+  out.root_certificate =
+      SHOAL_TRY(text(rotation.root_certificate(), "the next root certificate", kMaxPem));
+  out.root_key = SHOAL_TRY(text(rotation.root_key(), "the next root key", kMaxPem));
+  out.cross_certificate =
+      SHOAL_TRY(text(rotation.cross_certificate(), "the cross certificate", kMaxPem));
+  return out;
+}
+
 store::Cluster to_wire(const Cluster& cluster) {
   store::Cluster out;
   out.set_id(cluster.id.str());
@@ -110,6 +128,8 @@ store::Cluster to_wire(const Cluster& cluster) {
   }
   out.set_next_vni(cluster.next_vni.value);
   out.set_encrypt_by_default(cluster.encrypt_by_default);
+  if (cluster.ca_rotation) *out.mutable_ca_rotation() = to_wire(*cluster.ca_rotation);
+  if (cluster.certificate_grace) out.set_certificate_grace(cluster.certificate_grace->count());
   put_unknown(cluster.unknown, out);
   return out;
 }
@@ -159,6 +179,10 @@ Result<Cluster> from_wire(const store::Cluster& cluster) {
   }
   out.next_vni = Vni{cluster.next_vni()};
   out.encrypt_by_default = cluster.encrypt_by_default();
+  if (cluster.has_ca_rotation()) out.ca_rotation = SHOAL_TRY(from_wire(cluster.ca_rotation()));
+  if (cluster.has_certificate_grace()) {
+    out.certificate_grace = Duration(cluster.certificate_grace());
+  }
   out.unknown = SHOAL_TRY(unknown_of(cluster));
   return out;
 }

@@ -6,6 +6,8 @@
 
 namespace shoal::manager::wire {
 
+store::CaRotation to_wire(const CaRotation& rotation);
+Result<CaRotation> from_wire(const store::CaRotation& rotation);
 store::Cluster to_wire(const Cluster& cluster);
 Result<Cluster> from_wire(const store::Cluster& cluster);
 store::Object to_wire(const Object& object);

@@ -53,6 +53,8 @@ common::NodeDescription to_wire(const NodeDescription& description) {
   out.set_tunnel_key(description.tunnel_key);
   out.set_nano_cpus(description.nano_cpus);
   out.set_memory(description.memory);
+  out.set_roots_digest(description.roots_digest);
+  out.set_certificate_expires_at(description.certificate_expires_at.nanoseconds);
   put_unknown(description.unknown, out);
   return out;
 }
@@ -75,6 +77,8 @@ Result<NodeDescription> from_wire(const common::NodeDescription& description) {
   out.tunnel_key = SHOAL_TRY(text(description.tunnel_key(), "the tunnel key", kMaxUnknown));
   out.nano_cpus = description.nano_cpus();
   out.memory = description.memory();
+  out.roots_digest = SHOAL_TRY(text(description.roots_digest(), "the roots digest", kMaxUnknown));
+  out.certificate_expires_at = {description.certificate_expires_at()};
   out.unknown = SHOAL_TRY(unknown_of(description));
   return out;
 }

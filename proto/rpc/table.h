@@ -27,6 +27,8 @@
   SHOAL_CLUSTER_RPC(X, GetJoinToken, kWrite) \
   SHOAL_CLUSTER_RPC(X, GetUnlockKey, kWrite) \
   SHOAL_CLUSTER_RPC(X, UpdateCluster, kWrite) \
+  SHOAL_CLUSTER_RPC(X, InspectCa, kRead) \
+  SHOAL_CLUSTER_RPC(X, RotateCa, kWrite) \
   SHOAL_CLUSTER_RPC(X, ListNodes, kRead) \
   SHOAL_CLUSTER_RPC(X, InspectNode, kRead) \
   SHOAL_CLUSTER_RPC(X, UpdateNode, kWrite) \

@@ -46,6 +46,7 @@ Result<ClusterInfo> from_wire(const dispatch::ClusterInfo& cluster) {
   }
   out.removed_nodes = SHOAL_TRY(ids<NodeId>(cluster.removed_nodes(), "removed_nodes"));
   out.encrypt_by_default = cluster.encrypt_by_default();
+  out.root_certificates = cluster.root_certificates();
   return out;
 }
 
@@ -107,6 +108,7 @@ dispatch::ClusterInfo to_wire(const ClusterInfo& cluster) {
   for (const HostPort& seed : cluster.gossip_seeds) out.add_gossip_seeds(seed.str());
   for (const NodeId& id : cluster.removed_nodes) out.add_removed_nodes(id.str());
   out.set_encrypt_by_default(cluster.encrypt_by_default);
+  out.set_root_certificates(cluster.root_certificates);
   return out;
 }
 
