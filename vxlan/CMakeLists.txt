@@ -11,11 +11,12 @@ shoal_library(vxlan_netlink SHELL
   DEPS vxlan_plan vxlan_model vxlan_esp base_types PkgConfig::NL Threads::Threads)
 shoal_library(vxlan_filter_render PURE
   SOURCES filter/render.cc filter/host_table.cc filter/direct_rules.cc filter/foreign.cc filter/ports_table.cc
-          filter/barrier.cc filter/client_lots.cc filter/untracked.cc
+          filter/barrier.cc filter/client_lots.cc filter/untracked.cc filter/nft_rule.cc filter/nft_table.cc
   ALONE filter/ingress_element.cc filter/ingress_table.cc filter/ingress_return.cc
   DEPS vxlan_model vxlan_esp base_codec base_types)
 shoal_library(vxlan_filter SHELL
-  SOURCES filter/element_batch.cc filter/elements.cc
+  SOURCES filter/element_batch.cc filter/elements.cc filter/nft_encode.cc filter/nft_expressions.cc
+          filter/nft_fields.cc filter/nft_listing.cc
   ALONE filter/dns_table.cc filter/filter.cc filter/legacy.cc filter/vip_flows.cc filter/vip_table.cc
   DEPS vxlan_filter_render vxlan_netlink base_runtime PkgConfig::NFTABLES)
 # The encrypted tunnel: packets into records and back, the keys for them, and what does it.

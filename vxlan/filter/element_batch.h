@@ -3,8 +3,7 @@
 //     BATCH_BEGIN | DELSETELEM... | NEWSETELEM... (the last asks for an acknowledgement) |
 //     BATCH_END
 //
-// libnftables would read every set of the ruleset again before each change, so it is not used for
-// these. Bytes alone, in the kernel's own order: no IO.
+// Bytes alone, in the kernel's own order: no IO.
 #pragma once
 
 #include <cstdint>
@@ -19,9 +18,6 @@
 namespace shoal::vxlan {
 
 class NetfilterWriter;
-
-// The kernel's numbers.
-enum class TableFamily : uint8_t { kInet = 1, kNetdev = 5 };
 
 struct ElementChange {
   bool add = true;

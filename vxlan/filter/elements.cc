@@ -4,28 +4,18 @@
 #include <sys/socket.h>
 
 #include <cerrno>
+#include <climits>
 #include <cstring>
 
+#include "vxlan/filter/netfilter_writer.h"
 #include "vxlan/netlink/errno_error.h"
 
 namespace shoal::vxlan {
 namespace {
 
-// Some ten thousand elements in one transaction.
-constexpr int kSendBuffer = 4 << 20;
+// A new socket can send at least this many bytes, whatever net.core.wmem_default is.
+constexpr size_t kSmallMessage = 2048;
 constexpr size_t kReceiveBuffer = 64U << 10;  // more than the kernel puts into one datagram
-
-// Calls `each` for every message of a datagram.
-template <typename Each>
-void for_each_message(ByteView data, Each each) {
-  while (data.size() >= sizeof(nlmsghdr)) {
-    nlmsghdr header{};
-    std::memcpy(&header, data.data(), sizeof header);
-    if (header.nlmsg_len < sizeof header || header.nlmsg_len > data.size()) return;
-    each(header, data.subspan(0, header.nlmsg_len));
-    data = data.subspan(std::min<size_t>(NLMSG_ALIGN(header.nlmsg_len), data.size()));
-  }
-}
 
 // The errno of an acknowledgement; 0 is one that is good.
 int error_of(ByteView message) {
@@ -44,15 +34,26 @@ Result<NetfilterSocket> NetfilterSocket::open(const NamespaceFd& space) {
     if (!fd.valid()) return errno_error(errno, "open a netfilter netlink socket");
     return ok_status();
   }));
-  setsockopt(fd.get(), SOL_SOCKET, SO_SNDBUFFORCE, &kSendBuffer, sizeof kSendBuffer);
+  // Otherwise each error would quote the whole request.
+  const int on = 1;
+  setsockopt(fd.get(), SOL_NETLINK, NETLINK_CAP_ACK, &on, sizeof on);
   return NetfilterSocket(std::move(fd));
 }
 
 Status NetfilterSocket::send(const Bytes& message, const std::string& action) {
-  sockaddr_nl kernel{};
-  kernel.nl_family = AF_NETLINK;
-  const ssize_t sent = sendto(fd_.get(), message.data(), message.size(), 0,
-                              reinterpret_cast<const sockaddr*>(&kernel), sizeof kernel);
+  // A transaction is one datagram, which must fit into the send buffer. The kernel doubles the
+  // size.
+  if (message.size() > std::max(kSmallMessage, send_buffer_)) {
+    const int size = static_cast<int>(std::min<size_t>(message.size(), INT_MAX / 2));
+    // In a user namespace, net.core.wmem_max is the limit.
+    if (setsockopt(fd_.get(), SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof size) != 0) {
+      setsockopt(fd_.get(), SOL_SOCKET, SO_SNDBUF, &size, sizeof size);
+    }
+    send_buffer_ = message.size();
+  }
+  iovec data{const_cast<uint8_t*>(message.data()), message.size()};
+  const msghdr header{.msg_iov = &data, .msg_iovlen = 1};
+  const ssize_t sent = sendmsg(fd_.get(), &header, 0);
   if (sent == static_cast<ssize_t>(message.size())) return ok_status();
   return errno_error(sent < 0 ? errno : EMSGSIZE, action);
 }
@@ -63,7 +64,9 @@ Result<ByteView> NetfilterSocket::receive(const std::string& action) {
     const ssize_t size = recv(fd_.get(), buffer_.data(), buffer_.size(), MSG_DONTWAIT);
     if (size >= 0) return ByteView(buffer_.data(), static_cast<size_t>(size));
     if (errno == EAGAIN) return ByteView();
-    if (errno != EINTR) return errno_error(errno, action);
+    // ENOBUFS: a refused batch had more errors than the buffer holds. The first ones are still
+    // there.
+    if (errno != EINTR && errno != ENOBUFS) return errno_error(errno, action);
   }
 }
 
@@ -95,7 +98,7 @@ Status NetfilterSocket::change(std::string_view table, std::span<const ElementCh
 }
 
 Status NetfilterSocket::commit(const Bytes& batch, std::string_view table) {
-  const std::string action = "update nftables table inet " + std::string(table);
+  const std::string action = "update nftables table " + std::string(table);
   SHOAL_TRY(send(batch, action));
   return read_answers(action);
 }
@@ -135,6 +138,41 @@ Result<std::vector<MapElement>> NetfilterSocket::list(std::string_view table,
                               std::make_move_iterator(elements.end()));
                    return ok_status();
                  }));
+  return out;
+}
+
+Status NetfilterSocket::read_part(const TableId& table, uint16_t request, int flags,
+                                  uint16_t attribute, std::string_view name, nft::Listing& out) {
+  const std::string action = "list nftables table " + table.str();
+  NetfilterWriter message;
+  message.begin_table(request, flags, sequence_++, static_cast<uint8_t>(table.family));
+  message.put_string(kTableAttribute, table.name);
+  if (!name.empty()) message.put_string(attribute, name);
+  const Status read = dump(message.take(), action, [&](ByteView answer) {
+    out.add(answer);
+    return ok_status();
+  });
+  return read.ok() || read.error().code == ErrorClass::kNotFound ? ok_status() : read;
+}
+
+Result<nft::Listing> NetfilterSocket::read_table(const TableId& table, bool with_elements,
+                                                 std::span<const std::string> chains) {
+  // A request for a single object ends with its acknowledgement, as a dump ends with NLMSG_DONE.
+  nft::Listing out;
+  const Status found = read_part(table, NFT_MSG_GETTABLE, NLM_F_ACK, 0, {}, out);
+  // A kernel without nftables answers EINVAL, and has no table.
+  if (!found.ok() && found.error().code != ErrorClass::kInvalidArgument) return found.error();
+  if (!out.exists()) return out;
+  SHOAL_TRY(read_part(table, NFT_MSG_GETRULE, NLM_F_DUMP, 0, {}, out));
+  std::set<std::string> names(chains.begin(), chains.end());
+  for (std::string& name : out.chain_names()) names.insert(std::move(name));
+  for (const std::string& name : names) {
+    SHOAL_TRY(read_part(table, NFT_MSG_GETCHAIN, NLM_F_ACK, NFTA_CHAIN_NAME, name, out));
+  }
+  SHOAL_TRY(read_part(table, NFT_MSG_GETSET, NLM_F_DUMP, 0, {}, out));
+  for (const std::string& name : out.set_names(!with_elements)) {
+    SHOAL_TRY(read_part(table, NFT_MSG_GETSETELEM, NLM_F_DUMP, NFTA_SET_ELEM_LIST_SET, name, out));
+  }
   return out;
 }
 

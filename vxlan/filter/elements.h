@@ -14,6 +14,7 @@
 #include "base/runtime/unique_fd.h"
 #include "base/types/result.h"
 #include "vxlan/filter/element_batch.h"
+#include "vxlan/filter/nft_listing.h"
 #include "vxlan/filter/vip_flows.h"
 #include "vxlan/filter/vip_table.h"
 #include "vxlan/netlink/namespace.h"
@@ -29,6 +30,11 @@ class NetfilterSocket {
                 TableFamily family = TableFamily::kInet);
   // A transaction that somebody encoded; errors as change()'s.
   Status commit(const Bytes& batch, std::string_view table);
+  // Lists the table, without the elements of named sets unless `with_elements`. It reads nothing of
+  // any other table. The kernel cannot list the chains of one table, so a chain without rules is
+  // only counted, unless `chains` names it.
+  Result<nft::Listing> read_table(const TableId& table, bool with_elements = false,
+                                  std::span<const std::string> chains = {});
   // None when there is no such table.
   Result<TableRules> rules(std::string_view table);
   // How often tables were changed there, by whomever.
@@ -53,6 +59,9 @@ class NetfilterSocket {
   // Calls `each` for every message of a dump.
   Status dump(const Bytes& request, const std::string& action,
               const std::function<Status(ByteView)>& each);
+  // Adds the answer to one request about a table to `out`. A missing object adds nothing.
+  Status read_part(const TableId& table, uint16_t request, int flags, uint16_t attribute,
+                   std::string_view name, nft::Listing& out);
   Status send(const Bytes& message, const std::string& action);
   // The next datagram; empty when none waits.
   Result<ByteView> receive(const std::string& action);
@@ -60,6 +69,7 @@ class NetfilterSocket {
 
   UniqueFd fd_;
   uint32_t sequence_ = 1;
+  size_t send_buffer_ = 0;  // bytes; 0: the default
   Bytes buffer_;
 };
 

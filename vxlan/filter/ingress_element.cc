@@ -12,36 +12,36 @@ Bytes own_order(const void* value, size_t size) {
 
 }  // namespace
 
-Fields& Fields::add(Bytes field, const std::string& text) {
+TextFields& TextFields::add(Bytes field, const std::string& text) {
   fields_.push_back(std::move(field));
   text_ += (text_.empty() ? "" : " . ") + text;
   return *this;
 }
 
-Fields& Fields::protocol(uint8_t number) { return add({number}, std::to_string(number)); }
+TextFields& TextFields::protocol(uint8_t number) { return add({number}, std::to_string(number)); }
 
-Fields& Fields::port(uint16_t number) {
+TextFields& TextFields::port(uint16_t number) {
   return add({static_cast<uint8_t>(number >> 8), static_cast<uint8_t>(number)},
              std::to_string(number));
 }
 
-Fields& Fields::ip(const Ip& address) {
+TextFields& TextFields::ip(const Ip& address) {
   return add({address.bytes().begin(), address.bytes().end()}, address.str());
 }
 
-Fields& Fields::mac(const Mac& address) {
+TextFields& TextFields::mac(const Mac& address) {
   return add({address.bytes().begin(), address.bytes().end()}, address.str());
 }
 
-Fields& Fields::mark(uint32_t value) {
+TextFields& TextFields::mark(uint32_t value) {
   return add(own_order(&value, sizeof value), std::to_string(value));
 }
 
-Fields& Fields::zone(uint16_t value) {
+TextFields& TextFields::zone(uint16_t value) {
   return add(own_order(&value, sizeof value), std::to_string(value));
 }
 
-Bytes Fields::bytes() const {
+Bytes TextFields::bytes() const {
   if (fields_.size() == 1) return fields_.front();
   Bytes out;
   for (const Bytes& field : fields_) {
@@ -51,7 +51,8 @@ Bytes Fields::bytes() const {
   return out;
 }
 
-IngressElement IngressElement::make(std::string_view map, const Fields& key, const Fields& value) {
+IngressElement IngressElement::make(std::string_view map, const TextFields& key,
+                                    const TextFields& value) {
   return {{map, key.bytes(), {}, value.bytes()},
           key.text() + (value.text().empty() ? "" : " : " + value.text())};
 }

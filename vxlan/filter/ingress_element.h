@@ -16,21 +16,21 @@
 namespace shoal::vxlan {
 
 // One or several fields, in order. Several are padded to four bytes each.
-class Fields {
+class TextFields {
  public:
-  Fields& protocol(uint8_t number);
-  Fields& port(uint16_t number);
-  Fields& ip(const Ip& address);
-  Fields& mac(const Mac& address);
+  TextFields& protocol(uint8_t number);
+  TextFields& port(uint16_t number);
+  TextFields& ip(const Ip& address);
+  TextFields& mac(const Mac& address);
   // In the kernel's own byte order.
-  Fields& mark(uint32_t value);
-  Fields& zone(uint16_t value);
+  TextFields& mark(uint32_t value);
+  TextFields& zone(uint16_t value);
 
   Bytes bytes() const;
   const std::string& text() const { return text_; }
 
  private:
-  Fields& add(Bytes field, const std::string& text);
+  TextFields& add(Bytes field, const std::string& text);
 
   std::vector<Bytes> fields_;
   std::string text_;
@@ -41,7 +41,8 @@ struct IngressElement {
   std::string text;  // "6 . 8080 : 1"
 
   // `map` outlives it. Without a value: of a set.
-  static IngressElement make(std::string_view map, const Fields& key, const Fields& value = {});
+  static IngressElement make(std::string_view map, const TextFields& key,
+                             const TextFields& value = {});
 
   friend bool operator<(const IngressElement& a, const IngressElement& b) {
     return a.element < b.element;

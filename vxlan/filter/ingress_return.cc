@@ -58,13 +58,15 @@ std::optional<Ip> gate_next_hop(const IngressGate& gate, Family family) {
 
 std::vector<IngressElement> arrival_elements(const IngressGate& gate) {
   const uint32_t number = number_of(gate);
-  return {IngressElement::make("gates", Fields().mac(gate.mac), Fields().mark(gate_mark(gate))),
-          IngressElement::make("zones", Fields().mac(gate.mac),
-                               Fields().zone(static_cast<uint16_t>(number)))};
+  return {
+      IngressElement::make("gates", TextFields().mac(gate.mac), TextFields().mark(gate_mark(gate))),
+      IngressElement::make("zones", TextFields().mac(gate.mac),
+                           TextFields().zone(static_cast<uint16_t>(number)))};
 }
 
 IngressElement departure_element(const IngressGate& gate) {
-  return IngressElement::make("macs", Fields().mark(gate_mark(gate)), Fields().mac(gate.mac));
+  return IngressElement::make("macs", TextFields().mark(gate_mark(gate)),
+                              TextFields().mac(gate.mac));
 }
 
 std::string render_return_removal() {

@@ -133,12 +133,12 @@ std::vector<IngressElement> elements_of(const IngressLead& lead) {
   const bool v4 = lead.lots.front().is_v4();
   out.reserve(lead.lots.size() + 1);
   out.push_back(IngressElement::make(
-      v4 ? "size4" : "size6", Fields().protocol(lead.protocol).port(lead.port),
-      Fields().mark(mark_of(lead.lots.size()) | (lead.by_client ? kByClient : 0))));
+      v4 ? "size4" : "size6", TextFields().protocol(lead.protocol).port(lead.port),
+      TextFields().mark(mark_of(lead.lots.size()) | (lead.by_client ? kByClient : 0))));
   for (size_t i = 0; i < lead.lots.size(); ++i) {
     out.push_back(IngressElement::make(
-        v4 ? "lot4" : "lot6", Fields().protocol(lead.protocol).port(lead.port).mark(mark_of(i)),
-        Fields().ip(lead.lots[i]).port(lead.target)));
+        v4 ? "lot4" : "lot6", TextFields().protocol(lead.protocol).port(lead.port).mark(mark_of(i)),
+        TextFields().ip(lead.lots[i]).port(lead.target)));
   }
   return out;
 }
@@ -154,17 +154,17 @@ std::optional<IngressLot> parse_lot(const MapElement& element) {
 }
 
 IngressElement held_element(uint8_t protocol, uint16_t port) {
-  return IngressElement::make("held", Fields().protocol(protocol).port(port));
+  return IngressElement::make("held", TextFields().protocol(protocol).port(port));
 }
 
 std::vector<IngressElement> bound_elements(uint8_t protocol, uint16_t port, const Ip& address) {
   const bool v4 = address.is_v4();
-  const Fields key = Fields().protocol(protocol).port(port);
+  const TextFields key = TextFields().protocol(protocol).port(port);
   const IngressElement other_family = IngressElement::make(v4 ? "bound6" : "bound4", key);
   if (address.is_unspecified()) return {other_family};
-  return {
-      other_family, IngressElement::make(v4 ? "bound4" : "bound6", key),
-      IngressElement::make(v4 ? "at4" : "at6", Fields().ip(address).protocol(protocol).port(port))};
+  return {other_family, IngressElement::make(v4 ? "bound4" : "bound6", key),
+          IngressElement::make(v4 ? "at4" : "at6",
+                               TextFields().ip(address).protocol(protocol).port(port))};
 }
 
 std::string render_ingress_removal() {

@@ -27,6 +27,9 @@ constexpr uint16_t netfilter_table_type(uint16_t type) {
   return static_cast<uint16_t>(NFNL_SUBSYS_NFTABLES << 8 | type);
 }
 
+// Every nftables message names its table in the attribute with this number.
+inline constexpr uint16_t kTableAttribute = NFTA_TABLE_NAME;
+
 class NetfilterWriter {
  public:
   // Starts a message of nfnetlink; a length is filled in when the next begins or all ends.
@@ -64,6 +67,11 @@ class NetfilterWriter {
   void put_number(uint16_t type, uint32_t value) {
     const uint32_t swapped = __builtin_bswap32(value);
     put(type, &swapped, sizeof swapped);
+  }
+  void put_byte(uint16_t type, uint8_t value) { put(type, &value, sizeof value); }
+  // Writes a constant of an expression or an element.
+  void put_data(uint16_t type, ByteView value) {
+    nest_as_listed(type, [&] { put(NFTA_DATA_VALUE, value.data(), value.size()); });
   }
   template <typename Fill>
   void nest(uint16_t type, Fill fill) {
@@ -115,6 +123,18 @@ class NetfilterWriter {
   size_t start_ = 0;
   bool open_ = false;
 };
+
+// Calls `each` for every message of a datagram.
+template <typename Each>
+void for_each_message(ByteView data, Each each) {
+  while (data.size() >= sizeof(nlmsghdr)) {
+    nlmsghdr header{};
+    std::memcpy(&header, data.data(), sizeof header);
+    if (header.nlmsg_len < sizeof header || header.nlmsg_len > data.size()) return;
+    each(header, data.subspan(0, header.nlmsg_len));
+    data = data.subspan(std::min<size_t>(NLMSG_ALIGN(header.nlmsg_len), data.size()));
+  }
+}
 
 // The attributes below `data`; ends at the first that does not fit.
 template <typename Each>

@@ -26,6 +26,7 @@
 
 #include "base/codec/bytes.h"
 #include "base/types/ip.h"
+#include "vxlan/filter/nft_table.h"
 
 namespace shoal::vxlan {
 
@@ -41,17 +42,6 @@ struct PortForward {
   uint16_t to_first = 0;
 
   friend auto operator<=>(const PortForward&, const PortForward&) = default;
-};
-
-// One element of a map or set, as the kernel has it: fields padded to four bytes each where there
-// are several.
-struct MapElement {
-  std::string_view map;  // one of kPortMaps, or kBarrierVnis
-  Bytes key;
-  Bytes key_end;  // of ranges; else empty
-  Bytes value;    // of maps
-
-  friend auto operator<=>(const MapElement&, const MapElement&) = default;
 };
 
 inline constexpr std::string_view kPortMaps[] = {"at4", "port4", "range_at4", "range4",
