@@ -1,12 +1,13 @@
 #include "node/host_part.h"
 
 #include <algorithm>
-#include <filesystem>
 #include <future>
 
+#include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/types/check.h"
 #include "node/config/default_bridge.h"
+#include "vxlan/netlink/ipv6_support.h"
 #include "worker/overlay/attach/host_route_watch.h"
 
 namespace shoal::node {
@@ -113,7 +114,10 @@ void HostPart::configure(const Config& config) {
   SHOAL_CHECK(bridge.ok(), "a configuration is checked when it is read");
   settings.default_bridge = *bridge;
   if (config.gwbridge_subnets) settings.gwbridge.subnets = *config.gwbridge_subnets;
-  settings.gwbridge.ipv6 = std::filesystem::exists("/proc/sys/net/ipv6");
+  // An administrator who disables IPv6 by sysctl gets it only on networks that ask for it.
+  const Result<std::string> disabled = read_file("/proc/sys/net/ipv6/conf/all/disable_ipv6");
+  settings.gwbridge.kernel_ipv6 = vxlan::kernel_has_ipv6();
+  settings.gwbridge.ipv6 = settings.gwbridge.kernel_ipv6 && disabled && *disabled == "0\n";
   networks_->configure(std::move(settings));
 }
 

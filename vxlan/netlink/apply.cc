@@ -11,10 +11,12 @@
 
 #include <cerrno>
 #include <map>
+#include <system_error>
 
 #include "vxlan/netlink/child_link.h"
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/errno_error.h"
+#include "vxlan/netlink/ipv6_support.h"
 
 namespace shoal::vxlan {
 namespace {
@@ -27,7 +29,9 @@ constexpr size_t kToldFailures = 5;
 
 // A failure of removing what is gone already.
 bool already_gone(int error) {
-  return error == ENOENT || error == ENODEV || error == ESRCH || error == EADDRNOTAVAIL;
+  // ENXIO: the link lost IPv6 altogether, because its MTU fell below 1280.
+  return error == ENOENT || error == ENODEV || error == ESRCH || error == EADDRNOTAVAIL ||
+         error == ENXIO;
 }
 
 // Of a table entry, whose link may have gone and taken it along.
@@ -232,8 +236,14 @@ class Applier {
     return place == Place::kOverlay ? *places_.overlay : *places_.endpoint;
   }
 
-  // A VXLAN device takes its UDP port in the host namespace when it is set up.
   Error explain_link(Place place, const SetLink& op, const Error& error) {
+    if (op.port &&
+        error.message.find(std::generic_category().message(EXFULL)) != std::string::npos) {
+      return resource_exhausted(
+          "the network has too many endpoints on this host, because a Linux bridge has at most "
+          "1023 ports: use another node or another network");
+    }
+    // A VXLAN device takes its UDP port in the host namespace when it is set up.
     if (error.code != ErrorClass::kAlreadyExists || op.up != true || op.rename) return error;
     const auto link = get_link(socket(place), op.name);
     if (!link.ok() || !link->vxlan) return error;
@@ -347,6 +357,9 @@ class Applier {
 
   Status queue_address(Place place, const Address& address, uint16_t type, int flags) {
     const Prefix& prefix = address.prefix;
+    if (prefix.ip.is_v6() && !kernel_has_ipv6()) {
+      return unimplemented("cannot assign the address " + prefix.str() + ", because " + kNoIpv6);
+    }
     ifaddrmsg header{};
     header.ifa_family = family_of(prefix.ip);
     header.ifa_prefixlen = prefix.length;

@@ -17,6 +17,7 @@
 #include <set>
 
 #include "vxlan/netlink/child_link.h"
+#include "vxlan/netlink/ipv6_support.h"
 
 namespace shoal::vxlan {
 namespace {
@@ -208,8 +209,14 @@ Result<std::vector<std::pair<int, Prefix>>> dump_addresses(NetlinkSocket& socket
   return values;
 }
 
+// Asked for the routes of a family that it lacks, the kernel lists those of all other families.
+std::vector<uint8_t> route_families() {
+  if (!kernel_has_ipv6()) return {AF_INET};
+  return {AF_INET, AF_INET6};
+}
+
 Status dump_routes(NetlinkSocket& socket, const Link& link, std::vector<Route>& routes) {
-  for (const uint8_t family : {AF_INET, AF_INET6}) {
+  for (const uint8_t family : route_families()) {
     const size_t before = routes.size();
     rtmsg header{};
     header.rtm_family = family;
@@ -324,7 +331,7 @@ Result<Link> find_link_with_address(NetlinkSocket& socket, const Ip& ip) {
 
 Result<std::vector<Prefix>> dump_destinations(NetlinkSocket& socket) {
   std::vector<Prefix> values;
-  for (const uint8_t family : {AF_INET, AF_INET6}) {
+  for (const uint8_t family : route_families()) {
     const size_t before = values.size();
     rtmsg header{};
     header.rtm_family = family;

@@ -11,6 +11,10 @@
 
 namespace shoal::vxlan {
 
+inline constexpr char kNoIpv6[] =
+    "IPv6 is disabled in this host's kernel: use a network without IPv6, or boot without "
+    "ipv6.disable=1";
+
 inline bool kernel_has_ipv6() {
   static const bool has_ipv6 = [] {
     const UniqueFd probe(socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0));

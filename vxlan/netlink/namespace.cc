@@ -28,7 +28,9 @@ Result<UniqueFd> new_namespace_fd() {
   Result<UniqueFd> result = internal_error("the thread did not run");
   std::thread thread([&] {
     if (unshare(CLONE_NEWNET) != 0) {
-      result = errno_error(errno, "create a network namespace");
+      const int error = errno;
+      result = errno_error(error, "create a network namespace",
+                           error == ENOSPC ? "raise the sysctl user.max_net_namespaces" : "");
       return;
     }
     UniqueFd fd(::open(kThreadNamespace, O_RDONLY | O_CLOEXEC));
@@ -102,7 +104,9 @@ Status persist_namespace(const NamespaceFd& space, const std::string& path) {
   if (!file.valid()) return errno_error(errno, "create " + path);
   const std::string source = "/proc/self/fd/" + std::to_string(space.get());
   if (mount(source.c_str(), path.c_str(), "none", MS_BIND, nullptr) != 0) {
-    return errno_error(errno, "mount a network namespace at " + path);
+    const int error = errno;
+    return errno_error(error, "mount a network namespace at " + path,
+                       error == ENOSPC ? "raise the sysctl fs.mount-max" : "");
   }
   return ok_status();
 }

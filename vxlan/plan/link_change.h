@@ -19,6 +19,11 @@ inline SetLink link_change(const Link& desired, const Link& observed) {
     seen.at_once = seen.at_once && desired.inet6->at_once;
     if (desired.inet6 != seen) change.inet6 = desired.inet6;
   }
+  // A link whose MTU returns to IPv6's minimum gets IPv6 again, with the namespace's defaults.
+  constexpr uint32_t kMinIpv6Mtu = 1280;
+  if (!observed.inet6 && observed.mtu < kMinIpv6Mtu && desired.mtu >= kMinIpv6Mtu) {
+    change.inet6 = desired.inet6;
+  }
   if (desired.own_arp && desired.own_arp != observed.own_arp) change.own_arp = desired.own_arp;
   if (desired.gso_max_size != 0 && desired.gso_max_size != observed.gso_max_size) {
     change.gso_max_size = desired.gso_max_size;

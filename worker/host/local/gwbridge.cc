@@ -30,7 +30,11 @@ manager::NetworkSpec spec_of(const Gwbridge::Settings& settings) {
                   {"com.docker.network.bridge.enable_icc", "false"},
                   {"com.docker.network.bridge.enable_ip_masquerade", "true"},
                   {"com.docker.network.container_iface_prefix", "gw"}};
-  for (const Prefix& subnet : settings.subnets) spec.subnets.emplace_back().subnet = subnet;
+  for (const Prefix& subnet : settings.subnets) {
+    if (subnet.ip.is_v6() && !settings.kernel_ipv6) continue;
+    spec.ipv6 = spec.ipv6 || subnet.ip.is_v6();
+    spec.subnets.emplace_back().subnet = subnet;
+  }
   return spec;
 }
 
@@ -41,7 +45,10 @@ Gwbridge::Gwbridge(LocalPorts& ports, Home home)
 
 void Gwbridge::adopt() {
   for (const manager::Network* network : home_.book().networks()) {
-    if (network->spec.name == kGwbridgeName) network_ = network->id;
+    if (network->spec.name != kGwbridgeName) continue;
+    network_ = network->id;
+    // The host was rebooted without IPv6, so the bridge is recreated without it.
+    moving_ = network->spec.ipv6 && !settings_.kernel_ipv6;
   }
   recorded_ = !network_.empty();
 }

@@ -49,7 +49,8 @@ class Gwbridge final : public WaysOut {
   // Of the bridge, when it is made next.
   struct Settings {
     std::vector<Prefix> subnets;  // one of a family at most; what is missing is drawn
-    bool ipv6 = true;             // false: this host has none
+    bool ipv6 = true;             // false: no IPv6 subnet is allocated
+    bool kernel_ipv6 = true;      // false: a configured IPv6 subnet is ignored too
   };
 
   Gwbridge(LocalPorts& ports, Home home);

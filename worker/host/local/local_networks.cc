@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/runtime/log.h"
+#include "vxlan/netlink/ipv6_support.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/local/published.h"
 
@@ -16,6 +17,12 @@ constexpr size_t kToldText = 64;  // of what came from outside, in a message
 void tell(const Status& saved) {
   if (!saved.ok())
     log::error(kLog, "cannot persist local network state error={}", saved.error().message);
+}
+
+bool asks_for_ipv6(const manager::NetworkSpec& spec) {
+  return spec.ipv6 || std::ranges::any_of(spec.subnets, [](const manager::SubnetSpec& each) {
+           return each.subnet && each.subnet->ip.is_v6();
+         });
 }
 
 }  // namespace
@@ -132,6 +139,9 @@ void LocalNetworks::create(manager::NetworkSpec spec,
   // A plugin is not asked for a network that cannot be created.
   if (const Status possible = check_creation(spec); !possible) return done(possible.error());
   const bool plugins = !spec.config_only && plugin::Plugins::concerned(spec);
+  if (!settings_.gwbridge.kernel_ipv6 && !spec.config_only && asks_for_ipv6(spec)) {
+    return done(unimplemented(vxlan::kNoIpv6));
+  }
   if (plugins) return create_with_plugins(id, spec, done);
   create_whole(id, std::move(spec), std::move(done));
 }
