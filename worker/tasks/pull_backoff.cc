@@ -1,7 +1,8 @@
 #include "worker/tasks/pull_backoff.h"
 
-#include <algorithm>
 #include <functional>
+
+#include "base/types/backoff.h"
 
 namespace shoal::worker {
 
@@ -24,7 +25,7 @@ void PullBackoff::failed(const Key& key, const std::string& error, Instant now) 
   std::erase_if(failures_,
                 [now](const auto& each) { return each.second.retry_at + kForgetAfter <= now; });
   Failure& failure = failures_[key];
-  failure.delay = std::clamp<Duration>(2 * failure.delay, kFirstDelay, kMaxDelay);
+  failure.delay = Backoff(kFirstDelay, kMaxDelay).after(failure.delay);
   failure.retry_at = now + failure.delay;
   failure.error = error;
 }

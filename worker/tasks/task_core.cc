@@ -101,7 +101,7 @@ void TaskCore::looked(const Result<Found>& found, Moment at) {
       if (!held.container || held.container->number < container.number) held.container = container;
     }
   } else {
-    look_at_ = at.now + kTryAgain;
+    look_at_ = at.now + look_backoff_.next();
     // Those that may have a container wait for the answer.
     for (auto& [id, held] : held_) {
       const bool is_new = held.assigned && held.status.container.empty();
@@ -131,6 +131,7 @@ void TaskCore::done(const TaskStep& step, const Result<std::string>& result, Mom
   if (found == held_.end()) return;
   Held& held = found->second;
   held.busy = false;
+  if (result) held.step_backoff.reset();
   const bool begins = step.kind == Kind::kMake || step.kind == Kind::kStart;
   const bool is_gone = !result && result.error().code == ErrorClass::kNotFound;
   if (begins && !result) {
@@ -141,7 +142,7 @@ void TaskCore::done(const TaskStep& step, const Result<std::string>& result, Mom
     held.container.reset();
   } else if (!result || held.has(begins ? State::kMade : State::kRuns)) {
     // It failed, or the news of its effect are on their way here.
-    retries_[step.task] = at.now + kTryAgain;
+    retries_[step.task] = at.now + (result ? kTryAgain : held.step_backoff.next());
     if (!result) become(step.task, held, held.status.state, result.error().message, at);
   }
   advance(step.task, at);

@@ -27,6 +27,7 @@
 #include <string>
 #include <vector>
 
+#include "base/types/backoff.h"
 #include "base/types/result.h"
 #include "worker/session/messages.h"
 #include "worker/tasks/pull_backoff.h"
@@ -84,6 +85,7 @@ class TaskCore {
   static constexpr Duration kFindAgain = std::chrono::seconds(2);
   // After a step that failed and must not be given up: to look, to stop, to remove.
   static constexpr Duration kTryAgain = std::chrono::seconds(1);
+  static constexpr Duration kMaxTryAgain = std::chrono::seconds(8);
   static constexpr size_t kMostMessage = 500;  // of a report, bytes; the managers take twice that
 
   void assign(const Assignments& news, Moment at);
@@ -109,6 +111,7 @@ class TaskCore {
     bool busy = false;     // a step about its container is under way
     std::string image;     // with its digest, if the service is pinned
     PullBackoff::Key pull_key;
+    Backoff step_backoff{kTryAgain, kMaxTryAgain};
     manager::TaskStatus status;
     std::optional<TaskContainer> container;
 
@@ -143,6 +146,7 @@ class TaskCore {
   std::map<TaskId, Instant> untold_;       // when it is to be told
   std::map<TaskId, Instant> retries_;      // what failed, or has not shown yet
   PullBackoff backoff_;
+  Backoff look_backoff_{kTryAgain, kMaxTryAgain};
   bool assigned_ = false;
   bool looking_ = false;
   bool looked_ = false;

@@ -336,6 +336,17 @@ TEST_F(TaskCoreTest, AStopThatFailsIsTriedAgain) {
   EXPECT_EQ(core_.next_deadline(), Instant::max());
 }
 
+TEST_F(TaskCoreTest, AStopThatKeepsFailingBacksOff) {
+  run('a');
+  assign({});
+  for (const int seconds : {1, 2, 4, 8, 8}) {
+    core_.done(take(Kind::kStop), unavailable("containerd does not answer"), at());
+    EXPECT_EQ(core_.next_deadline(), now_ + std::chrono::seconds(seconds));
+    now_ = core_.next_deadline();
+    core_.tick(at());
+  }
+}
+
 // Two threads may bring news of one container in the wrong order.
 TEST_F(TaskCoreTest, OlderNewsArePassedOver) {
   run('a');
