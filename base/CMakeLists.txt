@@ -28,6 +28,7 @@ shoal_library(base_listener SHELL SOURCES rpc/listener.cc DEPS base_types base_r
 
 shoal_test(base_test EMULATED
   SOURCES types/result_test.cc types/ip_test.cc types/id_test.cc types/deadlines_test.cc types/window_test.cc codec/bytes_test.cc
+          types/backoff_test.cc
           codec/text_test.cc codec/json_test.cc codec/nearest_test.cc codec/compress_test.cc codec/call_frame_test.cc crypto/crypto_test.cc crypto/sealer_test.cc runtime/files_test.cc
           runtime/crew_test.cc runtime/health_test.cc runtime/pace_test.cc runtime/real_time_test.cc runtime/strand_test.cc
   DEPS base_types base_codec base_json base_compress base_crypto base_runtime)

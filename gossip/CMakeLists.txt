@@ -26,6 +26,7 @@ shoal_test(gossip_wire_test EMULATED SOURCES wire/wire_test.cc wire/guard_test.c
 shoal_test(gossip_merkle_test OPTIMIZED SOURCES merkle/map_test.cc merkle/owned_test.cc merkle/reconcile_test.cc
   DEPS gossip_merkle)
 shoal_test(gossip_swim_test SOURCES swim/swim_test.cc swim/accusation_test.cc swim/stalled_test.cc swim/roster_test.cc
+          swim/round_trips_test.cc
   DEPS gossip_swim)
 shoal_test(gossip_table_test SOURCES table/table_test.cc DEPS gossip_table)
 shoal_test(gossip_node_test SOURCES node/core_test.cc node/path_probe_test.cc node/recent_events_test.cc

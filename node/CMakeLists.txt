@@ -9,6 +9,9 @@ shoal_library(node_identity SHELL SOURCES identity.cc tunnel_key.cc
 shoal_library(node_host SHELL SOURCES host.cc certificates.cc
   DEPS node_addresses manager_wire model_credentials model_x509 manager_token worker_client vxlan_netlink proto_ca base_rpc
        base_version)
+shoal_library(node_kernel_limits PURE SOURCES kernel_limits.cc DEPS base_types)
+shoal_library(node_limit_watch SHELL SOURCES limit_watch.cc DEPS node_kernel_limits vxlan_netlink base_runtime)
+shoal_test(node_limits_test SOURCES kernel_limits_test.cc DEPS node_kernel_limits)
 shoal_library(node_process SHELL SOURCES client_group.cc daemon_locks.cc systemd_notifier.cc
   DEPS base_runtime base_types)
 shoal_library(node_node SHELL
@@ -19,7 +22,7 @@ shoal_library(node_node SHELL
   DEPS node_host node_identity node_process node_config vxlan_handshake base_listener manager_data_key worker_task_runner worker_runtime worker_adapters
        worker_ingress worker_local gossip_driver manager_manager
        manager_backup manager_control
-       manager_allocator api_backend)
+       manager_allocator node_limit_watch api_backend)
 shoal_library(node_inspect SHELL SOURCES inspect.cc inspect_local.cc gossip_keys.cc
   DEPS node_identity worker_local worker_client manager_manager manager_tables manager_store manager_wire manager_data_key raft_storage)
 shoal_executable(shoal-state SOURCES state_main.cc DEPS node_inspect base_prompt base_version)

@@ -92,6 +92,11 @@ class Socket {
 
 Status check_bind(const HostPort& address, int type, std::string_view what) {
   const Socket socket(address, type);
+  if (socket.get() < 0 && errno == EAFNOSUPPORT) {
+    return invalid_argument("cannot listen on " + address.str() + " (" + std::string(what) +
+                            "), because IPv6 is disabled in this host's kernel: use an IPv4 "
+                            "address");
+  }
   const int on = 1;
   // Connections of an earlier daemon in TIME_WAIT are no reason to refuse.
   if (type == SOCK_STREAM) setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
@@ -202,6 +207,10 @@ Result<std::vector<HostPort>> resolve_remote(const std::string& text, uint16_t d
 
 Result<Ip> address_towards(const HostPort& remote) {
   const Socket socket(remote, SOCK_DGRAM);
+  if (socket.get() < 0 && errno == EAFNOSUPPORT) {
+    return unavailable("cannot reach the manager at " + remote.str() +
+                       ", because IPv6 is disabled in this host's kernel: use an IPv4 address");
+  }
   const SocketAddress to = socket_address(remote);
   sockaddr_storage from{};
   socklen_t size = sizeof from;

@@ -20,6 +20,7 @@
 #include "node/client_group.h"
 #include "node/config/load.h"
 #include "node/daemon_locks.h"
+#include "node/limit_watch.h"
 #include "node/node.h"
 #include "node/options.h"
 #include "node/systemd_notifier.h"
@@ -161,6 +162,7 @@ Status run(const Options& options) {
   systemd.starting();
   Node::Missing missing = SHOAL_TRY(probe());
   for (const std::string& note : options.config.notes) log::warn(kLog, "{}", note);
+  const LimitWatch limits;
   SystemClock clock;
   SystemRng rng;
   const CallbackThreads callbacks;

@@ -96,6 +96,7 @@ shoal_library(worker_hostnet SHELL
   DEPS worker_attach vxlan_netlink vxlan_filter vxlan_plan vxlan_model base_types base_runtime Threads::Threads)
 shoal_library(worker_ingress_plane SHELL
   SOURCES service/ingress/ingress_engine.cc service/ingress/ingress_plane.cc service/ingress/passage.cc
+          service/ingress/ipv4_fallback.cc
           service/ingress/gate_routes.cc service/ingress/port_leads.cc service/ingress/return_paths.cc
   LOCAL_NAMES set_sysctls kTables
   DEPS worker_attach worker_reserve vxlan_netlink vxlan_filter base_types base_runtime Threads::Threads)

@@ -32,8 +32,14 @@ Instant now() {
 }
 
 int bound_socket(const HostPort& listen) {
-  const bool v6 = listen.ip.is_v6() || listen.ip.is_unspecified();
-  const int fd = socket(v6 ? AF_INET6 : AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+  constexpr int kType = SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK;
+  bool v6 = listen.ip.is_v6() || listen.ip.is_unspecified();
+  int fd = socket(v6 ? AF_INET6 : AF_INET, kType, 0);
+  // A kernel without IPv6.
+  if (fd < 0 && errno == EAFNOSUPPORT && listen.ip.is_v4()) {
+    v6 = false;
+    fd = socket(AF_INET, kType, 0);
+  }
   if (fd < 0) return -1;
   const int on = 1;
   const int off = 0;
@@ -79,14 +85,7 @@ ino_t socket_inode(int fd) {
 }  // namespace
 
 Result<std::unique_ptr<Listener>> Listener::open(const HostPort& listen) {
-  int fd = bound_socket(listen);
-  // A host without IPv6.
-  if (fd < 0 && errno == EAFNOSUPPORT && listen.ip.is_v4()) {
-    HostPort any = listen;
-    any.ip = Ip::v4(INADDR_ANY);
-    fd = bound_socket(any);
-  }
-  UniqueFd socket(fd);
+  UniqueFd socket(bound_socket(listen));
   if (!socket.valid()) {
     return already_exists("cannot listen on the cluster port " + listen.str() + ": " +
                           std::strerror(errno));

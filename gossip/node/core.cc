@@ -54,7 +54,10 @@ void Core::receive_open(const HostPort& from, ByteView plain, Instant now) {
   Packer answer(swim_.head(), plain_budget());
   for (const Message& message : packet->messages) {
     // An answer proves itself by the number of its question.
-    if (const auto* ack = std::get_if<Ack>(&message)) swim_.receive_ack(head.sender, *ack);
+    if (const auto* ack = std::get_if<Ack>(&message)) {
+      swim_.measure_ack(head.sender, *ack, now);
+      swim_.receive_ack(head.sender, *ack);
+    }
     const auto* ping = std::get_if<Ping>(&message);
     if (ping == nullptr) continue;
     if (!ping->target.empty() && ping->target != config_.self) {

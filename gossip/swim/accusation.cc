@@ -153,7 +153,9 @@ size_t Swim::needed(const Member& member, Instant now) {
 void Swim::judge(Member& member, Instant now) {
   const Suspicion& suspicion = *member.suspicion;
   const size_t voices = needed(member, now);
-  const Duration time = suspicion_time(config_, live_.size() + 1, voices);
+  // A distant suspect needs a round trip to refute, and another if a packet is lost.
+  const Duration time =
+      suspicion_time(config_, live_.size() + 1, voices) + 2 * round_trips_.of(member.info.id);
   const bool enough = witnesses(suspicion.accusers()) >= voices;
   const Instant due = suspicion.start() + (member.condemned ? Duration(0) : time);
   const Instant next = enough ? look_first(member, due, now) : due;
@@ -172,7 +174,7 @@ void Swim::judge(Member& member, Instant now) {
 // its own probe that found it silent, once more at the end, as its refutation may have been lost.
 // Returns when to judge next.
 Instant Swim::look_first(Member& member, Instant due, Instant now) {
-  const Duration takes = config_.tcp_timeout + kLookSlack;
+  const Duration takes = config_.tcp_timeout + kLookSlack + round_trips_.of(member.info.id);
   const auto& accusers = member.suspicion->accusers();
   const bool own = std::find(accusers.begin(), accusers.end(), self_) != accusers.end();
   const Instant start = member.suspicion->start();

@@ -36,6 +36,7 @@ void Swim::tick(Instant now) {
 void Swim::resume(Duration lateness, Instant now) {
   if (lateness <= config_.stall) return;
   ++counts_.stalls;
+  round_trips_.discard_pings();
   quiet_until_ = now + config_.probe_interval;
   last_heard_ = std::min(now, last_heard_ + lateness);
   if (isolation_end_) *isolation_end_ = *isolation_end_ + lateness;
@@ -89,6 +90,12 @@ void Swim::receive_ping_request(const PingRequest& request, const HostPort& from
   relays_end_.set(number, now + config_.tcp_timeout + kRelaySlack);
   outgoing_.push_back({request.address, {Ping{number, request.target}}});
   start_tcp(request.target, request.address, number, Purpose::kRelay);
+}
+
+void Swim::measure_ack(const NodeId& from, const Ack& ack, Instant now) {
+  const Member* member = peek(from);
+  if (member == nullptr) return;
+  round_trips_.acked(from, ack.number, now, config_.probe_timeout * 3 / 4, member->found_stalled);
 }
 
 void Swim::receive_ack(const NodeId& from, const Ack& ack) {
@@ -238,8 +245,11 @@ void Swim::start_probe(Instant now) {
   probe_ = Probe{};
   probe_->target = id;
   probe_->number = next_number_++;
-  probe_->indirect_at = now + config_.probe_timeout * factor;
-  probe_->end = now + config_.probe_interval * factor;
+  // A distant target gets a round trip more for its own ack, and another for the helpers' answers.
+  const Duration distance = round_trips_.of(id);
+  round_trips_.sent(id, probe_->number, now);
+  probe_->indirect_at = now + config_.probe_timeout * factor + distance;
+  probe_->end = now + config_.probe_interval * factor + 2 * distance;
   Outgoing out{target.info.address, {Ping{probe_->number, id}}};
   if (is_accused(target) && !isolated_) out.messages.push_back(claim_of(target));
   outgoing_.push_back(std::move(out));

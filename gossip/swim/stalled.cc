@@ -107,6 +107,7 @@ void Swim::look(Member& member, Instant now) {
   const uint32_t number = next_number_++;
   member.looked = now;
   member.look = number;
+  round_trips_.sent(member.info.id, number, now);
   member.answered = false;
   Outgoing out{member.info.address, {Ping{number, member.info.id}}};
   if (is_accused(member) && !isolated_) out.messages.push_back(claim_of(member));

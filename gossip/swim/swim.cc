@@ -188,6 +188,7 @@ void Swim::refute(const Claim& claim, const HostPort& reply_to) {
 
 void Swim::forget(const NodeId& id) {
   if (id == self_ || !forgotten_.insert(id).second) return;
+  round_trips_.forget(id);
   forgotten_order_.push_back(id);
   if (forgotten_order_.size() > kMaxForgotten) {
     forgotten_.erase(forgotten_order_.front());

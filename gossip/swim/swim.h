@@ -34,6 +34,7 @@
 #include "gossip/swim/config.h"
 #include "gossip/swim/member.h"
 #include "gossip/swim/roster.h"
+#include "gossip/swim/round_trips.h"
 #include "gossip/swim/rumors.h"
 #include "gossip/swim/suspicion.h"
 #include "gossip/wire/seal.h"
@@ -76,6 +77,8 @@ class Swim {
   DropReason receive_ping(const Ping& ping, const HostPort& from);
   void receive_ping_request(const PingRequest& request, const HostPort& from, Instant now);
   void receive_ack(const NodeId& from, const Ack& ack);
+  // Notes the round trip of an ack that came by datagram.
+  void measure_ack(const NodeId& from, const Ack& ack, Instant now);
   void receive_testimony(const NodeId& from, const Testimony& testimony);
   // A refutation goes to `reply_to` at once. News are what came in a datagram; what an exchange
   // brings may be old, and is no reason to declare anybody failed that is live here.
@@ -309,6 +312,7 @@ class Swim {
   NodeId doubtful_last_;
   Instant next_doubtful_{INT64_MIN / 2};
   std::optional<Probe> probe_;
+  RoundTrips round_trips_;
   Instant next_probe_;
   Instant quiet_until_{INT64_MIN / 2};  // after a stall: accuses nobody
   Instant last_heard_;                  // of anybody, and while there is nobody

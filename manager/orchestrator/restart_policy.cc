@@ -1,6 +1,9 @@
 #include "manager/orchestrator/restart_policy.h"
 
+#include <algorithm>
 #include <chrono>
+
+#include "base/types/backoff.h"
 
 namespace shoal::manager {
 namespace {
@@ -8,6 +11,24 @@ namespace {
 // A task that ends this long after a rollback was not stopped by the update before that rollback.
 // Draining connections takes a minute at most, which leaves the rest for the stop grace period.
 constexpr Duration kMaxStopTime = std::chrono::minutes(10);
+
+constexpr Backoff kRejectionBackoff(std::chrono::milliseconds(250), std::chrono::seconds(30));
+
+// A rejected task never started, but it took addresses and log entries. Once the slot's whole
+// history is rejections, and so the scheduler has had its chance to try another node, the delay
+// doubles each time. A limit on attempts already bounds the retries.
+Duration restart_delay(const Restart& policy, const Slot& slot, const Task& last) {
+  const size_t count = slot.over.size();
+  if (policy.most_attempts != 0 || count < kTaskHistory) return policy.delay;
+  const auto was_rejected = [&](const Task* task) {
+    return task->status.state == TaskState::kRejected && task->revision == last.revision;
+  };
+  if (!std::ranges::all_of(std::span(slot.over).last(kTaskHistory), was_rejected)) {
+    return policy.delay;
+  }
+  const Task& before = *slot.over[count - 2];
+  return std::max(policy.delay, kRejectionBackoff.after(last.created_at - before.status.at));
+}
 
 // Returns the task whose end left the slot empty. That is the newest task, unless an older task
 // outlived it, as happens when a start-first update is rolled back.
@@ -73,7 +94,8 @@ std::optional<NextStart> next_start(const Service& service, const Slot& slot, Wa
   }
   // A global service that returns to a node uses up no attempt.
   const bool counts = exited || !service.is_global();
-  return NextStart{at, counts ? last->attempt + 1 : last->attempt};
+  return NextStart{exited ? last->status.at + restart_delay(policy, slot, *last) : at,
+                   counts ? last->attempt + 1 : last->attempt};
 }
 
 bool is_in_restart_window(const Service& service, const Slot& slot, const Task& task) {

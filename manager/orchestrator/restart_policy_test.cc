@@ -46,6 +46,20 @@ class RestartPolicyTest : public OrchestratorTest {
   ServiceSpec web_ = spec(1);
 };
 
+TEST_F(RestartPolicyTest, ATaskThatIsRejectedAgainAndAgainBacksOff) {
+  rejecting_ = id_of<NodeId>("h2");
+  web_.task.placement.constraints = {"node.id==" + rejecting_.str()};
+  start({RestartCondition::kAny, Duration::zero()});
+  pass(120);
+  uint32_t attempts = 0;
+  for (const Task* task : tasks()) attempts = std::max(attempts, task->attempt);
+  EXPECT_GE(attempts, 8U);
+  EXPECT_LE(attempts, 15U);
+  rejecting_ = NodeId();
+  pass(35);
+  EXPECT_EQ(running().size(), 1U) << "the delay has a maximum";
+}
+
 TEST_F(RestartPolicyTest, NoneIsNotRunAgainAfterADrain) {
   start({RestartCondition::kNone});
   drain_and_activate(node());

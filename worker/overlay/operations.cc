@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "vxlan/netlink/ipv6_support.h"
 #include "worker/host/drivers/endpoint_options.h"
 
 namespace shoal::worker {
@@ -20,6 +21,8 @@ EndpointRecord record_of(const Attachment& attachment, const Ip& vtep) {
   for (const Prefix& address : link_local_of(attachment.endpoint.spec)) {
     out.ips.push_back(address.ip);
   }
+  // Other nodes then send this node no IPv6 clients of the routing mesh.
+  if (!vxlan::kernel_has_ipv6()) std::erase_if(out.ips, [](const Ip& ip) { return ip.is_v6(); });
   out.mac = attachment.endpoint.mac;
   out.vtep = vtep;
   return out;
@@ -33,6 +36,7 @@ OverlayNetwork overlay_of(const manager::Network& network) {
   for (const manager::Subnet& subnet : network.subnets) out.subnets.push_back(subnet.prefix);
   out.driver = network.spec.driver;
   out.internal = network.spec.internal;
+  out.ingress = network.spec.ingress;
   out.encrypted = manager::is_encrypted(network.spec);
   out.esp = manager::is_by_esp(network.spec);
   const auto option = network.spec.options.find(kMtuOption);

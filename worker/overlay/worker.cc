@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/runtime/log.h"
+#include "vxlan/netlink/ipv6_support.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/publish/publish.h"
 #include "worker/overlay/operations.h"
@@ -153,6 +154,7 @@ WorkerState Worker::desired() const {
     if (options) state.local.back().sysctls = std::move(options->sysctls);
     state.local.back().link_local = link_local_of(endpoint.spec);
     state.local.back().gate = local.record.space.is_host();
+    state.local.back().established = local.record.phase == Attachment::Phase::kAttached;
   }
   for (const NetworkId& id : networks) {
     const auto known = catalogue_.networks().find(id);
@@ -166,6 +168,7 @@ WorkerState Worker::desired() const {
     state.departed.push_back({id, removal.record.endpoint.network_id, removal.record.space});
   }
   state.complete = adopted_;
+  state.kernel_ipv6 = vxlan::kernel_has_ipv6();
   return state;
 }
 

@@ -27,7 +27,8 @@ struct Building {
   const OverlayNetwork* network;
   uint32_t mtu;
   vxlan::DesiredOverlay overlay;
-  bool used = false;  // this host has an endpoint on it
+  std::string no_ipv6;  // why it cannot carry IPv6 on this host; empty: it can
+  bool used = false;    // this host has an endpoint on it
   // By MAC and IP, so that each is said once and a local one wins over a stale remote one.
   std::set<Mac> macs;
   std::set<Ip> ips;
@@ -89,6 +90,20 @@ vxlan::NamespaceState devices(const OverlayNetwork& network, const WorkerState& 
   return space;
 }
 
+std::string why_no_ipv6(bool kernel_ipv6, uint32_t mtu) {
+  if (!kernel_ipv6) {
+    return "IPv6 is disabled in this host's kernel: use a network without IPv6, or boot without "
+           "ipv6.disable=1";
+  }
+  if (mtu >= kMinMtuV6) return {};
+  return "the underlay's MTU leaves " + std::to_string(mtu) +
+         " bytes for the network, but IPv6 needs " + std::to_string(kMinMtuV6) +
+         ": use a network without IPv6, or raise the underlay's MTU by " +
+         std::to_string(kMinMtuV6 - mtu);
+}
+
+bool is_ipv6_prefix(const Prefix& prefix) { return prefix.ip.is_v6(); }
+
 Status check_endpoint(const LocalEndpoint& endpoint, const Building& building) {
   if (endpoint.mac.is_zero()) return invalid_argument("the endpoint has no MAC address");
   if (building.ports.contains(vxlan::port_name(endpoint.id))) {
@@ -107,11 +122,9 @@ Status check_endpoint(const LocalEndpoint& endpoint, const Building& building) {
     if (building.ips.contains(address.ip)) {
       return already_exists("address " + address.ip.str() + " is used by two endpoints");
     }
-    if (address.ip.is_v6() && mtu < kMinMtuV6) {
-      return invalid_argument("the underlay's MTU leaves " + std::to_string(mtu) +
-                              " bytes for the network, but IPv6 needs " +
-                              std::to_string(kMinMtuV6));
-    }
+    const bool needs_ipv6 =
+        address.ip.is_v6() && !building.network->ingress && !endpoint.established;
+    if (needs_ipv6 && !building.no_ipv6.empty()) return invalid_argument(building.no_ipv6);
   }
   return ok_status();
 }
@@ -136,6 +149,7 @@ void add_local(const LocalEndpoint& endpoint, Building& building, Reconciled& re
   desired.addresses = endpoint.addresses;
   desired.addresses.insert(desired.addresses.end(), endpoint.link_local.begin(),
                            endpoint.link_local.end());
+  if (!building.no_ipv6.empty()) std::erase_if(desired.addresses, is_ipv6_prefix);
   desired.subnets = building.network->subnets;
   desired.sysctls = endpoint.sysctls;
   building.ports.insert(vxlan::port_name(endpoint.id));
@@ -179,6 +193,7 @@ void add_remote(const RemoteEndpoint& remote, const Ip& local, const TunnelKeys&
     building.overlay.space.fdb.push_back({answering, remote.mac, remote.vtep});
   }
   for (const Ip& ip : remote.ips) {
+    if (ip.is_v6() && !building.no_ipv6.empty()) continue;
     if (!building.ips.insert(ip).second) {
       // Nobody gives link-local ones: the first is found by it.
       if (!ip.is_link_local()) refuse("another endpoint has the address " + ip.str());
@@ -215,8 +230,7 @@ std::map<NetworkId, Narrowest> narrowest_paths(const WorkerState& state,
 uint32_t follow_path(const OverlayNetwork& network, const Ip& local, uint32_t link_mtu,
                      const Narrowest& narrowest, std::vector<Error>& problems) {
   if (narrowest.mtu >= link_mtu) return link_mtu;
-  const bool v6 = std::any_of(network.subnets.begin(), network.subnets.end(),
-                              [](const Prefix& subnet) { return subnet.ip.is_v6(); });
+  const bool v6 = !network.ingress && std::ranges::any_of(network.subnets, is_ipv6_prefix);
   constexpr uint32_t kPadding = 3;  // of ESP: more or less of it at another size
   const uint32_t overhead =
       link_mtu - mtu_of(network, link_mtu, local) + (network.esp ? kPadding : 0);
@@ -260,6 +274,7 @@ Reconciled reconcile(const WorkerState& state, uint32_t link_mtu,
     building.network = &network;
     building.mtu = mtu_of(network, underlay, state.data_path_address);
     if (has_tunnel(network)) building.mtu = std::min(building.mtu, kMostTunnelMtu);
+    building.no_ipv6 = why_no_ipv6(state.kernel_ipv6, building.mtu);
     building.overlay.network = network.id;
     building.overlay.space = devices(network, state, building.mtu);
   }
@@ -287,6 +302,12 @@ Reconciled reconcile(const WorkerState& state, uint32_t link_mtu,
   }
   for (auto& [id, building] : buildings) {
     if (!building.used) continue;
+    if (!building.no_ipv6.empty() && !building.network->ingress &&
+        std::ranges::any_of(building.network->subnets, is_ipv6_prefix)) {
+      result.problems.push_back(unavailable("network " + building.network->name +
+                                            " carries only IPv4 on this node, because " +
+                                            building.no_ipv6));
+    }
     for (const Ip& host : building.keyless)
       result.problems.push_back(no_key(*building.network, host));
     if (building.network->encrypted && building.network->esp) {

@@ -43,7 +43,8 @@ struct OverlayNetwork {
   uint32_t underlay_mtu = 0;
   // Its frames pass between hosts sealed, or not at all.
   bool encrypted = false;
-  bool esp = false;  // by the kernel's ESP rather than the tunnel
+  bool esp = false;      // by the kernel's ESP rather than the tunnel
+  bool ingress = false;  // it falls back to IPv4 where IPv6 cannot work
 
   friend bool operator==(const OverlayNetwork&, const OverlayNetwork&) = default;
 };
@@ -64,6 +65,8 @@ struct LocalEndpoint {
   // The gate of published ports, whose interface is the ingress plane's
   // (worker/service/ingress/passage.h): the overlay is there for it, and nothing else is made.
   bool gate = false;
+  // Its attach has completed. If IPv6 stops working, the endpoint keeps IPv4.
+  bool established = false;
 
   friend bool operator==(const LocalEndpoint&, const LocalEndpoint&) = default;
 };
@@ -110,6 +113,7 @@ struct WorkerState {
   std::vector<DepartedEndpoint> departed;
   // True once this is everything: only then is removed what is ours and not named here.
   bool complete = false;
+  bool kernel_ipv6 = true;
 
   friend bool operator==(const WorkerState&, const WorkerState&) = default;
 };

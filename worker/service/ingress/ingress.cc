@@ -102,6 +102,7 @@ void Ingress::passed(uint64_t round, const IngressPass& pass) {
   const bool open = state_->network.empty() || state_->own_gate;
   if (pass.errors.empty() && open) {
     tries_ = 0;
+    retry_backoff_.reset();
   } else if (++tries_ < kMostTries) {
     return retry();
   } else {
@@ -111,7 +112,11 @@ void Ingress::passed(uint64_t round, const IngressPass& pass) {
 }
 
 void Ingress::retry() {
-  timer_->wake_at(clock_.now() + kRetry, guarded([this] { review(); }));
+  // The managers wait for the first attempts, so only later ones back off.
+  const Instant now = clock_.now();
+  const Duration delay = tries_ < kMostTries ? kRetry : retry_backoff_.next();
+  const Instant when = next_attach_ > now ? std::min(next_attach_, now + delay) : now + delay;
+  timer_->wake_at(when, guarded([this] { review(); }));
 }
 
 // Attached while a service publishes, to the network that is the ingress' now.
@@ -122,8 +127,9 @@ void Ingress::keep_gate(const manager::Network* wanted,
   const auto gate = std::find_if(attachments.begin(), attachments.end(),
                                  [&](const auto& each) { return each.endpoint.spec.name == name; });
   if (gate == attachments.end()) {
-    if (wanted != nullptr) attach_gate(wanted->id);
-    return;
+    if (wanted == nullptr) return gate_problem_.clear();
+    if (clock_.now() >= next_attach_) return attach_gate(wanted->id);
+    return timer_->wake_at(next_attach_, guarded([this] { review(); }));
   }
   // One of an older version was in a namespace of its own.
   if (wanted != nullptr && gate->endpoint.network_id == wanted->id && gate->space.is_host()) {
@@ -148,6 +154,7 @@ void Ingress::attach_gate(const NetworkId& network) {
     changing_gate_ = false;
     gate_problem_ = error.wrap("the routing mesh is unavailable on this node").message;
     log::warn(kLog, "cannot attach the ingress endpoint error={}", error.message);
+    next_attach_ = clock_.now() + attach_backoff_.next();
     retry();
   };
   AttachRequest request;
@@ -158,6 +165,7 @@ void Ingress::attach_gate(const NetworkId& network) {
   request.deadline = clock_.now() + kAttachPatience;
   ports_.attach(std::move(request), guarded([this, failed](const Result<Attached>& attached) {
                   if (!attached.ok()) return failed(attached.error());
+                  attach_backoff_.reset();
                   changing_gate_ = false;
                   review();
                 }));
@@ -168,8 +176,6 @@ IngressState Ingress::state_of(const manager::Network& network,
   IngressState out;
   out.network = network.id;
   for (const manager::Subnet& subnet : network.subnets) out.subnets.push_back(subnet.prefix);
-  follow_services(network.id);
-  out.services = published_;
   const std::string own = manager::ingress_endpoint_name(self_);
   const bool has_tunnel = manager::is_encrypted(network.spec) && !manager::is_by_esp(network.spec);
   for (const Attachment& each : attachments) {
@@ -190,13 +196,18 @@ IngressState Ingress::state_of(const manager::Network& network,
                          {each.ifname, address_of(endpoint.addresses, Family::kV4),
                           address_of(endpoint.addresses, Family::kV6)}});
   }
+  std::set<NodeId> ipv4_only;
   for (const EndpointRecord& peer : ports_.peers(network.id)) {
     if (peer.name.starts_with(manager::kIngressEndpointPrefix) && !peer.ips.empty()) {
       out.gates.push_back(gate_of(peer.ips, peer.mac));
+      const std::string node = peer.name.substr(manager::kIngressEndpointPrefix.size());
+      if (is_id(node) && std::ranges::none_of(peer.ips, &Ip::is_v6)) ipv4_only.emplace(node);
     } else {
       for (const Ip& address : peer.ips) out.neighbours.emplace_back(address, peer.mac);
     }
   }
+  follow_services(network.id, std::move(ipv4_only));
+  out.services = published_;
   // Two may say that they have one, for a moment: the first here is as good as the other.
   std::sort(out.neighbours.begin(), out.neighbours.end());
   const auto same_ip = [](const auto& a, const auto& b) { return a.first == b.first; };
@@ -207,12 +218,13 @@ IngressState Ingress::state_of(const manager::Network& network,
   return out;
 }
 
-void Ingress::follow_services(const NetworkId& network) {
-  if (published_on_ != network || missing_ != ports_.missing()) {
+void Ingress::follow_services(const NetworkId& network, std::set<NodeId> ipv4_only) {
+  if (published_on_ != network || missing_ != ports_.missing() || ipv4_only_ != ipv4_only) {
     for (auto& [id, told] : told_) told = nullptr;
   }
   published_on_ = network;
   missing_ = ports_.missing();
+  ipv4_only_ = std::move(ipv4_only);
   // Side by side: to look up each of a thousand would cost more than all else.
   auto known = told_.begin();
   const auto forget = [&] {
@@ -236,6 +248,11 @@ void Ingress::publish(const ServiceView& told, const NetworkId& network) {
   made.id = told.id.str();
   made.name = told.name;
   made.backends = std::move(tasks.shares);
+  for (const NodeId& node : ipv4_only_) {
+    for (const Ip& ip : addresses_on(node, told, network)) {
+      if (ip.is_v6()) std::erase(made.backends, ip);
+    }
+  }
   made.missing = std::move(tasks.missing);
   made.client_affinity = told.client_affinity;
   bool prefers_local = false;

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "base/ports/ports.h"
+#include "base/types/backoff.h"
 #include "worker/sandbox/attach_request.h"
 #include "worker/sandbox/state/attachments.h"
 #include "worker/service/ingress/ingress_state.h"
@@ -47,6 +48,7 @@ class Ingress {
  public:
   // What failed is tried again.
   static constexpr Duration kRetry = std::chrono::seconds(1);
+  static constexpr Duration kMaxRetry = std::chrono::seconds(16);
   // After a start, for the managers to say what there is. Until then the kernel keeps what an
   // earlier process left there: what that wrote down may be lost.
   static constexpr Duration kPatience = std::chrono::seconds(2);
@@ -74,7 +76,7 @@ class Ingress {
   IngressState state_of(const manager::Network& network,
                         const std::vector<Attachment>& attachments);
   // Makes published_ follow the catalogue.
-  void follow_services(const NetworkId& network);
+  void follow_services(const NetworkId& network, std::set<NodeId> ipv4_only);
   void publish(const ServiceView& told, const NetworkId& network);
   void passed(uint64_t round, const IngressPass& pass);
   void retry();
@@ -100,10 +102,15 @@ class Ingress {
   std::map<ServiceId, ServicePtr> told_;
   NetworkId published_on_;
   std::set<NodeId> missing_;
+  std::set<NodeId> ipv4_only_;         // nodes whose kernels have no IPv6
   std::optional<IngressState> state_;  // as set last
   uint64_t round_ = 0;                 // as told last
   int passing_ = 0;                    // states that the plane was given and did not answer yet
   bool changing_gate_ = false;
+  // Each attach takes an address, which is quarantined after a failure.
+  Backoff attach_backoff_{kRetry, kMaxRetry};
+  Instant next_attach_;
+  Backoff retry_backoff_{kRetry, kMaxRetry};
   int tries_ = 0;                      // that failed, in a row
   std::string gate_problem_;           // why there is no gate
   std::vector<std::string> problems_;  // of the plane

@@ -29,6 +29,11 @@ IngressPass IngressEngine::pass(Look look, bool) {
   IngressPass result;
   const bool everywhere = look == Look::kEverywhere || first_;
   first_ = false;
+  if (fallback_.review(look != Look::kBelieve)) want(fallback_.filtered());
+  if (fallback_.crossed()) {
+    const Result<size_t> removed = passage_.remove(host_, true);
+    if (!removed.ok()) result.errors.push_back(removed.error());
+  }
   pass_host(everywhere, result);
   returns_.apply(*state_, everywhere, result);
   result.elapsed = SystemClock().now() - start;

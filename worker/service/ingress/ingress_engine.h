@@ -10,6 +10,7 @@
 #include "worker/kernel/handles.h"
 #include "worker/kernel/look.h"
 #include "worker/service/ingress/ingress_plane.h"
+#include "worker/service/ingress/ipv4_fallback.h"
 #include "worker/service/ingress/passage.h"
 #include "worker/service/ingress/port_leads.h"
 #include "worker/service/ingress/return_paths.h"
@@ -23,12 +24,7 @@ class IngressEngine {
 
   static Result<std::unique_ptr<IngressEngine>> open(const IngressPlaneOptions& options);
 
-  void set_state(IngressState state) {
-    returns_.want(state.services);
-    // Thousands, which nobody else looks at.
-    ports_.want(std::move(state.services));
-    state_ = std::move(state);
-  }
+  void set_state(IngressState state) { want(fallback_.filter(std::move(state))); }
   bool has_state() const { return state_.has_value(); }
   IngressPass pass(Look look, bool repairing);
 
@@ -42,15 +38,23 @@ class IngressEngine {
                 vxlan::EgressHook hook)
       : host_(std::move(host)),
         watches_(std::move(watches)),
+        fallback_(run_dir),
         passage_(run_dir, hook),
         returns_(hook) {}
 
+  void want(IngressState state) {
+    returns_.want(state.services);
+    // Thousands, which nobody else looks at.
+    ports_.want(std::move(state.services));
+    state_ = std::move(state);
+  }
   void pass_host(bool look, IngressPass& result);
 
   vxlan::NamespaceFd host_;
   WatchSet watches_;
   std::optional<IngressState> state_;
   bool first_ = true;
+  Ipv4Fallback fallback_;
   Passage passage_;
   PortLeads ports_;
   ReturnPaths returns_;

@@ -1,0 +1,36 @@
+// LimitWatch raises the kernel limits of kernel_limits.h, and reports those that are nearly used up
+// as health warnings.
+//
+// It raises limits only in the initial network namespace. A daemon in a container or in the lab
+// does not own the host, and the kernel would refuse the network limits anyway. It raises each
+// limit once, so a value that an administrator sets afterwards stays.
+//
+// Thread rule: the constructor raises the limits, and a thread of its own does the rest.
+#pragma once
+
+#include <thread>
+#include <vector>
+
+#include "base/runtime/health.h"
+#include "node/kernel_limits.h"
+
+namespace shoal::node {
+
+class LimitWatch {
+ public:
+  LimitWatch();
+
+ private:
+  void run(const std::stop_token& stop);
+  void raise_pending();
+  void check_neighbors(std::vector<HealthWarning>& warnings);
+
+  // A sysctl of a module stays here until the module is loaded.
+  std::vector<SysctlMinimum> pending_;
+  NeighborCheck arp_{Family::kV4};
+  NeighborCheck nd_{Family::kV6};
+  health::Source health_;
+  std::jthread thread_;  // last, because it uses the other members
+};
+
+}  // namespace shoal::node
