@@ -13,6 +13,7 @@ shoal_library(api_service_routes SHELL SOURCES backend/service_routes.cc
 shoal_library(api_backend SHELL
   SOURCES backend/backend.cc backend/lifecycle_routes.cc backend/container_routes.cc backend/cluster_router.cc
           backend/local_router.cc backend/attachments.cc backend/pull_routes.cc backend/registry_routes.cc backend/describe_image_route.cc
+          backend/detach_route.cc
   LOCAL_NAMES list_endpoints inspect_network inspect_endpoint
   DEPS api_resources manager_backup manager_control manager_data_key model_wire worker_local worker_runtime
        worker_worker api_service_routes model_limits)

@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/types/health_warning.h"
 #include "model/command.h"
 
 namespace shoal::manager {
@@ -27,6 +28,8 @@ struct ClusterInfo {
   std::vector<HostPort> gossip_seeds;  // managers first
   std::vector<NodeId> removed_nodes;   // the most recent ones
   bool encrypt_by_default = false;
+  // For `status`: a clone of this node, and on a manager also the warnings of other nodes.
+  std::vector<HealthWarning> warnings;
   std::string root_certificates;  // Cluster::trusted_roots(); empty from an older leader
 
   friend bool operator==(const ClusterInfo&, const ClusterInfo&) = default;

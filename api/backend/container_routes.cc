@@ -166,13 +166,10 @@ void add_container_routes(Routes& routes, Containers& runtime) {
     std::make_shared<LogSender>(runtime, request, stream)->next({});
   });
 
-  // The runtime records an attach or a detach that names a container. It passes every request on to
+  // The runtime records an attach that names a container. It passes every request on to
   // Attachments (attachments.h).
   routes.add(rpc::kAttach, [&runtime](const auto& request, const auto& reply) {
     runtime.connect(request, reply.deadline(), reply);
-  });
-  routes.add(rpc::kDetach, [&runtime](const auto& request, const auto& reply) {
-    runtime.disconnect(request, reply);
   });
 }
 

@@ -401,9 +401,8 @@ class Parser {
         ->required();
     disconnect->add_option("ENDPOINT", disconnect_command->endpoint, "Endpoint name or ID")
         ->required();
-    disconnect->add_flag(
-        "-f,--force", disconnect_command->force,
-        "Detach even if no manager is reachable; the addresses are released later");
+    disconnect->add_flag("-f,--force", disconnect_command->force,
+                         "Detach even if no manager is reachable, or from a node that is down");
   }
 
   void add_endpoint_commands() {
@@ -449,7 +448,7 @@ class Parser {
     detach->add_option("NETWORK", detach_command->network, "Network name or ID")->required();
     detach->add_option("ENDPOINT", detach_command->endpoint, "Endpoint name or ID")->required();
     detach->add_flag("-f,--force", detach_command->force,
-                     "Detach even if no manager is reachable; the addresses are released later");
+                     "Detach even if no manager is reachable, or from a node that is down");
 
     CLI::App* endpoint = app_.add_subcommand("endpoint", "List and inspect network endpoints");
     endpoint->require_subcommand(1);

@@ -4,10 +4,12 @@
 #include <grpcpp/impl/codegen/proto_utils.h>
 
 #include "manager/api/raft_status.h"
+#include "manager/control/down_nodes.h"
 #include "manager/control/encryption.h"
 #include "manager/control/queries.h"
 #include "manager/security/token.h"
 #include "model/wire/common_wire.h"
+#include "model/wire/health_wire.h"
 
 namespace shoal::manager {
 namespace {
@@ -102,6 +104,8 @@ void ClusterApi::execute(const CallPtr& call, const LeaderCalls::Call& now, Stat
       return create_network(call, now, std::move(done));
     case ClusterMethod::kRemoveNetwork:
       return remove_network(call, now, std::move(done));
+    case ClusterMethod::kReleaseEndpoint:
+      return release_endpoint(call, now.retried_since != 0, std::move(done));
     case ClusterMethod::kCreateService:
       return create_service(call, now, std::move(done));
     case ClusterMethod::kUpdateService:
@@ -300,6 +304,18 @@ void ClusterApi::remove_worker(const CallPtr& call, bool retry, StatusDone done)
   });
 }
 
+void ClusterApi::release_endpoint(const CallPtr& call, bool retry, StatusDone done) {
+  const auto build = [this, call] {
+    const auto& request = request_of<shoal::control::ReleaseEndpointRequest>(*call);
+    return control::release_endpoint(replica_.store(), request.network(), request.endpoint(),
+                                     call->self_or(replica_.self()), draw());
+  };
+  change(replica_, build, [retry, done = std::move(done)](const Result<Answer>& answer) {
+    const bool gone = retry && !answer && answer.error().code == ErrorClass::kNotFound;
+    done(answer || gone ? ok_status() : Status(answer.error()));
+  });
+}
+
 // Reads.
 
 void ClusterApi::read(const CallPtr& call, const StatusDone& done) {
@@ -314,6 +330,8 @@ common::Node ClusterApi::node_view(const Node& node) const {
     out.mutable_manager()->set_leader(node.raft_id == replica_.leader_raft_id());
     out.mutable_manager()->set_reachable(replica_.reachable(node.raft_id));
   }
+  if (!health_of_) return out;
+  for (const HealthWarning& warning : health_of_(node)) *out.add_health() = wire::to_wire(warning);
   return out;
 }
 

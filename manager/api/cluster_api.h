@@ -8,6 +8,7 @@
 // Thread rule: handle() and after() from any thread, everything else on the strand.
 #pragma once
 
+#include "base/types/health_warning.h"
 #include "manager/api/cluster_call.h"
 #include "manager/api/leader_calls.h"
 #include "manager/api/log_calls.h"
@@ -22,6 +23,10 @@ class ClusterApi final : public ClusterHandler {
   ClusterApi(Strand& strand, Replica& replica, LeaderCalls& calls, RaftMembers& members,
              LogCalls& logs)
       : strand_(strand), replica_(replica), calls_(calls), members_(members), logs_(logs) {}
+
+  // Supplies the warnings that node listings show.
+  using HealthOf = std::function<std::vector<HealthWarning>(const Node&)>;
+  void set_health_source(HealthOf health_of) { health_of_ = std::move(health_of); }
 
   void handle(std::shared_ptr<ClusterCall> call) override;
   void open(std::shared_ptr<LogStream> stream) override;
@@ -47,6 +52,7 @@ class ClusterApi final : public ClusterHandler {
   void remove_worker(const CallPtr& call, bool retry, StatusDone done);
   void create_network(const CallPtr& call, const LeaderCalls::Call& now, StatusDone done);
   void remove_network(const CallPtr& call, const LeaderCalls::Call& now, StatusDone done);
+  void release_endpoint(const CallPtr& call, bool retry, StatusDone done);
 
   // service_calls.cc
   void create_service(const CallPtr& call, const LeaderCalls::Call& now, StatusDone done);
@@ -67,6 +73,7 @@ class ClusterApi final : public ClusterHandler {
   LeaderCalls& calls_;
   RaftMembers& members_;
   LogCalls& logs_;
+  HealthOf health_of_;
   std::shared_ptr<int> alive_ = std::make_shared<int>();
 };
 

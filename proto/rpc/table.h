@@ -39,6 +39,7 @@
   SHOAL_CLUSTER_RPC(X, RemoveNetwork, kWrite) \
   SHOAL_CLUSTER_RPC(X, ListEndpoints, kRead) \
   SHOAL_CLUSTER_RPC(X, InspectEndpoint, kRead) \
+  SHOAL_CLUSTER_RPC(X, ReleaseEndpoint, kWrite) \
   SHOAL_CLUSTER_RPC(X, CreateService, kWrite) \
   SHOAL_CLUSTER_RPC(X, UpdateService, kWrite) \
   SHOAL_CLUSTER_RPC(X, RemoveService, kWrite) \
