@@ -31,7 +31,13 @@ Datagrams::Side::Side() {
 }
 
 Datagrams::Datagrams(udp::socket socket, Family family)
-    : socket_(std::move(socket)), family_(family), in_(new Side), out_(new Side) {
+    : socket_(socket.get_executor()), family_(family), in_(new Side), out_(new Side) {
+  rebind(std::move(socket));
+}
+
+void Datagrams::rebind(udp::socket socket) {
+  close();
+  socket_ = std::move(socket);
   set_buffer(socket_.native_handle(), SO_RCVBUFFORCE, SO_RCVBUF);
   set_buffer(socket_.native_handle(), SO_SNDBUFFORCE, SO_SNDBUF);
   send_whole(true);

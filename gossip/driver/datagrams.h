@@ -38,6 +38,10 @@ class Datagrams {
 
   boost::asio::ip::udp::socket& socket() { return socket_; }
   void close();
+  // Replaces the socket by another one of the same family. A pending wait is canceled.
+  void rebind(boost::asio::ip::udp::socket socket);
+  // Forbids fragmentation again, because the link may carry more than before.
+  void link_changed() { send_whole(true); }
 
   // What waits, up to kBatch; fewer when the socket is empty then.
   std::span<const Received> receive();

@@ -32,9 +32,9 @@ constexpr Duration kMinWait = std::chrono::milliseconds(1);
 constexpr size_t kMostMtu = 1500;
 
 // What a datagram may have on the link.
-size_t packet_budget(const Config& config) {
-  const size_t headers = config.advertise.ip.is_v4() ? 28 : 48;  // IP and UDP
-  const size_t mtu = std::min(config.link_mtu, kMostMtu);
+size_t packet_budget(const Ip& address, size_t link_mtu) {
+  const size_t headers = address.is_v4() ? 28 : 48;  // IP and UDP
+  const size_t mtu = std::min(link_mtu, kMostMtu);
   return mtu > headers ? mtu - headers : 0;
 }
 
@@ -90,8 +90,8 @@ class Driver : public std::enable_shared_from_this<Driver> {
         rng_(rng),
         observer_(observer),
         guard_(config.cluster, config.self, config.epoch, std::move(keys), rng),
-        core_({config.self, config.advertise, config.epoch, packet_budget(config), config.swim,
-               config.table},
+        core_({config.self, config.advertise, config.epoch,
+               packet_budget(config.advertise.ip, config.link_mtu), config.swim, config.table},
               rng, clock.now()),
         tcp_timeout_(config.swim.tcp_timeout),
         bound_(config.bind),
@@ -115,6 +115,7 @@ class Driver : public std::enable_shared_from_this<Driver> {
   void wake_soon();
   void set_keys(KeyRing keys) { guard_.set_keys(std::move(keys)); }
   void leave(std::function<void()> done);
+  Status relocate(const Location& location);
 
   Core& core() { return core_; }
   Instant now() const { return clock_.now(); }
@@ -218,6 +219,22 @@ void Driver::leave(std::function<void()> done) {
   left_ = std::move(done);
   core_.leave(clock_.now());
   wake_soon();
+}
+
+Status Driver::relocate(const Location& location) {
+  if (location.bind != bound_) {
+    Sockets sockets = SHOAL_TRY(bind_sockets(strand_.context(), location.bind));
+    datagrams_.rebind(std::move(sockets.datagrams));
+    streams_.rebind(std::move(sockets.acceptor));
+    bound_ = location.bind;
+    wait_datagrams();
+  }
+  advertised_ = location.advertise;
+  datagrams_.link_changed();
+  core_.relocate(advertised_, packet_budget(advertised_.ip, location.link_mtu), clock_.now());
+  guard_.set_epoch(core_.epoch());
+  wake_soon();
+  return ok_status();
 }
 
 void Driver::wait_datagrams() {
@@ -347,6 +364,8 @@ class Handle final : public Gossip {
     driver_->core().set_seeds(std::move(seeds), driver_->now());
     driver_->wake_soon();
   }
+  Status relocate(const Location& location) override { return driver_->relocate(location); }
+  uint64_t probes_received() const override { return driver_->core().probes_received(); }
   void join_network(const NetworkId& network) override {
     driver_->core().join_network(network, driver_->now());
     driver_->wake_soon();

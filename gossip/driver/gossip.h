@@ -53,6 +53,15 @@ struct Config {
   TableConfig table;
 };
 
+// The part of a Config that can change while gossip runs. The address family cannot.
+struct Location {
+  HostPort bind;
+  HostPort advertise;
+  size_t link_mtu = 0;
+
+  friend bool operator==(const Location&, const Location&) = default;
+};
+
 class Observer {
  public:
   virtual ~Observer() = default;
@@ -79,6 +88,13 @@ class Gossip {
   // Addresses to contact when alone and now and then (managers, remembered peers). Replaces the
   // list; at most 128 are used.
   virtual void set_seeds(std::vector<HostPort> seeds) = 0;
+
+  // Follows this host to a new address or MTU, and keeps the members and tables. The errors are
+  // those of start(), and change nothing.
+  virtual Status relocate(const Location& location) = 0;
+  // Counts the probes that other members sent to the advertised address. It shows whether an
+  // address behind NAT works.
+  virtual uint64_t probes_received() const = 0;
 
   virtual void join_network(const NetworkId& network) = 0;
   // Own entries in it are withdrawn; the observer gets a removal for each entry seen there.

@@ -205,6 +205,13 @@ void Streams::close() {
   }
 }
 
+// The pending accept fails, and is repeated on the new socket after kAcceptPause.
+void Streams::rebind(tcp::acceptor acceptor) {
+  ErrorCode ignored;
+  shared_->acceptor.close(ignored);
+  shared_->acceptor = std::move(acceptor);
+}
+
 void Streams::accept(const std::shared_ptr<Shared>& shared) {
   shared->acceptor.async_accept(
       [weak = std::weak_ptr(shared)](const ErrorCode& error, tcp::socket socket) {

@@ -48,6 +48,8 @@ class Streams {
 
   void start();
   void close();
+  // Accepts connections on another socket from now on.
+  void rebind(boost::asio::ip::tcp::acceptor acceptor);
   // Sends a sealed question; `finish` is called once, later, unless closed.
   void ask(const HostPort& to, Bytes sealed, Finish finish);
   // The same to learn how far one gets within `timeout`: a kernel that takes the connection for a

@@ -96,6 +96,8 @@ void Core::receive_message(const Head& head, const HostPort& from, const Message
   if (const auto* ping = std::get_if<Ping>(&message)) {
     const DropReason drop = swim_.receive_ping(*ping, from);
     if (drop != DropReason::kNone) count_drop(drop);
+    // A ping with the number 0 answers a call, and goes to the call's source address instead.
+    if (ping->target == config_.self && ping->number != 0) ++probes_received_;
   } else if (const auto* request = std::get_if<PingRequest>(&message)) {
     swim_.receive_ping_request(*request, from, now);
   } else if (const auto* ack = std::get_if<Ack>(&message)) {

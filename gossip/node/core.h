@@ -105,6 +105,13 @@ class Core : private Spread::Audience {
 
   // The host refused to send a datagram of this node for its size.
   void too_large(Instant now) { path_.too_large(now); }
+  // This node's address or its link changed. The arguments are those of CoreConfig.
+  void relocate(const HostPort& address, size_t packet_budget, Instant now) {
+    swim_.set_address(address);
+    path_.set_most(packet_budget, now);
+  }
+  // Counts the pings that members sent to this node's advertised address.
+  uint64_t probes_received() const { return probes_received_; }
 
   // So many calls cost less than the probes of this node.
   static constexpr size_t kMaxCalls = 16;
@@ -261,6 +268,7 @@ class Core : private Spread::Audience {
   std::set<NodeId> lagging_;   // of these, that had not
 
   bool left_told_ = false;
+  uint64_t probes_received_ = 0;
   Effects effects_;
   Counters counters_;
 };

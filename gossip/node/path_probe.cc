@@ -39,6 +39,12 @@ void PathProbe::acked(uint32_t number, Instant now) {
 
 void PathProbe::too_large(Instant now) { fall_back(now); }
 
+void PathProbe::set_most(size_t most, Instant now) {
+  most_ = std::max(most, kSafeDatagram);
+  fall_back(now);
+  due_ = now;
+}
+
 void PathProbe::fall_back(Instant now) {
   asked_.reset();
   proven_ = false;

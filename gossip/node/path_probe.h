@@ -37,6 +37,8 @@ class PathProbe {
   std::optional<Ask> tick(Instant now, const Pick& pick, const IsLive& is_live);
   void acked(uint32_t number, Instant now);
   void too_large(Instant now);
+  // The link's MTU changed. The budget is the safe size until the new size is proven.
+  void set_most(size_t most, Instant now);
 
   // A packet of full size each minute is 25 bytes in a second.
   static constexpr Duration kInterval = std::chrono::seconds(60);

@@ -174,16 +174,31 @@ void Swim::refute(const Claim& claim, const HostPort& reply_to) {
                     (claim.incarnation == incarnation_ && claim.address == address_)) {
     return;
   }
-  uint64_t& bucket = digests_.buckets[bucket_of(self_)];
-  bucket ^= Hash().add(self_.str()).add(incarnation_).add(uint64_t{1}).value();
-  incarnation_ = claim.incarnation + 1;
-  bucket ^= Hash().add(self_.str()).add(incarnation_).add(uint64_t{1}).value();
+  set_incarnation(claim.incarnation + 1);
   if (accused) {
     ++counts_.refutations;
     if (claim.kind != ClaimKind::kFailed) adjust_awareness(1);
   }
   spread(own_claim());
   outgoing_.push_back({reply_to, {own_claim()}});
+}
+
+void Swim::set_incarnation(uint64_t incarnation) {
+  uint64_t& bucket = digests_.buckets[bucket_of(self_)];
+  bucket ^= Hash().add(self_.str()).add(incarnation_).add(uint64_t{1}).value();
+  incarnation_ = incarnation;
+  bucket ^= Hash().add(self_.str()).add(incarnation_).add(uint64_t{1}).value();
+}
+
+void Swim::set_address(const HostPort& address) {
+  if (address == address_ || leave_done_ || incarnation_ >= kMaxNumber) return;
+  address_ = address;
+  set_incarnation(incarnation_ + 1);
+  spread(own_claim());
+  // Until they know, the others probe the old address and come to suspect this node.
+  for (const NodeId& id : random_live(kMaxSeeds)) {
+    outgoing_.push_back({peek(id)->info.address, {own_claim()}});
+  }
 }
 
 void Swim::forget(const NodeId& id) {

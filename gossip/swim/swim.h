@@ -97,6 +97,8 @@ class Swim {
 
   // At most kMaxSeeds are kept.
   void set_seeds(std::vector<HostPort> seeds, Instant now);
+  // Announces a new address of this node, with an incarnation that outranks the old address.
+  void set_address(const HostPort& address);
   void forget(const NodeId& id);
   void leave(Instant now);
   bool left(Instant now) const { return leave_done_ && now >= *leave_done_; }
@@ -219,6 +221,7 @@ class Swim {
   void on_left(Member& member, const Claim& claim);
   void renew(Member& member, const Claim& claim);
   void refute(const Claim& claim, const HostPort& reply_to);
+  void set_incarnation(uint64_t incarnation);
   Claim claim_of(const Member& member) const;
   Claim own_claim() const;
   void spread(const Claim& claim);

@@ -397,6 +397,8 @@ class FakeGossip final : public gossip::Gossip {
 
   Status set_keys(gossip::KeyRing) override { return ok_status(); }
   void set_seeds(std::vector<HostPort> seeds) override { state_.seeds = std::move(seeds); }
+  Status relocate(const gossip::Location&) override { return ok_status(); }
+  uint64_t probes_received() const override { return 0; }
   void join_network(const NetworkId& network) override { state_.entries[network]; }
   void leave_network(const NetworkId& network) override { state_.entries.erase(network); }
   Status upsert(const NetworkId& network, std::string key, Bytes value) override {
