@@ -126,7 +126,7 @@ void RaftMembers::leave(const NodeId& id, StatusDone done) {
   const Node* node = replica_.store().node(id);
   if (node == nullptr || !is_member(node->raft_id)) return done(ok_status());
   // Raft allows one change at a time. Callers retry kUnavailable, so the user never sees this race.
-  if (promoting_) return done(unavailable("a new manager is becoming a voter: try again"));
+  if (changing_) return done(unavailable("the list of managers is being changed: try again"));
   const auto members = driver_->members();
   const bool voter = std::any_of(members.begin(), members.end(), [&](const auto& member) {
     return member.id == node->raft_id && !member.learner;
@@ -174,6 +174,20 @@ void RaftMembers::demote(const NodeId& id, AnswerDone done) {
   });
 }
 
+std::optional<raft::Member> RaftMembers::find_moved() const {
+  const std::vector<raft::Member> members = driver_->members();
+  for (const Node* node : replica_.store().nodes()) {
+    const std::optional<HostPort>& control = node->addresses.control;
+    if (node->raft_id == 0 || !control || leaving_.contains(node->id)) continue;
+    for (const raft::Member& member : members) {
+      if (member.id == node->raft_id && member.address != control->str()) {
+        return raft::Member{member.id, control->str(), member.learner};
+      }
+    }
+  }
+  return std::nullopt;
+}
+
 bool RaftMembers::tick() {
   if (driver_ == nullptr || !driver_->is_leader()) return false;
   const auto status = driver_->status();
@@ -181,18 +195,25 @@ bool RaftMembers::tick() {
     led_term_ = status.term;
     led_since_ = replica_.wall();
   }
-  if (promoting_) return true;
+  if (changing_) return true;
+  const auto propose = [this](const raft::Member& member) {
+    changing_ = true;
+    // The next tick asks again after a refusal.
+    driver_->add_member(member, [this, alive = std::weak_ptr(alive_)](const Status&) {
+      if (!alive.expired()) changing_ = false;
+    });
+  };
+  if (const std::optional<raft::Member> moved = find_moved()) {
+    propose(*moved);
+    return true;
+  }
   bool learners = false;
   for (const auto& member : status.members) {
     learners = learners || member.member.learner;
     if (!member.member.learner || !member.reachable) continue;
     raft::Member voter = member.member;
     voter.learner = false;
-    promoting_ = true;
-    // Refused while it is far behind; the next tick asks again.
-    driver_->add_member(voter, [this, alive = std::weak_ptr(alive_)](const Status&) {
-      if (!alive.expired()) promoting_ = false;
-    });
+    propose(voter);  // It is refused while the learner is far behind.
     break;
   }
   return learners;

@@ -39,7 +39,8 @@ class RaftMembers {
   // leave(), and the node object becomes a worker's.
   void demote(const NodeId& node, AnswerDone done);
 
-  // On the leader, now and then: promotes learners that have caught up. Whether there are any.
+  // On the leader, now and then: promotes learners that have caught up, and gives members the
+  // addresses that their nodes registered. Returns whether any of that remains to be done.
   bool tick();
 
  private:
@@ -52,11 +53,13 @@ class RaftMembers {
   // that cannot be told yet.
   Status check_quorum_without(uint64_t raft_id) const;
   Status hand_over();
+  // Returns a member with the new address of its node, if a node has moved.
+  std::optional<raft::Member> find_moved() const;
 
   Replica& replica_;
   raft::Driver* driver_ = nullptr;
   std::map<NodeId, int> leaving_;  // nodes that are on their way out, by calls under way
-  bool promoting_ = false;
+  bool changing_ = false;          // A change that tick() proposed is under way.
   uint64_t led_term_ = 0;  // the last term in which this manager was seen to lead, and since when
   WallTime led_since_;
   std::shared_ptr<int> alive_ = std::make_shared<int>();

@@ -33,7 +33,7 @@ size_t bytes_of(const Message& message) {
 }  // namespace
 
 Peer::Peer(Shared& shared, const Member& member)
-    : shared_(shared), member_(member), pause_(kFirstPause) {
+    : shared_(shared), member_(member), dial_(member.address), pause_(kFirstPause) {
   retry_at_ = opened_ = wrote_ = last_heard_ = shared_.clock.now();
 }
 
@@ -41,6 +41,7 @@ Peer::~Peer() { close(); }
 
 void Peer::send(Message message) {
   if (message.type == MessageType::kSnapshot) return send_snapshot(std::move(message));
+  switch_if_unreachable();
   reset_if_silent();
   if (!link_) connect();
   const size_t bytes = bytes_of(message);
@@ -62,7 +63,7 @@ void Peer::send_snapshot(Message message) {
           if (shared_.report_snapshot) shared_.report_snapshot(member_.id, delivered);
         });
   }
-  auto channel = shared_.make_channel(member_.address);
+  auto channel = shared_.make_channel(dial_);
   if (channel) return snapshots_->send(std::move(message), std::move(channel));
   shared_.strand.post([report = shared_.report_snapshot, to = member_.id] {
     if (report) report(to, false);
@@ -85,6 +86,27 @@ void Peer::reset_if_silent() {
   if (!link_ || now - opened_ <= kSilence || now - last_heard_ <= kSilence) return;
   // Followers have nothing to say to each other until they vote: that question must not be lost.
   drop_link();
+}
+
+void Peer::claims(const std::string& address) {
+  if (address == dial_) return;
+  alternative_ = address;
+  if (!is_good()) return;
+  // Only a new link shows whether the member is still at the address in use.
+  drop_link();
+  secured_ = false;
+  failing_since_.reset();
+}
+
+void Peer::switch_if_unreachable() {
+  if (link_ && is_good()) failing_since_.reset();
+  const Instant now = shared_.clock.now();
+  const bool accepted = link_ && secured_;
+  if (alternative_.empty() || accepted || now - failing_since_.value_or(now) < kSilence) return;
+  std::swap(dial_, alternative_);
+  drop_link();
+  failing_since_.reset();
+  retry_at_ = now;
 }
 
 Link::Handlers Peer::handlers() {
@@ -119,7 +141,8 @@ bool Peer::is_good() const { return secured_ && shared_.clock.now() - opened_ > 
 void Peer::connect() {
   const Instant now = shared_.clock.now();
   if (now < retry_at_) return;
-  const auto address = HostPort::parse(member_.address);
+  if (!failing_since_) failing_since_ = now;
+  const auto address = HostPort::parse(dial_);
   auto tls = shared_.tls();
   if (!address || !tls) return broken();
   opened_ = now;

@@ -6,6 +6,10 @@
 // have been lost with a link that was good goes on a new one: votes are repeated only after another
 // election timeout. Snapshots go another way (snapshot_sender.h).
 //
+// A member that moved names its new address when it dials. That address is used only while the
+// configured one accepts no link, so a copy of a member cannot take the place of the original.
+// A quorum can thus form, and commit the new address.
+//
 // Thread rule: on the strand.
 #pragma once
 
@@ -14,6 +18,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/ports/ports.h"
@@ -51,6 +56,8 @@ class Peer : public std::enable_shared_from_this<Peer> {
   const std::string& address() const { return member_.address; }
   void send(Message message);
   void heard() { last_heard_ = shared_.clock.now(); }
+  // The member has dialled this node, and named `address` as its own.
+  void claims(const std::string& address);
   // Sends what is queued, then ends.
   void close_when_drained();
   // Ends now.
@@ -73,9 +80,13 @@ class Peer : public std::enable_shared_from_this<Peer> {
   void broken();
   void drop_link();
   void reset_if_silent();
+  void switch_if_unreachable();
 
   Shared& shared_;
   const Member member_;
+  std::string dial_;         // the address in use
+  std::string alternative_;  // another address that the member has or had; may be empty
+  std::optional<Instant> failing_since_;  // `dial_` has accepted no link since then
   std::shared_ptr<Link> link_;
   uint64_t dialled_ = 0;  // links so far: what is heard of an older one is dropped
   bool secured_ = false;

@@ -64,7 +64,10 @@ void NetTransport::set_members(const std::vector<Member>& members) {
 }
 
 void NetTransport::greet(RaftId from, const std::string& address) {
-  if (peers_.contains(from) || address.empty()) return;
+  if (address.empty()) return;
+  if (const auto peer = peers_.find(from); peer != peers_.end()) {
+    return peer->second->claims(address);
+  }
   auto& guest = guests_[from];
   if (!guest || guest->address() != address) {
     guest = std::make_shared<Peer>(shared_, Member{from, address, false});
