@@ -28,9 +28,20 @@ dns::NameEntry name_entry(const NetworkId& network, const std::string& network_n
   return out;
 }
 
+void Peers::set_self(const Ip& self) {
+  self_ = self;
+  for (auto& [where, entry] : std::exchange(ignored_, {})) {
+    upsert(where.first, entry.network_name, where.second, entry.owner, std::move(entry.record));
+  }
+}
+
 bool Peers::upsert(const NetworkId& network, const std::string& network_name,
                    const std::string& key, const NodeId& owner, EndpointRecord record) {
-  if (record.vtep == self_) return false;
+  if (record.vtep == self_) {
+    ignored_.insert_or_assign({network, key}, Ignored{network_name, owner, std::move(record)});
+    return false;
+  }
+  ignored_.erase({network, key});
   auto& table = networks_[network];
   const auto known = table.find(key);
   const bool same =
@@ -43,6 +54,8 @@ bool Peers::upsert(const NetworkId& network, const std::string& network_name,
 }
 
 bool Peers::remove(const NetworkId& network, const std::string& key, const NodeId& owner) {
+  const auto ignored = ignored_.find({network, key});
+  if (ignored != ignored_.end() && ignored->second.owner == owner) ignored_.erase(ignored);
   const auto table = networks_.find(network);
   if (table == networks_.end()) return false;
   const auto known = table->second.find(key);
@@ -98,6 +111,7 @@ bool Peers::drop_taken(const NetworkId& network, const std::string& by,
 
 void Peers::remove_network(const NetworkId& network) {
   networks_.erase(network);
+  std::erase_if(ignored_, [&](const auto& item) { return item.first.first == network; });
   names_.remove_network(network);
 }
 

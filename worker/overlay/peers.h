@@ -9,6 +9,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "worker/dns/names/name_table.h"
@@ -21,6 +22,9 @@ class Peers {
  public:
   // `self`: this host's VTEP. Entries that name it are leftovers of an earlier life of this host.
   Peers(dns::NameTable& names, Ip self) : names_(names), self_(std::move(self)) {}
+
+  // This host moved. Entries that name its old VTEP now belong to the node that took that address.
+  void set_self(const Ip& self);
 
   // True when something changed for the data plane.
   bool upsert(const NetworkId& network, const std::string& network_name, const std::string& key,
@@ -49,6 +53,11 @@ class Peers {
     EndpointRecord record;
     bool hidden = false;
   };
+  struct Ignored {
+    std::string network_name;
+    NodeId owner;
+    EndpointRecord record;
+  };
   template <typename Condition>
   bool drop_if(Condition condition);
 
@@ -56,6 +65,7 @@ class Peers {
   Ip self_;
   std::map<NetworkId, std::map<std::string, Known>> networks_;
   std::set<NodeId> failed_;
+  std::map<std::pair<NetworkId, std::string>, Ignored> ignored_;  // entries that name self_
 };
 
 // The name table's entry of an endpoint whose gossip key is `key`.

@@ -34,7 +34,8 @@ namespace shoal::worker {
 
 struct WorkerConfig {
   NodeId self;
-  Ip data_path;  // this host's VTEP
+  Ip data_path;             // this host's VTEP
+  std::optional<Ip> local;  // Overlays bind it instead of `data_path`, which NAT translates to it.
 };
 
 // For status; a copy.
@@ -114,6 +115,17 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   std::optional<Instant> heard(const HostPort& control) const;
   // Makes gossip hear those that live.
   void ping(const std::vector<NodeId>& nodes);
+
+  // Announces this host's endpoints at `advertised`, and binds the overlays to `local`. Returns
+  // whether `advertised` is new.
+  bool set_data_path(const Ip& advertised, const Ip& local);
+  // Ports::start_gossip must use the same location from now on.
+  void relocate_gossip(const gossip::Location& location);
+  // See gossip::Gossip::probes_received().
+  uint64_t probes_received() const;
+  // Returns the cluster ports of the managers that gossip finds at another address than the leader
+  // last reported.
+  std::vector<HostPort> moved_managers() const;
 
   const Catalogue& catalogue() const { return catalogue_; }
   const std::optional<ClusterInfo>& cluster() const { return cluster_; }
@@ -196,7 +208,7 @@ class Worker final : private gossip::Observer, private NetworkDriver {
     };
   }
 
-  const WorkerConfig config_;
+  WorkerConfig config_;
   Ports ports_;
   std::shared_ptr<int> alive_ = std::make_shared<int>(0);
   bool stopping_ = false;

@@ -85,15 +85,25 @@ Result<size_t> EspEnd::stand(const WorkerState& state, bool complete, bool look)
         "UDP port " + std::to_string(vxlan::kEspPort) +
         " is needed for ESP, but is this cluster's data path port: use -o encryption=tunnel");
   }
+  // NAT cannot correct the UDP checksum inside ESP, which covers the addresses (RFC 3715, 2.1).
+  if (state.behind_nat) {
+    nat_warning_.raise({"esp-behind-nat",
+                        "this node is behind NAT, which networks encrypted with ESP cannot cross",
+                        "create these networks with -o encryption=tunnel instead"});
+  } else {
+    nat_warning_.clear();
+  }
   gone_ = false;
   if (!socket_) socket_.emplace(SHOAL_TRY(vxlan::EspSocket::open(host_)));
   if (!filter_) filter_.emplace(SHOAL_TRY(vxlan::NetfilterSocket::open(host_)));
   if (local_ != state.data_path_address) {
     local_ = state.data_path_address;
     given_.clear();
+    hosts_.clear();
     sources_.clear();
     on_ = stands_ = false;
   }
+  forget_moved(state);
   const bool stood = stands_;
   size_t changes = SHOAL_TRY(stand_rules(look));
   if (!stood || look) {
@@ -109,6 +119,7 @@ Result<size_t> EspEnd::stand(const WorkerState& state, bool complete, bool look)
 Result<size_t> EspEnd::take_away() {
   const std::lock_guard lock(guard_);
   if (gone_) return 0;
+  nat_warning_.clear();
   on_ = stands_ = false;
   given_.clear();
   packets_.clear();
@@ -133,6 +144,21 @@ Result<size_t> EspEnd::take_away() {
   socket_.reset();
   gone_ = true;
   return changes;
+}
+
+// An IPsec state names its peer's address, so a peer that moved needs new keys.
+void EspEnd::forget_moved(const WorkerState& state) {
+  if (given_.empty()) return;
+  std::map<TunnelKey, Ip> addresses;
+  for (const TunnelHost& host : state.tunnel_hosts) addresses.emplace(host.key, host.vtep);
+  std::vector<uint32_t> moved;
+  for (const auto& [index, given] : given_) {
+    const auto address = addresses.find(given.peer);
+    if (address == addresses.end() || address->second == given.out.destination) continue;
+    hosts_[given.peer].asked = Instant{INT64_MIN};
+    moved.push_back(index);
+  }
+  for (const uint32_t index : moved) forget(index);
 }
 
 // They ended, or somebody removed them.

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "base/runtime/health.h"
 #include "base/types/time.h"
 #include "vxlan/crypt/node_tunnel.h"
 #include "vxlan/filter/elements.h"
@@ -67,6 +68,7 @@ class EspEnd final : public vxlan::EspKeeper {
 
   Result<size_t> stand_rules(bool look);
   Result<size_t> stand_states(const WorkerState& state, bool complete);
+  void forget_moved(const WorkerState& state);
   void forget_lost(const vxlan::EspSeen& seen);
   void count(const vxlan::EspSeen& seen);
   void forget(uint32_t index);
@@ -90,6 +92,7 @@ class EspEnd final : public vxlan::EspKeeper {
   std::optional<vxlan::NetfilterSocket> filter_;
   uint64_t replayed_ = 0;
   uint64_t forged_ = 0;
+  health::Source nat_warning_;
 };
 
 }  // namespace shoal::worker

@@ -101,7 +101,8 @@ struct TunnelHost {
 };
 
 struct WorkerState {
-  Ip data_path_address;
+  Ip data_path_address;  // The host has it, unlike the address that a node behind NAT advertises.
+  bool behind_nat = false;
   uint16_t data_path_port = 4789;
   uint32_t underlay_mtu = 0;  // 0: read from the link that holds data_path_address
   std::vector<OverlayNetwork> networks;
