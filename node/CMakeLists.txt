@@ -1,4 +1,4 @@
-shoal_library(node_addresses PURE SOURCES addresses.cc DEPS base_types)
+shoal_library(node_addresses PURE SOURCES addresses.cc addressing.cc DEPS base_types)
 shoal_library(node_config PURE SOURCES config/config.cc config/default_bridge.cc config/docker_keys.cc
   config/address_pools.cc config/docker_values.cc config/registries.cc config/toml_limits.cc
   DEPS vxlan_filter_render worker_drivers worker_book worker_dns_policy worker_naming model_container model_rules base_codec base_types)
@@ -16,7 +16,7 @@ shoal_library(node_process SHELL SOURCES client_group.cc daemon_locks.cc systemd
   DEPS base_runtime base_types)
 shoal_library(node_node SHELL
   SOURCES ingress_part.cc node.cc node_init.cc node_health.cc node_lock.cc node_status.cc worker_part.cc
-          manager_part.cc host_part.cc node_refound.cc node_role.cc node_join.cc
+          manager_part.cc host_part.cc node_refound.cc node_address.cc host_watch.cc node_role.cc node_join.cc
   ALONE cleanup.cc
   LOCAL_NAMES kLog kClusterPort
   DEPS node_host node_identity node_process node_config vxlan_handshake base_listener manager_data_key worker_task_runner worker_runtime worker_adapters

@@ -143,12 +143,16 @@ Result<std::vector<InterfaceAddress>> interface_addresses() {
   return out;
 }
 
+std::string read_hostname() {
+  char buffer[256] = {};
+  const std::string name = gethostname(buffer, sizeof buffer - 1) == 0 ? buffer : "";
+  // The kernel allows any bytes, but a message with text that is not UTF-8 cannot be read back.
+  return is_utf8(name) ? name : escape_line(name);
+}
+
 manager::NodeDescription describe_host(const std::vector<std::string>& missing) {
   manager::NodeDescription out;
-  char name[256] = {};
-  if (gethostname(name, sizeof name - 1) == 0) out.hostname = name;
-  // The kernel allows any bytes, but a message with text that is not UTF-8 cannot be read back.
-  if (!is_utf8(out.hostname)) out.hostname = escape_line(out.hostname);
+  out.hostname = read_hostname();
   utsname kernel{};
   if (uname(&kernel) == 0) {
     out.architecture = kernel.machine;

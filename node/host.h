@@ -14,6 +14,9 @@ namespace shoal::node {
 // Addresses of interfaces that are up.
 Result<std::vector<InterfaceAddress>> interface_addresses();
 
+// Returns the hostname as valid UTF-8.
+std::string read_hostname();
+
 // `missing`: names of kernel features that were looked for and not found.
 manager::NodeDescription describe_host(const std::vector<std::string>& missing);
 

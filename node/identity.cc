@@ -9,6 +9,7 @@ namespace {
 
 constexpr size_t kMaxPem = 64U << 10;
 constexpr size_t kMaxManagers = 64;
+constexpr size_t kMaxName = 64;  // of an interface or an address
 constexpr size_t kMaxFile = 1U << 20;
 
 std::string state_file(const std::string& state_dir) { return state_dir + "/node.state"; }
@@ -22,6 +23,24 @@ HostPort get_host_port(ByteReader& in) {
   HostPort out;
   out.ip = in.ip();
   out.port = in.u16();
+  return out;
+}
+
+void put(ByteWriter& out, const AddressOrigin& origin) {
+  for (const bool flag : {origin.known, origin.automatic, origin.fallback}) out.u8(flag ? 1 : 0);
+  out.text(origin.interface);
+  out.u8(origin.prefix_length);
+  out.ip(origin.first);
+  out.text(origin.setting);
+}
+
+AddressOrigin get_origin(ByteReader& in) {
+  AddressOrigin out;
+  for (bool* flag : {&out.known, &out.automatic, &out.fallback}) *flag = in.u8() != 0;
+  out.interface = in.text(kMaxName);
+  out.prefix_length = in.u8();
+  out.first = in.ip();
+  out.setting = in.text(kMaxName);
   return out;
 }
 
@@ -43,6 +62,9 @@ Bytes encode_identity(const Identity& identity) {
   const size_t managers = std::min(identity.managers.size(), kMaxManagers);
   out.varint(managers);
   for (size_t i = 0; i < managers; ++i) put(out, identity.managers[i]);
+  put(out, identity.advertise_origin);
+  put(out, identity.listen_origin);
+  put(out, identity.data_path_origin);
   return worker::encode_frame(kIdentityKind, out.view());
 }
 
@@ -69,6 +91,11 @@ Result<Identity> decode_identity(ByteView file, const std::string& path) {
   const uint64_t managers = in.varint();
   if (managers > kMaxManagers) in.fail();
   for (uint64_t i = 0; i < managers && in.ok(); ++i) out.managers.push_back(get_host_port(in));
+  if (in.remaining() > 0) {
+    out.advertise_origin = get_origin(in);
+    out.listen_origin = get_origin(in);
+    out.data_path_origin = get_origin(in);
+  }
   if (!in.done()) return data_loss(path + " has a valid checksum but invalid content");
   return out;
 }

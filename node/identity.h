@@ -12,20 +12,19 @@
 #include "base/codec/bytes.h"
 #include "model/objects.h"
 #include "model/security/credentials.h"
+#include "node/addressing.h"
 #include "worker/sandbox/state/frame.h"
 
 namespace shoal::node {
 
+// Version 2 appends the origins of the addresses.
 inline constexpr worker::FrameKind kIdentityKind{
-    {'S', 'H', 'I', 'D'}, 1, "the identity of this node"};
+    {'S', 'H', 'I', 'D'}, 2, "the identity of this node"};
 
-struct Identity {
+struct Identity : Addressing {
   NodeId node;
   ClusterId cluster;
   manager::Role role = manager::Role::kWorker;  // of the certificate
-  HostPort advertise;                           // cluster port, also when this is a worker
-  HostPort listen;
-  Ip data_path;
   uint16_t data_path_port = 4789;
   uint16_t gossip_port = 7946;
   std::string certificate;       // PEM

@@ -32,7 +32,9 @@ Result<std::unique_ptr<ManagerPart>> ManagerPart::open(const Identity& identity,
                                                        const std::string& unlock_key,
                                                        manager::LifeSigns& life_signs,
                                                        Strand& strand, Clock& clock, Rng& rng) {
-  SHOAL_TRY(check_port_free(identity.listen, true, false, "cluster"));
+  // The listen address may appear later, so only a port that is in use prevents the start.
+  const Status free = check_port_free(identity.listen, true, false, "cluster");
+  if (!free && free.error().code == ErrorClass::kAlreadyExists) return free.error();
   manager::ManagerConfig config;
   config.state_dir = paths.manager_dir();
   config.self = identity.node;

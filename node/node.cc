@@ -11,6 +11,7 @@
 #include "model/security/x509.h"
 #include "model/wire/common_wire.h"
 #include "node/host.h"
+#include "node/host_watch.h"
 #include "worker/runtime/containers.h"
 #include "worker/tasks/task_runner.h"
 
@@ -44,6 +45,10 @@ void warn_if_attachments_lost(const Paths& paths) {
             worker::overlay_files::endpoints_path(paths.state_dir));
 }
 
+AddressSettings address_settings(const Config& config) {
+  return {config.advertise_addr.value_or(""), config.data_path_addr.value_or("")};
+}
+
 template <typename Work, typename Done>
 std::function<void()> job(Work work, Done done) {
   return [work = std::move(work), done = std::move(done)] { done(work()); };
@@ -64,6 +69,7 @@ Node::Node(Paths paths, Config config, ClientGroup group, Missing missing, Durat
       rng_(rng),
       router_(strand, parts_),
       attachments_(strand, clock, parts_),
+      host_timer_(strand.make_timer()),
       role_timer_(strand.make_timer()),
       renew_timer_(strand.make_timer()),
       lifecycle_("shoal-life") {
@@ -117,16 +123,20 @@ void Node::stop_host() {
 }
 
 void Node::configure(const Config& config) {
+  later([this, settings = address_settings(config)] { host_watch_->set_settings(settings); });
   strand_.call([&] {
     if (host_view_ != nullptr) host_view_->configure(config);
   });
 }
 
 Status Node::start() {
+  host_watch_ = SHOAL_TRY(HostWatch::open());
+  host_watch_->set_settings(address_settings(config_));
   SHOAL_TRY(start_host());
   start_containers();
   SHOAL_TRY(start_cluster());
   containers_->start();
+  strand_.call([this] { watch_host(); });
   return ok_status();
 }
 
@@ -147,6 +157,7 @@ Status Node::start_cluster() {
   SHOAL_TRY(manager::check_key_matches(identity->certificate, identity->private_key));
   SHOAL_TRY(write_identity_files(paths_.state_dir, *identity));
   warn_if_attachments_lost(paths_);
+  *identity = follow_addresses(*identity);
   set_identity(*identity);
   if (identity->role == manager::Role::kManager) {
     const bool has_state = manager::Manager::has_state(paths_.manager_dir());
@@ -186,6 +197,7 @@ void Node::stop() {
   if (containers_) containers_->stop();
   strand_.call([this] {
     if (host_view_ != nullptr) host_view_->keep_name_files();
+    host_timer_->cancel();
     role_timer_->cancel();
     renew_timer_->cancel();
   });
@@ -237,9 +249,11 @@ void Node::set_identity(std::optional<Identity> identity) {
 }
 
 Status Node::start_worker(const Identity& identity) {
+  description_.hostname = read_hostname();
+  const Underlay underlay = underlay_of(identity, host_watch_->network(identity));
   worker_part_ = SHOAL_TRY(WorkerPart::start(
-      identity, paths_, config_, description_, strand_, clock_, rng_, *host_part_, *containers_,
-      [this](const worker::ClusterInfo& cluster) { on_cluster(cluster); }));
+      identity, underlay, paths_, config_, description_, strand_, clock_, rng_, *host_part_,
+      *containers_, [this](const worker::ClusterInfo& cluster) { on_cluster(cluster); }));
   strand_.call([this] {
     worker_view_ = worker_part_.get();
     parts_.worker = &worker_part_->worker();
@@ -305,6 +319,9 @@ void Node::forget_everything() {
       log::error(kLog, "cannot record the end of the cleanup error={}", finished.error().message);
   }
   set_identity(std::nullopt);
+  host_watch_->reset();
+  manager_move_.unlock_key.reset();
+  manager_move_.health.clear();
 }
 
 Status Node::do_leave(bool force) {

@@ -32,11 +32,14 @@
 #include "node/client_group.h"
 #include "node/host_part.h"
 #include "node/life_signs.h"
+#include "node/manager_move.h"
 #include "node/manager_part.h"
 #include "node/worker_part.h"
 #include "proto/control.pb.h"
 
 namespace shoal::node {
+
+class HostWatch;
 
 class Node final : public api::Lifecycle {
  public:
@@ -121,6 +124,15 @@ class Node final : public api::Lifecycle {
   Status renew();
   void schedule_renewal();
 
+  // These follow the host's addresses, MTU and hostname (node_address.cc).
+  void watch_host();  // on the strand
+  void follow_host();
+  // Returns `identity` with the addresses to use now, and persists a change.
+  Identity follow_addresses(const Identity& identity);
+  void relocate_worker(const Identity& identity);
+  void follow_manager_move(const Identity& identity);
+  Status reopen_manager(const Identity& identity, const std::string& unlock_key);
+
   Status start_host();
   void start_containers();
   // Goes on as a node of a cluster, if it is one.
@@ -159,7 +171,7 @@ class Node final : public api::Lifecycle {
   const ClientGroup group_;
   const Missing missing_;
   const Duration shortest_expiry_;
-  const manager::NodeDescription description_;
+  manager::NodeDescription description_;  // lifecycle thread only
   Strand& strand_;
   Clock& clock_;
   Rng& rng_;
@@ -175,6 +187,8 @@ class Node final : public api::Lifecycle {
   std::unique_ptr<api::Backend> backend_;
   std::unique_ptr<WorkerPart> worker_part_;
   std::unique_ptr<ManagerPart> manager_part_;
+  std::unique_ptr<HostWatch> host_watch_;
+  ManagerMove manager_move_;
 
   bool locked_ = false;  // the manager's state waits for the unlock key
 
@@ -192,6 +206,7 @@ class Node final : public api::Lifecycle {
   bool role_pending_ = false;       // a change of role is under way
   bool joining_managers_ = false;   // waits to be let in, and to catch up
   bool raft_join_pending_ = false;  // a manager by certificate, not yet a member
+  std::unique_ptr<Timer> host_timer_;
   std::unique_ptr<Timer> role_timer_;
   std::unique_ptr<Timer> renew_timer_;
 

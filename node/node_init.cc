@@ -10,6 +10,7 @@
 #include "model/security/x509.h"
 #include "model/wire/common_wire.h"
 #include "node/host.h"
+#include "node/host_watch.h"
 #include "node/node.h"
 #include "worker/overlay/attach/data_path_port.h"
 
@@ -91,6 +92,34 @@ Status set_expiry(const control::InitRequest& request, Duration shortest, Durati
   return ok_status();
 }
 
+// Chooses the addresses of init, restore or join. `routed` is the address to advertise if neither
+// a flag nor a configuration key names one.
+template <typename Request>
+Result<Identity> plan_addresses(const Request& request, const std::optional<Ip>& routed,
+                                HostWatch& watch) {
+  const std::vector<InterfaceAddress> addresses = SHOAL_TRY(interface_addresses());
+  const AddressSettings& settings = watch.settings();
+  const std::string& advertise =
+      request.advertise_addr().empty() ? settings.advertise : request.advertise_addr();
+  const std::string& data_path =
+      request.data_path_addr().empty() ? settings.data_path : request.data_path_addr();
+  Identity out;
+  if (advertise.empty() && routed && !routed->is_loopback()) {
+    out.advertise = {*routed, kClusterPort};
+  } else {
+    out.advertise = SHOAL_TRY(choose_advertise(addresses, advertise, kClusterPort));
+  }
+  out.listen = SHOAL_TRY(
+      choose_listen(request.listen_addr(), out.advertise.ip.family(), out.advertise.port));
+  out.data_path = out.advertise.ip;
+  if (!data_path.empty()) {
+    out.data_path = SHOAL_TRY(choose_address(addresses, data_path, "--data-path-addr"));
+  }
+  out.gossip_port = SHOAL_TRY(port_or(request.gossip_port(), kGossipPort, 1, "--gossip-port"));
+  record_origins(out, advertise.empty(), settings, watch.network(out));
+  return out;
+}
+
 Status check_ports(const Identity& identity) {
   SHOAL_TRY(check_port_free(identity.listen, true, false, "cluster"));
   SHOAL_TRY(check_port_free({identity.listen.ip, identity.gossip_port}, true, true, "gossip"));
@@ -103,18 +132,8 @@ Status check_ports(const Identity& identity) {
 
 Result<Identity> Node::plan_manager(const control::InitRequest& request,
                                     uint16_t data_path_port) const {
-  const std::vector<InterfaceAddress> addresses = SHOAL_TRY(interface_addresses());
-  Identity out;
+  Identity out = SHOAL_TRY(plan_addresses(request, std::nullopt, *host_watch_));
   out.role = manager::Role::kManager;
-  out.advertise = SHOAL_TRY(choose_advertise(addresses, request.advertise_addr(), kClusterPort));
-  out.listen = SHOAL_TRY(
-      choose_listen(request.listen_addr(), out.advertise.ip.family(), out.advertise.port));
-  out.data_path = out.advertise.ip;
-  if (!request.data_path_addr().empty()) {
-    out.data_path =
-        SHOAL_TRY(choose_address(addresses, request.data_path_addr(), "--data-path-addr"));
-  }
-  out.gossip_port = SHOAL_TRY(port_or(request.gossip_port(), kGossipPort, 1, "--gossip-port"));
   out.data_path_port = data_path_port;
   out.managers = {out.advertise};
   out.node = draw_id<NodeId>(rng_);
@@ -215,25 +234,10 @@ Result<control::InitResponse> Node::do_init(const control::InitRequest& request)
 
 Result<Identity> Node::plan_join(const control::JoinRequest& request,
                                  const std::vector<HostPort>& remotes) const {
-  const std::vector<InterfaceAddress> addresses = SHOAL_TRY(interface_addresses());
-  Identity out;
-  if (request.advertise_addr().empty()) {
-    // The address this host reaches the managers from is the one they can answer to.
-    out.advertise = {SHOAL_TRY(address_towards(remotes.front())), kClusterPort};
-    if (out.advertise.ip.is_loopback()) {
-      out.advertise = SHOAL_TRY(choose_advertise(addresses, "", kClusterPort));
-    }
-  } else {
-    out.advertise = SHOAL_TRY(choose_advertise(addresses, request.advertise_addr(), kClusterPort));
-  }
-  out.listen = SHOAL_TRY(
-      choose_listen(request.listen_addr(), out.advertise.ip.family(), out.advertise.port));
-  out.data_path = out.advertise.ip;
-  if (!request.data_path_addr().empty()) {
-    out.data_path =
-        SHOAL_TRY(choose_address(addresses, request.data_path_addr(), "--data-path-addr"));
-  }
-  out.gossip_port = SHOAL_TRY(port_or(request.gossip_port(), kGossipPort, 1, "--gossip-port"));
+  // The address this host reaches the managers from is the one they can answer to.
+  std::optional<Ip> routed;
+  if (request.advertise_addr().empty()) routed = SHOAL_TRY(address_towards(remotes.front()));
+  Identity out = SHOAL_TRY(plan_addresses(request, routed, *host_watch_));
   out.data_path_port = 0;  // the managers name it
   SHOAL_TRY(check_ports(out));
   return out;

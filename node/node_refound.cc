@@ -9,6 +9,7 @@
 #include "model/security/x509.h"
 #include "model/wire/common_wire.h"
 #include "node/host.h"
+#include "node/host_watch.h"
 #include "node/node.h"
 
 namespace shoal::node {
@@ -51,12 +52,13 @@ Result<control::InitResponse> Node::do_force_new_cluster(const control::InitRequ
   SHOAL_TRY(check_only_advertise(request));
   Identity identity = *identity_;
   if (!request.advertise_addr().empty()) {
-    identity.advertise = SHOAL_TRY(
+    const HostPort advertise = SHOAL_TRY(
         choose_advertise(SHOAL_TRY(interface_addresses()), request.advertise_addr(), kClusterPort));
+    set_advertise(identity, advertise, host_watch_->network(identity));
   }
   SHOAL_TRY(manager_part_->require_no_quorum(kBootstrapTimeout, stopping_.get_token()));
   identity.managers = {identity.advertise};
-  const bool moved = identity.advertise != identity_->advertise;
+  const bool same_family = identity.advertise.ip.family() == identity_->advertise.ip.family();
   const std::string unlock_key = strand_.call([this] {
     role_timer_->cancel();
     // Its state opens again with what it is sealed under now; once stopped, that stays.
@@ -80,8 +82,10 @@ Result<control::InitResponse> Node::do_force_new_cluster(const control::InitRequ
     return founded.error();
   }
   set_identity(identity);
-  if (moved) {
-    // The session must find the manager at its new address.
+  if (same_family) {
+    relocate_worker(identity);
+  } else {
+    // The sockets of gossip cannot change their family.
     stop_worker();
     SHOAL_TRY(start_worker(identity));
   }

@@ -7,18 +7,24 @@
 #include "gossip/swim/pace.h"
 #include "node/tunnel_key.h"
 #include "vxlan/crypt/noise.h"
-#include "vxlan/netlink/dump.h"
 #include "worker/service/balance/engine.h"
 
 namespace shoal::node {
 namespace {
 
-// Of the link the others reach this host by; 0 when no link has the address.
-size_t link_mtu(const Ip& address) {
-  auto socket = vxlan::NetlinkSocket::open_here();
-  if (!socket) return 0;
-  const auto link = vxlan::find_link_with_address(*socket, address);
-  return link ? link->mtu : 0;
+gossip::Location gossip_location_of(const Identity& identity, const Underlay& underlay) {
+  return {.bind = {identity.listen.ip, identity.gossip_port},
+          .advertise = {identity.advertise.ip, identity.gossip_port},
+          .link_mtu = underlay.mtu};
+}
+
+// Returns where a manager's node reaches its own cluster port. The advertised address may be
+// missing from the host, and not every NAT sends a host's own packets back to it.
+HostPort own_manager(const Identity& identity, const Underlay& underlay) {
+  if (underlay.source == identity.advertise.ip && underlay.mtu != 0) return identity.advertise;
+  constexpr uint32_t kLoopback = 0x7f000001;  // A wildcard listener accepts both families.
+  const Ip& listen = identity.listen.ip;
+  return {listen.is_unspecified() ? Ip::v4(kLoopback) : listen, identity.listen.port};
 }
 
 }  // namespace
@@ -75,13 +81,15 @@ void clear_host(const Paths& paths, HostPart& host) {
 }
 
 Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
-    const Identity& identity, const Paths& paths, const Config& config,
+    const Identity& identity, const Underlay& underlay, const Paths& paths, const Config& config,
     manager::NodeDescription description, Strand& strand, Clock& clock, Rng& rng, HostPart& host,
     worker::Containers& containers, ClusterCallback on_cluster) {
   SHOAL_TRY(worker::overlay_files::prepare(paths.state_dir));
   worker::StateDirectory::Loaded loaded = SHOAL_TRY(worker::StateDirectory::load(paths.state_dir));
   std::unique_ptr<WorkerPart> part(new WorkerPart(strand, std::move(on_cluster)));
   WorkerPart* const raw = part.get();
+  part->gossip_location_ = gossip_location_of(identity, underlay);
+  part->source_ = underlay.source;
 
   const crypto::SecretKey tunnel_secret = SHOAL_TRY(load_or_make_tunnel_key(paths.state_dir, rng));
   const vxlan::PublicKey tunnel_key = vxlan::KeyPair::from_secret(tunnel_secret).public_key;
@@ -135,7 +143,6 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   session.description.host_routes = routes;
   session.description.tunnel_key = as_text(tunnel_key);
   session.addresses = addresses_of(identity);
-  session.managers = identity.managers;
   std::optional<worker::ClusterInfo> cluster;
   worker::Assignments assignments;
   if (loaded.cluster) {
@@ -143,30 +150,36 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     assignments = std::move(loaded.cluster->assignments);
     for (const manager::Node& node : cluster->managers) {
       const auto& control = node.addresses.control;
-      const bool known = !control || std::find(session.managers.begin(), session.managers.end(),
-                                               *control) != session.managers.end();
-      if (!known) session.managers.push_back(*control);
+      if (control && node.id != identity.node) session.managers.push_back(*control);
     }
+  }
+  // The cache is newer than the identity, whose managers may have moved since.
+  for (const HostPort& manager : identity.managers) {
+    const bool known = std::ranges::count(session.managers, manager) > 0;
+    if (!known && manager != identity.advertise) session.managers.push_back(manager);
+  }
+  if (identity.role == manager::Role::kManager) {
+    session.managers.insert(session.managers.begin(), own_manager(identity, underlay));
   }
   SHOAL_TRY(strand.call([&]() -> Status {
     part->disk_ = std::make_unique<worker::StateDirectory>(paths.state_dir, strand);
     part->session_ =
         std::make_unique<worker::SessionClient>(std::move(session), strand, clock, rng, *part);
-    const auto start_gossip = [identity, detection = config.detection_time, &strand, &clock, &rng](
-                                  gossip::KeyRing keys, uint64_t epoch,
-                                  gossip::Observer& observer) {
+    const auto start_gossip = [raw, identity, detection = config.detection_time, &strand, &clock,
+                               &rng](gossip::KeyRing keys, uint64_t epoch,
+                                     gossip::Observer& observer) {
       gossip::Config config;
       config.self = identity.node;
       config.cluster = identity.cluster;
-      config.bind = {identity.listen.ip, identity.gossip_port};
-      config.advertise = {identity.advertise.ip, identity.gossip_port};
+      config.bind = raw->gossip_location_.bind;
+      config.advertise = raw->gossip_location_.advertise;
       config.epoch = epoch;
-      config.link_mtu = link_mtu(identity.advertise.ip);
+      config.link_mtu = raw->gossip_location_.link_mtu;
       if (detection) config.swim = gossip::detecting_within(std::chrono::seconds(*detection));
       return gossip::Gossip::start(config, std::move(keys), strand, clock, rng, observer);
     };
     part->worker_ = std::make_unique<worker::Worker>(
-        worker::WorkerConfig{identity.node, identity.data_path},
+        worker::WorkerConfig{identity.node, identity.data_path, underlay.vtep},
         worker::Ports{*part->session_, *part->kernel_, host.sandboxes(), host.networks().gwbridge(),
                       *part->balance_, *part->disk_, clock, rng,
                       [&strand](std::function<void()> work) { strand.post(std::move(work)); },
@@ -212,6 +225,25 @@ WorkerPart::~WorkerPart() {
   balance_.reset();
   // What these two posted until their end refers to this object.
   strand_.call([] {});
+}
+
+void WorkerPart::relocate(const Identity& identity, const Underlay& underlay,
+                          const std::string& hostname) {
+  session_->set_hostname(hostname);
+  if (tasks_) tasks_->set_hostname(hostname);
+  const gossip::Location location = gossip_location_of(identity, underlay);
+  const gossip::Location before = std::exchange(gossip_location_, location);
+  if (location != before) worker_->relocate_gossip(location);
+  const bool moved = worker_->set_data_path(identity.data_path, underlay.vtep);
+  // A promotion registers the control address by itself, when the cluster port is open.
+  if (moved || location.advertise != before.advertise) {
+    session_->set_addresses(addresses_of(identity));
+  }
+  if (std::exchange(source_, underlay.source) != underlay.source) session_->reconnect();
+  if (session_->reachable()) return;
+  std::vector<HostPort> managers = worker_->moved_managers();
+  if (identity.role == manager::Role::kManager) managers.push_back(own_manager(identity, underlay));
+  session_->add_managers(managers);
 }
 
 void WorkerPart::on_session(bool active, const HostPort& manager, const Error& error) {

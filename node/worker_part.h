@@ -32,12 +32,10 @@ class WorkerPart final : public worker::SessionObserver {
 
   // `host` and `containers` outlive this. `on_cluster` is called on the strand on every change of
   // what the managers say of the cluster.
-  static Result<std::unique_ptr<WorkerPart>> start(const Identity& identity, const Paths& paths,
-                                                   const Config& config,
-                                                   manager::NodeDescription description,
-                                                   Strand& strand, Clock& clock, Rng& rng,
-                                                   HostPart& host, worker::Containers& containers,
-                                                   ClusterCallback on_cluster);
+  static Result<std::unique_ptr<WorkerPart>> start(
+      const Identity& identity, const Underlay& underlay, const Paths& paths, const Config& config,
+      manager::NodeDescription description, Strand& strand, Clock& clock, Rng& rng, HostPart& host,
+      worker::Containers& containers, ClusterCallback on_cluster);
   ~WorkerPart() override;
 
   worker::Worker& worker() { return *worker_; }
@@ -48,6 +46,9 @@ class WorkerPart final : public worker::SessionObserver {
     ingress_->stop();
     worker_->leave(std::move(done));
   }
+  // Applies the node's current addresses, MTU and hostname. While there is no session, it also
+  // points the session at managers that have moved. It is cheap if nothing has changed.
+  void relocate(const Identity& identity, const Underlay& underlay, const std::string& hostname);
   // Why there is no session; empty message while there is one.
   const Error& session_error() const { return session_error_; }
   // The managers said that this node is not theirs (any more).
@@ -83,6 +84,8 @@ class WorkerPart final : public worker::SessionObserver {
   std::unique_ptr<worker::TaskLogs> logs_;
   std::unique_ptr<IngressPart> ingress_;
   std::unique_ptr<worker::HostRouteWatch> routes_;
+  gossip::Location gossip_location_;
+  Ip source_;  // Underlay::source
   Error session_error_;
   std::mutex mutex_;  // guards registered_
   std::condition_variable_any registered_changed_;

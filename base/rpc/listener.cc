@@ -44,6 +44,8 @@ int bound_socket(const HostPort& listen) {
   const int on = 1;
   const int off = 0;
   setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+  // DHCP or a VPN may assign the address after shoald has started. This applies to IPv6 too.
+  setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof on);
   sockaddr_storage storage{};
   socklen_t size = 0;
   if (v6) {

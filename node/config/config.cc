@@ -43,6 +43,17 @@ Result<std::string> group_of(const Value& value, std::string_view key) {
   return group;
 }
 
+// The node checks later whether the interface exists, because it may appear after the start.
+Result<std::string> address_or_interface_of(const Value& value, std::string_view key) {
+  constexpr size_t kMaxInterfaceName = 15;
+  auto text = SHOAL_TRY(as<std::string>(value, key, "a string"));
+  const bool name = !text.empty() && text.size() <= kMaxInterfaceName &&
+                    std::all_of(text.begin(), text.end(),
+                                [](char c) { return c > ' ' && c <= '~' && c != ':' && c != '/'; });
+  if (name || Ip::parse(text).ok()) return text;
+  return wrong(value, key, "expected an IP address or an interface name, without a port");
+}
+
 Result<std::string> level_of(const Value& value, std::string_view key) {
   constexpr std::array<std::string_view, 4> kLevels = {"debug", "info", "warn", "error"};
   auto level = manager::folded(SHOAL_TRY(as<std::string>(value, key, "a string")));
@@ -305,6 +316,8 @@ const std::vector<Key>& keys() {
       key("ipv6", true, &Config::ipv6, flag_of),
       key("ip", true, &Config::ip, address_of),
       key("log-level", true, &Config::log_level, level_of),
+      key("advertise-addr", false, &Config::advertise_addr, address_or_interface_of),
+      key("data-path-addr", false, &Config::data_path_addr, address_or_interface_of),
       key("dns", true, &Config::dns, upstreams_of),
       key("dns-search", true, &Config::dns_search, search_of),
       key("dns-opts", true, &Config::dns_opts, dns_options_of),

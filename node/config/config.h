@@ -58,7 +58,9 @@ struct Config {
 
   // Read again on SIGHUP.
   std::optional<std::string> log_level;  // debug, info, warn, error
-  std::optional<std::vector<Ip>> dns;    // upstreams, instead of resolv.conf's
+  // An IP address or an interface. A new value replaces the address that init or join chose.
+  std::optional<std::string> advertise_addr, data_path_addr;
+  std::optional<std::vector<Ip>> dns;  // upstreams, instead of resolv.conf's
   // Of resolv.conf in namespaces whose endpoints ask for none.
   std::optional<std::vector<std::string>> dns_search, dns_opts;
   std::optional<std::vector<Ip>> host_gateway_ips;  // one of a family at most

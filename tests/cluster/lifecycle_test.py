@@ -8,7 +8,6 @@ from workload import Workload
 
 STOPS = 5         # seconds for SIGTERM to be obeyed, whatever the daemon is in
 FORGOTTEN = 60    # seconds until the managers have removed a node that never registered
-NOBODY = "203.0.113.9"  # an address that answers to nobody (RFC 5737)
 
 
 class Interrupted(ClusterTest):
@@ -86,10 +85,13 @@ class Interrupted(ClusterTest):
                                           check=False).returncode in (0, 3), f"{host} is removed")
 
     def test_an_init_is_stopped_while_it_waits_for_itself(self):
-        init = self.start("h3", "init", "--advertise-addr", NOBODY)
+        self.lab.on("h3", "nft", "table inet hold { chain input { type filter hook input "
+                    "priority 0; tcp dport 2377 drop; }; }")
+        init = self.start("h3", "init", "--advertise-addr", self.lab.env("h3")["ADDRESS"])
         wait_until(lambda: self.file("h3", "unfinished"), "the init has begun")
         self.stop("h3")
         self.assertNotEqual(init.wait(timeout=STOPS), 0)
+        self.lab.on("h3", "nft", "delete table inet hold")
         self.lab("start", "h3")
         self.assertEqual(self.membership("h3"), "inactive")
         self.lab.shoal("h3", "init", "--advertise-addr", self.lab.env("h3")["ADDRESS"])

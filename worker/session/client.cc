@@ -46,6 +46,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   }
   void stop();
   void set_addresses(manager::NodeAddresses addresses);
+  void reconnect();
   void hurry() {
     if (stopped_) return;
     session_.hurry(clock_.now());
@@ -237,6 +238,10 @@ void SessionClient::Impl::stop() {
 void SessionClient::Impl::set_addresses(manager::NodeAddresses addresses) {
   if (config_.addresses == addresses) return;
   config_.addresses = std::move(addresses);
+  reconnect();
+}
+
+void SessionClient::Impl::reconnect() {
   if (stopped_) return;
   // The open connections may be bound to an address that the host no longer has.
   channels_.clear();
@@ -397,6 +402,7 @@ void SessionClient::set_hostname(std::string hostname) { impl_->set_hostname(std
 void SessionClient::add_managers(const std::vector<HostPort>& managers) {
   impl_->add_managers(managers);
 }
+void SessionClient::reconnect() { impl_->reconnect(); }
 void SessionClient::hurry() { impl_->hurry(); }
 void SessionClient::doubt(const HostPort& manager) { impl_->doubt(manager); }
 void SessionClient::set_host_routes(std::vector<Prefix> routes) {

@@ -60,6 +60,8 @@ class SessionClient final : public ManagerCalls {
   void stop();
   // Registers again with these, over a new connection: the node's address or its role changed.
   void set_addresses(manager::NodeAddresses addresses);
+  // Registers again over a new connection, because the host's source address changed.
+  void reconnect();
   // Reports a changed hostname; does not disturb the session.
   void set_hostname(std::string hostname);
   // More addresses at which a manager may be. Without a session, a new one is tried immediately.

@@ -30,6 +30,8 @@ class TaskRunner {
 
   // After the catalogue has them.
   void on_assignments(const Assignments& news);
+  // Applies to the templates of tasks that are created from now on.
+  void set_hostname(const std::string& hostname) { place_.hostname = hostname; }
 
  private:
   // Steps of one kind side by side; the rest waits its turn.
@@ -53,7 +55,7 @@ class TaskRunner {
   // A step whose result is told to the core.
   void run_step(Lane& lane, const TaskStep& step, std::function<Result<std::string>()> work);
 
-  const TaskPlace place_;
+  TaskPlace place_;
   Containers& containers_;
   const Catalogue& catalogue_;
   Strand& strand_;

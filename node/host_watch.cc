@@ -1,0 +1,122 @@
+#include "node/host_watch.h"
+
+#include <linux/rtnetlink.h>
+
+#include <algorithm>
+#include <map>
+
+#include "base/runtime/log.h"
+#include "node/host.h"
+#include "vxlan/netlink/dump.h"
+
+namespace shoal::node {
+namespace {
+
+using LinksByIndex = std::map<int, vxlan::Link>;
+
+std::optional<AssignedAddress> parse_assigned(const nlmsghdr* message, const LinksByIndex& links) {
+  if (message->nlmsg_type != RTM_NEWADDR) return std::nullopt;
+  const auto& header = *static_cast<const ifaddrmsg*>(nlmsg_data(message));
+  const auto attributes = vxlan::Attributes::of<ifaddrmsg>(message);
+  // On a point-to-point link IFA_ADDRESS is the peer's address.
+  std::optional<Ip> ip = attributes.ip(IFA_LOCAL);
+  if (!ip) ip = attributes.ip(IFA_ADDRESS);
+  const auto link = links.find(static_cast<int>(header.ifa_index));
+  if (!ip || ip->is_link_local() || ip->is_loopback() || link == links.end() || !link->second.up) {
+    return std::nullopt;
+  }
+  // A socket cannot bind an address before duplicate address detection has succeeded.
+  if ((header.ifa_flags & (IFA_F_TENTATIVE | IFA_F_DADFAILED)) != 0) return std::nullopt;
+  // For IPv4 the same bit marks a secondary address.
+  const bool temporary = ip->is_v6() && (header.ifa_flags & IFA_F_TEMPORARY) != 0;
+  const bool deprecated = (header.ifa_flags & IFA_F_DEPRECATED) != 0;
+  const std::string label = attributes.string(IFA_LABEL);
+  const bool alias = !label.empty() && label != link->second.name;
+  const bool eligible = !temporary && !deprecated && !alias && !vxlan::carries_mark(link->second);
+  return AssignedAddress{
+      link->second.name, {*ip, header.ifa_prefixlen}, link->second.mtu, eligible};
+}
+
+Result<std::vector<AssignedAddress>> dump_assigned(vxlan::NetlinkSocket& socket) {
+  LinksByIndex links;
+  for (const vxlan::Link& link : SHOAL_TRY(vxlan::dump_links(socket))) {
+    links.emplace(link.index, link);
+  }
+  std::vector<AssignedAddress> out;
+  vxlan::Message request(RTM_GETADDR, 0, ifaddrmsg{});
+  SHOAL_TRY(socket.dump(
+      request, "list addresses",
+      [&](const nlmsghdr* message) {
+        if (auto address = parse_assigned(message, links)) out.push_back(*std::move(address));
+      },
+      [&] { out.clear(); }));
+  return out;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<HostWatch>> HostWatch::open() {
+  auto socket = SHOAL_TRY(vxlan::NetlinkSocket::open_here());
+  auto monitor = SHOAL_TRY(
+      vxlan::NetlinkMonitor::open_here({RTNLGRP_LINK, RTNLGRP_IPV4_IFADDR, RTNLGRP_IPV6_IFADDR}));
+  std::unique_ptr<HostWatch> watch(new HostWatch(std::move(socket), std::move(monitor)));
+  watch->network_.addresses = SHOAL_TRY(dump_assigned(watch->socket_));
+  return watch;
+}
+
+const HostNetwork& HostWatch::network(const Identity& identity) {
+  if (monitor_.drain() || stale_) {
+    auto addresses = dump_assigned(socket_);
+    if (addresses) {
+      network_.addresses = *std::move(addresses);
+    } else if (!stale_) {
+      log::warn("node", "cannot read the host's addresses error={}", addresses.error().message);
+    }
+    stale_ = !addresses.ok();
+  }
+  network_.sources.clear();
+  // Routes only matter for an address that the host does not have.
+  const bool listening =
+      identity.listen.ip.is_unspecified() || network_.find(identity.listen.ip) != nullptr;
+  if (listening && network_.find(identity.advertise.ip) != nullptr &&
+      network_.find(identity.data_path) != nullptr) {
+    return network_;
+  }
+  std::vector<HostPort> remotes = identity.managers;
+  std::erase(remotes, identity.advertise);
+  // The only manager has no other node's address here. Its own usually leads to the default route.
+  remotes.push_back(identity.advertise);
+  remotes.push_back({identity.data_path, identity.advertise.port});
+  for (const HostPort& remote : remotes) {
+    if (const Result<Ip> source = address_towards(remote)) network_.sources.push_back(*source);
+  }
+  return network_;
+}
+
+Identity HostWatch::follow(Identity identity, Instant now) {
+  const Addressing before = static_cast<const Addressing&>(identity);
+  health_.set(tracker_.follow(identity, settings_, network(identity), now));
+  std::ranges::replace(identity.managers, before.advertise, identity.advertise);
+  const auto log_change = [](const char* kind, const Ip& from, const Ip& to) {
+    if (from == to) return;
+    log::info("node", "this node's address changed kind={} old={} new={}", kind, from.str(),
+              to.str());
+  };
+  log_change("advertise", before.advertise.ip, identity.advertise.ip);
+  log_change("data-path", before.data_path, identity.data_path);
+  log_change("listen", before.listen.ip, identity.listen.ip);
+  return identity;
+}
+
+void HostWatch::note_probes(const Identity& identity, uint64_t probes, Instant now) {
+  if (probes > probes_) tracker_.reached(identity.advertise.ip, now);
+  probes_ = probes;
+}
+
+void HostWatch::reset() {
+  tracker_ = {};
+  probes_ = 0;
+  health_.clear();
+}
+
+}  // namespace shoal::node

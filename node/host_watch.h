@@ -1,0 +1,46 @@
+// HostWatch reads the host's addresses when the kernel reports a change, and follows them with an
+// AddressTracker. It raises the tracker's health warnings.
+//
+// Thread rule: the node's lifecycle thread owns it.
+#pragma once
+
+#include <memory>
+
+#include "base/runtime/health.h"
+#include "node/addressing.h"
+#include "node/identity.h"
+#include "vxlan/netlink/socket.h"
+
+namespace shoal::node {
+
+class HostWatch {
+ public:
+  static Result<std::unique_ptr<HostWatch>> open();
+
+  const AddressSettings& settings() const { return settings_; }
+  void set_settings(AddressSettings settings) { settings_ = std::move(settings); }
+
+  // Returns the host's addresses, and the routes that matter to `identity`.
+  const HostNetwork& network(const Identity& identity);
+  // Returns `identity` with the addresses that the node should use now.
+  Identity follow(Identity identity, Instant now);
+  // `probes` counts the gossip probes that have arrived at the advertised address.
+  void note_probes(const Identity& identity, uint64_t probes, Instant now);
+  // Forgets the addresses of a node that left its cluster.
+  void reset();
+
+ private:
+  HostWatch(vxlan::NetlinkSocket socket, vxlan::NetlinkMonitor monitor)
+      : socket_(std::move(socket)), monitor_(std::move(monitor)) {}
+
+  vxlan::NetlinkSocket socket_;
+  vxlan::NetlinkMonitor monitor_;
+  HostNetwork network_;
+  bool stale_ = false;  // The last dump failed.
+  AddressSettings settings_;
+  AddressTracker tracker_;
+  uint64_t probes_ = 0;
+  health::Source health_;
+};
+
+}  // namespace shoal::node
