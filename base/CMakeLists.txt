@@ -1,4 +1,5 @@
-shoal_library(base_types PURE SOURCES types/check.cc types/error.cc types/ip.cc types/id.cc types/time.cc)
+shoal_library(base_types PURE SOURCES types/check.cc types/error.cc types/ip.cc types/id.cc types/time.cc
+  types/zoned_ip.cc)
 shoal_library(base_codec PURE SOURCES codec/bytes.cc codec/text.cc codec/nearest.cc codec/crc32c.cc codec/call_frame.cc
   codec/unicode.cc DEPS base_types)
 shoal_library(base_json PURE ALONE codec/json.cc DEPS base_types)
@@ -29,6 +30,7 @@ shoal_library(base_listener SHELL SOURCES rpc/listener.cc DEPS base_types base_r
 shoal_test(base_test EMULATED
   SOURCES types/result_test.cc types/ip_test.cc types/id_test.cc types/deadlines_test.cc types/window_test.cc codec/bytes_test.cc
           types/backoff_test.cc
+          types/zoned_ip_test.cc
           codec/text_test.cc codec/json_test.cc codec/nearest_test.cc codec/compress_test.cc codec/call_frame_test.cc crypto/crypto_test.cc crypto/sealer_test.cc runtime/files_test.cc
           runtime/crew_test.cc runtime/health_test.cc runtime/pace_test.cc runtime/real_time_test.cc runtime/strand_test.cc
   DEPS base_types base_codec base_json base_compress base_crypto base_runtime)

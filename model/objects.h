@@ -15,6 +15,7 @@
 #include "base/types/id.h"
 #include "base/types/ip.h"
 #include "base/types/time.h"
+#include "base/types/zoned_ip.h"
 #include "model/unknown.h"
 
 namespace shoal::manager {
@@ -113,7 +114,7 @@ struct Network {
 struct NameSettings {
   std::string hostname;
   std::vector<std::string> links;    // ENDPOINT[:ALIAS]: names that this endpoint alone sees
-  std::vector<Ip> servers;           // upstreams in place of the host's
+  std::vector<ZonedIp> servers;      // upstreams in place of the host's
   std::vector<std::string> search;   // domains in place of the host's; "." alone: none
   std::vector<std::string> options;  // of resolv.conf(5), in place of the host's
   std::vector<std::string> hosts;    // NAME:ADDRESS, told before anything else

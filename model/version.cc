@@ -21,6 +21,14 @@ bool uses_registry_fields(const Operation& operation) {
                            !op->spec.task.placement.platforms.empty());
 }
 
+// An older manager could not decode the command, and would stop.
+bool has_dns_zone(const Operation& operation) {
+  const auto* attach = std::get_if<AttachEndpoint>(&operation);
+  return attach != nullptr &&
+         std::ranges::any_of(attach->spec.names.servers,
+                             [](const ZonedIp& server) { return !server.zone.empty(); });
+}
+
 }  // namespace
 
 // Version 2 brought encrypted networks: a manager that knows none would let nodes onto them that
@@ -33,6 +41,7 @@ bool uses_registry_fields(const Operation& operation) {
 // Version 8 brought the rotation of the root CA, and the grace period for expired certificates.
 uint32_t version_of(const Operation& operation) {
   if (operation.index() >= Operation(StartCaRotation()).index()) return kCaRotationVersion;
+  if (has_dns_zone(operation)) return kCaRotationVersion;
   if (uses_registry_fields<CreateService>(operation) ||
       uses_registry_fields<UpdateService>(operation)) {
     return kRegistryVersion;

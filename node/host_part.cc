@@ -13,7 +13,6 @@
 namespace shoal::node {
 namespace {
 
-constexpr uint16_t kDnsPort = 53;
 // A pass of the kernel or two.
 constexpr std::chrono::seconds kCloseTime{10};
 
@@ -96,9 +95,8 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
 
 void HostPart::configure(const Config& config) {
   if (config.dns && !config.dns->empty()) {
-    std::vector<HostPort> upstreams;
-    for (const Ip& ip : *config.dns) upstreams.push_back({ip, kDnsPort});
-    dns_->set_upstreams(std::move(upstreams));
+    dns_->set_upstreams(
+        std::vector<worker::dns::UpstreamAddress>(config.dns->begin(), config.dns->end()));
   } else {
     dns_->follow_resolv_conf(resolv_conf_);
   }

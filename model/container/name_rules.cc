@@ -107,7 +107,7 @@ Status check_names(const manager::NameSettings& names, bool host_known) {
                             ": expected 1 to 63 letters, digits, \"_\", \"-\" and dots");
   }
   for (const std::string& link : names.links) SHOAL_TRY(parse_link(link));
-  for (const Ip& server : names.servers) SHOAL_TRY(check_server(server));
+  for (const ZonedIp& server : names.servers) SHOAL_TRY(check_server(server.ip));
   for (const std::string& domain : names.search) SHOAL_TRY(check_search(domain));
   for (const std::string& option : names.options) SHOAL_TRY(check_option(option));
   for (const std::string& text : names.hosts) {

@@ -193,7 +193,7 @@ Status check_volume_name(const std::string& name) {
 Result<manager::NameSettings> checked_names(const common::NameSettings& said) {
   manager::NameSettings names;
   for (const std::string& text : said.servers()) {
-    const Ip server = SHOAL_TRY(Ip::parse(text));
+    const ZonedIp server = SHOAL_TRY(ZonedIp::parse(text));
     names.servers.push_back(server);
   }
   names.search.assign(said.search().begin(), said.search().end());

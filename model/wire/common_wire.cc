@@ -62,7 +62,7 @@ common::NameSettings to_wire(const NameSettings& names) {
   common::NameSettings out;
   out.set_hostname(names.hostname);
   put(names.links, out.mutable_links());
-  for (const Ip& server : names.servers) out.add_servers(server.str());
+  for (const ZonedIp& server : names.servers) out.add_servers(server.str());
   put(names.search, out.mutable_search());
   put(names.options, out.mutable_options());
   put(names.hosts, out.mutable_hosts());
@@ -74,8 +74,8 @@ Result<NameSettings> from_wire(const common::NameSettings& names) {
   NameSettings out;
   out.hostname = SHOAL_TRY(text(names.hostname(), "the hostname", kMaxText));
   out.links = SHOAL_TRY(texts(names.links(), "links", "a link"));
-  out.servers = SHOAL_TRY(list<Ip>(names.servers(), "DNS servers", kMaxList,
-                                   [](const std::string& ip) { return Ip::parse(ip); }));
+  out.servers = SHOAL_TRY(list<ZonedIp>(names.servers(), "DNS servers", kMaxList,
+                                        [](const std::string& ip) { return ZonedIp::parse(ip); }));
   out.search = SHOAL_TRY(texts(names.search(), "search domains", "a search domain"));
   out.options = SHOAL_TRY(texts(names.options(), "DNS options", "a DNS option"));
   out.hosts = SHOAL_TRY(texts(names.hosts(), "extra hosts", "an extra host"));

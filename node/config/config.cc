@@ -147,18 +147,18 @@ Result<uint32_t> seconds_of(const Value& value, std::string_view key) {
       "must be from " + std::to_string(least) + " to " + std::to_string(most) + " seconds");
 }
 
-Result<std::vector<Ip>> upstreams_of(const Value& value, std::string_view key) {
+Result<std::vector<ZonedIp>> upstreams_of(const Value& value, std::string_view key) {
   const List list = SHOAL_TRY(as<List>(value, key, "a list of addresses"));
   if (list.size() > kMaxUpstreams) {
     return wrong(value, key,
                  "at most " + std::to_string(kMaxUpstreams) + " DNS servers are allowed");
   }
-  std::vector<Ip> out;
+  std::vector<ZonedIp> out;
   for (const Value& each : list) {
     const auto text = SHOAL_TRY(as<std::string>(each, key, "a list of addresses"));
-    const Result<Ip> ip = Ip::parse(text);
+    const Result<ZonedIp> ip = ZonedIp::parse(text);
     if (!ip) return wrong(each, key, told(text) + " is not an IP address");
-    if (ip->is_unspecified())
+    if (ip->ip.is_unspecified())
       return wrong(each, key, told(text) + " cannot be the address of a DNS server");
     out.push_back(*ip);
   }

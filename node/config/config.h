@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/types/ip.h"
+#include "base/types/zoned_ip.h"
 #include "node/config/document.h"
 #include "vxlan/filter/host_table.h"
 #include "worker/host/local/pools.h"
@@ -60,7 +61,8 @@ struct Config {
   std::optional<std::string> log_level;  // debug, info, warn, error
   // An IP address or an interface. A new value replaces the address that init or join chose.
   std::optional<std::string> advertise_addr, data_path_addr;
-  std::optional<std::vector<Ip>> dns;  // upstreams, instead of resolv.conf's
+  // Upstreams, instead of resolv.conf's.
+  std::optional<std::vector<ZonedIp>> dns;
   // Of resolv.conf in namespaces whose endpoints ask for none.
   std::optional<std::vector<std::string>> dns_search, dns_opts;
   std::optional<std::vector<Ip>> host_gateway_ips;  // one of a family at most

@@ -134,7 +134,7 @@ TEST(DaemonJson, UsableValuesSurviveNextToIgnoredOnes) {
     "dns": ["0.0.0.0", "10.20.1.2"], "resolv-conf": "/run/resolv.conf",
     "default-network-opts": {"bridge": {"com.docker.network.driver.mtu": "1400", "x": "y"}}})");
   EXPECT_EQ(config.fixed_cidr, *Prefix::parse("192.168.1.0/25"));
-  EXPECT_EQ(config.dns, std::vector{*Ip::parse("10.20.1.2")});
+  EXPECT_EQ(config.dns, std::vector{*ZonedIp::parse("10.20.1.2")});
   EXPECT_EQ(config.resolv_conf, "/run/resolv.conf");
   ASSERT_TRUE(config.default_network_opts);
   EXPECT_EQ(config.default_network_opts->at("bridge").size(), 1U);

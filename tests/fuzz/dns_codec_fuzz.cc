@@ -39,7 +39,8 @@ void as_query(ByteView packet) {
 
 void as_response(ByteView packet) {
   Response response;
-  if (!parse_response(packet, response)) return;
+  const ResponseVerdict verdict = parse_upstream_response(packet, response);
+  if (verdict != ResponseVerdict::kWhole && verdict != ResponseVerdict::kRepaired) return;
   Query client;
   client.has_question = true;
   client.question = response.question;

@@ -22,6 +22,7 @@ shoal_test(worker_dns_codec_test EMULATED SOURCES codec/codec_test.cc codec/ldns
   DEPS worker_dns_codec base_ports ${SHOAL_LDNS} OpenSSL::Crypto)
 shoal_test(worker_dns_names_test SOURCES names/name_table_test.cc DEPS worker_dns_names)
 shoal_test(worker_dns_policy_test SOURCES policy/forwarder_test.cc policy/policy_test.cc
+  ALONE policy/real_upstreams_test.cc
   DEPS worker_dns_policy)
 shoal_test(worker_dns_server_test ROOT LABELS netns
   SOURCES server/dns_server_test.cc server/upstreams_test.cc server/test_net.cc

@@ -116,7 +116,9 @@ size_t reply_limit(const Query& query, Transport transport) {
   return std::clamp<size_t>(query.edns->udp_size, kClassicUdpSize, kMaxUdpReply);
 }
 
-bool parse_response(ByteView packet, Response& out) {
+namespace {
+
+bool read_response_header(ByteView packet, Response& out) {
   out.records.clear();
   out.edns.reset();
   out.negative_ttl.reset();
@@ -124,18 +126,25 @@ bool parse_response(ByteView packet, Response& out) {
   out.id = read_u16(packet, 0);
   out.flags = read_u16(packet, 2);
   out.rcode = out.flags & flag::kRcodeMask;
-  if ((out.flags & flag::kQr) == 0 || (out.flags & flag::kOpcodeMask) != 0) return false;
-  if (read_u16(packet, 4) != 1) return false;
-  size_t at = out.question_end = read_question(packet, out.question);
-  if (at == 0) return false;
+  return (out.flags & flag::kQr) != 0 && (out.flags & flag::kOpcodeMask) == 0;
+}
+
+bool read_response_question(ByteView packet, Response& out) {
+  out.question_end = read_u16(packet, 4) == 1 ? read_question(packet, out.question) : 0;
+  return out.question_end != 0;
+}
+
+// Returns the section of the first record that is missing or malformed, if there is one.
+std::optional<Section> read_response_records(ByteView packet, Response& out) {
+  size_t at = out.question_end;
   for (int section = 0; section < 3; ++section) {
     if (section == 2) out.additional_start = at;
     for (int left = read_u16(packet, 6 + 2 * section); left > 0; --left) {
       Record record{.section = static_cast<Section>(section)};
       at = read_record(packet, at, record);
-      if (at == 0) return false;
+      if (at == 0) return record.section;
       if (record.type == rr::kOpt) {
-        if (out.edns || record.section != Section::kAdditional) return false;
+        if (out.edns || record.section != Section::kAdditional) return record.section;
         out.edns = edns_of(record);
         out.rcode = static_cast<uint16_t>(out.rcode | (record.ttl >> 24) << 4);
       } else if (record.type == rr::kSoa && record.section == Section::kAuthority) {
@@ -144,7 +153,38 @@ bool parse_response(ByteView packet, Response& out) {
       out.records.push_back(record);
     }
   }
-  return at == packet.size();
+  return std::nullopt;
+}
+
+size_t parsed_size(const Response& response) {
+  return response.records.empty() ? response.question_end : response.records.back().end;
+}
+
+}  // namespace
+
+bool parse_response(ByteView packet, Response& out) {
+  return parse_upstream_response(packet, out) == ResponseVerdict::kWhole;
+}
+
+ResponseVerdict parse_upstream_response(ByteView packet, Response& out) {
+  if (!read_response_header(packet, out)) return ResponseVerdict::kMalformed;
+  const auto rcode = static_cast<Rcode>(out.rcode);
+  const bool is_error = rcode != Rcode::kNoError && rcode != Rcode::kNxDomain;
+  const bool truncated = (out.flags & flag::kTc) != 0;
+  if (!read_response_question(packet, out)) {
+    const bool absent = read_u16(packet, 4) == 0 || packet.size() == kHeaderSize;
+    return absent && (is_error || truncated) ? ResponseVerdict::kNoQuestion
+                                             : ResponseVerdict::kMalformed;
+  }
+  const std::optional<Section> damaged = read_response_records(packet, out);
+  const bool nothing_left = parsed_size(out) == packet.size();
+  if (!damaged) return nothing_left ? ResponseVerdict::kWhole : ResponseVerdict::kRepaired;
+  if (is_error || truncated || (*damaged == Section::kAdditional && nothing_left)) {
+    return ResponseVerdict::kRepaired;
+  }
+  if (packet.size() != kClassicUdpSize) return ResponseVerdict::kMalformed;
+  out.flags |= flag::kTc;
+  return ResponseVerdict::kRepaired;
 }
 
 }  // namespace shoal::worker::dns

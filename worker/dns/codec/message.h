@@ -113,4 +113,17 @@ struct Response {
 // compressed), addresses of a wrong size, trailing bytes, more than one question or OPT.
 bool parse_response(ByteView packet, Response& out);
 
+enum class ResponseVerdict : uint8_t {
+  kWhole,       // parse_response() accepts it
+  kRepaired,    // `out` holds the question and the records before the damage; never cache it
+  kNoQuestion,  // `out` holds only the header, which reports an error or truncation
+  kMalformed,
+};
+
+// Parses a response like parse_response(), but tolerates the faults of old and simple servers:
+//   - an error or TC in a header without the question, or with anything after the question;
+//   - a record cut in half, with TC or at exactly 512 bytes (TC is then set in `out`);
+//   - trailing bytes, or a count of additional records that is too high.
+ResponseVerdict parse_upstream_response(ByteView packet, Response& out);
+
 }  // namespace shoal::worker::dns

@@ -6,65 +6,78 @@
 
 namespace shoal::worker::dns {
 
-void Forwarder::set_upstreams(std::vector<HostPort> upstreams) {
+namespace {
+
+bool wants_dnssec(const Query& query) { return query.edns && query.edns->dnssec_ok; }
+
+// Makes the client ask again over TCP.
+Bytes empty_truncated_reply(const Query& query) {
+  Bytes packet(ReplyWriter::kMinReplyBuffer);
+  packet.resize(build_empty_reply(packet, query, Rcode::kNoError));
+  packet[2] |= flag::kTc >> 8;
+  return packet;
+}
+
+}  // namespace
+
+void Forwarder::set_upstreams(std::vector<UpstreamAddress> upstreams) {
   if (upstreams.size() > kMaxUpstreams) upstreams.resize(kMaxUpstreams);
-  const bool same = std::equal(
-      upstreams.begin(), upstreams.end(), upstreams_.begin(), upstreams_.end(),
-      [](const HostPort& address, const Upstream& known) { return address == known.address; });
-  if (same) return;
+  if (std::ranges::equal(upstreams, upstreams_, {}, {}, &Upstream::address)) return;
   upstreams_.clear();
-  for (const HostPort& address : upstreams) upstreams_.push_back({.address = address});
+  for (UpstreamAddress& address : upstreams) upstreams_.push_back({.address = std::move(address)});
   cache_.clear();
 }
 
-std::vector<HostPort> Forwarder::preferred(Instant now) const {
-  std::vector<HostPort> order;
-  for (const bool demoted : {false, true}) {
-    for (const Upstream& upstream : upstreams_) {
-      if ((upstream.demoted_until > now) == demoted) order.push_back(upstream.address);
+std::vector<Forwarder::Target> Forwarder::preferred(Transport transport, Instant now) const {
+  std::vector<Target> order;
+  const auto add_all = [&](Transport by) {
+    for (const bool demoted : {false, true}) {
+      for (const Upstream& upstream : upstreams_) {
+        if ((upstream.demoted_until > now) == demoted) order.push_back({upstream.address, by});
+      }
     }
-  }
+  };
+  if (transport == Transport::kTcp) add_all(Transport::kTcp);
+  add_all(Transport::kUdp);
   return order;
 }
 
-Forwarder::Upstream* Forwarder::upstream(const HostPort& address) {
+Forwarder::Upstream* Forwarder::upstream(const UpstreamAddress& address) {
   const auto found =
       std::find_if(upstreams_.begin(), upstreams_.end(),
                    [&](const Upstream& upstream) { return upstream.address == address; });
   return found == upstreams_.end() ? nullptr : &*found;
 }
 
-void Forwarder::miss(const HostPort& address, Instant now) {
+void Forwarder::miss(const UpstreamAddress& address, Instant now) {
   Upstream* const silent = upstream(address);
   if (silent == nullptr || ++silent->misses < kMissesToDemote) return;
   silent->demoted_until = now + kDemotedFor;
-  silent->silent = true;
   silent->misses = kMissesToDemote - 1;  // after its rest one more silence is enough
 }
 
-// An upstream that has answered a moment ago may be slow with some names: those that stay without
-// an answer do not yet mean that it is gone.
-Instant Forwarder::deadline_of(const Pending& pending, Instant now) const {
-  const bool answers =
-      std::any_of(upstreams_.begin(), upstreams_.end(), [now](const Upstream& upstream) {
-        return upstream.heard && (!upstream.silent || now < *upstream.heard + kQueryDeadline);
-      });
-  return pending.asked + (answers ? kQueryDeadline : kSilentDeadline);
+bool Forwarder::admit(const Client& client, Instant now) {
+  const auto known = per_sandbox_.find(client.sandbox);
+  const size_t of_sandbox = known == per_sandbox_.end() ? 0 : known->second.size();
+  const bool sandbox_full = of_sandbox >= kMaxInFlightPerSandbox;
+  const bool host_full = totals_.in_flight >= kMaxInFlight && of_sandbox >= kAlwaysAdmitted;
+  if ((!sandbox_full && !host_full) || displace_slow_query(client.sandbox, now)) return true;
+  ++(sandbox_full ? totals_.counters.refused_sandbox_bound : totals_.counters.refused_total_bound);
+  return false;
 }
 
-bool Forwarder::admit(const Client& client) {
-  const auto known = per_sandbox_.find(client.sandbox);
-  const size_t of_sandbox = known == per_sandbox_.end() ? 0 : known->second;
-  if (of_sandbox >= kMaxInFlightPerSandbox) {
-    ++totals_.counters.refused_sandbox_bound;
-    return false;
-  }
-  if (totals_.in_flight >= kMaxInFlight && of_sandbox >= kAlwaysAdmitted) {
-    ++totals_.counters.refused_total_bound;
-    return false;
-  }
-  ++per_sandbox_[client.sandbox];
-  ++totals_.in_flight;
+// Slow names must not keep a namespace from resolving fast ones. The newest slow query gives way,
+// so that the older ones still get their answers. If no upstream has ever answered, a new query
+// would fare no better, and admitting it could keep a forwarding loop alive.
+bool Forwarder::displace_slow_query(uint64_t sandbox, Instant now) {
+  if (std::ranges::none_of(upstreams_, &Upstream::has_answered)) return false;
+  const auto& received = per_sandbox_.at(sandbox);
+  const auto slow = std::find_if(received.rbegin(), received.rend(), [now](const auto& query) {
+    return query.second + kHedgeDelay <= now;
+  });
+  if (slow == received.rend()) return false;
+  const uint64_t id = slow->first;
+  fail(id, queries_.at(id), Rcode::kServFail);
   return true;
 }
 
@@ -93,7 +106,7 @@ void Forwarder::receive(const Client& client, const Query& query, Instant now) {
     reply(client, query, Rcode::kServFail);
     return;
   }
-  if (!admit(client)) {
+  if (!admit(client, now)) {
     reply(client, query, Rcode::kRefused);
     return;
   }
@@ -101,29 +114,40 @@ void Forwarder::receive(const Client& client, const Query& query, Instant now) {
   Pending& pending = queries_[id];
   pending.client = client;
   pending.query = query;
-  pending.order = preferred(now);
-  pending.asked = now;
-  pending.deadline = deadline_of(pending, now);
+  pending.order = preferred(client.transport, now);
+  pending.deadline = now + kQueryDeadline;
+  per_sandbox_[client.sandbox].emplace(id, now);
+  ++totals_.in_flight;
   ask_next(id, pending, now);
 }
 
-void Forwarder::send(Pending& pending, const Attempt& attempt) {
+void Forwarder::send(const Pending& pending, Attempt& attempt) {
+  const bool plain_turn = attempt.sent++ % 2 == 1 && !wants_dnssec(pending.query);
+  const bool with_edns = attempt.with_edns && !plain_turn;
+  if (with_edns) ++attempt.edns_unanswered;
   Bytes packet(ReplyWriter::kMinReplyBuffer);
-  packet.resize(build_upstream_query(packet, pending.query, attempt.message_id, attempt.with_edns));
-  effects_.push_back(
-      SendToUpstream{attempt.id, attempt.upstream, pending.client.transport, std::move(packet)});
+  packet.resize(build_upstream_query(packet, pending.query, attempt.message_id, with_edns));
+  const Target& target = attempt.target;
+  effects_.push_back(SendToUpstream{attempt.id, target.upstream.socket, target.transport,
+                                    std::move(packet), target.upstream.zone});
 }
 
 void Forwarder::ask_next(uint64_t id, Pending& pending, Instant now) {
   if (!pending.attempts.empty()) ++totals_.counters.hedged;
-  const Attempt attempt{.id = next_number_++,
-                        .message_id = static_cast<uint16_t>(rng_.next()),
-                        .upstream = pending.order[pending.attempts.size()]};
-  pending.attempts.push_back(attempt);
-  attempts_[attempt.id] = id;
-  send(pending, attempt);
-  const bool was_last = pending.attempts.size() == pending.order.size();
-  schedule(id, pending, now + (was_last ? kRetryInterval : kHedgeDelay));
+  const Target& target = pending.order[pending.attempts.size()];
+  const Upstream* const known = upstream(target.upstream);
+  const bool without_edns =
+      known != nullptr && now < known->without_edns_until && !wants_dnssec(pending.query);
+  pending.attempts.push_back({.id = next_number_++,
+                              .message_id = static_cast<uint16_t>(rng_.next()),
+                              .target = target,
+                              .with_edns = !without_edns});
+  attempts_[pending.attempts.back().id] = id;
+  send(pending, pending.attempts.back());
+  const size_t next = pending.attempts.size();
+  const bool hedge =
+      next < pending.order.size() && pending.order[next].transport == target.transport;
+  schedule(id, pending, now + (hedge ? kHedgeDelay : kRetryInterval));
 }
 
 void Forwarder::schedule(uint64_t id, Pending& pending, Instant when) {
@@ -136,9 +160,8 @@ void Forwarder::step(uint64_t id, Pending& pending, Instant now) {
   for (Attempt& attempt : pending.attempts) {
     if (attempt.missed || attempt.state != AttemptState::kWaiting) continue;
     attempt.missed = true;
-    miss(attempt.upstream, now);
+    miss(attempt.target.upstream, now);
   }
-  pending.deadline = deadline_of(pending, now);
   if (now >= pending.deadline) {
     fail(id, pending, Rcode::kServFail);
     return;
@@ -147,9 +170,9 @@ void Forwarder::step(uint64_t id, Pending& pending, Instant now) {
     ask_next(id, pending, now);
     return;
   }
-  if (pending.client.transport == Transport::kUdp) {
-    for (const Attempt& attempt : pending.attempts) {
-      if (attempt.state == AttemptState::kWaiting) send(pending, attempt);
+  for (Attempt& attempt : pending.attempts) {
+    if (attempt.state == AttemptState::kWaiting && attempt.target.transport == Transport::kUdp) {
+      send(pending, attempt);
     }
   }
   schedule(id, pending, now + kRetryInterval);
@@ -164,47 +187,82 @@ void Forwarder::receive_answer(uint64_t attempt_id, const HostPort& from, ByteVi
   Attempt& attempt =
       *std::find_if(pending.attempts.begin(), pending.attempts.end(),
                     [&](const Attempt& candidate) { return candidate.id == attempt_id; });
-  if (from != attempt.upstream) {
+  if (from != attempt.target.upstream.socket) {
     ++totals_.counters.answers_mismatched;
     return;
   }
-  if (!parse_response(packet, scratch_)) {
+  const ResponseVerdict verdict = parse_upstream_response(packet, scratch_);
+  if (verdict == ResponseVerdict::kMalformed) {
     ++totals_.counters.answers_malformed;
     return;
   }
-  if (scratch_.id != attempt.message_id || scratch_.question != pending.query.question) {
+  const bool other_question =
+      verdict != ResponseVerdict::kNoQuestion && scratch_.question != pending.query.question;
+  if (scratch_.id != attempt.message_id || other_question) {
     ++totals_.counters.answers_mismatched;
     return;
   }
-  settle(id, pending, attempt, packet, now);
+  settle(id, pending, attempt, packet, verdict, now);
 }
 
 // `scratch_` is the parse of `packet`, which answers the attempt.
 void Forwarder::settle(uint64_t id, Pending& pending, Attempt& attempt, ByteView packet,
-                       Instant now) {
-  if (Upstream* const answering = upstream(attempt.upstream)) {
+                       ResponseVerdict verdict, Instant now) {
+  Upstream* const answering = upstream(attempt.target.upstream);
+  if (answering != nullptr) {
     answering->misses = 0;
     answering->demoted_until = {};
-    answering->heard = now;
-    answering->silent = false;
+    answering->has_answered = true;
   }
   const auto rcode = static_cast<Rcode>(scratch_.rcode);
-  if (rcode == Rcode::kNoError || rcode == Rcode::kNxDomain) {
-    ++totals_.counters.answered;
-    cache_.put(pending.query, packet, scratch_, now);
-    reply_relayed(pending.client, pending.query, packet, scratch_, 0);
-    finish(id);
+  if ((rcode == Rcode::kFormErr || rcode == Rcode::kNotImp) && attempt.edns_unanswered > 0) {
+    --attempt.edns_unanswered;
+    // A server that knows EDNS puts an OPT record into its errors (RFC 6891 section 7).
+    if (answering != nullptr && !scratch_.edns) {
+      answering->without_edns_until = now + kWithoutEdnsFor;
+    }
+    if (attempt.with_edns) ask_without_edns(id, pending, attempt);
     return;
   }
-  if ((rcode == Rcode::kFormErr || rcode == Rcode::kNotImp) && attempt.with_edns) {
-    // A server from before EDNS.
-    attempt.with_edns = false;
-    send(pending, attempt);
+  if (rcode != Rcode::kNoError && rcode != Rcode::kNxDomain) {
+    // Codes that need EDNS to be said are not told to a client that may not have it.
+    pending.last_rcode = scratch_.rcode > flag::kRcodeMask ? Rcode::kServFail : rcode;
+    // The upstream would give the same answer over UDP.
+    const auto unasked = pending.order.begin() + std::ssize(pending.attempts);
+    const auto same =
+        std::ranges::find(unasked, pending.order.end(), attempt.target.upstream, &Target::upstream);
+    if (same != pending.order.end()) pending.order.erase(same);
+    attempt_failed(id, pending, attempt, now);
     return;
   }
-  // Codes that need EDNS to be said are not told to a client that may not have it.
-  pending.last_rcode = scratch_.rcode > flag::kRcodeMask ? Rcode::kServFail : rcode;
-  attempt_failed(id, pending, attempt, now);
+  const size_t limit = reply_limit(pending.query, pending.client.transport);
+  Bytes reply = verdict == ResponseVerdict::kNoQuestion
+                    ? empty_truncated_reply(pending.query)
+                    : build_relayed_reply(packet, scratch_, pending.query, limit, 0);
+  if ((scratch_.flags & flag::kTc) != 0 && attempt.target.transport != pending.client.transport) {
+    // The client is on TCP already, so wait for a whole answer while one may come.
+    if (!scratch_.records.empty() && scratch_.records.front().section == Section::kAnswer) {
+      pending.partial_reply = std::move(reply);
+    }
+    attempt_failed(id, pending, attempt, now);
+    return;
+  }
+  ++totals_.counters.answered;
+  if (verdict == ResponseVerdict::kWhole) cache_.put(pending.query, packet, scratch_, now);
+  effects_.push_back(ReplyToClient{pending.client, std::move(reply)});
+  finish(id);
+}
+
+void Forwarder::ask_without_edns(uint64_t id, const Pending& pending, Attempt& attempt) {
+  attempt.with_edns = false;
+  if (attempt.target.transport == Transport::kTcp) {
+    // Old servers close the connection after one answer.
+    attempts_.erase(attempt.id);
+    effects_.push_back(CloseAttempt{attempt.id});
+    attempt.id = next_number_++;
+    attempts_[attempt.id] = id;
+  }
+  send(pending, attempt);
 }
 
 void Forwarder::receive_failure(uint64_t attempt_id, Instant now) {
@@ -214,7 +272,7 @@ void Forwarder::receive_failure(uint64_t attempt_id, Instant now) {
   Pending& pending = queries_.at(id);
   for (Attempt& attempt : pending.attempts) {
     if (attempt.id != attempt_id) continue;
-    if (!attempt.missed) miss(attempt.upstream, now);
+    if (!attempt.missed) miss(attempt.target.upstream, now);
     attempt_failed(id, pending, attempt, now);
     return;
   }
@@ -235,8 +293,13 @@ void Forwarder::attempt_failed(uint64_t id, Pending& pending, Attempt& attempt, 
 }
 
 void Forwarder::fail(uint64_t id, const Pending& pending, Rcode rcode) {
-  ++totals_.counters.failed;
-  reply(pending.client, pending.query, rcode);
+  if (pending.partial_reply.empty()) {
+    ++totals_.counters.failed;
+    reply(pending.client, pending.query, rcode);
+  } else {
+    ++totals_.counters.answered;
+    effects_.push_back(ReplyToClient{pending.client, pending.partial_reply});
+  }
   finish(id);
 }
 
@@ -249,7 +312,8 @@ void Forwarder::finish(uint64_t id) {
   }
   timeline_.erase({query->second.next_step, id});
   const auto of_sandbox = per_sandbox_.find(query->second.client.sandbox);
-  if (--of_sandbox->second == 0) per_sandbox_.erase(of_sandbox);
+  of_sandbox->second.erase(id);
+  if (of_sandbox->second.empty()) per_sandbox_.erase(of_sandbox);
   queries_.erase(query);
   --totals_.in_flight;
 }

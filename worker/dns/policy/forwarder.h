@@ -3,18 +3,22 @@
 //
 //   query -> cache -> reply
 //          | bounds -> REFUSED
-//          | first upstream; no answer in kHedgeDelay -> the next one as well, and so on; after all
-//          of
-//            them every kRetryInterval again (a UDP packet may be lost); kQueryDeadline ->
-//            SERVFAIL, and kSilentDeadline when none of them has ever answered, or does any more
+//          | first upstream; no answer in kHedgeDelay -> the next one as well, and so on; then all
+//            of them again every kRetryInterval (UDP may be lost); kQueryDeadline -> SERVFAIL
 //
 // The first useful answer ends a query: NOERROR or NXDOMAIN. SERVFAIL, REFUSED and the like end
 // that upstream's part, and the query when it was the last. An answer counts only with the random
 // id of its attempt, our question, and from the address asked; others are counted and ignored. An
 // upstream that stays silent kMissesToDemote times in a row is asked last for kDemotedFor.
+//
+// Old servers are tolerated (parse_upstream_response). A response without the question can end an
+// attempt or report truncation, but never supplies records. After FORMERR or NOTIMP the upstream is
+// asked without EDNS, and so is every second retransmission, for servers that drop EDNS queries. A
+// TCP client's query is also sent over UDP if TCP fails or stays silent.
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <unordered_map>
@@ -24,6 +28,7 @@
 #include "base/ports/ports.h"
 #include "worker/dns/codec/message.h"
 #include "worker/dns/policy/cache.h"
+#include "worker/dns/policy/upstream_address.h"
 
 namespace shoal::worker::dns {
 
@@ -39,12 +44,13 @@ struct Client {
 };
 
 // Sends `packet` to `upstream`. The first send of an attempt opens a socket of its own (its source
-// port adds to the id against forged answers); a later one uses it again.
+// port adds to the id against forged answers); a later one, over UDP only, uses it again.
 struct SendToUpstream {
   uint64_t attempt = 0;
   HostPort upstream;
   Transport transport = Transport::kUdp;
   Bytes packet;
+  std::string zone;  // as in UpstreamAddress
 };
 struct CloseAttempt {
   uint64_t attempt = 0;
@@ -83,10 +89,11 @@ class Forwarder {
   static constexpr size_t kMaxUpstreams = 3;  // MAXNS of resolv.conf(5)
   static constexpr Duration kHedgeDelay = std::chrono::milliseconds(250);
   static constexpr Duration kRetryInterval = std::chrono::seconds(1);
-  // A stub resolver gives up after 5 s: later than that nobody listens.
-  static constexpr Duration kQueryDeadline = std::chrono::seconds(5);
-  // What upstreams that say nothing may cost a query.
-  static constexpr Duration kSilentDeadline = std::chrono::seconds(1);
+  // The last upstream gets more than Docker's 4 s, and the SERVFAIL still reaches a stub resolver,
+  // which gives up after 5 s.
+  static constexpr Duration kQueryDeadline = std::chrono::milliseconds(4750);
+  // How long an upstream that does not know EDNS is asked without it.
+  static constexpr Duration kWithoutEdnsFor = std::chrono::minutes(1);
   static constexpr int kMissesToDemote = 3;
   static constexpr Duration kDemotedFor = std::chrono::seconds(10);
 
@@ -99,7 +106,7 @@ class Forwarder {
 
   // The first kMaxUpstreams are used, in this order of preference. A changed list drops the cache;
   // queries in flight go on with the upstreams they have asked.
-  void set_upstreams(std::vector<HostPort> upstreams);
+  void set_upstreams(std::vector<UpstreamAddress> upstreams);
 
   void receive(const Client& client, const Query& query, Instant now);
   void receive_answer(uint64_t attempt, const HostPort& from, ByteView packet, Instant now);
@@ -117,50 +124,58 @@ class Forwarder {
 
  private:
   struct Upstream {
-    HostPort address;
+    UpstreamAddress address;
     int misses = 0;  // silences in a row
     Instant demoted_until{};
-    std::optional<Instant> heard;  // its last answer
-    bool silent = true;            // was demoted since, or has never answered
+    Instant without_edns_until{};
+    bool has_answered = false;
+  };
+  struct Target {
+    UpstreamAddress upstream;
+    Transport transport = Transport::kUdp;
   };
   enum class AttemptState : uint8_t { kWaiting, kFailed };
   struct Attempt {
     uint64_t id = 0;
     uint16_t message_id = 0;
-    HostPort upstream;
+    Target target;
     bool with_edns = true;
-    bool missed = false;  // its silence has been counted
+    int sent = 0;
+    int edns_unanswered = 0;  // each may still be answered with FORMERR
+    bool missed = false;      // its silence has been counted
     AttemptState state = AttemptState::kWaiting;
   };
   struct Pending {
     Client client;
     Query query;
-    std::vector<HostPort> order;  // upstreams to ask, best first
+    std::vector<Target> order;  // best first; the first attempts.size() have been asked
     std::vector<Attempt> attempts;
-    Instant asked;
     Instant deadline;
     Instant next_step;                    // the key in timeline_
     Rcode last_rcode = Rcode::kServFail;  // told when every upstream has refused
+    Bytes partial_reply;  // for a TCP client, from a truncated UDP answer; better than an error
   };
   using Queries = std::unordered_map<uint64_t, Pending>;
 
-  std::vector<HostPort> preferred(Instant now) const;
-  Upstream* upstream(const HostPort& address);
-  Instant deadline_of(const Pending& pending, Instant now) const;
-  bool admit(const Client& client);
+  std::vector<Target> preferred(Transport transport, Instant now) const;
+  Upstream* upstream(const UpstreamAddress& address);
+  bool admit(const Client& client, Instant now);
+  bool displace_slow_query(uint64_t sandbox, Instant now);
   void reply(const Client& client, const Query& query, Rcode rcode);
   void reply_relayed(const Client& client, const Query& query, ByteView packet,
                      const Response& response, uint32_t age);
-  void send(Pending& pending, const Attempt& attempt);
+  void send(const Pending& pending, Attempt& attempt);
   void ask_next(uint64_t id, Pending& pending, Instant now);
   void schedule(uint64_t id, Pending& pending, Instant when);
   void step(uint64_t id, Pending& pending, Instant now);
   void attempt_failed(uint64_t id, Pending& pending, Attempt& attempt, Instant now);
-  void settle(uint64_t id, Pending& pending, Attempt& attempt, ByteView packet, Instant now);
+  void settle(uint64_t id, Pending& pending, Attempt& attempt, ByteView packet,
+              ResponseVerdict verdict, Instant now);
+  void ask_without_edns(uint64_t id, const Pending& pending, Attempt& attempt);
   void fail(uint64_t id, const Pending& pending, Rcode rcode);
   void finish(uint64_t id);
   void cancel_if(const std::function<bool(const Client&)>& matches);
-  void miss(const HostPort& address, Instant now);
+  void miss(const UpstreamAddress& address, Instant now);
 
   Rng& rng_;
   ForwarderTotals& totals_;
@@ -168,7 +183,8 @@ class Forwarder {
   Cache cache_;
   Queries queries_;                                  // by query number
   std::unordered_map<uint64_t, uint64_t> attempts_;  // attempt -> query
-  std::unordered_map<uint64_t, size_t> per_sandbox_;
+  // By sandbox: when each of its queries was received.
+  std::unordered_map<uint64_t, std::map<uint64_t, Instant>> per_sandbox_;
   std::set<std::pair<Instant, uint64_t>> timeline_;  // next step of each query
   uint64_t next_number_ = 1;                         // of queries and attempts
   Response scratch_;                                 // kept for its capacity

@@ -182,6 +182,8 @@ TEST(ResolvConf, Upstreams) {
       "nameserver 127.0.0.53\n"
       "nameserver 192.0.2.1\n"
       "nameserver fe80::1%eth0\n"
+      "nameserver fe80::1%3\n"
+      "nameserver 2001:db8::2%eth0\n"
       "nameserver 0.0.0.0\n"
       "nameservers 192.0.2.8\n"
       "nameserver\n"
@@ -189,9 +191,12 @@ TEST(ResolvConf, Upstreams) {
       "nameserver 192.0.2.2;x\r\n"
       "nameserver 192.0.2.3");
   std::vector<std::string> text;
-  for (const HostPort& upstream : list) text.push_back(upstream.str());
+  text.reserve(list.size());
+  for (const UpstreamAddress& each : list)
+    text.push_back(each.socket.str() + (each.zone.empty() ? "" : " " + each.zone));
   EXPECT_THAT(text, ::testing::ElementsAre("192.0.2.1:53", "[2001:db8::1]:53", "127.0.0.53:53",
-                                           "192.0.2.2:53", "192.0.2.3:53"));
+                                           "[fe80::1]:53 eth0", "[fe80::1]:53 3",
+                                           "[2001:db8::2]:53", "192.0.2.2:53", "192.0.2.3:53"));
   EXPECT_TRUE(upstreams_of_resolv_conf("").empty());
   EXPECT_TRUE(upstreams_of_resolv_conf("\n\n\n").empty());
 }

@@ -7,12 +7,11 @@ namespace {
 
 constexpr std::string_view kBlank = " \t\r";
 constexpr std::string_view kKeyword = "nameserver";
-constexpr uint16_t kDnsPort = 53;
 
 }  // namespace
 
-std::vector<HostPort> upstreams_of_resolv_conf(std::string_view text) {
-  std::vector<HostPort> upstreams;
+std::vector<UpstreamAddress> upstreams_of_resolv_conf(std::string_view text) {
+  std::vector<UpstreamAddress> upstreams;
   const Ip self = Ip::v4(0x7f00000b);
   while (!text.empty()) {
     const size_t newline = text.find('\n');
@@ -25,9 +24,12 @@ std::vector<HostPort> upstreams_of_resolv_conf(std::string_view text) {
     const size_t start = line.find_first_not_of(kBlank);
     if (start == std::string_view::npos || start == 0) continue;
     line.remove_prefix(start);
-    const Result<Ip> ip = Ip::parse(line.substr(0, line.find_first_of(" \t\r#;")));
-    if (!ip || *ip == self || ip->is_unspecified()) continue;
-    const HostPort upstream{*ip, kDnsPort};
+    const std::string_view word = line.substr(0, line.find_first_of(" \t\r#;"));
+    Result<ZonedIp> server = ZonedIp::parse(word);
+    // The C library ignores a zone that it cannot use, and keeps the address.
+    if (!server) server = ZonedIp::parse(word.substr(0, word.find('%')));
+    if (!server || server->ip == self || server->ip.is_unspecified()) continue;
+    const UpstreamAddress upstream(*server);
     if (std::find(upstreams.begin(), upstreams.end(), upstream) == upstreams.end()) {
       upstreams.push_back(upstream);
     }

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "base/types/id.h"
-#include "base/types/ip.h"
+#include "base/types/zoned_ip.h"
 #include "worker/dns/codec/name.h"
 
 namespace shoal::worker::dns {
@@ -27,7 +27,7 @@ struct HostName {
 
 struct SpaceSettings {
   // Upstreams in place of the host's, asked from inside the namespace; none: the host's.
-  std::vector<Ip> servers;
+  std::vector<ZonedIp> servers;
   std::vector<HostName> hosts;    // told before anything else
   std::vector<LinkedName> links;  // told next
   // The user chose ndots > 0: a single label is answered empty rather than asked of upstreams, so

@@ -9,11 +9,6 @@
 #include "worker/dns/server/udp_listener.h"
 
 namespace shoal::worker::dns {
-namespace {
-
-constexpr uint16_t kDnsPort = 53;
-
-}  // namespace
 
 class DnsServer::Impl final : public QueryHandler {
  public:
@@ -69,9 +64,8 @@ class DnsServer::Impl final : public QueryHandler {
             std::make_shared<Forwarding>(strand_, clock_, rng_, totals_, std::move(sockets),
                                          [this](const ReplyToClient& reply) { send(reply); });
       }
-      std::vector<HostPort> upstreams;
-      for (const Ip& ip : settings.servers) upstreams.push_back({ip, kDnsPort});
-      sandbox->own->set_upstreams(std::move(upstreams));
+      sandbox->own->set_upstreams(
+          std::vector<UpstreamAddress>(settings.servers.begin(), settings.servers.end()));
     }
     sandbox->view.settings = std::move(settings);
     return ok_status();
@@ -88,7 +82,7 @@ class DnsServer::Impl final : public QueryHandler {
     numbers_.erase(number);
   }
 
-  void set_upstreams(std::vector<HostPort> upstreams) {
+  void set_upstreams(std::vector<UpstreamAddress> upstreams) {
     follower_.reset();
     host_->set_upstreams(std::move(upstreams));
   }
@@ -211,7 +205,7 @@ void DnsServer::stop(const SandboxKey& sandbox) { impl_->stop(sandbox); }
 
 NameTable& DnsServer::names() { return impl_->names(); }
 
-void DnsServer::set_upstreams(std::vector<HostPort> upstreams) {
+void DnsServer::set_upstreams(std::vector<UpstreamAddress> upstreams) {
   impl_->set_upstreams(std::move(upstreams));
 }
 

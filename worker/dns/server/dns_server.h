@@ -63,7 +63,7 @@ class DnsServer {
   NameTable& names();
 
   // Uses these upstreams, the best first, and no resolv.conf.
-  void set_upstreams(std::vector<HostPort> upstreams);
+  void set_upstreams(std::vector<UpstreamAddress> upstreams);
   // Takes upstreams from this resolv.conf and follows its changes (looked for at most once a
   // second, when a query is to be forwarded).
   void follow_resolv_conf(std::string path);

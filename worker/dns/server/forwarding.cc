@@ -19,7 +19,7 @@ Forwarding::Forwarding(Strand& strand, const Clock& clock, Rng& rng, ForwarderTo
       on_reply_(std::move(on_reply)),
       timer_(strand.make_timer()) {}
 
-void Forwarding::set_upstreams(std::vector<HostPort> upstreams) {
+void Forwarding::set_upstreams(std::vector<UpstreamAddress> upstreams) {
   forwarder_.set_upstreams(std::move(upstreams));
 }
 

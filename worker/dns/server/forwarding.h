@@ -23,7 +23,7 @@ class Forwarding : public std::enable_shared_from_this<Forwarding> {
              std::unique_ptr<SocketStock> sockets, OnReply on_reply);
   ~Forwarding() { timer_->cancel(); }
 
-  void set_upstreams(std::vector<HostPort> upstreams);
+  void set_upstreams(std::vector<UpstreamAddress> upstreams);
   void receive(const Client& client, const Query& query);
   void cancel_sandbox(uint64_t sandbox);
   void cancel_connection(uint64_t sandbox, uint64_t connection);

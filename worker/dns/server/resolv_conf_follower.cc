@@ -16,7 +16,7 @@ bool same_file(const struct stat& a, const struct stat& b) {
 
 }  // namespace
 
-std::optional<std::vector<HostPort>> ResolvConfFollower::poll(Instant now) {
+std::optional<std::vector<UpstreamAddress>> ResolvConfFollower::poll(Instant now) {
   if (now < next_look_) return std::nullopt;
   next_look_ = now + kLookInterval;
   struct stat current {};

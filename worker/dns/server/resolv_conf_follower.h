@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "base/types/ip.h"
 #include "base/types/time.h"
+#include "worker/dns/policy/upstream_address.h"
 
 namespace shoal::worker::dns {
 
@@ -18,7 +18,7 @@ class ResolvConfFollower {
 
   // The upstreams when the file is new or changed since the last call; looks at most once a second
   // (one stat). A file that is gone or unreadable changes nothing: it is being replaced.
-  std::optional<std::vector<HostPort>> poll(Instant now);
+  std::optional<std::vector<UpstreamAddress>> poll(Instant now);
 
  private:
   std::string path_;

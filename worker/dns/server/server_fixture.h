@@ -54,7 +54,7 @@ class DnsServerTest : public ::testing::Test {
     EXPECT_TRUE(port.ok()) << port.error().message;
     return port.ok() ? *port : 0;
   }
-  void set_upstreams(std::vector<HostPort> upstreams) {
+  void set_upstreams(std::vector<UpstreamAddress> upstreams) {
     strand_.call([&] { server_->set_upstreams(upstreams); });
   }
   DnsCounters counters() {

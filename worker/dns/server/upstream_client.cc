@@ -1,11 +1,15 @@
 #include "worker/dns/server/upstream_client.h"
 
+#include <net/if.h>
+#include <sys/ioctl.h>
+
 #include <array>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/ip/udp.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/read.hpp>
 #include <boost/asio/write.hpp>
+#include <charconv>
 
 namespace shoal::worker::dns {
 namespace {
@@ -14,9 +18,22 @@ using boost::asio::ip::tcp;
 using boost::asio::ip::udp;
 using ErrorCode = boost::system::error_code;
 
-constexpr size_t kMaxUdpAnswer = 4096;  // more than we advertise, for upstreams that do not listen
+// Looks the zone up in the socket's network namespace. That happens for every socket, because an
+// interface may appear late, or be recreated with another index. Returns 0 for an unknown zone,
+// with which connect() refuses a link-local address.
+uint32_t interface_index(int socket_fd, const std::string& zone) {
+  if (zone.empty()) return 0;
+  ifreq request{};
+  zone.copy(request.ifr_name, sizeof request.ifr_name - 1);
+  if (ioctl(socket_fd, SIOCGIFINDEX, &request) == 0) {
+    return static_cast<uint32_t>(request.ifr_ifindex);
+  }
+  uint32_t index = 0;
+  const char* const end = zone.data() + zone.size();
+  return std::from_chars(zone.data(), end, index).ptr == end ? index : 0;
+}
 
-boost::asio::ip::address to_asio(const Ip& ip) {
+boost::asio::ip::address to_asio(const Ip& ip, uint32_t scope) {
   const auto bytes = ip.bytes();
   if (ip.is_v4()) {
     boost::asio::ip::address_v4::bytes_type out;
@@ -25,7 +42,7 @@ boost::asio::ip::address to_asio(const Ip& ip) {
   }
   boost::asio::ip::address_v6::bytes_type out;
   std::copy(bytes.begin(), bytes.end(), out.begin());
-  return boost::asio::ip::address_v6(out);
+  return boost::asio::ip::address_v6(out, scope);
 }
 
 HostPort from_asio(const udp::endpoint& endpoint) {
@@ -77,8 +94,9 @@ class UpstreamClient::UdpAttempt final : public Attempt {
   void send(SendToUpstream request) override {
     ErrorCode error;
     if (!socket_.is_open()) {
-      const udp::endpoint upstream(to_asio(request.upstream.ip), request.upstream.port);
-      owner().open(socket_, upstream.protocol(), error);
+      owner().open(socket_, request.upstream.ip.is_v4() ? udp::v4() : udp::v6(), error);
+      const uint32_t scope = error ? 0 : interface_index(socket_.native_handle(), request.zone);
+      const udp::endpoint upstream(to_asio(request.upstream.ip, scope), request.upstream.port);
       if (!error) socket_.non_blocking(true, error);
       if (!error) socket_.connect(upstream, error);
       if (error) {
@@ -111,7 +129,8 @@ class UpstreamClient::UdpAttempt final : public Attempt {
   }
 
   void receive() {
-    std::array<uint8_t, kMaxUdpAnswer> buffer;
+    // Some upstreams ignore the size that we advertise.
+    std::array<uint8_t, kMaxMessageSize> buffer;
     udp::endpoint from;
     ErrorCode error;
     const size_t size = socket_.receive_from(boost::asio::buffer(buffer), from, 0, error);
@@ -136,19 +155,16 @@ class UpstreamClient::TcpAttempt final : public Attempt {
     writer.u16(static_cast<uint16_t>(request.packet.size()));
     writer.raw(request.packet);
     const auto frame = std::make_shared<const Bytes>(writer.take());
-    if (socket_.is_open()) {  // again, after an answer
-      write(frame);
-      return;
-    }
     upstream_ = request.upstream;
     auto self = std::static_pointer_cast<TcpAttempt>(shared_from_this());
-    const tcp::endpoint endpoint(to_asio(upstream_.ip), upstream_.port);
     ErrorCode error;
-    owner().open(socket_, endpoint.protocol(), error);
+    owner().open(socket_, upstream_.ip.is_v4() ? tcp::v4() : tcp::v6(), error);
     if (error) {
       failed();
       return;
     }
+    const uint32_t scope = interface_index(socket_.native_handle(), request.zone);
+    const tcp::endpoint endpoint(to_asio(upstream_.ip, scope), upstream_.port);
     socket_.async_connect(endpoint, [self, frame](const ErrorCode& error) {
       if (!self->is_open()) return;
       if (error) {

@@ -77,7 +77,7 @@ TEST_F(DnsServerTest, UpstreamsOfAnEndpointAreAskedFromItsNamespace) {
   EXPECT_EQ(ask(*one_, port1, "foreign.example"), kServFail);
 }
 
-TEST_F(DnsServerTest, AnUpstreamThatNeverAnswersCostsItsOwnQueriesASecond) {
+TEST_F(DnsServerTest, AnUpstreamThatNeverAnswersCostsOnlyItsOwnQueries) {
   FakeUpstream good(address_answer);
   set_upstreams({good.address()});
   std::unique_ptr<FakeUpstream> silent;

@@ -94,7 +94,7 @@ std::string render_direct_resolv_conf(const SpaceNames& names, std::string_view 
     if (keyword == "options" && !names.options.empty()) continue;
     out.append(line).push_back('\n');
   }
-  for (const Ip& server : names.resolver.servers) add_line(out, "nameserver", {server.str()});
+  for (const ZonedIp& server : names.resolver.servers) add_line(out, "nameserver", {server.str()});
   if (std::count(names.search.begin(), names.search.end(), ".") == 0) {
     add_line(out, "search", names.search);
   }

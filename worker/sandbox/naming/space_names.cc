@@ -55,8 +55,8 @@ void add_names(SpaceNames& to, const manager::Endpoint& endpoint, const manager:
       more.hosts.push_back({address.ip, names.hostname});
     }
   }
-  for (const Ip& server : names.servers) {
-    if (check_server(server)) more.resolver.servers.push_back(server);
+  for (const ZonedIp& server : names.servers) {
+    if (check_server(server.ip)) more.resolver.servers.push_back(server);
   }
   for (const std::string& text : names.links) {
     const Result<LinkSpec> link = parse_link(text);

@@ -1,6 +1,7 @@
 #include "worker/sandbox/state/attachments.h"
 
-#include <set>
+#include <algorithm>
+#include <map>
 
 namespace shoal::worker {
 namespace {
@@ -112,7 +113,7 @@ void put_settings(ByteWriter& out, const manager::EndpointSpec& spec) {
   const manager::NameSettings& names = spec.names;
   out.text(names.hostname);
   texts(names.links);
-  put_list(out, names.servers, [&](const Ip& ip) { out.ip(ip); });
+  put_list(out, names.servers, [&](const ZonedIp& server) { out.ip(server.ip); });
   texts(names.search);
   texts(names.options);
   texts(names.hosts);
@@ -129,7 +130,7 @@ void get_settings(ByteReader& in, manager::EndpointSpec& spec) {
   manager::NameSettings& names = spec.names;
   names.hostname = in.text(kMaxText);
   names.links = texts();
-  names.servers = get_list(in, [&] { return in.ip(); });
+  names.servers = get_list(in, [&] { return ZonedIp(in.ip()); });
   names.search = texts();
   names.options = texts();
   names.hosts = texts();
@@ -163,6 +164,21 @@ void get_link_local(ByteReader& in, manager::EndpointSpec& spec) {
   spec.link_local = get_list(in, [&] { return in.ip(); });
 }
 
+// The zones of the DNS servers follow the link-local addresses, and only if there are any.
+bool has_zones(const manager::EndpointSpec& spec) {
+  return std::ranges::any_of(spec.names.servers,
+                             [](const ZonedIp& server) { return !server.zone.empty(); });
+}
+
+void put_zones(ByteWriter& out, const manager::EndpointSpec& spec) {
+  for (const ZonedIp& server : spec.names.servers) out.text(server.zone);
+}
+
+void get_zones(ByteReader& in, manager::EndpointSpec& spec) {
+  if (spec.names.servers.empty()) in.fail();
+  for (ZonedIp& server : spec.names.servers) server.zone = in.text(kMaxText);
+}
+
 bool has_settings(const manager::Endpoint& endpoint) {
   const manager::EndpointSpec& spec = endpoint.spec;
   return spec.names != manager::NameSettings() || !spec.driver_options.empty() ||
@@ -177,7 +193,9 @@ Bytes encode_attachment(const Attachment& attachment) {
   put_attachment(out, attachment);
   put_ports(out, attachment.endpoint);
   put_settings(out, attachment.endpoint.spec);
-  if (!attachment.endpoint.spec.link_local.empty()) put_link_local(out, attachment.endpoint.spec);
+  const manager::EndpointSpec& spec = attachment.endpoint.spec;
+  if (!spec.link_local.empty() || has_zones(spec)) put_link_local(out, spec);
+  if (has_zones(spec)) put_zones(out, spec);
   return encode_frame(kEndpointKind, out.view());
 }
 
@@ -188,6 +206,7 @@ Result<Attachment> decode_attachment(ByteView file, const std::string& path) {
   get_ports(in, out.endpoint);
   if (!in.done()) get_settings(in, out.endpoint.spec);
   if (!in.done()) get_link_local(in, out.endpoint.spec);
+  if (!in.done()) get_zones(in, out.endpoint.spec);
   if (!in.done()) return data_loss(path + kImpossible);
   return out;
 }
@@ -220,9 +239,13 @@ Bytes encode_state(const PersistedState& state) {
     put_settings(out, attachment.endpoint.spec);
   }
   for (const auto& [id, attachment] : state.attachments) {
-    if (attachment.endpoint.spec.link_local.empty()) continue;
+    const manager::EndpointSpec& spec = attachment.endpoint.spec;
+    if (spec.link_local.empty() && !has_zones(spec)) continue;
     out.text(id.str());
-    put_link_local(out, attachment.endpoint.spec);
+    put_link_local(out, spec);
+    if (!has_zones(spec)) continue;
+    out.text(id.str());
+    put_zones(out, spec);
   }
   return encode_frame(kAttachmentsKind, out.view());
 }
@@ -242,13 +265,13 @@ Result<PersistedState> decode_state(ByteView file, const std::string& path) {
   const uint64_t releases = in.varint();
   if (releases > kMaxReleases) in.fail();
   for (uint64_t i = 0; i < releases && in.ok(); ++i) out.releases.insert(get_id<EndpointId>(in));
-  std::set<EndpointId> settled;
+  std::map<EndpointId, int> seen;
   while (in.ok() && !in.done()) {
     const auto found = out.attachments.find(get_id<EndpointId>(in));
     if (found == out.attachments.end()) return data_loss(path + kImpossible);
     // One that comes again brings what a later version added.
-    if (!settled.insert(found->first).second) {
-      get_link_local(in, found->second.endpoint.spec);
+    if (const int before = seen[found->first]++; before > 0) {
+      (before == 1 ? get_link_local : get_zones)(in, found->second.endpoint.spec);
       continue;
     }
     get_ports(in, found->second.endpoint);
