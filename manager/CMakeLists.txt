@@ -27,7 +27,7 @@ shoal_library(manager_backup PURE SOURCES backup/backup.cc DEPS base_types base_
 shoal_test(manager_backup_test SOURCES backup/backup_test.cc quorum_test.cc DEPS manager_backup manager_quorum)
 shoal_library(manager_control PURE
   SOURCES control/commands.cc control/encryption.cc control/network_spec.cc control/queries.cc control/services.cc
-          control/files.cc control/down_nodes.cc
+          control/files.cc control/port_totals.cc control/down_nodes.cc
   DEPS base_crypto base_codec model_driver_options manager_scheduler manager_store base_ports base_types)
 
 shoal_library(manager_wire SHELL

@@ -85,6 +85,24 @@ Result<std::optional<Ip>> parse_host_ip(std::string_view spec, std::string_view 
   return std::optional(*ip);
 }
 
+// Returns the mapping of the consecutive ports from `first` to `last`.
+std::string range_spec_text(const manager::ServicePort& first, const manager::ServicePort& last) {
+  std::string out;
+  if (first.address) {
+    out = first.address->is_v6() ? "[" + first.address->str() + "]:" : first.address->str() + ":";
+  }
+  if (first.published != 0) out += PortRange{first.published, last.published}.str();
+  if (!out.empty()) out += ":";
+  return out + PortRange{first.target, last.target}.str() + "/" +
+         std::string(to_string(first.protocol));
+}
+
+bool continues_range(const manager::ServicePort& last, const manager::ServicePort& next) {
+  return next.protocol == last.protocol && next.address == last.address &&
+         next.target == last.target + 1 &&
+         next.published == (last.published == 0 ? 0 : last.published + 1);
+}
+
 }  // namespace
 
 std::string PortRange::str() const {
@@ -137,14 +155,21 @@ Result<PortSpec> parse_port_spec(std::string_view text) {
   return parse_port_fields(text, fields);
 }
 
-std::string port_spec_text(const manager::ServicePort& port) {
-  std::string out;
-  if (port.address) {
-    out = port.address->is_v6() ? "[" + port.address->str() + "]:" : port.address->str() + ":";
+std::string port_spec_text(const manager::ServicePort& port) { return range_spec_text(port, port); }
+
+std::vector<std::string> port_spec_texts(const std::vector<manager::ServicePort>& ports) {
+  constexpr size_t kMaxUnmerged = 256;  // `inspect` shows up to this many ports one by one
+  const bool merge = ports.size() > kMaxUnmerged;
+  std::vector<std::string> out;
+  for (size_t first = 0; first < ports.size();) {
+    size_t last = first;
+    while (merge && last + 1 < ports.size() && continues_range(ports[last], ports[last + 1])) {
+      ++last;
+    }
+    out.push_back(range_spec_text(ports[first], ports[last]));
+    first = last + 1;
   }
-  if (port.published != 0) out += std::to_string(port.published);
-  if (!out.empty()) out += ":";
-  return out + std::to_string(port.target) + "/" + std::string(to_string(port.protocol));
+  return out;
 }
 
 }  // namespace shoal

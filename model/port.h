@@ -16,6 +16,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/types/ip.h"
 #include "base/types/result.h"
@@ -64,6 +65,9 @@ Result<PortSpec> parse_port_fields(std::string_view text, const PortFields& fiel
 
 // Returns the mapping in the form that parse_port_spec() reads.
 std::string port_spec_text(const manager::ServicePort& port);
+// Returns the mappings of all ports. In a long list, consecutive ports are merged into ranges,
+// because a node stores and programs a range as one entry.
+std::vector<std::string> port_spec_texts(const std::vector<manager::ServicePort>& ports);
 
 // Returns the kInvalidArgument error for a mapping that cannot be published.
 Error invalid_port(std::string_view spec, const std::string& why);

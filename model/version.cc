@@ -4,6 +4,7 @@
 #include "model/bound_port.h"
 #include "model/command.h"
 #include "model/ipam/address_space.h"
+#include "model/port_limits.h"
 
 namespace shoal::manager {
 namespace {
@@ -39,15 +40,18 @@ bool has_dns_zone(const Operation& operation) {
 // Version 7 brought registry credentials, image digests and platforms. An older manager would drop
 // the credentials and the platforms, and its store would then differ from the others.
 // Version 8 brought the rotation of the root CA, and the grace period for expired certificates.
+// It also brought services with more ports than an older manager can decode.
 uint32_t version_of(const Operation& operation) {
   if (operation.index() >= Operation(StartCaRotation()).index()) return kCaRotationVersion;
   if (has_dns_zone(operation)) return kCaRotationVersion;
+  const ServiceSpec* const spec = service_spec_in(operation);
+  if (spec != nullptr && spec->ports.size() > kMaxOlderPorts) return kManyPortsVersion;
   if (uses_registry_fields<CreateService>(operation) ||
       uses_registry_fields<UpdateService>(operation)) {
     return kRegistryVersion;
   }
   if (operation.index() >= Operation(CreateFile()).index()) return kFilesVersion;
-  if (const ServiceSpec* spec = service_spec_in(operation)) {
+  if (spec != nullptr) {
     if (std::ranges::any_of(spec->ports, is_bound_port)) return kBoundPortsVersion;
     if (!spec->task.files.empty()) return kFilesVersion;
   }

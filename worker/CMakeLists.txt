@@ -84,7 +84,7 @@ shoal_test(worker_local_test
   ALONE host/local/book_test.cc host/drivers/parent_driver_test.cc
   DEPS worker_book)
 shoal_library(worker_reserve SHELL
-  SOURCES host/hostnet/port_owner.cc host/hostnet/reserve.cc
+  SOURCES host/hostnet/descriptor_lease.cc host/hostnet/port_owner.cc host/hostnet/reserve.cc
   ALONE host/hostnet/loopback_relay.cc
   DEPS worker_publish vxlan_netlink base_types base_runtime Threads::Threads)
 shoal_test(worker_reserve_test SOURCES host/hostnet/reserve_test.cc host/hostnet/loopback_relay_test.cc DEPS worker_reserve)

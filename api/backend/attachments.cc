@@ -4,6 +4,7 @@
 
 #include "manager/security/data_key.h"
 #include "model/quote.h"
+#include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/local/local_networks.h"
@@ -51,7 +52,15 @@ Result<worker::AttachRequest> from_wire(const control::AttachRequest& request) {
   }
   out.space.path = request.netns();
   out.space.pid = static_cast<int32_t>(request.pid());
-  out.spec = SHOAL_TRY(manager::wire::from_wire(request.spec()));
+  // A task has a mapping for each of its mode=host ports that is not part of a range, so the local
+  // limit on mappings is higher than the one that the managers apply.
+  common::EndpointSpec spec = request.spec();
+  spec.clear_ports();
+  out.spec = SHOAL_TRY(manager::wire::from_wire(spec));
+  out.spec.ports = SHOAL_TRY(manager::wire::list<std::string>(
+      request.spec().ports(), "ports", manager::wire::kMaxPublished, [](const std::string& port) {
+        return manager::wire::text(port, "a port to publish", manager::wire::kMaxText);
+      }));
   if (!request.endpoint_id().empty()) {
     out.endpoint_id = SHOAL_TRY(EndpointId::parse(request.endpoint_id()));
   }

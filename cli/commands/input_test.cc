@@ -142,7 +142,7 @@ TEST(Arguments, ThoseOfTheProgramStayUnchanged) {
 TEST(ServicePorts, RangesAreBoundedAndMerged) {
   google::protobuf::RepeatedPtrField<services::Port> ports;
   EXPECT_THAT(error_text(change_ports({{"1-65535:1-65535"}, {}}, ports)),
-              HasSubstr("too many published ports: 65535 (the limit is 8192)"));
+              HasSubstr("too many published ports: 65535 (the limit is 32768)"));
   ASSERT_TRUE(change_ports({{"1-8192:1-8192/UDP"}, {}}, ports));
   ASSERT_TRUE(change_ports({{"1-10:1-10/udp", "5:5/udp"}, {"101-8192/udp"}}, ports));
   ASSERT_EQ(ports.size(), 100);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "manager/control/port_totals.h"
 #include "manager/control/queries.h"
 #include "manager/scheduler/constraint.h"
 #include "model/bound_port.h"
@@ -112,8 +113,9 @@ uint64_t force_of(const Service& before, const ServiceSpec& spec) {
 // is no reason to refuse another change.
 Status check_bound_ports(const Store& store, const ServiceSpec& spec,
                          const std::vector<ServicePort>& before) {
+  const std::set<ServicePort> known(before.begin(), before.end());
   const auto is_new = [&](const ServicePort& port) {
-    return is_bound_port(port) && std::ranges::count(before, port) == 0;
+    return is_bound_port(port) && !known.contains(port);
   };
   if (std::ranges::none_of(spec.ports, is_new)) return ok_status();
   for (const Node* node : store.nodes()) {
@@ -185,6 +187,7 @@ Result<Command> create_service_once(const Store& store, const Request& request, 
     if (op.spec.name.empty()) op.spec.name = request.id.substr(0, kMadeUpName);
     op.spec = SHOAL_TRY(normalise(std::move(op.spec)));
     SHOAL_TRY(check_bound_ports(store, op.spec, {}));
+    SHOAL_TRY(check_port_totals(store, op.spec, nullptr));
     command = SHOAL_TRY(propose(store, std::move(op), draw));
   }
   command.request = request.id;
@@ -211,6 +214,7 @@ Result<Command> update_service_once(const Store& store, const Request& request,
   }
   op.registry_credentials = std::move(change.credentials);
   const ServiceSpec& next = op.rollback && found->previous ? *found->previous : op.spec;
+  SHOAL_TRY(check_port_totals(store, next, found));
   SHOAL_TRY(bind_credentials(op.registry_credentials, next.task.image));
   return propose(store, std::move(op), draw);
 }

@@ -243,6 +243,29 @@ TEST_F(ServicesTest, APortAtOneAddressWaitsUntilAllNodesHeedIt) {
   EXPECT_EQ(refused(bound), "");
 }
 
+TEST_F(ServicesTest, PortsThatTheClusterCannotCarryAreRefusedBeforeTheProposal) {
+  const auto wide = [&](const std::string& name, uint16_t count, PublishMode mode) {
+    ServiceSpec out = spec(name);
+    for (uint16_t number = 1; number <= count; ++number) out.ports.push_back(port(number, mode));
+    return out;
+  };
+  ServiceSpec sticky = wide("sticky", 257, PublishMode::kIngress);
+  sticky.client_affinity = true;
+  EXPECT_THAT(refused(sticky), HasSubstr("at most 256 ingress ports, but this one has 257"));
+  EXPECT_EQ(refused(wide("web", 8192, PublishMode::kIngress)), "");
+  EXPECT_THAT(refused(wide("web", 8193, PublishMode::kIngress)), HasSubstr("older shoald"));
+  EXPECT_THAT(refused(wide("web", 4097, PublishMode::kHost)), HasSubstr("older shoald"));
+  for (int i = 0; i < 16; ++i) create(wide("s" + std::to_string(i), 4096, PublishMode::kHost));
+  EXPECT_THAT(refused(wide("web", 1, PublishMode::kHost)), HasSubstr("the total to 65537"));
+  ServiceChange change;
+  change.service = "s0";
+  change.spec = wide("s0", 4095, PublishMode::kHost);
+  accept(update_service_once(store_, request("shrink"), change, draw()));
+  create(wide("web", 1, PublishMode::kHost));
+  change.spec.reset();
+  EXPECT_FALSE(update_service_once(store_, request("rollback"), change, draw()).ok());
+}
+
 TEST_F(ServicesTest, ForceAfterARollbackMakesANewRevision) {
   const Service made = create(spec("web"));
   const auto update = [&](std::optional<ServiceSpec> to) {

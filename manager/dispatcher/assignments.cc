@@ -39,7 +39,9 @@ size_t size_of(const ServiceView& view) {
   return size;
 }
 size_t size_of(const AssignedTask& task) {
+  constexpr size_t kPort = 32;
   size_t size = task.spec.container.size() + size_of(task.service_labels);
+  size += task.host_ports.size() * kPort;
   if (const auto& login = task.registry_credentials) {
     size += login->username.size() + login->password.size() + login->identity_token.size();
   }
@@ -109,7 +111,13 @@ void Dispatcher::note_change(const Change& change, Instant now) {
 
 void Dispatcher::note_node(const Node& node, bool removed, Instant now) {
   const auto known = public_.find(node.id);
+  board_.note_changed();
   if (removed) {
+    board_.report(node.id, {});
+    for (const auto& [stream, claim] : std::map(claims_)) {
+      if (sessions_.at(stream).node != node.id) continue;
+      close(stream, permission_denied("node " + node.id.str() + " was removed from the cluster"));
+    }
     if (const auto it = health_.find(node.id); it != health_.end()) {
       if (!it->second.expired) deadlines_.erase({it->second.deadline, node.id});
       health_.erase(it);
@@ -177,7 +185,10 @@ void Dispatcher::refresh_common() {
 
 ClusterInfo Dispatcher::info_for(const NodeId& id) const {
   ClusterInfo info = common_;
-  if (const Node* node = store_.node(id)) info.node = *node;
+  if (const Node* node = store_.node(id)) {
+    info.node = *node;
+    info.warnings = board_.for_status(*node);
+  }
   return info;
 }
 
@@ -198,12 +209,22 @@ void Dispatcher::begin_round() {
 
 std::vector<Told> Dispatcher::batch(Session& session, Instant now) {
   std::vector<Told> out;
+  if (!session.registered) {
+    session.ack_due = false;
+    out.push_back({HeartbeatAck{}, nullptr});
+    return out;
+  }
+  if (!session.tasks.empty() && !session.awaited_since) session.awaited_since = now;
   if (session.greet && session.sequence == 0) {
     std::array<uint8_t, 16> random;
     rng_.fill(random);
     out.push_back({Registered{id_from_random(random), period()}, nullptr});
   }
-  if (session.greet || session.cluster_dirty) out.push_back({info_for(session.node), nullptr});
+  if (session.greet || session.cluster_dirty) {
+    ClusterInfo info = info_for(session.node);
+    session.warnings = info.warnings;
+    out.push_back({std::move(info), nullptr});
+  }
   if (session.greet) gate_.begin_round(store_.applied_index());
   std::vector<Told> assignments = assignments_for(session, now);
   for (size_t i = 0; i < assignments.size(); ++i) {

@@ -20,7 +20,7 @@ inline constexpr size_t kMaxArgumentBytes = (128U << 10) - 1;
 inline constexpr size_t kMaxListBytes = 1U << 20;
 inline constexpr size_t kMaxContainerLabels = 4096;  // also of a volume
 // A node publishes no more ports for one endpoint.
-inline constexpr size_t kMaxContainerPorts = 4096;
+inline constexpr size_t kMaxContainerPorts = 32'768;
 inline constexpr size_t kMaxExposedPorts = 131'072;  // all TCP and all UDP ports
 // This applies to mounts, sysctls, networks and every other list of a container.
 inline constexpr size_t kMaxListEntries = 1024;

@@ -44,7 +44,7 @@ const LimitCase kLimitCases[] = {
      })},
     {"entries in sysctls", 1024,
      each_entry([](Spec& spec, const std::string& key) { (*spec.mutable_sysctls())[key] = ""; })},
-    {"published ports", 4096,
+    {"published ports", 32'768,
      [](Spec& spec, size_t count) {
        spec.add_networks()->mutable_spec()->add_ports("1-" + std::to_string(count));
      }},
@@ -76,7 +76,7 @@ TEST(Limits, HostPortsOfAServiceAreThoseOfOneContainer) {
   service.ports.resize(kMaxContainerPorts + 1);
   EXPECT_EQ(limit_error(check_service_limits(service)), "");
   for (manager::ServicePort& port : service.ports) port.mode = manager::PublishMode::kHost;
-  EXPECT_THAT(limit_error(check_service_limits(service)), testing::HasSubstr("mode=host: 4097"));
+  EXPECT_THAT(limit_error(check_service_limits(service)), testing::HasSubstr("mode=host: 32769"));
 }
 
 }  // namespace

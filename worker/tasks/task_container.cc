@@ -49,8 +49,8 @@ void add_networks(containers::ContainerSpec& spec, const AssignedTask& task,
   }
   // Where none leads out, the refusal says so.
   if (outward == nullptr) outward = spec.mutable_networks(0);
-  for (const manager::ServicePort& port : task.host_ports) {
-    outward->mutable_spec()->add_ports(port_spec_text(port));
+  for (const std::string& mapping : port_spec_texts(task.host_ports)) {
+    outward->mutable_spec()->add_ports(mapping);
   }
   *spec.mutable_networks(0)->mutable_spec()->mutable_names() = spec.names();
 }

@@ -20,6 +20,7 @@
 
 #include "base/runtime/log.h"
 #include "vxlan/netlink/errno_error.h"
+#include "worker/host/hostnet/descriptor_lease.h"
 
 namespace shoal::worker {
 namespace {
@@ -29,6 +30,7 @@ constexpr size_t kChunk = 256U << 10;  // of one splice(2)
 // Of one connection before the next has its turn.
 constexpr int kTurns = 16;
 constexpr int kEvents = 64;
+constexpr size_t kDescriptorsPerConnection = 6;  // two sockets and two pipes
 constexpr uint64_t kMappedV4 = 0xffffULL << 32;  // ::ffff:0.0.0.0
 
 // One way of a connection.
@@ -44,6 +46,7 @@ struct Way {
 
 struct Connection {
   EndpointId endpoint;
+  std::optional<DescriptorLease> lease;
   UniqueFd client;
   UniqueFd server;
   bool connected = false;
@@ -134,10 +137,10 @@ class LoopbackRelay::Impl {
     [[maybe_unused]] const ssize_t written = write(wake_.get(), &one, sizeof one);
   }
 
-  void serve(const EndpointId& id, std::vector<Listener>& listeners) {
+  void serve(const EndpointId& id, std::vector<Listener> listeners) {
     drop(id);
     for (Listener& listener : listeners) {
-      const int fd = listener.socket.get();
+      const int fd = listener.socket->get();
       // Or connections that have ended keep the port from its next holder for a minute.
       const int one = 1;
       setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
@@ -149,15 +152,17 @@ class LoopbackRelay::Impl {
         continue;
       }
       listeners_[fd] = {id, std::move(listener)};
+      sockets_of_[id].push_back(fd);
     }
   }
 
   void drop(const EndpointId& id) {
-    // Another descriptor of it holds the port still: only closing all of them would end the watch.
-    for (auto at = listeners_.begin(); at != listeners_.end();) {
-      const bool its = at->second.first == id;
-      if (its) epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, at->first, nullptr);
-      at = its ? listeners_.erase(at) : std::next(at);
+    const auto served = sockets_of_.extract(id);
+    if (served.empty()) return;
+    // The reservation keeps each socket open, so the kernel does not end the watch.
+    for (const int fd : served.mapped()) {
+      epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, fd, nullptr);
+      listeners_.erase(fd);
     }
     std::set<Connection*> ended;
     for (const auto& [fd, connection] : connections_) {
@@ -209,7 +214,8 @@ class LoopbackRelay::Impl {
   }
 
   void accept_from(const EndpointId& id, const Listener& listener) {
-    UniqueFd client(accept4(listener.socket.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
+    UniqueFd client(
+        accept4(listener.socket->get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
     if (!client.valid()) return;
     // Both of a connection's sockets lead to it.
     if (!is_to_loopback(client) || connections_.size() >= 2 * kMostConnections) {
@@ -217,6 +223,8 @@ class LoopbackRelay::Impl {
     }
     auto connection = std::make_shared<Connection>();
     connection->endpoint = id;
+    connection->lease = DescriptorLease::acquire(DescriptorUse::kRelay, kDescriptorsPerConnection);
+    if (!connection->lease) return refuse(std::move(client));
     connection->server = begin_connect(listener.to, listener.port);
     if (!connection->server.valid()) return refuse(std::move(client));
     const int from = client.get();
@@ -274,6 +282,7 @@ class LoopbackRelay::Impl {
   UniqueFd wake_;
   bool stopping_ = false;
   std::map<int, std::pair<EndpointId, Listener>> listeners_;
+  std::map<EndpointId, std::vector<int>> sockets_of_;  // the keys of each endpoint in listeners_
   std::map<int, std::shared_ptr<Connection>> connections_;  // by either of its sockets
   std::set<int> busy_;                                      // with more to move than its turns
   std::mutex mutex_;                                        // guards the one below
@@ -295,7 +304,7 @@ Result<std::unique_ptr<LoopbackRelay>> LoopbackRelay::start() {
 
 void LoopbackRelay::serve(const EndpointId& id, std::vector<Listener> listeners) {
   auto shared = std::make_shared<std::vector<Listener>>(std::move(listeners));
-  impl_->post([impl = impl_.get(), id, shared] { impl->serve(id, *shared); });
+  impl_->post([impl = impl_.get(), id, shared] { impl->serve(id, std::move(*shared)); });
 }
 
 void LoopbackRelay::drop(const EndpointId& id) {

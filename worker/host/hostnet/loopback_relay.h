@@ -23,12 +23,13 @@ namespace shoal::worker {
 
 class LoopbackRelay {
  public:
-  // Each has six descriptors. More are refused.
+  // Each has six descriptors. More are refused, and so are those beyond the relays' share of
+  // descriptors (descriptor_lease.h).
   static constexpr size_t kMostConnections = 1024;
 
   struct Listener {
-    UniqueFd socket;  // bound; of TCP and IPv6
-    Ip to;            // of either family
+    std::shared_ptr<const UniqueFd> socket;  // bound; of TCP and IPv6
+    Ip to;                                   // of either family
     uint16_t port = 0;
   };
 
@@ -36,7 +37,7 @@ class LoopbackRelay {
   ~LoopbackRelay();
 
   void serve(const EndpointId& id, std::vector<Listener> listeners);
-  // Its sockets are closed when this returns: the port can be bound by another.
+  // When this returns, the relay no longer shares the sockets, so releasing them frees the ports.
   void drop(const EndpointId& id);
 
  private:

@@ -1,8 +1,6 @@
 #include "worker/host/hostnet/reserve.h"
 
-#include <fcntl.h>
 #include <netinet/in.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -56,27 +54,8 @@ Error refused(int error, const PortBinding& binding, uint16_t port, bool find_ow
   }
 }
 
-// The daemon refuses a connection that gets this descriptor number or a higher one (see
-// base/rpc/listener.h).
-int connection_descriptor_limit() {
-  constexpr rlim_t kMax = 8192;
-  rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return kMax;
-  return static_cast<int>(std::min(kMax, limit.rlim_cur - limit.rlim_cur / 4));
-}
-
-// Copies a port's descriptor to a number that connections do not need. Otherwise a few thousand
-// ports would lock all clients out. If those numbers run out, ports take the upper half of the
-// rest.
-UniqueFd copy_out_of_the_way(const UniqueFd& socket) {
-  const int limit = connection_descriptor_limit();
-  UniqueFd high(fcntl(socket.get(), F_DUPFD_CLOEXEC, limit));
-  if (high.valid()) return high;
-  return UniqueFd(fcntl(socket.get(), F_DUPFD_CLOEXEC, limit / 2));
-}
-
 // Bound, or an errno.
-int bind_port(const PortBinding& binding, uint16_t port, UniqueFd& out) {
+int bind_port(const PortBinding& binding, uint16_t port, bool dual_stack, UniqueFd& out) {
   const bool v6 = binding.host_ip.is_v6();
   const int type = binding.protocol == PortProtocol::kUdp ? SOCK_DGRAM : SOCK_STREAM;
   UniqueFd fd(
@@ -86,8 +65,8 @@ int bind_port(const PortBinding& binding, uint16_t port, UniqueFd& out) {
   sockaddr_storage address{};
   socklen_t size = sizeof(sockaddr_in);
   if (v6) {
-    // The other family has a socket of its own.
-    if (setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &one, sizeof one) != 0) return errno;
+    const int only = dual_stack ? 0 : 1;
+    if (setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &only, sizeof only) != 0) return errno;
     auto& in6 = reinterpret_cast<sockaddr_in6&>(address);
     in6.sin6_family = AF_INET6;
     in6.sin6_port = htons(port);
@@ -111,8 +90,8 @@ int bind_port(const PortBinding& binding, uint16_t port, UniqueFd& out) {
       return errno;
     }
   }
-  out = copy_out_of_the_way(fd);
-  return out.valid() ? 0 : EMFILE;
+  out = std::move(fd);
+  return 0;
 }
 
 }  // namespace
@@ -126,7 +105,30 @@ void Reservations::truncate(Holding& holding, size_t bindings, size_t sockets) {
   for (; holding.bindings.size() > bindings; holding.bindings.pop_back()) {
     index_.remove({holding.bindings.back(), &holding.owner});
   }
-  for (; holding.sockets.size() > sockets; holding.sockets.pop_back()) --sockets_;
+  for (; holding.sockets.size() > sockets; holding.sockets.pop_back()) {
+    if (holding.sockets.back().socket == nullptr) --unreserved_;
+  }
+}
+
+void Reservations::report_health() {
+  const bool warn = unreserved_ > 0;
+  if (std::exchange(warned_, warn) == warn) return;
+  if (!warn) return health_.clear();
+  health_.raise(
+      {"ports-not-reserved",
+       "shoald's limit of " + std::to_string(descriptor_limit()) +
+           " open files is too low to reserve every published port. All ports are "
+           "forwarded, but some do not answer on [::1], and another program can bind them",
+       "raise LimitNOFILE of shoald.service and restart shoald, or publish fewer ports"});
+}
+
+std::unique_ptr<Reservations::Holding> Reservations::make_holding(const std::string& owner,
+                                                                  size_t ports) const {
+  constexpr size_t kMaxNarrowPorts = 32;
+  auto holding = std::make_unique<Holding>();
+  holding->owner = owner;
+  holding->use = ports > kMaxNarrowPorts ? DescriptorUse::kBulkPort : use_;
+  return holding;
 }
 
 void Reservations::rename(const EndpointId& id, const std::string& owner) {
@@ -142,30 +144,47 @@ void Reservations::release(const EndpointId& id) {
   if (found == held_.end()) return;
   truncate(*found->second, 0, 0);
   held_.erase(found);
+  report_health();
 }
 
-Status Reservations::bind_all(const PortBinding& binding, Detail detail, Holding& holding) {
+Status Reservations::bind_all(const PortBinding& binding, Detail detail, Holding& holding,
+                              bool dual_stack) {
   if (const PortIndex::Claim* const other = index_.find_conflict(binding)) {
     return already_published(told(binding, std::max(binding.host.first, other->binding.host.first)),
                              *other->owner);
-  }
-  if (sockets_ + binding.host.size() > kMostReservations) {
-    return resource_exhausted("too many published ports on this host: the maximum is " +
-                              std::to_string(kMostReservations));
   }
   const bool loopback = binding.protocol == PortProtocol::kTcp && binding.host_ip.is_v6() &&
                         (binding.host_ip.is_unspecified() || binding.host_ip.is_loopback());
   for (uint32_t port = binding.host.first; port <= binding.host.last; ++port) {
     UniqueFd fd;
-    const int error = bind_port(binding, static_cast<uint16_t>(port), fd);
+    const int error = bind_port(binding, static_cast<uint16_t>(port), dual_stack, fd);
     if (error != 0) {
       return refused(error, binding, static_cast<uint16_t>(port), detail == Detail::kOwner);
     }
     const uint32_t to = binding.port.first + (port - binding.host.first);
-    holding.sockets.push_back({std::move(fd), static_cast<uint16_t>(to), loopback});
-    ++sockets_;
+    Held held{nullptr, DescriptorLease::acquire(holding.use), static_cast<uint16_t>(to), loopback};
+    if (held.lease) {
+      held.socket = std::make_shared<const UniqueFd>(std::move(fd));
+    } else {
+      ++unreserved_;
+    }
+    holding.sockets.push_back(std::move(held));
   }
   return ok_status();
+}
+
+bool Reservations::bind_dual_stack(const PortBinding& v4, const PortBinding& v6, Holding& holding) {
+  const bool is_pair = v4.host_ip == Ip() && v4.protocol != PortProtocol::kSctp &&
+                       v6 == PortBinding{v4.protocol, Ip::v6({}), v4.host, v4.port};
+  if (!is_pair || index_.find_conflict(v4) != nullptr) return false;
+  const size_t sockets = holding.sockets.size();
+  if (!bind_all(v6, Detail::kNone, holding, true).ok()) {
+    truncate(holding, holding.bindings.size(), sockets);
+    return false;
+  }
+  record(v4, holding);
+  record(v6, holding);
+  return true;
 }
 
 // Each of the addresses, from port `first` on; nothing of it when one is refused.
@@ -174,8 +193,13 @@ Status Reservations::take_at(const PortRequest& request, uint16_t first, Detail 
   const size_t sockets = holding.sockets.size();
   const size_t bindings = holding.bindings.size();
   const auto last = static_cast<uint16_t>(first + request.port.size() - 1);
-  for (const Ip& ip : request.host_ips) {
-    const PortBinding binding{request.protocol, ip, {first, last}, request.port};
+  const auto at = [&](const Ip& ip) {
+    return PortBinding{request.protocol, ip, {first, last}, request.port};
+  };
+  const std::vector<Ip>& ips = request.host_ips;
+  if (ips.size() == 2 && bind_dual_stack(at(ips[0]), at(ips[1]), holding)) return ok_status();
+  for (const Ip& ip : ips) {
+    const PortBinding binding = at(ip);
     Status bound = bind_all(binding, detail, holding);
     if (!bound.ok()) {
       truncate(holding, bindings, sockets);
@@ -191,9 +215,10 @@ Status Reservations::take_at(const PortRequest& request, uint16_t first, Detail 
   return ok_status();
 }
 
-Status Reservations::take_one(const PortRequest& request, Cursors& cursors, Holding& holding) {
+Status Reservations::take_one(const PortRequest& request, Detail detail, Cursors& cursors,
+                              Holding& holding) {
   if (request.host && request.host->size() == request.port.size()) {
-    return take_at(request, request.host->first, Detail::kOwner, holding);
+    return take_at(request, request.host->first, detail, holding);
   }
   const PortRange choice = request.host.value_or(kDrawnPorts);
   // Ports that were just given back are not drawn again at once.
@@ -204,7 +229,7 @@ Status Reservations::take_one(const PortRequest& request, Cursors& cursors, Hold
   uint16_t port = cursor;
   Error last = internal_error("no port was tried");
   for (size_t left = choice.size(); left > 0; --left) {
-    Status taken = take_at(request, port, left == 1 ? Detail::kOwner : Detail::kNone, holding);
+    Status taken = take_at(request, port, left == 1 ? detail : Detail::kNone, holding);
     port = port == choice.last ? choice.first : static_cast<uint16_t>(port + 1);
     if (taken.ok()) {
       cursor = port;
@@ -219,27 +244,36 @@ Status Reservations::take_one(const PortRequest& request, Cursors& cursors, Hold
 }
 
 Result<std::vector<PortBinding>> Reservations::take(const EndpointId& id, const std::string& owner,
-                                                    std::span<const PortRequest> requests) {
-  auto holding = std::make_unique<Holding>();
-  holding->owner = owner;
+                                                    std::span<const PortRequest> requests,
+                                                    Detail detail) {
+  size_t ports = 0;
+  for (const PortRequest& request : requests) ports += request.port.size();
+  auto holding = make_holding(owner, ports);
   Cursors cursors;
   for (const PortRequest& request : requests) {
-    const Status taken = take_one(request, cursors, *holding);
+    const Status taken = take_one(request, detail, cursors, *holding);
     if (taken.ok()) continue;
     truncate(*holding, 0, 0);
     return taken.error();
   }
   release(id);
   holding->claim.emplace(owner, holding->bindings);
+  report_health();
   return held_.emplace(id, std::move(holding)).first->second->bindings;
 }
 
 Status Reservations::take_again(const EndpointId& id, const std::string& owner,
                                 std::span<const PortBinding> bindings) {
-  auto holding = std::make_unique<Holding>();
-  holding->owner = owner;
+  size_t ports = 0;
+  for (const PortBinding& binding : bindings) ports += binding.port.size();
+  auto holding = make_holding(owner, ports);
   Status result = ok_status();
-  for (const PortBinding& binding : bindings) {
+  for (size_t i = 0; i < bindings.size(); ++i) {
+    const PortBinding& binding = bindings[i];
+    if (i + 1 < bindings.size() && bind_dual_stack(binding, bindings[i + 1], *holding)) {
+      ++i;
+      continue;
+    }
     const Status bound = bind_all(binding, result.ok() ? Detail::kOwner : Detail::kNone, *holding);
     if (!bound.ok() && result.ok()) result = bound;
     record(binding, *holding);
@@ -247,18 +281,24 @@ Status Reservations::take_again(const EndpointId& id, const std::string& owner,
   release(id);
   holding->claim.emplace(owner, holding->bindings);
   held_.emplace(id, std::move(holding));
+  report_health();
   return result;
 }
 
-std::vector<std::pair<UniqueFd, uint16_t>> Reservations::loopback_sockets(
+bool Reservations::lacks_sockets(const EndpointId& id) const {
+  const auto found = held_.find(id);
+  return found != held_.end() && std::ranges::any_of(found->second->sockets, [](const Held& held) {
+           return held.socket == nullptr;
+         });
+}
+
+std::vector<std::pair<std::shared_ptr<const UniqueFd>, uint16_t>> Reservations::loopback_sockets(
     const EndpointId& id) const {
-  std::vector<std::pair<UniqueFd, uint16_t>> out;
+  std::vector<std::pair<std::shared_ptr<const UniqueFd>, uint16_t>> out;
   const auto found = held_.find(id);
   if (found == held_.end()) return out;
   for (const Held& held : found->second->sockets) {
-    if (!held.loopback) continue;
-    UniqueFd copy = copy_out_of_the_way(held.socket);
-    if (copy.valid()) out.emplace_back(std::move(copy), held.port);
+    if (held.loopback && held.socket != nullptr) out.emplace_back(held.socket, held.port);
   }
   return out;
 }

@@ -6,6 +6,10 @@
 // the port (found in /proc, on refusal alone). Sockets go with the process: a daemon that starts
 // takes them again before it publishes, and what was taken from it meanwhile it holds in its books.
 //
+// A port needs one descriptor, also if it is published on all addresses of both families. Beyond
+// the ports' share of descriptors (descriptor_lease.h), a port is only tested for a conflict and
+// stays unreserved. The kernel still forwards it, and a health warning reports the condition.
+//
 // In the namespace of the calling thread. One thread at a time.
 #pragma once
 
@@ -16,27 +20,34 @@
 #include <string>
 #include <vector>
 
+#include "base/runtime/health.h"
 #include "base/runtime/unique_fd.h"
 #include "base/types/id.h"
 #include "base/types/result.h"
+#include "worker/host/hostnet/descriptor_lease.h"
 #include "worker/host/hostnet/port_owner.h"
 #include "worker/host/publish/port_index.h"
 #include "worker/host/publish/publish.h"
 
 namespace shoal::worker {
 
-// Of all endpoints; the daemon's descriptors are for other things too.
-inline constexpr size_t kMostReservations = 32768;
 // Where a port is drawn when any will do: IANA's dynamic ones, Docker's.
 inline constexpr PortRange kDrawnPorts{49153, 65535};
 
 class Reservations {
  public:
+  // Finding the process that uses a port scans /proc, so only a reported error may do it.
+  enum class Detail { kNone, kOwner };
+
+  // `use` is kBulkPort if the caller takes wide ranges port by port.
+  explicit Reservations(DescriptorUse use = DescriptorUse::kPort) : use_(use) {}
+
   // All of them or none. `owner` is for the refusals of others. kAlreadyExists (a port is in use,
   // naming by whom), kInvalidArgument (no address of this host), kResourceExhausted (no port is
-  // free, too many), kUnimplemented (SCTP that the kernel has not), kPermissionDenied.
+  // free), kUnimplemented (SCTP that the kernel has not), kPermissionDenied.
   Result<std::vector<PortBinding>> take(const EndpointId& id, const std::string& owner,
-                                        std::span<const PortRequest> requests);
+                                        std::span<const PortRequest> requests,
+                                        Detail detail = Detail::kOwner);
   // As take(), for what was published before: kept in the books also where it cannot be bound.
   Status take_again(const EndpointId& id, const std::string& owner,
                     std::span<const PortBinding> bindings);
@@ -45,37 +56,51 @@ class Reservations {
   // What is not held is released.
   void release(const EndpointId& id);
 
-  // Of the endpoint's TCP ports that ::1 is among: the socket, copied, and the endpoint's port.
-  std::vector<std::pair<UniqueFd, uint16_t>> loopback_sockets(const EndpointId& id) const;
+  // Returns whether a port of `id` is unreserved for lack of descriptors.
+  bool lacks_sockets(const EndpointId& id) const;
+
+  // Of the endpoint's TCP ports that ::1 is among: the socket, shared, and the endpoint's port.
+  std::vector<std::pair<std::shared_ptr<const UniqueFd>, uint16_t>> loopback_sockets(
+      const EndpointId& id) const;
 
  private:
   struct Held {
-    UniqueFd socket;
+    std::shared_ptr<const UniqueFd> socket;  // null if the port is unreserved
+    std::optional<DescriptorLease> lease;
     uint16_t port = 0;  // of the endpoint
     bool loopback = false;
   };
   struct Holding {
     std::string owner;
+    DescriptorUse use = DescriptorUse::kPort;
     std::vector<PortBinding> bindings;
     std::vector<Held> sockets;
     std::optional<PortClaim> claim;  // names the owner to other instances of this class
   };
 
-  // Finding the process that uses a port scans /proc, so only a reported error may do it.
-  enum class Detail { kNone, kOwner };
   // Maps a search for a free port to the port where it continues, during one take().
   using Cursors = std::map<std::tuple<PortProtocol, std::vector<Ip>, PortRange>, uint16_t>;
 
-  Status bind_all(const PortBinding& binding, Detail detail, Holding& holding);
+  std::unique_ptr<Holding> make_holding(const std::string& owner, size_t ports) const;
+  // `dual_stack`: the sockets of the IPv6 binding also hold the IPv4 ports.
+  Status bind_all(const PortBinding& binding, Detail detail, Holding& holding,
+                  bool dual_stack = false);
+  // Binds and records both bindings with one socket per port. Returns false, and changes nothing,
+  // if they are not the same ports on all addresses of IPv4 and IPv6, or if a port is in use.
+  bool bind_dual_stack(const PortBinding& v4, const PortBinding& v6, Holding& holding);
   Status take_at(const PortRequest& request, uint16_t first, Detail detail, Holding& holding);
-  Status take_one(const PortRequest& request, Cursors& cursors, Holding& holding);
+  Status take_one(const PortRequest& request, Detail detail, Cursors& cursors, Holding& holding);
   void record(const PortBinding& binding, Holding& holding);
   // Frees all but the first `bindings` bindings and the first `sockets` sockets.
   void truncate(Holding& holding, size_t bindings, size_t sockets);
+  void report_health();
 
+  const DescriptorUse use_;
   std::map<EndpointId, std::unique_ptr<Holding>> held_;
-  PortIndex index_;     // points to the owners in `held_`
-  size_t sockets_ = 0;  // of all holdings
+  PortIndex index_;        // points to the owners in `held_`
+  size_t unreserved_ = 0;  // ports of all holdings that have no socket
+  bool warned_ = false;
+  health::Source health_;
   uint16_t next_drawn_ = kDrawnPorts.first;
 };
 

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <netinet/in.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 
 #include <ctime>
@@ -147,6 +148,50 @@ TEST(ReservationsTest, ARefusedRequestLeavesNoClaim) {
   reservations.release(id(1));
   EXPECT_FALSE(reservations.take(id(1), "web", {{port, port}}).ok());
   EXPECT_TRUE(reservations.take(id(2), "db", {{port}}).ok());
+}
+
+class LowDescriptorLimit : public testing::Test {
+ protected:
+  static constexpr size_t kLimit = 512;
+
+  LowDescriptorLimit() {
+    EXPECT_EQ(getrlimit(RLIMIT_NOFILE, &usual_), 0);
+    const rlimit low{kLimit, usual_.rlim_max};
+    EXPECT_EQ(setrlimit(RLIMIT_NOFILE, &low), 0);
+  }
+  ~LowDescriptorLimit() override { setrlimit(RLIMIT_NOFILE, &usual_); }
+
+  Reservations reservations_;
+
+ private:
+  rlimit usual_{};
+};
+
+TEST_F(LowDescriptorLimit, AWideRangeLeavesDescriptorsForTheDaemonAndForLaterPorts) {
+  const std::vector<PortRequest> wide(2 * kLimit, any());
+  const auto taken = reservations_.take(id(1), "wide", wide);
+  ASSERT_TRUE(taken.ok()) << taken.error().message;
+  EXPECT_TRUE(reservations_.lacks_sockets(id(1)));
+  EXPECT_THAT(health::current(),
+              testing::ElementsAre(testing::Field(&HealthWarning::code, "ports-not-reserved")));
+  EXPECT_THAT(reservations_.take(id(2), "b", {{request_of(taken->back())}}).error().message,
+              HasSubstr("is already published by wide"));
+  ASSERT_TRUE(reservations_.take(id(2), "narrow", {{any()}}).ok());
+  EXPECT_FALSE(reservations_.lacks_sockets(id(2)));
+  std::vector<UniqueFd> others;
+  for (size_t i = 0; i < kLimit / 2; ++i) others.emplace_back(socket(AF_INET, SOCK_DGRAM, 0));
+  EXPECT_TRUE(others.back().valid());
+  reservations_.release(id(1));
+  EXPECT_TRUE(health::current().empty());
+}
+
+TEST(DescriptorShares, TheDaemonKeepsPartOfEveryLimit) {
+  for (const size_t limit : {64U, 1024U, 8192U, 20'000U, 1'048'576U}) {
+    const size_t kept = limit - descriptor_share(DescriptorUse::kPort, limit) -
+                        descriptor_share(DescriptorUse::kRelay, limit);
+    EXPECT_GE(kept, std::min<size_t>(limit / 2, 6144)) << limit;
+    EXPECT_LT(kept, limit) << limit;
+  }
 }
 
 TEST(ReservationsTest, AnAddressThatIsNotTheHostsIsRefused) {

@@ -22,8 +22,8 @@
 
 namespace shoal::worker {
 
-// Every one of them is a socket that is held: a host has some tens of thousands of descriptors.
-inline constexpr size_t kMostPortsOfEndpoint = 4096;
+// This is as many as a service can have (model/wire/common_wire.h).
+inline constexpr size_t kMostPortsOfEndpoint = 32'768;
 
 // One range of the host's ports, of one address, that leads to as many of an endpoint's.
 struct PortBinding {

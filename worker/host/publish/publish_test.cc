@@ -124,8 +124,8 @@ TEST(PlanPorts, WhatCannotBeReachedIsRefused) {
   EXPECT_THAT(why({"80"}, internal), HasSubstr("internal"));
   EXPECT_THAT(why({"8080:80", "127.0.0.1:8080:81"}, kBoth), HasSubstr("0.0.0.0:8080:80/tcp"));
   EXPECT_EQ(why({"8080:80", "8080:80/udp"}, kBoth), "");
-  EXPECT_EQ(why({"1-4096:1-4096"}, kBoth), "");
-  EXPECT_EQ(plan_ports({"1-4096:1-4096", "80"}, kBoth).error().code,
+  EXPECT_EQ(why({"1-32768:1-32768"}, kBoth), "");
+  EXPECT_EQ(plan_ports({"1-32768:1-32768", "80"}, kBoth).error().code,
             ErrorClass::kResourceExhausted);
 }
 

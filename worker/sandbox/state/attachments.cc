@@ -9,7 +9,7 @@ namespace {
 constexpr size_t kMaxText = 4096;  // paths (PATH_MAX) and names
 constexpr size_t kMaxList = 256;   // aliases and addresses of one endpoint
 constexpr char kImpossible[] = " has a valid checksum but invalid content";
-constexpr size_t kMaxPorts = 8192;  // what kMostPortsOfEndpoint can become, of both families
+constexpr size_t kMaxPorts = 65536;  // what kMostPortsOfEndpoint can become, of both families
 
 void put_prefix(ByteWriter& out, const Prefix& prefix) {
   out.ip(prefix.ip);

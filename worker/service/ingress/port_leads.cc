@@ -31,6 +31,24 @@ std::vector<Ip> of_family(const std::vector<Ip>& ips, Family family) {
   return out;
 }
 
+// Only this many conflicts are reported one by one, because naming a port's owner scans /proc.
+constexpr size_t kMaxNamedConflicts = 16;
+
+// Returns the backends that one of `ports` ports of a service forwards to.
+std::vector<Ip> backends_of_port(std::vector<Ip> backends, uint16_t port, size_t ports) {
+  // This bounds the elements of a service in one family to about 20 MB of memory on each node.
+  constexpr size_t kMaxServiceLots = 131'072;
+  const size_t budget = std::max<size_t>(kMaxServiceLots / ports, 2);
+  const size_t limit = budget >= vxlan::kMostLots   ? vxlan::kMostLots
+                       : budget >= vxlan::kManyLots ? vxlan::kManyBackends
+                                                    : std::min(budget, vxlan::kMostEvenLots);
+  if (backends.size() <= limit) return backends;
+  std::vector<Ip> out;
+  out.reserve(limit);
+  for (size_t i = 0; i < limit; ++i) out.push_back(backends[(port * limit + i) % backends.size()]);
+  return out;
+}
+
 std::string holder_text(const std::string& service) { return "service \"" + service + "\""; }
 
 // Removals and additions that make `after` of `before`; both in order.
@@ -57,50 +75,69 @@ void PortLeads::want(PublishedServices services) {
       if (found != ports_.end()) gone_.insert(ports_.extract(found));
     }
   }
-  for (const auto& service : after) {
-    for (const IngressPort& each : service->ports) {
-      const Key key{each.protocol, each.published};
-      auto known = gone_.extract(key);
-      Port& port = known.empty() ? ports_[key] : ports_.insert(std::move(known)).position->second;
-      if (port.held && port.address != each.address) {
-        release(key);
-        port.held = false;
-      }
-      port.address = each.address;
-      if (key.first == IPPROTO_UDP) {
-        left_.insert(port.backends.begin(), port.backends.end());
-        for (const Ip& ip : service->backends) left_.erase(ip);
-      }
-      for (const Ip& ip : service->missing) {
-        const auto& before = port.backends;
-        if (std::find(before.begin(), before.end(), ip) != before.end()) missed_.insert(ip);
-      }
-      for (const Ip& ip : service->backends) missed_.erase(ip);
-      if (port.held && port.owner != service->name) {
-        for (const Family family : {Family::kV4, Family::kV6}) {
-          reservations_.rename(holding(key.first, key.second, family), holder_text(service->name));
-        }
-      }
-      port.owner = service->name;
-      port.target = each.target;
-      const bool here = each.prefer_local && !service->local.empty();
-      port.backends = here ? service->local : service->backends;
-      port.by_client = service->client_affinity;
-      touched_.insert(key);
-    }
-  }
+  for (const auto& service : after) want_ports(*service);
   services_ = std::move(services);
 }
 
+void PortLeads::want_ports(const PublishedService& service) {
+  const auto all = std::make_shared<const std::vector<Ip>>(service.backends);
+  const auto local = std::make_shared<const std::vector<Ip>>(service.local);
+  // The earlier lists of backends, and whether a UDP port had each.
+  std::map<std::shared_ptr<const std::vector<Ip>>, bool> earlier;
+  for (const IngressPort& each : service.ports) {
+    const Key key{each.protocol, each.published};
+    auto known = gone_.extract(key);
+    Port& port = known.empty() ? ports_[key] : ports_.insert(std::move(known)).position->second;
+    if (port.held && port.address != each.address) {
+      release(key);
+      port.held = false;
+    }
+    port.address = each.address;
+    if (!port.backends->empty()) earlier[port.backends] |= key.first == IPPROTO_UDP;
+    if (port.held && port.owner != service.name) {
+      for (const Family family : {Family::kV4, Family::kV6}) {
+        reservations_.rename(holding(key.first, key.second, family), holder_text(service.name));
+      }
+    }
+    port.owner = service.name;
+    port.target = each.target;
+    port.backends = each.prefer_local && !local->empty() ? local : all;
+    port.siblings = service.ports.size();
+    port.by_client = service.client_affinity;
+    touched_.insert(key);
+  }
+  for (const auto& [backends, of_udp] : earlier) {
+    if (of_udp) left_.insert(backends->begin(), backends->end());
+    for (const Ip& ip : service.missing) {
+      if (std::ranges::find(*backends, ip) != backends->end()) missed_.insert(ip);
+    }
+  }
+  const bool has_udp = std::ranges::count(service.ports, IPPROTO_UDP, &IngressPort::protocol) > 0;
+  for (const Ip& ip : service.backends) {
+    if (has_udp) left_.erase(ip);
+    missed_.erase(ip);
+  }
+}
+
 void PortLeads::hold(const Key& key, Port& port) {
-  const auto take = [&](const Ip& any) -> std::optional<Error> {
+  const auto take = [&](const std::vector<Ip>& ips, Reservations::Detail detail) {
+    const PortRange range{key.second, key.second};
+    const PortRequest request{static_cast<PortProtocol>(key.first), ips, range, range};
+    const EndpointId id = holding(key.first, key.second, ips.back().family());
+    auto taken = reservations_.take(id, holder_text(port.owner), {&request, 1}, detail);
+    if (taken.ok() && reservations_.lacks_sockets(id)) unreserved_.insert(key);
+    if (taken.ok() && key.first == IPPROTO_TCP && ips.back().is_v6() && !port.address) {
+      unrelayed_.insert(key);
+    }
+    return taken;
+  };
+  const auto take_family = [&](const Ip& any) -> std::optional<Error> {
     const Ip ip = port.address.value_or(any);
     if (ip.family() != any.family()) return std::nullopt;
-    const auto protocol = static_cast<PortProtocol>(key.first);
-    const PortRange range{key.second, key.second};
-    const std::vector<PortRequest> requests = {{protocol, {ip}, range, range}};
-    const auto taken = reservations_.take(holding(key.first, key.second, ip.family()),
-                                          holder_text(port.owner), requests);
+    const bool named = taken_.size() < kMaxNamedConflicts ||
+                       key <= *std::next(taken_.begin(), kMaxNamedConflicts - 1);
+    const auto taken =
+        take({ip}, named ? Reservations::Detail::kOwner : Reservations::Detail::kNone);
     // What this kernel lacks nobody else can have either.
     if (taken.ok() || taken.error().code == ErrorClass::kUnimplemented) return std::nullopt;
     // The address is another host's now. It is led all the same, as it may move here.
@@ -109,8 +146,13 @@ void PortLeads::hold(const Key& key, Port& port) {
   };
   const auto held = [&] { return std::pair(port.held && !port.taken4, port.held && !port.taken6); };
   const auto before = held();
-  if (!port.held || port.taken4) port.taken4 = take(Ip());
-  if (!port.held || port.taken6) port.taken6 = take(Ip::v6({}));
+  if (!port.held && !port.address && take({Ip(), Ip::v6({})}, Reservations::Detail::kNone).ok()) {
+    port.taken4.reset();
+    port.taken6.reset();
+  } else {
+    if (!port.held || port.taken4) port.taken4 = take_family(Ip());
+    if (!port.held || port.taken6) port.taken6 = take_family(Ip::v6({}));
+  }
   port.held = true;
   if (key.first == IPPROTO_UDP && held() != before) begun_.insert(key);
   if (port.taken4 || port.taken6) {
@@ -118,7 +160,41 @@ void PortLeads::hold(const Key& key, Port& port) {
   } else {
     taken_.erase(key);
   }
-  if (key.first == IPPROTO_TCP && !port.taken6 && !port.address) relay(key);
+}
+
+Status PortLeads::hold_all(const vxlan::NamespaceFd& host, bool look) {
+  std::vector<Key> to_hold;
+  for (const Key& key : touched_) {
+    const auto found = ports_.find(key);
+    if (found == ports_.end()) continue;
+    if (!found->second.held || (look && taken_.contains(key))) to_hold.push_back(key);
+  }
+  const auto can_reserve_more = [&] {
+    // A port needs two sockets if its families cannot share one.
+    return look && !unreserved_.empty() && DescriptorLease::acquire(DescriptorUse::kBulkPort, 2);
+  };
+  if (to_hold.empty() && !can_reserve_more()) return ok_status();
+  // Sockets belong to the namespace they are made in.
+  return vxlan::run_in_namespace(host, [&]() -> Status {
+    for (const Key& key : to_hold) hold(key, ports_.at(key));
+    for (size_t left = unreserved_.size(); left > 0 && can_reserve_more(); --left) {
+      const Key key = *unreserved_.begin();
+      Port& port = ports_.at(key);
+      release(key);
+      port.held = false;
+      hold(key, port);
+      touched_.insert(key);
+    }
+    return ok_status();
+  });
+}
+
+void PortLeads::note_udp_backends_gone() {
+  std::set<const std::vector<Ip>*> seen;
+  for (const auto& [key, port] : gone_) {
+    if (key.first != IPPROTO_UDP || !seen.insert(port.backends.get()).second) continue;
+    left_.insert(port.backends->begin(), port.backends->end());
+  }
 }
 
 // The kernel leads nothing from [::1]; by way of 127.0.0.1 it is led.
@@ -142,9 +218,11 @@ void PortLeads::relay(const Key& key) {
 
 void PortLeads::release(const Key& key) {
   taken_.erase(key);
+  unreserved_.erase(key);
+  unrelayed_.erase(key);
   for (const Family family : {Family::kV4, Family::kV6}) {
     const EndpointId id = holding(key.first, key.second, family);
-    if (relay_ != nullptr) relay_->drop(id);
+    if (relay_ != nullptr && !reservations_.loopback_sockets(id).empty()) relay_->drop(id);
     reservations_.release(id);
   }
 }
@@ -154,7 +232,9 @@ std::vector<IngressElement> PortLeads::elements_of(const Key& key, Port& port, b
   for (const Family family : {Family::kV4, Family::kV6}) {
     const bool v4 = family == Family::kV4;
     std::vector<Ip>& lots = v4 ? port.lots4 : port.lots6;
-    const std::vector<Ip> backends = of_family(port.backends, family);
+    std::vector<Ip> backends = of_family(*port.backends, family);
+    if (!port.by_client)
+      backends = backends_of_port(std::move(backends), key.second, port.siblings);
     lots = port.by_client ? vxlan::spread_clients(backends) : vxlan::spread_lots(lots, backends);
     if (!lead || (v4 ? port.taken4 : port.taken6)) continue;
     for (IngressElement& each :
@@ -177,26 +257,12 @@ Result<size_t> PortLeads::apply(const vxlan::NamespaceFd& host, bool lead, bool 
     for (const auto& [key, port] : ports_) touched_.insert(key);
   }
   if (look) touched_.insert(taken_.begin(), taken_.end());
-  std::vector<Key> to_hold;
-  for (const Key& key : touched_) {
-    const auto found = ports_.find(key);
-    if (found == ports_.end()) continue;
-    if (!found->second.held || (look && taken_.contains(key))) to_hold.push_back(key);
-  }
   leads_ = lead;
   for (const auto& [key, port] : gone_) release(key);
-  if (!to_hold.empty()) {
-    // Sockets belong to the namespace they are made in.
-    SHOAL_TRY(vxlan::run_in_namespace(host, [&]() -> Status {
-      for (const Key& key : to_hold) hold(key, ports_.at(key));
-      return ok_status();
-    }));
-  }
+  SHOAL_TRY(hold_all(host, look));
   std::vector<ElementChange> changes;
-  for (const auto& [key, port] : gone_) {
-    add_changes(port.elements, {}, changes);
-    if (key.first == IPPROTO_UDP) left_.insert(port.backends.begin(), port.backends.end());
-  }
+  for (const auto& [key, port] : gone_) add_changes(port.elements, {}, changes);
+  note_udp_backends_gone();
   for (const Key& key : touched_) {
     const auto found = ports_.find(key);
     if (found == ports_.end()) continue;
@@ -215,12 +281,16 @@ Result<size_t> PortLeads::apply(const vxlan::NamespaceFd& host, bool lead, bool 
       if (key.first == IPPROTO_UDP) begun_.insert(key);
     }
   }
-  if (known_ && changes.empty()) return 0U;
+  const bool in_place = known_ && changes.empty();
   // A full pass takes over a port whose holder has exited. That is not counted as a repair.
   const bool took_over = look && known_;
-  SHOAL_TRY(change(host, changes));
-  forget_flows(host);
-  return took_over ? 0U : 1U;
+  if (!in_place) {
+    SHOAL_TRY(change(host, changes));
+    forget_flows(host);
+  }
+  // A socket that listened earlier would accept the connections that the table is to forward.
+  for (const Key& key : std::exchange(unrelayed_, {})) relay(key);
+  return in_place || took_over ? 0U : 1U;
 }
 
 // What an earlier process led goes on, as long as its task is one of the port's.
@@ -237,9 +307,10 @@ Status PortLeads::adopt_flows(const vxlan::NamespaceFd& host) {
       left_.insert(lot->backend);
     }
   }
+  std::set<const std::vector<Ip>*> seen;
   for (const auto& [key, port] : ports_) {
-    if (key.first != IPPROTO_UDP) continue;
-    for (const Ip& ip : port.backends) left_.erase(ip);
+    if (key.first != IPPROTO_UDP || !seen.insert(port.backends.get()).second) continue;
+    for (const Ip& ip : *port.backends) left_.erase(ip);
   }
   return ok_status();
 }
@@ -324,10 +395,8 @@ void PortLeads::forget_flows(const vxlan::NamespaceFd& host) {
 
 Result<size_t> PortLeads::remove(const vxlan::NamespaceFd& host, bool look) {
   want({});
-  for (const auto& [key, port] : gone_) {
-    release(key);
-    if (key.first == IPPROTO_UDP) left_.insert(port.backends.begin(), port.backends.end());
-  }
+  for (const auto& [key, port] : gone_) release(key);
+  note_udp_backends_gone();
   gone_.clear();
   touched_.clear();
   relay_.reset();
@@ -345,6 +414,11 @@ Result<size_t> PortLeads::remove(const vxlan::NamespaceFd& host, bool look) {
 std::vector<Error> PortLeads::conflicts() const {
   std::vector<Error> out;
   for (const Key& key : taken_) {
+    if (out.size() == kMaxNamedConflicts) {
+      out.push_back(already_exists(std::to_string(taken_.size() - kMaxNamedConflicts) +
+                                   " more ports of services are already in use on this host"));
+      break;
+    }
     // Who has both families' is told of once.
     const Port& port = ports_.at(key);
     out.push_back(port.taken4 ? *port.taken4 : *port.taken6);

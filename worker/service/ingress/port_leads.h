@@ -7,6 +7,9 @@
 // task. A port that another program has on this host is not led here, and tried again in every full
 // pass.
 //
+// The table has an element for each backend of each port. If a service would need too many, each of
+// its ports gets a different part of the backends.
+//
 // Used on the thread of the ingress' plane.
 #pragma once
 
@@ -45,7 +48,9 @@ class PortLeads {
     std::string owner;  // the service's name
     uint16_t target = 0;
     std::optional<Ip> address;  // as IngressPort's
-    std::vector<Ip> backends;
+    // The ports of a service share this list. It is never null.
+    std::shared_ptr<const std::vector<Ip>> backends = std::make_shared<const std::vector<Ip>>();
+    size_t siblings = 1;     // the number of the service's ports
     bool by_client = false;  // each client has one of them
     // Of each family: what is led, and why it is not held.
     std::vector<Ip> lots4;
@@ -56,7 +61,10 @@ class PortLeads {
     std::vector<vxlan::IngressElement> elements;  // as the table has them, by order
   };
 
+  void want_ports(const PublishedService& service);
   void hold(const Key& key, Port& port);
+  Status hold_all(const vxlan::NamespaceFd& host, bool look);
+  void note_udp_backends_gone();
   void release(const Key& key);
   void relay(const Key& key);
   std::vector<vxlan::IngressElement> elements_of(const Key& key, Port& port, bool lead) const;
@@ -70,8 +78,10 @@ class PortLeads {
 
   PublishedServices services_;
   std::map<Key, Port> ports_;
-  std::set<Key> touched_;  // since the last apply()
-  std::set<Key> taken_;    // of ports_, that others have in a family
+  std::set<Key> touched_;     // since the last apply()
+  std::set<Key> taken_;       // of ports_, that others have in a family
+  std::set<Key> unreserved_;  // of ports_, that lack a socket (reserve.h)
+  std::set<Key> unrelayed_;   // of ports_, that wait for the table before their sockets listen
   // Removed since then; the table still has them.
   std::map<Key, Port> gone_;
   std::set<Ip> left_;    // backends of UDP ports that are none any more
@@ -80,7 +90,7 @@ class PortLeads {
   bool leads_ = false;   // as told last
   bool known_ = false;   // the kernel is believed to have the ports' elements
   std::string listing_;  // of the table without its elements
-  Reservations reservations_;
+  Reservations reservations_{DescriptorUse::kBulkPort};
   std::unique_ptr<LoopbackRelay> relay_;
   std::optional<vxlan::NetfilterSocket> socket_;
   std::optional<vxlan::NetlinkMonitor> rules_;

@@ -1,0 +1,59 @@
+#include "manager/control/port_totals.h"
+
+#include <algorithm>
+
+#include "model/port_limits.h"
+
+namespace shoal::manager::control {
+namespace {
+
+struct PortTotals {
+  PortTotals() = default;
+  explicit PortTotals(const ServiceSpec& spec)
+      : all(spec.ports.size()),
+        host(static_cast<size_t>(
+            std::ranges::count(spec.ports, PublishMode::kHost, &ServicePort::mode))),
+        with_affinity(spec.client_affinity ? all - host : 0) {}
+
+  size_t all = 0;
+  size_t host = 0;
+  size_t with_affinity = 0;
+};
+
+Status check_nodes_take_many_ports(const Store& store) {
+  for (const Node* node : store.nodes()) {
+    if (node->description.state_version >= kManyPortsVersion) continue;
+    return unimplemented(
+        "node " + store.node_name(node->id) + " runs an older shoald, which supports at most " +
+        std::to_string(kMaxOlderPorts) + " ports per service, and " +
+        std::to_string(kMaxOlderHostPorts) + " with mode=host: upgrade or remove the node first");
+  }
+  return ok_status();
+}
+
+}  // namespace
+
+Status check_port_totals(const Store& store, const ServiceSpec& spec, const Service* before) {
+  const PortTotals now(spec);
+  const PortTotals old = before == nullptr ? PortTotals() : PortTotals(before->spec);
+  if (now.with_affinity > std::max(old.with_affinity, kMaxAffinityPorts)) {
+    return invalid_argument(
+        "a service with client affinity can publish at most " + std::to_string(kMaxAffinityPorts) +
+        " ingress ports, but this one has " + std::to_string(now.with_affinity) +
+        ": remove client affinity, or publish with mode=host");
+  }
+  if (now.all > std::max(old.all, kMaxOlderPorts) ||
+      now.host > std::max(old.host, kMaxOlderHostPorts)) {
+    SHOAL_TRY(check_nodes_take_many_ports(store));
+  }
+  if (now.all <= old.all) return ok_status();
+  size_t total = now.all - old.all;
+  for (const Service* service : store.services()) total += service->spec.ports.size();
+  if (total <= kMaxClusterPorts) return ok_status();
+  return resource_exhausted("all services together can publish at most " +
+                            std::to_string(kMaxClusterPorts) +
+                            " ports, but this one would bring the total to " +
+                            std::to_string(total) + ": remove unused published ports first");
+}
+
+}  // namespace shoal::manager::control

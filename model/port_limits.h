@@ -1,0 +1,22 @@
+// Limits on the published ports of services. The leader checks them before it proposes a command.
+// Raft's apply never does, so a service that an older version accepted keeps running.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+namespace shoal::manager {
+
+// The reply to `service ls` lists each port twice, with up to 60 bytes, and must fit in a message
+// of 16 MiB.
+inline constexpr size_t kMaxClusterPorts = 65'536;
+// With client affinity, each port has at least 1,024 hash buckets per address family on every node.
+inline constexpr size_t kMaxAffinityPorts = 256;
+
+// A node or manager before this version cannot decode a service with more than kMaxOlderPorts, and
+// cannot start a task with more than kMaxOlderHostPorts.
+inline constexpr uint32_t kManyPortsVersion = 8;
+inline constexpr size_t kMaxOlderPorts = 8192;
+inline constexpr size_t kMaxOlderHostPorts = 4096;
+
+}  // namespace shoal::manager
