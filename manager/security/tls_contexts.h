@@ -30,6 +30,8 @@ class TlsContexts {
   Result<Context> client();
   // From a node of this cluster: it must show a certificate; caller_of() says whose.
   Result<Context> server();
+  // Makes the next connection read the files again.
+  void reload() { looked_ = clock_.now() - std::chrono::hours(1); }
 
  private:
   Status follow();

@@ -13,8 +13,8 @@
 
 namespace shoal::manager {
 
-// Files of one node's identity (PEM). Replaced as a pair on renewal; credentials re-read them
-// within seconds.
+// Files of one node's identity (PEM). Replaced as a pair on renewal. A server reads them for each
+// connection, and a channel when it is created and every few seconds.
 struct IdentityFiles {
   std::string certificate;
   std::string private_key;
@@ -41,6 +41,8 @@ std::shared_ptr<grpc::Channel> unverified_channel(const std::string& address);
 Caller caller_with(const std::string& certificate);
 // Who is calling, from the TLS peer certificate of a call.
 Caller caller_of(const grpc::ServerContextBase& context);
+// Returns the certificate (PEM) that the other side of a call showed, or an empty string.
+std::string peer_certificate(const std::shared_ptr<const grpc::AuthContext>& auth);
 
 using shoal::from_grpc;
 using shoal::to_grpc;

@@ -6,17 +6,21 @@
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 #include <openssl/rand.h>
+#include <openssl/sha.h>
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
 
+#include <algorithm>
 #include <ctime>
 #include <memory>
+#include <vector>
 
 namespace shoal::manager {
 namespace {
 
-constexpr Duration kBackdate = std::chrono::hours(1);              // clocks of nodes differ
 constexpr Duration kRootValidity = std::chrono::hours(24 * 7300);  // 20 years, as Swarm's
+// 2026-01-01. A clock that reads less is wrong, and the root must outlast its correction.
+constexpr WallTime kEarliestIssue{1'767'225'600LL * 1'000'000'000};
 constexpr size_t kMaxPem = 64 * 1024;
 constexpr char kRootName[] = "shoal-ca";
 constexpr char kWorkerUnit[] = "shoal-worker";
@@ -35,6 +39,7 @@ using RequestPtr = std::unique_ptr<X509_REQ, Deleter<X509_REQ_free>>;
 using ExtensionPtr = std::unique_ptr<X509_EXTENSION, Deleter<X509_EXTENSION_free>>;
 using StorePtr = std::unique_ptr<X509_STORE, Deleter<X509_STORE_free>>;
 using StoreContextPtr = std::unique_ptr<X509_STORE_CTX, Deleter<X509_STORE_CTX_free>>;
+using DigestPtr = std::unique_ptr<EVP_MD_CTX, Deleter<EVP_MD_CTX_free>>;
 
 Error openssl_error(std::string_view what) {
   char text[256] = "unknown reason";
@@ -80,6 +85,17 @@ Result<CertPtr> parse_certificate(std::string_view pem) {
     return invalid_argument("not a PEM certificate");
   }
   return certificate;
+}
+
+Result<std::vector<CertPtr>> parse_certificates(std::string_view pem) {
+  const BioPtr bio = SHOAL_TRY(memory_bio(pem, "the certificate"));
+  std::vector<CertPtr> out;
+  while (X509* next = PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr)) {
+    out.emplace_back(next);
+  }
+  ERR_clear_error();
+  if (out.empty()) return invalid_argument("not a PEM certificate");
+  return out;
 }
 
 Result<KeyPtr> parse_key(std::string_view pem) {
@@ -151,28 +167,108 @@ std::string name_entry(const X509_NAME* name, int nid) {
 WallTime wall_time(const ASN1_TIME* time) {
   std::tm parts{};
   ASN1_TIME_to_tm(time, &parts);
-  return {static_cast<int64_t>(timegm(&parts)) * 1'000'000'000};
+  // The dates of a stranger's certificate may not fit into WallTime.
+  constexpr int64_t kMaxSeconds = INT64_MAX / 2'000'000'000;
+  return {std::clamp<int64_t>(timegm(&parts), -kMaxSeconds, kMaxSeconds) * 1'000'000'000};
 }
 
 const char* unit_of(Role role) { return role == Role::kManager ? kManagerServerName : kWorkerUnit; }
+
+const unsigned char* bytes_in(std::string_view text) {
+  return reinterpret_cast<const unsigned char*>(text.data());
+}
+
+// Returns a CA certificate for `key`. A null `issuer` makes it self-signed. It is valid from 1970,
+// so that a cluster that was created under a wrong clock survives the correction.
+Result<std::string> ca_certificate(const std::string& name, EVP_PKEY* key, X509* issuer,
+                                   EVP_PKEY* issuer_key, WallTime now) {
+  const CertPtr certificate =
+      SHOAL_TRY(blank_certificate(key, WallTime{}, std::max(now, kEarliestIssue) + kRootValidity));
+  X509* const raw = certificate.get();
+  if (issuer == nullptr) issuer = raw;
+  SHOAL_TRY(add_name(X509_get_subject_name(raw), "CN", name));
+  X509_set_issuer_name(raw, X509_get_subject_name(issuer));
+  SHOAL_TRY(add_extension(raw, issuer, NID_basic_constraints, "critical,CA:TRUE"));
+  SHOAL_TRY(add_extension(raw, issuer, NID_key_usage, "critical,keyCertSign,cRLSign"));
+  SHOAL_TRY(add_extension(raw, issuer, NID_subject_key_identifier, "hash"));
+  if (issuer != raw) SHOAL_TRY(add_extension(raw, issuer, NID_authority_key_identifier, "keyid"));
+  if (X509_sign(raw, issuer_key, EVP_sha256()) == 0) {
+    return openssl_error("cannot sign a certificate");
+  }
+  return certificate_pem(raw);
+}
+
+Status check_date(const X509* certificate, std::string_view name, WallTime now,
+                  std::string_view clock) {
+  const WallTime not_before = wall_time(X509_get0_notBefore(certificate));
+  const WallTime not_after = wall_time(X509_get0_notAfter(certificate));
+  if (now >= not_before && now < not_after) return ok_status();
+  const std::string problem = now < not_before ? " is not valid before " + date_text(not_before)
+                                               : " expired at " + date_text(not_after);
+  return unauthenticated(std::string(name) + problem + ", and " + std::string(clock) + " read " +
+                         date_text(now));
+}
+
+// Ignores the dates if `now` is absent.
+Status verify_chain(std::string_view certificate, std::string_view roots,
+                    std::optional<WallTime> now) {
+  const CertPtr leaf = SHOAL_TRY(parse_certificate(certificate));
+  const std::vector<CertPtr> trusted = SHOAL_TRY(parse_certificates(roots));
+  const StorePtr store(X509_STORE_new());
+  const StoreContextPtr context(X509_STORE_CTX_new());
+  const auto add = [&](const CertPtr& root) {
+    return X509_STORE_add_cert(store.get(), root.get());
+  };
+  if (!store || !context || !std::ranges::all_of(trusted, add) ||
+      X509_STORE_CTX_init(context.get(), store.get(), leaf.get(), nullptr) != 1) {
+    return openssl_error("cannot verify a certificate");
+  }
+  X509_STORE_CTX_set_flags(context.get(), X509_V_FLAG_NO_CHECK_TIME);
+  if (X509_verify_cert(context.get()) != 1) {
+    const std::string why = X509_verify_cert_error_string(X509_STORE_CTX_get_error(context.get()));
+    ERR_clear_error();
+    return unauthenticated("the certificate is not valid: " + why);
+  }
+  if (!now) return ok_status();
+  const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(context.get());
+  for (int i = 0; i < sk_X509_num(chain); ++i) {
+    const char* const name = i == 0 ? "the certificate" : "the root CA certificate";
+    SHOAL_TRY(check_date(sk_X509_value(chain, i), name, *now, "this host's clock"));
+  }
+  return ok_status();
+}
+
+// The label keeps the signature from being valid in TLS, which uses the same key.
+std::string recovery_message(std::string_view challenge, std::string_view csr) {
+  return "shoal certificate recovery " + std::to_string(challenge.size()) + " " +
+         std::string(challenge) + std::string(csr);
+}
 
 }  // namespace
 
 Result<KeyPair> make_root_ca(WallTime now) {
   const KeyPtr key = SHOAL_TRY(new_key());
-  const CertPtr root =
-      SHOAL_TRY(blank_certificate(key.get(), now + -kBackdate, now + kRootValidity));
-  SHOAL_TRY(add_name(X509_get_subject_name(root.get()), "CN", kRootName));
-  X509_set_issuer_name(root.get(), X509_get_subject_name(root.get()));
-  SHOAL_TRY(add_extension(root.get(), root.get(), NID_basic_constraints, "critical,CA:TRUE"));
-  SHOAL_TRY(add_extension(root.get(), root.get(), NID_key_usage, "critical,keyCertSign,cRLSign"));
-  SHOAL_TRY(add_extension(root.get(), root.get(), NID_subject_key_identifier, "hash"));
-  if (X509_sign(root.get(), key.get(), EVP_sha256()) == 0) {
-    return openssl_error("cannot sign a certificate");
-  }
   KeyPair out;
-  out.certificate = SHOAL_TRY(certificate_pem(root.get()));
+  out.certificate = SHOAL_TRY(ca_certificate(kRootName, key.get(), nullptr, key.get(), now));
   out.private_key = SHOAL_TRY(key_pem(key.get()));
+  return out;
+}
+
+Result<CaRotation> make_next_root(const KeyPair& current, WallTime now) {
+  const CertPtr issuer = SHOAL_TRY(parse_certificate(current.certificate));
+  const KeyPtr issuer_key = SHOAL_TRY(parse_key(current.private_key));
+  const KeyPtr key = SHOAL_TRY(new_key());
+  // TLS libraries look issuers up by name, so the two roots must not share one.
+  uint64_t suffix = 0;
+  if (RAND_bytes(reinterpret_cast<unsigned char*>(&suffix), sizeof suffix) != 1) {
+    return openssl_error("cannot create a certificate");
+  }
+  const std::string name = std::string(kRootName) + "-" + std::to_string(suffix);
+  CaRotation out;
+  out.root_certificate = SHOAL_TRY(ca_certificate(name, key.get(), nullptr, key.get(), now));
+  out.cross_certificate =
+      SHOAL_TRY(ca_certificate(name, key.get(), issuer.get(), issuer_key.get(), now));
+  out.root_key = SHOAL_TRY(key_pem(key.get()));
   return out;
 }
 
@@ -203,7 +299,7 @@ Result<std::string> sign_node_certificate(const KeyPair& root, std::string_view 
   const CertPtr issuer = SHOAL_TRY(parse_certificate(root.certificate));
   const KeyPtr issuer_key = SHOAL_TRY(parse_key(root.private_key));
   const CertPtr certificate =
-      SHOAL_TRY(blank_certificate(public_key, now + -kBackdate, now + validity));
+      SHOAL_TRY(blank_certificate(public_key, now + -kMaxClockSkew, now + validity));
   X509_NAME* subject = X509_get_subject_name(certificate.get());
   SHOAL_TRY(add_name(subject, "O", claims.cluster.str()));
   SHOAL_TRY(add_name(subject, "OU", unit_of(claims.role)));
@@ -223,6 +319,17 @@ Result<std::string> sign_node_certificate(const KeyPair& root, std::string_view 
   return certificate_pem(raw);
 }
 
+Result<std::string> issue_certificate(const Cluster& cluster, std::string_view csr,
+                                      const NodeId& node, Role role, WallTime now) {
+  const auto& rotation = cluster.ca_rotation;
+  const KeyPair root = rotation ? KeyPair{rotation->root_certificate, rotation->root_key}
+                                : KeyPair{cluster.root_certificate, cluster.root_key};
+  std::string chain = SHOAL_TRY(sign_node_certificate(root, csr, {node, cluster.id, role},
+                                                      cluster.node_certificate_validity, now));
+  if (rotation) chain += rotation->cross_certificate;
+  return chain;
+}
+
 Result<CertificateInfo> read_certificate(std::string_view pem) {
   const CertPtr certificate = SHOAL_TRY(parse_certificate(pem));
   const X509_NAME* subject = X509_get_subject_name(certificate.get());
@@ -236,27 +343,24 @@ Result<CertificateInfo> read_certificate(std::string_view pem) {
   CertificateInfo info;
   info.claims = {*node, *cluster, is_manager ? Role::kManager : Role::kWorker};
   info.not_before = wall_time(X509_get0_notBefore(certificate.get()));
-  info.issued_at = info.not_before + kBackdate;
+  info.issued_at = info.not_before + kMaxClockSkew;
   info.not_after = wall_time(X509_get0_notAfter(certificate.get()));
   return info;
 }
 
-Status verify_certificate(std::string_view certificate, std::string_view root_certificate,
-                          WallTime now) {
-  const CertPtr leaf = SHOAL_TRY(parse_certificate(certificate));
-  const CertPtr root = SHOAL_TRY(parse_certificate(root_certificate));
-  const StorePtr store(X509_STORE_new());
-  const StoreContextPtr context(X509_STORE_CTX_new());
-  if (!store || !context || X509_STORE_add_cert(store.get(), root.get()) != 1 ||
-      X509_STORE_CTX_init(context.get(), store.get(), leaf.get(), nullptr) != 1) {
-    return openssl_error("cannot verify a certificate");
-  }
-  X509_VERIFY_PARAM_set_time(X509_STORE_CTX_get0_param(context.get()),
-                             static_cast<time_t>(now.nanoseconds / 1'000'000'000));
-  if (X509_verify_cert(context.get()) != 1) {
-    const std::string why = X509_verify_cert_error_string(X509_STORE_CTX_get_error(context.get()));
-    ERR_clear_error();
-    return unauthenticated("the certificate is not valid: " + why);
+Status verify_certificate(std::string_view certificate, std::string_view roots, WallTime now) {
+  return verify_chain(certificate, roots, now);
+}
+
+Status verify_issuer(std::string_view certificate, std::string_view roots) {
+  return verify_chain(certificate, roots, std::nullopt);
+}
+
+Status check_dates(std::string_view certificates, std::string_view name, WallTime now,
+                   std::string_view clock) {
+  const std::vector<CertPtr> parsed = SHOAL_TRY(parse_certificates(certificates));
+  for (const CertPtr& certificate : parsed) {
+    SHOAL_TRY(check_date(certificate.get(), name, now, clock));
   }
   return ok_status();
 }
@@ -269,6 +373,52 @@ Status check_key_matches(std::string_view certificate, std::string_view private_
     return invalid_argument("the private key does not belong to the certificate");
   }
   return ok_status();
+}
+
+Result<std::string> sign_recovery(std::string_view private_key, std::string_view challenge,
+                                  std::string_view csr) {
+  const KeyPtr key = SHOAL_TRY(parse_key(private_key));
+  const std::string message = recovery_message(challenge, csr);
+  const DigestPtr digest(EVP_MD_CTX_new());
+  auto size = static_cast<size_t>(EVP_PKEY_get_size(key.get()));
+  std::string signature(size, '\0');
+  if (!digest || EVP_DigestSignInit(digest.get(), nullptr, EVP_sha256(), nullptr, key.get()) != 1 ||
+      EVP_DigestSign(digest.get(), reinterpret_cast<unsigned char*>(signature.data()), &size,
+                     bytes_in(message), message.size()) != 1) {
+    return openssl_error("cannot sign the manager's challenge");
+  }
+  signature.resize(size);
+  return signature;
+}
+
+Status verify_recovery(std::string_view certificate, std::string_view challenge,
+                       std::string_view csr, std::string_view signature) {
+  const CertPtr parsed = SHOAL_TRY(parse_certificate(certificate));
+  EVP_PKEY* const key = X509_get0_pubkey(parsed.get());
+  const std::string message = recovery_message(challenge, csr);
+  const DigestPtr digest(EVP_MD_CTX_new());
+  if (key == nullptr || !digest ||
+      EVP_DigestVerifyInit(digest.get(), nullptr, EVP_sha256(), nullptr, key) != 1 ||
+      EVP_DigestVerify(digest.get(), bytes_in(signature), signature.size(), bytes_in(message),
+                       message.size()) != 1) {
+    ERR_clear_error();
+    return unauthenticated("the request is not signed with the key of the certificate");
+  }
+  return ok_status();
+}
+
+std::string roots_digest(std::string_view roots) {
+  std::string digest(SHA256_DIGEST_LENGTH, '\0');
+  SHA256(bytes_in(roots), roots.size(), reinterpret_cast<unsigned char*>(digest.data()));
+  return digest;
+}
+
+std::string date_text(WallTime time) {
+  const auto seconds = static_cast<time_t>(time.nanoseconds / 1'000'000'000);
+  std::tm parts{};
+  gmtime_r(&seconds, &parts);
+  char text[32];
+  return {text, std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts)};
 }
 
 }  // namespace shoal::manager
