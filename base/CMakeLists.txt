@@ -25,7 +25,8 @@ shoal_library(base_prompt SHELL SOURCES runtime/prompt.cc DEPS base_types)
 shoal_library(base_time_text SHELL SOURCES runtime/duration.cc runtime/until.cc DEPS base_types)
 shoal_library(base_rpc SHELL SOURCES rpc/callback_threads.cc rpc/status.cc DEPS base_types shoal_grpc)
 shoal_library(base_plain_calls SHELL SOURCES rpc/plain_calls.cc DEPS base_codec base_rpc Boost::headers shoal_grpc)
-shoal_library(base_listener SHELL SOURCES rpc/listener.cc DEPS base_types base_runtime shoal_grpc)
+shoal_library(base_listener SHELL SOURCES rpc/listener.cc rpc/connection_budget.cc
+  DEPS base_types base_runtime shoal_grpc)
 
 shoal_test(base_test EMULATED
   SOURCES types/result_test.cc types/ip_test.cc types/id_test.cc types/deadlines_test.cc types/window_test.cc codec/bytes_test.cc
@@ -36,6 +37,7 @@ shoal_test(base_test EMULATED
   DEPS base_types base_codec base_json base_compress base_crypto base_runtime)
 shoal_test(base_unicode_test EMULATED SOURCES codec/unicode_test.cc DEPS base_codec)
 shoal_test(base_plain_calls_test SOURCES rpc/plain_calls_test.cc DEPS base_plain_calls)
-shoal_test(base_rpc_test SOURCES rpc/callback_threads_test.cc rpc/status_test.cc DEPS base_rpc)
+shoal_test(base_rpc_test SOURCES rpc/callback_threads_test.cc rpc/status_test.cc
+  rpc/connection_budget_test.cc DEPS base_rpc base_listener)
 shoal_test(base_time_text_test SOURCES runtime/duration_test.cc runtime/until_test.cc DEPS base_time_text)
 shoal_test(base_template_test SOURCES template/template_test.cc DEPS base_template)

@@ -52,7 +52,6 @@ Result<std::unique_ptr<LocalServer>> LocalServer::open(const std::string& socket
   out->plain_ = std::make_unique<PlainCalls>(*out->server_, kMaxLocalMessageBytes);
   out->listener_->start(std::move(acceptor),
                         {.first_byte = static_cast<uint8_t>(CallFrameKind::kCall),
-                         .per_second = kMaxDescriptors,  // the listener's own rate is below that
                          .take = [plain = out->plain_.get()](UniqueFd connection) {
                            plain->take(std::move(connection));
                          }});

@@ -1,12 +1,10 @@
 #include "base/rpc/listener.h"
 
 #include <arpa/inet.h>
-#include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/eventfd.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -25,6 +23,8 @@ constexpr int kBacklog = 4096;
 constexpr mode_t kSocketMode = 0660;
 // Out of descriptors or over the rate: looks again after this.
 constexpr int kPauseMs = 20;
+// While spare descriptors are missing, tries to take them back after this.
+constexpr int kRefillMs = 250;
 
 Instant now() {
   return Instant{} +
@@ -69,19 +69,6 @@ int bound_socket(const HostPort& listen) {
   close(fd);
   errno = code;
   return -1;
-}
-
-int descriptor_bound() {
-  rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return kMaxDescriptors;
-  const auto most = static_cast<rlim_t>(kMaxDescriptors);
-  return static_cast<int>(std::min(most, limit.rlim_cur - limit.rlim_cur / kReservedShare));
-}
-
-// Returns 0 if `fd` is not an open socket.
-ino_t socket_inode(int fd) {
-  struct stat status {};
-  return fstat(fd, &status) == 0 && S_ISSOCK(status.st_mode) ? status.st_ino : 0;
 }
 
 }  // namespace
@@ -144,17 +131,6 @@ void Listener::stop() {
   silent_.clear();
 }
 
-void Listener::disconnect_all() {
-  const std::lock_guard lock(accepted_mutex_);
-  for (const auto& [fd, inode] : accepted_) {
-    if (socket_inode(fd) != inode) continue;
-    // The owner may close the descriptor at any moment, and its number may be reused.
-    const UniqueFd held(fcntl(fd, F_DUPFD_CLOEXEC, 0));
-    if (socket_inode(held.get()) == inode) shutdown(held.get(), SHUT_RDWR);
-  }
-  accepted_.clear();
-}
-
 Result<HostPort> Listener::address() const {
   sockaddr_storage storage{};
   socklen_t size = sizeof storage;
@@ -183,6 +159,7 @@ bool Listener::wait(bool for_connections) {
         std::chrono::ceil<std::chrono::milliseconds>(silent_.front().until - now()).count();
     timeout = static_cast<int>(std::clamp<int64_t>(left, 0, kFirstByteMs));
   }
+  if (!budget_.refill_spares(now()) && (timeout < 0 || timeout > kRefillMs)) timeout = kRefillMs;
   poll(poll_.data(), poll_.size(), timeout);
   return poll_[0].revents == 0;
 }
@@ -193,7 +170,7 @@ void Listener::run() {
   while (wait(for_connections)) {
     const bool waiting = poll_[1].revents != 0;
     look_at_silent();
-    for_connections = for_connections ? !waiting || (rate.allow(now()) && accept_one()) : true;
+    for_connections = !waiting || ((budget_.is_local() || rate.allow(now())) && accept_one());
   }
 }
 
@@ -201,19 +178,15 @@ void Listener::run() {
 bool Listener::accept_one() {
   UniqueFd fd(accept4(socket_.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
   if (!fd.valid()) {
-    return errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM;
+    if (errno == EMFILE || errno == ENFILE) return budget_.release_spares(now());
+    return errno != ENOBUFS && errno != ENOMEM;
   }
-  // The kernel gives the lowest free number, so this says how many are open.
-  if (fd.get() >= descriptor_bound()) {
+  if (!budget_.admit(fd.get(), now())) {
     ++refused_;
     return true;
   }
   const int on = 1;
   setsockopt(fd.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  if (const ino_t inode = socket_inode(fd.get()); inode != 0) {
-    const std::lock_guard lock(accepted_mutex_);
-    accepted_[fd.get()] = inode;
-  }
   sort(std::move(fd));
   return true;
 }
@@ -233,7 +206,7 @@ bool Listener::give(UniqueFd& connection) {
   if (got <= 0) return true;
   if (first != guest_.first_byte) {
     give_to_grpc(std::move(taken));
-  } else if (guest_rate_.allow(now())) {
+  } else if (budget_.is_local() || guest_rate_.allow(now())) {
     guest_.take(std::move(taken));
   } else {
     ++refused_;

@@ -4,6 +4,8 @@
 // reaches the port could bring about, and takes connections as fast as they come, each with the
 // memory of a TLS handshake. This one never ends, leaves descriptors for the rest of the daemon,
 // and takes so many connections a second; the others wait in the kernel's queue.
+// ConnectionBudget bounds the open ones. The local socket has no rate limits, because the operator
+// would have to queue behind a client that floods it.
 //
 // A second protocol can share the port when its connections begin with a byte that gRPC's never
 // begin with (TLS: 0x16). A connection is given away when its first byte is there, which is left in
@@ -14,18 +16,16 @@
 
 #include <grpcpp/server_builder.h>
 #include <poll.h>
-#include <sys/types.h>
 
 #include <atomic>
 #include <deque>
 #include <functional>
-#include <map>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include "base/rpc/connection_budget.h"
 #include "base/runtime/unique_fd.h"
 #include "base/types/ip.h"
 #include "base/types/rate_limit.h"
@@ -34,10 +34,6 @@
 
 namespace shoal {
 
-// A connection is refused while the daemon has so many descriptors: enough for thousands of nodes.
-inline constexpr int kMaxDescriptors = 8192;
-// Of the process's limit this part is left to everything else.
-inline constexpr int kReservedShare = 4;
 // New connections: the burst of a cluster whose leader changed, and with the time a handshake may
 // take (node/manager_part.cc) a bound on how many are unproved.
 inline constexpr double kAcceptsPerSecond = 250;
@@ -71,7 +67,7 @@ class Listener {
   void stop();
   // Shuts down every connection that was accepted so far and is still open, whoever owns it now.
   // Any thread.
-  void disconnect_all();
+  void disconnect_all() { budget_.disconnect_all(); }
   uint64_t refused() const { return refused_; }
   // As bound.
   Result<HostPort> address() const;
@@ -84,7 +80,7 @@ class Listener {
 
   static Result<std::unique_ptr<Listener>> make(UniqueFd socket);
   explicit Listener(UniqueFd socket, UniqueFd wake)
-      : socket_(std::move(socket)), wake_(std::move(wake)) {}
+      : socket_(std::move(socket)), wake_(std::move(wake)), budget_(socket_.get()) {}
   void run();
   bool wait(bool for_connections);
   bool accept_one();
@@ -95,16 +91,13 @@ class Listener {
 
   UniqueFd socket_;
   UniqueFd wake_;  // readable when it is time to end
+  ConnectionBudget budget_;
   std::unique_ptr<Acceptor> acceptor_;
   GuestProtocol guest_;
   RateLimit guest_rate_{0, 0};
   std::deque<Silent> silent_;  // in the order of their ends
   std::vector<pollfd> poll_;   // the wake-up, the listening socket, the silent ones
   std::atomic<uint64_t> refused_{0};
-  std::mutex accepted_mutex_;  // guards accepted_
-  // Maps the descriptors of accepted connections to their inodes. Their owners close them without
-  // notice, so an entry is valid only while the inode matches.
-  std::map<int, ino_t> accepted_;
   std::thread thread_;
 };
 
