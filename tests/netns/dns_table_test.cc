@@ -5,10 +5,22 @@
 
 #include "tests/netns/lab.h"
 #include "vxlan/filter/filter.h"
-#include "vxlan/filter/render.h"
 
 namespace shoal::testing {
 namespace {
+
+// The table as `nft --numeric` lists it.
+std::string dns_text(uint16_t port) {
+  const std::string to = std::to_string(port);
+  std::string query = "\t\ttype filter hook output priority -310; policy accept;\n";
+  std::string answer = "\t\ttype filter hook postrouting priority 310; policy accept;\n";
+  for (const std::string name : {"udp", "tcp"}) {
+    query += "\t\tip daddr 127.0.0.11 " + name + " dport 53 " + name + " dport set " + to + "\n";
+    answer += "\t\tip saddr 127.0.0.11 " + name + " sport " + to + " " + name + " sport set 53\n";
+  }
+  return "table ip shoal-dns {\n\tchain query {\n" + query + "\t}\n\n\tchain answer {\n" + answer +
+         "\t}\n}\n";
+}
 
 class DnsTable : public ::testing::Test {
  protected:
@@ -26,10 +38,10 @@ class DnsTable : public ::testing::Test {
 TEST_F(DnsTable, IsWhatItsTextSays) {
   EXPECT_TRUE(lead(5300));
   const std::string made = listed();
-  EXPECT_TRUE(vxlan::shows_dns_redirect(made, 5300)) << made;
+  EXPECT_EQ(made, dns_text(5300));
   EXPECT_FALSE(lead(5300)) << "it is there";
   lab_.in("e", "nft delete table ip shoal-dns");
-  lab_.in("e", "nft '" + vxlan::render_dns_table(5300) + "'");
+  lab_.in("e", "nft '" + dns_text(5300) + "'");
   EXPECT_EQ(listed(), made);
   EXPECT_FALSE(lead(5300)) << "nobody can tell who made it";
 }
@@ -39,7 +51,7 @@ TEST_F(DnsTable, WhateverWasChangedIsPutRight) {
   EXPECT_TRUE(lead(5300));
   const std::string made = listed();
   EXPECT_TRUE(lead(5301));
-  EXPECT_TRUE(vxlan::shows_dns_redirect(listed(), 5301));
+  EXPECT_EQ(listed(), dns_text(5301));
   EXPECT_TRUE(lead(5300));
   for (const std::string change :
        {"flush chain ip shoal-dns answer", "flush table ip shoal-dns",

@@ -1,7 +1,5 @@
 // Encrypted overlays by the production data plane: what passes, what an observer of the underlay
 // sees, what an intruder reaches, and what is repaired.
-#include <nftables/libnftables.h>
-
 #include <atomic>
 #include <filesystem>
 #include <thread>
@@ -10,6 +8,9 @@
 #include "tests/netns/lab.h"
 #include "tests/netns/probe.h"
 #include "vxlan/crypt/node_tunnel.h"
+#include "vxlan/filter/barrier.h"
+#include "vxlan/filter/elements.h"
+#include "vxlan/filter/netfilter_writer.h"
 
 namespace shoal::testing {
 namespace {
@@ -194,21 +195,27 @@ TEST_F(EncryptedTest, RulesThatLetClearPacketsInPastTheBarrierAreAlarmed) {
   }));
 }
 
+// Returns a transaction of another program about the barrier's table.
+Bytes barrier_table_message(uint16_t type, uint32_t table_flags) {
+  vxlan::NetfilterWriter out;
+  out.begin_batch(1);
+  out.begin_table(type, NLM_F_ACK, 2);
+  out.put_string(NFTA_TABLE_NAME, vxlan::kBarrierTable);
+  out.put_number(NFTA_TABLE_FLAGS, table_flags);
+  out.end_batch(3);
+  return out.take();
+}
+
 TEST_F(EncryptedTest, ABarrierThatDoesNotStayIsNone) {
   std::atomic<bool> over = false;
   std::thread rival([&] {
-    (void)vxlan::run_in_namespace(lab_.space("h1"), [&]() -> Status {
-      nft_ctx* const rules = nft_ctx_new(NFT_CTX_DEFAULT);
-      nft_ctx_buffer_error(rules);
-      // At changing paces: who is always at once is noticed by the writing, before the look after
-      // it.
-      for (int turn = 0; !over; ++turn) {
-        nft_run_cmd_from_buffer(rules, "delete table inet shoal-encrypted");
-        std::this_thread::sleep_for(std::chrono::microseconds(50 << (turn % 7)));
-      }
-      nft_ctx_free(rules);
-      return ok_status();
-    }).ok();
+    auto socket = vxlan::NetfilterSocket::open(lab_.space("h1"));
+    const Bytes removal = barrier_table_message(NFT_MSG_DELTABLE, 0);
+    // At changing paces: who is always at once is noticed by the writing, before the look after it.
+    for (int turn = 0; !over; ++turn) {
+      (void)socket->commit(removal, vxlan::kBarrierTable).ok();
+      std::this_thread::sleep_for(std::chrono::microseconds(50 << (turn % 7)));
+    }
   });
   topology_.emplace(lab_);
   network_ = topology_->add_network(1, {"10.0.1.0/24"});
@@ -228,12 +235,9 @@ TEST_F(EncryptedTest, ABarrierThatDoesNotStayIsNone) {
 
 TEST_F(EncryptedTest, WithoutABarrierAnEndpointIsRefusedAndNothingOfItMade) {
   // The table is another program's, which alone may change it.
-  nft_ctx* owner = nullptr;
-  (void)vxlan::run_in_namespace(lab_.space("h1"), [&]() -> Status {
-    owner = nft_ctx_new(NFT_CTX_DEFAULT);
-    nft_run_cmd_from_buffer(owner, "add table inet shoal-encrypted { flags owner; }");
-    return ok_status();
-  }).ok();
+  std::optional owner(*vxlan::NetfilterSocket::open(lab_.space("h1")));
+  const Bytes claim = barrier_table_message(NFT_MSG_NEWTABLE, NFT_TABLE_F_OWNER);
+  ASSERT_TRUE(owner->commit(claim, vxlan::kBarrierTable).ok());
   topology_.emplace(lab_);
   network_ = topology_->add_network(1, {"10.0.1.0/24"});
   topology_->networks[0].encrypted = true;
@@ -244,7 +248,7 @@ TEST_F(EncryptedTest, WithoutABarrierAnEndpointIsRefusedAndNothingOfItMade) {
   const std::string& why = result.endpoint_errors.begin()->second.message;
   EXPECT_NE(why.find("not permitted"), std::string::npos) << why;
   EXPECT_FALSE(std::filesystem::exists(lab_.overlay_path(1, network_)));
-  nft_ctx_free(owner);
+  owner.reset();
   EXPECT_TRUE(set_state(plane, topology_->state_of(1)).endpoint_errors.empty());
 }
 

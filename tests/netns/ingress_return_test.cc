@@ -200,7 +200,7 @@ TEST_F(Ingress, WhatOnlyDatagramsNeedIsThereWithTheFirstPortOfTheirs) {
 // As the planes of one daemon do. Each namespace has its own generation of rules, and its own link.
 TEST(Rules, AreListedByManyThreadsAtOnce) {
   Lab lab(1);
-  const std::vector<std::string> tables = {"inet x"};
+  const std::vector<vxlan::TableId> tables = {{vxlan::TableFamily::kInet, "x"}};
   std::vector<std::future<void>> threads;
   constexpr int kThreads = 4;
   for (int i = 0; i < kThreads; ++i) lab.add_namespace("n" + std::to_string(i));
@@ -208,13 +208,13 @@ TEST(Rules, AreListedByManyThreadsAtOnce) {
     const std::string name = "n" + std::to_string(i);
     lab.in(name, "ip link add " + name + " type bridge");
     for (int j = 0; j <= i; ++j) lab.in(name, "nft add table inet t" + std::to_string(j));
-    lab.in(name, "nft 'table inet x {chain y {iif " + name + " accept;};}'");
+    lab.in(name, "nft 'table inet x {chain y {iifname " + name + " accept;};}'");
   }
   for (int i = 0; i < kThreads; ++i) {
     threads.push_back(std::async(std::launch::async, [&, name = "n" + std::to_string(i)] {
       for (int round = 0; round < 500; ++round) {
         const auto listed = vxlan::list_rules(lab.space(name), tables);
-        ASSERT_TRUE(listed.ok() && listed->find('"' + name + '"') != std::string::npos)
+        ASSERT_TRUE(listed.ok() && listed->find(name) != std::string::npos)
             << name << ": " << (listed.ok() ? *listed : listed.error().message);
       }
     }));

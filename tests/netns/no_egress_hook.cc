@@ -78,7 +78,7 @@ bool is_netfilter_socket(int fd) {
 extern "C" [[gnu::visibility("default")]] ssize_t sendmsg(int fd, const msghdr* message,
                                                           int flags) {
   if (is_netfilter_socket(fd)) {
-    // libnftnl never splits a message across buffers.
+    // The daemon never splits a message across buffers.
     for (const iovec& part : std::span(message->msg_iov, message->msg_iovlen)) {
       replace_egress_hooks({static_cast<std::byte*>(part.iov_base), part.iov_len});
     }

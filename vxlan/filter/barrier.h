@@ -1,5 +1,5 @@
 // The barrier: "table inet shoal-encrypted" of a host, by which no VXLAN packet of an encrypted
-// overlay passes, in or out. Its nftables text, and its recognition in a listing.
+// overlay passes, in or out.
 //
 //     input    to the data path's port: accepted when its VNI can be read and is not in the set,
 //              else dropped and counted ("clear_in")
@@ -27,10 +27,9 @@
 #include <cstdint>
 #include <optional>
 #include <set>
-#include <string>
 #include <string_view>
 
-#include "vxlan/filter/ports_table.h"
+#include "vxlan/filter/nft_table.h"
 
 namespace shoal::vxlan {
 
@@ -39,16 +38,11 @@ inline constexpr std::string_view kBarrierVnis = "vnis";  // its set
 inline constexpr std::string_view kClearIn = "clear_in";  // its counters
 inline constexpr std::string_view kClearOut = "clear_out";
 
-// A script that replaces the table in one transaction. `port`: of the data path.
-std::string render_barrier(uint16_t port, const std::set<Vni>& vnis);
-std::string render_barrier_removal();
-// Whether `listing` of the table, without elements and counts, says exactly that.
-bool shows_barrier(std::string_view listing, uint16_t port);
+// `port`: of the data path.
+nft::Table render_barrier(uint16_t port, const std::set<Vni>& vnis);
 
 inline constexpr std::string_view kEspTable = "shoal-esp";
-std::string render_esp_table();
-std::string render_esp_removal();
-bool shows_esp_table(std::string_view listing);
+nft::Table render_esp_table();
 
 // The set's element for a VNI, and back: nothing when it is none.
 MapElement barrier_element(Vni vni);

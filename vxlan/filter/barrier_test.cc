@@ -2,100 +2,62 @@
 
 #include <gtest/gtest.h>
 
+#include "vxlan/filter/nft_listing.h"
+#include "vxlan/filter/nft_testing.h"
+
 namespace shoal::vxlan {
 namespace {
 
-// What nft 1.0.6 lists without elements and counts.
-constexpr std::string_view kListing = R"(table inet shoal-encrypted {
-	counter clear_in {
-	}
-
-	counter clear_out {
-	}
-
-	set vnis {
-		typeof @th,96,24
-	}
-
-	chain input {
-		type filter hook input priority -350; policy accept;
-		udp dport 4789 @th,96,24 != @vnis accept
-		udp dport 4789 counter name "clear_in" drop
-	}
-
-	chain output {
-		type filter hook output priority -350; policy accept;
-		udp dport 4789 @th,96,24 @vnis counter name "clear_out" drop
-	}
+bool is_barrier(const nft::Table& table, uint16_t port) {
+  return nft::Listing::of(table).matches(nft::Listing::of(render_barrier(port, {})));
 }
-)";
 
 TEST(Barrier, TheWholeTableIsKnownAgainAndNothingLess) {
-  EXPECT_TRUE(shows_barrier(kListing, 4789));
-  EXPECT_FALSE(shows_barrier(kListing, 478));
-  EXPECT_FALSE(shows_barrier("", 4789));
-  // Without any one of its lines it is another.
-  for (size_t at = 0; at < kListing.size();) {
-    const size_t end = kListing.find('\n', at) + 1;
-    const std::string line(kListing.substr(at, end - at));
-    std::string less(kListing);
-    less.erase(at, end - at);
-    EXPECT_EQ(shows_barrier(less, 4789), line == "\n") << line;
-    at = end;
+  const nft::Table whole = render_barrier(4789, {Vni{4096}});
+  EXPECT_TRUE(is_barrier(whole, 4789));
+  EXPECT_FALSE(is_barrier(whole, 478));
+  EXPECT_FALSE(nft::Listing().matches(nft::Listing::of(whole)));
+  const std::vector<void (*)(nft::Table&)> changes = {
+      [](nft::Table& table) { table.counters.pop_back(); },
+      [](nft::Table& table) { table.sets.clear(); },
+      [](nft::Table& table) { table.sets[0].key = {nft::kMark}; },
+      [](nft::Table& table) { table.chains.pop_back(); },
+      [](nft::Table& table) { table.chains[0].hook.reset(); },
+      [](nft::Table& table) {
+        table.chains[0].hook = {nft::kFilter, nft::kForward, -350};
+      },
+      [](nft::Table& table) {
+        table.chains[0].hook = {nft::kFilter, nft::kInput, 0};
+      },
+      [](nft::Table& table) { table.chains[0].rules.pop_back(); },
+      [](nft::Table& table) { table.chains[1].rules.clear(); },
+      [](nft::Table& table) { table.chains[0].rules[1] = nft::Rule().accept(); },
+      [](nft::Table& table) { table.chains[0].rules.push_back(nft::Rule().accept()); },
+      [](nft::Table& table) { std::swap(table.chains[0].rules[0], table.chains[0].rules[1]); }};
+  for (size_t i = 0; i < changes.size(); ++i) {
+    nft::Table changed = whole;
+    changes[i](changed);
+    EXPECT_FALSE(is_barrier(changed, 4789)) << i;
   }
-  std::string more(kListing);
-  more.insert(more.find("\t\tudp"), "\t\taccept\n");
-  EXPECT_FALSE(shows_barrier(more, 4789));
 }
 
-TEST(Barrier, RecognizesTheListingOfOlderLibnftables) {
-  const auto with_set_type = [](std::string_view type) {
-    constexpr std::string_view kType = "typeof @th,96,24";
-    return std::string(kListing).replace(kListing.find(kType), kType.size(), type);
-  };
-  EXPECT_TRUE(shows_barrier(with_set_type("type 0"), 4789));
-  EXPECT_FALSE(shows_barrier(with_set_type("type mark"), 4789));
-}
-
-TEST(Barrier, TheTableIsReplacedInOneScript) {
-  const std::string script = render_barrier(4790, {Vni{4096}, Vni{0xABCDEF}});
-  EXPECT_TRUE(
-      script.starts_with("table inet shoal-encrypted\ndelete table inet shoal-encrypted\n"));
-  EXPECT_NE(script.find("elements = { 4096, 11259375 }\n"), std::string::npos);
-  EXPECT_EQ(render_barrier(4790, {}).find("elements"), std::string::npos);
+TEST(Barrier, TheVnisAreElements) {
+  EXPECT_EQ(render_barrier(4790, {Vni{4096}, Vni{0xABCDEF}}).sets.at(0).elements,
+            (std::vector{barrier_element(Vni{4096}), barrier_element(Vni{0xABCDEF})}));
+  EXPECT_TRUE(elements_in(render_barrier(4790, {}), kBarrierVnis).empty());
 }
 
 TEST(Barrier, TheTableOfEspIsKnownAgain) {
-  constexpr std::string_view kEsp = R"(table inet shoal-esp {
-	counter clear_in {
-	}
-
-	counter clear_out {
-	}
-
-	chain input {
-		type filter hook input priority -350; policy accept;
-		udp dport 7948 meta ipsec 0 counter name "clear_in" drop
-	}
-
-	chain output {
-		type filter hook output priority -350; policy accept;
-		udp dport 7948 rt ipsec 0 counter name "clear_out" drop
-		udp dport 7948 udp sport != 50-51 counter name "clear_out" drop
-		icmp type 3 @th,240,16 0x1f0c counter name "clear_out" drop
-		icmpv6 type 1 @th,400,16 0x1f0c counter name "clear_out" drop
-	}
-
-	chain forward {
-		type filter hook forward priority -350; policy accept;
-		udp dport 7948 counter name "clear_out" drop
-	}
-}
-)";
-  EXPECT_TRUE(shows_esp_table(kEsp));
-  std::string open(kEsp);
-  open.replace(open.find("ipsec 0") + 6, 1, "1");
-  EXPECT_FALSE(shows_esp_table(open));
+  using namespace nft;
+  const Listing wanted = Listing::of(render_esp_table());
+  Table table = render_esp_table();
+  const auto drop_if = [](uint32_t by_ipsec) {
+    return Rule().protocol(kUdp).is(kDport, 7948).is(kCameByIpsec, by_ipsec).count(kClearIn).drop();
+  };
+  table.chains[0].rules[0] = drop_if(0);
+  EXPECT_TRUE(Listing::of(table).matches(wanted));
+  table.chains[0].rules[0] = drop_if(1);
+  EXPECT_FALSE(Listing::of(table).matches(wanted));
 }
 
 TEST(Barrier, AnElementIsTheVniAsItIsInThePacket) {

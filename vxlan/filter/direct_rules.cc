@@ -1,65 +1,15 @@
 #include "vxlan/filter/direct_rules.h"
 
 #include <algorithm>
-#include <set>
 
 namespace shoal::vxlan {
 namespace {
 
-// Of one family: its names in nftables, and what the bridges ask for.
-struct Side {
-  Side(const HostTable& table, Family which) : family(which) {
-    for (const BridgeRules& rules : table.bridges) {
-      const GatewayMode mode = v4() ? rules.mode_v4 : rules.mode_v6;
-      const std::string bridge = "\"" + rules.bridge + "\"";
-      if (rules.internal) continue;
-      if (mode == GatewayMode::kRouted) routed.insert(bridge);
-      if (mode == GatewayMode::kNatUnprotected) unprotected.insert(bridge);
-      for (const Ip& source : rules.sources) {
-        if (source.family() != family) continue;
-        for (const Prefix& subnet : rules.masquerade) {
-          if (subnet.ip.family() != family) continue;
-          sources.insert(subnet.network().str() + " : " + source.str());
-        }
-      }
-    }
-    for (const OpenPorts& ports : table.open) {
-      if (ports.ip.family() == family) open.push_back(ports);
-    }
-    std::sort(open.begin(), open.end());
-  }
-
-  bool v4() const { return family == Family::kV4; }
-  std::string suffix() const { return v4() ? "4" : "6"; }
-  std::string address() const { return v4() ? "ipv4_addr" : "ipv6_addr"; }
-  std::string match() const { return v4() ? "    meta nfproto ipv4 " : "    meta nfproto ipv6 "; }
-  std::string header() const { return v4() ? "ip" : "ip6"; }
-  std::string to_open() const {
-    // Why not "meta l4proto": ports_table.cc.
-    return header() + " daddr . ct protocol . th dport @open" + suffix() + " accept\n";
-  }
-
-  Family family;
-  std::set<std::string> routed;
-  std::set<std::string> unprotected;
-  std::set<std::string> sources;
-  std::vector<OpenPorts> open;
-};
-
-template <typename Items>
-std::string set(const char* kind, const std::string& name, const std::string& type,
-                const Items& items) {
-  if (items.empty()) return {};
-  std::string list;
-  for (const std::string& item : items) list += (list.empty() ? "" : ", ") + item;
-  return std::string("  ") + kind + " " + name + " {\n    type " + type + "\n    elements = { " +
-         list + " }\n  }\n";
-}
-
 // Without overlaps, which the kernel refuses: a port may be published twice.
-std::vector<std::string> elements(const std::vector<OpenPorts>& sorted) {
+std::vector<OpenPorts> merged_ports(std::vector<OpenPorts> all) {
+  std::sort(all.begin(), all.end());
   std::vector<OpenPorts> merged;
-  for (const OpenPorts& next : sorted) {
+  for (const OpenPorts& next : all) {
     const bool joins = !merged.empty() && merged.back().ip == next.ip &&
                        merged.back().protocol == next.protocol &&
                        next.first <= merged.back().last + 1;
@@ -69,81 +19,122 @@ std::vector<std::string> elements(const std::vector<OpenPorts>& sorted) {
       merged.push_back(next);
     }
   }
-  std::vector<std::string> out;
-  for (const OpenPorts& ports : merged) {
-    out.push_back(ports.ip.str() + " . " + std::to_string(ports.protocol) + " . " +
-                  std::to_string(ports.first) +
-                  (ports.first == ports.last ? "" : "-" + std::to_string(ports.last)));
-  }
-  return out;
+  return merged;
 }
+
+// The sets of one family.
+struct Side {
+  Side(const HostTable& table, Family family) {
+    using namespace nft;
+    const bool v4 = family == Family::kV4;
+    const std::string suffix = v4 ? "4" : "6";
+    routed = {"routed" + suffix, {kOifname}};
+    unprotected = {"unprotected" + suffix, {kOifname}};
+    // Why not "meta l4proto": ports_table.cc.
+    open = {.name = "open" + suffix, .key = {daddr(family), kCtProtocol, kDport}, .interval = true};
+    sources = {.name = "source" + suffix,
+               .key = {saddr(family)},
+               .value = {saddr(family)},
+               .interval = true};
+    for (const BridgeRules& rules : table.bridges) {
+      const GatewayMode mode = v4 ? rules.mode_v4 : rules.mode_v6;
+      if (rules.internal) continue;
+      if (mode == GatewayMode::kRouted) routed.add(Fields().ifname(rules.bridge));
+      if (mode == GatewayMode::kNatUnprotected) unprotected.add(Fields().ifname(rules.bridge));
+      for (const Ip& source : rules.sources) {
+        if (source.family() != family) continue;
+        for (const Prefix& subnet : rules.masquerade) {
+          if (subnet.ip.family() != family) continue;
+          sources.add_interval(Fields().ip(subnet.first()), Fields().ip(subnet.last()),
+                               Fields().ip(source));
+        }
+      }
+    }
+    for (const OpenPorts& ports : merged_ports(table.open)) {
+      if (ports.ip.family() != family) continue;
+      const auto key = [&](uint16_t port) {
+        return Fields().ip(ports.ip).protocol(ports.protocol).port(port);
+      };
+      open.add_interval(key(ports.first), key(ports.last));
+    }
+  }
+
+  nft::Set routed;
+  nft::Set unprotected;
+  nft::Set open;
+  nft::Set sources;
+};
 
 struct Trust {
   explicit Trust(const HostTable& table) {
     for (const BridgeRules& rules : table.bridges) {
-      const std::string bridge = "\"" + rules.bridge + "\"";
-      if (rules.trusts_all) all.insert(bridge);
-      for (const std::string& name : rules.trusted) pairs.insert("\"" + name + "\" . " + bridge);
+      if (rules.trusts_all) all.add(Fields().ifname(rules.bridge));
+      for (const std::string& name : rules.trusted)
+        pairs.add(Fields().ifname(name).ifname(rules.bridge));
     }
   }
-  std::set<std::string> pairs;
-  std::set<std::string> all;
+  nft::Set pairs{"trusted", {nft::kIifname, nft::kOifname}};
+  nft::Set all{"trusting", {nft::kOifname}};
 };
+
+bool is_used(const nft::Set& set) { return !set.elements.empty(); }
 
 }  // namespace
 
-std::string direct_sets(const HostTable& table) {
+void add_direct_sets(const HostTable& table, std::vector<nft::Set>& out) {
   const Trust trust(table);
-  std::string text = set("set", "trusted", "ifname . ifname", trust.pairs) +
-                     set("set", "trusting", "ifname", trust.all);
-  for (const Family family : {Family::kV4, Family::kV6}) {
-    const Side side(table, family);
-    text +=
-        set("set", "routed" + side.suffix(), "ifname", side.routed) +
-        set("set", "unprotected" + side.suffix(), "ifname", side.unprotected) +
-        set("set", "open" + side.suffix(),
-            side.address() + " . inet_proto . inet_service; flags interval", elements(side.open)) +
-        set("map", "source" + side.suffix(),
-            side.address() + " : " + side.address() + "; flags interval", side.sources);
+  const Side v4(table, Family::kV4);
+  const Side v6(table, Family::kV6);
+  for (const nft::Set* set : {&trust.pairs, &trust.all, &v4.routed, &v4.unprotected, &v4.open,
+                              &v4.sources, &v6.routed, &v6.unprotected, &v6.open, &v6.sources}) {
+    if (is_used(*set)) out.push_back(*set);
   }
-  return text;
 }
 
-std::string direct_rules(const HostTable& table) {
+void add_direct_rules(const HostTable& table, std::vector<nft::Rule>& out) {
+  using namespace nft;
   const Trust trust(table);
-  std::string text;
   if (table.accepted) {
-    text += "    oifname @bridges meta mark & " + std::to_string(table.accepted->mask) +
-            " == " + std::to_string(table.accepted->mark) + " accept\n";
+    out.push_back(Rule()
+                      .in({kOifname}, "bridges")
+                      .masked(kMark, table.accepted->mask, table.accepted->mark)
+                      .accept());
   }
   for (const Family family : {Family::kV4, Family::kV6}) {
     const Side side(table, family);
-    const std::string routed = side.match() + "oifname @routed" + side.suffix() + " ";
-    if (!side.routed.empty())
-      text += routed + "meta l4proto " + (side.v4() ? "1" : "58") + " accept\n";
-    if (!side.unprotected.empty()) {
-      text +=
-          side.match() + "iifname != @bridges oifname @unprotected" + side.suffix() + " accept\n";
+    const auto routed = [&] { return Rule().family(family).in({kOifname}, side.routed.name); };
+    const auto accept_open = [&](Rule rule) {
+      out.push_back(rule.in(side.open.key, side.open.name).accept());
+    };
+    if (is_used(side.routed)) {
+      out.push_back(routed().protocol(family == Family::kV4 ? kIcmp : kIcmp6).accept());
     }
-    if (side.open.empty()) continue;
-    if (!side.routed.empty()) text += routed + side.to_open();
-    if (!trust.pairs.empty()) text += "    iifname . oifname @trusted " + side.to_open();
-    if (!trust.all.empty()) {
-      text += "    iifname != @bridges oifname @trusting " + side.to_open();
+    if (is_used(side.unprotected)) {
+      out.push_back(Rule()
+                        .family(family)
+                        .not_in({kIifname}, "bridges")
+                        .in({kOifname}, side.unprotected.name)
+                        .accept());
+    }
+    if (!is_used(side.open)) continue;
+    if (is_used(side.routed)) accept_open(routed());
+    if (is_used(trust.pairs)) accept_open(Rule().in(trust.pairs.key, trust.pairs.name));
+    if (is_used(trust.all)) {
+      accept_open(Rule().not_in({kIifname}, "bridges").in({kOifname}, trust.all.name));
     }
   }
-  return text;
 }
 
-std::string source_rules(const HostTable& table) {
-  std::string text;
+void add_source_rules(const HostTable& table, std::vector<nft::Rule>& out) {
+  using namespace nft;
   for (const Family family : {Family::kV4, Family::kV6}) {
-    const Side side(table, family);
-    if (side.sources.empty()) continue;
-    text += side.match() + "oifname != @bridges snat " + side.header() + " to " + side.header() +
-            " saddr map @source" + side.suffix() + "\n";
+    const Set sources = Side(table, family).sources;
+    if (!is_used(sources)) continue;
+    out.push_back(Rule()
+                      .family(family)
+                      .not_in({kOifname}, "bridges")
+                      .snat(family, Mapped{sources.key, sources.name}));
   }
-  return text;
 }
 
 }  // namespace shoal::vxlan

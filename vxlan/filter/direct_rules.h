@@ -10,16 +10,16 @@
 // Nothing is written for what no bridge asks for. Pure.
 #pragma once
 
-#include <string>
+#include <vector>
 
 #include "vxlan/filter/host_table.h"
 
 namespace shoal::vxlan {
 
-std::string direct_sets(const HostTable& table);
+void add_direct_sets(const HostTable& table, std::vector<nft::Set>& out);
 // In chain forward, before what keeps bridges apart.
-std::string direct_rules(const HostTable& table);
+void add_direct_rules(const HostTable& table, std::vector<nft::Rule>& out);
 // In chain postrouting, before what masquerades.
-std::string source_rules(const HostTable& table);
+void add_source_rules(const HostTable& table, std::vector<nft::Rule>& out);
 
 }  // namespace shoal::vxlan

@@ -1,31 +1,16 @@
-// "table ip shoal-dns" (render.h) as messages of nfnetlink: every namespace gets it before its
-// workload starts, and libnftables takes milliseconds of the processor for each. Bytes alone: no
-// IO.
-//
-// What was made of these messages `nft` lists as it lists render_dns_table().
+// "table ip shoal-dns" in an endpoint's namespace. It redirects DNS queries for 127.0.0.11 port 53,
+// over UDP and TCP, to the daemon's port there, and makes the answers come from port 53. Pure.
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
-#include "base/codec/bytes.h"
-#include "vxlan/filter/vip_table.h"
+#include "vxlan/filter/nft_table.h"
 
 namespace shoal::vxlan {
 
-// Makes the table, in one transaction; kAlreadyExists when there is one.
-Bytes encode_dns_table(uint16_t port, uint32_t sequence);
+inline constexpr std::string_view kDnsTable = "shoal-dns";
 
-// What the kernel lists of that table: its rules, and of each chain where packets pass it.
-struct DnsTableListing {
-  TableRules rules;
-  TableRules chains;  // one entry each: hook, policy and type, an attribute after the other
-
-  friend bool operator==(const DnsTableListing&, const DnsTableListing&) = default;
-};
-// As it is listed when nobody changed it. A kernel that lists more of a rule than this one's
-// programmers knew of does not lie: ask libnftables what the table does before it is replaced.
-DnsTableListing dns_listing(uint16_t port);
-// Adds one message of a dump of the tables of IPv4 (header included); passes over other tables'.
-void add_to_dns_listing(ByteView message, DnsTableListing& out);
+nft::Table render_dns_table(uint16_t port);
 
 }  // namespace shoal::vxlan

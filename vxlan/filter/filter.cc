@@ -1,27 +1,155 @@
 #include "vxlan/filter/filter.h"
 
-#include <netinet/in.h>  // before the kernel's own
-#include <nftables/libnftables.h>
-#include <sched.h>
-#include <unistd.h>
-
-#include <cerrno>
-#include <cstring>
-#include <memory>
-#include <mutex>
-#include <string>
-
 #include "vxlan/filter/dns_table.h"
 #include "vxlan/filter/elements.h"
-#include "vxlan/filter/foreign.h"
-#include "vxlan/filter/legacy.h"
-#include "vxlan/filter/netfilter_writer.h"
-#include "vxlan/filter/render.h"
-#include "vxlan/netlink/socket.h"
+#include "vxlan/filter/nft_encode.h"
 
 namespace shoal::vxlan {
 namespace {
 
+constexpr TableId kHostId{TableFamily::kInet, kHostTable};
+constexpr TableId kPortsId{TableFamily::kInet, kPortsTable};
+
+Status commit_rules(NetfilterSocket& socket, const nft::Transaction& transaction) {
+  const TableId& table =
+      transaction.added.empty() ? transaction.removed.front() : transaction.added.front().id;
+  const Status done = socket.commit(nft::encode(transaction), table.str());
+  if (done.ok()) return done;
+  // ENOENT means a missing kernel module or interface here, and not that the table is gone.
+  const bool lacks = done.error().code == ErrorClass::kNotFound;
+  return unimplemented(
+      done.error().message +
+      (lacks ? " (a kernel module or an interface that its rules need is missing)" : ""));
+}
+
+Result<std::string> fingerprint(NetfilterSocket& socket, std::span<const TableId> tables) {
+  std::string out;
+  for (const TableId& table : tables) out += SHOAL_TRY(socket.read_table(table)).fingerprint();
+  return out;
+}
+
+Result<bool> holds(NetfilterSocket& socket, const nft::Table& table) {
+  const nft::Listing wanted = nft::Listing::of(table);
+  return SHOAL_TRY(socket.read_table(table.id, false, wanted.chain_names())).matches(wanted);
+}
+
+// Succeeds only if the table is in place afterwards.
+Status replace_and_verify(const NamespaceFd& space, const nft::Table& table) {
+  NetfilterSocket socket = SHOAL_TRY(NetfilterSocket::open(space));
+  SHOAL_TRY(commit_rules(socket, nft::Transaction::replacing(table)));
+  if (SHOAL_TRY(holds(socket, table))) return ok_status();
+  return internal_error("nftables table " + table.id.str() +
+                        " differs from what Shoal just wrote: another program is changing it; find "
+                        "that program with `nft monitor`");
+}
+
+}  // namespace
+
+Result<std::string> run_rules(const NamespaceFd& space, const nft::Transaction& transaction,
+                              std::span<const TableId> tables) {
+  NetfilterSocket socket = SHOAL_TRY(NetfilterSocket::open(space));
+  SHOAL_TRY(commit_rules(socket, transaction));
+  return fingerprint(socket, tables);
+}
+
+Result<std::string> list_rules(const NamespaceFd& space, std::span<const TableId> tables) {
+  NetfilterSocket socket = SHOAL_TRY(NetfilterSocket::open(space));
+  return fingerprint(socket, tables);
+}
+
+Result<bool> has_table(const NamespaceFd& space, const nft::Table& table) {
+  NetfilterSocket socket = SHOAL_TRY(NetfilterSocket::open(space));
+  return holds(socket, table);
+}
+
+Status remove_table(const NamespaceFd& space, const TableId& table) {
+  NetfilterSocket socket = SHOAL_TRY(NetfilterSocket::open(space));
+  if (!SHOAL_TRY(socket.read_table(table)).exists()) return ok_status();
+  return commit_rules(socket, nft::Transaction::removing(table));
+}
+
+Result<bool> apply_dns_redirect(const NamespaceFd& space, uint16_t port) {
+  const nft::Table table = render_dns_table(port);
+  NetfilterSocket socket = SHOAL_TRY(NetfilterSocket::open(space));
+  if (SHOAL_TRY(holds(socket, table))) return false;
+  SHOAL_TRY(commit_rules(socket, nft::Transaction::replacing(table)));
+  return true;
+}
+
+Status remove_dns_redirect(const NamespaceFd& space) {
+  return remove_table(space, {TableFamily::kIp, kDnsTable});
+}
+
+Result<std::string> replace_host_table(const NamespaceFd& host, const HostTable& table) {
+  NetfilterSocket socket = SHOAL_TRY(NetfilterSocket::open(host));
+  SHOAL_TRY(commit_rules(socket, render_host_table(table)));
+  return SHOAL_TRY(socket.read_table(kHostId, true)).fingerprint();
+}
+
+Result<std::string> list_host_table(const NamespaceFd& host) {
+  NetfilterSocket socket = SHOAL_TRY(NetfilterSocket::open(host));
+  return SHOAL_TRY(socket.read_table(kHostId, true)).fingerprint();
+}
+
+Result<std::string> replace_ports_table(const NamespaceFd& host,
+                                        std::span<const PortForward> forwards) {
+  return run_rules(host, nft::Transaction::replacing(render_ports_table(forwards)), {&kPortsId, 1});
+}
+
+Result<std::string> list_ports_table(const NamespaceFd& host) {
+  return list_rules(host, {&kPortsId, 1});
+}
+
+Status remove_ports_table(const NamespaceFd& host) { return remove_table(host, kPortsId); }
+
+Status replace_barrier(const NamespaceFd& host, uint16_t port, const std::set<Vni>& vnis) {
+  return replace_and_verify(host, render_barrier(port, vnis));
+}
+
+Result<bool> has_barrier(const NamespaceFd& host, uint16_t port) {
+  return has_table(host, render_barrier(port, {}));
+}
+
+Status remove_barrier(const NamespaceFd& host) {
+  return remove_table(host, {TableFamily::kInet, kBarrierTable});
+}
+
+Status replace_esp_table(const NamespaceFd& host) {
+  return replace_and_verify(host, render_esp_table());
+}
+
+Result<bool> has_esp_table(const NamespaceFd& host) { return has_table(host, render_esp_table()); }
+
+Status remove_esp_table(const NamespaceFd& host) {
+  return remove_table(host, {TableFamily::kInet, kEspTable});
+}
+
+Status keep_user_table(const NamespaceFd& host, bool wanted) {
+  const nft::Table table = render_user_table();
+  const nft::Listing untouched = nft::Listing::of(table);
+  NetfilterSocket socket = SHOAL_TRY(NetfilterSocket::open(host));
+  const nft::Listing listed =
+      SHOAL_TRY(socket.read_table(table.id, false, untouched.chain_names()));
+  if (wanted) return listed.exists() ? ok_status() : commit_rules(socket, {{}, {table}});
+  if (!listed.matches(untouched) || listed.has_comment()) return ok_status();
+  const Status removed = socket.commit(nft::encode_removal_if_empty(table), table.id.str());
+  // EBUSY: the user has just written into it.
+  return removed.ok() || removed.error().code == ErrorClass::kConflict ? ok_status() : removed;
+}
+
+}  // namespace shoal::vxlan
+// BEGIN libnftables
+#include <nftables/libnftables.h>
+#include <sched.h>
+#include <unistd.h>
+
+#include <cstring>
+#include <mutex>
+
+#include "vxlan/filter/foreign.h"
+#include "vxlan/filter/legacy.h"
+namespace shoal::vxlan {
+namespace {
 struct FreeContext {
   void operator()(nft_ctx* context) const { nft_ctx_free(context); }
 };
@@ -53,19 +181,7 @@ Status leave_descriptors_behind() {
                         std::strerror(errno));
 }
 
-constexpr const char* kRedirection = "the DNS redirect rules";
-constexpr const char* kHostRules = "Shoal's host rules";
-constexpr unsigned kWhole = NFT_CTX_OUTPUT_NUMERIC_ALL;
 constexpr unsigned kWithoutElements = NFT_CTX_OUTPUT_NUMERIC_ALL | NFT_CTX_OUTPUT_TERSE;
-constexpr unsigned kRulesAlone = kWithoutElements | NFT_CTX_OUTPUT_STATELESS;
-
-std::string dns_table() { return "ip " + std::string(kDnsTable); }
-std::string host_table() { return "inet " + std::string(kHostTable); }
-std::string ports_table() { return "inet " + std::string(kPortsTable); }
-std::string barrier_table() { return "inet " + std::string(kBarrierTable); }
-std::string esp_table() { return "inet " + std::string(kEspTable); }
-std::string user_table() { return "inet " + std::string(kUserTable); }
-
 // A context's socket belongs to the namespace of the thread that makes it.
 Result<Context> make_context() {
   SHOAL_TRY(leave_descriptors_behind());
@@ -97,62 +213,6 @@ std::string list_table(nft_ctx* context, const std::string& table) {
   return nft_ctx_get_output_buffer(context);
 }
 
-Result<std::string> replace_table(const NamespaceFd& host, const std::string& table,
-                                  const std::string& script, unsigned output) {
-  std::string listed;
-  SHOAL_TRY(run_in_namespace(host, [&]() -> Status {
-    const Context context = SHOAL_TRY(make_context());
-    nft_ctx_output_set_flags(context.get(), output);
-    SHOAL_TRY(run_script(context.get(), script, kHostRules));
-    listed = list_table(context.get(), table);
-    return ok_status();
-  }));
-  return listed;
-}
-
-Result<std::string> list_table_in(const NamespaceFd& host, const std::string& table,
-                                  unsigned output) {
-  std::string listed;
-  SHOAL_TRY(run_in_namespace(host, [&]() -> Status {
-    const Context context = SHOAL_TRY(make_context());
-    nft_ctx_output_set_flags(context.get(), output);
-    listed = list_table(context.get(), table);
-    return ok_status();
-  }));
-  return listed;
-}
-
-Error is_another(const std::string& table) {
-  return internal_error("nftables table " + table +
-                        " differs from what Shoal just wrote: another process is changing it, or "
-                        "this nftables version is not supported");
-}
-
-Result<DnsTableListing> list_dns_table(const NamespaceFd& space) {
-  NetlinkSocket socket = SHOAL_TRY(NetlinkSocket::open(space, NETLINK_NETFILTER));
-  DnsTableListing out;
-  for (const uint16_t type : {NFT_MSG_GETCHAIN, NFT_MSG_GETRULE}) {
-    Message request(netfilter_table_type(type), 0, nfgenmsg{NFPROTO_IPV4, NFNETLINK_V0, 0});
-    if (type == NFT_MSG_GETRULE) request.put_string(NFTA_RULE_TABLE, kDnsTable);
-    TableRules& part = type == NFT_MSG_GETRULE ? out.rules : out.chains;
-    SHOAL_TRY(socket.dump(
-        request, "list " + std::string(kRedirection),
-        [&](const nlmsghdr* message) {
-          const auto* bytes = reinterpret_cast<const uint8_t*>(message);
-          add_to_dns_listing({bytes, message->nlmsg_len}, out);
-        },
-        [&] { part.clear(); }));
-    // Most namespaces that are asked about are new.
-    if (part.empty()) break;
-  }
-  return out;
-}
-
-Status make_dns_table(const NamespaceFd& space, uint16_t port) {
-  NetfilterSocket socket = SHOAL_TRY(NetfilterSocket::open(space));
-  return socket.commit(encode_dns_table(port, 1), kDnsTable);
-}
-
 void judge(const std::string& table, const std::string& listing,
            const std::set<std::string>& bridges, std::vector<std::string>& out) {
   const std::set<std::string> dropped = dropped_by(listing, bridges);
@@ -160,120 +220,6 @@ void judge(const std::string& table, const std::string& listing,
 }
 
 }  // namespace
-
-Result<bool> apply_dns_redirect(const NamespaceFd& space, uint16_t port) {
-  const Result<DnsTableListing> listed = list_dns_table(space);
-  if (listed && *listed == dns_listing(port)) return false;
-  if (listed && *listed == DnsTableListing() && make_dns_table(space, port).ok()) return true;
-  // There is a table that may do the same in other words, or something that libnftables can name.
-  bool changed = false;
-  SHOAL_TRY(run_in_namespace(space, [&]() -> Status {
-    const Context context = SHOAL_TRY(make_context());
-    const std::string text = list_table(context.get(), dns_table());
-    const bool drops = text.find("policy drop") != text.npos;
-    if (!drops && shows_dns_redirect(text, port)) return ok_status();
-    changed = true;
-    return run_script(context.get(), render_dns_redirect(port), kRedirection);
-  }));
-  return changed;
-}
-
-Status remove_dns_redirect(const NamespaceFd& space) {
-  return run_in_namespace(space, []() -> Status {
-    const Context context = SHOAL_TRY(make_context());
-    if (list_table(context.get(), dns_table()).empty()) return ok_status();
-    return run_script(context.get(), render_dns_removal(), kRedirection);
-  });
-}
-
-Result<std::string> replace_host_table(const NamespaceFd& host, const HostTable& table) {
-  return replace_table(host, host_table(), render_host_table(table), kWhole);
-}
-
-Result<std::string> list_host_table(const NamespaceFd& host) {
-  return list_table_in(host, host_table(), kWhole);
-}
-
-Result<std::string> replace_ports_table(const NamespaceFd& host,
-                                        std::span<const PortForward> forwards) {
-  return replace_table(host, ports_table(), render_ports_table(forwards), kWithoutElements);
-}
-
-Result<std::string> list_ports_table(const NamespaceFd& host) {
-  return list_table_in(host, ports_table(), kWithoutElements);
-}
-
-Status remove_ports_table(const NamespaceFd& host) {
-  SHOAL_TRY(replace_table(host, ports_table(), render_ports_removal(), kWithoutElements));
-  return ok_status();
-}
-
-Status replace_barrier(const NamespaceFd& host, uint16_t port, const std::set<Vni>& vnis) {
-  const std::string listed =
-      SHOAL_TRY(replace_table(host, barrier_table(), render_barrier(port, vnis), kRulesAlone));
-  if (shows_barrier(listed, port)) return ok_status();
-  return is_another(barrier_table());
-}
-
-Result<bool> has_barrier(const NamespaceFd& host, uint16_t port) {
-  return shows_barrier(SHOAL_TRY(list_table_in(host, barrier_table(), kRulesAlone)), port);
-}
-
-Status remove_barrier(const NamespaceFd& host) {
-  return run_in_namespace(host, []() -> Status {
-    const Context context = SHOAL_TRY(make_context());
-    return run_script(context.get(), render_barrier_removal(), kHostRules);
-  });
-}
-
-Status replace_esp_table(const NamespaceFd& host) {
-  const std::string listed =
-      SHOAL_TRY(replace_table(host, esp_table(), render_esp_table(), kRulesAlone));
-  return shows_esp_table(listed) ? ok_status() : is_another(esp_table());
-}
-
-Result<bool> has_esp_table(const NamespaceFd& host) {
-  return shows_esp_table(SHOAL_TRY(list_table_in(host, esp_table(), kRulesAlone)));
-}
-
-Status remove_esp_table(const NamespaceFd& host) {
-  return run_in_namespace(host, []() -> Status {
-    const Context context = SHOAL_TRY(make_context());
-    if (list_table(context.get(), esp_table()).empty()) return ok_status();
-    return run_script(context.get(), render_esp_removal(), kHostRules);
-  });
-}
-
-Result<std::string> run_rules(const NamespaceFd& space, const std::string& script,
-                              std::span<const std::string> tables) {
-  std::string listed;
-  SHOAL_TRY(run_in_namespace(space, [&]() -> Status {
-    const Context context = SHOAL_TRY(make_context());
-    nft_ctx_output_set_flags(context.get(), kRulesAlone);
-    if (!script.empty()) SHOAL_TRY(run_script(context.get(), script, kHostRules));
-    for (const std::string& table : tables) listed += list_table(context.get(), table);
-    return ok_status();
-  }));
-  return listed;
-}
-
-Result<std::string> list_rules(const NamespaceFd& space, std::span<const std::string> tables) {
-  return run_rules(space, "", tables);
-}
-
-Status keep_user_table(const NamespaceFd& host, bool wanted) {
-  return run_in_namespace(host, [&]() -> Status {
-    const Context context = SHOAL_TRY(make_context());
-    const std::string listed = list_table(context.get(), user_table());
-    if (wanted && listed.empty()) {
-      return run_script(context.get(), render_user_table(), kHostRules);
-    }
-    if (!wanted && is_untouched_user_table(listed)) {
-      return run_script(context.get(), render_user_removal(), kHostRules);
-    }
-    return ok_status();
-  });
-}
 
 Result<std::vector<std::string>> find_foreign_drops(const NamespaceFd& host,
                                                     const std::set<std::string>& bridges) {

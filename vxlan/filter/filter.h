@@ -1,5 +1,9 @@
-// Applies rendered nftables scripts inside a namespace, through libnftables. Each call enters the
-// namespace on a thread of its own and takes a few milliseconds; those of a process take turns.
+// Writes Shoal's nftables tables into a namespace, and reads them back, by netlink. Every write is
+// one transaction. Nothing here reads a table that is not Shoal's. Each call opens its own socket,
+// so any thread may call at any time.
+//
+// A "listing" is an opaque fingerprint (nft_listing.h) that changes when another process changes
+// the table. It is empty when the table does not exist.
 #pragma once
 
 #include <cstdint>
@@ -15,8 +19,8 @@
 
 namespace shoal::vxlan {
 
-// Makes the namespace lead DNS to 127.0.0.11:`port` (render.h). Atomic; returns false when it did
-// so already and nothing was changed. kUnimplemented when the kernel lacks nftables.
+// Makes the namespace lead DNS to 127.0.0.11:`port` (dns_table.h). Atomic; returns false when it
+// did so already and nothing was changed. kUnimplemented when the kernel lacks nftables.
 Result<bool> apply_dns_redirect(const NamespaceFd& space, uint16_t port);
 // Removes the table, if there is one.
 Status remove_dns_redirect(const NamespaceFd& space);
@@ -44,12 +48,13 @@ Status replace_esp_table(const NamespaceFd& host);
 Result<bool> has_esp_table(const NamespaceFd& host);
 Status remove_esp_table(const NamespaceFd& host);
 
-// Runs a script of rules there, in one transaction (ingress_table.h, ingress_return.h). Returns how
-// the kernel lists `tables` ("inet x") then, without elements and counts; those that are not there
-// are empty.
-Result<std::string> run_rules(const NamespaceFd& space, const std::string& script,
-                              std::span<const std::string> tables);
-Result<std::string> list_rules(const NamespaceFd& space, std::span<const std::string> tables);
+// Applies the transaction and returns the listing of `tables`, without the elements of named sets.
+Result<std::string> run_rules(const NamespaceFd& space, const nft::Transaction& transaction,
+                              std::span<const TableId> tables);
+Result<std::string> list_rules(const NamespaceFd& space, std::span<const TableId> tables);
+// Whether the namespace has exactly this table, apart from the elements of named sets.
+Result<bool> has_table(const NamespaceFd& space, const nft::Table& table);
+Status remove_table(const NamespaceFd& space, const TableId& table);
 
 // The user's own table: there when `wanted`, else gone unless somebody wrote into it.
 Status keep_user_table(const NamespaceFd& host, bool wanted);

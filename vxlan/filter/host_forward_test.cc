@@ -2,12 +2,11 @@
 // for: whatever order its rules are in, each kind of packet fares as host_table.h says.
 #include <gtest/gtest.h>
 
-#include <map>
-#include <set>
-#include <sstream>
+#include <algorithm>
 
 #include "vxlan/filter/host_table.h"
 #include "vxlan/filter/ingress_table.h"
+#include "vxlan/filter/nft_testing.h"
 
 namespace shoal::vxlan {
 namespace {
@@ -20,79 +19,56 @@ struct Packet {
   bool dnat = false;
 };
 
-// The rules that a table without gateway modes has; a word that it does not know fails the test.
-class Chain {
+// The rules that a table without gateway modes has; a step that it does not know fails the test.
+class ForwardChain {
  public:
-  explicit Chain(const std::string& table) {
-    std::istringstream lines(table);
-    bool inside = false;
-    for (std::string line; std::getline(lines, line);) {
-      std::istringstream words(line);
-      std::string word;
-      std::vector<std::string> rule;
-      while (words >> word) rule.push_back(word);
-      if (rule.size() == 3 && rule[0] == "set") {
-        set_ = rule[1];
-      } else if (rule[0] == "elements") {
-        for (const std::string& each : rule) add(each);
-      } else if (rule[0] == "chain") {
-        inside = rule[1] == "forward";
-      } else if (inside && rule[0] != "type" && rule[0] != "}") {
-        rules_.push_back(std::move(rule));
-      }
-    }
+  explicit ForwardChain(const HostTable& table) : table_(render_host_table(table).added.at(0)) {}
+
+  const std::vector<nft::Rule>& rules() const {
+    return std::ranges::find(table_.chains, "forward", &nft::Chain::name)->rules;
   }
 
   bool accepts(const Packet& packet) const {
-    for (const auto& rule : rules_) {
-      if (matches(rule, packet)) return rule.back() == "accept";
+    for (const nft::Rule& rule : rules()) {
+      for (const nft::Step& step : rule.steps()) {
+        if (const auto* action = std::get_if<nft::Action>(&step))
+          return *action == nft::Action::kAccept;
+        if (!matches(step, packet)) break;
+      }
     }
     return true;
   }
 
  private:
-  // Of "a . b" what is before the dot is enough: the only such set has pairs of the same.
-  void add(std::string name) {
-    if (!name.starts_with('"')) return;
-    name = name.substr(1, name.find('"', 1) - 1);
-    sets_["@" + set_].insert(name);
+  static uint32_t number(nft::Field field, const Packet& packet) {
+    if (field == nft::kCtState) return packet.established ? nft::kEstablished : nft::kNew;
+    if (field == nft::kCtStatus) return packet.dnat ? nft::kDnatted : 0;
+    EXPECT_EQ(field, nft::kNfproto);
+    return nft::nfproto(packet.v4 ? Family::kV4 : Family::kV6);
   }
 
-  bool names(const std::string& what, const std::string& link) const {
-    if (what.starts_with('"')) return what == "\"" + link + "\"";
-    const auto found = sets_.find(what);
-    return found != sets_.end() && found->second.contains(link);
+  static const std::string& link(nft::Field field, const Packet& packet) {
+    EXPECT_TRUE(field == nft::kIifname || field == nft::kOifname);
+    return field == nft::kIifname ? packet.in : packet.out;
   }
 
-  bool matches(const std::vector<std::string>& rule, const Packet& packet) const {
-    for (size_t at = 0; at + 1 < rule.size();) {
-      const std::string& word = rule[at];
-      const std::string& value = rule[at + 1];
-      if (word == "iifname" && value == ".") {
-        if (packet.in != packet.out || !names(rule[at + 3], packet.in)) return false;
-        at += 4;
-      } else if (word == "iifname" || word == "oifname") {
-        const std::string& link = word == "iifname" ? packet.in : packet.out;
-        const bool is_not = value == "!=";
-        if (names(rule[at + (is_not ? 2 : 1)], link) == is_not) return false;
-        at += is_not ? 3 : 2;
-      } else if (word == "ct") {
-        if (!(value == "state" ? packet.established : packet.dnat)) return false;
-        at += 3;
-      } else if (word == "meta" && value == "nfproto") {
-        if (packet.v4 != (rule[at + 2] == "ipv4")) return false;
-        at += 3;
-      } else {
-        ADD_FAILURE() << "unknown: " << word;
-        return false;
-      }
+  bool matches(const nft::Step& step, const Packet& packet) const {
+    if (const auto* lookup = std::get_if<nft::InSet>(&step)) {
+      Fields key;
+      for (const nft::Field field : lookup->key) key.ifname(link(field, packet));
+      const bool found =
+          std::ranges::count(elements_in(table_, lookup->set), nft::element(key)) > 0;
+      return found == lookup->inside;
     }
-    return true;
+    const auto& compare = std::get<nft::Compare>(step);
+    if (const auto* name = std::get_if<std::string>(&compare.value.held)) {
+      return (link(compare.field, packet) == *name) == compare.equal;
+    }
+    const uint32_t mask = std::get<uint32_t>(compare.mask.value_or(UINT32_MAX).held);
+    return (nft::Value(number(compare.field, packet) & mask) == compare.value) == compare.equal;
   }
 
-  std::string set_;
-  std::map<std::string, std::set<std::string>> sets_;
-  std::vector<std::vector<std::string>> rules_;
+  nft::Table table_;
 };
 
 const BridgeRules* find(const HostTable& table, const std::string& name) {
@@ -136,7 +112,7 @@ TEST(HostForward, EveryPacketFaresAsTheTableIsFor) {
       table.guard_v4 = (guards & 1) != 0;
       table.guard_v6 = (guards & 2) != 0;
       if (!is_needed(table)) continue;
-      const Chain chain(render_host_table(table));
+      const ForwardChain chain(table);
       for (const std::string& in : links) {
         for (const std::string& out : links) {
           for (int kind = 0; kind < 8; ++kind) {
@@ -146,8 +122,7 @@ TEST(HostForward, EveryPacketFaresAsTheTableIsFor) {
             ASSERT_EQ(chain.accepts(packet), wanted)
                 << in << " to " << out << (packet.v4 ? " ipv4" : " ipv6")
                 << (packet.established ? " established" : "") << (packet.dnat ? " dnat" : "")
-                << " guards " << guards << "\n"
-                << render_host_table(table);
+                << " guards " << guards;
           }
         }
       }
@@ -162,11 +137,21 @@ TEST(HostForward, AConnectionThatIsLedByIngressMeetsNoSet) {
   HostTable table{.bridges = {{.bridge = "br-a"}}};
   for (const bool guard : {false, true}) {
     table.guard_v4 = table.guard_v6 = guard;
-    const std::string text = render_host_table(table);
-    const std::string chain = text.substr(text.find("  chain forward"));
-    const std::string quick = chain.substr(0, chain.find('@'));
-    EXPECT_NE(quick.find("oifname \"shoal_ingress\" accept"), std::string::npos);
-    EXPECT_NE(quick.find("ct state established,related accept"), std::string::npos);
+    using namespace nft;
+    const ForwardChain chain(table);
+    std::vector<Bytes> quick;
+    for (const Rule& rule : chain.rules()) {
+      const auto is_lookup = [](const Step& step) { return std::holds_alternative<InSet>(step); };
+      if (std::ranges::any_of(rule.steps(), is_lookup)) break;
+      quick.push_back(encoded(rule));
+    }
+    const auto established = [](Rule rule) {
+      return encoded(rule.has(kCtState, kEstablished | kRelated).accept());
+    };
+    EXPECT_EQ(std::ranges::count(quick, encoded(Rule().is(kOifname, kIngressLink).accept())), 1);
+    EXPECT_EQ(
+        std::ranges::count(quick, established(guard ? Rule().is(kIifname, kIngressLink) : Rule())),
+        1);
   }
 }
 

@@ -1,4 +1,4 @@
-// The nftables text of "table inet shoal": what the host's packet filter does for bridges of ours.
+// "table inet shoal": what the host's packet filter does for bridges of ours.
 //
 //     forward       within one bridge whose endpoints may reach each other: accepted; from or to
 //                   an internal bridge: dropped; answers, and what a published port leads to a
@@ -25,6 +25,7 @@
 #include <string_view>
 #include <vector>
 
+#include "vxlan/filter/nft_table.h"
 #include "vxlan/model/host.h"
 
 namespace shoal::vxlan {
@@ -69,16 +70,12 @@ struct HostTable {
 
 // Whether there is anything for it to do.
 bool is_needed(const HostTable& table);
-// A script that replaces the table in one transaction; that removes it when it is not needed.
-std::string render_host_table(const HostTable& table);
+// Replaces the table, or removes it when it is not needed.
+nft::Transaction render_host_table(const HostTable& table);
 
 // "table inet shoal-user" is the user's: made with an empty chain when it is absent, never written
 // again. Its chain is before ours, so that what it drops is dropped, published or not.
 inline constexpr std::string_view kUserTable = "shoal-user";
-std::string render_user_table();
-// Fails where the chain has rules.
-std::string render_user_removal();
-// Whether nobody has written anything into it.
-bool is_untouched_user_table(std::string_view listing);
+nft::Table render_user_table();
 
 }  // namespace shoal::vxlan

@@ -3,14 +3,17 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "vxlan/filter/nft_testing.h"
+
 namespace shoal::vxlan {
 namespace {
 
-using testing::HasSubstr;
-using testing::Not;
-using testing::StartsWith;
+using testing::Contains;
+using testing::ElementsAre;
 
-constexpr char kRemoval[] = "table inet shoal\ndelete table inet shoal\n";
+nft::Table described(const HostTable& table) { return render_host_table(table).added.at(0); }
+
+Fields address(const std::string& text, Fields before = {}) { return before.ip(*Ip::parse(text)); }
 
 BridgeRules bridge(const std::string& name, const std::vector<std::string>& subnets = {}) {
   BridgeRules rules{.bridge = name};
@@ -18,71 +21,87 @@ BridgeRules bridge(const std::string& name, const std::vector<std::string>& subn
   return rules;
 }
 
-TEST(HostTableText, WithoutABridgeItIsRemoved) { EXPECT_EQ(render_host_table({}), kRemoval); }
-
-TEST(HostTableText, ReplacesInOneTransaction) {
-  EXPECT_THAT(render_host_table({.bridges = {bridge("br-a")}}), StartsWith(kRemoval));
+TEST(HostTable, IsRemovedWithoutABridge) {
+  const nft::Transaction transaction = render_host_table({});
+  EXPECT_THAT(transaction.removed, ElementsAre(TableId{TableFamily::kInet, "shoal"}));
+  EXPECT_TRUE(transaction.added.empty());
 }
 
-TEST(HostTableText, BridgesAreElementsAndTheRulesAsManyForAThousand) {
-  const auto rules = [](const HostTable& table) {
-    const std::string text = render_host_table(table);
-    return text.substr(text.find("  chain forward"));
-  };
+TEST(HostTable, IsReplacedInOneTransaction) {
+  const nft::Transaction transaction = render_host_table({.bridges = {bridge("br-a")}});
+  EXPECT_THAT(transaction.removed, ElementsAre(transaction.added.at(0).id));
+}
+
+TEST(HostTable, BridgesAreElementsAndTheRulesAsManyForAThousand) {
   HostTable many;
   for (int i = 0; i < 1000; ++i) many.bridges.push_back(bridge("br-" + std::to_string(i)));
-  EXPECT_EQ(rules(many), rules({.bridges = {bridge("br-a")}}));
-  EXPECT_THAT(render_host_table(many), HasSubstr("\"br-7\" . \"br-7\""));
+  EXPECT_EQ(encoded_rules(described(many)),
+            encoded_rules(described({.bridges = {bridge("br-a")}})));
+  EXPECT_THAT(elements_in(described(many), "within"),
+              Contains(nft::element(Fields().ifname("br-7").ifname("br-7"))));
 }
 
-TEST(HostTableText, SubnetsAreMasqueradedByFamily) {
-  const std::string text =
-      render_host_table({.bridges = {bridge("br-a", {"172.18.0.1/16", "fd00::1/64"})}});
-  EXPECT_THAT(text, HasSubstr("type ipv4_addr; flags interval\n    elements = { 172.18.0.0/16 }"));
-  EXPECT_THAT(text, HasSubstr("type ipv6_addr; flags interval\n    elements = { fd00::/64 }"));
+TEST(HostTable, SubnetsAreMasqueradedByFamily) {
+  const nft::Table table =
+      described({.bridges = {bridge("br-a", {"172.18.0.1/16", "fd00::1/112"})}});
+  EXPECT_THAT(elements_in(table, "masquerade4"),
+              ElementsAre(nft::interval(address("172.18.0.0"), address("172.18.255.255"))));
+  EXPECT_THAT(elements_in(table, "masquerade6"),
+              ElementsAre(nft::interval(address("fd00::"), address("fd00::ffff"))));
 }
 
-TEST(HostTableText, AnEndpointThatAsksItsOwnNetworkIsKnownByItsSource) {
+TEST(HostTable, AnEndpointThatAsksItsOwnNetworkIsKnownByItsSource) {
   BridgeRules rules = bridge("br-a");
-  rules.subnets = {*Prefix::parse("172.18.0.0/16"), *Prefix::parse("fd00::/64")};
-  const std::string text = render_host_table({.bridges = {rules}});
-  EXPECT_THAT(text, HasSubstr("elements = { \"br-a\" . 172.18.0.0/16 }"));
-  EXPECT_THAT(text, HasSubstr("elements = { \"br-a\" . fd00::/64 }"));
+  rules.subnets = {*Prefix::parse("172.18.0.0/16"), *Prefix::parse("fd00::/112")};
+  const nft::Table table = described({.bridges = {rules}});
+  const Fields link = Fields().ifname("br-a");
+  EXPECT_THAT(
+      elements_in(table, "home4"),
+      ElementsAre(nft::interval(address("172.18.0.0", link), address("172.18.255.255", link))));
+  EXPECT_THAT(elements_in(table, "home6"),
+              ElementsAre(nft::interval(address("fd00::", link), address("fd00::ffff", link))));
 }
 
-TEST(HostTableText, TheUsersTableIsKnownAsItWasMade) {
-  EXPECT_TRUE(is_untouched_user_table(render_user_table()));
-  EXPECT_FALSE(is_untouched_user_table(""));
-  EXPECT_FALSE(is_untouched_user_table(
-      "table inet shoal-user {\n chain forward {\n type filter hook forward priority -1; policy "
-      "accept;\n drop\n }\n}\n"));
-}
-
-TEST(HostTableText, TheGuardIsOfItsFamilyOnly) {
+TEST(HostTable, TheGuardIsOfItsFamilyOnly) {
+  using namespace nft;
+  const auto guard = [](Family family) {
+    return Rule().family(family).not_in({kIifname}, "bridges").not_in({kOifname}, "bridges").drop();
+  };
   HostTable table{.bridges = {bridge("br-a")}};
-  EXPECT_THAT(render_host_table(table), Not(HasSubstr("nfproto")));
+  EXPECT_FALSE(has_rule(described(table), guard(Family::kV6)));
   table.guard_v6 = true;
-  EXPECT_THAT(render_host_table(table), HasSubstr("nfproto ipv6"));
-  EXPECT_THAT(render_host_table(table), Not(HasSubstr("nfproto ipv4")));
+  EXPECT_TRUE(has_rule(described(table), guard(Family::kV6)));
+  EXPECT_FALSE(has_rule(described(table), guard(Family::kV4)));
 }
 
-TEST(HostTableText, WhatIsReachedDirectlyIsWrittenOnlyWhereItIsAskedFor) {
+TEST(HostTable, WhatIsReachedDirectlyIsWrittenOnlyWhereItIsAskedFor) {
+  using namespace nft;
   HostTable table{.bridges = {bridge("br-a", {"172.18.0.0/16"})}};
-  const std::string plain = render_host_table(table);
-  for (const char* word : {"@open", "routed", "unprotected", "trust", "source"}) {
-    EXPECT_THAT(plain, Not(HasSubstr(word)));
+  for (const Set& set : described(table).sets) {
+    EXPECT_THAT(set.name,
+                testing::Not(testing::ContainsRegex("open|routed|unprotected|trust|source")));
   }
-  EXPECT_THAT(plain, Not(HasSubstr("meta mark")));
+  const size_t plain = encoded_rules(described(table)).size();
   table.accepted = PacketMark{2, 3};
-  EXPECT_THAT(render_host_table(table), HasSubstr("oifname @bridges meta mark & 3 == 2 accept"));
+  EXPECT_EQ(encoded_rules(described(table)).size(), plain + 1);
+  EXPECT_TRUE(
+      has_rule(described(table), Rule().in({kOifname}, "bridges").masked(kMark, 3, 2).accept()));
   table.bridges[0].mode_v4 = GatewayMode::kRouted;
-  EXPECT_THAT(render_host_table(table), HasSubstr("oifname @routed4 meta l4proto 1 accept"));
+  EXPECT_TRUE(
+      has_rule(described(table),
+               Rule().family(Family::kV4).in({kOifname}, "routed4").protocol(kIcmp).accept()));
   const Ip to = *Ip::parse("172.18.0.2");
   table.open = {{to, 6, 85, 90}, {to, 6, 80, 86}, {to, 17, 53, 53}, {to, 6, 91, 91}};
-  EXPECT_THAT(render_host_table(table),
-              HasSubstr("elements = { 172.18.0.2 . 6 . 80-91, 172.18.0.2 . 17 . 53 }"));
+  const auto port = [&](uint8_t protocol, uint16_t number) {
+    return Fields().ip(to).protocol(protocol).port(number);
+  };
+  EXPECT_THAT(
+      elements_in(described(table), "open4"),
+      ElementsAre(interval(port(6, 80), port(6, 91)), interval(port(17, 53), port(17, 53))));
   table.bridges[0].sources = {*Ip::parse("192.0.2.1")};
-  EXPECT_THAT(render_host_table(table), HasSubstr("elements = { 172.18.0.0/16 : 192.0.2.1 }"));
+  EXPECT_THAT(elements_in(described(table), "source4"),
+              ElementsAre(interval(address("172.18.0.0"), address("172.18.255.255"),
+                                   address("192.0.2.1"))));
 }
 
 }  // namespace

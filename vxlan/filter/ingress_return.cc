@@ -7,35 +7,87 @@ namespace {
 
 // A UDP flow that is silent for longer than the kernel remembers it is over. Who is not in a full
 // set gets no answer: it has room for 5,800 new flows a second, and takes memory only as it fills.
-constexpr std::string_view kHeard =
-    "inet_proto . inet_service . inet_service\n"
-    "    flags dynamic,timeout\n"
-    "    timeout 3m\n"
-    "    size 1048576\n"
-    "  }\n";
+constexpr uint32_t kHeardTimeoutMs = 180'000;
+constexpr uint32_t kMaxHeard = 1U << 20;
 
 uint32_t number_of(const IngressGate& gate) {
   const auto bytes = gate.address.bytes().last<3>();
   return static_cast<uint32_t>(bytes[0] << 16 | bytes[1] << 8 | bytes[2]);
 }
 
-std::string chain(std::string_view name, std::string_view hook, const std::string& rules) {
-  return "  chain " + std::string(name) + " {\n    type " + std::string(hook) +
-         "; policy accept;\n" + rules + "  }\n";
+nft::Table arrival_table(const ReturnTables& tables, std::span<const MapElement> elements) {
+  using namespace nft;
+  Table out{{TableFamily::kInet, kIngressTable}};
+  out.sets = {{"gates", {kEtherSaddr}, {kMark}}, {"zones", {kEtherSaddr}, {kCtZone}}};
+  for (Set& map : out.sets) map.add_own(elements);
+  const Mapped gate{{kEtherSaddr}, "gates"};
+  const Mapped zone{{kEtherSaddr}, "zones"};
+  out.chains.push_back(
+      {"arrive",
+       Hook{kFilter, kPrerouting, kRaw},
+       {Rule().is(kIifname, tables.ifname).set_from(kMark, gate).set_from(kCtZone, zone)}});
+  // As it is of nat, two connections that differ in their zone alone get different ports of the
+  // client here.
+  out.chains.push_back({"admit",
+                        Hook{kNat, kInput, kSrcnat},
+                        {Rule().is_not(kIifname, tables.ifname).accept(),
+                         Rule().set_from(kCtMark, gate).accept(), Rule().drop()}});
+  // Not before nat, which may lead elsewhere what has no way yet.
+  Chain back{"back",
+             Hook{kRoute, kOutput, 0},
+             {Rule().masked(kMark, kIngressMask, kIngressMark).accept(),
+              Rule()
+                  .masked(kCtMark, kIngressMask, kIngressMark)
+                  .set_from(kMark, Copied{kCtMark})
+                  .accept()}};
+  for (const std::optional<Ip>& address : {tables.v4, tables.v6}) {
+    if (!address) continue;
+    const Family family = address->family();
+    back.rules.push_back(Rule()
+                             .is(kOifname, tables.ifname)
+                             .is(nexthop(family), return_via(family))
+                             .reject_no_route());
+  }
+  out.chains.push_back(back);
+  return out;
 }
 
-// Rules of one family. `ip`: as nftables calls it.
-std::string note_rule(std::string_view ip, std::string_view set) {
-  const std::string name(ip);
-  return "    meta l4proto { udp, sctp } update @" + std::string(set) + " { " + name +
-         " saddr . meta l4proto . th sport . th dport }\n";
+nft::Table departure_table(const ReturnTables& tables, std::span<const MapElement> elements) {
+  using namespace nft;
+  Set macs{"macs", {kMark}, {kEtherDaddr}};
+  macs.add_own(elements);
+  const Rule to_gate = Rule()
+                           .masked(kMark, kIngressMask, kIngressMark)
+                           .set_from(kEtherDaddr, Mapped{macs.key, macs.name});
+  return {.id = {TableFamily::kNetdev, kIngressTable},
+          .sets = {macs},
+          .chains = {{"out", Hook{kFilter, kEgress, 0, tables.ifname}, {to_gate}}}};
 }
 
-std::string source_rule(std::string_view ip, std::string_view set, const Ip& source) {
-  const std::string name(ip);
-  return "    meta l4proto { udp, sctp } " + name +
-         " daddr . meta l4proto . th dport . th sport @" + std::string(set) + " " + name +
-         " saddr set " + source.str() + "\n";
+nft::Table heard_table(const ReturnTables& tables) {
+  using namespace nft;
+  const Rule tcp = Rule().protocol(kTcp).accept();
+  const auto datagram = [] { return Rule().one_of(kL4proto, {kUdp, kSctp}); };
+  Chain note{
+      "note", Hook{kFilter, kInput, 110}, {tcp, Rule().is_not(kIifname, tables.ifname).accept()}};
+  Chain source{"source", Hook{kFilter, kOutput, kRaw}, {tcp}};
+  Table out{{TableFamily::kInet, kHeardTable}};
+  for (const Family family : {Family::kV4, Family::kV6}) {
+    const bool v4 = family == Family::kV4;
+    const Set heard{.name = v4 ? "heard4" : "heard6",
+                    .key = {saddr(family), kL4proto, kSport, kDport},
+                    .timeout_ms = kHeardTimeoutMs,
+                    .max_size = kMaxHeard};
+    out.sets.push_back(heard);
+    const std::optional<Ip>& address = v4 ? tables.v4 : tables.v6;
+    if (!address) continue;
+    note.rules.push_back(datagram().update(heard.key, heard.name));
+    source.rules.push_back(datagram()
+                               .in({daddr(family), kL4proto, kDport, kSport}, heard.name)
+                               .set(saddr(family), *address));
+  }
+  out.chains = {note, source};
+  return out;
 }
 
 }  // namespace
@@ -56,88 +108,37 @@ std::optional<Ip> gate_next_hop(const IngressGate& gate, Family family) {
   return Ip::v6({0xfe, 0x80, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x53, number[0], number[1], number[2]});
 }
 
-std::vector<IngressElement> arrival_elements(const IngressGate& gate) {
+std::vector<MapElement> arrival_elements(const IngressGate& gate) {
   const uint32_t number = number_of(gate);
-  return {
-      IngressElement::make("gates", TextFields().mac(gate.mac), TextFields().mark(gate_mark(gate))),
-      IngressElement::make("zones", TextFields().mac(gate.mac),
-                           TextFields().zone(static_cast<uint16_t>(number)))};
+  return {MapElement::make("gates", Fields().mac(gate.mac), Fields().mark(gate_mark(gate))),
+          MapElement::make("zones", Fields().mac(gate.mac),
+                           Fields().zone(static_cast<uint16_t>(number)))};
 }
 
-IngressElement departure_element(const IngressGate& gate) {
-  return IngressElement::make("macs", TextFields().mark(gate_mark(gate)),
-                              TextFields().mac(gate.mac));
+MapElement departure_element(const IngressGate& gate) {
+  return MapElement::make("macs", Fields().mark(gate_mark(gate)), Fields().mac(gate.mac));
 }
 
-std::string render_return_removal() {
-  std::string text;
-  for (const auto& [family, table] :
-       {std::pair("inet ", kIngressTable), std::pair("netdev ", kIngressTable),
-        std::pair("inet ", kHeardTable)}) {
-    const std::string name = "table " + std::string(family) + std::string(table);
-    text += name + "\ndelete " + name + "\n";
-  }
-  return text;
+nft::Transaction render_return_removal() {
+  return {{{TableFamily::kInet, kIngressTable},
+           {TableFamily::kNetdev, kIngressTable},
+           {TableFamily::kInet, kHeardTable}},
+          {}};
 }
 
-std::string render_return_tables(const ReturnTables& tables, std::span<const IngressGate> gates,
-                                 bool datagrams, EgressHook hook) {
-  std::vector<IngressElement> elements;
+nft::Transaction render_return_tables(const ReturnTables& tables,
+                                      std::span<const IngressGate> gates, bool datagrams,
+                                      EgressHook hook) {
+  std::vector<MapElement> elements;
   for (const IngressGate& gate : gates) {
-    for (IngressElement& each : arrival_elements(gate)) elements.push_back(std::move(each));
+    for (MapElement& each : arrival_elements(gate)) elements.push_back(std::move(each));
     elements.push_back(departure_element(gate));
   }
-  const std::string device = "\"" + tables.ifname + "\"";
-  const std::string mask = " & " + std::to_string(kIngressMask);
-  const std::string mark = std::to_string(kIngressMark);
-  const std::string is_marked = "    meta mark" + mask + " == " + mark + " ";
-  std::string notes;
-  std::string sources;
-  std::string nowhere;
-  for (const auto& [address, ip, set] :
-       {std::tuple(tables.v4, "ip", "heard4"), std::tuple(tables.v6, "ip6", "heard6")}) {
-    if (!address) continue;
-    notes += note_rule(ip, set);
-    sources += source_rule(ip, set, *address);
-    nowhere += "    oifname " + device + " rt " + ip + " nexthop " +
-               return_via(address->family()).str() + " reject with icmpx type no-route\n";
-  }
-  const std::string not_tcp = "    meta l4proto tcp accept\n";
-  const std::string name = std::string(kIngressTable) + " {\n";
-  std::string text = render_return_removal() + "table inet " + name +
-                     "  map gates {\n    type ether_addr : mark\n" +
-                     elements_text("gates", elements) +
-                     "  }\n  map zones {\n    typeof ether saddr : ct zone\n" +
-                     elements_text("zones", elements) + "  }\n";
-  text += chain("arrive", "filter hook prerouting priority raw",
-                "    iifname " + device +
-                    " meta mark set ether saddr map @gates"
-                    " ct original zone set ether saddr map @zones\n") +
-          // As it is of nat, two connections that differ in their zone alone get different ports of
-          // the client here.
-          chain("admit", "nat hook input priority 100",
-                "    iifname != " + device +
-                    " accept\n    ct mark set ether saddr map @gates accept\n    drop\n");
-  // Not before nat, which may lead elsewhere what has no way yet.
-  text += chain("back", "route hook output priority filter",
-                is_marked + "accept\n    ct mark" + mask + " == " + mark +
-                    " meta mark set ct mark accept\n" + nowhere) +
-          "}\n";
-  if (hook == EgressHook::kAvailable) {
-    text += "table netdev " + name + "  map macs {\n    type mark : ether_addr\n" +
-            elements_text("macs", elements) + "  }\n" +
-            chain("out", "filter hook egress device " + device + " priority 0",
-                  is_marked + "ether daddr set meta mark map @macs\n") +
-            "}\n";
-  }
-  if (datagrams) {
-    text += "table inet " + std::string(kHeardTable) + " {\n  set heard4 {\n    type ipv4_addr . " +
-            std::string(kHeard) + "  set heard6 {\n    type ipv6_addr . " + std::string(kHeard) +
-            chain("note", "filter hook input priority 110",
-                  not_tcp + "    iifname != " + device + " accept\n" + notes) +
-            chain("source", "filter hook output priority raw", not_tcp + sources) + "}\n";
-  }
-  return text;
+  nft::Transaction out = render_return_removal();
+  out.added.push_back(arrival_table(tables, elements));
+  if (hook == EgressHook::kAvailable) out.added.push_back(departure_table(tables, elements));
+  if (datagrams) out.added.push_back(heard_table(tables));
+  return out;
 }
 
 }  // namespace shoal::vxlan

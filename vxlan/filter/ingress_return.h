@@ -1,4 +1,4 @@
-// The nftables text of what a task's namespace has for answers to take the way that the question
+// The nftables tables in a task's namespace, for answers to take the way that the question
 // came: through the gate (the ingress endpoint) of the node that the client asked.
 //
 //     table inet shoal-ingress
@@ -39,7 +39,7 @@
 
 namespace shoal::vxlan {
 
-// A table of its own: libnftables reads all elements of one that it lists, 20 us each.
+// A separate table, because nft reads all elements of a table that it lists, at 20 us each.
 inline constexpr std::string_view kHeardTable = "shoal-heard";
 
 // Who answers have as next hop, whoever it is: egress puts in the gate's MAC.
@@ -68,13 +68,14 @@ struct ReturnTables {
 };
 
 // What a gate has in "table inet", and in "table netdev".
-std::vector<IngressElement> arrival_elements(const IngressGate& gate);
-IngressElement departure_element(const IngressGate& gate);
+std::vector<MapElement> arrival_elements(const IngressGate& gate);
+MapElement departure_element(const IngressGate& gate);
 
-// Scripts that replace or remove all tables, in one transaction. No two gates may have the same
+// These replace or remove all tables. No two gates may have the same
 // number. `datagrams`: whether tasks may be asked by UDP or SCTP.
-std::string render_return_tables(const ReturnTables& tables, std::span<const IngressGate> gates,
-                                 bool datagrams, EgressHook hook);
-std::string render_return_removal();
+nft::Transaction render_return_tables(const ReturnTables& tables,
+                                      std::span<const IngressGate> gates, bool datagrams,
+                                      EgressHook hook);
+nft::Transaction render_return_removal();
 
 }  // namespace shoal::vxlan

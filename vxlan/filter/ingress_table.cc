@@ -4,12 +4,17 @@
 #include <map>
 
 #include "vxlan/filter/client_lots.h"
+#include "vxlan/filter/ports_table.h"
 #include "vxlan/model/model.h"
 
 namespace shoal::vxlan {
 namespace {
 
-std::string number(uint64_t value) { return std::to_string(value); }
+using nft::Chain;
+using nft::Hook;
+using nft::Rule;
+
+constexpr TableId kHostIngress{TableFamily::kInet, kIngressTable};
 
 size_t lots_for(size_t backends) {
   if (backends <= kMostEvenLots) return backends;
@@ -32,50 +37,87 @@ constexpr uint32_t kByClient = 1U << 20;
 constexpr size_t kClientSizes[] = {kClientLots, kManyLots, kMostLots};
 
 // The lot's number is in the connection's mark, where it stays.
-std::string draw_chain(const std::string& name, const std::string& draws) {
-  return "  chain " + name + " {\n" + draws + "    jump lead\n    ct mark set " +
-         number(kIngressMark) + "\n    jump lead\n  }\n";
+Chain draw_chain(std::string name, std::vector<Rule> rules) {
+  rules.push_back(Rule().jump("lead"));
+  rules.push_back(Rule().set(nft::kCtMark, kIngressMark));
+  rules.push_back(Rule().jump("lead"));
+  return {std::move(name), {}, std::move(rules)};
 }
 
-std::string draw_by_chance(size_t lots) {
-  return draw_chain("of" + number(lots), "    ct mark set numgen random mod " + number(lots) +
-                                             " offset " + number(kIngressMark) + "\n");
+Chain draw_by_chance(size_t lots) {
+  const nft::Random lot{static_cast<uint32_t>(lots), kIngressMark};
+  return draw_chain("of" + std::to_string(lots), {Rule().set_from(nft::kCtMark, lot)});
 }
 
 // With a seed, or each node would have its own.
-std::string draw_by_client(size_t lots) {
-  std::string draws;
-  for (const std::string ip : {"ip", "ip6"}) {
-    draws += "    meta nfproto " + std::string(ip == "ip" ? "ipv4" : "ipv6") +
-             " ct mark set jhash " + ip + " saddr mod " + number(lots) + " seed 0x53 offset " +
-             number(kIngressMark) + "\n";
+Chain draw_by_client(size_t lots) {
+  constexpr uint32_t kSeed = 0x53;
+  std::vector<Rule> rules;
+  for (const Family family : {Family::kV4, Family::kV6}) {
+    const nft::Hashed lot{nft::saddr(family), static_cast<uint32_t>(lots), kSeed, kIngressMark};
+    rules.push_back(Rule().set_from(nft::kCtMark, lot));
   }
-  return draw_chain("client" + number(lots), draws);
+  return draw_chain("client" + std::to_string(lots), std::move(rules));
 }
 
-std::string map_text(std::string_view map, std::span<const IngressElement> elements) {
-  const std::string address = map.back() == '4' ? "ipv4_addr" : "ipv6_addr";
-  const bool has_values = map.starts_with("size") || map.starts_with("lot");
-  std::string text = (has_values ? "  map " : "  set ") + std::string(map) + " {\n    type " +
-                     (map.starts_with("at") ? address + " . " : "") + "inet_proto . inet_service";
-  if (map.starts_with("size")) text += " : mark";
-  if (map.starts_with("lot")) text += " . mark : " + address + " . inet_service";
-  return text + "\n" + elements_text(map, elements) + "  }\n";
+nft::Set ingress_map(std::string_view name) {
+  using namespace nft;
+  const Field address = name.back() == '4' ? kIpDaddr : kIp6Daddr;
+  if (name.starts_with("size")) return {std::string(name), {kL4proto, kDport}, {kMark}};
+  if (name.starts_with("lot"))
+    return {std::string(name), {kL4proto, kDport, kCtMark}, {address, kDport}};
+  if (name.starts_with("at")) return {std::string(name), {address, kL4proto, kDport}};
+  return {std::string(name), {kL4proto, kDport}};
 }
 
 // At other addresses than its own a port is nothing to this table.
-constexpr char kElsewhere[] =
-    "    meta nfproto ipv4 meta l4proto . th dport @bound4"
-    " ip daddr . meta l4proto . th dport != @at4 accept\n"
-    "    meta nfproto ipv6 meta l4proto . th dport @bound6"
-    " ip6 daddr . meta l4proto . th dport != @at6 accept\n";
+void accept_elsewhere(std::vector<Rule>& out) {
+  using namespace nft;
+  out.push_back(Rule()
+                    .family(Family::kV4)
+                    .in({kL4proto, kDport}, "bound4")
+                    .not_in({kIpDaddr, kL4proto, kDport}, "at4")
+                    .accept());
+  out.push_back(Rule()
+                    .family(Family::kV6)
+                    .in({kL4proto, kDport}, "bound6")
+                    .not_in({kIp6Daddr, kL4proto, kDport}, "at6")
+                    .accept());
+}
 
 // Marks in the packet are this table's until it leaves the host, whatever gave them.
-constexpr std::string_view kChains =
-    "  chain lead {\n"
-    "    meta nfproto ipv4 dnat ip to meta l4proto . th dport . ct mark map @lot4\n"
-    "    meta nfproto ipv6 dnat ip6 to meta l4proto . th dport . ct mark map @lot6\n"
-    "  }\n";
+void add_draw_chains(std::vector<Chain>& out) {
+  using namespace nft;
+  const Key lot = {kL4proto, kDport, kCtMark};
+  out.push_back({"lead",
+                 {},
+                 {Rule().dnat_with_port(Family::kV4, {lot, "lot4"}),
+                  Rule().dnat_with_port(Family::kV6, {lot, "lot6"})}});
+  std::vector<std::pair<uint32_t, std::string>> by_mark;
+  for (const size_t size : sizes()) {
+    by_mark.emplace_back(mark_of(size), out.emplace_back(draw_by_chance(size)).name);
+  }
+  for (const size_t size : kClientSizes) {
+    by_mark.emplace_back(mark_of(size) | kByClient, out.emplace_back(draw_by_client(size)).name);
+  }
+  std::vector<Rule> rules;
+  accept_elsewhere(rules);
+  rules.push_back(Rule().family(Family::kV4).set_from(kMark, Mapped{{kL4proto, kDport}, "size4"}));
+  rules.push_back(Rule().family(Family::kV6).set_from(kMark, Mapped{{kL4proto, kDport}, "size6"}));
+  rules.push_back(Rule().vmap(kMark, std::move(by_mark)));
+  out.push_back({"draw", {}, rules});
+}
+
+Chain refusing_chain() {
+  using namespace nft;
+  std::vector<Rule> rules = {Rule().is_not(kCtState, kNew).accept()};
+  accept_elsewhere(rules);
+  // [::1] is relayed (worker/host/hostnet/loopback_relay.h).
+  rules.push_back(Rule().is(kIp6Daddr, Ip::from_number(Family::kV6, 1)).protocol(kTcp).accept());
+  rules.push_back(Rule().protocol(kTcp).in({kL4proto, kDport}, "held").reject_with_reset());
+  rules.push_back(Rule().in({kL4proto, kDport}, "held").reject_port());
+  return {"input", Hook{kFilter, kInput, 0}, rules};
+}
 
 }  // namespace
 
@@ -127,18 +169,18 @@ std::vector<Ip> spread_clients(std::span<const Ip> backends) {
   return client_lots(few ? kClientLots : many, backends);
 }
 
-std::vector<IngressElement> elements_of(const IngressLead& lead) {
-  std::vector<IngressElement> out;
+std::vector<MapElement> elements_of(const IngressLead& lead) {
+  std::vector<MapElement> out;
   if (lead.lots.empty()) return out;
   const bool v4 = lead.lots.front().is_v4();
   out.reserve(lead.lots.size() + 1);
-  out.push_back(IngressElement::make(
-      v4 ? "size4" : "size6", TextFields().protocol(lead.protocol).port(lead.port),
-      TextFields().mark(mark_of(lead.lots.size()) | (lead.by_client ? kByClient : 0))));
+  out.push_back(MapElement::make(
+      v4 ? "size4" : "size6", Fields().protocol(lead.protocol).port(lead.port),
+      Fields().mark(mark_of(lead.lots.size()) | (lead.by_client ? kByClient : 0))));
   for (size_t i = 0; i < lead.lots.size(); ++i) {
-    out.push_back(IngressElement::make(
-        v4 ? "lot4" : "lot6", TextFields().protocol(lead.protocol).port(lead.port).mark(mark_of(i)),
-        TextFields().ip(lead.lots[i]).port(lead.target)));
+    out.push_back(MapElement::make(
+        v4 ? "lot4" : "lot6", Fields().protocol(lead.protocol).port(lead.port).mark(mark_of(i)),
+        Fields().ip(lead.lots[i]).port(lead.target)));
   }
   return out;
 }
@@ -153,128 +195,73 @@ std::optional<IngressLot> parse_lot(const MapElement& element) {
   return IngressLot{key[0], static_cast<uint16_t>(key[kField] << 8 | key[kField + 1]), *backend};
 }
 
-IngressElement held_element(uint8_t protocol, uint16_t port) {
-  return IngressElement::make("held", TextFields().protocol(protocol).port(port));
+MapElement held_element(uint8_t protocol, uint16_t port) {
+  return MapElement::make("held", Fields().protocol(protocol).port(port));
 }
 
-std::vector<IngressElement> bound_elements(uint8_t protocol, uint16_t port, const Ip& address) {
+std::vector<MapElement> bound_elements(uint8_t protocol, uint16_t port, const Ip& address) {
   const bool v4 = address.is_v4();
-  const TextFields key = TextFields().protocol(protocol).port(port);
-  const IngressElement other_family = IngressElement::make(v4 ? "bound6" : "bound4", key);
+  const Fields key = Fields().protocol(protocol).port(port);
+  const MapElement other_family = MapElement::make(v4 ? "bound6" : "bound4", key);
   if (address.is_unspecified()) return {other_family};
-  return {other_family, IngressElement::make(v4 ? "bound4" : "bound6", key),
-          IngressElement::make(v4 ? "at4" : "at6",
-                               TextFields().ip(address).protocol(protocol).port(port))};
+  return {other_family, MapElement::make(v4 ? "bound4" : "bound6", key),
+          MapElement::make(v4 ? "at4" : "at6", Fields().ip(address).protocol(protocol).port(port))};
 }
 
-std::string render_ingress_removal() {
-  // Named first, so that removing it is no error when it is not there.
-  const std::string name = "table inet " + std::string(kIngressTable);
-  return name + "\ndelete " + name + "\n";
-}
+nft::Transaction render_ingress_removal() { return nft::Transaction::removing(kHostIngress); }
 
-std::vector<std::string> gate_tables(EgressHook hook) {
-  std::vector<std::string> tables = {"netdev " + std::string(kIngressTable)};
-  if (hook == EgressHook::kMissing) tables.push_back("bridge " + std::string(kIngressTable));
+std::vector<TableId> gate_tables(EgressHook hook) {
+  std::vector<TableId> tables = {{TableFamily::kNetdev, kIngressTable}};
+  if (hook == EgressHook::kMissing) tables.push_back({TableFamily::kBridge, kIngressTable});
   return tables;
 }
 
-std::string render_gate_removal(EgressHook hook) {
-  std::string text;
-  for (const std::string& table : gate_tables(hook)) {
-    text += "table " + table + "\n";
-    text += "delete table " + table + "\n";
-  }
-  return text;
+nft::Transaction render_gate_removal(EgressHook hook) { return {gate_tables(hook), {}}; }
+
+nft::Transaction render_egress_probe() {
+  return nft::Transaction::replacing(
+      {.id = {TableFamily::kNetdev, "shoal-probe"},
+       .chains = {{"out", Hook{nft::kFilter, nft::kEgress, 0, "lo"}}}});
 }
 
-std::string render_egress_probe() {
-  return "table netdev shoal-probe {\n"
-         "  chain out {\n    type filter hook egress device \"lo\" priority 0;\n  }\n}\n";
+nft::Transaction render_gate_table(EgressHook hook) {
+  using namespace nft;
+  const std::string bridge(kBridgeName);
+  const Chain in{
+      "in",
+      Hook{kFilter, kIngress, 0, bridge},
+      // No rule sees behind tags of VLAN 0, which the kernel takes off afterwards.
+      {Rule().none_of(kEtherType, {kEtherIp, kEtherIp6, kEtherArp}).drop(),
+       Rule().within(kIpDaddr, loopback_subnet()).drop(),
+       Rule().within(kIpSaddr, loopback_subnet()).drop(), Rule().set(kMark, kIngressMark)}};
+  const Rule unmark = Rule().set(kMark, 0);
+  Transaction out = render_gate_removal(hook);
+  out.added.push_back({.id = {TableFamily::kNetdev, kIngressTable}, .chains = {in}});
+  if (hook == EgressHook::kAvailable) {
+    out.added.back().chains.push_back({"out", Hook{kFilter, kEgress, 0, bridge}, {unmark}});
+  } else {
+    // The bridge's output hook sees the same frames, and the namespace has only this one bridge.
+    out.added.push_back({.id = {TableFamily::kBridge, kIngressTable},
+                         .chains = {{"out", Hook{kFilter, kOutput, 0}, {unmark}}}});
+  }
+  return out;
 }
 
-std::string render_gate_table(EgressHook egress) {
-  const auto chain = [](const std::string& name, const std::string& hook,
-                        const std::string& rules) {
-    return "  chain " + name + " {\n    type filter hook " + hook + " device \"" +
-           std::string(kBridgeName) + "\" priority 0; policy accept;\n" + rules + "  }\n";
-  };
-  const std::string text =
-      render_gate_removal(egress) + "table netdev " + std::string(kIngressTable) + " {\n" +
-      chain("in", "ingress",
-            // No rule sees behind tags of VLAN 0, which the kernel takes off afterwards.
-            "    meta protocol != { ip, ip6, arp } drop\n"
-            "    ip daddr 127.0.0.0/8 drop\n    ip saddr 127.0.0.0/8 drop\n    meta mark set " +
-                number(kIngressMark) + "\n");
-  const std::string unmark = "    meta mark set 0\n";
-  if (egress == EgressHook::kAvailable) return text + chain("out", "egress", unmark) + "}\n";
-  // The bridge's output hook sees the same frames, and the namespace has only this one bridge.
-  return text + "}\ntable bridge " + std::string(kIngressTable) +
-         " {\n  chain out {\n    type filter hook output priority 0; policy accept;\n" + unmark +
-         "  }\n}\n";
-}
-
-std::string render_ingress_table(std::span<const IngressElement> elements) {
-  const std::string mark = number(kIngressMark);
-  const std::string link = "\"" + std::string(kIngressLink) + "\"";
-  const std::string is_ours = "ct mark & " + number(kIngressMask) + " == " + mark;
-  std::string text = render_ingress_removal() + "table inet " + std::string(kIngressTable) + " {\n";
-  for (const std::string_view map : kIngressMaps) text += map_text(map, elements);
-  text += kChains;
-  std::string chains;
-  for (const size_t size : sizes()) {
-    text += draw_by_chance(size);
-    chains += number(mark_of(size)) + " : goto of" + number(size) + ", ";
-  }
-  for (const size_t size : kClientSizes) {
-    text += draw_by_client(size);
-    chains += number(mark_of(size) | kByClient) + " : goto client" + number(size) + ", ";
-  }
-  const std::string draw = "    meta l4proto { tcp, udp, sctp } fib daddr type local goto draw\n";
-  return text + "  chain draw {\n" + kElsewhere +
-         "    meta nfproto ipv4 meta mark set meta l4proto . th dport map @size4\n"
-         "    meta nfproto ipv6 meta mark set meta l4proto . th dport map @size6\n"
-         "    meta mark vmap { " +
-         chains +
-         " }\n"
-         "  }\n"
-         "  chain prerouting {\n"
-         "    type nat hook prerouting priority dstnat; policy accept;\n"
-         "    iifname != \"lo\" ip daddr 127.0.0.0/8 return\n" +
-         draw +
-         "  }\n"
-         "  chain output {\n"
-         "    type nat hook output priority -100; policy accept;\n"
-         "    ip6 daddr ::1 return\n" +
-         draw +
-         "  }\n"
-         "  chain follow {\n"
-         "    type filter hook prerouting priority mangle; policy accept;\n"
-         "    " +
-         is_ours + " meta mark set " + mark +
-         "\n"
-         "  }\n"
-         "  chain follow_own {\n"
-         "    type route hook output priority mangle; policy accept;\n"
-         "    " +
-         is_ours + " meta mark set " + mark +
-         "\n"
-         "  }\n"
-         "  chain postrouting {\n"
-         "    type nat hook postrouting priority srcnat; policy accept;\n"
-         "    oifname " +
-         link +
-         " ip saddr 127.0.0.0/8 masquerade\n"
-         "  }\n"
-         // [::1] is relayed (worker/host/hostnet/loopback_relay.h).
-         "  chain input {\n"
-         "    type filter hook input priority filter; policy accept;\n"
-         "    ct state != new accept\n" +
-         kElsewhere +
-         "    ip6 daddr ::1 meta l4proto tcp accept\n"
-         "    meta l4proto tcp meta l4proto . th dport @held reject with tcp reset\n"
-         "    meta l4proto . th dport @held reject with icmpx type port-unreachable\n"
-         "  }\n}\n";
+nft::Transaction render_ingress_table(std::span<const MapElement> elements) {
+  using namespace nft;
+  Table table{kHostIngress};
+  for (const std::string_view name : kIngressMaps)
+    table.sets.emplace_back(ingress_map(name)).add_own(elements);
+  add_draw_chains(table.chains);
+  for (Chain& chain : published_port_hooks("draw")) table.chains.push_back(std::move(chain));
+  const Rule follow = Rule().masked(kCtMark, kIngressMask, kIngressMark).set(kMark, kIngressMark);
+  table.chains.push_back({"follow", Hook{kFilter, kPrerouting, kMangle}, {follow}});
+  table.chains.push_back({"follow_own", Hook{kRoute, kOutput, kMangle}, {follow}});
+  const Rule from_loopback =
+      Rule().is(kOifname, kIngressLink).within(kIpSaddr, loopback_subnet()).masquerade();
+  table.chains.push_back({"postrouting", Hook{kNat, kPostrouting, kSrcnat}, {from_loopback}});
+  table.chains.push_back(refusing_chain());
+  return Transaction::replacing(std::move(table));
 }
 
 }  // namespace shoal::vxlan

@@ -1,4 +1,4 @@
-// The nftables text of "table inet shoal-ingress" of a host: how the ports that services publish
+// "table inet shoal-ingress" of a host: how the ports that services publish
 // lead from any address of it to a task on any node.
 //
 //     prerouting, output   a new connection to an address of the host and a published port: one of
@@ -40,7 +40,7 @@
 #include <string_view>
 #include <vector>
 
-#include "vxlan/filter/ingress_element.h"
+#include "vxlan/filter/nft_table.h"
 
 namespace shoal::vxlan {
 
@@ -87,7 +87,7 @@ struct IngressLead {
 };
 
 // Of `size` and `lot`.
-std::vector<IngressElement> elements_of(const IngressLead& lead);
+std::vector<MapElement> elements_of(const IngressLead& lead);
 // What an element of `lot` says; nothing when it is none.
 struct IngressLot {
   uint8_t protocol = 0;
@@ -95,20 +95,19 @@ struct IngressLot {
   Ip backend;
 };
 std::optional<IngressLot> parse_lot(const MapElement& element);
-IngressElement held_element(uint8_t protocol, uint16_t port);
+MapElement held_element(uint8_t protocol, uint16_t port);
 // Of `bound` and `at`: the port is published at this address alone; unspecified: in its family.
-std::vector<IngressElement> bound_elements(uint8_t protocol, uint16_t port, const Ip& address);
+std::vector<MapElement> bound_elements(uint8_t protocol, uint16_t port, const Ip& address);
 
-// A script that replaces the table, elements included, in one transaction.
-std::string render_ingress_table(std::span<const IngressElement> elements);
-std::string render_ingress_removal();
+// Replaces the table, elements included.
+nft::Transaction render_ingress_table(std::span<const MapElement> elements);
+nft::Transaction render_ingress_removal();
 // The same of the table at the bridge, which has to be there and may take the chains along.
-std::string render_gate_table(EgressHook hook);
-std::string render_gate_removal(EgressHook hook);
-// Returns the names of those tables, such as "netdev shoal-ingress".
-std::vector<std::string> gate_tables(EgressHook hook);
+nft::Transaction render_gate_table(EgressHook hook);
+nft::Transaction render_gate_removal(EgressHook hook);
+std::vector<TableId> gate_tables(EgressHook hook);
 
-// Returns a script that is accepted only if the hook is available. It needs a scratch namespace.
-std::string render_egress_probe();
+// The kernel accepts this transaction only if the hook is available. It needs a scratch namespace.
+nft::Transaction render_egress_probe();
 
 }  // namespace shoal::vxlan

@@ -8,11 +8,12 @@
 
 #include "vxlan/filter/client_lots.h"
 #include "vxlan/filter/ingress_return.h"
+#include "vxlan/filter/nft_testing.h"
 
 namespace shoal::vxlan {
 namespace {
 
-using testing::HasSubstr;
+using testing::ElementsAre;
 
 std::vector<Ip> backends(uint32_t first, uint32_t count) {
   std::vector<Ip> out;
@@ -93,61 +94,82 @@ TEST(ClientLots, ClientsAreSpread) {
 
 TEST(ClientLots, TheTableDrawsThemByTheClientsAddress) {
   IngressLead lead{6, 8080, 80, spread_clients(backends(1, 2)), true};
-  const std::string text = render_ingress_table(elements_of(lead));
-  EXPECT_THAT(text, HasSubstr("6 . 8080 : 1393558528"));  // 0x53100400: of 1,024, by client
-  EXPECT_THAT(text, HasSubstr("1393558528 : goto client1024"));
-  EXPECT_THAT(text, HasSubstr("jhash ip6 saddr mod 1024 seed"));
+  using namespace nft;
+  const Table table = render_ingress_table(elements_of(lead)).added.at(0);
+  constexpr uint32_t kAmong1024ByClient = 0x53100400;
+  EXPECT_THAT(elements_in(table, "size4"), ElementsAre(element(Fields().protocol(6).port(8080),
+                                                               Fields().mark(kAmong1024ByClient))));
+  const Chain& draw = *std::ranges::find(table.chains, "draw", &Chain::name);
+  EXPECT_THAT(std::get<Dispatch>(draw.rules.back().steps().back()).chains,
+              testing::Contains(testing::Pair(kAmong1024ByClient, "client1024")));
+  EXPECT_TRUE(
+      has_rule(table, Rule().set_from(kCtMark, Hashed{kIp6Saddr, 1024, 0x53, kIngressMark})));
 }
 
 TEST(IngressTable, ABackendIsOneElementAndRulesAreAsManyForAThousand) {
   const auto elements = elements_of({6, 8080, 80, spread_lots({}, backends(1, 3))});
   ASSERT_EQ(elements.size(), 4U);
-  EXPECT_EQ(elements[0].text, "6 . 8080 : 1392508931");  // 0x53000003: draw among three
-  EXPECT_EQ(elements[2].text, "6 . 8080 . 1392508929 : 10.0.0.2 . 80");
-  EXPECT_EQ(elements[2].element.value, (Bytes{10, 0, 0, 2, 0, 80, 0, 0}));
-  const std::string text = render_ingress_table(elements);
-  EXPECT_THAT(text, HasSubstr("elements = { 6 . 8080 : 1392508931 }"));
-  EXPECT_EQ(text.substr(text.find("  chain")),
-            render_ingress_table({}).substr(render_ingress_table({}).find("  chain")));
+  EXPECT_EQ(elements[2].key, Fields().protocol(6).port(8080).mark(0x53000001).bytes());
+  EXPECT_EQ(elements[2].value, (Bytes{10, 0, 0, 2, 0, 80, 0, 0}));
+  const nft::Table table = render_ingress_table(elements).added.at(0);
+  constexpr uint32_t kAmongThree = 0x53000003;
+  EXPECT_THAT(elements_in(table, "size4"), ElementsAre(nft::element(Fields().protocol(6).port(8080),
+                                                                    Fields().mark(kAmongThree))));
+  EXPECT_EQ(encoded_rules(table), encoded_rules(render_ingress_table({}).added.at(0)));
 }
 
 TEST(IngressReturn, AGateIsNumberedByItsAddress) {
   const IngressGate gate{Ip::v4(0x0a010203), Mac({2, 0, 0, 0, 0, 7})};
-  const auto elements = arrival_elements(gate);
-  EXPECT_EQ(elements[0].text, "02:00:00:00:00:07 : " + std::to_string(kIngressMark | 0x010203));
-  EXPECT_EQ(elements[1].text, "02:00:00:00:00:07 : " + std::to_string(0x0203));
-  EXPECT_EQ(departure_element(gate).text,
-            std::to_string(kIngressMark | 0x010203) + " : 02:00:00:00:00:07");
+  const Fields mac = Fields().mac(gate.mac);
+  const Fields mark = Fields().mark(kIngressMark | 0x010203);
+  EXPECT_THAT(arrival_elements(gate),
+              ElementsAre(MapElement::make("gates", mac, mark),
+                          MapElement::make("zones", mac, Fields().zone(0x0203))));
+  EXPECT_EQ(departure_element(gate), MapElement::make("macs", mark, mac));
 }
 
+// Returns the base chains as "FAMILY TABLE CHAIN", with the device if they have one.
+std::vector<std::string> hooks_of(const nft::Transaction& transaction) {
+  std::vector<std::string> out;
+  for (const nft::Table& table : transaction.added) {
+    for (const nft::Chain& chain : table.chains) {
+      if (!chain.hook) continue;
+      const std::string& device = chain.hook->device;
+      out.push_back(table.id.str() + " " + chain.name + (device.empty() ? "" : " " + device));
+    }
+  }
+  return out;
+}
+
+const ReturnTables kOnlyV4{"eth1", Ip::v4(0x0a000005), {}};
+
 TEST(IngressReturn, OnlyFamiliesThatTheTaskHasAreNamed) {
-  const std::string text =
-      render_return_tables({"eth1", Ip::v4(0x0a000005), {}}, {}, true, EgressHook::kAvailable);
-  EXPECT_THAT(text, HasSubstr("ip saddr set 10.0.0.5"));
-  EXPECT_THAT(text, testing::Not(HasSubstr("ip6 saddr")));
-  EXPECT_THAT(text, HasSubstr("egress device \"eth1\""));
+  using namespace nft;
+  const Table heard = render_return_tables(kOnlyV4, {}, true, EgressHook::kAvailable).added.back();
+  const Rule source = Rule()
+                          .one_of(kL4proto, {kUdp, kSctp})
+                          .in({kIpDaddr, kL4proto, kDport, kSport}, "heard4")
+                          .set(kIpSaddr, Ip::v4(0x0a000005));
+  EXPECT_EQ(encoded_rules({.chains = {heard.chains.back()}}),
+            (std::vector{encoded(Rule().protocol(kTcp).accept()), encoded(source)}));
 }
 
 TEST(IngressReturn, WhatOnlyDatagramsNeedIsLeftOutWithoutThem) {
-  const auto chains = [](bool datagrams) {
-    const std::string text = render_return_tables({"eth1", Ip::v4(0x0a000005), {}}, {}, datagrams,
-                                                  EgressHook::kAvailable);
-    size_t count = 0;
-    for (size_t at = text.find("hook"); at != text.npos; at = text.find("hook", at + 1)) ++count;
-    return count;
-  };
-  EXPECT_EQ(chains(false), 4U) << "arrive, admit, back, out";
-  EXPECT_EQ(chains(true), 6U);
+  EXPECT_THAT(hooks_of(render_return_tables(kOnlyV4, {}, false, EgressHook::kAvailable)),
+              ElementsAre("inet shoal-ingress arrive", "inet shoal-ingress admit",
+                          "inet shoal-ingress back", "netdev shoal-ingress out eth1"));
+  EXPECT_EQ(hooks_of(render_return_tables(kOnlyV4, {}, true, EgressHook::kAvailable)).size(), 6U);
 }
 
 TEST(IngressReturn, OmitsTheNetdevTableWithoutTheEgressHook) {
   const std::vector<IngressGate> gates = {{Ip::v4(0x0a000002), Mac({2, 0, 0, 0, 0, 7})}};
-  const std::string text =
-      render_return_tables({"eth1", Ip::v4(0x0a000005), {}}, gates, true, EgressHook::kMissing);
-  EXPECT_THAT(text, testing::Not(HasSubstr("egress")));
-  EXPECT_THAT(text, testing::Not(HasSubstr("macs")));
-  EXPECT_THAT(text, HasSubstr("02:00:00:00:00:07 : " + std::to_string(gate_mark(gates[0]))));
-  EXPECT_THAT(text, HasSubstr("ip saddr set 10.0.0.5"));
+  const nft::Transaction fallback =
+      render_return_tables(kOnlyV4, gates, true, EgressHook::kMissing);
+  ASSERT_EQ(fallback.added.size(), 2U);
+  EXPECT_EQ(fallback.added[1].id.str(), "inet shoal-heard");
+  EXPECT_THAT(
+      elements_in(fallback.added[0], "gates"),
+      ElementsAre(nft::element(Fields().mac(gates[0].mac), Fields().mark(gate_mark(gates[0])))));
 }
 
 TEST(IngressReturn, EachGateHasItsOwnNextHop) {
@@ -161,12 +183,17 @@ TEST(IngressReturn, EachGateHasItsOwnNextHop) {
 }
 
 TEST(IngressTable, ClearsTheMarkInTheBridgeFamilyWithoutTheEgressHook) {
-  const std::string fallback = render_gate_table(EgressHook::kMissing);
-  EXPECT_THAT(fallback, testing::Not(HasSubstr("egress")));
-  EXPECT_THAT(fallback, HasSubstr("hook output priority 0; policy accept;\n    meta mark set 0"));
-  EXPECT_THAT(render_gate_removal(EgressHook::kMissing), HasSubstr("delete table bridge"));
+  const nft::Transaction fallback = render_gate_table(EgressHook::kMissing);
+  EXPECT_THAT(hooks_of(fallback),
+              ElementsAre("netdev shoal-ingress in br0", "bridge shoal-ingress out"));
+  EXPECT_TRUE(has_rule(fallback.added.at(1), nft::Rule().set(nft::kMark, 0)));
+  EXPECT_THAT(render_gate_removal(EgressHook::kMissing).removed,
+              testing::Contains(fallback.added[1].id));
   // A kernel that has the hook does not need the bridge family.
-  EXPECT_THAT(render_gate_table(EgressHook::kAvailable), testing::Not(HasSubstr("table bridge")));
+  const nft::Transaction usual = render_gate_table(EgressHook::kAvailable);
+  EXPECT_THAT(hooks_of(usual),
+              ElementsAre("netdev shoal-ingress in br0", "netdev shoal-ingress out br0"));
+  EXPECT_EQ(usual.removed.size(), 1U);
 }
 
 }  // namespace

@@ -227,6 +227,8 @@ class Rule {
   std::vector<Step> steps_;
 };
 
+inline Prefix loopback_subnet() { return {Ip::v4({127, 0, 0, 0}), 8}; }
+
 // Returns the value of kNfproto for a family.
 constexpr uint8_t nfproto(Family family) { return family == Family::kV4 ? 2 : 10; }
 

@@ -1,4 +1,4 @@
-// The nftables text of "table inet shoal-ports": which ports of the host lead to endpoints.
+// "table inet shoal-ports": which ports of the host lead to endpoints.
 //
 //     prerouting, output   to an address of the host: looked up in the maps, and translated
 //
@@ -20,7 +20,6 @@
 #include <compare>
 #include <cstdint>
 #include <span>
-#include <string>
 #include <string_view>
 #include <vector>
 
@@ -49,8 +48,9 @@ inline constexpr std::string_view kPortMaps[] = {"at4", "port4", "range_at4", "r
 
 std::vector<MapElement> elements_of(const PortForward& forward);
 
-// A script that replaces the table, elements included, in one transaction.
-std::string render_ports_table(std::span<const PortForward> forwards);
-std::string render_ports_removal();
+nft::Table render_ports_table(std::span<const PortForward> forwards);
+
+// Returns the base chains that send each new connection to an address of the host on to `chain`.
+std::vector<nft::Chain> published_port_hooks(std::string_view chain);
 
 }  // namespace shoal::vxlan

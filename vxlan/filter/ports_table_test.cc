@@ -7,12 +7,12 @@
 #include <cstring>
 
 #include "vxlan/filter/element_batch.h"
+#include "vxlan/filter/nft_testing.h"
 
 namespace shoal::vxlan {
 namespace {
 
-using testing::HasSubstr;
-using testing::Not;
+using testing::ElementsAre;
 
 Ip ip(const std::string& text) { return *Ip::parse(text); }
 
@@ -21,22 +21,22 @@ PortForward forward(const std::string& host, uint16_t first, uint16_t last, cons
   return {6, ip(host), first, last, ip(to), to_first};
 }
 
-TEST(PortsTableText, ItsRemovalIsNoErrorWhereItIsNot) {
-  EXPECT_EQ(render_ports_removal(), "table inet shoal-ports\ndelete table inet shoal-ports\n");
-}
-
-TEST(PortsTableText, ARangeIsOneElementAndTheRulesAsManyForAThousand) {
-  const auto rules = [](const std::vector<PortForward>& forwards) {
-    const std::string text = render_ports_table(forwards);
-    return text.substr(text.find("  chain"));
-  };
+TEST(PortsTable, ARangeIsOneElementAndTheRulesAsManyForAThousand) {
   std::vector<PortForward> many;
   for (uint16_t i = 1; i <= 1000; ++i) many.push_back(forward("0.0.0.0", i, i, "172.18.0.2", 80));
-  EXPECT_EQ(rules(many), rules({forward("0.0.0.0", 9000, 9999, "172.18.0.2", 9000)}));
-  EXPECT_THAT(render_ports_table({{forward("0.0.0.0", 9000, 9999, "172.18.0.2", 9000)}}),
-              HasSubstr("elements = { 6 . 9000-9999 : 172.18.0.2 }"));
-  EXPECT_THAT(render_ports_table({{forward("::1", 90, 91, "fd00::2", 80)}}),
-              HasSubstr("{ ::1 . 6 . 90 : fd00::2 . 80, ::1 . 6 . 91 : fd00::2 . 81 }"));
+  const nft::Table range =
+      render_ports_table({{forward("0.0.0.0", 9000, 9999, "172.18.0.2", 9000)}});
+  EXPECT_EQ(encoded_rules(render_ports_table(many)), encoded_rules(range));
+  EXPECT_THAT(
+      elements_in(range, "range4"),
+      ElementsAre(nft::interval(Fields().protocol(6).port(9000), Fields().protocol(6).port(9999),
+                                Fields().ip(ip("172.18.0.2")))));
+  const auto shifted = [](uint16_t from, uint16_t to) {
+    return nft::element(Fields().ip(ip("::1")).protocol(6).port(from),
+                        Fields().ip(ip("fd00::2")).port(to));
+  };
+  EXPECT_THAT(elements_in(render_ports_table({{forward("::1", 90, 91, "fd00::2", 80)}}), "at6"),
+              ElementsAre(shifted(90, 80), shifted(91, 81)));
 }
 
 TEST(PortsTableElements, AreOfTheMapOfTheirKind) {

@@ -1,4 +1,4 @@
-// The nftables text of "table inet shoal-untracked": the host is not to remember VXLAN packets of
+// "table inet shoal-untracked": the host is not to remember VXLAN packets of
 // overlays as connections. They are none: answers come from another port than questions went to,
 // so each is the first one for ever, and costs a search and a place in the table all the same.
 //
@@ -10,14 +10,15 @@
 
 #include <cstdint>
 #include <set>
-#include <string>
 #include <string_view>
+
+#include "vxlan/filter/nft_table.h"
 
 namespace shoal::vxlan {
 
 inline constexpr std::string_view kUntrackedTable = "shoal-untracked";
 
-// A script that replaces the table in one transaction. `ports`: of VXLAN; none: it is removed.
-std::string render_untracked(const std::set<uint16_t>& ports);
+// Replaces the table. `ports`: of VXLAN; none: it is removed.
+nft::Transaction render_untracked(const std::set<uint16_t>& ports);
 
 }  // namespace shoal::vxlan

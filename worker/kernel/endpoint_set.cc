@@ -1,6 +1,6 @@
 #include "worker/kernel/endpoint_set.h"
 
-#include "vxlan/filter/render.h"
+#include "vxlan/filter/dns_table.h"
 
 namespace shoal::worker {
 

@@ -11,7 +11,7 @@
 namespace shoal::worker {
 namespace {
 
-// Looking at nftables rules enters the namespace and costs milliseconds. Notifications tell when
+// Looking at nftables rules enters the namespace, on a new thread. Notifications tell when
 // to; as one may be lost, the kernel is asked in every so many full passes whether there were
 // changes.
 constexpr int kDnsCheckEvery = 3;

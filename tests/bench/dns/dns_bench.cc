@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "base/runtime/system_ports.h"
-#include "vxlan/filter/render.h"
+#include "vxlan/filter/filter.h"
 #include "worker/dns/server/dns_server.h"
 #include "worker/dns/server/test_net.h"
 
@@ -99,9 +99,8 @@ void fill(NameTable& names, int entries) {
 }
 
 void redirect(const TestNetns& netns, uint16_t port) {
-  const std::string done =
-      shell("nsenter --net=" + netns.path() + " nft '" + vxlan::render_dns_table(port) + "'");
-  SHOAL_CHECK(done.empty(), done.c_str());
+  const auto space = vxlan::NamespaceFd::open(netns.path());
+  SHOAL_CHECK(space.ok() && vxlan::apply_dns_redirect(*space, port).ok(), "cannot redirect DNS");
 }
 
 // Of the calling thread.

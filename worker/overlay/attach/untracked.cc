@@ -1,14 +1,12 @@
 #include "worker/overlay/attach/untracked.h"
 
-#include <vector>
-
 #include "vxlan/filter/filter.h"
 #include "vxlan/filter/untracked.h"
 
 namespace shoal::worker {
 namespace {
 
-const std::vector<std::string> kTables = {"inet " + std::string(vxlan::kUntrackedTable)};
+constexpr vxlan::TableId kTables[] = {{vxlan::TableFamily::kInet, vxlan::kUntrackedTable}};
 
 }  // namespace
 

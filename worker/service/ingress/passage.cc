@@ -119,7 +119,7 @@ Status Passage::make(const vxlan::NamespaceFd& host, const Wanted& wanted, Overl
 // A process's first writing is no change that anybody made necessary.
 Result<size_t> Passage::stand_table(const Overlay& overlay) {
   const bool first = listing_.empty();
-  const std::vector<std::string> tables = vxlan::gate_tables(hook_);
+  const std::vector<vxlan::TableId> tables = vxlan::gate_tables(hook_);
   if (!first && SHOAL_TRY(vxlan::list_rules(overlay.space, tables)) == listing_) return 0U;
   listing_ = SHOAL_TRY(vxlan::run_rules(overlay.space, vxlan::render_gate_table(hook_), tables));
   return first ? 0U : 1U;

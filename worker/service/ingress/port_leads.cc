@@ -13,10 +13,10 @@ namespace shoal::worker {
 namespace {
 
 using vxlan::ElementChange;
-using vxlan::IngressElement;
+using vxlan::MapElement;
 
 constexpr const char* kComponent = "ingress";
-const std::vector<std::string> kTables = {"inet " + std::string(vxlan::kIngressTable)};
+constexpr vxlan::TableId kTables[] = {{vxlan::TableFamily::kInet, vxlan::kIngressTable}};
 
 // A port in one family, as a name for its reservation.
 EndpointId holding(uint8_t protocol, uint16_t port, Family family) {
@@ -52,16 +52,16 @@ std::vector<Ip> backends_of_port(std::vector<Ip> backends, uint16_t port, size_t
 std::string holder_text(const std::string& service) { return "service \"" + service + "\""; }
 
 // Removals and additions that make `after` of `before`; both in order.
-void add_changes(const std::vector<IngressElement>& before,
-                 const std::vector<IngressElement>& after, std::vector<ElementChange>& out) {
-  std::vector<IngressElement> difference;
+void add_changes(const std::vector<MapElement>& before, const std::vector<MapElement>& after,
+                 std::vector<ElementChange>& out) {
+  std::vector<MapElement> difference;
   std::set_difference(before.begin(), before.end(), after.begin(), after.end(),
                       std::back_inserter(difference));
-  for (IngressElement& each : difference) out.push_back({false, std::move(each.element)});
+  for (MapElement& each : difference) out.push_back({false, std::move(each)});
   difference.clear();
   std::set_difference(after.begin(), after.end(), before.begin(), before.end(),
                       std::back_inserter(difference));
-  for (IngressElement& each : difference) out.push_back({true, std::move(each.element)});
+  for (MapElement& each : difference) out.push_back({true, std::move(each)});
 }
 
 }  // namespace
@@ -227,8 +227,8 @@ void PortLeads::release(const Key& key) {
   }
 }
 
-std::vector<IngressElement> PortLeads::elements_of(const Key& key, Port& port, bool lead) const {
-  std::vector<IngressElement> out;
+std::vector<MapElement> PortLeads::elements_of(const Key& key, Port& port, bool lead) const {
+  std::vector<MapElement> out;
   for (const Family family : {Family::kV4, Family::kV6}) {
     const bool v4 = family == Family::kV4;
     std::vector<Ip>& lots = v4 ? port.lots4 : port.lots6;
@@ -237,7 +237,7 @@ std::vector<IngressElement> PortLeads::elements_of(const Key& key, Port& port, b
       backends = backends_of_port(std::move(backends), key.second, port.siblings);
     lots = port.by_client ? vxlan::spread_clients(backends) : vxlan::spread_lots(lots, backends);
     if (!lead || (v4 ? port.taken4 : port.taken6)) continue;
-    for (IngressElement& each :
+    for (MapElement& each :
          vxlan::elements_of({key.first, key.second, port.target, lots, port.by_client})) {
       out.push_back(std::move(each));
     }
@@ -266,7 +266,7 @@ Result<size_t> PortLeads::apply(const vxlan::NamespaceFd& host, bool lead, bool 
   for (const Key& key : touched_) {
     const auto found = ports_.find(key);
     if (found == ports_.end()) continue;
-    std::vector<IngressElement> elements = elements_of(key, found->second, lead);
+    std::vector<MapElement> elements = elements_of(key, found->second, lead);
     add_changes(found->second.elements, elements, changes);
     found->second.elements = std::move(elements);
   }
@@ -327,7 +327,7 @@ Status PortLeads::change(const vxlan::NamespaceFd& host,
 
 Status PortLeads::replace(const vxlan::NamespaceFd& host) {
   known_ = false;
-  std::vector<IngressElement> all;
+  std::vector<MapElement> all;
   for (const auto& [key, port] : ports_) {
     all.insert(all.end(), port.elements.begin(), port.elements.end());
   }
@@ -348,7 +348,7 @@ Result<bool> PortLeads::is_as_believed(const vxlan::NamespaceFd& host) {
   if (SHOAL_TRY(vxlan::list_rules(host, kTables)) != listing_) return false;
   std::vector<vxlan::MapElement> wanted;
   for (const auto& [key, port] : ports_) {
-    for (const IngressElement& each : port.elements) wanted.push_back(each.element);
+    for (const MapElement& each : port.elements) wanted.push_back(each);
   }
   std::vector<vxlan::MapElement> there;
   for (const std::string_view map : vxlan::kIngressMaps) {

@@ -57,8 +57,8 @@ class PortLeads {
     std::vector<Ip> lots6;
     std::optional<Error> taken4;
     std::optional<Error> taken6;
-    bool held = false;                            // tried to be
-    std::vector<vxlan::IngressElement> elements;  // as the table has them, by order
+    bool held = false;                        // tried to be
+    std::vector<vxlan::MapElement> elements;  // as the table has them, by order
   };
 
   void want_ports(const PublishedService& service);
@@ -67,7 +67,7 @@ class PortLeads {
   void note_udp_backends_gone();
   void release(const Key& key);
   void relay(const Key& key);
-  std::vector<vxlan::IngressElement> elements_of(const Key& key, Port& port, bool lead) const;
+  std::vector<vxlan::MapElement> elements_of(const Key& key, Port& port, bool lead) const;
   Status replace(const vxlan::NamespaceFd& host);
   Status change(const vxlan::NamespaceFd& host, const std::vector<vxlan::ElementChange>& changes);
   Result<bool> is_as_believed(const vxlan::NamespaceFd& host);

@@ -24,8 +24,9 @@ using vxlan::IngressGate;
 constexpr uint32_t kLastPriority = 33000;
 // Nobody has it: egress puts in the gate's.
 const Mac kNobody({0x02, 0x53, 0, 0, 0, 0});
-const std::vector<std::string> kTables = {"inet " + std::string(vxlan::kIngressTable),
-                                          "netdev " + std::string(vxlan::kIngressTable)};
+constexpr vxlan::TableId kTables[] = {{vxlan::TableFamily::kInet, vxlan::kIngressTable},
+                                      {vxlan::TableFamily::kNetdev, vxlan::kIngressTable},
+                                      {vxlan::TableFamily::kInet, vxlan::kHeardTable}};
 
 // What each namespace has for an answer to be routed. Here, in the namespace.
 Status set_sysctls(const vxlan::ReturnTables& tables) {
@@ -52,17 +53,6 @@ Status put_routes(const vxlan::NamespaceFd& space, const vxlan::ReturnTables& ta
     SHOAL_TRY(vxlan::put_rule(socket, {family, kLastPriority, kIngressTableNumber, 0, 0}));
   }
   return ok_status();
-}
-
-// Of all its tables.
-Result<std::string> list_tables(const vxlan::NamespaceFd& space) {
-  std::string out = SHOAL_TRY(vxlan::list_rules(space, kTables));
-  vxlan::NetfilterSocket socket = SHOAL_TRY(vxlan::NetfilterSocket::open(space));
-  for (const auto& [chain, rules] : SHOAL_TRY(socket.rules(vxlan::kHeardTable))) {
-    out += chain;
-    for (const Bytes& rule : rules) out.append(rule.begin(), rule.end());
-  }
-  return out;
 }
 
 std::vector<IngressGate> values_of(const std::map<Ip, IngressGate>& gates) {
@@ -106,10 +96,9 @@ Status ReturnPaths::set_up(const IngressTask& task, std::string& listing) {
   const OpenedNamespace space = SHOAL_TRY(open_namespace(task.space));
   SHOAL_TRY(vxlan::run_in_namespace(space.fd, [&] { return set_sysctls(task.tables); }));
   SHOAL_TRY(put_all_routes(space.fd, task.tables));
-  const std::string script =
+  const vxlan::nft::Transaction tables =
       vxlan::render_return_tables(task.tables, values_of(gates_), datagrams_, hook_);
-  SHOAL_TRY(vxlan::run_rules(space.fd, script, {}));
-  listing = SHOAL_TRY(list_tables(space.fd));
+  listing = SHOAL_TRY(vxlan::run_rules(space.fd, tables, kTables));
   return ok_status();
 }
 
@@ -121,9 +110,9 @@ Status ReturnPaths::change_gates(const IngressTask& task, const Gates& now) cons
   const auto add = [&](const IngressGate& gate, bool adding) {
     (adding ? added : removed).push_back(gate);
     for (auto& each : vxlan::arrival_elements(gate)) {
-      arrivals.push_back({adding, std::move(each.element)});
+      arrivals.push_back({adding, std::move(each)});
     }
-    departures.push_back({adding, vxlan::departure_element(gate).element});
+    departures.push_back({adding, vxlan::departure_element(gate)});
   };
   for (const auto& [address, gate] : gates_) {
     const auto found = now.find(address);
@@ -166,7 +155,7 @@ Status ReturnPaths::take_down(const IngressTask& task) const {
 
 Status ReturnPaths::look_at(Task& task, IngressPass& pass) {
   const OpenedNamespace space = SHOAL_TRY(open_namespace(task.wanted.space));
-  if (SHOAL_TRY(list_tables(space.fd)) == task.listing) {
+  if (SHOAL_TRY(vxlan::list_rules(space.fd, kTables)) == task.listing) {
     return put_all_routes(space.fd, task.wanted.tables);
   }
   // The kernel deletes the netdev chain with the interface of a task that is being detached.
