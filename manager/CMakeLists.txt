@@ -38,6 +38,7 @@ shoal_test(manager_wire_test SOURCES wire/wire_test.cc ALONE wire/credentials_wi
 shoal_library(manager_dispatcher PURE
   SOURCES dispatcher/dispatcher.cc dispatcher/assignments.cc dispatcher/services.cc dispatcher/service_views.cc
           dispatcher/stop_gate.cc dispatcher/task_reports.cc dispatcher/log_book.cc
+          dispatcher/claims.cc dispatcher/liveness.cc dispatcher/health_board.cc
   DEPS manager_store model base_ports base_types)
 shoal_library(manager_tables SHELL SOURCES tables/tables.cc tables/tables_writer.cc tables/state_machine.cc
   DEPS manager_wire manager_store raft_driver raft_rocksdb_options base_types base_crypto base_runtime)

@@ -36,6 +36,8 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
       tls_(config_.identity, clock) {
   guard_.rebuild(machine_->store());
   note_gossip_key();
+  cluster_api_->set_health_source(
+      [this](const Node& node) { return dispatcher_->core().health_of(node); });
   machine_->listen({.applied =
                         [this](const std::vector<Change>& changes) {
                           guard_.applied(changes, machine_->store());

@@ -16,6 +16,7 @@ shoal_test(worker_attach_test SOURCES kernel/removals_test.cc DEPS worker_attach
 
 shoal_library(worker_session PURE
   SOURCES session/session.cc session/catalogue.cc session/host_routes.cc session/record.cc
+          session/identity_guard.cc
   DEPS base_types base_codec base_ports model)
 shoal_test(worker_session_test SOURCES session/session_test.cc session/host_routes_test.cc session/record_test.cc DEPS worker_session)
 shoal_library(worker_persist PURE
@@ -23,7 +24,7 @@ shoal_library(worker_persist PURE
   DEPS base_types base_codec model)
 shoal_test(worker_persist_test SOURCES sandbox/state/state_test.cc DEPS worker_persist base_ports)
 shoal_library(worker_client SHELL
-  SOURCES session/wire.cc session/stream.cc session/client.cc
+  SOURCES session/wire.cc session/stream.cc session/client.cc session/client_calls.cc
   DEPS worker_session worker_persist model_service_messages model_wire model_credentials base_rpc base_runtime proto_dispatch)
 shoal_library(worker_naming PURE
   SOURCES sandbox/naming/name_files.cc sandbox/naming/space_names.cc

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "model/node_conditions.h"
+
 namespace shoal::manager {
 Duration Dispatcher::period() const {
   const Cluster* cluster = store_.cluster();
@@ -39,6 +41,8 @@ void Dispatcher::step_down(const Error& reason) {
   large_views_.clear();
   gate_.clear();
   reports_.clear();
+  board_.clear();
+  claims_.clear();
 }
 
 void Dispatcher::store_replaced(Instant now) {
@@ -71,6 +75,8 @@ void Dispatcher::watch(const Node& node, Instant now) {
   Health& health = it->second;
   if (node.status.state == NodeState::kDown) {
     health.expired = true;
+    health.cut_off = is_cut_off(node);
+    health.cut_off_until = now + period() * kMissedHeartbeats * kNewLeaderFactor;
   } else {
     refresh_deadline(node.id, health, now + period() * kMissedHeartbeats * kNewLeaderFactor);
   }
@@ -109,42 +115,6 @@ void Dispatcher::opened(StreamId stream, const NodeId& node, Instant now) {
   unregistered_.insert({session.register_by, stream});
 }
 
-void Dispatcher::registered(StreamId stream, NodeDescription description, NodeAddresses addresses,
-                            Instant now) {
-  const auto it = sessions_.find(stream);
-  if (it == sessions_.end()) return;
-  Session& session = it->second;
-  const NodeId node = session.node;
-  const auto health = health_.find(node);
-  if (health == health_.end()) {
-    close(stream, permission_denied("node " + node.str() +
-                                    " is not part of the cluster: it was removed; run `shoal leave "
-                                    "--force` on it, and join it again"));
-    return;
-  }
-  if (const Status own = check_tunnel_key(node, description.tunnel_key); !own) {
-    return close(stream, own.error());
-  }
-  // The newer session wins: the older stream is one whose end has not been noticed yet.
-  if (const auto old = by_node_.find(node); old != by_node_.end() && old->second != stream) {
-    close(old->second, conflict("node " + node.str() + " opened a newer session"));
-  }
-  if (by_node_.empty()) next_round_ = now + period();
-  by_node_[node] = stream;
-  gate_.joined(node, now);
-  session.registered = true;
-  unregistered_.erase({session.register_by, stream});
-  session.greet = true;
-  if (!session.writing) dirty_.insert(stream);
-  health->second.stream = stream;
-  health->second.heard = true;
-  health->second.description = std::move(description);
-  health->second.addresses = std::move(addresses);
-  health->second.proposed = false;
-  refresh_deadline(node, health->second, now + period() * kMissedHeartbeats);
-  wishes_.insert(node);
-}
-
 Dispatcher::Session* Dispatcher::registered_session(StreamId stream) {
   const auto it = sessions_.find(stream);
   if (it == sessions_.end()) return nullptr;
@@ -155,6 +125,11 @@ Dispatcher::Session* Dispatcher::registered_session(StreamId stream) {
 
 void Dispatcher::described(StreamId stream, NodeDescription description, Instant now) {
   (void)now;
+  if (const auto claim = claims_.find(stream); claim != claims_.end()) {
+    description.tunnel_key = claim->second.description.tunnel_key;  // That one has been checked.
+    claim->second.description = std::move(description);
+    return;
+  }
   const Session* session = registered_session(stream);
   if (session == nullptr) return;
   if (const Status own = check_tunnel_key(session->node, description.tunnel_key); !own) {
@@ -192,11 +167,9 @@ const NodeDescription* Dispatcher::description_of(const NodeId& id) const {
 }
 
 void Dispatcher::heartbeat(StreamId stream, Instant now) {
-  Session* session = registered_session(stream);
-  if (session == nullptr) return;
-  heard(stream, now);
-  session->ack_due = true;
-  if (!session->writing) dirty_.insert(stream);
+  if (registered_session(stream) == nullptr) return;
+  spoke(stream, now);
+  send_ack(stream);
 }
 
 void Dispatcher::heard(StreamId stream, Instant when) {
@@ -210,28 +183,6 @@ void Dispatcher::heard(StreamId stream, Instant when) {
 const NodeId* Dispatcher::node_of(StreamId stream) const {
   const auto it = sessions_.find(stream);
   return it != sessions_.end() && it->second.registered ? &it->second.node : nullptr;
-}
-
-void Dispatcher::begin_asking(Instant now) {
-  if (by_node_.empty() || now < next_round_) return;
-  // A leader that did not run for a while did not listen either: what it was told waits to be read.
-  const bool overslept = now - next_round_ >= period();
-  next_round_ = now + period();
-  next_ask_ = now;
-  to_ask_.clear();
-  for (const auto& [node, stream] : by_node_) {
-    Health& health = health_.at(node);
-    if (overslept && health.deadline < next_round_ + period()) {
-      refresh_deadline(node, health, next_round_ + period());
-    }
-    to_ask_.push_back(node);
-    // Heard in the round before, or since: then its deadline is two periods off, but for the time
-    // that the answer took.
-    if (health.deadline - now > period() * 3 / 2) continue;
-    Session& session = sessions_.at(stream);
-    session.ack_due = true;
-    if (!session.writing) dirty_.insert(stream);
-  }
 }
 
 std::vector<NodeId> Dispatcher::take_asked(Instant now) {
@@ -279,6 +230,7 @@ void Dispatcher::forget_stream(StreamId stream) {
   }
   unregistered_.erase({it->second.register_by, stream});
   sessions_.erase(it);
+  claims_.erase(stream);
   dirty_.erase(stream);
   writing_.erase(stream);
 }
@@ -288,18 +240,10 @@ void Dispatcher::tick(Instant now) {
   if (now >= everything_until_) everything_.clear();
   begin_asking(now);
   while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
-    const NodeId id = deadlines_.begin()->second;
-    deadlines_.erase(deadlines_.begin());
-    Health& health = health_.at(id);
-    health.expired = true;
-    health.proposed = false;
-    wishes_.insert(id);
-    gate_.give_up(id);
-    if (health.stream) {
-      close(*health.stream, deadline_exceeded("no heartbeat for " +
-                                              std::to_string(kMissedHeartbeats) + " periods"));
-    }
+    expire(NodeId(deadlines_.begin()->second), now);
   }
+  judge_claims(now);
+  board_.tick(now);
   while (!unregistered_.empty() && unregistered_.begin()->first <= now) {
     close(unregistered_.begin()->second,
           deadline_exceeded("timed out waiting for the session's Register message"));
@@ -328,6 +272,9 @@ Instant Dispatcher::next_deadline() const {
     const Health& health = health_.at(id);
     next = std::min(next, health.proposed ? health.propose_after : Instant{});
   }
+  if (!claims_.empty()) next = std::min(next, next_judgement_);
+  if (board_.changed()) next = std::min(next, next_share_);
+  next = std::min(next, board_.next_deadline());
   next = std::min({next, views_.next_deadline(), gate_.next_deadline(), reports_.next_deadline()});
   return next;
 }
@@ -349,16 +296,8 @@ std::optional<Operation> Dispatcher::wish(const Node& node, const Health& health
     return demotion;
   }
   UpdateNode update{.id = node.id};
-  bool differs = false;
-  if (health.expired) {
-    if (node.status.state != NodeState::kDown) {
-      update.status = NodeStatus{NodeState::kDown, "no heartbeat"};
-      differs = true;
-    }
-  } else if (health.heard && node.status.state != NodeState::kReady) {
-    update.status = NodeStatus{NodeState::kReady, ""};
-    differs = true;
-  }
+  update.status = changed_status(node, health);
+  bool differs = update.status.has_value();
   if (health.description && *health.description != node.description) {
     update.description = health.description;
     differs = true;
@@ -394,6 +333,7 @@ Dispatcher::Effects Dispatcher::take_effects(Instant now) {
       effects.commands.push_back(std::move(command));
     }
     if (common_stale_) refresh_common();
+    share_health(now);
     renew_services(now);
     begin_round();
     for (const StreamId stream : dirty_) {
@@ -407,6 +347,7 @@ Dispatcher::Effects Dispatcher::take_effects(Instant now) {
     round_.clear();
   }
   effects.close = std::exchange(closes_, {});
+  effects.clones = std::exchange(new_clones_, {});
   effects.ask = take_asked(now);
   return effects;
 }

@@ -16,6 +16,12 @@
 // (worker/session/session.h). Who does not answer is asked by the session itself in the next round,
 // by a HeartbeatAck that answers nothing.
 //
+// Gossip proves that a host lives, but not that its stream works. A stream that was sent a task, or
+// that has been quiet for long, must answer too, or the node is down. A down node that still
+// gossips is marked as cut off (model/node_conditions.h), which lets its running tasks stay.
+//
+// A registration is a claim until it is clear that no other host runs the same node (claims.cc).
+//
 // What all sessions are told alike is collected once and shared; a session that was busy then
 // remembers for itself what it missed. Lists come in messages of kMaxListed objects.
 //
@@ -43,11 +49,13 @@
 
 #include "base/ports/ports.h"
 #include "base/types/result.h"
+#include "manager/dispatcher/health_board.h"
 #include "manager/dispatcher/service_views.h"
 #include "manager/dispatcher/stop_gate.h"
 #include "manager/dispatcher/task_reports.h"
 #include "manager/store/store.h"
 #include "model/command.h"
+#include "model/host_claim.h"
 #include "model/session_messages.h"
 
 namespace shoal::manager {
@@ -56,6 +64,18 @@ namespace shoal::manager {
 inline constexpr int kMissedHeartbeats = 3;
 // After a change of leader the grace is longer by this factor.
 inline constexpr int kNewLeaderFactor = 2;
+// A worker sends a heartbeat on a stream that was idle for six periods (Session::kStreamPeriods).
+inline constexpr int kQuietStreamPeriods = 6;
+// A stream always has this long to answer, however short the heartbeat period is.
+inline constexpr Duration kMinAnswerTime = std::chrono::seconds(3);
+// The holder of a session has this long to answer when another host claims its node, and is asked
+// at this interval. That is two round trips on the slowest supported link.
+inline constexpr Duration kChallengeTime = std::chrono::seconds(2);
+inline constexpr Duration kChallengeInterval = std::chrono::milliseconds(250);
+// A copy of a node that is not down yet waits at most this long for the original to return.
+inline constexpr Duration kMaxWaitForOriginal = std::chrono::seconds(6);
+// Changes of other nodes' health reach the managers' `status` at most this often.
+inline constexpr Duration kShareHealthInterval = std::chrono::seconds(1);
 // Of one round, at a time, and how soon the next: what comes back has to fit a socket's buffer.
 inline constexpr size_t kAskedAtOnce = 500;
 inline constexpr Duration kAskSpacing = std::chrono::milliseconds(20);
@@ -90,16 +110,27 @@ class Dispatcher {
     Error reason;
     bool stuck = false;  // do not wait for the write under way
   };
+  struct RefusedClone {
+    NodeId node;
+    std::string host;
+  };
   struct Effects {
     std::vector<Send> send;
     std::vector<Close> close;
     std::vector<NodeId> ask;  // for a sign of life
     std::vector<Operation> commands;
+    std::vector<RefusedClone> clones;  // to be logged; each comes with a `close`
     bool empty() const { return send.empty() && close.empty() && ask.empty() && commands.empty(); }
   };
 
-  Dispatcher(const Store& store, Rng& rng)
-      : store_(store), rng_(rng), views_(store), reports_(store) {}
+  // `self` is the node that this dispatcher runs on.
+  Dispatcher(const Store& store, Rng& rng, NodeId self = {})
+      : store_(store),
+        rng_(rng),
+        self_(std::move(self)),
+        views_(store),
+        reports_(store),
+        board_(store) {}
 
   void become_leader(Instant now);
   // Closes every stream with `reason`.
@@ -109,12 +140,18 @@ class Dispatcher {
   // Inputs from streams.
   void opened(StreamId stream, const NodeId& node, Instant now);
   void registered(StreamId stream, NodeDescription description, NodeAddresses addresses,
-                  Instant now);
+                  Instant now, HostClaim host = {});
   // What the node says of itself has changed.
   void described(StreamId stream, NodeDescription description, Instant now);
   void heartbeat(StreamId stream, Instant now);
   // It lived at `when`, and wants no answer. Before tick() of a time that a deadline has reached.
   void heard(StreamId stream, Instant when);
+  // Like heard(), for a message that arrived on the stream itself.
+  void spoke(StreamId stream, Instant when);
+  // Like heard(), for a gossip packet from any node, with or without a session.
+  void gossiped(const NodeId& node, Instant when);
+  // Replaces the warnings that the node reported.
+  void health_reported(StreamId stream, const std::vector<HealthWarning>& warnings);
   // What became of the node's tasks; those of others are passed over. It happened at `wall`.
   void reported(StreamId stream, std::vector<TaskReport> reports, WallTime wall);
   // What follows from the services on this node is as they were told up to this round.
@@ -140,6 +177,8 @@ class Dispatcher {
 
   // kUnknown while a node said to be ready has not been heard by this leader.
   NodeState state_of(const Node& node) const;
+  // Returns the node's own warnings and the leader's about it. A follower knows none of its own.
+  std::vector<HealthWarning> health_of(const Node& node) const { return board_.of(node); }
   size_t session_count() const { return by_node_.size(); }
 
  private:
@@ -160,6 +199,11 @@ class Dispatcher {
     NodeId node;
     bool registered = false;
     Instant register_by;
+    std::string host_id;
+    Instant probation_until;               // The original host may take the session until then.
+    Instant spoke;                         // The last message on the stream arrived then.
+    std::optional<Instant> awaited_since;  // The stream has owed an answer since then.
+    std::vector<HealthWarning> warnings;   // These were sent in the last ClusterInfo.
     bool writing = false;
     Instant write_started;
     bool greet = false;  // Registered and a complete Assignments are due
@@ -183,11 +227,24 @@ class Dispatcher {
     bool heard = false;  // by this leader
     Instant deadline;    // down when reached
     bool expired = false;
+    Instant gossiped{INT64_MIN / 2};  // The node's last gossip packet arrived then.
+    bool cut_off = false;             // The node has expired, but it still gossips.
+    Instant cut_off_until;
+    std::optional<bool> no_runtime;              // It is empty until the node reports its health.
     std::optional<NodeDescription> description;  // as registered
     std::optional<NodeAddresses> addresses;
     Instant propose_after;  // not before, for a wish that was proposed already
     bool proposed = false;
   };
+  // A registration that has been neither admitted nor refused.
+  struct Claim {
+    NodeDescription description;
+    NodeAddresses addresses;
+    HostClaim host;
+    Instant since;
+    Instant until;  // It is admitted then, unless another host has shown itself.
+  };
+  enum class Verdict { kWait, kAdmit, kDisplace, kRefuse };
   // What all nodes are told of one node.
   struct PublicNode {
     std::string hostname;
@@ -201,7 +258,6 @@ class Dispatcher {
   Duration period() const;
   void refresh_deadline(const NodeId& id, Health& health, Instant deadline);
   void change_pace(Instant now);
-  void begin_asking(Instant now);
   std::vector<NodeId> take_asked(Instant now);
   void watch(const Node& node, Instant now);
   void note_change(const Change& change, Instant now);
@@ -225,6 +281,23 @@ class Dispatcher {
   ClusterInfo info_for(const NodeId& node) const;
   static PublicNode public_part(const Node& node);
 
+  // claims.cc
+  Verdict verdict_on(StreamId stream, Instant now) const;
+  void judge_claim(StreamId stream, Instant now);
+  void judge_claims(Instant now);
+  void refuse_clone(StreamId stream, const std::string& clone, const std::string& original,
+                    Instant now);
+  void admit(StreamId stream, Instant now);
+
+  // liveness.cc
+  void send_ack(StreamId stream);
+  void begin_asking(Instant now);
+  void check_session(const NodeId& node, StreamId stream, bool overslept, Instant now);
+  void expire(const NodeId& node, Instant now);
+  void check_cut_off(const NodeId& node, Health& health, Instant now);
+  static std::optional<NodeStatus> changed_status(const Node& node, const Health& health);
+  void share_health(Instant now);
+
   // services.cc
   void begin_services(Instant now);
   void renew_services(Instant now);
@@ -235,6 +308,7 @@ class Dispatcher {
 
   const Store& store_;
   Rng& rng_;
+  const NodeId self_;
   bool leading_ = false;
   std::unordered_map<StreamId, Session> sessions_;
   std::unordered_map<NodeId, StreamId> by_node_;  // registered
@@ -259,6 +333,11 @@ class Dispatcher {
   std::map<ServiceId, SharedNews> large_views_;  // as views_ has them
   StopGate gate_;
   TaskReports reports_;
+  HealthBoard board_;
+  Instant next_share_;
+  std::map<StreamId, Claim> claims_;
+  Instant next_judgement_;
+  std::vector<RefusedClone> new_clones_;
   std::vector<Close> closes_;
 };
 

@@ -1,10 +1,13 @@
 #include "manager/dispatcher/server.h"
 
+#include "base/runtime/log.h"
 #include "manager/control/commands.h"
+#include "manager/control/down_nodes.h"
 #include "manager/control/encryption.h"
 #include "manager/dispatcher/wire.h"
 #include "model/security/credentials.h"
 #include "model/wire/common_wire.h"
+#include "model/wire/health_wire.h"
 #include "model/wire/service_messages.h"
 
 namespace shoal::manager {
@@ -15,7 +18,7 @@ DispatcherServer::DispatcherServer(Strand& strand, Clock& clock, Replica& replic
       clock_(clock),
       replica_(replica),
       life_signs_(life_signs),
-      core_(replica.store(), replica.rng()),
+      core_(replica.store(), replica.rng(), replica.self()),
       logs_(strand, clock, replica,
             [this](const NodeId& node, ReadLogs read) {
               const bool told = core_.read_logs(node, std::move(read));
@@ -99,13 +102,16 @@ Status DispatcherServer::may_dispatch(const Caller& caller) const {
 void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& message) {
   const auto stream = streams_.find(id);
   if (stream == streams_.end()) return;
-  if (message.has_register_()) {
-    auto registration = wire::from_wire(message.register_());
+  core_.spoke(id, clock_.now());
+  if (message.has_register_() || message.has_clone()) {
+    auto registration =
+        wire::from_wire(message.has_clone() ? message.clone() : message.register_());
     if (!registration) {
       return stream->second->finish(to_grpc(registration.error()), "", false);
     }
+    registration->host.clone = message.has_clone();
     core_.registered(id, std::move(registration->description), std::move(registration->addresses),
-                     clock_.now());
+                     clock_.now(), std::move(registration->host));
   } else if (message.has_description()) {
     auto description = wire::from_wire(message.description());
     if (!description) return stream->second->finish(to_grpc(description.error()), "", false);
@@ -118,10 +124,12 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
     core_.reported(id, std::move(*reports), clock_.wall());
   } else if (message.has_services()) {
     core_.services_in_place(id, message.services().round());
+  } else if (message.has_health()) {
+    core_.health_reported(id, wire::from_wire(message.health().warnings()));
   }
   stream->second->read();
   // Many nodes say these at the same time, and one answer does for all.
-  if (message.has_tasks() || message.has_services()) return push();
+  if (message.has_tasks() || message.has_services() || message.has_health()) return push();
   pump();
 }
 
@@ -200,9 +208,14 @@ void DispatcherServer::attach(const Unary& call, const dispatch::AttachEndpointR
     return control::attach_endpoint(replica_.store(), id, request.network(), node, std::move(spec),
                                     {replica_.wall(), replica_.rng()});
   };
-  change(replica_, build, [this, call, response](const Result<Answer>& answer) {
+  change(replica_, build, [this, call, &request, response](const Result<Answer>& answer) {
     --unary_calls_;
-    if (!answer) return finish(call, answer.error());
+    if (!answer) {
+      const auto spec = wire::from_wire(request.spec());
+      if (!spec) return finish(call, answer.error());
+      return finish(call, control::advise_release(replica_.store(), request.network(), *spec,
+                                                  answer.error()));
+    }
     const auto* endpoint = std::get_if<Endpoint>(&*answer);
     SHOAL_CHECK(endpoint != nullptr, "an attachment answers with its endpoint");
     *response->mutable_endpoint() = wire::to_wire(*endpoint);
@@ -303,7 +316,7 @@ grpc::ByteBuffer DispatcherServer::encode(const Told& told) {
 }
 
 void DispatcherServer::note_heard(StreamId id, SessionStream& stream) {
-  if (const auto when = stream.take_heard()) core_.heard(id, *when);
+  if (const auto when = stream.take_heard()) core_.spoke(id, *when);
   const NodeId* node = core_.node_of(id);
   if (life_signs_ == nullptr || node == nullptr) return;
   if (const auto when = life_signs_->heard(*node)) core_.heard(id, *when);
@@ -312,7 +325,13 @@ void DispatcherServer::note_heard(StreamId id, SessionStream& stream) {
 // Only when a deadline is reached: the core asks them all once a period, and judges then.
 void DispatcherServer::ask_who_was_heard() {
   if (clock_.now() < core_.next_deadline()) return;
-  for (const auto& [id, stream] : streams_) note_heard(id, *stream);
+  for (const auto& [id, stream] : streams_) {
+    if (const auto when = stream->take_heard()) core_.spoke(id, *when);
+  }
+  if (life_signs_ == nullptr) return;
+  for (const Node* node : replica_.store().nodes()) {
+    if (const auto when = life_signs_->heard(node->id)) core_.gossiped(node->id, *when);
+  }
 }
 
 void DispatcherServer::pump() {
@@ -323,6 +342,10 @@ void DispatcherServer::pump() {
   while (true) {
     Dispatcher::Effects effects = core_.take_effects(clock_.now());
     if (effects.empty()) break;
+    for (const auto& clone : effects.clones) {
+      log::warn("manager", "refusing a second host with the same identity node={} name={} host={}",
+                clone.node.str(), replica_.store().node_name(clone.node), clone.host);
+    }
     for (const auto& close : effects.close) {
       const auto stream = streams_.find(close.stream);
       if (stream == streams_.end()) continue;

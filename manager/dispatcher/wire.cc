@@ -1,6 +1,7 @@
 #include "manager/dispatcher/wire.h"
 
 #include "model/wire/common_wire.h"
+#include "model/wire/health_wire.h"
 #include "model/wire/service_messages.h"
 #include "model/wire/service_wire.h"
 
@@ -23,6 +24,7 @@ void put(dispatch::ManagerMessage& out, const ClusterInfo& message) {
   for (const HostPort& seed : message.gossip_seeds) info.add_gossip_seeds(seed.str());
   for (const NodeId& node : message.removed_nodes) info.add_removed_nodes(node.str());
   info.set_encrypt_by_default(message.encrypt_by_default);
+  for (const HealthWarning& warning : message.warnings) *info.add_warnings() = to_wire(warning);
   info.set_root_certificates(message.root_certificates);
 }
 
@@ -70,6 +72,11 @@ Result<Registration> from_wire(const dispatch::Register& message) {
   Registration out;
   out.description = SHOAL_TRY(from_wire(message.description()));
   out.addresses = SHOAL_TRY(from_wire(message.addresses()));
+  constexpr size_t kMaxHostId = 128;
+  out.host.host_id = message.host().host_id().substr(0, kMaxHostId);
+  out.host.unconfirmed = message.host().unconfirmed();
+  out.host.probation = std::chrono::seconds(message.host().probation_seconds());
+  out.host.refused = message.host().refused();
   return out;
 }
 

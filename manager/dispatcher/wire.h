@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/types/result.h"
+#include "model/host_claim.h"
 #include "model/session_messages.h"
 #include "proto/dispatch.pb.h"
 
@@ -13,6 +14,7 @@ dispatch::ManagerMessage to_wire(const Assignments& message);
 struct Registration {
   NodeDescription description;
   NodeAddresses addresses;
+  HostClaim host;
 };
 Result<Registration> from_wire(const dispatch::Register& message);
 

@@ -4,13 +4,14 @@
 #include <array>
 
 #include "manager/scheduler/constraint.h"
+#include "model/node_conditions.h"
 
 namespace shoal::manager {
 namespace {
 
 // What decides about tasks of a node, beside its labels and description.
 bool is_same_ground(const Node& a, const Node& b) {
-  return a.status.state == b.status.state && a.spec == b.spec && a.description == b.description &&
+  return a.status == b.status && a.spec == b.spec && a.description == b.description &&
          a.addresses == b.addresses;
 }
 
@@ -166,7 +167,7 @@ Surroundings Orchestrator::surroundings(const Service& service) const {
   around.keeps = [this, wanted = constraints_of(service.spec.task), former = std::move(former)](
                      const NodeId& id, uint64_t revision) {
     const Node* node = store_.node(id);
-    if (node == nullptr || node->status.state == NodeState::kDown ||
+    if (node == nullptr || (node->status.state == NodeState::kDown && !is_cut_off(*node)) ||
         node->spec.availability == Availability::kDrain) {
       return false;
     }
@@ -179,10 +180,15 @@ Surroundings Orchestrator::surroundings(const Service& service) const {
     const Node* node = store_.node(id);
     return node != nullptr && node->status.state != NodeState::kDown;
   };
+  for (const auto& [id, since] : down_) {
+    const Node* node = store_.node(id);
+    if (node != nullptr && is_cut_off(*node)) around.cut_off.insert(id);
+  }
   if (!service.is_global()) return around;
   std::set<NodeId> inhabited;
   for (const Task* task : store_.tasks_of(service.id)) {
-    if (!task->is_over() && task->desired == TaskState::kRunning) inhabited.insert(task->node_id);
+    if (task->is_over() || task->desired != TaskState::kRunning) continue;
+    if (!around.strands(*task)) inhabited.insert(task->node_id);
   }
   for (const Node* node : store_.nodes()) {
     // Whether it has room is looked at when the task is placed there.
@@ -190,7 +196,9 @@ Surroundings Orchestrator::surroundings(const Service& service) const {
         node->status.state == NodeState::kReady && node->spec.availability == Availability::kActive;
     if ((open || inhabited.contains(node->id)) && around.keeps(node->id, service.revision)) {
       around.eligible.push_back(node->id);
-      if (node->spec.availability == Availability::kPause) around.paused.insert(node->id);
+      if (node->spec.availability == Availability::kPause || is_cut_off(*node)) {
+        around.paused.insert(node->id);
+      }
     }
   }
   return around;

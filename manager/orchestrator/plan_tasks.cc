@@ -116,12 +116,13 @@ Slots find_slots(const Service& service, std::span<const Task* const> tasks,
     slot.tasks.push_back(task);
     const bool stopped = task->desired != TaskState::kRunning;
     if (stopped && !around.keeps(task->node_id, task->revision)) slot.evicted.insert(task);
+    if (placed && !answers && task->status.state == TaskState::kAssigned) slot.unaccepted = task;
     slot.paused = around.paused.contains(task->node_id);
     if (task->is_over()) {
       slot.over.push_back(task);
     } else if (stopped) {
       slot.leaves = slot.leaves || (answers && around.keeps(task->node_id, task->revision));
-    } else if (placed && !around.keeps(task->node_id, task->revision)) {
+    } else if (placed && (!around.keeps(task->node_id, task->revision) || around.strands(*task))) {
       plan.stop.push_back(task->id);
     } else if (const Task*& place = task->revision == service.revision ? slot.fresh : slot.old;
                place == nullptr) {

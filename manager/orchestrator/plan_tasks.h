@@ -32,8 +32,13 @@ struct Surroundings {
   std::function<bool(const NodeId&, uint64_t revision)> keeps;
   // Whether a node can be expected to carry out and report that a task is stopped.
   std::function<bool(const NodeId&)> answers;
-  std::vector<NodeId> eligible;  // of a global service: where a task is to be
-  std::set<NodeId> paused = {};  // of those: a task that is stopped there gets no successor
+  std::vector<NodeId> eligible;   // of a global service: where a task is to be
+  std::set<NodeId> paused = {};   // of those: a task that is stopped there gets no successor
+  std::set<NodeId> cut_off = {};  // These nodes keep their running tasks, but cannot start any.
+
+  bool strands(const Task& task) const {
+    return task.status.state < TaskState::kRunning && cut_off.contains(task.node_id);
+  }
 };
 
 struct NewTask {

@@ -79,6 +79,10 @@ uint32_t count_restarts(const Service& service, const Slot& slot, const Task& la
 std::optional<NextStart> next_start(const Service& service, const Slot& slot, WallTime now) {
   const Task* last = last_to_end(service, slot);
   if (last == nullptr) return NextStart();
+  // To move a task that never started is not a restart.
+  if (last == slot.unaccepted && last->revision == service.revision) {
+    return NextStart{WallTime(), last->attempt};
+  }
   const Restart& policy = service.spec.task.restart;
   const bool exited = last->desired == TaskState::kRunning && last->is_over();
   const WallTime at = exited ? last->status.at + policy.delay : WallTime();

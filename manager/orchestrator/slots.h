@@ -14,14 +14,15 @@ namespace shoal::manager {
 using SlotKey = std::pair<uint32_t, NodeId>;  // a number, or the node of a global service
 
 struct Slot {
-  const Task* old = nullptr;       // is to run, of another revision
-  const Task* fresh = nullptr;     // is to run, of the wanted revision
-  const Task* last = nullptr;      // the newest of all, whatever became of it
-  bool leaves = false;             // a task that was told to stop has not yet, and will say so
-  bool paused = false;             // its node, so that no update can come by it
-  std::vector<const Task*> over;   // oldest first
-  std::vector<const Task*> tasks;  // all of them, oldest first
-  std::set<const Task*> evicted;   // stopped, and on a node that they may no longer use
+  const Task* old = nullptr;         // is to run, of another revision
+  const Task* fresh = nullptr;       // is to run, of the wanted revision
+  const Task* last = nullptr;        // the newest of all, whatever became of it
+  const Task* unaccepted = nullptr;  // its node went down before it accepted the task
+  bool leaves = false;               // a task that was told to stop has not yet, and will say so
+  bool paused = false;               // its node, so that no update can come by it
+  std::vector<const Task*> over;     // oldest first
+  std::vector<const Task*> tasks;    // all of them, oldest first
+  std::set<const Task*> evicted;     // stopped, and on a node that they may no longer use
 
   bool runs() const {
     const Task* task = fresh != nullptr ? fresh : old;

@@ -5,6 +5,7 @@
 
 #include "manager/scheduler/constraint.h"
 #include "manager/scheduler/platform.h"
+#include "model/node_conditions.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager {
@@ -127,6 +128,7 @@ void Scheduler::note_failure(const NodeId& node, const ServiceId& service, WallT
 std::optional<Scheduler::Obstacle> Scheduler::why_not(const Load& load, const Service& service,
                                                       const TaskSpec& spec) {
   const Node& node = load.node;
+  if (is_cut_off(node)) return Obstacle{"no session with the managers", "see `shoal node ls`"};
   if (node.status.state != NodeState::kReady) return Obstacle{"status is not ready", ""};
   if (node.spec.availability == Availability::kPause) return Obstacle{"availability is pause", ""};
   if (node.spec.availability == Availability::kDrain) return Obstacle{"availability is drain", ""};
@@ -207,7 +209,8 @@ Scheduler::Placed Scheduler::place(const Service& service, const TaskSpec& spec,
     const bool failing = failures != load.failures.end() &&
                          failures->second.size() == kMostFailures &&
                          failures->second.front() + kFailuresWithin >= now;
-    return Branch::Place(failing, load.active_tasks(service.id), load.tasks, load.node.id, &load);
+    return Branch::Place(failing || lacks_runtime(load.node), load.active_tasks(service.id),
+                         load.tasks, load.node.id, &load);
   };
 
   Branch root;

@@ -6,7 +6,8 @@
 // SCTP port. Tasks are spread over the values of the preferred labels, outermost first. The count
 // of a label value includes the tasks on its unsuitable nodes, and excludes tasks that are
 // stopping. Within a value, the node with the fewest tasks of the service wins, then the node with
-// the fewest tasks overall. A node where the service keeps failing comes last. Pure.
+// the fewest tasks overall. A node where the service keeps failing, or whose containerd is
+// unreachable, comes last. Pure.
 #pragma once
 
 #include <map>

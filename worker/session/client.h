@@ -14,6 +14,7 @@
 #include "model/security/credentials.h"
 #include "proto/dispatch.pb.h"
 #include "worker/overlay/ports.h"
+#include "worker/session/identity_guard.h"
 #include "worker/session/session.h"
 
 namespace shoal::worker {
@@ -23,6 +24,8 @@ class SessionObserver {
   virtual ~SessionObserver() = default;
   // `error` says why it is not active.
   virtual void on_session(bool active, const HostPort& manager, const Error& error) = 0;
+  // Called on each change, and before the on_session() that it explains.
+  virtual void on_standing(const Standing& /*standing*/) {}
   virtual void on_cluster(ClusterInfo cluster) = 0;
   // `opened`: when the stream that brought it was opened.
   virtual void on_assignments(const Assignments& assignments, Instant opened) = 0;
@@ -37,6 +40,8 @@ struct SessionClientConfig {
   manager::NodeDescription description;
   manager::NodeAddresses addresses;
   std::vector<HostPort> managers;  // remembered
+  NodeId self;
+  StateOrigin origin;
 };
 
 class SessionClient final : public ManagerCalls {
@@ -45,7 +50,11 @@ class SessionClient final : public ManagerCalls {
   static constexpr Duration kCallDeadline = std::chrono::seconds(20);
   // One try. A leader that is cut off answers nothing.
   static constexpr Duration kTryDeadline = std::chrono::seconds(4);
+  // A call looks for a session at this interval. Tries that a leader failed back off from it.
   static constexpr Duration kTryAgain = std::chrono::milliseconds(100);
+  static constexpr Duration kMaxTryAgain = std::chrono::seconds(1);
+  // The node's warnings are read, and sent if they changed, at this interval.
+  static constexpr Duration kHealthInterval = std::chrono::seconds(2);
   // What a manager said of a lost quorum holds so long; it is asked again more often than that.
   static constexpr Duration kQuorumNewsLife = std::chrono::seconds(10);
   // Channels kept; raft groups are smaller.
@@ -68,6 +77,8 @@ class SessionClient final : public ManagerCalls {
   void add_managers(const std::vector<HostPort>& managers);
   // Tells the managers what the host's networking uses now; does not disturb the session.
   void set_host_routes(std::vector<Prefix> routes);
+  // Supplies the warnings that are reported to the leader while there is a session.
+  void set_health_source(std::function<std::vector<HealthWarning>()> source);
   // What became of tasks. Lost with the session: who tells looks at what the managers know of each
   // task in the next one's assignments.
   void tell_tasks(const std::vector<manager::TaskReport>& reports);
@@ -84,6 +95,7 @@ class SessionClient final : public ManagerCalls {
   void hurry() override;
   void doubt(const HostPort& manager) override;
 
+  const IdentityGuard& identity_guard() const;
   // The manager of the active session.
   std::optional<HostPort> manager() const;
   // Managers known, for the disk.

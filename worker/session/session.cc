@@ -125,13 +125,19 @@ void Session::open(Instant now) {
   }
   ++stream_;
   state_ = State::kOpening;
-  deadline_ = now + kOpenTimeout;
+  deadline_ = now + open_timeout_;
   effects_.push_back(OpenStream{stream_, current_});
 }
 
-Duration Session::retry_delay(Why why) {
+Duration Session::retry_delay(Why why, Instant now) {
   if (why == Why::kBereft) {
     quick_tries_ = kQuickTries;
+    if (now - active_since_ >= kBriefSession) brief_sessions_ = 0;
+    if (brief_sessions_ == kMaxBriefSessions) {
+      return jittered(std::exchange(brief_backoff_, std::min(brief_backoff_ * 2, kBackoffMax)));
+    }
+    ++brief_sessions_;
+    brief_backoff_ = kBackoffMin;
     return Duration::zero();
   }
   if (why == Why::kRedirected && redirects_ < kQuickTries) {
@@ -151,7 +157,7 @@ void Session::lost(Error error, Instant now, bool redirected) {
   effects_.push_back(StateChanged{false, current_, std::move(error)});
   state_ = State::kWaiting;
   next_heartbeat_ = Instant::max();
-  deadline_ = now + retry_delay(why);
+  deadline_ = now + retry_delay(why, now);
 }
 
 Instant Session::silent_at() const {
@@ -171,7 +177,7 @@ void Session::close_and_lose(Error error, Instant now) {
 }
 
 void Session::receive(uint64_t stream, Input input, Instant now) {
-  if (stream != stream_ || (state_ != State::kOpening && state_ != State::kActive)) return;
+  if (!is_current(stream)) return;
   heard_ = now;
   doubted_ = Instant::max();
   std::visit([&](auto& message) { on(std::move(message), now); }, input);
@@ -180,6 +186,8 @@ void Session::receive(uint64_t stream, Input input, Instant now) {
 void Session::on(Registered registered, Instant now) {
   if (state_ != State::kOpening) return;
   state_ = State::kActive;
+  active_since_ = now;
+  open_timeout_ = kOpenTimeout;
   deadline_ = Instant::max();
   backoff_ = kBackoffMin;
   quick_tries_ = redirects_ = 0;
@@ -226,7 +234,11 @@ void Session::on(Assignments assignments, Instant now) {
   effects_.push_back(DeliverAssignments{std::exchange(partial_, {})});
 }
 
-void Session::on(HeartbeatAck, Instant) {
+void Session::on(HeartbeatAck, Instant now) {
+  if (state_ == State::kOpening) {  // The leader is still checking for another host.
+    deadline_ = now + open_timeout_;
+    return;
+  }
   if (!std::exchange(asked_, false)) effects_.push_back(SendHeartbeat{stream_, true});
 }
 
@@ -235,7 +247,13 @@ void Session::on(ReadLogs read, Instant) { effects_.push_back(DeliverReadLogs{st
 void Session::on(Closed closed, Instant now) {
   const bool redirected = closed.leader.has_value() && *closed.leader != current_;
   if (redirected) hint_ = closed.leader;
+  const bool refused = closed.refuses_clone() && state_ == State::kOpening;
   lost(std::move(closed.error), now, redirected);
+  if (!refused) return;
+  hint_ = current_;
+  backoff_ = kBackoffMin;
+  redirects_ = 0;
+  deadline_ = now + jittered(kCloneRetry);
 }
 
 void Session::learn_managers(const ClusterInfo& cluster) {
@@ -254,6 +272,7 @@ void Session::tick(Instant now) {
   if (state_ == State::kWaiting && now >= deadline_) {
     open(now);
   } else if (state_ == State::kOpening && now >= deadline_) {
+    open_timeout_ = kSlowOpenTimeout;
     close_and_lose(deadline_exceeded("the manager at " + current_.str() + " did not respond"), now);
   } else if (state_ == State::kActive) {
     if (now >= silent_at()) {

@@ -8,6 +8,8 @@
 //     (half to whole). Redirected, or just bereft of an active session, it tries again at once and
 //     then within kQuickRetry, kQuickTries times: an election takes about a second and nobody wants
 //     to wait longer than it. Followers may go on naming a dead leader, hence the bound.
+//   - Sessions that end as soon as they begin back off too, and so does a host that is refused as a
+//     clone. A try that timed out gives the next one longer, because the path may be slow.
 //   - doubt() makes the leader answer within kDoubtPatience or lose the session: gossip misses its
 //     host long before kSilentPeriods are over.
 //   - hurry() ends a long wait: something says that managers can be reached again.
@@ -41,6 +43,13 @@ class Session {
   static constexpr int kQuickTries = 15;
   // From the try to Registered: covers a TLS handshake on a loaded host.
   static constexpr Duration kOpenTimeout = std::chrono::seconds(3);
+  // TCP, TLS and Register take up to four round trips, and Shoal supports round trips of a second.
+  static constexpr Duration kSlowOpenTimeout = std::chrono::seconds(5);
+  // After this many sessions in a row that were shorter than kBriefSession, the tries back off.
+  static constexpr int kMaxBriefSessions = 3;
+  static constexpr Duration kBriefSession = std::chrono::seconds(1);
+  // A refused clone asks again within this time, which keeps the leader's warning alive.
+  static constexpr Duration kCloneRetry = std::chrono::seconds(4);
   static constexpr int kSilentPeriods = 3;
   static constexpr int kStreamPeriods = 6;
   static constexpr Duration kDoubtPatience = std::chrono::seconds(2);
@@ -58,6 +67,9 @@ class Session {
     Error error;
     std::optional<HostPort> leader;  // whom the follower named
     bool quorum_lost = false;        // it says that there can be none now
+    NodeId manager = {};             // by its certificate; empty if no connection was made
+
+    bool refuses_clone() const { return error.code == ErrorClass::kAlreadyExists; }
   };
   using Input = std::variant<Registered, ClusterInfo, Assignments, HeartbeatAck, ReadLogs, Closed>;
 
@@ -104,6 +116,10 @@ class Session {
   std::vector<Effect> take_effects();
   Instant next_deadline() const;
 
+  // Returns whether receive() takes input from that stream.
+  bool is_current(uint64_t stream) const {
+    return stream == stream_ && (state_ == State::kOpening || state_ == State::kActive);
+  }
   bool active() const { return state_ == State::kActive; }
   // The manager of the active session, else the likeliest leader.
   std::optional<HostPort> leader() const;
@@ -130,7 +146,7 @@ class Session {
 
   void open(Instant now);
   void lost(Error error, Instant now, bool redirected = false);
-  Duration retry_delay(Why why);
+  Duration retry_delay(Why why, Instant now);
   void close_and_lose(Error error, Instant now);
   Instant silent_at() const;
   bool needs_heartbeat(Instant now) const;
@@ -154,6 +170,10 @@ class Session {
   int quick_tries_ = 0;                // left since the session was lost
   int redirects_ = 0;                  // followed since the last active session
   Instant deadline_ = Instant::max();  // of waiting or opening
+  Duration open_timeout_ = kOpenTimeout;
+  Instant active_since_;
+  int brief_sessions_ = 0;  // in a row
+  Duration brief_backoff_ = kBackoffMin;
   Duration heartbeat_period_{};
   Instant next_heartbeat_ = Instant::max();
   Instant heard_;                     // when the leader spoke last

@@ -1,5 +1,8 @@
 #include "worker/session/stream.h"
 
+#include <grpc/grpc_security_constants.h>
+#include <grpcpp/security/auth_context.h>
+
 #include "base/rpc/status.h"
 #include "worker/session/wire.h"
 
@@ -30,11 +33,11 @@ Stream::Stream(std::shared_ptr<grpc::Channel> channel, Strand& strand,
       on_input_(std::move(on_input)) {}
 
 std::shared_ptr<Stream> Stream::open(std::shared_ptr<grpc::Channel> channel, Strand& strand,
-                                     dispatch::Register registration,
+                                     dispatch::WorkerMessage first,
                                      std::function<void(Session::Input)> on_input) {
   std::shared_ptr<Stream> stream(new Stream(std::move(channel), strand, std::move(on_input)));
   stream->self_ = stream;
-  *stream->out_.mutable_register_() = std::move(registration);
+  stream->out_ = std::move(first);
   stream->stub_->async()->Session(&stream->context_, stream.get());
   stream->AddHold();
   stream->StartRead(&stream->in_);
@@ -59,6 +62,11 @@ void Stream::send_description(common::NodeDescription description) {
   write_due();
 }
 
+void Stream::send_health(dispatch::Health health) {
+  health_due_ = std::move(health);
+  write_due();
+}
+
 void Stream::send_reports(dispatch::TaskReports reports) {
   reports_due_.MergeFrom(reports);
   write_due();
@@ -70,8 +78,8 @@ void Stream::send_services_round(uint64_t round) {
 }
 
 void Stream::write_due() {
-  const bool due =
-      heartbeat_due_ || description_due_ || reports_due_.reports_size() > 0 || round_due_ != 0;
+  const bool due = heartbeat_due_ || description_due_ || health_due_ ||
+                   reports_due_.reports_size() > 0 || round_due_ != 0;
   if (!holds_ || writing_ || !due) return;
   writing_ = true;
   out_.Clear();
@@ -81,6 +89,8 @@ void Stream::write_due() {
     out_.mutable_tasks()->Swap(&reports_due_);
   } else if (round_due_ != 0) {
     out_.mutable_services()->set_round(std::exchange(round_due_, 0));
+  } else if (health_due_) {
+    *out_.mutable_health() = *std::exchange(health_due_, std::nullopt);
   } else {
     out_.mutable_heartbeat()->set_quiet(*std::exchange(heartbeat_due_, std::nullopt));
   }
@@ -128,6 +138,11 @@ void Stream::OnDone(const grpc::Status& status) {
       status.ok() ? unavailable("the manager closed the session") : error_of(status);
   Session::Closed closed{error, leader_of(context_)};
   closed.quorum_lost = status.error_details() == kQuorumLostDetails;
+  if (const auto peer = context_.auth_context()) {
+    for (const grpc::string_ref& name : peer->FindPropertyValues(GRPC_X509_CN_PROPERTY_NAME)) {
+      if (const auto id = NodeId::parse({name.data(), name.size()})) closed.manager = *id;
+    }
+  }
   deliver(std::move(closed));
   self_.reset();
 }

@@ -34,13 +34,14 @@ class Stream final
   // `on_input` is called on the strand for each message and at last with Closed, unless close() was
   // called before.
   static std::shared_ptr<Stream> open(std::shared_ptr<grpc::Channel> channel, Strand& strand,
-                                      dispatch::Register registration,
+                                      dispatch::WorkerMessage first,
                                       std::function<void(Session::Input)> on_input);
 
   // Strand only.
   void send_heartbeat(bool quiet);
   // After Register; of several that wait the newest is sent.
   void send_description(common::NodeDescription description);
+  void send_health(dispatch::Health health);
   // In the order given; of the rounds that wait the newest is sent.
   void send_reports(dispatch::TaskReports reports);
   void send_services_round(uint64_t round);
@@ -68,6 +69,7 @@ class Stream final
   bool writing_ = true;
   std::optional<bool> heartbeat_due_;  // whether it may be quiet
   std::optional<common::NodeDescription> description_due_;
+  std::optional<dispatch::Health> health_due_;
   dispatch::TaskReports reports_due_;
   uint64_t round_due_ = 0;
   bool holds_ = true;  // gRPC waits for end_writing()

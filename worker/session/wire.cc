@@ -1,6 +1,7 @@
 #include "worker/session/wire.h"
 
 #include "model/wire/common_wire.h"
+#include "model/wire/health_wire.h"
 #include "model/wire/service_messages.h"
 #include "model/wire/service_wire.h"
 
@@ -46,6 +47,7 @@ Result<ClusterInfo> from_wire(const dispatch::ClusterInfo& cluster) {
   }
   out.removed_nodes = SHOAL_TRY(ids<NodeId>(cluster.removed_nodes(), "removed_nodes"));
   out.encrypt_by_default = cluster.encrypt_by_default();
+  out.warnings = manager::wire::from_wire(cluster.warnings());
   out.root_certificates = cluster.root_certificates();
   return out;
 }

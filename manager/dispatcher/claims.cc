@@ -1,0 +1,159 @@
+// The Dispatcher decides here which host gets a node's session when two hosts may have the node's
+// state. docs/protocol/sessions.md explains the rules.
+#include <algorithm>
+#include <utility>
+
+#include "manager/dispatcher/dispatcher.h"
+
+namespace shoal::manager {
+namespace {
+
+// A gossip packet that arrives this soon after a registration may have been sent before it.
+constexpr Duration kGossipInFlight = std::chrono::milliseconds(500);
+
+// Names a host in a warning.
+std::string host_text(const NodeDescription& description, const NodeAddresses& addresses) {
+  constexpr size_t kMaxHostname = 64;
+  const std::string name = description.hostname.substr(0, kMaxHostname);
+  return addresses.gossip ? name + " at " + addresses.gossip->ip.str() : name;
+}
+
+}  // namespace
+
+void Dispatcher::registered(StreamId stream, NodeDescription description, NodeAddresses addresses,
+                            Instant now, HostClaim host) {
+  const auto it = sessions_.find(stream);
+  if (it == sessions_.end()) return;
+  Session& session = it->second;
+  const NodeId node = session.node;
+  const auto health = health_.find(node);
+  if (health == health_.end()) {
+    close(stream, permission_denied("node " + node.str() +
+                                    " is not part of the cluster: it was removed; run `shoal leave "
+                                    "--force` on it, and join it again"));
+    return;
+  }
+  if (const Status own = check_tunnel_key(node, description.tunnel_key); !own) {
+    return close(stream, own.error());
+  }
+  // One attempt per host is enough, and an abandoned one must not displace its successor.
+  for (const auto& [other, claim] : std::map(claims_)) {
+    if (other != stream && sessions_.at(other).node == node && claim.host.host_id == host.host_id) {
+      close(other, conflict("node " + node.str() + " opened a newer session"));
+    }
+  }
+  Duration wait = kChallengeTime;
+  // The original's daemon may be restarting. That cannot be the case for the leader's own node.
+  if (host.unconfirmed && node != self_ && !health->second.expired) {
+    wait = std::clamp(health->second.deadline - now, kChallengeTime, kMaxWaitForOriginal);
+  }
+  unregistered_.erase({session.register_by, stream});
+  claims_[stream] = {std::move(description), std::move(addresses), std::move(host), now,
+                     now + wait};
+  judge_claim(stream, now);
+}
+
+Dispatcher::Verdict Dispatcher::verdict_on(StreamId stream, Instant now) const {
+  const Claim& claim = claims_.at(stream);
+  const HostClaim& host = claim.host;
+  const Health& health = health_.at(sessions_.at(stream).node);
+  if (host.clone) return Verdict::kRefuse;
+  if (health.stream) {
+    const Session& holder = sessions_.at(*health.stream);
+    const bool same_id = holder.host_id == host.host_id;
+    const bool id_unknown = !host.unconfirmed && (holder.host_id.empty() || host.host_id.empty());
+    const bool same_address =
+        health.addresses && health.addresses->gossip == claim.addresses.gossip;
+    // The older stream is one whose end has not been noticed yet.
+    if (*health.stream == stream || (same_address && (same_id || id_unknown))) {
+      return Verdict::kAdmit;
+    }
+    if (host.is_original() && !same_id && now < holder.probation_until) return Verdict::kDisplace;
+    if (holder.spoke > claim.since) return Verdict::kRefuse;
+  }
+  if (host.refused && !health.expired) return Verdict::kRefuse;
+  if (host.is_silent() && health.gossiped > claim.since + kGossipInFlight) return Verdict::kRefuse;
+  const bool contested = health.stream || host.is_silent();
+  return contested && now < claim.until ? Verdict::kWait : Verdict::kAdmit;
+}
+
+void Dispatcher::judge_claim(StreamId stream, Instant now) {
+  const NodeId node = sessions_.at(stream).node;
+  const Health& health = health_.at(node);
+  switch (verdict_on(stream, now)) {
+    case Verdict::kWait:
+      // The holder has to answer, and the claimant learns that it must keep waiting.
+      if (health.stream) send_ack(*health.stream);
+      send_ack(stream);
+      to_ask_.push_back(node);
+      return;
+    case Verdict::kRefuse: {
+      const Claim& claim = claims_.at(stream);
+      std::string original = store_.node_name(node);
+      if (const Node* stored = store_.node(node)) {
+        original = host_text(stored->description, stored->addresses);
+      }
+      return refuse_clone(stream, host_text(claim.description, claim.addresses), original, now);
+    }
+    case Verdict::kDisplace: {
+      const Claim& claim = claims_.at(stream);
+      refuse_clone(by_node_.at(node),
+                   host_text(health.description.value_or(NodeDescription()),
+                             health.addresses.value_or(NodeAddresses())),
+                   host_text(claim.description, claim.addresses), now);
+      break;
+    }
+    case Verdict::kAdmit:
+      break;
+  }
+  admit(stream, now);
+}
+
+void Dispatcher::refuse_clone(StreamId stream, const std::string& clone,
+                              const std::string& original, Instant now) {
+  const NodeId node = sessions_.at(stream).node;
+  if (board_.note_clone(node, clone, now)) new_clones_.push_back({node, clone});
+  close(stream, already_exists("another host (" + original + ") already runs node " + node.str()));
+}
+
+void Dispatcher::judge_claims(Instant now) {
+  if (claims_.empty() || now < next_judgement_) return;
+  next_judgement_ = now + kChallengeInterval;
+  std::vector<StreamId> streams;
+  streams.reserve(claims_.size());
+  for (const auto& [stream, claim] : claims_) streams.push_back(stream);
+  for (const StreamId stream : streams) judge_claim(stream, now);
+}
+
+void Dispatcher::admit(StreamId stream, Instant now) {
+  Claim claim = std::move(claims_.extract(stream).mapped());
+  Session& session = sessions_.at(stream);
+  const NodeId node = session.node;
+  if (const auto old = by_node_.find(node); old != by_node_.end() && old->second != stream) {
+    close(old->second, conflict("node " + node.str() + " opened a newer session"));
+  }
+  if (by_node_.empty()) next_round_ = now + period();
+  by_node_[node] = stream;
+  gate_.joined(node, now);
+  session.registered = true;
+  session.greet = true;
+  session.ack_due = false;
+  session.spoke = now;
+  session.host_id = std::move(claim.host.host_id);
+  session.probation_until =
+      now +
+      (claim.host.unconfirmed ? kCopyProbation : std::min(claim.host.probation, kCopyProbation));
+  if (!session.writing) dirty_.insert(stream);
+  Health& health = health_.at(node);
+  health.stream = stream;
+  health.heard = true;
+  health.cut_off = false;
+  health.description = std::move(claim.description);
+  health.addresses = std::move(claim.addresses);
+  health.proposed = false;
+  board_.report(node, {});
+  refresh_deadline(node, health, now + period() * kMissedHeartbeats);
+  wishes_.insert(node);
+}
+
+}  // namespace shoal::manager

@@ -1,0 +1,129 @@
+// The Dispatcher decides here which nodes are usable, and collects their health; see dispatcher.h.
+#include <algorithm>
+#include <utility>
+
+#include "manager/dispatcher/dispatcher.h"
+#include "model/node_conditions.h"
+
+namespace shoal::manager {
+
+void Dispatcher::spoke(StreamId stream, Instant when) {
+  const auto it = sessions_.find(stream);
+  if (it == sessions_.end() || !it->second.registered) return;
+  Session& session = it->second;
+  session.spoke = std::max(session.spoke, when);
+  if (session.awaited_since && *session.awaited_since <= when) session.awaited_since.reset();
+  heard(stream, when);
+}
+
+void Dispatcher::gossiped(const NodeId& node, Instant when) {
+  const auto it = health_.find(node);
+  if (it == health_.end()) return;
+  Health& health = it->second;
+  if (node != self_) health.gossiped = std::max(health.gossiped, when);
+  if (health.stream) heard(*health.stream, when);
+}
+
+void Dispatcher::send_ack(StreamId stream) {
+  Session& session = sessions_.at(stream);
+  session.ack_due = true;
+  if (!session.writing) dirty_.insert(stream);
+}
+
+void Dispatcher::begin_asking(Instant now) {
+  if (by_node_.empty() || now < next_round_) return;
+  // A leader that did not run for a while did not listen either: what it was told waits to be read.
+  const bool overslept = now - next_round_ >= period();
+  next_round_ = now + period();
+  next_ask_ = now;
+  to_ask_.clear();
+  for (auto& [node, health] : health_) {
+    to_ask_.push_back(node);
+    if (health.stream) {
+      check_session(node, *health.stream, overslept, now);
+    } else if (health.expired) {
+      if (overslept && health.cut_off) health.cut_off_until = next_round_ + period();
+      check_cut_off(node, health, now);
+    }
+  }
+}
+
+void Dispatcher::check_session(const NodeId& node, StreamId stream, bool overslept, Instant now) {
+  Health& health = health_.at(node);
+  Session& session = sessions_.at(stream);
+  if (overslept && health.deadline < next_round_ + period()) {
+    refresh_deadline(node, health, next_round_ + period());
+  }
+  if (overslept) session.awaited_since.reset();
+  const Duration timeout = std::max(period() * kMissedHeartbeats, kMinAnswerTime);
+  if (session.awaited_since && now - *session.awaited_since >= timeout) return expire(node, now);
+  if (!session.awaited_since && now - session.spoke > period() * kQuietStreamPeriods) {
+    session.awaited_since = now;
+  }
+  // Heard in the round before, or since: then its deadline is two periods off, but for the time
+  // that the answer took.
+  if (session.awaited_since || health.deadline - now <= period() * 3 / 2) send_ack(stream);
+}
+
+void Dispatcher::expire(const NodeId& node, Instant now) {
+  Health& health = health_.at(node);
+  deadlines_.erase({health.deadline, node});
+  health.expired = true;
+  health.proposed = false;
+  check_cut_off(node, health, now);
+  wishes_.insert(node);
+  gate_.give_up(node);
+  board_.report(node, {});
+  if (!health.stream) return;
+  close(*health.stream,
+        deadline_exceeded("no heartbeat for " + std::to_string(kMissedHeartbeats) + " periods"));
+}
+
+// A host that died was last heard kMissedHeartbeats periods before its deadline, so it never counts
+// as cut off.
+void Dispatcher::check_cut_off(const NodeId& node, Health& health, Instant now) {
+  const bool gossips = health.gossiped > now - period() * (kMissedHeartbeats - 1);
+  if (gossips) health.cut_off_until = health.gossiped + period() * kMissedHeartbeats;
+  const bool cut_off = gossips || (health.cut_off && now < health.cut_off_until);
+  if (std::exchange(health.cut_off, cut_off) == cut_off) return;
+  health.proposed = false;
+  wishes_.insert(node);
+}
+
+// Returns the status that the store should have for the node, if that differs from the stored one.
+std::optional<NodeStatus> Dispatcher::changed_status(const Node& node, const Health& health) {
+  if (health.expired) {
+    if (node.status.state == NodeState::kDown && is_cut_off(node) == health.cut_off) return {};
+    return NodeStatus{NodeState::kDown, health.cut_off ? kCutOffMessage : "no heartbeat"};
+  }
+  const bool no_runtime = health.no_runtime.value_or(lacks_runtime(node));
+  const bool same = node.status.state == NodeState::kReady && lacks_runtime(node) == no_runtime;
+  if (!health.heard || same) return {};
+  return NodeStatus{NodeState::kReady, no_runtime ? kNoRuntimeMessage : ""};
+}
+
+void Dispatcher::health_reported(StreamId stream, const std::vector<HealthWarning>& warnings) {
+  const Session* session = registered_session(stream);
+  if (session == nullptr) return;
+  board_.report(session->node, warnings);
+  Health& health = health_.at(session->node);
+  const bool no_runtime = std::ranges::any_of(
+      warnings, [](const HealthWarning& warning) { return warning.code == kNoRuntimeCode; });
+  if (std::exchange(health.no_runtime, no_runtime) == no_runtime) return;
+  health.proposed = false;
+  wishes_.insert(session->node);
+}
+
+void Dispatcher::share_health(Instant now) {
+  if (now < next_share_ || !board_.take_changed()) return;
+  next_share_ = now + kShareHealthInterval;
+  for (const auto& [id, stream] : by_node_) {
+    const Node* node = store_.node(id);
+    Session& session = sessions_.at(stream);
+    if (node == nullptr || board_.for_status(*node) == session.warnings) continue;
+    session.cluster_dirty = true;
+    if (!session.writing) dirty_.insert(stream);
+  }
+}
+
+}  // namespace shoal::manager

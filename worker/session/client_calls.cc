@@ -1,0 +1,211 @@
+// SessionClient's unary calls to the leader; see client.h.
+#include "base/types/backoff.h"
+#include "model/wire/common_wire.h"
+#include "worker/session/client_impl.h"
+
+namespace shoal::worker {
+namespace {
+
+bool worth_repeating(ErrorClass code) {
+  return code == ErrorClass::kUnavailable || code == ErrorClass::kDeadlineExceeded;
+}
+
+std::chrono::system_clock::time_point in(Duration duration) {
+  return std::chrono::system_clock::now() +
+         std::chrono::duration_cast<std::chrono::system_clock::duration>(duration);
+}
+
+}  // namespace
+
+// A unary call under way: its request, what it got, and how often it may go on.
+template <typename Request, typename Response>
+struct SessionClient::Impl::Call {
+  Request request;
+  void (dispatch::Dispatcher::Stub::async::*method)(grpc::ClientContext*, const Request*, Response*,
+                                                    std::function<void(grpc::Status)>);
+  std::function<void(Result<Response>)> done;
+  Instant deadline;
+  Backoff backoff{kTryAgain, kMaxTryAgain};
+  std::unique_ptr<dispatch::Dispatcher::Stub> stub;
+  std::unique_ptr<grpc::ClientContext> context;
+  Response response;
+  std::unique_ptr<Timer> timer;
+  std::shared_ptr<Waiting> waiting;
+};
+
+void SessionClient::Impl::send_logs(dispatch::SendLogsRequest request,
+                                    std::function<void(Status)> done) {
+  const std::optional<HostPort> leader = session_.leader();
+  if (stopped_ || !leader || !session_.active()) {
+    return done(unavailable("this node is not connected to the leader"));
+  }
+  struct Sending {
+    dispatch::SendLogsRequest request;
+    dispatch::SendLogsResponse response;
+    std::unique_ptr<dispatch::Dispatcher::Stub> stub;
+    grpc::ClientContext context;
+    std::function<void(Status)> done;
+    std::shared_ptr<Waiting> waiting = std::make_shared<Waiting>();
+  };
+  const auto sending = std::make_shared<Sending>();
+  sending->request = std::move(request);
+  sending->stub = dispatch::Dispatcher::NewStub(channel_to(*leader));
+  sending->done = std::move(done);
+  sending->waiting->fail = [weak = std::weak_ptr(sending)](const Error& error) {
+    const auto self = weak.lock();
+    if (!self || !self->done) return;
+    self->context.TryCancel();
+    std::exchange(self->done, nullptr)(error);
+  };
+  waiting_.insert(sending->waiting);
+  sending->stub->async()->SendLogs(
+      &sending->context, &sending->request, &sending->response,
+      [weak = weak_from_this(), sending, strand = &strand_](const grpc::Status& status) {
+        strand->post([weak, sending, status] {
+          if (const auto self = weak.lock()) self->waiting_.erase(sending->waiting);
+          if (!sending->done) return;
+          std::exchange(sending->done,
+                        nullptr)(status.ok() ? ok_status() : Status(error_of(status)));
+        });
+      });
+}
+
+template <typename Request, typename Response>
+void SessionClient::Impl::call(
+    Request request,
+    void (dispatch::Dispatcher::Stub::async::*method)(grpc::ClientContext*, const Request*,
+                                                      Response*, std::function<void(grpc::Status)>),
+    std::function<void(Result<Response>)> done, Instant deadline) {
+  auto call = std::make_shared<Call<Request, Response>>();
+  call->request = std::move(request);
+  call->method = method;
+  call->done = std::move(done);
+  call->deadline = std::min(clock_.now() + kCallDeadline, deadline);
+  call->timer = strand_.make_timer();
+  call->waiting = std::make_shared<Waiting>();
+  call->waiting->fail = [weak = std::weak_ptr(call)](const Error& error) {
+    const auto self = weak.lock();
+    if (!self) return;
+    self->timer->cancel();
+    if (self->context) self->context->TryCancel();
+    std::exchange(self->done, nullptr)(error);
+  };
+  waiting_.insert(call->waiting);
+  attempt(call);
+}
+
+template <typename C>
+void SessionClient::Impl::attempt(const std::shared_ptr<C>& call) {
+  if (!call->done) return;
+  std::optional<Error> refusal = refusal_;
+  if (const auto warning = guard_.warning(); warning && guard_.refused()) {
+    refusal = permission_denied(warning->text());
+  }
+  if (refusal) {
+    waiting_.erase(call->waiting);
+    std::exchange(call->done, nullptr)(*refusal);
+    return;
+  }
+  const std::optional<HostPort> leader = session_.leader();
+  if (!leader || !session_.active()) {
+    if (quorum_lost_ && clock_.now() - quorum_lost_at_ < kQuorumNewsLife) {
+      waiting_.erase(call->waiting);
+      std::exchange(call->done, nullptr)(*quorum_lost_);
+      return;
+    }
+    again(call, unavailable("no manager is reachable: this node is not connected to the leader"),
+          kTryAgain);
+    return;
+  }
+  call->stub = dispatch::Dispatcher::NewStub(channel_to(*leader));
+  call->context = std::make_unique<grpc::ClientContext>();
+  call->context->set_deadline(in(std::min(kTryDeadline, call->deadline - clock_.now())));
+  call->response.Clear();
+  auto finished_on_strand = [weak = weak_from_this(), call,
+                             strand = &strand_](const grpc::Status& status) {
+    strand->post([weak, call, status] {
+      if (const auto self = weak.lock()) self->finished(call, status);
+    });
+  };
+  (call->stub->async()->*call->method)(call->context.get(), &call->request, &call->response,
+                                       std::move(finished_on_strand));
+}
+
+template <typename C>
+void SessionClient::Impl::finished(const std::shared_ptr<C>& call, const grpc::Status& status) {
+  if (!call->done) return;
+  if (!status.ok()) {
+    if (const auto leader = leader_of(*call->context)) {
+      session_.hint_leader(*leader, clock_.now());
+      turn_soon();
+    }
+    const Error error = error_of(status);
+    if (worth_repeating(error.code)) {
+      const auto half = static_cast<uint64_t>(call->backoff.next().count()) / 2;
+      again(call, error, Duration(static_cast<int64_t>(half + rng_.below(half + 1))));
+      return;
+    }
+    waiting_.erase(call->waiting);
+    std::exchange(call->done, nullptr)(error);
+    return;
+  }
+  waiting_.erase(call->waiting);
+  std::exchange(call->done, nullptr)(std::move(call->response));
+}
+
+template <typename C>
+void SessionClient::Impl::again(const std::shared_ptr<C>& call, const Error& error,
+                                Duration delay) {
+  const Instant next = clock_.now() + delay;
+  if (next >= call->deadline) {
+    waiting_.erase(call->waiting);
+    std::exchange(call->done, nullptr)(error);
+    return;
+  }
+  call->timer->wake_at(next, [weak = weak_from_this(), call] {
+    if (const auto self = weak.lock()) self->attempt(call);
+  });
+}
+
+void SessionClient::attach(const EndpointId& id, const std::string& network,
+                           const manager::EndpointSpec& spec, Instant deadline,
+                           std::function<void(Result<Lease>)> done) {
+  dispatch::AttachEndpointRequest request;
+  request.set_endpoint_id(id.str());
+  request.set_network(network);
+  *request.mutable_spec() = manager::wire::to_wire(spec);
+  const auto read = [](const dispatch::AttachEndpointResponse& response) -> Result<Lease> {
+    Lease lease;
+    lease.endpoint = SHOAL_TRY(manager::wire::from_wire(response.endpoint()));
+    lease.network = SHOAL_TRY(manager::wire::from_wire(response.network()));
+    return lease;
+  };
+  impl_->call<dispatch::AttachEndpointRequest, dispatch::AttachEndpointResponse>(
+      std::move(request), &dispatch::Dispatcher::Stub::async::AttachEndpoint,
+      [read, done = std::move(done)](const Result<dispatch::AttachEndpointResponse>& response) {
+        if (!response) {
+          done(response.error());
+          return;
+        }
+        Result<Lease> lease = read(*response);
+        // Kept apart from a refusal: the lease exists.
+        if (!lease) {
+          done(internal_error("invalid address lease from the manager: " + lease.error().message));
+        } else {
+          done(std::move(lease));
+        }
+      },
+      deadline);
+}
+
+void SessionClient::detach(const EndpointId& id, std::function<void(Status)> done) {
+  dispatch::DetachEndpointRequest request;
+  request.set_endpoint_id(id.str());
+  impl_->call<dispatch::DetachEndpointRequest, dispatch::DetachEndpointResponse>(
+      std::move(request), &dispatch::Dispatcher::Stub::async::DetachEndpoint,
+      [done = std::move(done)](const Result<dispatch::DetachEndpointResponse>& response) {
+        done(response.ok() ? ok_status() : Status(response.error()));
+      });
+}
+
+}  // namespace shoal::worker

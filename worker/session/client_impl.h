@@ -1,0 +1,121 @@
+// The implementation of SessionClient. client.cc runs the session, and client_calls.cc makes the
+// unary calls. It is private to this folder.
+#pragma once
+
+#include <set>
+
+#include "model/wire/service_messages.h"
+#include "worker/session/client.h"
+#include "worker/session/stream.h"
+
+namespace shoal::worker {
+
+class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
+ public:
+  Impl(SessionClientConfig config, Strand& strand, Clock& clock, Rng& rng,
+       SessionObserver& observer)
+      : config_(std::move(config)),
+        strand_(strand),
+        clock_(clock),
+        rng_(rng),
+        observer_(observer),
+        session_(config_.managers, rng),
+        guard_(config_.origin, clock.now()),
+        standing_(guard_.standing()),
+        timer_(strand.make_timer()),
+        health_timer_(strand.make_timer()) {}
+
+  void start() {
+    session_.start(clock_.now());
+    turn_soon();
+  }
+  void stop();
+  void set_addresses(manager::NodeAddresses addresses);
+  void reconnect();
+  void hurry() {
+    if (stopped_) return;
+    session_.hurry(clock_.now());
+    turn_soon();
+  }
+  void doubt(const HostPort& manager) {
+    if (stopped_) return;
+    session_.doubt(manager, clock_.now());
+    turn_soon();
+  }
+  void set_host_routes(std::vector<Prefix> routes);
+  void set_hostname(std::string hostname);
+  void add_managers(const std::vector<HostPort>& managers) {
+    if (stopped_) return;
+    session_.add_managers(managers, clock_.now());
+    turn_soon();
+  }
+  void tell_tasks(const std::vector<manager::TaskReport>& reports) {
+    if (stream_ && session_.active()) stream_->send_reports(manager::wire::to_wire(reports));
+  }
+  void tell_services_in_place(uint64_t round) {
+    if (stream_ && session_.active()) stream_->send_services_round(round);
+  }
+  void send_logs(dispatch::SendLogsRequest request, std::function<void(Status)> done);
+  template <typename Request, typename Response>
+  void call(Request request,
+            void (dispatch::Dispatcher::Stub::async::*method)(grpc::ClientContext*, const Request*,
+                                                              Response*,
+                                                              std::function<void(grpc::Status)>),
+            std::function<void(Result<Response>)> done, Instant deadline = Instant::max());
+
+  void set_health_source(std::function<std::vector<HealthWarning>()> source) {
+    health_source_ = std::move(source);
+  }
+
+  const IdentityGuard& guard() const { return guard_; }
+  Session& session() { return session_; }
+  bool stopped() const { return stopped_; }
+
+ private:
+  struct Waiting {
+    std::function<void(Error)> fail;
+  };
+
+  void turn();
+  void turn_soon();
+  void run(Session::Effect& effect);
+  void notice_quorum(const Session::Input& input);
+  void notice_identity(const Session::Input& input);
+  dispatch::WorkerMessage registration() const;
+  void report_health();
+  std::shared_ptr<grpc::Channel> channel_to(const HostPort& manager);
+
+  template <typename Request, typename Response>
+  struct Call;
+  template <typename C>
+  void attempt(const std::shared_ptr<C>& call);
+  template <typename C>
+  void finished(const std::shared_ptr<C>& call, const grpc::Status& status);
+  template <typename C>
+  void again(const std::shared_ptr<C>& call, const Error& error, Duration delay);
+
+  SessionClientConfig config_;
+  Strand& strand_;
+  Clock& clock_;
+  Rng& rng_;
+  SessionObserver& observer_;
+  Session session_;
+  IdentityGuard guard_;
+  Standing standing_;  // as the observer knows it
+  std::unique_ptr<Timer> timer_;
+  std::unique_ptr<Timer> health_timer_;
+  std::function<std::vector<HealthWarning>()> health_source_;
+  std::optional<std::vector<HealthWarning>> health_sent_;  // in this session
+  std::map<HostPort, std::shared_ptr<grpc::Channel>> channels_;
+  std::shared_ptr<Stream> stream_;
+  uint64_t stream_number_ = 0;
+  Instant opened_;
+  std::optional<Error> quorum_lost_;  // what a manager said last, until another one serves
+  Instant quorum_lost_at_;
+  std::optional<Error> refusal_;  // what the managers answered when they refused this node
+  bool turning_ = false;
+  bool stopped_ = false;
+  std::set<std::shared_ptr<Waiting>> waiting_;
+};
+
+}  // namespace shoal::worker
