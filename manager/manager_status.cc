@@ -3,6 +3,7 @@
 
 #include "base/runtime/log.h"
 #include "manager/manager_impl.h"
+#include "manager/raft_vouchers.h"
 
 namespace shoal::manager {
 namespace {
@@ -96,6 +97,13 @@ std::optional<Error> ManagerImpl::quorum_lost() const {
 void ManagerImpl::watch_quorum() {
   if (stopped_ || !no_leader_since_) return quorum_timer_->cancel();
   if (quorum_lost()) calls_->quorum_lost();
+  if (guard_.take_refusal()) {
+    ask_peers_for_members(
+        strand_, *this, *calls_,
+        [this, alive = std::weak_ptr(alive_)](const std::vector<NodeId>& members, uint64_t index) {
+          if (!alive.expired()) guard_.vouch(members, index, store());
+        });
+  }
   quorum_timer_->wake_at(clock_.now() + kQuorumPoll, [this, alive = std::weak_ptr(alive_)] {
     if (!alive.expired()) watch_quorum();
   });

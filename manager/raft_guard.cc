@@ -2,8 +2,9 @@
 
 namespace shoal::manager {
 
-Status RaftGuard::check_manager(const NodeId& node) const {
-  if (!refused_.contains(node)) return ok_status();
+Status RaftGuard::check_manager(const NodeId& node) {
+  if (!refused_.contains(node) || vouched_.contains(node)) return ok_status();
+  refused_lately_ = true;
   return permission_denied("node " + node.str() + " is no longer a manager");
 }
 
@@ -31,6 +32,14 @@ Status RaftGuard::admit(const NodeId& node, uint64_t raft_id) {
                            owner->second.str() + ", not node " + node.str());
 }
 
+void RaftGuard::vouch(const std::vector<NodeId>& members, uint64_t applied_index,
+                      const Store& store) {
+  const std::lock_guard lock(mutex_);
+  if (applied_index <= store.applied_index() || applied_index < vouched_index_) return;
+  vouched_ = {members.begin(), members.end()};
+  vouched_index_ = applied_index;
+}
+
 void RaftGuard::put(const Node& node) {
   if (node.spec.role == Role::kManager) {
     refused_.erase(node.id);
@@ -56,6 +65,7 @@ void RaftGuard::erase(const NodeId& node) {
 
 void RaftGuard::rebuild(const Store& store) {
   const std::lock_guard lock(mutex_);
+  if (store.applied_index() >= vouched_index_) vouched_.clear();
   refused_.clear();
   owners_.clear();
   raft_ids_.clear();
@@ -72,6 +82,7 @@ void RaftGuard::applied(const std::vector<Change>& changes, const Store& store) 
     if (std::holds_alternative<Cluster>(change.object)) return rebuild(store);
   }
   const std::lock_guard lock(mutex_);
+  if (store.applied_index() >= vouched_index_) vouched_.clear();
   for (const Change& change : changes) {
     const auto* node = std::get_if<Node>(&change.object);
     if (node == nullptr) continue;

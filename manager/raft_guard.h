@@ -41,11 +41,17 @@ class RaftGuard {
   // `store` is as it is after them.
   void applied(const std::vector<Change>& changes, const Store& store);
 
+  // Whether a node was refused for its role since the last call. It may have been promoted.
+  bool take_refusal() { return refused_lately_.exchange(false); }
+  // Admits `members`, which another manager knows at `applied_index`, until `store` is that far
+  // too. The word of a manager that is not ahead of `store` counts for nothing.
+  void vouch(const std::vector<NodeId>& members, uint64_t applied_index, const Store& store);
+
   // What was refused, by the names of the metrics.
   std::map<std::string, uint64_t> counters() const;
 
  private:
-  Status check_manager(const NodeId& node) const;
+  Status check_manager(const NodeId& node);
   void put(const Node& node);
   void erase(const NodeId& node);
 
@@ -54,6 +60,9 @@ class RaftGuard {
   std::unordered_set<NodeId> refused_;
   std::unordered_map<uint64_t, NodeId> owners_;  // by raft id
   std::unordered_map<NodeId, uint64_t> raft_ids_;
+  std::unordered_set<NodeId> vouched_;
+  uint64_t vouched_index_ = 0;
+  std::atomic<bool> refused_lately_{false};
   std::atomic<uint64_t> not_managers_{0};
   std::atomic<uint64_t> impostors_{0};
 };

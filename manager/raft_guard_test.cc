@@ -74,5 +74,20 @@ TEST_F(RaftGuardTest, WhoIsNoManagerAnyMoreIsCutOff) {
   EXPECT_FALSE(restarted.admit(h2_, 2).ok());
 }
 
+TEST_F(RaftGuardTest, APeerThatIsAheadVouchesUntilTheStoreHasCaughtUp) {
+  EXPECT_FALSE(identified(h3_));
+  EXPECT_TRUE(guard_.take_refusal());
+  EXPECT_FALSE(guard_.take_refusal());
+  guard_.vouch({h3_}, store_.applied_index(), store_);
+  EXPECT_FALSE(identified(h3_)) << "that peer knows no more than this manager";
+  guard_.vouch({h3_}, store_.applied_index() + 2, store_);
+  EXPECT_TRUE(identified(h3_));
+  EXPECT_FALSE(identified(h3_, Role::kWorker));
+  change({.id = h2_, .raft_id = 5});
+  EXPECT_TRUE(admitted(h3_, 3));
+  change({.id = h2_, .raft_id = 6});
+  EXPECT_FALSE(admitted(h3_, 3)) << "the store has the last word";
+}
+
 }  // namespace
 }  // namespace shoal::manager

@@ -82,12 +82,8 @@ void ClusterApi::start(const CallPtr& call) {
 }
 
 void ClusterApi::execute(const CallPtr& call, const LeaderCalls::Call& now, StatusDone done) {
-  if (!call->caller.empty()) {
-    const Cluster* cluster = replica_.store().cluster();
-    const Caller caller{true, call->caller, cluster ? cluster->id : ClusterId(), Role::kManager};
-    if (const Status allowed = admit(replica_.store(), caller, Method::kCluster); !allowed) {
-      return done(allowed);
-    }
+  if (const Status allowed = admit_forwarder(replica_.store(), call->caller); !allowed) {
+    return done(allowed);
   }
   switch (call->method) {
     case ClusterMethod::kGetJoinToken:
@@ -124,6 +120,9 @@ void ClusterApi::execute(const CallPtr& call, const LeaderCalls::Call& now, Stat
 }
 
 void ClusterApi::raft_status(const CallPtr& call) {
+  if (const Status allowed = admit_status_reader(replica_, call->caller); !allowed) {
+    return call->done(allowed);
+  }
   auto& response = response_of<shoal::control::GetRaftStatusResponse>(*call);
   const bool only_this = request_of<shoal::control::GetRaftStatusRequest>(*call).only_this();
   if (only_this || call->forwarded) {

@@ -38,12 +38,6 @@ struct LogCalls::Call {
 
 void LogCalls::start(std::shared_ptr<LogStream> stream) {
   if (stopped_) return stream->finish(unavailable("this manager is stopping"));
-  if (!stream->caller.empty()) {
-    const Cluster* cluster = replica_.store().cluster();
-    const Caller caller{true, stream->caller, cluster ? cluster->id : ClusterId(), Role::kManager};
-    const Status allowed = admit(replica_.store(), caller, Method::kCluster);
-    if (!allowed) return stream->finish(allowed);
-  }
   auto call = std::make_shared<Call>();
   const auto& asked = request_of<shoal::control::ServiceLogsRequest>(*stream);
   for (const auto& position : asked.read()) call->read[position.task_id()] = position;
@@ -78,6 +72,9 @@ void LogCalls::read_here(const CallPtr& call) {
   replica_.read([this, call, is_void](const Status& status) {
     if (is_void()) return;
     if (!status) return ended(call, status);
+    if (const Status allowed = admit_forwarder(replica_.store(), call->stream->caller); !allowed) {
+      return ended(call, allowed);
+    }
     LogSource::Reader reader;
     reader.take = [this, call, is_void](shoal::control::ServiceLogsResponse piece,
                                         std::function<void()> taken) {
@@ -145,6 +142,15 @@ void LogCalls::write(const CallPtr& call) {
     if (!call->end) return;
     call->stream->finish(*call->end);
     return drop(call);
+  }
+  // The caller may have been demoted since it opened the stream.
+  if (const Status allowed = admit_forwarder(replica_.store(), call->stream->caller); !allowed) {
+    call->stream->finish(allowed);
+    // This may be a callback of the log source, which must not lose its reader meanwhile.
+    call->writing = true;
+    return strand_.post([this, alive = std::weak_ptr(alive_), call] {
+      if (!alive.expired()) drop(call);
+    });
   }
   call->writing = true;
   call->stream->write(call->pieces.front().response,

@@ -73,6 +73,13 @@ Status admit_forwarder(const Store& store, const NodeId& caller) {
   return admit_forwarder(store, Caller{true, caller, id, Role::kManager});
 }
 
+Status admit_status_reader(const Replica& replica, const NodeId& caller) {
+  Status admitted = admit_forwarder(replica.store(), caller);
+  const bool unknown = !admitted && admitted.error().code == ErrorClass::kUnavailable;
+  if (unknown && !replica.is_leader()) return ok_status();
+  return admitted;
+}
+
 Error not_leader(const Replica& replica) {
   if (auto lost = replica.quorum_lost()) return std::move(*lost);
   const auto address = replica.leader_address();

@@ -82,6 +82,9 @@ Status admit_forwarder(const Store& store, const Caller& caller);
 // The same for a call or stream of control.Cluster, whose certificate ClusterService has checked.
 // An empty `caller` is the local socket, which is always admitted.
 Status admit_forwarder(const Store& store, const NodeId& caller);
+// Like admit_forwarder(), for GetRaftStatus, which a joining or lagging manager must answer too. A
+// follower therefore refuses only the nodes that it knows as demoted or removed.
+Status admit_status_reader(const Replica& replica, const NodeId& caller);
 
 // The refusal of a follower.
 Error not_leader(const Replica& replica);

@@ -99,6 +99,18 @@ TEST_F(ReplicaTest, CertificatesOutliveNeitherRemovalNorDemotionNorTheirCluster)
   EXPECT_EQ(refusal(caller('w', Role::kWorker), Method::kDispatch), ErrorClass::kPermissionDenied);
 }
 
+TEST_F(ReplicaTest, OnlyACurrentManagerMayActForAnotherNode) {
+  const Store& store = replica_.store();
+  EXPECT_TRUE(admit_forwarder(store, caller('m', Role::kManager)).ok());
+  EXPECT_TRUE(admit_forwarder(store, NodeId()).ok()) << "the local socket";
+  EXPECT_FALSE(admit_forwarder(store, Caller()).ok());
+  EXPECT_FALSE(admit_forwarder(store, caller('w', Role::kManager)).ok()) << "demoted";
+  EXPECT_FALSE(admit_status_reader(replica_, node_id('w')).ok());
+  EXPECT_EQ(refusal(caller('x', Role::kManager), Method::kCluster), ErrorClass::kUnavailable)
+      << "unknown, but it may have just joined";
+  EXPECT_FALSE(admit_status_reader(replica_, node_id('x')).ok());
+}
+
 TEST_F(ReplicaTest, AStaleStoreRefusesNothingForGood) {
   NetworkSpec spec;
   spec.name = "web";

@@ -203,7 +203,8 @@ void Worker::sync_all_sandboxes() {
   ways_known_ = true;
   for (const auto& [id, local] : locals()) {
     const Status served = ports_.sandboxes.sync(Scope::kOverlay, local.record.space);
-    if (!served)
+    // A namespace that is gone, as after a reboot, needs no resolver.
+    if (!served && served.error().code != ErrorClass::kNotFound)
       log::warn(kLog, "cannot start the DNS resolver endpoint={} error={}", id.str(),
                 served.error().message);
   }

@@ -75,7 +75,8 @@ Status LocalNetworks::start(const LocalRecords& records, const EndpointRecords& 
   }
   for (const auto& [key, space] : spaces) {
     const Status served = ports_.sandboxes.sync(Scope::kLocal, space);
-    if (!served)
+    // A namespace that is gone, as after a reboot, needs no resolver.
+    if (!served && served.error().code != ErrorClass::kNotFound)
       log::warn(kLog, "cannot start the DNS resolver of a network namespace error={}",
                 served.error().message);
   }
