@@ -8,7 +8,6 @@ namespace shoal::manager {
 namespace {
 
 constexpr std::chrono::seconds kAttemptTimeout{5};  // a removal and an addition, each a commit
-constexpr Duration kPause = std::chrono::milliseconds(200);
 
 Instant steady_now() { return {std::chrono::steady_clock::now().time_since_epoch().count()}; }
 
@@ -65,7 +64,7 @@ void Joiner::answered(const std::shared_ptr<Attempt>& attempt, const grpc::Statu
       const std::string text(leader->second.data(), leader->second.size());
       if (HostPort::parse(text)) leader_ = text;
     }
-    timer_->wake_at(steady_now() + kPause, [this, alive = std::weak_ptr(alive_)] {
+    timer_->wake_at(steady_now() + backoff_.next(), [this, alive = std::weak_ptr(alive_)] {
       if (!alive.expired()) ask(steady_now());
     });
     return;

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/runtime/strand.h"
+#include "base/types/backoff.h"
 #include "manager/raft_member_file.h"
 #include "model/security/credentials.h"
 #include "proto/ca.grpc.pb.h"
@@ -46,6 +47,7 @@ class Joiner {
   IdentityFiles identity_;
   HostPort self_;
   std::unique_ptr<Timer> timer_;
+  Backoff backoff_{std::chrono::milliseconds(200), std::chrono::seconds(2)};
   std::vector<HostPort> managers_;
   size_t next_ = 0;
   std::string leader_;  // named by a follower; asked next

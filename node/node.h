@@ -28,6 +28,7 @@
 #include "api/backend/cluster_router.h"
 #include "api/backend/lifecycle.h"
 #include "base/runtime/system_ports.h"
+#include "base/types/backoff.h"
 #include "base/types/health_warning.h"
 #include "node/client_group.h"
 #include "node/host_part.h"
@@ -208,6 +209,7 @@ class Node final : public api::Lifecycle {
   bool raft_join_pending_ = false;  // a manager by certificate, not yet a member
   std::unique_ptr<Timer> host_timer_;
   std::unique_ptr<Timer> role_timer_;
+  Backoff role_backoff_{kRoleRetry, 8 * kRoleRetry};
   std::unique_ptr<Timer> renew_timer_;
 
   std::stop_source stopping_;

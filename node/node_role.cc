@@ -61,9 +61,10 @@ void Node::follow_role(manager::Role wanted) {
     role_error_ = followed ? std::string() : followed.error().message;
     if (followed) raft_join_pending_ = false;
     if (followed || wanted_role_ != wanted) {
+      role_backoff_.reset();
       check_role();
     } else {
-      role_timer_->wake_at(clock_.now() + kRoleRetry, [this] { check_role(); });
+      role_timer_->wake_at(clock_.now() + role_backoff_.next(), [this] { check_role(); });
     }
   });
 }

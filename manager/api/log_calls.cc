@@ -4,6 +4,8 @@
 #include <map>
 #include <optional>
 
+#include "base/types/backoff.h"
+
 namespace shoal::manager {
 namespace {
 
@@ -26,6 +28,7 @@ struct LogCalls::Call {
   std::shared_ptr<LogFetch> fetch;            // there
   std::string leader;                         // whom it asks
   Instant give_up;
+  Backoff backoff{kTryAgain, 5 * kTryAgain};
   std::unique_ptr<Timer> timer;
 
   shoal::control::ServiceLogsRequest request() const {
@@ -115,6 +118,7 @@ void LogCalls::take(const CallPtr& call, shoal::control::ServiceLogsResponse pie
                     std::function<void()> taken) {
   for (const auto& position : piece.piece().tasks()) call->read[position.task_id()] = position;
   call->give_up = now() + kLeaderPatience;
+  call->backoff.reset();
   call->pieces.push_back({std::move(piece), std::move(taken)});
   write(call);
 }
@@ -130,7 +134,7 @@ void LogCalls::ended(const CallPtr& call, const Status& status) {
     call->end = status;
     return write(call);
   }
-  call->timer->wake_at(now() + kTryAgain,
+  call->timer->wake_at(now() + call->backoff.next(),
                        [this, call, alive = std::weak_ptr(alive_), attempt = call->attempt] {
                          if (!alive.expired() && call->attempt == attempt) step(call);
                        });

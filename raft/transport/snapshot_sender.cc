@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/backoff.h"
 #include "raft/transport/wire.h"
 
 namespace shoal::raft {
@@ -54,6 +55,7 @@ void SnapshotSender::send(Message message, std::shared_ptr<grpc::Channel> channe
 }
 
 void SnapshotSender::run() {
+  Backoff backoff(kPauseAfterFailure, 8 * kPauseAfterFailure);
   std::unique_lock lock(mutex_);
   while (true) {
     changed_.wait(lock, [this] { return stopping_ || job_.message; });
@@ -63,7 +65,8 @@ void SnapshotSender::run() {
     const bool delivered = bring(job);
     lock.lock();
     // A follower that cannot take it in (a full disk) is not asked at every heartbeat.
-    if (!delivered) wait(lock, kPauseAfterFailure, job);
+    if (delivered) backoff.reset();
+    if (!delivered && current(job)) wait(lock, backoff.next(), job);
     if (!current(job)) continue;  // another took its place: nobody asks about this one any more
     job_ = {};
     strand_.post([report = std::weak_ptr(report_), delivered] {

@@ -105,6 +105,20 @@ nft::Chain forward_chain(const HostTable& table) {
   return {"forward", Hook{kFilter, kForward, 0}, rules};
 }
 
+void add_mss_chains(std::vector<nft::Chain>& out) {
+  using namespace nft;
+  out.push_back(
+      {"clamp",
+       {},
+       {Rule().in({kIifname, kOifname}, "within").leave(),
+        Rule().in({kIifname}, "bridges").clamp_mss(), Rule().in({kOifname}, "bridges").clamp_mss(),
+        Rule().is(kIifname, kIngressLink).clamp_mss(),
+        Rule().is(kOifname, kIngressLink).clamp_mss()}});
+  out.push_back({"mss",
+                 Hook{kFilter, kForward, kMangle},
+                 {Rule().protocol(kTcp).has(kTcpFlags, kSyn).go_to("clamp")}});
+}
+
 nft::Chain loopback_chain() {
   using namespace nft;
   return {"loopback",
@@ -137,7 +151,7 @@ void add_postrouting_chains(const HostTable& table, std::vector<nft::Chain>& out
 }  // namespace
 
 bool is_needed(const HostTable& table) {
-  return !table.bridges.empty() || table.guard_v4 || table.guard_v6;
+  return !table.bridges.empty() || table.guard_v4 || table.guard_v6 || table.routing_mesh;
 }
 
 nft::Transaction render_host_table(const HostTable& table) {
@@ -149,6 +163,7 @@ nft::Transaction render_host_table(const HostTable& table) {
   out.chains = {forward_chain(table), loopback_chain()};
   if (any_bridge(table, &BridgeRules::deaf)) out.chains.push_back(deaf_chain());
   add_postrouting_chains(table, out.chains);
+  add_mss_chains(out.chains);
   return nft::Transaction::replacing(std::move(out));
 }
 

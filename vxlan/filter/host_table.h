@@ -8,6 +8,8 @@
 //     postrouting   what leaves the host from a bridge's subnet takes the host's own address; so
 //                   does what a published port leads back into the bridge it came from, and what
 //                   the host itself sends to one: the endpoint would answer past the translation
+//     mss, clamp    a forwarded SYN from or to a bridge or the routing mesh gets an MSS that fits
+//                   the routes in both directions, so TCP needs no ICMP behind a narrow uplink
 //     loopback      nothing from a bridge is from or to 127.0.0.0/8, which a bridge with published
 //                   ports may route
 //     input         nothing at all from a bridge that the host is deaf on
@@ -60,6 +62,7 @@ struct HostTable {
   // services publish: it goes on so for whatever is neither from nor to one of them.
   bool guard_v4 = false;
   bool guard_v6 = false;
+  bool routing_mesh = false;  // the host has its interface on the ingress network
   // Bridges of others, which the guard is not to close: what they switch passes (with br_netfilter
   // it comes by here). Some of them also have their way out and their published ports.
   std::set<std::string> foreign_bridges;

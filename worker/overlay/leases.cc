@@ -151,9 +151,14 @@ void OverlayLeases::send_release(const EndpointId& id, std::function<void()> don
     if (!released) {
       log::warn("worker", "cannot release a lease, will retry endpoint={} error={}", id.str(),
                 released.error().message);
-      retry_timer_->wake_at(ports_.clock.now() + kReleaseRetry, [this] { send_pending(); });
+      const Duration delay = kReleaseBackoff.after(release_delay_);
+      retry_timer_->wake_at(ports_.clock.now() + delay, [this, delay] {
+        release_delay_ = requests_.empty() ? delay : Duration::zero();
+        send_pending();
+      });
       return done();
     }
+    release_delay_ = Duration::zero();
     const std::string name = pending_.extract(id).mapped();
     for (const RequestPtr& request : requests_) {
       if (name.empty() || name == request->asked.spec.name) request->name_released = true;

@@ -15,6 +15,7 @@
 #include <set>
 #include <string>
 
+#include "base/types/backoff.h"
 #include "worker/overlay/ports.h"
 
 namespace shoal::worker {
@@ -23,6 +24,7 @@ class OverlayLeases {
  public:
   // A failed release is retried after this time.
   static constexpr Duration kReleaseRetry = std::chrono::seconds(2);
+  static constexpr Backoff kReleaseBackoff{kReleaseRetry, std::chrono::seconds(8)};
   // The longest wait for the managers. It covers an election and a session with the new leader.
   static constexpr Duration kManagerTimeout = std::chrono::seconds(10);
   // Concurrent background releases: enough to hide latency, and too few to crowd the leader.
@@ -84,6 +86,7 @@ class OverlayLeases {
   std::set<EndpointId> revoked_;
   bool assigned_ = false;  // a complete assignment has arrived
   std::unique_ptr<Timer> retry_timer_;
+  Duration release_delay_{};  // before the last retry that no attach was waiting for
 };
 
 }  // namespace shoal::worker

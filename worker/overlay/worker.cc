@@ -263,9 +263,11 @@ void Worker::start_gossip() {
       log::error(kLog, "cannot start gossip error={}", started.error().message);
     }
     gossip_error_ = started.error().message;
-    gossip_timer_->wake_at(ports_.clock.now() + kGossipRetry, guarded([this] { start_gossip(); }));
+    gossip_timer_->wake_at(ports_.clock.now() + gossip_backoff_.next(),
+                           guarded([this] { start_gossip(); }));
     return;
   }
+  gossip_backoff_.reset();
   gossip_error_.clear();
   gossip_ = std::move(*started);
   gossip_->set_seeds(seeds());

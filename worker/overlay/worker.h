@@ -22,6 +22,7 @@
 #include <string>
 #include <vector>
 
+#include "base/types/backoff.h"
 #include "worker/overlay/leases.h"
 #include "worker/overlay/peers.h"
 #include "worker/overlay/ports.h"
@@ -58,6 +59,7 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   // it still has.
   static constexpr Duration kAdoptGrace = std::chrono::seconds(10);
   static constexpr Duration kGossipRetry = std::chrono::seconds(5);
+  static constexpr Duration kMaxGossipRetry = std::chrono::seconds(20);
   // How often the peers to remember are looked at; they are written when they changed.
   static constexpr Duration kRememberInterval = std::chrono::minutes(1);
   // The cache of what managers say is written this long after a change: bursts cost one write. What
@@ -241,6 +243,7 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   std::unique_ptr<Timer> adopt_timer_;
   std::unique_ptr<Timer> return_timer_;
   std::unique_ptr<Timer> gossip_timer_;
+  Backoff gossip_backoff_{kGossipRetry, kMaxGossipRetry};
   std::unique_ptr<Timer> cache_timer_;
   std::vector<HostPort> remembered_;  // where live members were seen last
   std::unique_ptr<Timer> remember_timer_;

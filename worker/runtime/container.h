@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "base/types/backoff.h"
 #include "proto/containers.pb.h"
 #include "worker/runtime/containerd.h"
 #include "worker/runtime/oci_spec.h"
@@ -17,6 +18,8 @@ namespace shoal::worker {
 
 // While containerd is away, it is asked this often for the end of a process.
 inline constexpr std::chrono::seconds kWatchAgain{1};
+// A call that is retried passes its last delay on as `waited`.
+inline constexpr Backoff kCallBackoff(kWatchAgain, std::chrono::seconds(4));
 
 // How long something takes, and how much of it containerd.
 class Took {

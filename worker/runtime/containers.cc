@@ -363,7 +363,7 @@ Status Containers::remove_now(const Ptr& of) {
 
 // With the turn held. Removes an exited container that has auto_remove, and retries for as long as
 // containerd does not answer.
-void Containers::remove_if_unwanted(const Ptr& of) {
+void Containers::remove_if_unwanted(const Ptr& of, Duration waited) {
   {
     const std::lock_guard lock(mutex_);
     const bool ended = of->record.status().state() == containers::ContainerStatus::EXITED;
@@ -376,9 +376,10 @@ void Containers::remove_if_unwanted(const Ptr& of) {
     return log::warn(kLog, "cannot remove a container id={} name={} error={}", of->id(),
                      of->spec().name(), removed.error().message);
   }
-  crew_.after(kWatchAgain, [this, of] {
+  const Duration delay = kCallBackoff.after(waited);
+  crew_.after(delay, [this, of, delay] {
     const std::lock_guard turn(of->turn);
-    remove_if_unwanted(of);
+    remove_if_unwanted(of, delay);
   });
 }
 

@@ -200,18 +200,18 @@ class Containers {
   Status adopt();
   void adopt_one(const containerd::Container& stored, const containerd::Process* listed);
   Status settle(const Ptr& of);
-  void settle_later(const Ptr& of);
+  void settle_later(const Ptr& of, Duration waited = {});
   void resume(const Ptr& of, const containerd::Process* task);
-  void recover_endpoints(const Ptr& of, uint64_t run);
+  void recover_endpoints(const Ptr& of, uint64_t run, Duration waited = {});
 
   // containers_leftovers.cc
   void remove_leftovers(const std::set<std::string>& stored);
   void finish_removal(const std::string& id);
   void adopt_execs(const Ptr& of);
-  void reap_exec(const Ptr& of, const std::string& exec);
+  void reap_exec(const Ptr& of, const std::string& exec, Duration waited = {});
 
   // containers_events.cc
-  void follow_events();
+  void follow_events(Duration waited = {});
   void on_oom(const containerd::Envelope& envelope);
   void find_missed_ooms();
   Result<bool> has_oom_kills(const Ptr& of);
@@ -237,7 +237,7 @@ class Containers {
                                     const std::string& netns, const Ptr& names_of) const;
   Status save(const Ptr& of);  // logs its error, too
   Status remove_now(const Ptr& of);
-  void remove_if_unwanted(const Ptr& of);
+  void remove_if_unwanted(const Ptr& of, Duration waited = {});
   std::string directory_of(const Ptr& of) const;
   void tell(const Ptr& of);  // with mutex_ free
 
@@ -266,7 +266,7 @@ class Containers {
   Status begin_task(const Ptr& of, const std::vector<GivenFile>& files);
   Result<uint32_t> create_task(const Ptr& of);
   Status end_task(const Ptr& of);  // logs its error, too
-  void watch(const Ptr& of, uint64_t run);
+  void watch(const Ptr& of, uint64_t run, Duration waited = {});
   void ended(const Ptr& of, uint64_t run, int32_t exit_code);
   void restart_later(const Ptr& of, uint64_t run, Duration delay);
   void tell_waiters(const Ptr& of);
@@ -302,7 +302,7 @@ class Containers {
   // containers_exec.cc
   Result<std::string> prepare_exec(const Ptr& of, const containers::ExecRequest& request,
                                    containers::ExecResponse& response, char kind);
-  void watch_exec(const Ptr& of, const std::string& exec);
+  void watch_exec(const Ptr& of, const std::string& exec, Duration waited = {});
   void wait_for_exec(const Ptr& of, std::string exec, const Done<int32_t>& done);
   void exec_ended(const Ptr& of, const std::string& exec, int32_t exit_code);
   void forget_exec(const Ptr& of, const std::string& exec);

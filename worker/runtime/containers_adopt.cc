@@ -121,10 +121,11 @@ Status Containers::settle(const Ptr& of) {
   return ok_status();
 }
 
-void Containers::settle_later(const Ptr& of) {
-  crew_.after(kWatchAgain, [this, of] {
+void Containers::settle_later(const Ptr& of, Duration waited) {
+  const Duration delay = kCallBackoff.after(waited);
+  crew_.after(delay, [this, of, delay] {
     const std::lock_guard turn(of->turn);
-    if (!settle(of)) settle_later(of);
+    if (!settle(of)) settle_later(of, delay);
   });
 }
 
@@ -179,7 +180,7 @@ void Containers::resume(const Ptr& of, const containerd::Process* task) {
 
 // The last daemon was killed after it had started the container and before it had saved that. The
 // container is on its networks, but its record lacks the endpoints.
-void Containers::recover_endpoints(const Ptr& of, uint64_t run) {
+void Containers::recover_endpoints(const Ptr& of, uint64_t run, Duration waited) {
   const std::lock_guard turn(of->turn);
   {
     const std::lock_guard lock(mutex_);
@@ -190,7 +191,8 @@ void Containers::recover_endpoints(const Ptr& of, uint64_t run) {
     const std::string& id = attachment.endpoint_id();
     auto found = find_endpoint(attachment.network(), id.empty() ? of->spec().name() : id);
     if (!found && found.error().code == ErrorClass::kUnavailable) {
-      crew_.after(kWatchAgain, [this, of, run] { recover_endpoints(of, run); });
+      const Duration delay = kCallBackoff.after(waited);
+      crew_.after(delay, [this, of, run, delay] { recover_endpoints(of, run, delay); });
       return;
     }
     if (!found) break;  // endpoints are listed in the order of the networks, without gaps

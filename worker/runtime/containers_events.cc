@@ -28,15 +28,18 @@ uint64_t oom_kills_in(const google::protobuf::Any& metrics) {
 }  // namespace
 
 // Occupies a thread until the subscription ends, and then subscribes again.
-void Containers::follow_events() {
+void Containers::follow_events(Duration waited) {
   if (is_stopping()) return;
   containerd::SubscribeRequest request;
   request.add_filters("topic==\"/tasks/oom\",namespace==\"" + containerd_.space() + "\"");
   // containerd does not confirm a subscription. After this delay, it is in place or has failed.
   crew_.after(kWatchAgain, [this] { find_missed_ooms(); });
+  const auto subscribed = std::chrono::steady_clock::now();
   (void)containerd_.each(kSubscribe, request, Duration::zero(),
                          [this](const containerd::Envelope& envelope) { on_oom(envelope); });
-  crew_.after(kWatchAgain, [this] { follow_events(); });
+  const bool worked = std::chrono::steady_clock::now() - subscribed > kWatchAgain;
+  const Duration delay = kCallBackoff.after(worked ? Duration::zero() : waited);
+  crew_.after(delay, [this, delay] { follow_events(delay); });
 }
 
 void Containers::on_oom(const containerd::Envelope& envelope) {

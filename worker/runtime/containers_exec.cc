@@ -124,11 +124,12 @@ Result<containers::StartExecResponse> Containers::start_exec(
   return containers::StartExecResponse();
 }
 
-void Containers::watch_exec(const Ptr& of, const std::string& exec) {
-  containerd_.wait(of->id(), exec, [this, of, exec](const Result<containerd::WaitResponse>& ended) {
+void Containers::watch_exec(const Ptr& of, const std::string& exec, Duration waited) {
+  const Duration delay = kCallBackoff.after(waited);
+  containerd_.wait(of->id(), exec, [=, this](const Result<containerd::WaitResponse>& ended) {
     // Other errors say nothing about the process. It is not found once its container has ended.
     if (!ended && ended.error().code != ErrorClass::kNotFound) {
-      crew_.after(kWatchAgain, [this, of, exec] { watch_exec(of, exec); });
+      crew_.after(delay, [this, of, exec, delay] { watch_exec(of, exec, delay); });
       return;
     }
     const int32_t code = ended ? static_cast<int32_t>(ended->exit_status()) : kLostExitCode;

@@ -120,9 +120,9 @@ void Containers::adopt_execs(const Ptr& of) {
 
 // Deletes an exec of an earlier daemon once it has ended and its client has left. A user's process
 // runs on. A health check is killed, because nobody reads its output or enforces its timeout.
-void Containers::reap_exec(const Ptr& of, const std::string& exec) {
-  const auto again = [this, of, exec] {
-    crew_.after(kWatchAgain, [this, of, exec] { reap_exec(of, exec); });
+void Containers::reap_exec(const Ptr& of, const std::string& exec, Duration waited) {
+  const auto again = [this, of, exec, delay = kCallBackoff.after(waited)] {
+    crew_.after(delay, [this, of, exec, delay] { reap_exec(of, exec, delay); });
   };
   containerd::GetTaskRequest request;
   request.set_container_id(of->id());

@@ -225,16 +225,18 @@ Status Containers::end_task(const Ptr& of) {
   return deleted.error();
 }
 
-void Containers::watch(const Ptr& of, uint64_t run) {
-  containerd_.wait(of->id(), "", [this, of, run](const Result<containerd::WaitResponse>& end) {
+void Containers::watch(const Ptr& of, uint64_t run, Duration waited) {
+  const Duration delay = kCallBackoff.after(waited);
+  const auto on_end = [this, of, run, delay](const Result<containerd::WaitResponse>& end) {
     if (end || end.error().code == ErrorClass::kNotFound) {
       const int32_t code = end ? static_cast<int32_t>(end->exit_status()) : kLostExitCode;
       crew_.post([this, of, run, code] { ended(of, run, code); });
     } else {
       // containerd restarts; the container does not.
-      crew_.after(kWatchAgain, [this, of, run] { watch(of, run); });
+      crew_.after(delay, [this, of, run, delay] { watch(of, run, delay); });
     }
-  });
+  };
+  containerd_.wait(of->id(), "", on_end);
 }
 
 void Containers::ended(const Ptr& of, uint64_t run, int32_t exit_code) {

@@ -306,6 +306,7 @@ Status HostEngine::ensure_table(bool look, HostPass& result) {
   wanted.accepted = options_.accepted;
   wanted.guard_v4 = forwarding_v4_.is_ours();
   wanted.guard_v6 = forwarding_v6_.is_ours();
+  wanted.routing_mesh = leads_ingress();
   for (const Forwarding* each : {&forwarding_v4_, &forwarding_v6_}) {
     if (!each->is_ours() || !foreign_bridges_) continue;
     wanted.foreign_bridges = *foreign_bridges_;
