@@ -1,4 +1,5 @@
 """One virtual machine: its files, its two processes (QEMU and machines/share), its power."""
+import os
 import shlex
 import socket
 import subprocess
@@ -111,7 +112,8 @@ class Machine:
 
     def _root_arguments(self):
         """The arguments of QEMU that depend on where the root file system comes from."""
-        return ["-append", KERNEL_ARGUMENTS,
+        extra = os.environ.get("SHOAL_VM_BOOT", "")
+        return ["-append", f"{KERNEL_ARGUMENTS} {extra}",
                 "-chardev", f"socket,id=shared,path={self.dir}/shared.sock",
                 "-device", "vhost-user-fs-pci,chardev=shared,tag=shared"]
 
