@@ -24,6 +24,8 @@ Identity example() {
   out.private_key = "key";
   out.root_certificate = "root";
   out.managers = {*HostPort::parse("192.168.90.12:2377")};
+  out.advertise_origin = {true, true, false, "eth0", 24, *Ip::parse("192.168.90.7"), "eth0"};
+  out.data_path_origin.fallback = true;
   return out;
 }
 
@@ -46,6 +48,19 @@ TEST_F(IdentityFile, SavesLoadsAndRemoves) {
   EXPECT_EQ(*read_file(identity_files(directory).private_key), "key");
   remove_identity(directory);
   EXPECT_TRUE(std::filesystem::is_empty(directory));
+}
+
+TEST_F(IdentityFile, VersionOneHasNoOrigins) {
+  Identity old = example();
+  old.advertise_origin = old.data_path_origin = {};
+  Bytes payload = *worker::decode_frame(kIdentityKind, encode_identity(old), "node.state");
+  constexpr size_t kEmptyOrigin = 11;  // three flags, two texts, a length and an IPv4 address
+  payload.resize(payload.size() - 3 * kEmptyOrigin);
+  worker::FrameKind first = kIdentityKind;
+  first.version = 1;
+  const auto decoded = decode_identity(worker::encode_frame(first, payload), "node.state");
+  ASSERT_TRUE(decoded.ok()) << decoded.error().message;
+  EXPECT_EQ(*decoded, old);
 }
 
 TEST_F(IdentityFile, ADamagedOneIsRefusedWithItsPath) {

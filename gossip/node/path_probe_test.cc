@@ -77,5 +77,15 @@ TEST_F(PathProbeTest, AsksNobodyWhenThereIsNothingToGain) {
   EXPECT_EQ(small.next_deadline(), Instant::max());
 }
 
+TEST_F(PathProbeTest, ANewLinkMtuIsProbedImmediately) {
+  probe_.too_large(now_);
+  for (const size_t most : {1372, 1472}) {
+    probe_.set_most(most, now_);
+    EXPECT_EQ(probe_.budget(), kSafeDatagram);
+    probe_.acked(tick().value_or(PathProbe::Ask{}).number, now_);
+    EXPECT_EQ(probe_.budget(), most);
+  }
+}
+
 }  // namespace
 }  // namespace shoal::gossip

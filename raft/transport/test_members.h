@@ -77,9 +77,10 @@ inline NetTransport::Admission let_all_in() {
 class Node {
  public:
   explicit Node(RaftId id, const std::string& cluster = "c",
-                NetTransport::Admission admission = let_all_in(), uint16_t at = 0)
+                NetTransport::Admission admission = let_all_in(), uint16_t at = 0,
+                const std::string& claimed = "")
       : id(id),
-        transport(std::make_unique<NetTransport>(NetTransport::Config{id, cluster, "", inbox},
+        transport(std::make_unique<NetTransport>(NetTransport::Config{id, cluster, claimed, inbox},
                                                  strand, clock, rng, test_contexts(), test_channel,
                                                  std::move(admission))) {
     strand.start("node");

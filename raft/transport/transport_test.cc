@@ -55,6 +55,40 @@ TEST(Transport, ReachesAMemberThatCameBack) {
   EXPECT_TRUE(heard);
 }
 
+// Sends heartbeats of `term` from member 1 to member 2, a virtual second apart, until `to` has one.
+bool arrives(Node& from, Node& to, Term term) {
+  const auto end = std::chrono::steady_clock::now() + kPatience;
+  while (std::chrono::steady_clock::now() < end) {
+    from.send(heartbeat(1, 2, term));
+    std::unique_lock lock(to.mutex);
+    const auto has = [&] { return !to.received.empty() && to.received.back().term == term; };
+    if (to.changed.wait_for(lock, std::chrono::milliseconds(500), has)) return true;
+    from.clock.advance(std::chrono::seconds(1));
+  }
+  return false;
+}
+
+TEST(Transport, UsesAClaimedAddressOnlyWhileTheConfiguredOneIsDead) {
+  Node a(1);
+  auto original = std::make_unique<Node>(2);
+  const uint16_t port = Node(2).port;
+  Node moved(2, "c", let_all_in(), port, "127.0.0.1:" + std::to_string(port));
+  a.meet({{2, original->address(), false}});
+  moved.meet({{1, a.address(), false}});
+  moved.send(heartbeat(2, 1, 1));
+  ASSERT_TRUE(a.wait([&] { return !a.received.empty(); }));
+  for (Term term = 1; term < 6; ++term) {
+    ASSERT_TRUE(arrives(a, *original, term));
+    a.clock.advance(std::chrono::seconds(2));
+  }
+  {
+    const std::lock_guard lock(moved.mutex);
+    EXPECT_TRUE(moved.received.empty());
+  }
+  original.reset();
+  EXPECT_TRUE(arrives(a, moved, 9));
+}
+
 TEST(Transport, TheFirstMessageAfterALongSilenceArrives) {
   Node a(1);
   Node b(2);

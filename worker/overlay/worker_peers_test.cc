@@ -138,5 +138,23 @@ TEST(Worker, LinkLocalAddressesOfPeersAreReachedAndNameNobody) {
   EXPECT_EQ(answer.addresses, std::vector<Ip>{record.ips[0]});
 }
 
+TEST(Worker, AMoveAnnouncesTheNewVtepAndFreesTheOldOneForOthers) {
+  Host host;
+  ASSERT_TRUE(host.attach("front", "/ns/a", "web").ok());
+  const NetworkId front = network("front").id;
+  const EndpointRecord successor{"db", {}, {Ip::v4(0x0a000120)}, Mac::from_random(5), kVtep};
+  host.gossip.observer->on_entry(front, id_text("peer"), kOther, encode_record(successor));
+  host.loop.run();
+  EXPECT_TRUE(host.kernel.state.remote.empty());
+  const Ip advertised = Ip::v4(0xcb007109);
+  const Ip local = Ip::v4(0xac1f0502);
+  EXPECT_TRUE(host.worker->set_data_path(advertised, local));
+  host.loop.run();
+  EXPECT_EQ(host.kernel.state.data_path_address, local);
+  EXPECT_TRUE(host.kernel.state.behind_nat);
+  EXPECT_EQ(host.kernel.state.remote.size(), 1U);
+  EXPECT_EQ(decode_record(host.gossip.entries.at(front).begin()->second)->vtep, advertised);
+}
+
 }  // namespace
 }  // namespace shoal::worker
