@@ -26,7 +26,7 @@ shoal_library(manager_quorum PURE SOURCES quorum.cc DEPS base_types)
 shoal_library(manager_backup PURE SOURCES backup/backup.cc DEPS base_types base_codec base_crypto)
 shoal_test(manager_backup_test SOURCES backup/backup_test.cc quorum_test.cc DEPS manager_backup manager_quorum)
 shoal_library(manager_control PURE
-  SOURCES control/commands.cc control/encryption.cc control/network_spec.cc control/queries.cc control/services.cc
+  SOURCES control/commands.cc control/gossip_keys.cc control/encryption.cc control/network_spec.cc control/queries.cc control/services.cc
           control/files.cc control/port_totals.cc control/down_nodes.cc
   DEPS base_crypto base_codec model_driver_options manager_scheduler manager_store base_ports base_types)
 
@@ -55,7 +55,7 @@ shoal_test(manager_store_test
   ALONE store/file_test.cc
   DEPS manager_store)
 shoal_test(manager_control_test
-  SOURCES control/commands_test.cc control/encryption_test.cc control/network_spec_test.cc
+  SOURCES control/commands_test.cc control/gossip_keys_test.cc control/encryption_test.cc control/network_spec_test.cc
   ALONE control/services_test.cc control/files_test.cc
   DEPS manager_control)
 shoal_library(manager_api SHELL
@@ -69,7 +69,7 @@ shoal_library(manager_dispatcher_server SHELL
   DEPS manager_dispatcher manager_api model_service_messages manager_wire proto_dispatch)
 shoal_library(manager_manager SHELL
   SOURCES manager.cc manager_impl.cc manager_raft.cc manager_refound.cc manager_status.cc joiner.cc
-          raft_guard.cc raft_vouchers.cc raft_member_file.cc orchestrator_loop.cc
+          gossip_key_rotation.cc raft_guard.cc raft_vouchers.cc raft_member_file.cc orchestrator_loop.cc
   DEPS manager_orchestrator manager_backup manager_quorum manager_api manager_data_key manager_tls_contexts manager_dispatcher_server manager_tables raft_driver raft_storage raft_transport base_runtime)
 shoal_test(manager_api_test SOURCES api/replica_test.cc api/leader_calls_test.cc
   ALONE api/call_stream_test.cc

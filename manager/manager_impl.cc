@@ -26,6 +26,8 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
       calls_(std::make_unique<LeaderCalls>(strand, *this, config_.identity)),
       members_(std::make_unique<RaftMembers>(*this)),
       dispatcher_(std::make_unique<DispatcherServer>(strand, clock, *this, config_.life_signs)),
+      gossip_keys_(std::make_unique<GossipKeyRotation>(clock, *this, dispatcher_->core(),
+                                                       config_.life_signs)),
       orchestrator_(std::make_unique<OrchestratorLoop>(strand, clock, *this)),
       log_calls_(std::make_unique<LogCalls>(strand, *this, *calls_, dispatcher_->logs())),
       cluster_api_(std::make_unique<ClusterApi>(strand, *this, *calls_, *members_, *log_calls_)),
@@ -35,13 +37,13 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
       joiner_(std::make_unique<Joiner>(strand, config_.identity, config_.control_address)),
       tls_(config_.identity, clock) {
   guard_.rebuild(machine_->store());
-  note_gossip_key();
+  gossip_keys_->store_changed();
   cluster_api_->set_health_source(
       [this](const Node& node) { return dispatcher_->core().health_of(node); });
   machine_->listen({.applied =
                         [this](const std::vector<Change>& changes) {
                           guard_.applied(changes, machine_->store());
-                          note_gossip_key();
+                          gossip_keys_->store_changed();
                           for (const Change& change : changes) {
                             if (std::holds_alternative<Cluster>(change.object)) follow_unlock_key();
                           }
@@ -51,7 +53,7 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
                     .replaced =
                         [this] {
                           guard_.rebuild(machine_->store());
-                          note_gossip_key();
+                          gossip_keys_->store_changed();
                           follow_unlock_key();
                           dispatcher_->store_replaced();
                           orchestrator_->store_replaced();
@@ -75,6 +77,7 @@ ManagerImpl::~ManagerImpl() {
     cluster_api_.reset();
     log_calls_.reset();
     orchestrator_.reset();
+    gossip_keys_.reset();
     dispatcher_.reset();
     members_.reset();
     calls_.reset();

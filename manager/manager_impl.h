@@ -12,6 +12,7 @@
 #include "manager/api/membership_service.h"
 #include "manager/api/raft_members.h"
 #include "manager/dispatcher/server.h"
+#include "manager/gossip_key_rotation.h"
 #include "manager/joiner.h"
 #include "manager/manager.h"
 #include "manager/orchestrator_loop.h"
@@ -30,8 +31,6 @@ namespace shoal::manager {
 // The leader's housekeeping: learners become voters soon after they have caught up.
 inline constexpr Duration kHousekeeping = std::chrono::seconds(2);
 inline constexpr Duration kHousekeepingOfLearners = std::chrono::milliseconds(200);
-// Gossip keys are replaced when the cluster's age passes a multiple of this.
-inline constexpr Duration kGossipKeyLife = std::chrono::hours(12);
 // When the data key is compared with the cluster's unlock key again: after a start, by when the log
 // is replayed, and after a disk that refused.
 inline constexpr Duration kFollowKeyAgain = std::chrono::seconds(5);
@@ -110,8 +109,6 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   void finish_pending(const Status& status);
   void housekeeping();
   void follow_unlock_key();
-  void note_gossip_key();
-  void rotate_gossip_key_when_due();
   // What is saved as the beginning of the new group, and as whom it goes on.
   struct NewGroup {
     raft::LogStore::Batch batch;
@@ -126,7 +123,6 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   void watch_quorum();
   void expelled(uint64_t epoch, const std::string& by);
   std::string member_name(const raft::Member& member) const;
-  int64_t key_slot() const;
 
   const ManagerConfig config_;
   Strand& strand_;
@@ -146,6 +142,7 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   std::unique_ptr<LeaderCalls> calls_;
   std::unique_ptr<RaftMembers> members_;
   std::unique_ptr<DispatcherServer> dispatcher_;
+  std::unique_ptr<GossipKeyRotation> gossip_keys_;
   std::unique_ptr<OrchestratorLoop> orchestrator_;
   std::unique_ptr<LogCalls> log_calls_;
   std::unique_ptr<ClusterApi> cluster_api_;
@@ -169,11 +166,6 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   std::optional<Instant> no_leader_since_;   // none while there is one, or raft does not run
   bool was_member_ = false;
   bool stopped_ = false;
-  // The newest gossip key, and the slot in which this manager first saw it: followers note it too,
-  // so a slot that begins while there is no leader is not missed.
-  uint64_t newest_key_ = 0;
-  int64_t seen_key_slot_ = 0;
-  bool rotating_key_ = false;
   std::function<void(const ManagerStatus&)> leader_callback_;
   std::function<void()> removed_callback_;
   std::shared_ptr<int> alive_ = std::make_shared<int>();

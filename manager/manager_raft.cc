@@ -110,6 +110,7 @@ void ManagerImpl::on_leader_change(raft::RaftId leader, raft::Term term, bool is
   strand_.post([this, alive = std::weak_ptr(alive_)] {
     if (alive.expired() || stopped_) return;
     dispatcher_->leader_changed();
+    gossip_keys_->leader_changed();
     orchestrator_->leader_changed();
     calls_->leader_changed();
     log_calls_->leader_changed();
@@ -138,44 +139,11 @@ void ManagerImpl::on_members(const std::vector<raft::Member>& members) {
 void ManagerImpl::housekeeping() {
   if (stopped_ || !is_leader()) return housekeeping_timer_->cancel();
   const bool learners = members_->tick();
-  rotate_gossip_key_when_due();
+  gossip_keys_->tick();
   housekeeping_timer_->wake_at(clock_.now() + (learners ? kHousekeepingOfLearners : kHousekeeping),
                                [this, alive = std::weak_ptr(alive_)] {
                                  if (!alive.expired()) housekeeping();
                                });
-}
-
-// Counted from the cluster's birth, so that a change of leader does not start it anew.
-int64_t ManagerImpl::key_slot() const {
-  const Cluster* cluster = store().cluster();
-  return cluster == nullptr ? 0 : (clock_.wall() - cluster->created_at) / kGossipKeyLife;
-}
-
-void ManagerImpl::note_gossip_key() {
-  const Cluster* cluster = store().cluster();
-  if (cluster == nullptr || cluster->gossip_keys.keys.empty()) return;
-  const uint64_t newest = cluster->gossip_keys.keys.back().id;
-  if (newest == newest_key_) return;
-  newest_key_ = newest;
-  seen_key_slot_ = key_slot();
-}
-
-void ManagerImpl::rotate_gossip_key_when_due() {
-  const int64_t slot = key_slot();
-  if (slot <= seen_key_slot_ || rotating_key_) return;
-  auto command = control::rotate_gossip_key(store(), {clock_.wall(), rng_});
-  if (!command) {
-    log::error("manager", "cannot rotate the gossip key error={}", command.error().message);
-    seen_key_slot_ = slot;
-    return;
-  }
-  rotating_key_ = true;
-  propose(std::move(*command), [this, alive = std::weak_ptr(alive_)](const auto& answer) {
-    if (alive.expired()) return;
-    rotating_key_ = false;
-    if (answer.ok()) return;
-    log::warn("manager", "cannot rotate the gossip key, retrying error={}", answer.error().message);
-  });
 }
 
 }  // namespace shoal::manager

@@ -6,6 +6,7 @@
 
 #include "base/crypto/crypto.h"
 #include "manager/control/encryption.h"
+#include "manager/control/gossip_keys.h"
 #include "manager/control/network_spec.h"
 #include "manager/control/queries.h"
 #include "model/weight.h"
@@ -186,11 +187,7 @@ Result<Command> set_autolock(const Store& store, bool on, std::string_view reque
 
 Result<Command> rotate_gossip_key(const Store& store, Draw draw) {
   GossipKey key;
-  if (store.cluster() != nullptr) {
-    for (const GossipKey& known : store.cluster()->gossip_keys.keys) {
-      key.id = std::max(key.id, known.id + 1);
-    }
-  }
+  if (store.cluster() != nullptr) key.id = next_gossip_key_id(*store.cluster());
   key.key = random_bytes(draw.rng, kGossipKeySize);
   return propose(store, RotateGossipKey{std::move(key)}, draw);
 }

@@ -225,8 +225,18 @@ std::vector<Told> Dispatcher::batch(Session& session, Instant now) {
     session.warnings = info.warnings;
     out.push_back({std::move(info), nullptr});
   }
-  if (session.greet) gate_.begin_round(store_.applied_index());
+  const auto& keys = common_.gossip_keys.keys;
+  const bool new_keys = !keys.empty() && keys.back().id != session.sent_key;
+  if (session.greet || new_keys) {
+    const uint64_t round = gate_.begin_round(store_.applied_index());
+    if (new_keys) {
+      session.sent_key = keys.back().id;
+      session.sent_key_round = round;
+      session.services_due = true;
+    }
+  }
   std::vector<Told> assignments = assignments_for(session, now);
+  if (new_keys && assignments.empty()) assignments.push_back({Assignments{}, nullptr});
   for (size_t i = 0; i < assignments.size(); ++i) {
     auto& message = std::get<Assignments>(assignments[i].message);
     message.complete = session.greet && i == 0;

@@ -179,6 +179,8 @@ class Dispatcher {
   NodeState state_of(const Node& node) const;
   // Returns the node's own warnings and the leader's about it. A follower knows none of its own.
   std::vector<HealthWarning> health_of(const Node& node) const { return board_.of(node); }
+  // Returns the id of the newest gossip key that the node is known to use; 0 without a session.
+  uint64_t confirmed_gossip_key(const NodeId& node) const;
   size_t session_count() const { return by_node_.size(); }
 
  private:
@@ -208,6 +210,10 @@ class Dispatcher {
     Instant write_started;
     bool greet = false;  // Registered and a complete Assignments are due
     bool cluster_dirty = false;
+    // New gossip keys are followed by a round of services, whose acknowledgement confirms them.
+    uint64_t sent_key = 0;
+    uint64_t sent_key_round = 0;
+    uint64_t confirmed_key = 0;
     bool ack_due = false;
     uint64_t sequence = 0;
     std::set<EndpointId> endpoints;

@@ -19,8 +19,15 @@ void Dispatcher::reported(StreamId stream, std::vector<TaskReport> reports, Wall
 }
 
 void Dispatcher::services_in_place(StreamId stream, uint64_t round) {
-  const Session* session = registered_session(stream);
-  if (session != nullptr) gate_.follows(session->node, round);
+  Session* session = registered_session(stream);
+  if (session == nullptr) return;
+  gate_.follows(session->node, round);
+  if (round >= session->sent_key_round) session->confirmed_key = session->sent_key;
+}
+
+uint64_t Dispatcher::confirmed_gossip_key(const NodeId& node) const {
+  const auto owner = by_node_.find(node);
+  return owner == by_node_.end() ? 0 : sessions_.at(owner->second).confirmed_key;
 }
 
 bool Dispatcher::read_logs(const NodeId& node, ReadLogs read) {
