@@ -2,6 +2,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "node/host_record.h"
 #include "node/tunnel_key.h"
 
 namespace shoal::node {
@@ -125,8 +126,9 @@ Status save_identity(const std::string& state_dir, const Identity& identity) {
 void remove_identity(const std::string& state_dir) {
   const manager::IdentityFiles files = identity_files(state_dir);
   // node.state first: without it the rest is only rubbish.
-  for (const std::string& file : {state_file(state_dir), tunnel_key_file(state_dir),
-                                  files.private_key, files.certificate, files.root_certificate}) {
+  for (const std::string& file :
+       {state_file(state_dir), tunnel_key_file(state_dir), host_record_file(state_dir),
+        files.private_key, files.certificate, files.root_certificate}) {
     const Status removed = remove_file(file);
     if (!removed)
       log::error("node", "cannot remove this node's identity error={}", removed.error().message);

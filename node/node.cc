@@ -159,21 +159,7 @@ Status Node::start_cluster() {
   warn_if_attachments_lost(paths_);
   *identity = follow_addresses(*identity);
   set_identity(*identity);
-  if (identity->role == manager::Role::kManager) {
-    const bool has_state = manager::Manager::has_state(paths_.manager_dir());
-    if (has_state && manager::Manager::is_locked(paths_.manager_dir())) {
-      set_locked(true);
-      log::warn(kLog, "{}; containers and networks keep working", manager::locked_error().message);
-    } else {
-      SHOAL_TRY(open_manager(*identity));
-    }
-    if (has_state) {
-      if (!locked_) SHOAL_TRY(manager_part_->resume());
-    } else {
-      // Stopped between its certificate and its membership.
-      strand_.call([this] { raft_join_pending_ = true; });
-    }
-  }
+  if (identity->role == manager::Role::kManager) SHOAL_TRY(resume_manager_unless_copied(*identity));
   strand_.call([&] { wanted_role_ = identity->role; });  // until the managers say otherwise
   SHOAL_TRY(start_worker(*identity));
   strand_.call([this] { check_role(); });
@@ -253,7 +239,10 @@ Status Node::start_worker(const Identity& identity) {
   const Underlay underlay = underlay_of(identity, host_watch_->network(identity));
   worker_part_ = SHOAL_TRY(WorkerPart::start(
       identity, underlay, paths_, config_, description_, strand_, clock_, rng_, *host_part_,
-      *containers_, [this](const worker::ClusterInfo& cluster) { on_cluster(cluster); }));
+      *containers_,
+      {[this](const worker::ClusterInfo& cluster) { on_cluster(cluster); },
+       [this](const worker::Standing& now) { later([this, now] { follow_standing(now); }); },
+       [this] { return health_warnings(); }}));
   strand_.call([this] {
     worker_view_ = worker_part_.get();
     parts_.worker = &worker_part_->worker();
@@ -322,6 +311,7 @@ void Node::forget_everything() {
   host_watch_->reset();
   manager_move_.unlock_key.reset();
   manager_move_.health.clear();
+  manager_held_ = false;
 }
 
 Status Node::do_leave(bool force) {

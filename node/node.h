@@ -134,6 +134,13 @@ class Node final : public api::Lifecycle {
   void follow_manager_move(const Identity& identity);
   Status reopen_manager(const Identity& identity, const std::string& unlock_key);
 
+  // These keep the manager of a cloned host out of raft (node_clone.cc).
+  Status resume_manager(const Identity& identity);
+  Status resume_manager_unless_copied(const Identity& identity);
+  // Starts the manager without waiting any longer, unless this host was refused as a clone.
+  Status release_held_manager(const Identity& identity);
+  void follow_standing(const worker::Standing& standing);
+
   Status start_host();
   void start_containers();
   // Goes on as a node of a cluster, if it is one.
@@ -191,7 +198,8 @@ class Node final : public api::Lifecycle {
   std::unique_ptr<HostWatch> host_watch_;
   ManagerMove manager_move_;
 
-  bool locked_ = false;  // the manager's state waits for the unlock key
+  bool locked_ = false;        // the manager's state waits for the unlock key
+  bool manager_held_ = false;  // The manager is stopped, because this host may be a clone.
 
   // Strand only: what the lifecycle thread has set up, for reading.
   std::optional<Identity> view_;

@@ -1,4 +1,6 @@
 // Collects the health warnings of this node; see node.h.
+#include <cctype>
+
 #include "base/runtime/health.h"
 #include "manager/security/data_key.h"
 #include "node/node.h"
@@ -6,7 +8,17 @@
 namespace shoal::node {
 namespace {
 
-constexpr char kAutomaticRetry[] = "correct this, and shoald retries by itself";
+// Most of these causes name their own remedy, so this one only says what happens next.
+constexpr char kAutomaticRetry[] = "shoald keeps retrying, so no restart is needed";
+
+// Splits an error message whose second sentence is its remedy.
+HealthWarning from_sentences(const char* code, const std::string& message) {
+  const size_t first = message.find(". ");
+  if (first == std::string::npos) return {code, message, "see the log of shoald"};
+  std::string remedy = message.substr(first + 2);
+  remedy[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(remedy[0])));
+  return {code, message.substr(0, first), std::move(remedy)};
+}
 
 void add_each(std::vector<HealthWarning>& out, const char* code,
               const std::vector<std::string>& causes, const char* remedy) {
@@ -20,10 +32,10 @@ void add_manager_warnings(std::vector<HealthWarning>& out, const manager::Manage
                    "free disk space or repair the disk; until then this manager is unavailable"});
   }
   if (!status.quorum_lost.empty()) {
-    out.push_back({"quorum-lost", status.quorum_lost, "see `shoal raft status`"});
+    out.push_back(from_sentences("quorum-lost", status.quorum_lost));
   } else if (status.leader.empty()) {
-    out.push_back({"no-leader", "the cluster has no leader",
-                   "changes are not possible until more than half of the managers are online"});
+    out.push_back({"no-leader", "the cluster has no leader, so it cannot be changed",
+                   "if this lasts, bring more than half of the managers online"});
   }
 }
 
@@ -49,26 +61,27 @@ void Node::add_cluster_warnings(std::vector<HealthWarning>& out) const {
   add_each(out, "overlay-network", snapshot.warnings, kAutomaticRetry);
   add_each(out, "routing-mesh", worker_view_->ingress().problems(), kAutomaticRetry);
   if (snapshot.releases > 0) {
-    out.push_back({"release-pending",
-                   std::to_string(snapshot.releases) +
-                       " addresses will be released when a manager is reachable",
-                   "check the connection to the managers if this lasts"});
+    out.push_back(
+        {"release-pending",
+         "the addresses of detached endpoints will be released when a manager is reachable",
+         "check the connection to the managers if this lasts"});
   }
-  if (locked_view_) {
-    out.push_back({"manager-locked", manager::locked_error().message,
-                   "containers and networks keep working"});
-  }
+  if (locked_view_)
+    out.push_back(from_sentences("manager-locked", manager::locked_error().message));
   if (!role_error_.empty()) {
-    out.push_back({"role-change-failed",
-                   "the role change failed and will be retried: " + role_error_, kAutomaticRetry});
+    out.push_back({"role-change-failed", "this node cannot change its role (" + role_error_ + ")",
+                   kAutomaticRetry});
   }
   const Error& error = worker_view_->session_error();
+  const worker::IdentityGuard& guard = worker_view_->session().identity_guard();
+  if (const auto warning = guard.warning()) out.push_back(*warning);
   if (worker_view_->refused()) {
     out.push_back({"node-rejected", "the managers reject this node (" + error.message + ")",
                    "it was probably removed; use `shoal leave --force`, then join again"});
-  } else if (!error.message.empty()) {
+  } else if (!error.message.empty() && !guard.refused()) {
     out.push_back({"no-manager", "no manager is reachable (" + error.message + ")",
-                   "containers and networks keep working; check the managers and their TCP port"});
+                   "check that the managers run, and that this host can connect to their cluster "
+                   "port (2377/tcp by default); containers and networks keep working"});
   }
   if (manager_view_ != nullptr) add_manager_warnings(out, manager_view_->status());
 }

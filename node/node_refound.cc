@@ -44,6 +44,7 @@ Result<control::InitResponse> Node::do_force_new_cluster(const control::InitRequ
         "to create one, or `shoal restore FILE` to restore a backup");
   }
   if (locked_) return manager::locked_error();
+  SHOAL_TRY(release_held_manager(*identity_));
   if (!manager_part_ || !manager::Manager::has_state(paths_.manager_dir())) {
     return conflict(
         "this node is a worker and has no copy of the cluster's state: run this command on a "

@@ -1,6 +1,7 @@
 // status: what this node knows of itself and the cluster; see node.h.
 #include "base/version/version.h"
 #include "model/wire/common_wire.h"
+#include "model/wire/health_wire.h"
 #include "node/node.h"
 
 namespace shoal::node {
@@ -52,12 +53,16 @@ std::string Node::summary() {
 
 void Node::fill_status(control::StatusResponse& out) const {
   out.set_version(shoal::version());
-  for (const HealthWarning& warning : health_warnings()) {
+  std::vector<HealthWarning> warnings = health_warnings();
+  // The leader's warnings are current only while the session lasts.
+  if (worker_view_ != nullptr && worker_view_->session().reachable()) {
+    if (const auto& cluster = worker_view_->worker().cluster()) {
+      warnings.insert(warnings.end(), cluster->warnings.begin(), cluster->warnings.end());
+    }
+  }
+  for (const HealthWarning& warning : warnings) {
     out.add_warnings(warning.text());
-    common::HealthWarning& item = *out.add_health();
-    item.set_code(warning.code);
-    item.set_cause(warning.cause);
-    item.set_remedy(warning.remedy);
+    *out.add_health() = manager::wire::to_wire(warning);
   }
   if (local_view_ != nullptr) {
     auto& counters = *out.mutable_counters();

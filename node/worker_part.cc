@@ -5,6 +5,7 @@
 
 #include "base/runtime/log.h"
 #include "gossip/swim/pace.h"
+#include "node/host_record.h"
 #include "node/tunnel_key.h"
 #include "vxlan/crypt/noise.h"
 #include "worker/service/balance/engine.h"
@@ -83,10 +84,10 @@ void clear_host(const Paths& paths, HostPart& host) {
 Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     const Identity& identity, const Underlay& underlay, const Paths& paths, const Config& config,
     manager::NodeDescription description, Strand& strand, Clock& clock, Rng& rng, HostPart& host,
-    worker::Containers& containers, ClusterCallback on_cluster) {
+    worker::Containers& containers, Hooks hooks) {
   SHOAL_TRY(worker::overlay_files::prepare(paths.state_dir));
   worker::StateDirectory::Loaded loaded = SHOAL_TRY(worker::StateDirectory::load(paths.state_dir));
-  std::unique_ptr<WorkerPart> part(new WorkerPart(strand, std::move(on_cluster)));
+  std::unique_ptr<WorkerPart> part(new WorkerPart(strand, std::move(hooks)));
   WorkerPart* const raw = part.get();
   part->gossip_location_ = gossip_location_of(identity, underlay);
   part->source_ = underlay.source;
@@ -143,6 +144,9 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   session.description.host_routes = routes;
   session.description.tunnel_key = as_text(tunnel_key);
   session.addresses = addresses_of(identity);
+  session.self = identity.node;
+  session.origin = read_state_origin(paths.state_dir, clock.wall());
+  const bool copied = session.origin.kind == worker::StateOrigin::Kind::kOtherHost;
   std::optional<worker::ClusterInfo> cluster;
   worker::Assignments assignments;
   if (loaded.cluster) {
@@ -150,7 +154,11 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     assignments = std::move(loaded.cluster->assignments);
     for (const manager::Node& node : cluster->managers) {
       const auto& control = node.addresses.control;
-      if (control && node.id != identity.node) session.managers.push_back(*control);
+      if (control && node.id == identity.node) {
+        if (!copied || *control == own_manager(identity, underlay)) continue;
+        session.original_manager = control;
+      }
+      if (control) session.managers.push_back(*control);
     }
   }
   // The cache is newer than the identity, whose managers may have moved since.
@@ -185,11 +193,15 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
                       [&strand](std::function<void()> work) { strand.post(std::move(work)); },
                       [&strand] { return strand.make_timer(); }, start_gossip,
                       [raw] { raw->ingress_->review_soon(); }});
+    part->session_->set_health_source(part->hooks_.health);
+    part->worker_->allow_gossip(part->session_->identity_guard().standing().may_gossip);
+    part->runtime_ = std::make_unique<RuntimeWatch>(paths.containerd, strand, clock);
     part->worker_->start(std::move(loaded.state), std::move(cluster), std::move(assignments));
     part->tasks_ = std::make_unique<worker::TaskRunner>(
         place, containers, part->worker_->catalogue(), strand, clock,
         [raw](const std::vector<manager::TaskReport>& reports) {
           raw->session_->tell_tasks(reports);
+          raw->runtime_->on_reports(reports);
         });
     part->logs_ = std::make_unique<worker::TaskLogs>(
         containers, strand,
@@ -213,6 +225,7 @@ WorkerPart::~WorkerPart() {
     routes_.reset();
     logs_.reset();
     tasks_.reset();
+    runtime_.reset();
     if (ingress_) ingress_->stop();
     if (session_) session_->stop();
     if (worker_) worker_->stop();
@@ -266,9 +279,16 @@ void WorkerPart::on_session(bool active, const HostPort& manager, const Error& e
   registered_changed_.notify_all();
 }
 
+void WorkerPart::on_standing(const worker::Standing& standing) {
+  worker_->allow_gossip(standing.may_gossip);
+  // The node's tasks belong to the other host.
+  if (standing.clone && tasks_) tasks_->on_assignments({.complete = true});
+  hooks_.on_standing(standing);
+}
+
 void WorkerPart::on_cluster(worker::ClusterInfo cluster) {
   worker_->on_cluster(cluster);
-  on_cluster_(cluster);
+  hooks_.on_cluster(cluster);
 }
 
 void WorkerPart::on_assignments(const worker::Assignments& assignments, Instant opened) {

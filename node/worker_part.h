@@ -17,6 +17,7 @@
 #include "node/identity.h"
 #include "node/ingress_part.h"
 #include "node/paths.h"
+#include "node/runtime_watch.h"
 #include "worker/overlay/adapters.h"
 #include "worker/overlay/attach/host_route_watch.h"
 #include "worker/overlay/worker.h"
@@ -28,14 +29,18 @@ namespace shoal::node {
 
 class WorkerPart final : public worker::SessionObserver {
  public:
-  using ClusterCallback = std::function<void(const worker::ClusterInfo&)>;
+  // These are called on the strand.
+  struct Hooks {
+    std::function<void(const worker::ClusterInfo&)> on_cluster;  // on every change
+    std::function<void(const worker::Standing&)> on_standing;    // on every change
+    std::function<std::vector<HealthWarning>()> health;          // for the leader
+  };
 
-  // `host` and `containers` outlive this. `on_cluster` is called on the strand on every change of
-  // what the managers say of the cluster.
+  // `host` and `containers` outlive this.
   static Result<std::unique_ptr<WorkerPart>> start(
       const Identity& identity, const Underlay& underlay, const Paths& paths, const Config& config,
       manager::NodeDescription description, Strand& strand, Clock& clock, Rng& rng, HostPart& host,
-      worker::Containers& containers, ClusterCallback on_cluster);
+      worker::Containers& containers, Hooks hooks);
   ~WorkerPart() override;
 
   worker::Worker& worker() { return *worker_; }
@@ -62,10 +67,10 @@ class WorkerPart final : public worker::SessionObserver {
   bool wait_registered(std::chrono::milliseconds timeout, const std::stop_token& stop);
 
  private:
-  WorkerPart(Strand& strand, ClusterCallback on_cluster)
-      : strand_(strand), on_cluster_(std::move(on_cluster)) {}
+  WorkerPart(Strand& strand, Hooks hooks) : strand_(strand), hooks_(std::move(hooks)) {}
 
   void on_session(bool active, const HostPort& manager, const Error& error) override;
+  void on_standing(const worker::Standing& standing) override;
   void on_cluster(worker::ClusterInfo cluster) override;
   void on_assignments(const worker::Assignments& assignments, Instant opened) override;
   void on_read_logs(worker::ReadLogs read) override;
@@ -74,12 +79,13 @@ class WorkerPart final : public worker::SessionObserver {
   }
 
   Strand& strand_;
-  ClusterCallback on_cluster_;
+  Hooks hooks_;
   std::unique_ptr<worker::KernelAdapter> kernel_;
   std::unique_ptr<worker::BalanceAdapter> balance_;
   std::unique_ptr<worker::StateDirectory> disk_;
   std::unique_ptr<worker::SessionClient> session_;
   std::unique_ptr<worker::Worker> worker_;
+  std::unique_ptr<RuntimeWatch> runtime_;
   std::unique_ptr<worker::TaskRunner> tasks_;
   std::unique_ptr<worker::TaskLogs> logs_;
   std::unique_ptr<IngressPart> ingress_;

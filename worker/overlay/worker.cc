@@ -47,8 +47,7 @@ Worker::~Worker() { stop(); }
 
 void Worker::start(OverlayRecords state, std::optional<ClusterInfo> cluster,
                    Assignments assignments) {
-  const auto wall_ms = static_cast<uint64_t>(ports_.clock.wall().nanoseconds / 1'000'000);
-  epoch_ = std::max(state.epoch + 1, wall_ms);
+  epoch_ = state.epoch;
   assignments.complete = true;
   catalogue_.apply(assignments);
   Sandboxes& sandboxes = ports_.sandboxes;
@@ -78,13 +77,7 @@ void Worker::start(OverlayRecords state, std::optional<ClusterInfo> cluster,
   }
   sync_all_sandboxes();
   for (const auto& [id, local] : locals()) advertise(local.record);
-  ports_.disk.save_epoch(epoch_, guarded([this](const Status& saved) {
-                           if (!saved)
-                             log::error(kLog, "cannot persist the worker's state error={}",
-                                        saved.error().message);
-                           epoch_written_ = true;
-                           start_gossip();
-                         }));
+  begin_epoch();
   note_tasks();
   if (cluster) {
     remembered_ = cluster->gossip_seeds;
@@ -163,7 +156,7 @@ WorkerState Worker::desired() const {
     state.networks.push_back(overlay_of(*known->second));
   }
   state.remote = peers_.remotes();
-  state.tunnel_hosts = tunnel_hosts_of(catalogue_.nodes(), config_.self);
+  if (gossip_allowed_) state.tunnel_hosts = tunnel_hosts_of(catalogue_.nodes(), config_.self);
   for (const auto& [id, removal] : ports_.sandboxes.removals(Scope::kOverlay)) {
     if (!removal.in_kernel) continue;
     state.departed.push_back({id, removal.record.endpoint.network_id, removal.record.space});
@@ -255,8 +248,29 @@ void Worker::advertise(const Attachment& attachment) {
   }
 }
 
+void Worker::begin_epoch() {
+  const auto wall_ms = static_cast<uint64_t>(ports_.clock.wall().nanoseconds / 1'000'000);
+  epoch_ = std::max(epoch_ + 1, wall_ms);
+  epoch_written_ = false;
+  ports_.disk.save_epoch(epoch_, guarded([this](const Status& saved) {
+                           if (!saved)
+                             log::error(kLog, "cannot persist the worker's state error={}",
+                                        saved.error().message);
+                           epoch_written_ = true;
+                           start_gossip();
+                         }));
+}
+
+void Worker::allow_gossip(bool allowed) {
+  if (stopping_ || std::exchange(gossip_allowed_, allowed) == allowed) return;
+  kernel_dirty();
+  if (allowed) return begin_epoch();
+  if (gossip_) gossip_->stop();
+  gossip_.reset();
+}
+
 void Worker::start_gossip() {
-  if (gossip_ || stopping_ || !cluster_ || !epoch_written_) return;
+  if (gossip_ || !gossip_allowed_ || stopping_ || !cluster_ || !epoch_written_) return;
   auto started = ports_.start_gossip(gossip_keys(cluster_->gossip_keys), epoch_, *this);
   if (!started) {
     if (gossip_error_ != started.error().message) {

@@ -117,6 +117,9 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   std::optional<Instant> heard(const HostPort& control) const;
   // Makes gossip hear those that live.
   void ping(const std::vector<NodeId>& nodes);
+  // While it is not allowed, this host neither gossips nor opens tunnels in its node's name. Gossip
+  // stops without a good-bye, because another host may be using the name. May precede start().
+  void allow_gossip(bool allowed);
 
   // Announces this host's endpoints at `advertised`, and binds the overlays to `local`. Returns
   // whether `advertised` is new.
@@ -191,6 +194,7 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   void advertise(const Attachment& attachment);
   bool network_in_use(const NetworkId& network) const;
   std::string network_name(const NetworkId& network) const;
+  void begin_epoch();
   void start_gossip();
 
   // What outlives this process (worker_disk.cc).
@@ -229,6 +233,7 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   InPlace in_place_;
   std::map<uint64_t, std::function<void()>> ports_awaited_;  // by round
   std::unique_ptr<gossip::Gossip> gossip_;
+  bool gossip_allowed_ = true;
   std::string gossip_error_;
 
   bool adopted_ = false;     // kAdoptGrace is over

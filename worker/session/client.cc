@@ -74,10 +74,9 @@ void SessionClient::Impl::notice_identity(const Session::Input& input) {
   const auto* closed = std::get_if<Session::Closed>(&input);
   if (closed == nullptr) return;
   if (closed->refuses_clone()) return guard_.on_refused(closed->error.message, now);
-  // This daemon's own manager is not running, so the one that answered is the original. It settles
-  // the question even while there is no leader.
+  // An answer from the original manager settles the question even while there is no leader.
   const bool held = !standing_.may_manage && !guard_.refused();
-  if (held && !closed->manager.empty() && closed->manager == config_.self) {
+  if (held && stream_target_ == config_.original_manager && closed->manager == config_.self) {
     guard_.on_refused("another host already runs the manager of node " + config_.self.str(), now);
   }
 }
@@ -115,6 +114,7 @@ void SessionClient::Impl::run(Session::Effect& effect) {
   if (auto* open = std::get_if<Session::OpenStream>(&effect)) {
     if (stream_) stream_->close();
     stream_number_ = open->stream;
+    stream_target_ = open->manager;
     opened_ = clock_.now();
     stream_ = Stream::open(channel_to(open->manager), strand_, registration(),
                            [weak = weak_from_this(), number = open->stream](Session::Input input) {

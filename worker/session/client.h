@@ -42,6 +42,8 @@ struct SessionClientConfig {
   std::vector<HostPort> managers;  // remembered
   NodeId self;
   StateOrigin origin;
+  // On a copy of a manager's state, this is the cluster port of the host that it was copied from.
+  std::optional<HostPort> original_manager;
 };
 
 class SessionClient final : public ManagerCalls {

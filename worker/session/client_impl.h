@@ -109,6 +109,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   std::map<HostPort, std::shared_ptr<grpc::Channel>> channels_;
   std::shared_ptr<Stream> stream_;
   uint64_t stream_number_ = 0;
+  HostPort stream_target_;
   Instant opened_;
   std::optional<Error> quorum_lost_;  // what a manager said last, until another one serves
   Instant quorum_lost_at_;
