@@ -2,6 +2,7 @@
 
 #include <array>
 #include <charconv>
+#include <optional>
 
 #include "vxlan/filter/netfilter_writer.h"
 
@@ -10,6 +11,8 @@ namespace {
 
 constexpr std::string_view kOutput = "output";
 constexpr std::string_view kUnled = "unled";
+constexpr std::string_view kPrerouting = "prerouting";
+constexpr std::string_view kForward = "forward";
 constexpr std::string_view kRefuse = "refuse";
 constexpr uint32_t kNatPriority = static_cast<uint32_t>(-100);
 constexpr uint32_t kFilterPriority = 0;
@@ -216,18 +219,23 @@ void put_map(NetfilterWriter& out, std::string_view name, uint32_t id, std::arra
   out.put(NFTA_SET_USERDATA, notes.data(), notes.size());
 }
 
-// `type`: of one that the kernel itself asks, about what leaves; empty: others lead to it.
-void put_chain(NetfilterWriter& out, std::string_view name, std::string_view type,
-               uint32_t priority, uint32_t& sequence) {
+struct BaseHook {
+  std::string_view type;
+  uint32_t hook, priority;
+};
+
+// A chain without a hook is entered only from other chains.
+void put_chain(NetfilterWriter& out, std::string_view name, std::optional<BaseHook> base,
+               uint32_t& sequence) {
   out.begin_table(NFT_MSG_NEWCHAIN, NLM_F_CREATE, sequence++);
   out.put_string(NFTA_CHAIN_TABLE, kVipTable);
   out.put_string(NFTA_CHAIN_NAME, name);
-  if (type.empty()) return;
+  if (!base) return;
   out.nest(NFTA_CHAIN_HOOK, [&] {
-    out.put_number(NFTA_HOOK_HOOKNUM, NF_INET_LOCAL_OUT);
-    out.put_number(NFTA_HOOK_PRIORITY, priority);
+    out.put_number(NFTA_HOOK_HOOKNUM, base->hook);
+    out.put_number(NFTA_HOOK_PRIORITY, base->priority);
   });
-  out.put_string(NFTA_CHAIN_TYPE, type);
+  out.put_string(NFTA_CHAIN_TYPE, base->type);
 }
 
 void put_rules(NetfilterWriter& out, std::string_view chain, const std::vector<Bytes>& rules,
@@ -279,9 +287,11 @@ void put_skeleton(NetfilterWriter& out, uint32_t& sequence) {
     put_map(out, words.backend, id++, {pair, words.length + number}, {words.type, words.length},
             words.backend_notes, sequence);
   }
-  put_chain(out, kOutput, "nat", kNatPriority, sequence);
-  put_chain(out, kUnled, "filter", kFilterPriority, sequence);
-  put_chain(out, kRefuse, "", 0, sequence);
+  put_chain(out, kOutput, BaseHook{"nat", NF_INET_LOCAL_OUT, kNatPriority}, sequence);
+  put_chain(out, kUnled, BaseHook{"filter", NF_INET_LOCAL_OUT, kFilterPriority}, sequence);
+  put_chain(out, kPrerouting, BaseHook{"nat", NF_INET_PRE_ROUTING, kNatPriority}, sequence);
+  put_chain(out, kForward, BaseHook{"filter", NF_INET_FORWARD, kFilterPriority}, sequence);
+  put_chain(out, kRefuse, {}, sequence);
   for (const auto& [chain, rules] : vip_rules({})) put_rules(out, chain, rules, sequence);
 }
 
@@ -364,6 +374,8 @@ TableRules vip_rules(const std::set<VipChain>& chains) {
                                            .go_to(kRefuse)
                                            .take());
   }
+  out[std::string(kPrerouting)] = out[std::string(kOutput)];
+  out[std::string(kForward)] = out[std::string(kUnled)];
   out[std::string(kRefuse)] = {Rule().only(NFT_META_L4PROTO, IPPROTO_TCP).refuse(true).take(),
                                Rule().refuse(false).take()};
   for (const VipChain& chain : chains) out[name_of(chain)] = rules_of(chain);
@@ -403,7 +415,7 @@ Bytes encode_vip_batch(bool anew, const std::set<VipChain>& chains,
   out.begin_batch(sequence++);
   if (anew) put_skeleton(out, sequence);
   for (const VipChain& chain : chains) {
-    put_chain(out, name_of(chain), "", 0, sequence);
+    put_chain(out, name_of(chain), {}, sequence);
     put_rules(out, name_of(chain), rules_of(chain), sequence);
     put_pick(out, chain, sequence);
   }

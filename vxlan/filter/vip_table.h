@@ -6,6 +6,8 @@
 //     ipv4-of-N     draws I of N; backend4,6: VIP . I -> address, which becomes the destination
 //     unled         what has a VIP as destination still, as there is no backend: refuse
 //     refuse        TCP is reset, others get "port unreachable"
+//     prerouting    like output, for packets that the namespace routes, as a VPN gateway does
+//     forward       like unled, for those packets
 //
 // So a service costs a connection three look-ups, however many there are, and another backend costs
 // two elements and, where none of the namespace's services had as many, a chain. Each place is
