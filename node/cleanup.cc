@@ -17,6 +17,7 @@
 #include "vxlan/filter/filter.h"
 #include "vxlan/netlink/apply.h"
 #include "vxlan/netlink/dump.h"
+#include "worker/host/hostnet/forwarding.h"
 #include "worker/runtime/containers.h"
 #include "worker/service/balance/engine.h"
 
@@ -118,15 +119,20 @@ Status remove_local_networks(const Paths& paths, ErrorList& errors) {
   return ok_status();
 }
 
-// The reconciler keeps IP forwarding on if another runtime has come to rely on it, and keeps the
-// table that restricts forwarding to that runtime's bridges.
-Status check_host_table_removed() {
-  const vxlan::NamespaceFd host = SHOAL_TRY(vxlan::NamespaceFd::open_own());
-  if (SHOAL_TRY(vxlan::list_host_table(host)).empty()) return ok_status();
-  return conflict(
-      "the nftables table inet shoal remains. It is kept while the bridges of another container "
-      "runtime rely on the IP forwarding that Shoal enabled: remove those bridges and run "
-      "`shoald --cleanup` again, or reboot");
+// The reconciler keeps IP forwarding on while another runtime's bridges rely on it, and keeps the
+// table that restricts forwarding to those bridges. That runtime would have enabled forwarding
+// itself, so the setting stays and only the table goes.
+Status leave_forwarding_to_others(const Paths& paths, ErrorList& errors) {
+  bool left = false;
+  for (const Family family : {Family::kV4, Family::kV6}) {
+    if (!SHOAL_TRY(worker::Forwarding::disown(paths.run_dir, family))) continue;
+    left = true;
+    log::warn(kLog,
+              "IP forwarding stays enabled for another container runtime, and Shoal no longer "
+              "restricts it: check the host firewall's forward policy family={}",
+              family == Family::kV4 ? "IPv4" : "IPv6");
+  }
+  return left ? remove_local_networks(paths, errors) : ok_status();
 }
 
 // Each attached namespace has a directory RUN_DIR/names/DEVICE-INODE; see NameFileStore.
@@ -200,11 +206,14 @@ Status clean_up(const Paths& paths) {
 
   ErrorList errors;
   stop_containers(paths, errors);
+  const size_t earlier_errors = errors.errors().size();
   // IP forwarding is restored with the local networks, and only if the ingress interface is gone.
   collect(remove_ingress(paths, errors), "cannot remove the routing mesh", errors);
   for (const Error& error : remove_overlays(paths, {})) errors.add(error);
   collect(remove_local_networks(paths, errors), "cannot remove local networks", errors);
-  if (const Status removed = check_host_table_removed(); !removed) errors.add(removed.error());
+  if (errors.errors().size() == earlier_errors) {
+    collect(leave_forwarding_to_others(paths, errors), "cannot release IP forwarding", errors);
+  }
   clear_attached_namespaces(paths, errors);
   remove_run_dir(paths, errors);
 

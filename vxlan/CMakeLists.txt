@@ -10,15 +10,17 @@ shoal_library(vxlan_netlink SHELL
           netlink/namespace.cc netlink/socket.cc netlink/wait.cc netlink/xfrm.cc
   DEPS vxlan_plan vxlan_model vxlan_esp base_types PkgConfig::NL Threads::Threads)
 shoal_library(vxlan_filter_render PURE
-  SOURCES filter/dns_table.cc filter/host_table.cc filter/direct_rules.cc filter/foreign.cc filter/ports_table.cc
+  SOURCES filter/dns_table.cc filter/host_table.cc filter/direct_rules.cc filter/ports_table.cc
+          filter/foreign_advice.cc filter/source_table.cc
           filter/barrier.cc filter/client_lots.cc filter/untracked.cc filter/nft_rule.cc filter/nft_table.cc
   ALONE filter/ingress_table.cc filter/ingress_return.cc
   DEPS vxlan_model vxlan_esp base_codec base_types)
 shoal_library(vxlan_filter SHELL
   SOURCES filter/element_batch.cc filter/elements.cc filter/nft_encode.cc filter/nft_expressions.cc
           filter/nft_fields.cc filter/nft_listing.cc
-  ALONE filter/filter.cc filter/legacy.cc filter/vip_flows.cc filter/vip_table.cc
-  DEPS vxlan_filter_render vxlan_netlink base_runtime PkgConfig::NFTABLES)
+  ALONE filter/filter.cc filter/vip_flows.cc filter/vip_table.cc
+        filter/foreign_check.cc filter/foreign_legacy.cc filter/foreign_nftables.cc filter/foreign_walk.cc
+  DEPS vxlan_filter_render vxlan_netlink base_runtime)
 # The encrypted tunnel: packets into records and back, the keys for them, and what does it.
 shoal_library(vxlan_records PURE
   SOURCES crypt/coalescer.cc crypt/headers.cc crypt/record.cc crypt/segmenter.cc
@@ -48,7 +50,7 @@ shoal_test(vxlan_records_test EMULATED
   DEPS vxlan_records vxlan_esp base_ports)
 shoal_test(vxlan_test
   SOURCES plan/plan_test.cc filter/host_table_test.cc
-          filter/host_forward_test.cc filter/foreign_test.cc
+          filter/host_forward_test.cc filter/foreign_advice_test.cc
           filter/barrier_test.cc filter/ports_table_test.cc netlink/announce_test.cc
   ALONE plan/plan_host_test.cc plan/plan_parent_test.cc filter/ingress_table_test.cc filter/vip_table_test.cc
   DEPS vxlan_plan vxlan_model vxlan_filter vxlan_filter_render vxlan_netlink)

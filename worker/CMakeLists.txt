@@ -7,7 +7,8 @@ shoal_library(worker_attach SHELL
           kernel/endpoint_set.cc overlay/attach/engine.cc kernel/handles.cc overlay/attach/host_route_watch.cc
           kernel/look.cc kernel/removals.cc kernel/namespace_check.cc overlay/attach/path_mtu.cc kernel/plumb.cc
           overlay/attach/probe.cc overlay/attach/tunnel_end.cc overlay/attach/untracked.cc
-          overlay/attach/engine_apply.cc overlay/attach/esp_end.cc
+          overlay/attach/engine_apply.cc kernel/firewall_watch.cc overlay/attach/source_filter.cc
+          overlay/attach/esp_end.cc
   LOCAL_NAMES kComponent kPatience
   DEPS worker_session worker_reconcile vxlan_tunnel vxlan_netlink vxlan_filter vxlan_plan vxlan_model base_types
        base_runtime Threads::Threads)
@@ -92,7 +93,7 @@ shoal_test(worker_reserve_test SOURCES host/hostnet/reserve_test.cc host/hostnet
 shoal_library(worker_hostnet SHELL
   SOURCES host/hostnet/forwarding.cc host/hostnet/host_engine.cc host/hostnet/host_engine_foreign.cc
           host/hostnet/host_plane.cc host/hostnet/host_state.cc host/hostnet/lent_link.cc host/hostnet/port_rules.cc
-          host/hostnet/host_engine_gone.cc
+          host/hostnet/host_engine_gone.cc host/hostnet/forwarding_claim.cc
   LOCAL_NAMES kComponent
   DEPS worker_attach vxlan_netlink vxlan_filter vxlan_plan vxlan_model base_types base_runtime Threads::Threads)
 shoal_library(worker_ingress_plane SHELL

@@ -10,6 +10,7 @@
 #include <cstring>
 #include <future>
 
+#include "base/runtime/health.h"
 #include "tests/netns/lab.h"
 #include "tests/netns/probe.h"
 #include "worker/host/drivers/driver.h"
@@ -81,7 +82,6 @@ void advertise_router(const vxlan::NamespaceFd& from) {
 class Gateways : public ::testing::Test {
  protected:
   Gateways() : lab_(2) { start({}); }
-  // The plane's thread writes to problems_, so it must end first.
   ~Gateways() override { plane_.reset(); }
 
   // Anew, when it runs.
@@ -92,10 +92,6 @@ class Gateways : public ::testing::Test {
     options.run_dir = lab_.run_dir(1);
     options.host_namespace = lab_.path("h1");
     options.full_pass_interval = std::chrono::milliseconds(500);
-    options.on_problems = [this](std::vector<std::string> problems) {
-      const std::lock_guard lock(mutex_);
-      problems_ = std::move(problems);
-    };
     auto plane = worker::HostPlane::start(std::move(options));
     ASSERT_TRUE(plane.ok()) << plane.error().message;
     plane_ = std::move(*plane);
@@ -184,8 +180,6 @@ class Gateways : public ::testing::Test {
   std::map<int, manager::Network> networks_;
   worker::HostState state_;
   bool direct_routing_ = false;
-  std::mutex mutex_;  // guards problems_
-  std::vector<std::string> problems_;
 };
 
 TEST_F(Gateways, RoutedIsReachedAtPublishedPortsAndSeenUnderItsOwnAddress) {
@@ -354,9 +348,8 @@ TEST_F(Gateways, RouterAdvertisementsAreNotBelieved) {
 
 TEST_F(Gateways, AFirewallThatDropsWhatIsForwardedIsToldAndNotTouched) {
   const auto told = [&](const std::string& part) {
-    const std::lock_guard lock(mutex_);
-    return std::any_of(problems_.begin(), problems_.end(), [&](const std::string& problem) {
-      return problem.find(part) != std::string::npos;
+    return std::ranges::any_of(health::current(), [&](const HealthWarning& warning) {
+      return warning.text().find(part) != std::string::npos;
     });
   };
   add_network(1, {});
@@ -384,6 +377,7 @@ TEST_F(Gateways, AFirewallThatDropsWhatIsForwardedIsToldAndNotTouched) {
   }
   EXPECT_TRUE(eventually([&] { return told("iptables-legacy -I FORWARD"); }));
   lab_.in("h1", "iptables-legacy -I FORWARD -i " + bridge + " -j ACCEPT");
+  lab_.in("h1", "iptables-legacy -I FORWARD -o " + bridge + " -j ACCEPT");
   EXPECT_TRUE(eventually([&] { return !told("legacy"); }));
 }
 

@@ -291,7 +291,9 @@ TEST_F(Ingress, AHostThatForwardedNothingDoesSoForThisAlone) {
   EXPECT_FALSE(ping(lab_.space("h2"), ip("198.51.100.1"), 84, std::chrono::milliseconds(300)));
   EXPECT_TRUE(set(1, {}).failures().empty());
   EXPECT_TRUE(eventually([&] { return !forwards(); }));
-  EXPECT_EQ(lab_.in("h1", "nft list tables"), "table inet shoal-untracked\n") << "the overlay's";
+  EXPECT_EQ(lab_.in("h1", "nft list tables"),
+            "table inet shoal-vxlan\ntable inet shoal-untracked\n")
+      << "the overlay's";
 }
 
 TEST_F(Ingress, OneTaskMoreCostsTheSameBesideAThousandServices) {

@@ -59,11 +59,4 @@ Status remove_table(const NamespaceFd& space, const TableId& table);
 // The user's own table: there when `wanted`, else gone unless somebody wrote into it.
 Status keep_user_table(const NamespaceFd& host, bool wanted);
 
-// Tables of others that drop what is forwarded for `bridges`, a sentence each (foreign.h).
-Result<std::vector<std::string>> find_foreign_drops(const NamespaceFd& host,
-                                                    const std::set<std::string>& bridges);
-// The same of iptables-legacy's.
-Result<std::vector<std::string>> find_legacy_drops(const NamespaceFd& host,
-                                                   const std::set<std::string>& bridges);
-
 }  // namespace shoal::vxlan

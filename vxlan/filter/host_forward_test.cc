@@ -60,6 +60,7 @@ class ForwardChain {
           std::ranges::count(elements_in(table_, lookup->set), nft::element(key)) > 0;
       return found == lookup->inside;
     }
+    if (std::holds_alternative<nft::Count>(step)) return true;
     const auto& compare = std::get<nft::Compare>(step);
     if (const auto* name = std::get_if<std::string>(&compare.value.held)) {
       return (link(compare.field, packet) == *name) == compare.equal;

@@ -71,11 +71,15 @@ void add_guards(const HostTable& table, Rules& out) {
         Rule().in({kOifname}, "runtimes").has(kCtState, kEstablished | kRelated).accept());
     out.push_back(Rule().in({kOifname}, "runtimes").has(kCtStatus, kDnatted).accept());
   }
-  const auto guard = [](Family family) {
-    return Rule().family(family).not_in({kIifname}, "bridges").not_in({kOifname}, "bridges").drop();
-  };
-  if (table.guard_v4) out.push_back(guard(Family::kV4));
-  if (table.guard_v6) out.push_back(guard(Family::kV6));
+  for (const Family family : {Family::kV4, Family::kV6}) {
+    if (!(family == Family::kV4 ? table.guard_v4 : table.guard_v6)) continue;
+    const auto unrelated = [&](Rule rule) {
+      return rule.family(family).not_in({kIifname}, "bridges").not_in({kOifname}, "bridges");
+    };
+    out.push_back(
+        unrelated(Rule().has(kCtState, kNew).is_not(kIifname, kIngressLink)).count(kGuardCounter));
+    out.push_back(unrelated(Rule()).drop());
+  }
 }
 
 // A look into a set of names is the dearest of these tests. Most packets are of connections that
@@ -157,6 +161,7 @@ bool is_needed(const HostTable& table) {
 nft::Transaction render_host_table(const HostTable& table) {
   nft::Table out{{TableFamily::kInet, kHostTable}};
   if (!is_needed(table)) return nft::Transaction::removing(out.id);
+  if (table.guard_v4 || table.guard_v6) out.counters.emplace_back(kGuardCounter);
   add_bridge_sets(table, out.sets);
   add_direct_sets(table, out.sets);
   add_foreign_sets(table, out.sets);

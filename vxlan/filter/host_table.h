@@ -33,6 +33,8 @@
 namespace shoal::vxlan {
 
 inline constexpr std::string_view kHostTable = "shoal";
+// Counts the attempts to connect through this host that the guard drops.
+inline constexpr std::string_view kGuardCounter = "not_routed";
 
 // Ports of an endpoint that may be asked for at its own address.
 struct OpenPorts {

@@ -212,7 +212,9 @@ class ExpressionWriter {
       case FieldLayout::kFib:
         return out_.put_expression("fib", [&] {
           out_.put_number(NFTA_FIB_DREG, reg);
-          out_.put_number(NFTA_FIB_RESULT, NFT_FIB_RESULT_ADDRTYPE);
+          out_.put_number(NFTA_FIB_RESULT, layout.type == DataType::kIfindex
+                                               ? NFT_FIB_RESULT_OIF
+                                               : NFT_FIB_RESULT_ADDRTYPE);
           out_.put_number(NFTA_FIB_FLAGS, layout.selector);
         });
       case FieldLayout::kRoute:

@@ -86,12 +86,14 @@ FieldLayout layout_of(Field field) {
   constexpr bool kHost = true, kNetwork = false;
   // An ICMP error quotes the packet from its IP header on, 8 bytes after the error's own start.
   constexpr uint32_t kQuote = 8;
+  constexpr uint32_t kOnIif = NFTA_FIB_F_IIF;
   // clang-format off
   switch (field) {
     case kIifname:         return {L::kMeta, NFT_META_IIFNAME, 16, T::kIfname, kHost};
     case kOifname:         return {L::kMeta, NFT_META_OIFNAME, 16, T::kIfname, kHost};
     case kIif:             return {L::kMeta, NFT_META_IIF, 4, T::kIfindex, kHost};
     case kOif:             return {L::kMeta, NFT_META_OIF, 4, T::kIfindex, kHost};
+    case kIifkind:         return {L::kMeta, NFT_META_IIFKIND, 16, T::kIfname, kHost};
     case kNfproto:         return {L::kMeta, NFT_META_NFPROTO, 1, T::kNfproto, kHost};
     case kL4proto:         return {L::kMeta, NFT_META_L4PROTO, 1, T::kProtocol, kHost};
     case kEtherType:       return {L::kMeta, NFT_META_PROTOCOL, 2, T::kEtherType, kNetwork};
@@ -123,6 +125,8 @@ FieldLayout layout_of(Field field) {
     case kCtZone:          return {L::kOriginalTuple, NFT_CT_ZONE, 2, T::kInteger, kHost};
     case kSaddrType:       return {L::kFib, NFTA_FIB_F_SADDR, 4, T::kAddressType, kHost};
     case kDaddrType:       return {L::kFib, NFTA_FIB_F_DADDR, 4, T::kAddressType, kHost};
+    case kDaddrTypeOnIif:  return {L::kFib, NFTA_FIB_F_DADDR | kOnIif, 4, T::kAddressType, kHost};
+    case kReversePath:     return {L::kFib, NFTA_FIB_F_SADDR | kOnIif, 4, T::kIfindex, kHost};
     case kNexthop4:        return {L::kRoute, NFT_RT_NEXTHOP4, 4, T::kIpv4, kNetwork};
     case kNexthop6:        return {L::kRoute, NFT_RT_NEXTHOP6, 16, T::kIpv6, kNetwork};
     case kRandom:          break;

@@ -28,6 +28,7 @@ enum Field : uint8_t {
   kOifname,
   kIif,
   kOif,
+  kIifkind,    // "bridge", "veth"; the rule ends on an interface without a kind
   kNfproto,    // see Rule::family()
   kL4proto,    // see Rule::protocol()
   kEtherType,  // meta protocol
@@ -59,6 +60,8 @@ enum Field : uint8_t {
   kCtZone,           // ct original zone
   kSaddrType,        // fib saddr type
   kDaddrType,        // fib daddr type
+  kDaddrTypeOnIif,   // fib daddr . iif type
+  kReversePath,  // fib saddr . iif oif: 0 if the route to the source leaves by another interface
   kNexthop4,
   kNexthop6,
   kRandom,  // numgen random; only in the key of a map (Mapped::modulus)

@@ -161,6 +161,9 @@ WorkerState Worker::desired() const {
     if (!removal.in_kernel) continue;
     state.departed.push_back({id, removal.record.endpoint.network_id, removal.record.space});
   }
+  if (const auto own = catalogue_.nodes().find(config_.self); own != catalogue_.nodes().end()) {
+    state.gossip_port = own->second.addresses.gossip.value_or(HostPort()).port;
+  }
   state.complete = adopted_;
   state.kernel_ipv6 = vxlan::kernel_has_ipv6();
   return state;

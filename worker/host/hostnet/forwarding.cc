@@ -6,7 +6,9 @@
 #include <array>
 #include <cerrno>
 #include <filesystem>
+#include <optional>
 #include <sstream>
+#include <utility>
 #include <vector>
 
 #include "base/runtime/files.h"
@@ -28,6 +30,22 @@ bool is_runtime_bridge(std::string_view name) {
   // Docker's, with twelve digits of the network's id.
   return name.starts_with("br-") && name.size() == 15 &&
          name.find_first_not_of("0123456789abcdef", 3) == name.npos;
+}
+
+std::string marker_of(const std::string& run_dir, Family family) {
+  return run_dir + (family == Family::kV4 ? "/forwards-ipv4" : "/forwards-ipv6");
+}
+
+Status remove_marker(const std::string& marker) {
+  SHOAL_TRY(remove_file(marker));
+  return remove_file(marker + kEarlier);
+}
+
+// Returns nothing, and sets errno, if the open sysctl cannot be read.
+std::optional<bool> is_on(const UniqueFd& sysctl) {
+  std::array<char, kSysctlSize> value{};
+  if (pread(sysctl.get(), value.data(), value.size(), 0) < 0) return std::nullopt;
+  return value.front() != '0';
 }
 
 std::string accept_ra_of(const std::string& interface) {
@@ -78,10 +96,40 @@ Forwarding::Forwarding(std::string run_dir, Family family, bool allowed)
     : family_(family),
       key_(family == Family::kV4 ? "net/ipv4/ip_forward" : "net/ipv6/conf/all/forwarding"),
       allowed_(allowed),
-      marker_(run_dir + (family == Family::kV4 ? "/forwards-ipv4" : "/forwards-ipv6")) {
+      marker_(marker_of(run_dir, family)),
+      claim_(family) {
   std::error_code error;
   ours_ = std::filesystem::exists(marker_, error);
   if (Result<std::string> names = read_file(marker_ + kEarlier)) earlier_ = *std::move(names);
+  const auto since = std::filesystem::last_write_time(marker_, error);
+  configured_ = !error && configures_forwarding("/etc", family, since);
+}
+
+// The kernel's record of a write ends with this process.
+Forwarding::~Forwarding() {
+  if (!ours_ || !claim_.take() || !is_on(state_).value_or(false)) return;
+  if (const Status done = hand_over(); !done) {
+    log::warn("host_plane", "cannot record that forwarding must stay enabled error={}",
+              done.error().message);
+  }
+}
+
+Result<bool> Forwarding::disown(const std::string& run_dir, Family family) {
+  const std::string marker = marker_of(run_dir, family);
+  std::error_code error;
+  if (!std::filesystem::exists(marker, error)) return false;
+  SHOAL_TRY(remove_marker(marker));
+  return true;
+}
+
+// accept_ra stays at 2, because the host would otherwise lose its default route.
+Status Forwarding::hand_over() {
+  ours_ = false;
+  log::info("host_plane",
+            "another process enabled IP forwarding, so it stays on and is no longer restricted to "
+            "Shoal's networks family={}",
+            family_ == Family::kV4 ? "IPv4" : "IPv6");
+  return remove_marker(marker_);
 }
 
 Result<bool> Forwarding::read_state(const vxlan::NamespaceFd& host) {
@@ -95,16 +143,18 @@ Result<bool> Forwarding::read_state(const vxlan::NamespaceFd& host) {
     // A kernel without that family forwards none of it.
     if (!state_.valid()) return false;
   }
-  std::array<char, kSysctlSize> value{};
-  if (pread(state_.get(), value.data(), value.size(), 0) < 0) {
-    return vxlan::errno_error(errno, "read " + path);
-  }
-  return value.front() != '0';
+  const std::optional<bool> on = is_on(state_);
+  if (!on) return vxlan::errno_error(errno, "read " + path);
+  return *on;
 }
 
 Status Forwarding::decide(const vxlan::NamespaceFd& host, bool needed,
                           const std::set<std::string>& bridges) {
+  if (ours_) claim_.watch(host);
+  // The value is read second, so that a write of 0 is never taken for a write of 1.
+  const bool claimed = claim_.take() || std::exchange(configured_, false);
   on_ = SHOAL_TRY(read_state(host));
+  if (ours_ && on_ && claimed) SHOAL_TRY(hand_over());
   dependants_.clear();
   for (const std::string& name : bridges) {
     const bool came_later = ours_ && earlier_.find("\n" + name + "\n") == earlier_.npos;
@@ -123,6 +173,7 @@ Status Forwarding::decide(const vxlan::NamespaceFd& host, bool needed,
   SHOAL_TRY(write_file_atomic(marker_ + kEarlier, earlier_, 0600, Outlives::kProcess));
   SHOAL_TRY(write_file_atomic(marker_, "", 0600, Outlives::kProcess));
   ours_ = true;
+  claim_.watch(host);
   return ok_status();
 }
 
@@ -134,8 +185,7 @@ Status Forwarding::turn_off(const vxlan::NamespaceFd& host) {
   }));
   on_ = false;
   ours_ = false;
-  SHOAL_TRY(remove_file(marker_));
-  return remove_file(marker_ + kEarlier);
+  return remove_marker(marker_);
 }
 
 Status Forwarding::turn_on(const vxlan::NamespaceFd& host) {
@@ -144,6 +194,7 @@ Status Forwarding::turn_on(const vxlan::NamespaceFd& host) {
     if (family_ == Family::kV6) SHOAL_TRY(keep_routers(marker_));
     return vxlan::write_sysctl(key_, "1", true);
   }));
+  claim_.take();  // That write was Shoal's own.
   log::info("host_plane", "enabled IP forwarding for bridge networks family={}",
             family_ == Family::kV4 ? "IPv4" : "IPv6");
   on_ = true;

@@ -11,6 +11,9 @@
 // A container runtime that comes later finds forwarding on and relies on it: it stays on for the
 // bridges of such. A second file names those that were there before, and did without.
 //
+// An administrator may enable forwarding later, for example for a VPN (forwarding_claim.h). The
+// setting is then no longer Shoal's: the guard goes, and forwarding is never turned off.
+//
 // Used on the thread of the host's plane.
 #pragma once
 
@@ -21,6 +24,7 @@
 #include "base/types/ip.h"
 #include "base/types/result.h"
 #include "vxlan/netlink/namespace.h"
+#include "worker/host/hostnet/forwarding_claim.h"
 
 namespace shoal::worker {
 
@@ -28,6 +32,11 @@ class Forwarding {
  public:
   // `allowed` false: it is never turned on, and off again if we had turned it on.
   Forwarding(std::string run_dir, Family family, bool allowed);
+  ~Forwarding();
+
+  // Forgets that Shoal enabled forwarding, and leaves it on. Returns false if there was nothing to
+  // forget. No Forwarding may exist for `run_dir` meanwhile.
+  static Result<bool> disown(const std::string& run_dir, Family family);
 
   // Whether we turned it on, or are about to. kUnavailable: it is off, needed, and not allowed.
   // kInternal and the like: it cannot be told. `bridges`: those of others.
@@ -42,6 +51,7 @@ class Forwarding {
 
  private:
   Result<bool> read_state(const vxlan::NamespaceFd& host);
+  Status hand_over();
 
   const Family family_;
   const std::string key_;  // below /proc/sys
@@ -50,6 +60,8 @@ class Forwarding {
   UniqueFd state_;            // of the key: open, it stays its namespace's
   std::string earlier_;       // the second file: a line for each bridge, after an empty one
   std::set<std::string> dependants_;
+  ForwardingClaim claim_;
+  bool configured_ = false;  // in sysctl.d, while no daemon ran
   bool ours_ = false;
   bool needed_ = false;
   bool on_ = false;

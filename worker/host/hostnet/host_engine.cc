@@ -150,7 +150,7 @@ HostPass HostEngine::pass(Look how, bool repairing) {
       applied_ == nullptr || (applied_ != state_->networks && *applied_ != *state_->networks);
   if (everywhere || changed || stirred_) decide_forwarding(result);
   pass_rules(everywhere, result);
-  find_foreign_drops(how, result);
+  watch_firewalls(how);
   const bool look = everywhere || changed || (how == Look::kStirred && stirred_);
   const std::optional<HostSight> sight = pass_networks(look, result);
   const HostSight* const seen = sight ? &*sight : nullptr;
@@ -314,7 +314,6 @@ Status HostEngine::ensure_table(bool look, HostPass& result) {
   }
   const bool same = table_ == wanted;
   const bool due = rules_changed_ || (look && rules_moved());
-  others_due_ = others_due_ || due || !same;
   if (same && !due) return ok_status();
   rules_changed_ = false;
   ports_due_ = ports_due_ || due;

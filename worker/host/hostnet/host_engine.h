@@ -17,6 +17,7 @@
 #include "worker/host/hostnet/host_plane.h"
 #include "worker/host/hostnet/port_rules.h"
 #include "worker/kernel/endpoint_set.h"
+#include "worker/kernel/firewall_watch.h"
 #include "worker/kernel/look.h"
 #include "worker/kernel/removals.h"
 
@@ -88,7 +89,7 @@ class HostEngine {
   Status ensure_table(bool look, HostPass& result);
   // Whether somebody changed rules without our being told. Every so many looks, else false.
   bool rules_moved();
-  void find_foreign_drops(Look how, HostPass& result);
+  void watch_firewalls(Look how);
   void pass_ports(bool bridges_too, HostPass& result);
   // The dump that a look needs, with the networks made right and what is left over removed.
   std::optional<HostSight> pass_networks(bool look, HostPass& result);
@@ -133,11 +134,9 @@ class HostEngine {
   int rules_unchecked_ = 0;  // looks since rules_moved() asked
   vxlan::RulesGeneration generation_;
   bool rules_changed_ = false;
-  bool ports_due_ = false;   // somebody may have changed their table
-  bool others_due_ = false;  // or a table of their own
-  bool legacy_due_ = false;  // or one of iptables-legacy, of which nobody tells
-  std::vector<std::string> foreign_drops_;
-  std::vector<std::string> legacy_drops_;
+  bool ports_due_ = false;  // somebody may have changed their table
+  std::shared_ptr<FirewallWatch> firewall_ = FirewallWatch::of(host_);
+  GuardWatch guard_watch_;
   PortRules port_rules_;
   Forwarding forwarding_v4_;
   Forwarding forwarding_v6_;

@@ -1,6 +1,5 @@
 // HostEngine: whether somebody changed the packet filter, and what other tables of it do to bridges
 // of ours.
-#include "vxlan/filter/filter.h"
 #include "vxlan/filter/ingress_table.h"
 #include "worker/host/hostnet/host_engine.h"
 
@@ -11,39 +10,37 @@ namespace {
 // passes whether there were any.
 constexpr int kRulesCheckEvery = 3;
 
+vxlan::ForwardedLink::Kind forwarded_kind(const vxlan::BridgeRules& rules) {
+  using enum vxlan::ForwardedLink::Kind;
+  if (rules.internal) return kInternalBridge;
+  const bool only_nat = rules.mode_v4 == vxlan::GatewayMode::kNat &&
+                        rules.mode_v6 == vxlan::GatewayMode::kNat && rules.trusted.empty() &&
+                        !rules.trusts_all;
+  return only_nat ? kBridge : kRoutedBridge;
+}
+
 }  // namespace
 
 bool HostEngine::rules_moved() {
   if (++rules_unchecked_ < kRulesCheckEvery) return false;
   rules_unchecked_ = 0;
-  legacy_due_ = true;
   return !rules_ || generation_.moved(*rules_);
 }
 
-// Nobody who attaches waits for it.
-void HostEngine::find_foreign_drops(Look how, HostPass& result) {
-  if (how != Look::kBelieve && (others_due_ || legacy_due_)) {
-    std::set<std::string> bridges;
-    for (const auto& network : *state_->networks) {
-      if (!network.rules.internal && !network.rules.bridge.empty()) {
-        bridges.insert(network.rules.bridge);
-      }
-    }
-    if (leads_ingress()) bridges.emplace(vxlan::kIngressLink);
-    const auto look = [&](auto find, std::vector<std::string>& drops) {
-      drops.clear();
-      if (bridges.empty()) return;
-      auto found = find(host_, bridges);
-      if (found.ok()) drops = std::move(*found);
-      if (!found.ok()) result.problems.push_back(found.error());
-    };
-    if (others_due_) look(vxlan::find_foreign_drops, foreign_drops_);
-    look(vxlan::find_legacy_drops, legacy_drops_);
-    others_due_ = false;
-    legacy_due_ = false;
+void HostEngine::watch_firewalls(Look how) {
+  if (how == Look::kBelieve) return;
+  std::vector<vxlan::ForwardedLink> links;
+  for (const auto& network : *state_->networks) {
+    const vxlan::BridgeRules& rules = network.rules;
+    if (!rules.bridge.empty())
+      links.push_back({rules.bridge, forwarded_kind(rules), rules.subnets});
   }
-  for (const auto* drops : {&foreign_drops_, &legacy_drops_}) {
-    for (const std::string& drop : *drops) result.problems.push_back(conflict(drop));
+  if (leads_ingress()) {
+    links.push_back({std::string(vxlan::kIngressLink), vxlan::ForwardedLink::Kind::kIngress, {}});
+  }
+  firewall_->set_links(std::move(links));
+  if (how == Look::kEverywhere) {
+    guard_watch_.check(host_, forwarding_v4_.is_ours(), forwarding_v6_.is_ours());
   }
 }
 

@@ -74,6 +74,7 @@ PassResult Engine::pass(Look look, bool repairing) {
   if (!repairing) endpoints_.add_gone_to(result.endpoint_errors);
   take_out_departed(result);
   forget_undesired(wanted, result, everywhere);
+  filter_sources(wanted, everywhere, result);
   const Prepared encrypted = prepare_encrypted(wanted, everywhere, result);
   for (const vxlan::DesiredOverlay& overlay : wanted.overlays) {
     if (result.interrupted) break;

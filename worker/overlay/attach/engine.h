@@ -23,6 +23,7 @@
 #include "worker/overlay/attach/data_plane.h"
 #include "worker/overlay/attach/esp_end.h"
 #include "worker/overlay/attach/path_mtu.h"
+#include "worker/overlay/attach/source_filter.h"
 #include "worker/overlay/attach/tunnel_end.h"
 #include "worker/overlay/attach/untracked.h"
 #include "worker/overlay/reconcile/reconcile.h"
@@ -79,6 +80,7 @@ class Engine {
   Prepared prepare_encrypted(const Reconciled& wanted, bool everywhere, PassResult& result);
   Status prepare_esp(const Reconciled& wanted, bool everywhere, PassResult& result);
   void tell_drops();
+  void filter_sources(const Reconciled& wanted, bool everywhere, PassResult& result);
   void keep_untracked(const Reconciled& wanted, bool everywhere, PassResult& result);
   // Leaves an overlay as it is, but for what would carry it in clear.
   Status refuse_overlay(const vxlan::DesiredOverlay& wanted, const Error& why, PassResult& result);
@@ -118,6 +120,7 @@ class Engine {
   EspEnd esp_end_{host_};
   TunnelEnd tunnel_end_{options_, host_, esp_end_};
   Untracked untracked_{host_};
+  SourceFilter source_filter_{host_};
   std::vector<Error> silent_;  // hosts, found by the last full pass
   DataPathPort port_;
   std::optional<Error> port_taken_;   // found by the last full pass

@@ -141,6 +141,17 @@ void Engine::tell_drops() {
   options_.on_drops(std::move(drops));
 }
 
+void Engine::filter_sources(const Reconciled& wanted, bool everywhere, PassResult& result) {
+  const Result<bool> repaired = source_filter_.ensure(*state_, wanted, complete_, everywhere);
+  if (!repaired) {
+    result.problems.push_back(
+        repaired.error().wrap("cannot restrict VXLAN to the cluster's nodes"));
+  } else if (*repaired) {
+    ++result.ops;
+    log_.add("host", "restrict VXLAN to the cluster's nodes");
+  }
+}
+
 void Engine::keep_untracked(const Reconciled& wanted, bool everywhere, PassResult& result) {
   std::set<uint16_t> ports;
   for (const vxlan::DesiredOverlay& overlay : wanted.overlays) {

@@ -1,0 +1,95 @@
+// Another firewall on the host can drop Shoal's traffic, because a drop in any table is final.
+// Shoal never edits such a firewall. It works out what the firewall would do with a few typical
+// packets (foreign_check.h), and raises one warning whose remedy admits all of Shoal's traffic.
+// This file describes those packets and words the warning. Pure.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/types/health_warning.h"
+#include "base/types/ip.h"
+
+namespace shoal::vxlan {
+
+// An interface of Shoal whose packets the host forwards.
+struct ForwardedLink {
+  enum class Kind : uint8_t {
+    kBridge,
+    kRoutedBridge,    // Its endpoints also accept connections without DNAT.
+    kInternalBridge,  // Its packets reach the forward hook only through br_netfilter.
+    kIngress,
+  };
+  std::string name;
+  Kind kind = Kind::kBridge;
+  std::vector<Prefix> subnets;  // empty for kIngress
+
+  friend bool operator==(const ForwardedLink&, const ForwardedLink&) = default;
+};
+
+// The traffic that the other nodes send to this one.
+struct ClusterTraffic {
+  Ip local;
+  std::set<Ip> peers;
+  uint16_t gossip_port = 0;  // 0: unknown
+  uint16_t data_path_port = 0;
+
+  friend bool operator==(const ClusterTraffic&, const ClusterTraffic&) = default;
+};
+
+struct FirewallNeeds {
+  std::vector<ForwardedLink> links;
+  ClusterTraffic cluster;
+
+  bool empty() const { return links.empty() && cluster.peers.empty(); }
+};
+
+// A packet that a firewall must accept. It is only imagined, never sent.
+struct SamplePacket {
+  enum class State : uint8_t { kNew, kEstablished, kUntracked };
+  Family family = Family::kV4;
+  std::string in;
+  std::string out;  // empty at the input hook
+  // A value that is not set may be anything.
+  std::optional<Ip> source;
+  std::optional<Ip> destination;
+  std::optional<uint16_t> port;
+  uint8_t protocol = 0;
+  State state = State::kNew;
+  bool dnat = false;
+};
+
+// Returns a documentation address (RFC 5737, RFC 3849), which stands for any outside host.
+Ip outside_sample(Family family);
+// `uplink` leads to the outside. `bridged` says that br_netfilter is active for the family.
+std::vector<SamplePacket> forwarded_samples(const ForwardedLink& link, Family family,
+                                            const std::string& uplink, bool bridged);
+// `link` holds the node's address.
+std::vector<SamplePacket> cluster_samples(const ClusterTraffic& cluster, const std::string& link);
+bool carries(const ForwardedLink& link, Family family);
+
+// A base chain of another firewall that drops some of the sample packets.
+struct ForeignDrop {
+  std::string family;  // "ip", "ip6" or "inet"
+  std::string table;
+  std::string chain;
+  bool legacy = false;  // of iptables-legacy
+  bool input = false;   // at the input hook instead of the forward hook
+  bool has_ufw = false;
+  bool has_docker = false;
+  bool by_rule = false;  // A rule drops the packets before they reach the chain's policy.
+  // The interfaces that lose packets now. There are none if the chain drops only an address family
+  // that no network uses yet.
+  std::set<std::string> links;
+};
+
+// Returns nothing if no traffic is lost. `legacy_is_default` says which backend the command
+// `iptables` uses on this host.
+std::optional<HealthWarning> advise(std::span<const ForeignDrop> drops, const FirewallNeeds& needs,
+                                    bool legacy_is_default);
+
+}  // namespace shoal::vxlan

@@ -1,0 +1,21 @@
+// Finds out whether another firewall on the host drops Shoal's traffic (foreign_advice.h).
+//
+// Other programs write those rules, in formats that may be newer than this code. The daemon
+// therefore lists only table and chain names. A short-lived child process reads the rules, and
+// neither its crash nor its timeout affects the daemon.
+#pragma once
+
+#include <optional>
+
+#include "base/types/result.h"
+#include "vxlan/filter/foreign_advice.h"
+
+namespace shoal::vxlan {
+
+// Both functions work in the calling thread's network namespace. The check blocks for some
+// milliseconds, and for at most ten seconds.
+Result<std::optional<HealthWarning>> check_foreign_firewalls(const FirewallNeeds& needs);
+// The kernel sends no notification when such a firewall changes.
+bool has_legacy_firewall();
+
+}  // namespace shoal::vxlan

@@ -1,0 +1,190 @@
+#include "vxlan/filter/foreign_legacy.h"
+
+// The C library's headers come first, so that the kernel's leave out what is already defined.
+#include <netinet/in.h>
+#include <sys/socket.h>
+//
+#include <linux/netfilter.h>
+#include <linux/netfilter_ipv4/ip_tables.h>
+#include <linux/netfilter_ipv6/ip6_tables.h>
+
+#include <cerrno>
+#include <memory>
+
+#include "base/runtime/files.h"
+#include "base/runtime/unique_fd.h"
+#include "vxlan/netlink/errno_error.h"
+
+namespace shoal::vxlan::foreign {
+namespace {
+
+using Verdict = Effect::Verdict;
+
+constexpr char kTable[] = "filter";
+constexpr size_t kNamesSize = 4096;  // There are at most five tables.
+
+struct V4 {
+  using Info = ipt_getinfo;
+  using Entries = ipt_get_entries;
+  using Entry = ipt_entry;
+  static constexpr int kFamily = AF_INET, kLevel = SOL_IP, kGoto = IPT_F_GOTO;
+  static constexpr int kInfo = IPT_SO_GET_INFO, kEntries = IPT_SO_GET_ENTRIES;
+  static constexpr const char* kName = "ip";
+  static const ipt_ip& header(const Entry& entry) { return entry.ip; }
+};
+
+struct V6 {
+  using Info = ip6t_getinfo;
+  using Entries = ip6t_get_entries;
+  using Entry = ip6t_entry;
+  static constexpr int kFamily = AF_INET6, kLevel = SOL_IPV6, kGoto = IP6T_F_GOTO;
+  static constexpr int kInfo = IP6T_SO_GET_INFO, kEntries = IP6T_SO_GET_ENTRIES;
+  static constexpr const char* kName = "ip6";
+  static const ip6t_ip6& header(const Entry& entry) { return entry.ipv6; }
+};
+
+// The header of a match or target: the user-space view of xt_entry_match and xt_entry_target.
+struct Extension {
+  uint16_t size;
+  char name[XT_EXTENSION_MAXNAMELEN];
+  uint8_t revision;
+
+  std::string_view text() const { return {name, strnlen(name, sizeof name)}; }
+};
+static_assert(sizeof(Extension) == sizeof(xt_entry_match));
+
+template <typename Field, typename Mask>
+Match match_masked(const std::optional<Bytes>& value, const Field& field, const Mask& mask) {
+  const auto* wanted = reinterpret_cast<const uint8_t*>(&field);
+  const auto* bits = reinterpret_cast<const uint8_t*>(&mask);
+  for (size_t i = 0; i < sizeof field; ++i) {
+    if (bits[i] == 0) continue;
+    if (!value) return Match::kMaybe;
+    const uint8_t byte = i < value->size() ? (*value)[i] : 0;
+    if (((byte ^ wanted[i]) & bits[i]) != 0) return Match::kNo;
+  }
+  return Match::kYes;
+}
+
+// IPv4 and IPv6 use the same bits for these inversions.
+template <typename Header>
+Match match_header(const Header& header, const SamplePacket& packet) {
+  const auto name = [](const std::string& text) { return Bytes(text.begin(), text.end()); };
+  const auto address = [](const std::optional<Ip>& ip) -> std::optional<Bytes> {
+    if (!ip) return std::nullopt;
+    return Bytes(ip->bytes().begin(), ip->bytes().end());
+  };
+  const std::pair<int, Match> parts[] = {
+      {IPT_INV_VIA_IN, match_masked(name(packet.in), header.iniface, header.iniface_mask)},
+      {IPT_INV_VIA_OUT, match_masked(name(packet.out), header.outiface, header.outiface_mask)},
+      {IPT_INV_SRCIP, match_masked(address(packet.source), header.src, header.smsk)},
+      {IPT_INV_DSTIP, match_masked(address(packet.destination), header.dst, header.dmsk)},
+      {XT_INV_PROTO, match_if(header.proto == 0 || header.proto == packet.protocol)}};
+  Match out = Match::kYes;
+  for (const auto& [bit, match] : parts) {
+    out = both(out, negated_if((header.invflags & bit) != 0, match));
+  }
+  const bool fragments = packet.family == Family::kV4 && (header.flags & IPT_F_FRAG) != 0;
+  return fragments ? both(out, Match::kMaybe) : out;
+}
+
+// `rule` is one whole entry. A chain's name is the offset of its first entry.
+template <typename V>
+Effect effect_of(ByteView rule, size_t next, const SamplePacket& packet) {
+  const auto entry = read_at<typename V::Entry>(rule);
+  Effect out{match_header(V::header(entry), packet)};
+  for (size_t at = sizeof entry; at < entry.target_offset;) {
+    const auto match = read_at<Extension>(rule, at);
+    if (match.size < sizeof match || at + match.size > rule.size()) break;
+    const ByteView info = rule.subspan(at + sizeof match, match.size - sizeof match);
+    out.match = both(out.match, match_extension(match.text(), match.revision, info, packet));
+    at += match.size;
+  }
+  const auto target = read_at<Extension>(rule, entry.target_offset);
+  const int code = read_at<int>(rule, entry.target_offset + sizeof target);
+  if (!target.text().empty()) {
+    out.verdict = target_verdict(target.text());
+  } else if (code == XT_RETURN) {
+    out.verdict = Verdict::kReturn;
+  } else if (code < 0) {
+    out.verdict = code == -NF_DROP - 1 ? Verdict::kDrop : Verdict::kAccept;
+  } else if (static_cast<size_t>(code) != next) {
+    out.verdict = (V::header(entry).flags & V::kGoto) != 0 ? Verdict::kGoto : Verdict::kJump;
+    out.chain = std::to_string(code);
+  }
+  return out;
+}
+
+// `policy` is the offset of the base chain's last entry, which holds its policy.
+template <typename V>
+Fate fate_in(ByteView entries, size_t first, size_t policy, const SamplePacket& packet) {
+  const ChainEffects effects = [&](const std::string& chain) {
+    std::vector<Effect> out;
+    for (size_t at = std::stoul(chain); at != policy;) {
+      const size_t size = read_at<typename V::Entry>(entries, at).next_offset;
+      if (size == 0 || at + size > entries.size()) break;
+      out.push_back(effect_of<V>(entries.subspan(at, size), at + size, packet));
+      // Every other chain ends with an unconditional RETURN.
+      if (out.back().match == Match::kYes && out.back().verdict == Verdict::kReturn) break;
+      at += size;
+    }
+    return out;
+  };
+  const size_t target = policy + read_at<typename V::Entry>(entries, policy).target_offset;
+  return walk(effects, std::to_string(first),
+              read_at<int>(entries, target + sizeof(Extension)) == -NF_DROP - 1);
+}
+
+template <typename V>
+Result<std::vector<BaseChain>> read_chains() {
+  const UniqueFd fd(socket(V::kFamily, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_RAW));
+  typename V::Info info{};
+  std::memcpy(info.name, kTable, sizeof kTable);
+  socklen_t size = sizeof info;
+  if (!fd.valid() || getsockopt(fd.get(), V::kLevel, V::kInfo, &info, &size) != 0) {
+    return errno_error(errno, "query the iptables-legacy filter table");
+  }
+  typename V::Entries request{};
+  std::memcpy(request.name, kTable, sizeof kTable);
+  request.size = info.size;
+  const auto entries = std::make_shared<Bytes>(sizeof request + info.size);
+  std::memcpy(entries->data(), &request, sizeof request);
+  size = static_cast<socklen_t>(entries->size());
+  if (getsockopt(fd.get(), V::kLevel, V::kEntries, entries->data(), &size) != 0) {
+    return errno_error(errno, "list iptables-legacy rules");
+  }
+  entries->erase(entries->begin(), entries->begin() + sizeof request);
+  // The table stores the name of each chain as text.
+  const std::string_view text(reinterpret_cast<const char*>(entries->data()), entries->size());
+  ForeignDrop about{.family = V::kName, .table = kTable, .legacy = true};
+  about.has_ufw =
+      text.find("ufw-user-forward") != text.npos || text.find("ufw6-user-forward") != text.npos;
+  about.has_docker = text.find("DOCKER-USER") != text.npos;
+  std::vector<BaseChain> out;
+  for (const int hook : {NF_INET_LOCAL_IN, NF_INET_FORWARD}) {
+    about.input = hook == NF_INET_LOCAL_IN;
+    about.chain = about.input ? "INPUT" : "FORWARD";
+    out.push_back({about, [entries, first = info.hook_entry[hook],
+                           policy = info.underflow[hook]](const SamplePacket& packet) {
+                     return fate_in<V>(*entries, first, policy, packet);
+                   }});
+  }
+  return out;
+}
+
+}  // namespace
+
+bool has_legacy_table(Family family) {
+  const Result<std::string> names =
+      read_file(family == Family::kV4 ? "/proc/thread-self/net/ip_tables_names"
+                                      : "/proc/thread-self/net/ip6_tables_names",
+                kNamesSize);
+  return names && names->find(kTable) != std::string::npos;
+}
+
+Result<std::vector<BaseChain>> legacy_chains(Family family) {
+  if (!has_legacy_table(family)) return std::vector<BaseChain>();
+  return family == Family::kV4 ? read_chains<V4>() : read_chains<V6>();
+}
+
+}  // namespace shoal::vxlan::foreign

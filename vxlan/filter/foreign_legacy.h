@@ -1,0 +1,17 @@
+// Reads the filter table of iptables-legacy, which nftables does not show. Both functions work in
+// the calling thread's network namespace.
+#pragma once
+
+#include <vector>
+
+#include "base/types/result.h"
+#include "vxlan/filter/foreign_walk.h"
+
+namespace shoal::vxlan::foreign {
+
+// Reading a table would create it, so this asks the kernel for the names of its tables instead.
+bool has_legacy_table(Family family);
+// Returns the chains INPUT and FORWARD, or none if there is no such table.
+Result<std::vector<BaseChain>> legacy_chains(Family family);
+
+}  // namespace shoal::vxlan::foreign

@@ -1,0 +1,111 @@
+#include "worker/kernel/firewall_watch.h"
+
+#include <fcntl.h>
+#include <pthread.h>
+#include <sched.h>
+
+#include <cerrno>
+#include <map>
+#include <utility>
+
+#include "base/runtime/health.h"
+#include "base/types/backoff.h"
+#include "vxlan/filter/elements.h"
+#include "vxlan/filter/foreign_check.h"
+#include "vxlan/netlink/errno_error.h"
+
+namespace shoal::worker {
+namespace {
+
+// A program that changes its rules all the time causes at most one check in each tick.
+constexpr std::chrono::seconds kFirewallTick{1};
+// No notification announces changes of iptables-legacy, and the default route is not watched.
+constexpr int kLegacyCheckTicks = 4;
+constexpr int kFullCheckTicks = 60;
+constexpr Backoff kFirewallRetry{kFirewallTick, kFullCheckTicks* kFirewallTick};
+// A check can fail because the rules changed while it ran, so one failure is not reported.
+constexpr int kReportedFailures = 2;
+
+HealthWarning check_failed(const Error& error) {
+  return {"firewall-check-failed",
+          "cannot check whether the host firewall drops Shoal's traffic (" + error.message + ")",
+          "if containers lack connectivity, follow the section on firewalls in the installation "
+          "guide"};
+}
+
+}  // namespace
+
+std::shared_ptr<FirewallWatch> FirewallWatch::of(const vxlan::NamespaceFd& host) {
+  static std::mutex mutex;
+  static std::map<uint64_t, std::weak_ptr<FirewallWatch>> watches;
+  const std::lock_guard lock(mutex);
+  std::weak_ptr<FirewallWatch>& known = watches[host.identity().inode];
+  std::shared_ptr<FirewallWatch> watch = known.lock();
+  if (!watch) watch.reset(new FirewallWatch(host));
+  known = watch;
+  return watch;
+}
+
+FirewallWatch::FirewallWatch(const vxlan::NamespaceFd& host)
+    : thread_(&FirewallWatch::run, this, UniqueFd(fcntl(host.get(), F_DUPFD_CLOEXEC, 0))) {
+  pthread_setname_np(thread_.native_handle(), "shoal-firewall");
+}
+
+FirewallWatch::~FirewallWatch() {
+  {
+    const std::lock_guard lock(mutex_);
+    stopping_ = true;
+  }
+  stop_.notify_all();
+  thread_.join();
+}
+
+void FirewallWatch::set_links(std::vector<vxlan::ForwardedLink> links) {
+  const std::lock_guard lock(mutex_);
+  changed_ = changed_ || links != needs_.links;
+  needs_.links = std::move(links);
+}
+
+void FirewallWatch::set_cluster(vxlan::ClusterTraffic cluster) {
+  const std::lock_guard lock(mutex_);
+  changed_ = changed_ || cluster != needs_.cluster;
+  needs_.cluster = std::move(cluster);
+}
+
+void FirewallWatch::run(UniqueFd fd) {
+  health::Source warning;
+  const Result<vxlan::NamespaceFd> host = vxlan::NamespaceFd::adopt(std::move(fd), "the host");
+  if (!host) return warning.raise(check_failed(host.error()));
+  if (setns(host->get(), CLONE_NEWNET) != 0) {
+    return warning.raise(check_failed(vxlan::errno_error(errno, "enter the host's namespace")));
+  }
+  Result<vxlan::NetfilterSocket> rules = vxlan::NetfilterSocket::open(*host);
+  uint32_t checked = 0;  // the generation of the rules
+  int ticks = 0;
+  int failures = 0;
+  Duration pause{};  // after a failure
+  std::unique_lock lock(mutex_);
+  while (!stop_.wait_for(lock, kFirewallTick, [this] { return stopping_; })) {
+    ++ticks;
+    if (failures > 0 && ticks * kFirewallTick < pause) continue;
+    const Result<uint32_t> generation = rules ? rules->generation() : Result<uint32_t>(checked);
+    const bool moved = generation && std::exchange(checked, *generation) != *generation;
+    const bool due = failures > 0 || ticks >= kFullCheckTicks ||
+                     (ticks % kLegacyCheckTicks == 0 && vxlan::has_legacy_firewall());
+    if (!std::exchange(changed_, false) && !moved && !due) continue;
+    ticks = 0;
+    const vxlan::FirewallNeeds needs = needs_;
+    lock.unlock();
+    const Result<std::optional<HealthWarning>> found = vxlan::check_foreign_firewalls(needs);
+    failures = found ? 0 : failures + 1;
+    pause = found ? Duration() : kFirewallRetry.after(pause);
+    if (failures >= kReportedFailures) warning.raise(check_failed(found.error()));
+    if (found) {
+      const std::optional<HealthWarning>& drop = *found;
+      warning.set(drop ? std::vector{*drop} : std::vector<HealthWarning>());
+    }
+    lock.lock();
+  }
+}
+
+}  // namespace shoal::worker

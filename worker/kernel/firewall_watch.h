@@ -1,0 +1,43 @@
+// FirewallWatch keeps the health warning about other firewalls up to date
+// (vxlan/filter/foreign_check.h). The reconcilers of local networks and of overlays share one watch
+// for each host, so that one warning covers the traffic of both.
+//
+// The checks run on the watch's own thread, and no attach waits for them. All methods are
+// thread-safe.
+#pragma once
+
+#include <condition_variable>
+#include <memory>
+#include <mutex>
+#include <thread>
+#include <vector>
+
+#include "vxlan/filter/foreign_advice.h"
+#include "vxlan/netlink/namespace.h"
+
+namespace shoal::worker {
+
+class FirewallWatch {
+ public:
+  // The watch and its warning end with the last owner.
+  static std::shared_ptr<FirewallWatch> of(const vxlan::NamespaceFd& host);
+  ~FirewallWatch();
+  FirewallWatch(const FirewallWatch&) = delete;
+  FirewallWatch& operator=(const FirewallWatch&) = delete;
+
+  void set_links(std::vector<vxlan::ForwardedLink> links);
+  void set_cluster(vxlan::ClusterTraffic cluster);
+
+ private:
+  explicit FirewallWatch(const vxlan::NamespaceFd& host);
+  void run(UniqueFd fd);
+
+  std::mutex mutex_;  // Guards the members up to thread_.
+  std::condition_variable stop_;
+  vxlan::FirewallNeeds needs_;
+  bool changed_ = false;
+  bool stopping_ = false;
+  std::thread thread_;
+};
+
+}  // namespace shoal::worker

@@ -1,0 +1,107 @@
+#include "worker/overlay/attach/source_filter.h"
+
+#include <utility>
+#include <vector>
+
+#include "vxlan/filter/filter.h"
+#include "vxlan/filter/source_table.h"
+
+namespace shoal::worker {
+namespace {
+
+// The managers announce a node before it gets an endpoint. Gossip announces a node's new address
+// even while no manager is reachable.
+std::set<Ip> other_members(const WorkerState& state) {
+  std::set<Ip> out;
+  for (const TunnelHost& host : state.tunnel_hosts) out.insert(host.vtep);
+  for (const RemoteEndpoint& remote : state.remote) out.insert(remote.vtep);
+  const Ip& local = state.data_path_address;
+  std::erase_if(out, [&](const Ip& ip) { return ip == local || ip.family() != local.family(); });
+  return out;
+}
+
+std::set<Vni> clear_vnis(const Reconciled& wanted, uint16_t port) {
+  std::set<Vni> out;
+  for (const vxlan::DesiredOverlay& overlay : wanted.overlays) {
+    for (const vxlan::Link& link : overlay.space.links) {
+      if (link.vxlan && link.vxlan->port == port) out.insert(link.vxlan->vni);
+    }
+  }
+  return out;
+}
+
+}  // namespace
+
+Result<SourceFilter::Installed> SourceFilter::read(vxlan::NetfilterSocket& socket,
+                                                   const HostPort& local) const {
+  Installed out{local};
+  const vxlan::nft::Table table = vxlan::render_source_table(local, {});
+  out.rules_stand = SHOAL_TRY(vxlan::has_table(host_, table));
+  for (const std::string_view set : {vxlan::kSourceMembers, vxlan::kSourceVnis}) {
+    const auto listed = socket.list(vxlan::kSourceTable.name, set);
+    if (!listed && listed.error().code == ErrorClass::kNotFound) continue;
+    if (!listed) return listed.error();
+    for (const vxlan::MapElement& element : *listed) {
+      // The members of an earlier address may be of the other family.
+      const bool fits = set == vxlan::kSourceVnis || element.key.size() == local.ip.bytes().size();
+      if (fits) out.elements.insert(element);
+    }
+  }
+  return out;
+}
+
+Status SourceFilter::write(vxlan::NetfilterSocket& socket, const Installed& before,
+                           const Installed& after) const {
+  if (before.rules_stand) {
+    std::vector<vxlan::ElementChange> changes;
+    for (const vxlan::MapElement& element : before.elements) {
+      if (!after.elements.contains(element)) changes.push_back({false, element});
+    }
+    for (const vxlan::MapElement& element : after.elements) {
+      if (!before.elements.contains(element)) changes.push_back({true, element});
+    }
+    if (socket.change(vxlan::kSourceTable.name, changes).ok()) return ok_status();
+  }
+  vxlan::nft::Table table = vxlan::render_source_table(after.local, after.elements);
+  SHOAL_TRY(vxlan::run_rules(host_, vxlan::nft::Transaction::replacing(std::move(table)), {}));
+  return ok_status();
+}
+
+Result<bool> SourceFilter::ensure(const WorkerState& state, const Reconciled& wanted, bool complete,
+                                  bool look) {
+  const HostPort local{state.data_path_address, state.data_path_port};
+  const std::set<Ip> members = other_members(state);
+  firewall_->set_cluster({local.ip, members, state.gossip_port, local.port});
+  Installed next{local, vxlan::source_elements(members, clear_vnis(wanted, local.port)), true};
+  if (next.elements.empty()) {
+    if (!complete || removed_) return false;
+    installed_.reset();
+    // A kernel without nftables has no table to remove.
+    if (vxlan::NetfilterSocket::open(host_).ok()) {
+      SHOAL_TRY(vxlan::remove_table(host_, vxlan::kSourceTable));
+    }
+    removed_ = true;
+    return false;
+  }
+  removed_ = false;
+  if (!socket_) socket_.emplace(SHOAL_TRY(vxlan::NetfilterSocket::open(host_)));
+  vxlan::NetfilterSocket& socket = *socket_;
+
+  // After any failure below, the next call reads the table again.
+  std::optional<Installed> believed = std::exchange(installed_, std::nullopt);
+  if (believed && believed->local != local) believed.reset();
+  const uint32_t generation = look || !believed ? SHOAL_TRY(socket.generation()) : generation_;
+  const Installed found =
+      believed && generation == generation_ ? *believed : SHOAL_TRY(read(socket, local));
+  generation_ = generation;
+  if (!complete) {
+    // After an upgrade, a node that has lost its cache must not shut out all of its peers.
+    if (members.empty() && found.elements.empty()) return false;
+    next.elements.insert(found.elements.begin(), found.elements.end());
+  }
+  if (found != next) SHOAL_TRY(write(socket, found, next));
+  installed_ = std::move(next);
+  return believed && *believed != found;
+}
+
+}  // namespace shoal::worker

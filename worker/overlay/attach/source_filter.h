@@ -1,0 +1,51 @@
+// SourceFilter keeps the host's table that admits VXLAN only from the cluster's nodes
+// (vxlan/filter/source_table.h). A change of members or networks changes only set elements.
+// Single-threaded; the Engine owns it.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <set>
+
+#include "base/types/result.h"
+#include "vxlan/filter/elements.h"
+#include "vxlan/netlink/namespace.h"
+#include "worker/kernel/firewall_watch.h"
+#include "worker/overlay/reconcile/reconcile.h"
+
+namespace shoal::worker {
+
+class SourceFilter {
+ public:
+  // `host` outlives this.
+  explicit SourceFilter(const vxlan::NamespaceFd& host)
+      : host_(host), firewall_(FirewallWatch::of(host)) {}
+
+  // Call this before creating VXLAN devices. Until the state is `complete`, the members and VNIs of
+  // an earlier process stay. `look` checks for changes by other processes. Returns true if it
+  // repaired one.
+  Result<bool> ensure(const WorkerState& state, const Reconciled& wanted, bool complete, bool look);
+
+ private:
+  struct Installed {
+    HostPort local;
+    std::set<vxlan::MapElement> elements;
+    bool rules_stand = false;
+
+    friend bool operator==(const Installed&, const Installed&) = default;
+  };
+
+  Result<Installed> read(vxlan::NetfilterSocket& socket, const HostPort& local) const;
+  Status write(vxlan::NetfilterSocket& socket, const Installed& before,
+               const Installed& after) const;
+
+  const vxlan::NamespaceFd& host_;
+  std::shared_ptr<FirewallWatch> firewall_;
+  std::optional<vxlan::NetfilterSocket> socket_;
+  std::optional<Installed> installed_;  // none: unknown
+  uint32_t generation_ = 0;             // of the host's rules, when they were last read
+  bool removed_ = false;                // The table is known to be absent.
+};
+
+}  // namespace shoal::worker
