@@ -130,6 +130,7 @@ void ManagerImpl::on_members(const std::vector<raft::Member>& members) {
   });
   strand_.post([this, gone = was_member_ && !member, alive = std::weak_ptr(alive_)] {
     if (alive.expired() || stopped_) return;
+    calls_->leader_changed();  // The leader may have a new address.
     if (gone && removed_callback_) removed_callback_();
     if (!gone && is_leader()) housekeeping();  // there may be a learner
   });

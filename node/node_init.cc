@@ -109,8 +109,12 @@ Result<Identity> plan_addresses(const Request& request, const std::optional<Ip>&
   } else {
     out.advertise = SHOAL_TRY(choose_advertise(addresses, advertise, kClusterPort));
   }
-  out.listen = SHOAL_TRY(
-      choose_listen(request.listen_addr(), out.advertise.ip.family(), out.advertise.port));
+  const Result<HostPort> listen =
+      choose_listen(request.listen_addr(), out.advertise.ip.family(), out.advertise.port);
+  const Result<HostPort> by_interface =
+      listen ? listen : choose_advertise(addresses, request.listen_addr(), out.advertise.port);
+  if (!by_interface) return listen.error();
+  out.listen = *by_interface;
   out.data_path = out.advertise.ip;
   if (!data_path.empty()) {
     out.data_path = SHOAL_TRY(choose_address(addresses, data_path, "--data-path-addr"));

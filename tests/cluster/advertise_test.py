@@ -83,7 +83,7 @@ class Flags(Underlay, ClusterTest):
         self.wait_until_healthy("h2")
 
     def test_listen_addresses_follow_and_may_be_missing_at_the_start(self):
-        self.form(("--listen-addr", self.address("h1")), ("--listen-addr", self.address("h2")))
+        self.form(("--listen-addr", self.address("h1")), ("--listen-addr", "eth0"))
         one, other = self.pairs("h1", "h2")
         self.wait_for_addresses("h2", DataPath=self.move("h2"))
         self.wait_until_healthy("h1", "h2")

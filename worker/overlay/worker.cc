@@ -350,6 +350,7 @@ void Worker::on_member(const gossip::MemberInfo& member) {
     case gossip::MemberState::kAlive:
       // After a long cut the session would wait some seconds for its next try.
       ports_.managers.hurry();
+      doubt_if_moved(member);
       services_.set_missing(member.id, false);
       if (peers_.set_alive(member.id)) {
         return_timer_->wake_at(ports_.clock.now() + kAdoptGrace, guarded([this] {

@@ -158,6 +158,7 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   void on_member(const gossip::MemberInfo& member) override;
 
   void doubt(const NodeId& node);
+  void doubt_if_moved(const gossip::MemberInfo& member);
 
   // NetworkDriver (overlay_driver.cc).
   Result<NetworkId> resolve(const std::string& network) const override;

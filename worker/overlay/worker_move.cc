@@ -3,6 +3,21 @@
 #include "worker/overlay/worker.h"
 
 namespace shoal::worker {
+namespace {
+
+// A manager advertises one IP address for gossip and for its cluster port.
+std::optional<HostPort> moved_control_address(const ClusterInfo& cluster,
+                                              const gossip::MemberInfo& member) {
+  for (const manager::Node& manager : cluster.managers) {
+    const std::optional<HostPort>& control = manager.addresses.control;
+    if (manager.id == member.id && control && control->ip != member.address.ip) {
+      return HostPort{member.address.ip, control->port};
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace
 
 bool Worker::set_data_path(const Ip& advertised, const Ip& local) {
   const bool moved = advertised != config_.data_path;
@@ -35,18 +50,17 @@ void Worker::relocate_gossip(const gossip::Location& location) {
 
 uint64_t Worker::probes_received() const { return gossip_ ? gossip_->probes_received() : 0; }
 
-// A manager advertises one IP address for gossip and for its cluster port.
+// Gossip still hears a manager that moved, so nothing else would end a session at its old address.
+void Worker::doubt_if_moved(const gossip::MemberInfo& member) {
+  if (cluster_ && moved_control_address(*cluster_, member)) doubt(member.id);
+}
+
 std::vector<HostPort> Worker::moved_managers() const {
   std::vector<HostPort> out;
   if (!gossip_ || !cluster_) return out;
   for (const gossip::MemberInfo& member : gossip_->members()) {
     if (member.state != gossip::MemberState::kAlive) continue;
-    for (const manager::Node& manager : cluster_->managers) {
-      const std::optional<HostPort>& control = manager.addresses.control;
-      if (manager.id == member.id && control && control->ip != member.address.ip) {
-        out.push_back({member.address.ip, control->port});
-      }
-    }
+    if (const auto moved = moved_control_address(*cluster_, member)) out.push_back(*moved);
   }
   return out;
 }

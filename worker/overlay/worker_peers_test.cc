@@ -49,6 +49,9 @@ TEST(Worker, AManagerThatGossipMissesIsDoubted) {
   EXPECT_TRUE(host.managers.doubted.empty());
   observer.on_member({kOther, address, gossip::MemberState::kSuspect});
   EXPECT_EQ(host.managers.doubted, std::vector<HostPort>{control});
+  host.managers.doubted.clear();
+  observer.on_member({kOther, {Ip::v4(0xcb007109), 7946}, gossip::MemberState::kAlive});
+  EXPECT_EQ(host.managers.doubted, std::vector<HostPort>{control}) << "it has moved";
 }
 
 // Its daemon may be all that is gone: the way to its endpoints stays, their names do not.
