@@ -14,7 +14,6 @@ find_path(SHOAL_SPDLOG_INCLUDE spdlog/spdlog.h REQUIRED)
 pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
 pkg_check_modules(NL REQUIRED IMPORTED_TARGET libnl-3.0 libnl-route-3.0)
-pkg_check_modules(NFTABLES REQUIRED IMPORTED_TARGET libnftables)
 pkg_check_modules(jemalloc REQUIRED IMPORTED_TARGET jemalloc)
 # Debian has it for x86 only. Where it is not, OpenSSL seals the tunnel's records.
 find_library(SHOAL_IPSEC_MB libIPSec_MB.a)

@@ -126,7 +126,7 @@ class Programs(unittest.TestCase):
 
     def test_the_daemons_imports_are_read(self):
         symbols = self.imports["shoald"].symbols
-        self.assertIn(("nft_ctx_new", "LIBNFTABLES_1", "libnftables.so.1"), symbols)
+        self.assertIn(("EVP_CIPHER_CTX_new", "OPENSSL_3.0.0", "libcrypto.so.3"), symbols)
         self.assertIn(("sodium_init", None, None), symbols)
 
     def test_ubuntu_has_every_library_and_symbol(self):
@@ -153,7 +153,7 @@ class Checker(unittest.TestCase):
                 ("libc.so.6", "open_tree", "GLIBC_2.36"),
                 ("libc.so.6", "__libc_fatal", "GLIBC_PRIVATE"),
                 ("libcrypto.so.3", "OPENSSL_strcasecmp", "OPENSSL_3.0.3"),
-                ("libnftables.so.1", "nft_ctx_set_optimize", "LIBNFTABLES_3"),
+                ("liblzma.so.5", "lzma_file_info_decoder", "XZ_5.4"),
                 ("liblz4.so.1", "LZ4_decompress_safe_partial_usingDict", None),
                 ("libzstd.so.1", "ZSTD_defaultCLevel", None)]:
             with self.subTest(name):

@@ -34,12 +34,20 @@ grep -E 'shoal|nsfs' /proc/self/mountinfo
 echo "network namespaces in use: $(readlink /proc/[0-9]*/ns/net | sort -u | wc -l)"
 find /sys/fs/cgroup -type d -path '*shoal*'
 """
-# The package depends on this library, but not on the program nft.
+# Prints the names of the nftables tables. The package does not depend on the program nft.
 NFTABLES = """
-import ctypes
-nft = ctypes.CDLL("libnftables.so.1")
-nft.nft_ctx_new.restype = ctypes.c_void_p
-exit(nft.nft_run_cmd_from_buffer(ctypes.c_void_p(nft.nft_ctx_new(0)), b"list tables"))
+import socket, struct
+NETFILTER, GET_TABLE, DUMP, DONE = 12, 0xa01, 0x301, 3
+kernel = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETFILTER)
+kernel.send(struct.pack("IHHIII", 20, GET_TABLE, DUMP, 0, 0, 0))
+data = b""
+while True:
+    data = data or kernel.recv(65536)
+    size, kind = struct.unpack_from("IH", data)
+    if kind == DONE:
+        break
+    print(data[24:data.index(0, 24)].decode())
+    data = data[size:]
 """
 
 
