@@ -62,13 +62,14 @@ shoal_library(manager_api SHELL
   SOURCES api/replica.cc api/leader_calls.cc api/cluster_service.cc api/cluster_api.cc
           api/autolock.cc api/raft_members.cc api/raft_status.cc api/ca_service.cc api/membership_service.cc
           api/service_calls.cc api/log_calls.cc api/log_fetch.cc api/file_calls.cc
+          api/ca_rotation.cc api/certificate_recovery.cc
   DEPS model_limits model_spec manager_control manager_store manager_wire manager_data_key manager_token model_policy model_x509
        model_credentials raft_driver base_runtime base_rpc base_crypto proto_rpc_service proto_ca)
 shoal_library(manager_dispatcher_server SHELL
   SOURCES dispatcher/wire.cc dispatcher/session_stream.cc dispatcher/server.cc dispatcher/log_broker.cc
   DEPS manager_dispatcher manager_api model_service_messages manager_wire proto_dispatch)
 shoal_library(manager_manager SHELL
-  SOURCES manager.cc manager_impl.cc manager_raft.cc manager_refound.cc manager_status.cc joiner.cc
+  SOURCES manager.cc manager_impl.cc manager_raft.cc manager_refound.cc manager_status.cc manager_certificate.cc joiner.cc
           gossip_key_rotation.cc raft_guard.cc raft_vouchers.cc raft_member_file.cc orchestrator_loop.cc
   DEPS manager_orchestrator manager_backup manager_quorum manager_api manager_data_key manager_tls_contexts manager_dispatcher_server manager_tables raft_driver raft_storage raft_transport base_runtime)
 shoal_test(manager_api_test SOURCES api/replica_test.cc api/leader_calls_test.cc

@@ -7,7 +7,8 @@
 namespace shoal::manager {
 namespace {
 
-constexpr std::chrono::seconds kAttemptTimeout{5};  // a removal and an addition, each a commit
+// A new connection, and then a removal and an addition, each a commit.
+constexpr std::chrono::seconds kAttemptTimeout{10};
 
 Instant steady_now() { return {std::chrono::steady_clock::now().time_since_epoch().count()}; }
 

@@ -58,6 +58,12 @@ struct Restoration {
   Node self;  // not among the objects
 };
 
+// PEM: a node's certificate chain, and the roots that it trusts.
+struct OwnCertificate {
+  std::string certificate;
+  std::string roots;
+};
+
 struct ManagerStatus {
   struct Member {
     uint64_t raft_id = 0;
@@ -142,6 +148,15 @@ class Manager {
   // are for this daemon's own calls to that registry, so no RPC offers them.
   virtual std::optional<RegistryCredentials> registry_credentials(
       const ServiceId& service, const std::string& image) const = 0;
+
+  // Signs a certificate for this node with this replica's CA. It needs no quorum, because managers
+  // whose certificates have expired cannot form one.
+  virtual Result<OwnCertificate> issue_own_certificate(const OwnCertificate& current,
+                                                       const std::string& csr) const = 0;
+  // Makes new connections use the identity files as they are now.
+  virtual void reload_identity() = 0;
+  // Returns the cluster ports of the raft members that this manager should hear from, but does not.
+  virtual std::vector<HostPort> silent_peers() const = 0;
 
   virtual ManagerStatus status() const = 0;
   // Called on each change of leader (also to "none"), and when a leader's address becomes known.

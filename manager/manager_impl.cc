@@ -33,6 +33,7 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
       cluster_api_(std::make_unique<ClusterApi>(strand, *this, *calls_, *members_, *log_calls_)),
       cluster_service_(std::make_unique<ClusterService>(*cluster_api_)),
       ca_service_(std::make_unique<CaService>(strand, clock, *this, *calls_)),
+      ca_supervisor_(std::make_unique<CaSupervisor>(strand, clock, *this)),
       membership_service_(std::make_unique<MembershipService>(strand, *this, *members_)),
       joiner_(std::make_unique<Joiner>(strand, config_.identity, config_.control_address)),
       tls_(config_.identity, clock) {
@@ -72,6 +73,7 @@ ManagerImpl::~ManagerImpl() {
     // What uses goes before what is used.
     joiner_.reset();
     membership_service_.reset();
+    ca_supervisor_.reset();
     ca_service_.reset();
     cluster_service_.reset();
     cluster_api_.reset();
@@ -149,6 +151,7 @@ void ManagerImpl::make_driver(uint64_t raft_id, std::vector<raft::Member> peers)
   watch_quorum();
   members_->attach(driver_.get());
   gate_.open(*transport_);
+  ca_supervisor_->start();
   // Not at once: what was loaded may be older than what the log brings, and each change is an
   // fsync.
   key_timer_->wake_at(clock_.now() + kFollowKeyAgain, [this, alive = std::weak_ptr(alive_)] {
@@ -271,6 +274,7 @@ void ManagerImpl::stop() {
   join_timer_->cancel();
   quorum_timer_->cancel();
   key_timer_->cancel();
+  ca_supervisor_->stop();
   orchestrator_->stop();
   log_calls_->stop();
   dispatcher_->stop();

@@ -5,6 +5,7 @@
 // that die with them, on the strand.
 #pragma once
 
+#include "manager/api/ca_rotation.h"
 #include "manager/api/ca_service.h"
 #include "manager/api/cluster_api.h"
 #include "manager/api/cluster_service.h"
@@ -70,6 +71,10 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   std::string unlock_key() const override { return data_key_.unlock_key(); }
   std::optional<RegistryCredentials> registry_credentials(const ServiceId& service,
                                                           const std::string& image) const override;
+  Result<OwnCertificate> issue_own_certificate(const OwnCertificate& current,
+                                               const std::string& csr) const override;
+  void reload_identity() override;
+  std::vector<HostPort> silent_peers() const override;
   ManagerStatus status() const override;
   void on_leader_change(std::function<void(const ManagerStatus&)> callback) override {
     leader_callback_ = std::move(callback);
@@ -148,6 +153,7 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   std::unique_ptr<ClusterApi> cluster_api_;
   std::unique_ptr<ClusterService> cluster_service_;
   std::unique_ptr<CaService> ca_service_;
+  std::unique_ptr<CaSupervisor> ca_supervisor_;
   std::unique_ptr<MembershipService> membership_service_;
   std::unique_ptr<Joiner> joiner_;
   TlsContexts tls_;

@@ -6,7 +6,7 @@ shoal_library(node_config_file SHELL SOURCES config/syntax.cc config/load.cc
   DEPS node_config base_json base_types base_runtime Boost::headers)
 shoal_library(node_identity SHELL SOURCES identity.cc host_record.cc tunnel_key.cc
   DEPS base_types base_codec base_crypto base_ports base_runtime worker_persist worker_session model_credentials)
-shoal_library(node_host SHELL SOURCES host.cc certificates.cc
+shoal_library(node_host SHELL SOURCES host.cc certificates.cc clock_diagnosis.cc
   DEPS node_addresses manager_wire model_credentials model_x509 manager_token worker_client vxlan_netlink proto_ca base_rpc
        base_version)
 shoal_library(node_kernel_limits PURE SOURCES kernel_limits.cc DEPS base_types)
@@ -17,6 +17,7 @@ shoal_library(node_process SHELL SOURCES client_group.cc daemon_locks.cc systemd
 shoal_library(node_node SHELL
   SOURCES ingress_part.cc node.cc node_init.cc node_health.cc node_lock.cc node_status.cc worker_part.cc
           manager_part.cc host_part.cc node_refound.cc node_address.cc host_watch.cc node_role.cc node_join.cc
+          node_certificate.cc certificate_keeper.cc
           node_clone.cc runtime_watch.cc
   ALONE cleanup.cc
   LOCAL_NAMES kLog kClusterPort

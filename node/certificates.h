@@ -9,13 +9,15 @@
 #include "base/ports/ports.h"
 #include "model/objects.h"
 #include "model/security/credentials.h"
+#include "model/security/x509.h"
+#include "node/clock_diagnosis.h"
 
 namespace shoal::node {
 
 // For all tries together: an election, and a slow link.
 inline constexpr Duration kCertificateDeadline = std::chrono::seconds(20);
-// One manager's answer.
-inline constexpr Duration kCaTryDeadline = std::chrono::seconds(5);
+// For one manager's answer, which takes four round trips over a new connection.
+inline constexpr Duration kCaTryDeadline = std::chrono::seconds(10);
 
 struct Issued {
   NodeId node;
@@ -44,9 +46,23 @@ struct Renewed {
   manager::Role role = manager::Role::kWorker;
 };
 
-// A certificate with the role that the managers want this node to have.
+// Verifies a new certificate against `roots` and this host's clock.
+Result<Renewed> checked_renewal(const std::string& certificate, const std::string& private_key,
+                                const std::string& roots, WallTime now);
+
+// A certificate with the role that the managers want this node to have. Each manager is asked at
+// least once, and again until `timeout` has passed.
 Result<Renewed> renew_certificate(const manager::IdentityFiles& files,
-                                  std::vector<HostPort> managers, Clock& clock,
-                                  const std::stop_token& stop);
+                                  const std::vector<HostPort>& managers, Duration timeout,
+                                  Clock& clock, const std::stop_token& stop);
+
+// The same for a certificate that TLS refuses because of its dates. Each manager is asked once.
+Result<Renewed> recover_certificate(const manager::KeyPair& current, const std::string& roots,
+                                    const std::vector<HostPort>& managers, Clock& clock,
+                                    const std::stop_token& stop);
+
+// Fails with kDeadlineExceeded if another attempt may succeed, and otherwise with kUnavailable. The
+// message is a short reason, such as "connection refused".
+Result<ManagerProbe> probe_manager(const HostPort& address, const std::stop_token& stop);
 
 }  // namespace shoal::node

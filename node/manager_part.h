@@ -43,6 +43,7 @@ class ManagerPart {
   manager::Manager& manager() { return *manager_; }
 
   // Any thread.
+  void disconnect_all() { listener_->disconnect_all(); }
   uint64_t connections_refused() const { return listener_->refused(); }
 
  private:

@@ -10,6 +10,7 @@
 #include "model/ingress.h"
 #include "model/security/x509.h"
 #include "model/wire/common_wire.h"
+#include "node/certificate_keeper.h"
 #include "node/host.h"
 #include "node/host_watch.h"
 #include "worker/runtime/containers.h"
@@ -71,7 +72,7 @@ Node::Node(Paths paths, Config config, ClientGroup group, Missing missing, Durat
       attachments_(strand, clock, parts_),
       host_timer_(strand.make_timer()),
       role_timer_(strand.make_timer()),
-      renew_timer_(strand.make_timer()),
+      keeper_(make_keeper()),
       lifecycle_("shoal-life") {
   parts_.stopping = stopping_.get_token();
   parts_.host_gateway_known = [this] { return host_view_->host_gateway_known(); };
@@ -185,12 +186,12 @@ void Node::stop() {
     if (host_view_ != nullptr) host_view_->keep_name_files();
     host_timer_->cancel();
     role_timer_->cancel();
-    renew_timer_->cancel();
   });
   // Lets it end what it is in: a half-made init must be undone by itself.
   std::promise<void> drained;
   lifecycle_.post([&drained] { drained.set_value(); });
   drained.get_future().wait();
+  keeper_->join();
   stop_worker();
   stop_manager();
   stop_host();
@@ -341,7 +342,6 @@ Status Node::do_leave(bool force) {
   }
   strand_.call([this] {
     role_timer_->cancel();
-    renew_timer_->cancel();
     role_pending_ = false;
   });
   const Status noted = write_file_atomic(paths_.leaving(), "");

@@ -40,7 +40,9 @@
 
 namespace shoal::node {
 
+class CertificateKeeper;
 class HostWatch;
+struct Renewed;
 
 class Node final : public api::Lifecycle {
  public:
@@ -54,9 +56,8 @@ class Node final : public api::Lifecycle {
   static constexpr std::chrono::milliseconds kRaftJoinTimeout{30'000};
   static constexpr std::chrono::milliseconds kRaftLeaveTimeout{10'000};
   static constexpr std::chrono::milliseconds kLeaveTimeout{20'000};
-  // After a role change or renewal that failed.
+  // After a role change that failed.
   static constexpr Duration kRoleRetry = std::chrono::seconds(2);
-  static constexpr Duration kRenewRetry = std::chrono::seconds(60);
   // Docker's bound: a shorter validity leaves no time for a manager to come back.
   static constexpr Duration kShortestCertExpiry = std::chrono::hours(1);
   // Less than the root certificate's.
@@ -121,9 +122,17 @@ class Node final : public api::Lifecycle {
   void follow_role(manager::Role wanted);
   Status promote();
   Status forget_manager();
+  // Stops this node's manager, if it has one, and removes its state.
+  Status resign_manager();
   Status demote();
-  Status renew();
+
+  // These keep the certificate valid (node_certificate.cc).
+  std::unique_ptr<CertificateKeeper> make_keeper();
   void schedule_renewal();
+  Status renew();
+  Result<Renewed> sign_own_certificate(const Identity& identity);  // on the keeper's thread
+  Status take_renewal(const Identity& from, const Renewed& renewed);
+  Status install_certificate(const Renewed& renewed);
 
   // These follow the host's addresses, MTU and hostname (node_address.cc).
   void watch_host();  // on the strand
@@ -218,9 +227,9 @@ class Node final : public api::Lifecycle {
   std::unique_ptr<Timer> host_timer_;
   std::unique_ptr<Timer> role_timer_;
   Backoff role_backoff_{kRoleRetry, 8 * kRoleRetry};
-  std::unique_ptr<Timer> renew_timer_;
 
   std::stop_source stopping_;
+  std::unique_ptr<CertificateKeeper> keeper_;
   WorkThread lifecycle_;  // last: joined first
 };
 

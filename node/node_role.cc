@@ -1,34 +1,23 @@
-// Promotion, demotion and renewal of the certificate; see node.h.
-#include <algorithm>
-
+// Promotion and demotion; see node.h.
 #include "base/runtime/log.h"
 #include "manager/security/data_key.h"
-#include "model/security/x509.h"
-#include "node/certificates.h"
+#include "node/certificate_keeper.h"
 #include "node/node.h"
 
 namespace shoal::node {
 namespace {
 
 constexpr char kLog[] = "node";
-// The part of its validity after which a certificate is renewed, drawn anew each time: nodes that
-// joined together do not renew together.
-constexpr uint64_t kRenewFromPercent = 50;
-constexpr uint64_t kRenewToPercent = 80;
-// Tries that fit into one validity, when it is short.
-constexpr int kRetriesPerValidity = 20;
-
-std::vector<HostPort> addresses_of_managers(const worker::ClusterInfo& cluster) {
-  std::vector<HostPort> out;
-  for (const manager::Node& node : cluster.managers) {
-    if (node.addresses.control) out.push_back(*node.addresses.control);
-  }
-  return out;
-}
 
 }  // namespace
 
-void Node::on_cluster(const worker::ClusterInfo& cluster) { want_role(cluster.node.spec.role); }
+void Node::on_cluster(const worker::ClusterInfo& cluster) {
+  want_role(cluster.node.spec.role);
+  if (view_ && !cluster.root_certificates.empty() &&
+      cluster.root_certificates != view_->root_certificate) {
+    keeper_->wake();
+  }
+}
 
 void Node::want_role(manager::Role role) {
   wanted_role_ = role;
@@ -69,28 +58,6 @@ void Node::follow_role(manager::Role wanted) {
   });
 }
 
-Status Node::renew() {
-  const std::vector<HostPort> managers = strand_.call([this] {
-    const auto& cluster = worker_part_->worker().cluster();
-    std::vector<HostPort> known = worker_part_->session().managers();
-    if (cluster) known = addresses_of_managers(*cluster);
-    if (const auto leader = worker_part_->session().manager()) known.insert(known.begin(), *leader);
-    return known;
-  });
-  const Renewed renewed = SHOAL_TRY(
-      renew_certificate(identity_files(paths_.state_dir), managers, clock_, stopping_.get_token()));
-  Identity identity = *identity_;
-  identity.certificate = renewed.certificate;
-  identity.private_key = renewed.private_key;
-  identity.root_certificate = renewed.root_certificate;
-  identity.role = renewed.role;
-  if (!managers.empty()) identity.managers = managers;
-  SHOAL_TRY(save_identity(paths_.state_dir, identity));
-  set_identity(identity);
-  schedule_renewal();
-  return ok_status();
-}
-
 Status Node::promote() {
   if (identity_->role != manager::Role::kManager) SHOAL_TRY(renew());
   if (identity_->role != manager::Role::kManager) {
@@ -120,7 +87,7 @@ Status Node::forget_manager() {
   return ok_status();
 }
 
-Status Node::demote() {
+Status Node::resign_manager() {
   if (locked_) {  // what is locked is needed no more
     SHOAL_TRY(forget_manager());
     set_locked(false);
@@ -132,42 +99,17 @@ Status Node::demote() {
     stop_manager();
     SHOAL_TRY(forget_manager());
   }
+  return ok_status();
+}
+
+Status Node::demote() {
+  SHOAL_TRY(resign_manager());
   if (identity_->role != manager::Role::kWorker) SHOAL_TRY(renew());
   strand_.call([this] { worker_part_->session().set_addresses(addresses_of(*identity_)); });
   if (identity_->role != manager::Role::kWorker) {
     return unavailable("the managers still issue a manager certificate to this node");
   }
   return ok_status();
-}
-
-void Node::schedule_renewal() {
-  const Result<manager::CertificateInfo> info = manager::read_certificate(identity_->certificate);
-  if (!info) return;  // checked when it was stored
-  const Duration validity = info->not_after - info->issued_at;
-  const Duration retry =
-      std::clamp<Duration>(validity / kRetriesPerValidity, std::chrono::seconds(1), kRenewRetry);
-  const auto percent =
-      static_cast<int64_t>(kRenewFromPercent + rng_.below(kRenewToPercent - kRenewFromPercent + 1));
-  const WallTime when = info->issued_at + validity / 100 * percent;
-  const Duration wait = std::max<Duration>(when - clock_.wall(), std::chrono::seconds(1));
-  strand_.call([&] {
-    renew_timer_->wake_at(clock_.now() + wait, [this, retry] {
-      later([this, retry] {
-        if (!identity_ || !worker_part_) return;
-        const Status renewed = renew();
-        if (renewed) {
-          log::info(kLog, "renewed this node's certificate");
-          return;
-        }
-        log::warn(kLog, "cannot renew this node's certificate, retrying error={}",
-                  renewed.error().message);
-        strand_.call([this, retry] {
-          renew_timer_->wake_at(clock_.now() + retry,
-                                [this] { later([this] { schedule_renewal(); }); });
-        });
-      });
-    });
-  });
 }
 
 }  // namespace shoal::node

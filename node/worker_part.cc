@@ -143,6 +143,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   session.description = std::move(description);
   session.description.host_routes = routes;
   session.description.tunnel_key = as_text(tunnel_key);
+  describe_certificate(identity, session.description);
   session.addresses = addresses_of(identity);
   session.self = identity.node;
   session.origin = read_state_origin(paths.state_dir, clock.wall());

@@ -109,5 +109,7 @@ void clear_host(const Paths& paths, HostPart& host);
 
 // What this node tells others of where it is reached.
 manager::NodeAddresses addresses_of(const Identity& identity);
+// Fills in what this node reports about its certificate.
+void describe_certificate(const Identity& identity, manager::NodeDescription& description);
 
 }  // namespace shoal::node

@@ -8,6 +8,7 @@
 #include "base/runtime/prompt.h"
 #include "base/types/time.h"
 #include "cli/client/backup_file.h"
+#include "cli/client/ca_command.h"
 #include "cli/client/container_commands.h"
 #include "cli/client/endpoint_spec.h"
 #include "cli/client/file_commands.h"
@@ -108,21 +109,27 @@ class Executor {
       heartbeat.add_fields("dispatcher_heartbeat");
       heartbeat.set_dispatcher_heartbeat_ms(command.heartbeat_ms);
       SHOAL_TRY(client_.call(kUpdateCluster, heartbeat));
-      if (!command.autolock) {
-        out_ += "Cluster updated.\n";
-        return ok_status();
-      }
+    }
+    if (command.cert_grace_seconds) {
+      control::UpdateClusterRequest grace;
+      grace.add_fields("cert_grace");
+      grace.set_cert_grace_seconds(*command.cert_grace_seconds);
+      SHOAL_TRY(client_.call(kUpdateCluster, grace));
+    }
+    if (!command.autolock) {
+      out_ += "Cluster updated.\n";
+      return ok_status();
     }
     control::UpdateClusterRequest request;
-    if (command.autolock) {
-      request.add_fields("autolock");
-      request.set_autolock(*command.autolock);
-    }
+    request.add_fields("autolock");
+    request.set_autolock(*command.autolock);
     const auto response = SHOAL_TRY(client_.call(kUpdateCluster, request));
     out_ += "Cluster updated.\n";
     if (!response.unlock_key().empty()) out_ += unlock_help(response.unlock_key());
     return ok_status();
   }
+
+  Status operator()(const CaCommand& command) { return execute_ca_command(client_, command, out_); }
 
   Status operator()(const UnlockCommand&) {
     control::UnlockRequest request;

@@ -14,6 +14,7 @@
 #include "base/runtime/until.h"
 #include "cli/client/container_spec.h"
 #include "cli/client/filters.h"
+#include "cli/client/painter.h"
 #include "cli/client/registry_commands.h"
 #include "cli/client/service_log.h"
 #include "cli/client/service_progress.h"
@@ -62,26 +63,6 @@ class Interruption {
 
  private:
   struct sigaction before_ {};
-};
-
-// Lines that change: on a terminal in their place, else each once more.
-class Painter {
- public:
-  void paint(const std::vector<std::string>& lines) {
-    if (terminal_ && !shown_.empty()) std::printf("\x1b[%zuA", shown_.size());
-    for (size_t i = 0; i < lines.size(); ++i) {
-      const bool same = i < shown_.size() && shown_[i] == lines[i];
-      if (terminal_) std::fputs("\x1b[2K", stdout);
-      if (terminal_ || !same) std::printf("%s\n", escape_line(lines[i]).c_str());
-    }
-    if (terminal_) std::fputs("\x1b[J", stdout);
-    shown_ = lines;
-    std::fflush(stdout);
-  }
-
- private:
-  const bool terminal_ = isatty(STDOUT_FILENO) != 0;
-  std::vector<std::string> shown_;
 };
 
 class Executor {

@@ -49,8 +49,8 @@ std::optional<std::string> cross_check(const Invocation& invocation) {
     }
   }
   if (const auto* update = std::get_if<UpdateCommand>(&invocation.command)) {
-    if (!update->autolock && update->heartbeat_ms == 0) {
-      return "nothing to change: specify --autolock=true, --autolock=false or "
+    if (!update->autolock && update->heartbeat_ms == 0 && !update->cert_grace_seconds) {
+      return "nothing to change: specify --autolock=true, --autolock=false, --cert-grace or "
              "--dispatcher-heartbeat";
     }
   }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/types/result.h"
+#include "cli/commands/ca_commands.h"
 #include "cli/commands/container_commands.h"
 #include "cli/commands/endpoint_kinds.h"
 #include "cli/commands/file_commands.h"
@@ -48,6 +49,7 @@ struct InitCommand {
 // Absent: stays as it is.
 struct UpdateCommand {
   std::optional<bool> autolock;
+  std::optional<uint64_t> cert_grace_seconds;
   uint32_t heartbeat_ms = 0;
 };
 struct UnlockCommand {};
@@ -170,7 +172,7 @@ using Command =
                  NetworkInspectCommand, NetworkRemoveCommand, AttachCommand, DetachCommand,
                  EndpointListCommand, EndpointInspectCommand, RaftStatusCommand, BackupCommand,
                  RestoreCommand, ContainerCommand, VolumeCommand, ServiceCommand, FileCommand,
-                 RegistryCommand, SystemCommand>;
+                 RegistryCommand, SystemCommand, CaCommand>;
 
 struct Invocation {
   std::string socket;

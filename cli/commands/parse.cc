@@ -3,6 +3,7 @@
 #include "base/runtime/duration.h"
 #include "base/version/version.h"
 #include "cli/commands/arguments.h"
+#include "cli/commands/ca_parse.h"
 #include "cli/commands/completion.h"
 #include "cli/commands/container_parse.h"
 #include "cli/commands/endpoint_flags.h"
@@ -178,18 +179,13 @@ class Parser {
         "Address pool for overlay subnets, in CIDR format; repeatable (default 10.0.0.0/8)");
     init->add_option("--default-addr-pool-mask-length", init_command->default_addr_pool_mask_length,
                      "Prefix length of the subnets allocated from the address pool (default 24)");
-    init->add_option_function<std::string>(
-            "--cert-expiry",
-            [command = init_command](const std::string& text) {
-              const auto expiry = parse_duration(text);
-              if (!expiry) throw CLI::ValidationError("--cert-expiry", expiry.error().message);
-              const auto seconds = std::chrono::ceil<std::chrono::seconds>(*expiry);
-              command->cert_expiry_seconds =
-                  std::max<uint64_t>(1, static_cast<uint64_t>(seconds.count()));
-            },
-            "Validity period of node certificates, at least 1h; nodes renew them automatically "
-            "(default 2160h)")
-        ->type_name("DURATION");
+    add_seconds_option(
+        *init, "--cert-expiry",
+        [command = init_command](uint64_t seconds) {
+          command->cert_expiry_seconds = std::max<uint64_t>(1, seconds);
+        },
+        "Validity period of node certificates, at least 1h; nodes renew them automatically "
+        "(default 2160h)");
 
     add_heartbeat(init, init_command->heartbeat_ms);
     init->add_flag("--autolock", init_command->autolock,
@@ -230,6 +226,11 @@ class Parser {
         ->check(boolean_value());
 
     add_heartbeat(update, update_command->heartbeat_ms);
+    add_seconds_option(
+        *update, "--cert-grace",
+        [command = update_command](uint64_t seconds) { command->cert_grace_seconds = seconds; },
+        "How long a worker can still renew an expired certificate (default 8760h)");
+    add_ca_command(app_, [this](CaCommand typed) { invocation_.command = typed; });
 
     leaf<UnlockCommand>(&app_, "unlock",
                         "Unlock this manager with a key from the terminal or standard input");

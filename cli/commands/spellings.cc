@@ -19,7 +19,7 @@ struct CommandGroup {
 };
 
 constexpr CommandGroup kCommandGroups[] = {
-    {"swarm", "Manage the cluster", "init join join-token leave unlock unlock-key update"},
+    {"swarm", "Manage the cluster", "ca init join join-token leave unlock unlock-key update"},
     {"container", "Manage containers",
      "attach create exec inspect kill logs ls=ps port restart rm run start stop wait"},
     {"image", "Manage images", "import load ls=images pull rm=rmi"},

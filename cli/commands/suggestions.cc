@@ -22,7 +22,7 @@ constexpr std::pair<std::string_view, const char*> kDockerOnly[] = {
      "plugin push rename save search stack stats tag top trust unpause"},
     {"container", "commit cp diff export pause prune rename stats top unpause update"},
     {"image", "build history prune push save tag"},
-    {"swarm", "ca"},
+    {"ca", "--ca-cert --ca-key --external-ca"},
     {"system", "df events prune"},
     {"init", "--external-ca --max-snapshots --snapshot-interval --task-history-limit"},
     {"update",

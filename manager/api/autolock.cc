@@ -1,4 +1,5 @@
 // Settings of the whole cluster: its heartbeat, and autolock with its key; see cluster_api.h.
+#include "manager/api/ca_rotation.h"
 #include "manager/api/cluster_api.h"
 #include "manager/security/data_key.h"
 #include "proto/control.pb.h"
@@ -52,9 +53,12 @@ void ClusterApi::update_cluster(const CallPtr& call, const std::string& request_
       done(result ? ok_status() : Status(result.error()));
     });
   }
+  if (field == "cert_grace") {
+    return set_certificate_grace(replica_, request.cert_grace_seconds(), std::move(done));
+  }
   if (field != "autolock") {
     return done(invalid_argument("unknown cluster setting \"" + field.substr(0, 64) +
-                                 "\": expected autolock or dispatcher_heartbeat"));
+                                 "\": expected autolock, cert_grace or dispatcher_heartbeat"));
   }
   const auto build = [this, call, request_id]() -> Result<Command> {
     const bool on =

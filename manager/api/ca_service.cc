@@ -43,6 +43,7 @@ grpc::ServerUnaryReactor* CaService::GetRootCertificate(grpc::CallbackServerCont
       return finish(reactor, unavailable("this manager is still joining: try again"));
     }
     response->set_root_certificate(cluster->root_certificate);
+    response->set_now(clock_.wall().nanoseconds);
     finish(reactor, ok_status());
   });
   return reactor;
@@ -57,16 +58,19 @@ grpc::ServerUnaryReactor* CaService::IssueCertificate(grpc::CallbackServerContex
   const Caller caller = caller_of(*context);
   LeaderCalls::Call call;
   call.deadline = call_deadline(*context);
-  call.forwarded = caller.authenticated && caller.role == Role::kManager;
-  if (call.forwarded) call.request_id = request_id_of(*context);
   call.remote = remote_try<ca::Ca>(
       [](auto* async, auto... arguments) { async->IssueCertificate(std::move(arguments)...); },
       request, response);
-  call.local = [this, request, response](const LeaderCalls::Call& now, const StatusDone& done) {
-    issue(*request, response, now.request_id, done);
+  call.local = [this, caller, request, response](const LeaderCalls::Call& now,
+                                                 const StatusDone& done) {
+    issue(*request, response, now.request_id, now.forwarded ? caller.node : NodeId(), done);
   };
   call.done = [reactor](const Status& status) { finish(reactor, status); };
-  post(reactor, [this, reactor, request, call = std::move(call)] {
+  post(reactor, [this, context, reactor, caller, request, call = std::move(call)]() mutable {
+    // The request id becomes the node's id, so only a current manager may choose it.
+    call.forwarded = admit_forwarder(replica_.store(), caller).ok() &&
+                     check_issuer(peer_certificate(context->auth_context()), true).ok();
+    if (call.forwarded) call.request_id = request_id_of(*context);
     // A forwarded call was counted where it came in.
     if (!call.forwarded && !allow_issue(request->token())) {
       ++flooded_;
@@ -108,8 +112,8 @@ Result<Role> CaService::role_of_token(const std::string& text) const {
   if (cluster == nullptr) return unavailable("the cluster is being initialized: try again");
   if (!token_names_root(token, cluster->root_certificate)) {
     return unauthenticated(
-        "invalid join token: it belongs to another cluster; run `shoal join-token` on a manager of "
-        "this cluster");
+        "invalid join token: it belongs to another cluster, or to a previous root CA; run `shoal "
+        "join-token` on a manager of this cluster");
   }
   // Both comparisons always, so that the time tells nothing.
   const bool worker = same_secret(token.secret, cluster->worker_secret);
@@ -123,7 +127,7 @@ Result<Role> CaService::role_of_token(const std::string& text) const {
 
 void CaService::issue(const ca::IssueCertificateRequest& request,
                       ca::IssueCertificateResponse* response, const std::string& request_id,
-                      const StatusDone& done) {
+                      const NodeId& forwarder, const StatusDone& done) {
   const NodeId id(request_id);
   const auto build = [this, id, &request]() -> Result<Command> {
     const Role role = SHOAL_TRY(role_of_token(request.token()));
@@ -134,13 +138,22 @@ void CaService::issue(const ca::IssueCertificateRequest& request,
     node.description = SHOAL_TRY(wire::from_wire(request.description()));
     node.description.tunnel_key.clear();  // taken in the node's own session only
     node.certified_role = role;
+    if (replica_.store().cluster()->ca_rotation &&
+        node.description.state_version < kCaRotationVersion) {
+      return conflict(
+          "this node runs an older shoald, which cannot join while the root CA is being rotated: "
+          "upgrade it, or join after the rotation");
+    }
     // A node object for a request that cannot be signed would stay behind.
     SHOAL_TRY(sign(request.csr(), id, role));
     return control::create_node(replica_.store(), std::move(node),
                                 {replica_.wall(), replica_.rng()});
   };
-  replica_.read([this, id, build, &request, response, done](const Status& status) {
+  replica_.read([this, id, forwarder, build, &request, response, done](const Status& status) {
     if (!status) return done(status);
+    if (const Status allowed = admit_forwarder(replica_.store(), forwarder); !allowed) {
+      return done(allowed);
+    }
     // An earlier try of this very call made the node.
     if (replica_.store().node(id) != nullptr) {
       const auto role = role_of_token(request.token());
@@ -162,7 +175,7 @@ Status CaService::sign_joiner(const std::string& csr, const NodeId& id,
   response.set_node_id(id.str());
   response.set_cluster_id(store.cluster()->id.str());
   response.set_role(wire::to_wire(node->spec.role));
-  response.set_root_certificate(store.cluster()->root_certificate);
+  response.set_root_certificate(store.cluster()->trusted_roots());
   response.set_data_path_port(store.cluster()->data_path_port);
   for (const Node* other : store.nodes()) {
     if (other->spec.role == Role::kManager && other->addresses.control) {
@@ -175,9 +188,18 @@ Status CaService::sign_joiner(const std::string& csr, const NodeId& id,
 Result<std::string> CaService::sign(const std::string& csr, const NodeId& node, Role role) const {
   const Cluster* cluster = replica_.store().cluster();
   if (cluster == nullptr) return unavailable("the cluster is being initialized: try again");
-  return sign_node_certificate({cluster->root_certificate, cluster->root_key}, csr,
-                               {node, cluster->id, role}, cluster->node_certificate_validity,
-                               replica_.wall());
+  return issue_certificate(*cluster, csr, node, role, replica_.wall());
+}
+
+// TLS accepts a retired root until this node has rewritten its files, and a connection may be older
+// than that. A manager that forwards over such a connection tries again over a new one.
+Status CaService::check_issuer(const std::string& certificate, bool forwarded) const {
+  const Cluster* cluster = replica_.store().cluster();
+  if (cluster != nullptr && verify_issuer(certificate, cluster->trusted_roots())) {
+    return ok_status();
+  }
+  const std::string why = "the certificate was not issued by this cluster's current root CA";
+  return forwarded || !replica_.is_leader() ? unavailable(why) : unauthenticated(why);
 }
 
 // Renewal.
@@ -196,12 +218,19 @@ grpc::ServerUnaryReactor* CaService::RenewCertificate(grpc::CallbackServerContex
   call.remote = remote_try<ca::Ca>(
       [](auto* async, auto... arguments) { async->RenewCertificate(std::move(arguments)...); },
       request, response);
-  call.local = [this, node, request, response](const LeaderCalls::Call&, const StatusDone& done) {
-    renew(*request, response, node, done);
+  call.local = [this, caller, node, request, response](const LeaderCalls::Call& now,
+                                                       const StatusDone& done) {
+    const NodeId forwarder = now.forwarded ? caller.node : NodeId();
+    replica_.read([this, forwarder, node, request, response, done](const Status& status) {
+      const Status allowed = status ? admit_forwarder(replica_.store(), forwarder) : status;
+      if (!allowed) return done(allowed);
+      renew(request->csr(), response, node, done);
+    });
   };
   call.done = [reactor](const Status& status) { finish(reactor, status); };
-  post(reactor, [this, reactor, caller, request, call = std::move(call)] {
-    const Status allowed = admit(replica_.store(), caller, Method::kRenewCertificate);
+  post(reactor, [this, context, reactor, caller, request, call = std::move(call)] {
+    Status allowed = admit(replica_.store(), caller, Method::kRenewCertificate);
+    if (allowed) allowed = check_issuer(peer_certificate(context->auth_context()), call.forwarded);
     if (!allowed) return finish(reactor, allowed);
     if (request->csr().size() > kMaxCsrBytes) {
       return finish(reactor, invalid_argument("the certificate request is longer than 16 KiB"));
@@ -211,29 +240,62 @@ grpc::ServerUnaryReactor* CaService::RenewCertificate(grpc::CallbackServerContex
   return reactor;
 }
 
-void CaService::renew(const ca::RenewCertificateRequest& request,
-                      ca::RenewCertificateResponse* response, const NodeId& id,
-                      const StatusDone& done) {
-  replica_.read([this, &request, response, id, done](const Status& status) {
-    if (!status) return done(status);
-    const Node* node = replica_.store().node(id);
-    if (node == nullptr) {
-      return done(permission_denied(
-          "node " + id.str() + " was removed from the cluster: its certificate cannot be renewed"));
+grpc::ServerUnaryReactor* CaService::RecoverCertificate(
+    grpc::CallbackServerContext* context, const ca::RecoverCertificateRequest* request,
+    ca::RecoverCertificateResponse* response) {
+  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  LeaderCalls::Call call;
+  call.deadline = call_deadline(*context);
+  // The request proves itself, so this only keeps it from being forwarded twice.
+  call.forwarded = caller_of(*context).role == Role::kManager;
+  call.remote = remote_try<ca::Ca>(
+      [](auto* async, auto... arguments) { async->RecoverCertificate(std::move(arguments)...); },
+      request, response);
+  call.local = [this, request, response](const LeaderCalls::Call&, const StatusDone& done) {
+    replica_.read([this, request, response, done](const Status& status) {
+      if (!status) return done(status);
+      const auto verdict = recovery_.judge(*request);
+      if (!verdict) return done(verdict.error());
+      response->set_challenge(verdict->challenge);
+      if (!verdict->challenge.empty()) return done(ok_status());
+      renew(request->csr(), response->mutable_renewed(), verdict->node, done);
+    });
+  };
+  call.done = [reactor](const Status& status) { finish(reactor, status); };
+  post(reactor, [this, reactor, request, call = std::move(call)] {
+    if (!recoveries_.allow(clock_.now())) {
+      ++flooded_;
+      return finish(reactor, resource_exhausted("too many nodes are renewing expired certificates "
+                                                "at the same time: try again"));
     }
-    const Role role = node->spec.role;
-    auto certificate = sign(request.csr(), id, role);
-    if (!certificate) return done(certificate.error());
-    response->set_certificate(*certificate);
-    response->set_root_certificate(replica_.store().cluster()->root_certificate);
-    response->set_role(wire::to_wire(role));
-    if (node->certified_role == role) return done(ok_status());
-    replica_.propose(
-        {replica_.wall(), replica_.rng().next(), UpdateNode{.id = id, .certified_role = role}},
-        [done](const Result<Answer>& answer) {
-          done(answer ? ok_status() : Status(answer.error()));
-        });
+    if (request->ByteSizeLong() > kMaxCsrBytes) {
+      ++ill_formed_;
+      return finish(reactor, invalid_argument("the certificate request is longer than 16 KiB"));
+    }
+    calls_.start(call);
   });
+  return reactor;
+}
+
+void CaService::renew(const std::string& csr, ca::RenewCertificateResponse* response,
+                      const NodeId& id, const StatusDone& done) {
+  const Node* node = replica_.store().node(id);
+  if (node == nullptr) {
+    return done(permission_denied(
+        "node " + id.str() + " was removed from the cluster: its certificate cannot be renewed"));
+  }
+  const Role role = node->spec.role;
+  auto certificate = sign(csr, id, role);
+  if (!certificate) return done(certificate.error());
+  response->set_certificate(*certificate);
+  response->set_root_certificate(replica_.store().cluster()->trusted_roots());
+  response->set_role(wire::to_wire(role));
+  if (node->certified_role == role) return done(ok_status());
+  replica_.propose(
+      {replica_.wall(), replica_.rng().next(), UpdateNode{.id = id, .certified_role = role}},
+      [done](const Result<Answer>& answer) {
+        done(answer ? ok_status() : Status(answer.error()));
+      });
 }
 
 }  // namespace shoal::manager

@@ -6,7 +6,7 @@
 // computes anything.
 //
 // Issuing and renewing happen on the leader; other managers pass the call on, a renewal with the
-// node's id (believed from managers only).
+// node's id, which is believed only if the store says that the sender is a manager now.
 #pragma once
 
 #include <map>
@@ -15,6 +15,7 @@
 
 #include "base/runtime/strand.h"
 #include "base/types/rate_limit.h"
+#include "manager/api/certificate_recovery.h"
 #include "manager/api/leader_calls.h"
 #include "manager/api/replica.h"
 #include "model/security/x509.h"
@@ -31,6 +32,9 @@ inline constexpr double kIssueBurst = 200;
 // gains nothing.
 inline constexpr double kGuessesPerSecond = 5;
 inline constexpr double kGuessBurst = 50;
+// A recovery takes two calls, and each costs the leader a read and a signature check.
+inline constexpr double kRecoveriesPerSecond = 50;
+inline constexpr double kRecoveryBurst = 200;
 
 class CaService final : public ca::Ca::CallbackService {
  public:
@@ -40,7 +44,9 @@ class CaService final : public ca::Ca::CallbackService {
         replica_(replica),
         calls_(calls),
         issues_(kIssuesPerSecond, kIssueBurst),
-        guesses_(kGuessesPerSecond, kGuessBurst) {}
+        guesses_(kGuessesPerSecond, kGuessBurst),
+        recoveries_(kRecoveriesPerSecond, kRecoveryBurst),
+        recovery_(replica) {}
 
   // What was refused, by the names of the metrics. On the strand.
   std::map<std::string, uint64_t> counters() const;
@@ -54,6 +60,9 @@ class CaService final : public ca::Ca::CallbackService {
   grpc::ServerUnaryReactor* RenewCertificate(grpc::CallbackServerContext* context,
                                              const ca::RenewCertificateRequest* request,
                                              ca::RenewCertificateResponse* response) override;
+  grpc::ServerUnaryReactor* RecoverCertificate(grpc::CallbackServerContext* context,
+                                               const ca::RecoverCertificateRequest* request,
+                                               ca::RecoverCertificateResponse* response) override;
 
  private:
   void post(grpc::ServerUnaryReactor* reactor, std::function<void()> work);
@@ -61,11 +70,13 @@ class CaService final : public ca::Ca::CallbackService {
   Status check_issue(const ca::IssueCertificateRequest& request);
   Result<Role> role_of_token(const std::string& token) const;
   void issue(const ca::IssueCertificateRequest& request, ca::IssueCertificateResponse* response,
-             const std::string& request_id, const StatusDone& done);
+             const std::string& request_id, const NodeId& forwarder, const StatusDone& done);
   Status sign_joiner(const std::string& csr, const NodeId& id,
                      ca::IssueCertificateResponse& response) const;
-  void renew(const ca::RenewCertificateRequest& request, ca::RenewCertificateResponse* response,
-             const NodeId& node, const StatusDone& done);
+  Status check_issuer(const std::string& certificate, bool forwarded) const;
+  // On the leader, after a read.
+  void renew(const std::string& csr, ca::RenewCertificateResponse* response, const NodeId& node,
+             const StatusDone& done);
   Result<std::string> sign(const std::string& csr, const NodeId& node, Role role) const;
 
   Strand& strand_;
@@ -74,6 +85,8 @@ class CaService final : public ca::Ca::CallbackService {
   LeaderCalls& calls_;
   RateLimit issues_;
   RateLimit guesses_;
+  RateLimit recoveries_;
+  CertificateRecovery recovery_;
   uint64_t flooded_ = 0;     // refused before anything was computed
   uint64_t ill_formed_ = 0;  // not a request at all
   uint64_t bad_tokens_ = 0;  // well-formed and not of this cluster, or void

@@ -3,6 +3,7 @@
 #include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/impl/codegen/proto_utils.h>
 
+#include "manager/api/ca_rotation.h"
 #include "manager/api/raft_status.h"
 #include "manager/control/down_nodes.h"
 #include "manager/control/encryption.h"
@@ -92,6 +93,10 @@ void ClusterApi::execute(const CallPtr& call, const LeaderCalls::Call& now, Stat
       return get_unlock_key(call, now.request_id, std::move(done));
     case ClusterMethod::kUpdateCluster:
       return update_cluster(call, now.request_id, std::move(done));
+    case ClusterMethod::kRotateCa:
+      return rotate_ca(replica_,
+                       request_of<shoal::control::RotateCaRequest>(*call).cert_expiry_seconds(),
+                       std::move(done));
     case ClusterMethod::kUpdateNode:
       return update_node(call, std::move(done));
     case ClusterMethod::kRemoveNode:
@@ -386,6 +391,8 @@ Status ClusterApi::answer_read(const ClusterCall& call) {
       *response.mutable_network() = wire::to_wire(view.network);
       break;
     }
+    case ClusterMethod::kInspectCa:
+      return inspect_ca(replica_, response_of<shoal::control::InspectCaResponse>(call));
     case ClusterMethod::kListFiles:
     case ClusterMethod::kInspectFile:
       return answer_file_read(call);

@@ -86,6 +86,8 @@ class LeaderCalls {
   void stop();
   // To a manager's cluster port; kept for the next call.
   std::shared_ptr<grpc::Channel> channel_to(const std::string& address);
+  // Makes later calls connect again, with this node's current certificate.
+  void forget_channels() { channels_.clear(); }
 
  private:
   struct State;

@@ -189,6 +189,14 @@ void SessionClient::Impl::set_hostname(std::string hostname) {
   if (stream_) stream_->send_description(manager::wire::to_wire(config_.description));
 }
 
+void SessionClient::Impl::set_certificate(std::string roots_digest, WallTime expires_at) {
+  config_.description.roots_digest = std::move(roots_digest);
+  config_.description.certificate_expires_at = expires_at;
+  channels_.clear();
+  if (stream_) stream_->send_description(manager::wire::to_wire(config_.description));
+  hurry();
+}
+
 void SessionClient::Impl::set_host_routes(std::vector<Prefix> routes) {
   config_.description.host_routes = std::move(routes);
   if (stream_) stream_->send_description(manager::wire::to_wire(config_.description));
@@ -210,6 +218,12 @@ void SessionClient::add_managers(const std::vector<HostPort>& managers) {
   impl_->add_managers(managers);
 }
 void SessionClient::reconnect() { impl_->reconnect(); }
+void SessionClient::set_certificate(std::string roots_digest, WallTime expires_at) {
+  impl_->set_certificate(std::move(roots_digest), expires_at);
+}
+void SessionClient::explain_failure(std::string reason) {
+  impl_->explain_failure(std::move(reason));
+}
 void SessionClient::hurry() { impl_->hurry(); }
 void SessionClient::doubt(const HostPort& manager) { impl_->doubt(manager); }
 void SessionClient::set_host_routes(std::vector<Prefix> routes) {

@@ -73,6 +73,10 @@ class SessionClient final : public ManagerCalls {
   void set_addresses(manager::NodeAddresses addresses);
   // Registers again over a new connection, because the host's source address changed.
   void reconnect();
+  // Reports a new certificate, and uses it for later calls. An open session goes on.
+  void set_certificate(std::string roots_digest, WallTime expires_at);
+  // Sets why there is no session, for the errors of calls. Empty: the reason is unknown or gone.
+  void explain_failure(std::string reason);
   // Reports a changed hostname; does not disturb the session.
   void set_hostname(std::string hostname);
   // More addresses at which a manager may be. Without a session, a new one is tried immediately.

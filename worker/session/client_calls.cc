@@ -113,8 +113,9 @@ void SessionClient::Impl::attempt(const std::shared_ptr<C>& call) {
       std::exchange(call->done, nullptr)(*quorum_lost_);
       return;
     }
-    again(call, unavailable("no manager is reachable: this node is not connected to the leader"),
-          kTryAgain);
+    const std::string reason =
+        failure_reason_.empty() ? "this node is not connected to the leader" : failure_reason_;
+    again(call, unavailable("no manager is reachable: " + reason), kTryAgain);
     return;
   }
   call->stub = dispatch::Dispatcher::NewStub(channel_to(*leader));

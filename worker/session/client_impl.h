@@ -44,6 +44,11 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   }
   void set_host_routes(std::vector<Prefix> routes);
   void set_hostname(std::string hostname);
+  void set_certificate(std::string roots_digest, WallTime expires_at);
+  void explain_failure(std::string reason) {
+    failure_reason_ = std::move(reason);
+    if (failure_reason_.empty()) hurry();
+  }
   void add_managers(const std::vector<HostPort>& managers) {
     if (stopped_) return;
     session_.add_managers(managers, clock_.now());
@@ -114,6 +119,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   std::optional<Error> quorum_lost_;  // what a manager said last, until another one serves
   Instant quorum_lost_at_;
   std::optional<Error> refusal_;  // what the managers answered when they refused this node
+  std::string failure_reason_;
   bool turning_ = false;
   bool stopped_ = false;
   std::set<std::shared_ptr<Waiting>> waiting_;
