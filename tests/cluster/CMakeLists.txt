@@ -15,7 +15,7 @@ set(suites address advertise connectivity isolation crash repair managers roles 
     readme lifecycle certificates ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
     teardown snapshot encryption injection containers health adoption volumes services ingress secrets logs tasks parity source chaos
     backend input messages spellings many_ports plugin_protocol load_images pull_images logins runtime completion links scheduling mounts
-    host_access mtu no_ipv6 distance old_kernel real_shop)
+    host_access mtu no_ipv6 distance old_kernel newer_nft real_shop)
 set(suites_alone transfer partition failover scale rounds gossip quickstart soak load)
 foreach(suite IN LISTS suites suites_alone)
   add_test(NAME cluster_${suite}

@@ -23,6 +23,7 @@ set_tests_properties(netns_ingress_old_kernel_test PROPERTIES LABELS netns TIMEO
   ENVIRONMENT "LD_PRELOAD=$<TARGET_FILE:no_egress_hook>"
   ENVIRONMENT_MODIFICATION "ASAN_OPTIONS=string_append::verify_asan_link_order=0")
 shoal_test(netns_dns_table_test SOURCES dns_table_test.cc DEPS netns_lab vxlan_filter LABELS netns ROOT)
+shoal_test(netns_nft_test SOURCES nft_test.cc DEPS netns_lab vxlan_filter LABELS netns ROOT)
 shoal_test(netns_barrier_test SOURCES barrier_test.cc DEPS netns_lab vxlan_filter LABELS netns ROOT)
 shoal_test(netns_encrypted_test SOURCES encrypted_test.cc DEPS netns_lab vxlan_tunnel vxlan_filter LABELS netns ROOT)
 shoal_test(netns_esp_test SOURCES esp_test.cc DEPS netns_lab vxlan_esp LABELS netns ROOT)

@@ -160,6 +160,24 @@ Result<uint64_t> parse_counter(ByteView message) {
   return data_loss("unexpected nfnetlink message: expected a counter");
 }
 
+Bytes encode_generation_request(uint32_t sequence) {
+  NetfilterWriter out;
+  out.begin_table(NFT_MSG_GETGEN, 0, sequence);
+  return out.take();
+}
+
+Result<uint32_t> parse_generation(ByteView message) {
+  std::optional<uint32_t> generation;
+  if (message.size() >= kHeaders) {
+    for_each_attribute(message.subspan(kHeaders), [&](int type, ByteView value) {
+      if (type != NFTA_GEN_ID || value.size() != sizeof(uint32_t)) return;
+      generation = ByteReader(value).u32();
+    });
+  }
+  if (generation) return *generation;
+  return data_loss("the nfnetlink response has no ruleset generation");
+}
+
 Bytes encode_forget_asked(uint8_t protocol, const Ip& address, uint16_t port, uint32_t sequence) {
   NetfilterWriter out;
   const auto family = static_cast<uint8_t>(address.is_v4() ? AF_INET : AF_INET6);

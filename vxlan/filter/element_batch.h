@@ -41,6 +41,10 @@ Result<std::vector<MapElement>> parse_elements(ByteView message, std::string_vie
 Bytes encode_counter_request(std::string_view table, std::string_view counter, uint32_t sequence);
 Result<uint64_t> parse_counter(ByteView message);
 
+Bytes encode_generation_request(uint32_t sequence);
+// Counts the changes of all tables there.
+Result<uint32_t> parse_generation(ByteView message);
+
 // Asks to forget every tracked connection that was begun to `port` of `address`; of any address of
 // its family when it is unspecified or of IPv6.
 Bytes encode_forget_asked(uint8_t protocol, const Ip& address, uint16_t port, uint32_t sequence);

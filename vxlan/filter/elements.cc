@@ -176,14 +176,6 @@ Result<nft::Listing> NetfilterSocket::read_table(const TableId& table, bool with
   return out;
 }
 
-Result<TableRules> NetfilterSocket::rules(std::string_view table) {
-  TableRules out;
-  SHOAL_TRY(dump(encode_rules_dump(table, sequence_++),
-                 "list nftables table inet " + std::string(table),
-                 [&](ByteView message) { return parse_rule(message, out); }));
-  return out;
-}
-
 Result<uint32_t> NetfilterSocket::generation() {
   const std::string action = "read the nftables ruleset generation";
   SHOAL_TRY(send(encode_generation_request(sequence_++), action));

@@ -35,8 +35,6 @@ class NetfilterSocket {
   // only counted, unless `chains` names it.
   Result<nft::Listing> read_table(const TableId& table, bool with_elements = false,
                                   std::span<const std::string> chains = {});
-  // None when there is no such table.
-  Result<TableRules> rules(std::string_view table);
   // How often tables were changed there, by whomever.
   Result<uint32_t> generation();
   // kNotFound when there is no such table or map.

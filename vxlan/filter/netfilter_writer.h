@@ -95,11 +95,6 @@ class NetfilterWriter {
       nest_as_listed(NFTA_EXPR_DATA, fill);
     });
   }
-  // What an expression compares with or writes, bytes as they are in memory.
-  template <typename Value>
-  void put_value(uint16_t type, const Value& value) {
-    nest_as_listed(type, [&] { put(NFTA_DATA_VALUE, &value, sizeof value); });
-  }
   Bytes take() {
     end();
     return std::move(out_);

@@ -14,8 +14,7 @@
 // drawn as often as any other; a backend may have several. The source stays as it is: backends see
 // the client.
 //
-// Written as messages, not text: libnftables would take milliseconds for each namespace. `nft`
-// lists it in words that it can read again. Bytes alone: no IO.
+// Bytes alone: no IO.
 #pragma once
 
 #include <compare>
@@ -34,6 +33,7 @@
 namespace shoal::vxlan {
 
 inline constexpr std::string_view kVipTable = "shoal-vip";
+inline constexpr TableId kVipTableId{TableFamily::kInet, kVipTable};
 inline constexpr std::string_view kVipMaps[] = {"size4", "backend4", "size6", "backend6"};
 
 // Which chain draws of how many, of each family.
@@ -58,24 +58,15 @@ Result<std::map<Ip, std::vector<Ip>>> parse_vips(std::span<const MapElement> ele
 // Adds chains and changes elements, in one transaction; `anew`: of a table that takes the place of
 // whatever is there.
 Bytes encode_vip_batch(bool anew, const std::set<VipChain>& chains,
-                       std::span<const ElementChange> changes, uint32_t sequence);
-Bytes encode_table_removal(std::string_view table, uint32_t sequence);
+                       std::span<const ElementChange> changes);
 
-// Each chain's rules, as the kernel lists what they do.
-using TableRules = std::map<std::string, std::vector<Bytes>>;
-TableRules vip_rules(const std::set<VipChain>& chains);
-// The chains of a listing that vip_rules() may have made.
-std::set<VipChain> vip_chains_of(const TableRules& rules);
+// Returns the table with these chains, and without VIPs.
+nft::Table render_vip_table(const std::set<VipChain>& chains);
+// Returns the chains among `names` that render_vip_table() may have made.
+std::set<VipChain> vip_chains_of(std::span<const std::string> names);
 
 // Whether elements of a pick map lead to these chains of its family.
 bool are_picks_of(std::span<const MapElement> elements, Family family,
                   const std::set<VipChain>& chains);
-
-Bytes encode_rules_dump(std::string_view table, uint32_t sequence);
-// Adds the rule of one message (header included) that answers it. kDataLoss when it is none.
-Status parse_rule(ByteView message, TableRules& out);
-Bytes encode_generation_request(uint32_t sequence);
-// Counts the changes of all tables there.
-Result<uint32_t> parse_generation(ByteView message);
 
 }  // namespace shoal::vxlan

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "vxlan/filter/nft_listing.h"
 #include "vxlan/filter/vip_flows.h"
 
 namespace shoal::vxlan {
@@ -97,11 +98,10 @@ TEST(VipTable, WhatSomebodyElseWroteIsNoTableOfOurs) {
 
 TEST(VipTable, ItsChainsAreFoundByTheirNames) {
   const std::set<VipChain> chains = {{Family::kV4, 3}, {Family::kV4, 10}, {Family::kV6, 1}};
-  TableRules rules = vip_rules(chains);
-  EXPECT_EQ(vip_chains_of(rules), chains);
-  rules["ipv4-of-x"];
-  rules["mine"];
-  EXPECT_EQ(vip_chains_of(rules), chains);
+  std::vector<std::string> names = nft::Listing::of(render_vip_table(chains)).chain_names();
+  EXPECT_EQ(vip_chains_of(names), chains);
+  names.insert(names.end(), {"ipv4-of-x", "mine"});
+  EXPECT_EQ(vip_chains_of(names), chains);
 }
 
 TEST(VipFlows, WhatIsShortIsNoFlow) {

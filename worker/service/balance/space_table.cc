@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/runtime/log.h"
+#include "vxlan/filter/filter.h"
 
 namespace shoal::worker {
 namespace {
@@ -35,7 +36,7 @@ Status SpaceTable::read() {
   known_ = false;
   held_.clear();
   generation_ = SHOAL_TRY(socket_.generation());
-  const vxlan::TableRules rules = SHOAL_TRY(socket_.rules(vxlan::kVipTable));
+  const vxlan::nft::Listing listing = SHOAL_TRY(socket_.read_table(vxlan::kVipTableId));
   std::vector<vxlan::MapElement> elements;
   for (const std::string_view map : vxlan::kVipMaps) {
     auto listed = socket_.list(vxlan::kVipTable, map);
@@ -44,8 +45,9 @@ Status SpaceTable::read() {
     if (!listed) return listed.error();
     elements.insert(elements.end(), listed->begin(), listed->end());
   }
-  chains_ = vxlan::vip_chains_of(rules);
-  if (rules != vxlan::vip_rules(chains_)) return ok_status();
+  chains_ = vxlan::vip_chains_of(listing.chain_names());
+  const auto wanted = vxlan::nft::Listing::of(vxlan::render_vip_table(chains_));
+  if (!listing.matches(wanted)) return ok_status();
   for (const auto& [map, family] : vxlan::kPickMaps) {
     const auto picks = socket_.list(vxlan::kVipTable, map);
     if (!picks || !vxlan::are_picks_of(*picks, family, chains_)) return ok_status();
@@ -111,13 +113,13 @@ Status SpaceTable::change(std::span<const Change> changes) {
   return ok_status();
 }
 
-// A VIP's change is in one transaction.
+// A VIP's change is in one transaction. So is a new table, or some VIPs would be missing meanwhile.
 Status SpaceTable::commit(bool anew, std::span<const Change> changes) {
   std::vector<vxlan::ElementChange> elements;
   std::set<vxlan::VipChain> chains;
   const auto send = [&]() -> Status {
     if (!anew && elements.empty()) return ok_status();
-    SHOAL_TRY(socket_.commit(vxlan::encode_vip_batch(anew, chains, elements, 1), vxlan::kVipTable));
+    SHOAL_TRY(socket_.commit(vxlan::encode_vip_batch(anew, chains, elements), vxlan::kVipTable));
     ++generation_;
     chains_.merge(chains);
     chains.clear();
@@ -139,7 +141,7 @@ Status SpaceTable::commit(bool anew, std::span<const Change> changes) {
     } else if (held != held_.end()) {
       held_.erase(held);
     }
-    if (elements.size() >= kElementsAtOnce) SHOAL_TRY(send());
+    if (!anew && elements.size() >= kElementsAtOnce) SHOAL_TRY(send());
   }
   return send();
 }
@@ -199,7 +201,7 @@ Status SpaceTable::remove() {
   known_ = false;
   there_ = false;
   held_.clear();
-  return socket_.commit(vxlan::encode_table_removal(vxlan::kVipTable, 1), vxlan::kVipTable);
+  return vxlan::remove_table(space_, vxlan::kVipTableId);
 }
 
 }  // namespace shoal::worker

@@ -44,7 +44,6 @@ class SpaceTable {
   Status change(std::span<const Change> changes);
   // Whether somebody else changed it since it was made or looked at; then make() is due.
   Result<bool> look();
-  // kNotFound when there is none.
   Status remove();
   bool is_there() const { return there_; }
 
