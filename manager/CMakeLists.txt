@@ -20,7 +20,8 @@ shoal_library(manager_orchestrator PURE
   DEPS manager_scheduler manager_store model base_ports base_types)
 shoal_test(manager_services_test
   SOURCES scheduler/constraint_test.cc ALONE scheduler/scheduler_test.cc orchestrator/plan_tasks_test.cc
-        orchestrator/orchestrator_test.cc orchestrator/restart_policy_test.cc store/service_test.cc
+        orchestrator/orchestrator_test.cc orchestrator/restart_policy_test.cc orchestrator/cut_off_test.cc
+        store/service_test.cc
   DEPS manager_scheduler manager_orchestrator)
 shoal_library(manager_quorum PURE SOURCES quorum.cc DEPS base_types)
 shoal_library(manager_backup PURE SOURCES backup/backup.cc DEPS base_types base_codec base_crypto)
@@ -46,6 +47,7 @@ shoal_test(manager_tables_test SOURCES tables/tables_test.cc
   ALONE tables/damage_test.cc
   DEPS manager_tables manager_control base_runtime)
 shoal_test(manager_dispatcher_test SOURCES dispatcher/dispatcher_test.cc dispatcher/deadlines_test.cc
+          dispatcher/claims_test.cc dispatcher/liveness_test.cc
           dispatcher/services_test.cc dispatcher/stop_gate_test.cc
   ALONE dispatcher/log_book_test.cc dispatcher/files_test.cc dispatcher/credentials_test.cc
   DEPS manager_dispatcher manager_control)

@@ -32,7 +32,8 @@ shoal_executable(shoald SOURCES main.cc options.cc DEPS node_node node_config_fi
 if(NOT SHOAL_SANITIZE)  # sanitizers bring an allocator of their own
   target_link_libraries(shoald PRIVATE PkgConfig::jemalloc)
 endif()
-shoal_test(node_test SOURCES addresses_test.cc addressing_test.cc identity_test.cc tunnel_key_test.cc DEPS node_addresses node_identity)
+shoal_test(node_test SOURCES addresses_test.cc addressing_test.cc host_record_test.cc identity_test.cc
+  tunnel_key_test.cc DEPS node_addresses node_identity)
 shoal_test(node_config_test SOURCES config/config_test.cc
   ALONE config/default_bridge_test.cc config/variants_test.cc
   DEPS node_config_file)

@@ -1,6 +1,4 @@
 // Collects the health warnings of this node; see node.h.
-#include <cctype>
-
 #include "base/runtime/health.h"
 #include "manager/security/data_key.h"
 #include "node/node.h"
@@ -15,9 +13,7 @@ constexpr char kAutomaticRetry[] = "shoald keeps retrying, so no restart is need
 HealthWarning from_sentences(const char* code, const std::string& message) {
   const size_t first = message.find(". ");
   if (first == std::string::npos) return {code, message, "see the log of shoald"};
-  std::string remedy = message.substr(first + 2);
-  remedy[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(remedy[0])));
-  return {code, message.substr(0, first), std::move(remedy)};
+  return {code, message.substr(0, first), message.substr(first + 2)};
 }
 
 void add_each(std::vector<HealthWarning>& out, const char* code,
@@ -44,7 +40,7 @@ void add_manager_warnings(std::vector<HealthWarning>& out, const manager::Manage
 std::vector<HealthWarning> Node::health_warnings() const {
   std::vector<HealthWarning> out = health::current();
   add_each(out, "kernel-feature-missing", missing_.sentences,
-           "load the module or use another kernel, then restart shoald");
+           "restart shoald after the host has been given this feature");
   for (const std::string& warning : config_.security_warnings) {
     out.push_back({"setting-ignored", "daemon.json: " + warning,
                    "remove the key if this host does not depend on it"});

@@ -125,6 +125,44 @@ TEST(Session, RetriesQuicklyWhenTheLeaderIsLost) {
   EXPECT_GT(h.fail(), Session::kQuickRetry / 2);
 }
 
+TEST(Session, SessionsThatEndAtOnceBackOff) {
+  Harness h(1);
+  Duration waited{};
+  for (int i = 0; i < 12; ++i) {
+    h.activate();
+    waited = h.fail();
+  }
+  EXPECT_GE(waited, Session::kBackoffMax / 2);
+  h.activate();
+  h.now = h.now + Session::kBriefSession;
+  EXPECT_EQ(h.fail(), Duration::zero());
+}
+
+TEST(Session, ASlowPathOrACheckingLeaderGetsMoreTime) {
+  Harness h(1);
+  while (h.opened < 2) {
+    h.now = h.session.next_deadline();
+    h.settle();
+  }
+  h.now = h.now + seconds(4);
+  h.give(Session::HeartbeatAck{});
+  h.now = h.now + seconds(4);
+  h.settle();
+  h.activate();
+  EXPECT_TRUE(h.session.active());
+  EXPECT_EQ(h.opened, 2);
+}
+
+TEST(Session, ANewManagerAddressIsTriedAtOnceAndOnlyOnce) {
+  Harness h(2);
+  for (int i = 0; i < 3; ++i) {
+    h.session.add_managers({manager_at(9)}, h.now);
+    h.settle();
+  }
+  EXPECT_EQ(h.manager, manager_at(9));
+  EXPECT_EQ(h.opened, 2);
+}
+
 TEST(Session, AHurryEndsALongWait) {
   Harness h(2);
   Duration waited{};

@@ -1,0 +1,117 @@
+// Nodes that gossip without a working session, and the health that nodes report.
+#include <gmock/gmock.h>
+
+#include "manager/dispatcher/services_fixture.h"
+#include "model/health_report.h"
+#include "model/node_conditions.h"
+
+namespace shoal::manager {
+namespace {
+
+class LivenessTest : public ServicesTest {
+ protected:
+  // Node b works. Node a only gossips, if even that.
+  void elapse(int count, bool a_gossips = true) {
+    for (; count > 0; --count) {
+      dispatcher_.spoke('b', now_);
+      if (a_gossips) dispatcher_.gossiped(node_id('a'), now_);
+      advance(seconds(1));
+    }
+  }
+  const Node& a() { return *store_.node(node_id('a')); }
+  std::vector<std::string> codes() {
+    std::vector<std::string> out;
+    for (const HealthWarning& warning : dispatcher_.health_of(a())) out.push_back(warning.code);
+    return out;
+  }
+};
+
+TEST_F(LivenessTest, GossipDoesNotKeepADeadStreamReady) {
+  elapse(45);
+  EXPECT_EQ(state('a'), NodeState::kReady);
+  elapse(6);
+  EXPECT_TRUE(is_cut_off(a()));
+  EXPECT_TRUE(closed_.contains('a'));
+  EXPECT_THAT(codes(), testing::ElementsAre("no-session"));
+  register_node(1, 'a');
+  EXPECT_EQ(a().status, (NodeStatus{NodeState::kReady, ""}));
+  EXPECT_TRUE(codes().empty());
+}
+
+TEST_F(LivenessTest, ATaskThatIsNotAnsweredRevealsADeadStreamSooner) {
+  place(create(spec_of("web")), 'a');
+  elapse(21);
+  EXPECT_TRUE(is_cut_off(a()));
+}
+
+TEST_F(LivenessTest, AStreamThatAnswersStaysReady) {
+  size_t answered = 0;
+  for (int i = 0; i < 200; ++i) {
+    elapse(1);
+    const size_t asked = told<HeartbeatAck>('a').size();
+    if (std::exchange(answered, asked) < asked) dispatcher_.spoke('a', now_);
+    ASSERT_EQ(state('a'), NodeState::kReady) << i;
+  }
+  EXPECT_LE(answered, 6U) << "an idle stream is asked rarely";
+}
+
+TEST_F(LivenessTest, ADeadHostIsNotCutOff) {
+  elapse(3);
+  elapse(16, false);
+  EXPECT_EQ(a().status, (NodeStatus{NodeState::kDown, "no heartbeat"}));
+}
+
+TEST_F(LivenessTest, ACutOffNodeSurvivesAnElectionButNotItsSilence) {
+  dispatcher_.closed('a', now_);
+  elapse(16);
+  ASSERT_TRUE(is_cut_off(a()));
+  const size_t before = proposed_;
+  dispatcher_.step_down(unavailable("another leads"));
+  dispatcher_.become_leader(now_);
+  register_node('b', 'b');
+  elapse(10, false);
+  elapse(10);
+  EXPECT_EQ(proposed_, before);
+  elapse(21, false);
+  EXPECT_EQ(a().status, (NodeStatus{NodeState::kDown, "no heartbeat"}));
+}
+
+TEST_F(LivenessTest, WarningsReachManagersWithoutRaftAndEndWithTheirNode) {
+  register_node('m', 'm');
+  const size_t before = proposed_;
+  dispatcher_.health_reported('a', {{"disk-full", "the disk is full", "free space"}});
+  elapse(2);
+  EXPECT_THAT(codes(), testing::ElementsAre("disk-full"));
+  EXPECT_EQ(proposed_, before);
+  ASSERT_EQ(told<ClusterInfo>('m').back().warnings.size(), 1U);
+  EXPECT_THAT(told<ClusterInfo>('m').back().warnings[0].cause, testing::HasSubstr("a (disk-full)"));
+  EXPECT_TRUE(told<ClusterInfo>('b').back().warnings.empty());
+  elapse(16, false);
+  EXPECT_TRUE(codes().empty());
+}
+
+TEST_F(LivenessTest, AReportIsBoundedAndKeepsEveryCode) {
+  std::vector<HealthWarning> many(1000, {"noisy", std::string(100'000, '\x1b'), "none"});
+  many.push_back({"rare", "cause", "remedy"});
+  dispatcher_.health_reported('a', many);
+  size_t bytes = 0;
+  for (const HealthWarning& warning : dispatcher_.health_of(a())) {
+    bytes += warning.cause.size();
+    EXPECT_EQ(warning.cause.find('\x1b'), std::string::npos);
+  }
+  EXPECT_LE(bytes, kMaxReportBytes);
+  EXPECT_THAT(codes(), testing::Contains("rare"));
+}
+
+TEST_F(LivenessTest, AnUnreachableContainerdShowsInTheStatus) {
+  dispatcher_.health_reported('a', {{kNoRuntimeCode, "cause", "remedy"}});
+  pump();
+  EXPECT_EQ(state('a'), NodeState::kReady);
+  EXPECT_TRUE(lacks_runtime(a()));
+  dispatcher_.health_reported('a', {});
+  pump();
+  EXPECT_FALSE(lacks_runtime(a()));
+}
+
+}  // namespace
+}  // namespace shoal::manager
