@@ -136,7 +136,7 @@ TEST_F(Nft, ReloadsTheTablesOfAHost) {
   const std::vector<vxlan::PortForward> forwards = {
       {nft::kTcp, ip("0.0.0.0"), 80, 80, ip("172.18.0.2"), 81},
       {nft::kUdp, ip("fd00::9"), 80, 90, ip("fd00::2"), 80}};
-  write(vxlan::render_host_table(busy_host()));
+  const std::string written = *vxlan::replace_host_table(space(), busy_host());
   write(vxlan::render_ports_table(forwards));
   write(vxlan::render_barrier(4789, {Vni{4097}}));
   write(vxlan::render_esp_table());
@@ -152,6 +152,7 @@ TEST_F(Nft, ReloadsTheTablesOfAHost) {
         "dnat ip6 to meta l4proto . th dport . ct mark map @lot6"}) {
     EXPECT_THAT(saved, HasSubstr(part));
   }
+  EXPECT_EQ(*vxlan::list_host_table(space()), written) << "a reload is no change";
   // What nft wrote is what release 0.1.0 left behind. The cleartext drop rules need no rewrite.
   EXPECT_TRUE(*vxlan::has_barrier(space(), 4789));
   EXPECT_TRUE(*vxlan::has_esp_table(space()));

@@ -2,6 +2,8 @@
 
 #include <linux/netfilter/nf_nat.h>
 
+#include <algorithm>
+
 #include "vxlan/filter/netfilter_writer.h"
 #include "vxlan/filter/nft_fields.h"
 
@@ -18,6 +20,13 @@ uint32_t register_at(uint32_t offset) {
                                     : NFT_REG32_00 + offset / NFT_REG32_SIZE;
 }
 
+// Returns the length of the mask's prefix in bytes, or 0 if it does not end at a byte boundary.
+size_t whole_prefix_bytes(const Bytes& mask) {
+  const auto end = std::ranges::find_if(mask, [](uint8_t byte) { return byte != 0xff; });
+  const bool whole = std::all_of(end, mask.end(), [](uint8_t byte) { return byte == 0; });
+  return whole ? static_cast<size_t>(end - mask.begin()) : 0;
+}
+
 class ExpressionWriter {
  public:
   ExpressionWriter(TableFamily family, std::vector<Set>& anonymous)
@@ -26,9 +35,20 @@ class ExpressionWriter {
   Bytes take() { return out_.take(); }
 
   void operator()(const Compare& step) {
-    load({step.field});
-    if (step.mask) mask(value_bytes(step.field, *step.mask));
-    const Bytes value = value_bytes(step.field, step.value);
+    Bytes value = value_bytes(step.field, step.value);
+    const Bytes bits = step.mask ? value_bytes(step.field, *step.mask) : Bytes();
+    FieldLayout layout = layout_of(step.field);
+    const size_t prefix = whole_prefix_bytes(bits);
+    if (layout.origin == FieldLayout::kNetworkHeader && prefix > 0) {
+      // Loading only the prefix saves the mask.
+      require_header(step.field);
+      layout.size = static_cast<uint32_t>(prefix);
+      payload(layout, kFirstRegister, false);
+      value.resize(prefix);
+    } else {
+      load({step.field});
+      if (step.mask) mask(bits);
+    }
     compare(step.equal, value);
     if (!step.equal) return;
     if (step.field == kNfproto || step.field == kEtherType) knows_ip_version_ = true;
