@@ -11,7 +11,8 @@ namespace shoal::manager {
 // of 16 MiB.
 inline constexpr size_t kMaxClusterPorts = 65'536;
 // With client affinity, each port has at least 1,024 hash buckets per address family on every node.
-inline constexpr size_t kMaxAffinityPorts = 256;
+// This many ports are two million nftables elements, which take hundreds of megabytes.
+inline constexpr size_t kMaxAffinityPorts = 1024;
 
 // A node or manager before this version cannot decode a service with more than kMaxOlderPorts, and
 // cannot start a task with more than kMaxOlderHostPorts.

@@ -249,9 +249,9 @@ TEST_F(ServicesTest, PortsThatTheClusterCannotCarryAreRefusedBeforeTheProposal) 
     for (uint16_t number = 1; number <= count; ++number) out.ports.push_back(port(number, mode));
     return out;
   };
-  ServiceSpec sticky = wide("sticky", 257, PublishMode::kIngress);
+  ServiceSpec sticky = wide("sticky", 1025, PublishMode::kIngress);
   sticky.client_affinity = true;
-  EXPECT_THAT(refused(sticky), HasSubstr("at most 256 ingress ports, but this one has 257"));
+  EXPECT_THAT(refused(sticky), HasSubstr("at most 1024 ingress ports, but this one has 1025"));
   EXPECT_EQ(refused(wide("web", 8192, PublishMode::kIngress)), "");
   EXPECT_THAT(refused(wide("web", 8193, PublishMode::kIngress)), HasSubstr("older shoald"));
   EXPECT_THAT(refused(wide("web", 4097, PublishMode::kHost)), HasSubstr("older shoald"));

@@ -155,7 +155,8 @@ void add_postrouting_chains(const HostTable& table, std::vector<nft::Chain>& out
 }  // namespace
 
 bool is_needed(const HostTable& table) {
-  return !table.bridges.empty() || table.guard_v4 || table.guard_v6 || table.routing_mesh;
+  return !table.bridges.empty() || table.replies.marks || table.guard_v4 || table.guard_v6 ||
+         table.routing_mesh;
 }
 
 nft::Transaction render_host_table(const HostTable& table) {
@@ -168,6 +169,7 @@ nft::Transaction render_host_table(const HostTable& table) {
   out.chains = {forward_chain(table), loopback_chain()};
   if (any_bridge(table, &BridgeRules::deaf)) out.chains.push_back(deaf_chain());
   add_postrouting_chains(table, out.chains);
+  add_reply_routing(table.replies, table.bridges, out);
   add_mss_chains(out.chains);
   return nft::Transaction::replacing(std::move(out));
 }

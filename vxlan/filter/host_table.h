@@ -28,6 +28,7 @@
 #include <vector>
 
 #include "vxlan/filter/nft_table.h"
+#include "vxlan/filter/reply_routing.h"
 #include "vxlan/model/host.h"
 
 namespace shoal::vxlan {
@@ -60,6 +61,7 @@ struct HostTable {
   std::vector<OpenPorts> open;
   // Packets with it reach every bridge that is not internal, at any port.
   std::optional<PacketMark> accepted;
+  ReplyRouting replies;
   // The host forwarded nothing of that family before bridges of ours needed it, or ports that
   // services publish: it goes on so for whatever is neither from nor to one of them.
   bool guard_v4 = false;

@@ -2,6 +2,8 @@
 
 #include <array>
 
+#include "vxlan/filter/client_aliases.h"
+
 namespace shoal::vxlan {
 namespace {
 
@@ -22,10 +24,10 @@ nft::Table arrival_table(const ReturnTables& tables, std::span<const MapElement>
   for (Set& map : out.sets) map.add_own(elements);
   const Mapped gate{{kEtherSaddr}, "gates"};
   const Mapped zone{{kEtherSaddr}, "zones"};
-  out.chains.push_back(
-      {"arrive",
-       Hook{kFilter, kPrerouting, kRaw},
-       {Rule().is(kIifname, tables.ifname).set_from(kMark, gate).set_from(kCtZone, zone)}});
+  Chain arrive{"arrive", Hook{kFilter, kPrerouting, kRaw}, add_client_aliases(tables, out)};
+  arrive.rules.push_back(
+      Rule().is(kIifname, tables.ifname).set_from(kMark, gate).set_from(kCtZone, zone));
+  out.chains.push_back(std::move(arrive));
   // As it is of nat, two connections that differ in their zone alone get different ports of the
   // client here.
   out.chains.push_back({"admit",

@@ -11,6 +11,7 @@
 //                their socket, and refusals from what they refuse (tcp_fwmark_accept,
 //                fwmark_reflect); else it is the connection's. What has no other way out is not to
 //                take this one (kReturnLast)
+//       unalias  restores the address of a client that has the task's own (client_aliases.h)
 //     table inet shoal-heard
 //       note     of UDP and SCTP: who asked
 //       source   whoever answers them without saying from which address would take that of his way

@@ -5,6 +5,7 @@
 
 #include "vxlan/filter/client_lots.h"
 #include "vxlan/filter/ports_table.h"
+#include "vxlan/filter/reply_routing.h"
 #include "vxlan/model/model.h"
 
 namespace shoal::vxlan {
@@ -36,17 +37,16 @@ uint32_t mark_of(size_t lots) { return kIngressMark | static_cast<uint32_t>(lots
 constexpr uint32_t kByClient = 1U << 20;
 constexpr size_t kClientSizes[] = {kClientLots, kManyLots, kMostLots};
 
-// The lot's number is in the connection's mark, where it stays.
 Chain draw_chain(std::string name, std::vector<Rule> rules) {
   rules.push_back(Rule().jump("lead"));
-  rules.push_back(Rule().set(nft::kCtMark, kIngressMark));
+  rules.push_back(Rule().set(nft::kPriority, mark_of(0)));
   rules.push_back(Rule().jump("lead"));
   return {std::move(name), {}, std::move(rules)};
 }
 
 Chain draw_by_chance(size_t lots) {
   const nft::Random lot{static_cast<uint32_t>(lots), kIngressMark};
-  return draw_chain("of" + std::to_string(lots), {Rule().set_from(nft::kCtMark, lot)});
+  return draw_chain("of" + std::to_string(lots), {Rule().set_from(nft::kPriority, lot)});
 }
 
 // With a seed, or each node would have its own.
@@ -55,7 +55,7 @@ Chain draw_by_client(size_t lots) {
   std::vector<Rule> rules;
   for (const Family family : {Family::kV4, Family::kV6}) {
     const nft::Hashed lot{nft::saddr(family), static_cast<uint32_t>(lots), kSeed, kIngressMark};
-    rules.push_back(Rule().set_from(nft::kCtMark, lot));
+    rules.push_back(Rule().set_from(nft::kPriority, lot));
   }
   return draw_chain("client" + std::to_string(lots), std::move(rules));
 }
@@ -63,9 +63,9 @@ Chain draw_by_client(size_t lots) {
 nft::Set ingress_map(std::string_view name) {
   using namespace nft;
   const Field address = name.back() == '4' ? kIpDaddr : kIp6Daddr;
-  if (name.starts_with("size")) return {std::string(name), {kL4proto, kDport}, {kMark}};
+  if (name.starts_with("size")) return {std::string(name), {kL4proto, kDport}, {kPriority}};
   if (name.starts_with("lot"))
-    return {std::string(name), {kL4proto, kDport, kCtMark}, {address, kDport}};
+    return {std::string(name), {kL4proto, kDport, kPriority}, {address, kDport}};
   if (name.starts_with("at")) return {std::string(name), {address, kL4proto, kDport}};
   return {std::string(name), {kL4proto, kDport}};
 }
@@ -85,14 +85,18 @@ void accept_elsewhere(std::vector<Rule>& out) {
                     .accept());
 }
 
-// Marks in the packet are this table's until it leaves the host, whatever gave them.
+nft::Blended with_ingress_mark(nft::Field mark) { return {mark, ~kIngressMask, kIngressMark}; }
+
 void add_draw_chains(std::vector<Chain>& out) {
   using namespace nft;
-  const Key lot = {kL4proto, kDport, kCtMark};
-  out.push_back({"lead",
-                 {},
-                 {Rule().dnat_with_port(Family::kV4, {lot, "lot4"}),
-                  Rule().dnat_with_port(Family::kV6, {lot, "lot6"})}});
+  const Key lot = {kL4proto, kDport, kPriority};
+  const Blended keeping_detour{kCtMark, ~kIngressMask | kDetourBit, kIngressMark};
+  out.push_back(
+      {"lead",
+       {},
+       {Rule().set_from(kCtMark, keeping_detour).set_from(kMark, with_ingress_mark(kMark)),
+        Rule().dnat_with_port(Family::kV4, {lot, "lot4"}),
+        Rule().dnat_with_port(Family::kV6, {lot, "lot6"})}});
   std::vector<std::pair<uint32_t, std::string>> by_mark;
   for (const size_t size : sizes()) {
     by_mark.emplace_back(mark_of(size), out.emplace_back(draw_by_chance(size)).name);
@@ -102,9 +106,11 @@ void add_draw_chains(std::vector<Chain>& out) {
   }
   std::vector<Rule> rules;
   accept_elsewhere(rules);
-  rules.push_back(Rule().family(Family::kV4).set_from(kMark, Mapped{{kL4proto, kDport}, "size4"}));
-  rules.push_back(Rule().family(Family::kV6).set_from(kMark, Mapped{{kL4proto, kDport}, "size6"}));
-  rules.push_back(Rule().vmap(kMark, std::move(by_mark)));
+  rules.push_back(
+      Rule().family(Family::kV4).set_from(kPriority, Mapped{{kL4proto, kDport}, "size4"}));
+  rules.push_back(
+      Rule().family(Family::kV6).set_from(kPriority, Mapped{{kL4proto, kDport}, "size6"}));
+  rules.push_back(Rule().vmap(kPriority, std::move(by_mark)));
   out.push_back({"draw", {}, rules});
 }
 
@@ -254,12 +260,17 @@ nft::Transaction render_ingress_table(std::span<const MapElement> elements) {
     table.sets.emplace_back(ingress_map(name)).add_own(elements);
   add_draw_chains(table.chains);
   for (Chain& chain : published_port_hooks("draw")) table.chains.push_back(std::move(chain));
-  const Rule follow = Rule().masked(kCtMark, kIngressMask, kIngressMark).set(kMark, kIngressMark);
-  table.chains.push_back({"follow", Hook{kFilter, kPrerouting, kMangle}, {follow}});
-  table.chains.push_back({"follow_own", Hook{kRoute, kOutput, kMangle}, {follow}});
+  // This runs after the mangle chains of other programs, which may overwrite the whole mark.
+  const Rule follow = Rule()
+                          .masked(kCtMark, kIngressMask & ~kDetourBit, kIngressMark)
+                          .set_from(kMark, with_ingress_mark(kMark));
+  table.chains.push_back({"follow", Hook{kFilter, kPrerouting, kDstnat - 1}, {follow}});
+  table.chains.push_back({"follow_own", Hook{kRoute, kOutput, kDstnat - 1}, {follow}});
   const Rule from_loopback =
       Rule().is(kOifname, kIngressLink).within(kIpSaddr, loopback_subnet()).masquerade();
-  table.chains.push_back({"postrouting", Hook{kNat, kPostrouting, kSrcnat}, {from_loopback}});
+  const Rule drawn = Rule().is(kOifname, kIngressLink).set(kPriority, 0);
+  table.chains.push_back(
+      {"postrouting", Hook{kNat, kPostrouting, kSrcnat - 3}, {drawn, from_loopback}});
   table.chains.push_back(refusing_chain());
   return Transaction::replacing(std::move(table));
 }

@@ -9,8 +9,8 @@
 //     input                what came to a published port and was not led is refused at once
 //
 //     map       key                      leads to         elements
-//     size4,6   protocol . port          mark             one a port that has backends
-//     lot4,6    protocol . port . mark   address . port   one a backend; more, where they are many
+//     size4,6   protocol . port          number           one a port that has backends
+//     lot4,6    protocol . port . lot    address . port   one a backend; more, where they are many
 //     held      protocol . port          (a set)          one a published port
 //     bound4,6  protocol . port          (a set)          ports that are not at all addresses
 //     at4,6     address . protocol . port                 where these are
@@ -24,7 +24,10 @@
 //
 // If the kernel has no netdev egress hook, `out` is in "table bridge shoal-ingress" instead.
 //
-// The mark of `size` says which chain draws: each draws among another number of lots. So nothing
+// A connection's first packet holds these numbers in `meta priority`, because all of a mark but its
+// top byte belongs to other programs (vxlan/model/policy_rule.h).
+//
+// The number in `size` says which chain draws: each draws among another number of lots. So nothing
 // but elements changes when backends do, and their number is that of the changed ones. Who reads
 // `size` while a lot goes may draw one that is gone: it takes the first, which always is there.
 //
@@ -49,8 +52,8 @@ inline constexpr std::string_view kIngressMaps[] = {"size4",  "size6",  "lot4", 
                                                     "bound4", "bound6", "at4",  "at6"};
 // The host's interface on the ingress network.
 inline constexpr std::string_view kIngressLink = "shoal_ingress";
-// Of packets and of connections; below the mask there is more: a lot on the host, a gate's number
-// in a task's namespace (ingress_return.h).
+// The mark of packets and connections. In a task's namespace, the bits below the mask hold a gate's
+// number (ingress_return.h).
 inline constexpr uint32_t kIngressMark = 0x53000000;
 inline constexpr uint32_t kIngressMask = 0xff000000;
 

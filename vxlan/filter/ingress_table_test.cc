@@ -103,7 +103,7 @@ TEST(ClientLots, TheTableDrawsThemByTheClientsAddress) {
   EXPECT_THAT(std::get<Dispatch>(draw.rules.back().steps().back()).chains,
               testing::Contains(testing::Pair(kAmong1024ByClient, "client1024")));
   EXPECT_TRUE(
-      has_rule(table, Rule().set_from(kCtMark, Hashed{kIp6Saddr, 1024, 0x53, kIngressMark})));
+      has_rule(table, Rule().set_from(kPriority, Hashed{kIp6Saddr, 1024, 0x53, kIngressMark})));
 }
 
 TEST(IngressTable, ABackendIsOneElementAndRulesAreAsManyForAThousand) {
@@ -156,9 +156,10 @@ TEST(IngressReturn, OnlyFamiliesThatTheTaskHasAreNamed) {
 
 TEST(IngressReturn, WhatOnlyDatagramsNeedIsLeftOutWithoutThem) {
   EXPECT_THAT(hooks_of(render_return_tables(kOnlyV4, {}, false, EgressHook::kAvailable)),
-              ElementsAre("inet shoal-ingress arrive", "inet shoal-ingress admit",
-                          "inet shoal-ingress back", "netdev shoal-ingress out eth1"));
-  EXPECT_EQ(hooks_of(render_return_tables(kOnlyV4, {}, true, EgressHook::kAvailable)).size(), 6U);
+              ElementsAre("inet shoal-ingress unalias", "inet shoal-ingress arrive",
+                          "inet shoal-ingress admit", "inet shoal-ingress back",
+                          "netdev shoal-ingress out eth1"));
+  EXPECT_EQ(hooks_of(render_return_tables(kOnlyV4, {}, true, EgressHook::kAvailable)).size(), 7U);
 }
 
 TEST(IngressReturn, OmitsTheNetdevTableWithoutTheEgressHook) {

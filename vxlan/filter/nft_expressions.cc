@@ -93,6 +93,17 @@ class ExpressionWriter {
     });
   }
 
+  void operator()(const RememberOriginal& step) {
+    produce(step.key, step.key.field);
+    access(step.key.field, NFT_REG_2, Access::kLoad);
+    out_.put_expression("dynset", [&] {
+      out_.put_number(NFTA_DYNSET_SREG_KEY, kFirstRegister);
+      out_.put_number(NFTA_DYNSET_SREG_DATA, NFT_REG_2);
+      out_.put_number(NFTA_DYNSET_OP, NFT_DYNSET_OP_UPDATE);
+      out_.put_string(NFTA_DYNSET_SET_NAME, step.map);
+    });
+  }
+
   void operator()(const Count& step) {
     out_.put_expression("objref", [&] {
       out_.put_string(NFTA_OBJREF_IMM_NAME, step.counter);
@@ -209,6 +220,9 @@ class ExpressionWriter {
       look_up(mapped->map, kFirstRegister);
     } else if (const auto* hashed = std::get_if<Hashed>(&source)) {
       hash(*hashed);
+    } else if (const auto* blended = std::get_if<Blended>(&source)) {
+      load({blended->field});
+      mask(value_bytes(blended->field, blended->mask), value_bytes(blended->field, blended->bits));
     } else {
       random(std::get<Random>(source), kFirstRegister);
     }
@@ -222,18 +236,21 @@ class ExpressionWriter {
         return meta(layout.selector, store ? NFTA_META_SREG : NFTA_META_DREG, reg);
       case FieldLayout::kConntrack:
       case FieldLayout::kOriginalTuple:
+      case FieldLayout::kReplyTuple:
         return out_.put_expression("ct", [&] {
           out_.put_number(store ? NFTA_CT_SREG : NFTA_CT_DREG, reg);
           out_.put_number(NFTA_CT_KEY, layout.selector);
-          if (layout.origin == FieldLayout::kOriginalTuple) {
-            out_.put_byte(NFTA_CT_DIRECTION, kOriginal);
+          if (layout.origin != FieldLayout::kConntrack) {
+            const bool reply = layout.origin == FieldLayout::kReplyTuple;
+            out_.put_byte(NFTA_CT_DIRECTION, reply ? kReply : kOriginal);
           }
         });
       case FieldLayout::kFib:
         return out_.put_expression("fib", [&] {
           out_.put_number(NFTA_FIB_DREG, reg);
-          out_.put_number(NFTA_FIB_RESULT, layout.type == DataType::kIfindex
-                                               ? NFT_FIB_RESULT_OIF
+          out_.put_number(NFTA_FIB_RESULT, layout.type == DataType::kIfindex ? NFT_FIB_RESULT_OIF
+                                           : layout.type == DataType::kIfname
+                                               ? NFT_FIB_RESULT_OIFNAME
                                                : NFT_FIB_RESULT_ADDRTYPE);
           out_.put_number(NFTA_FIB_FLAGS, layout.selector);
         });
@@ -294,13 +311,13 @@ class ExpressionWriter {
     });
   }
 
-  void mask(const Bytes& bits) {
+  void mask(const Bytes& bits, const Bytes& flipped = {}) {
     out_.put_expression("bitwise", [&] {
       out_.put_number(NFTA_BITWISE_SREG, kFirstRegister);
       out_.put_number(NFTA_BITWISE_DREG, kFirstRegister);
       out_.put_number(NFTA_BITWISE_LEN, static_cast<uint32_t>(bits.size()));
       out_.put_data(NFTA_BITWISE_MASK, bits);
-      out_.put_data(NFTA_BITWISE_XOR, Bytes(bits.size()));
+      out_.put_data(NFTA_BITWISE_XOR, flipped.empty() ? Bytes(bits.size()) : flipped);
     });
   }
 

@@ -127,6 +127,14 @@ FieldLayout layout_of(Field field) {
     case kDaddrType:       return {L::kFib, NFTA_FIB_F_DADDR, 4, T::kAddressType, kHost};
     case kDaddrTypeOnIif:  return {L::kFib, NFTA_FIB_F_DADDR | kOnIif, 4, T::kAddressType, kHost};
     case kReversePath:     return {L::kFib, NFTA_FIB_F_SADDR | kOnIif, 4, T::kIfindex, kHost};
+    case kLinkToSaddr:     return {L::kFib, NFTA_FIB_F_SADDR, 16, T::kIfname, kHost};
+    case kLinkToDaddr:     return {L::kFib, NFTA_FIB_F_DADDR, 16, T::kIfname, kHost};
+    case kCtOriginalSaddr4: return {L::kOriginalTuple, NFT_CT_SRC_IP, 4, T::kIpv4, kNetwork};
+    case kCtOriginalSaddr6: return {L::kOriginalTuple, NFT_CT_SRC_IP6, 16, T::kIpv6, kNetwork};
+    case kCtOriginalDaddr4: return {L::kOriginalTuple, NFT_CT_DST_IP, 4, T::kIpv4, kNetwork};
+    case kCtOriginalDaddr6: return {L::kOriginalTuple, NFT_CT_DST_IP6, 16, T::kIpv6, kNetwork};
+    case kCtReplySaddr4:   return {L::kReplyTuple, NFT_CT_SRC_IP, 4, T::kIpv4, kNetwork};
+    case kCtReplySaddr6:   return {L::kReplyTuple, NFT_CT_SRC_IP6, 16, T::kIpv6, kNetwork};
     case kNexthop4:        return {L::kRoute, NFT_RT_NEXTHOP4, 4, T::kIpv4, kNetwork};
     case kNexthop6:        return {L::kRoute, NFT_RT_NEXTHOP6, 16, T::kIpv6, kNetwork};
     case kRandom:          break;

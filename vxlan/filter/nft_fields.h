@@ -41,6 +41,7 @@ struct FieldLayout {
     kTcpOption,
     kConntrack,
     kOriginalTuple,
+    kReplyTuple,
     kFib,
     kRoute,
     kNumgen,

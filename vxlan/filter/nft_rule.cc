@@ -58,6 +58,10 @@ Rule& Rule::update(Key key, std::string_view set) {
   return add(Remember{std::move(key), std::string(set)});
 }
 
+Rule& Rule::update_map(Blended key, std::string_view map) {
+  return add(RememberOriginal{std::move(key), std::string(map)});
+}
+
 Rule& Rule::count(std::string_view counter) { return add(Count{std::string(counter)}); }
 Rule& Rule::notrack() { return add(Action::kNotrack); }
 

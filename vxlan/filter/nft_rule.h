@@ -62,6 +62,15 @@ enum Field : uint8_t {
   kDaddrType,        // fib daddr type
   kDaddrTypeOnIif,   // fib daddr . iif type
   kReversePath,  // fib saddr . iif oif: 0 if the route to the source leaves by another interface
+  kLinkToSaddr,  // fib saddr oifname
+  kLinkToDaddr,  // fib daddr oifname
+  // These addresses of a connection need a match on the family first.
+  kCtOriginalSaddr4,  // ct original ip saddr
+  kCtOriginalSaddr6,
+  kCtOriginalDaddr4,
+  kCtOriginalDaddr6,
+  kCtReplySaddr4,
+  kCtReplySaddr6,
   kNexthop4,
   kNexthop6,
   kRandom,  // numgen random; only in the key of a map (Mapped::modulus)
@@ -70,6 +79,15 @@ enum Field : uint8_t {
 constexpr Field saddr(Family family) { return family == Family::kV4 ? kIpSaddr : kIp6Saddr; }
 constexpr Field daddr(Family family) { return family == Family::kV4 ? kIpDaddr : kIp6Daddr; }
 constexpr Field nexthop(Family family) { return family == Family::kV4 ? kNexthop4 : kNexthop6; }
+constexpr Field original_saddr(Family family) {
+  return family == Family::kV4 ? kCtOriginalSaddr4 : kCtOriginalSaddr6;
+}
+constexpr Field original_daddr(Family family) {
+  return family == Family::kV4 ? kCtOriginalDaddr4 : kCtOriginalDaddr6;
+}
+constexpr Field reply_saddr(Family family) {
+  return family == Family::kV4 ? kCtReplySaddr4 : kCtReplySaddr6;
+}
 
 // One field, or a concatenation of several.
 using Key = std::vector<Field>;
@@ -116,7 +134,11 @@ struct Hashed {  // jhash FIELD mod MODULUS seed SEED offset OFFSET
   Field field;
   uint32_t modulus, seed, offset;
 };
-using Source = std::variant<Value, Copied, Mapped, Random, Hashed>;
+struct Blended {  // FIELD & MASK | BITS, where BITS lie outside MASK
+  Field field;
+  Value mask, bits;
+};
+using Source = std::variant<Value, Copied, Mapped, Random, Hashed, Blended>;
 
 // The steps of a rule. Rule's methods create them.
 struct Compare {
@@ -148,6 +170,10 @@ struct Remember {
   Key key;
   std::string set;
 };
+struct RememberOriginal {
+  Blended key;
+  std::string map;
+};
 struct Count {
   std::string counter;
 };
@@ -176,8 +202,8 @@ enum class Action : uint8_t {
   kRejectPort,
   kRejectNoRoute,
 };
-using Step = std::variant<Compare, InRange, InList, InSet, Assign, Remember, Count, Nat, Dispatch,
-                          Enter, Action>;
+using Step = std::variant<Compare, InRange, InList, InSet, Assign, Remember, RememberOriginal,
+                          Count, Nat, Dispatch, Enter, Action>;
 
 class Rule {
  public:
@@ -197,10 +223,11 @@ class Rule {
   Rule& not_in(Key key, std::string_view set);                   // A . B != @SET
 
   // Statements.
-  Rule& set(Field field, Value value);          // FIELD set VALUE
-  Rule& set_from(Field field, Source source);   // FIELD set SOURCE
-  Rule& update(Key key, std::string_view set);  // update @SET { A . B }
-  Rule& count(std::string_view counter);        // counter name COUNTER
+  Rule& set(Field field, Value value);                  // FIELD set VALUE
+  Rule& set_from(Field field, Source source);           // FIELD set SOURCE
+  Rule& update(Key key, std::string_view set);          // update @SET { A . B }
+  Rule& count(std::string_view counter);                // counter name COUNTER
+  Rule& update_map(Blended key, std::string_view map);  // update @MAP { KEY : KEY's FIELD }
   Rule& notrack();
   // tcp flags & (syn | rst) == syn tcp option maxseg size set MSS; without a value, "rt mtu".
   Rule& clamp_mss(std::optional<uint16_t> mss = std::nullopt);

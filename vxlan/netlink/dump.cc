@@ -189,6 +189,8 @@ Result<std::vector<Value>> dump_neighbour_table(NetlinkSocket& socket, uint8_t f
   return values;
 }
 
+}  // namespace
+
 Result<std::vector<std::pair<int, Prefix>>> dump_addresses(NetlinkSocket& socket) {
   std::vector<std::pair<int, Prefix>> values;
   Message message(RTM_GETADDR, 0, ifaddrmsg{});
@@ -208,6 +210,8 @@ Result<std::vector<std::pair<int, Prefix>>> dump_addresses(NetlinkSocket& socket
       [&] { values.clear(); }));
   return values;
 }
+
+namespace {
 
 // Asked for the routes of a family that it lacks, the kernel lists those of all other families.
 std::vector<uint8_t> route_families() {

@@ -9,6 +9,8 @@
 namespace shoal::vxlan {
 
 Result<std::vector<Link>> dump_links(NetlinkSocket& socket);
+// Returns every address with the index of its link.
+Result<std::vector<std::pair<int, Prefix>>> dump_addresses(NetlinkSocket& socket);
 // Links, forwarding entries and neighbours: an overlay namespace.
 Result<NamespaceState> dump_overlay(NetlinkSocket& socket);
 // All links; addresses and routes of the links that carry `alias` only.

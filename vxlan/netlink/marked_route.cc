@@ -5,6 +5,9 @@
 #include <linux/rtnetlink.h>
 #include <sys/socket.h>
 
+#include <algorithm>
+#include <set>
+
 #include "vxlan/model/model.h"
 #include "vxlan/netlink/message.h"
 
@@ -13,73 +16,76 @@ namespace {
 
 uint8_t number_of(Family family) { return family == Family::kV4 ? AF_INET : AF_INET6; }
 
-std::string told(const MarkRule& rule) {
-  return "routing rule " + std::to_string(rule.priority) +
-         (rule.family == Family::kV4 ? " for IPv4" : " for IPv6");
+using RuleAction = PolicyRule::Action;
+
+bool has_other_selectors(const fib_rule_hdr& header, const Attributes& attributes) {
+  // FRA_DSCP and FRA_FLOWLABEL are newer than the headers of Debian 12.
+  constexpr int kDscp = 25, kFlowLabel = 26;
+  constexpr int kOthers[] = {FRA_OIFNAME,     FRA_TUN_ID,   FRA_L3MDEV,
+                             FRA_UID_RANGE,   FRA_IP_PROTO, FRA_SPORT_RANGE,
+                             FRA_DPORT_RANGE, kDscp,        kFlowLabel};
+  return header.tos != 0 ||
+         attributes.number<uint32_t>(FRA_SUPPRESS_IFGROUP).value_or(UINT32_MAX) != UINT32_MAX ||
+         std::ranges::any_of(kOthers, [&](int type) { return attributes.has(type); });
 }
 
-enum class Change : uint8_t { kPut, kDelete };
+PolicyRule parse_rule(const fib_rule_hdr& header, const Attributes& attributes) {
+  const auto number = [&](int type) { return attributes.number<uint32_t>(type).value_or(0); };
+  PolicyRule rule{.family = header.family == AF_INET ? Family::kV4 : Family::kV6,
+                  .priority = number(FRA_PRIORITY),
+                  .action = RuleAction::kOther,
+                  .mark = number(FRA_FWMARK),
+                  .mask = number(FRA_FWMASK),
+                  .iif = attributes.string(FRA_IIFNAME),
+                  .protocol = attributes.number<uint8_t>(FRA_PROTOCOL).value_or(RTPROT_UNSPEC),
+                  .inverted = (header.flags & FIB_RULE_INVERT) != 0,
+                  .has_other_selectors = has_other_selectors(header, attributes)};
+  if (header.action == FR_ACT_NOP) rule.action = RuleAction::kNop;
+  if (header.action == FR_ACT_TO_TBL || header.action == FR_ACT_GOTO) {
+    const bool looks_up = header.action == FR_ACT_TO_TBL;
+    rule.action = looks_up ? RuleAction::kLookup : RuleAction::kGoto;
+    rule.target = number(looks_up ? FRA_TABLE : FRA_GOTO);
+  }
+  if (const auto ip = attributes.ip(FRA_SRC)) rule.from = Prefix{*ip, header.src_len};
+  if (const auto ip = attributes.ip(FRA_DST)) rule.to = Prefix{*ip, header.dst_len};
+  const auto suppressed = attributes.number<uint32_t>(FRA_SUPPRESS_PREFIXLEN);
+  if (suppressed != UINT32_MAX) rule.suppress_prefix_length = suppressed;
+  return rule;
+}
 
-Message rule_message(Change change, Family family, uint32_t priority, uint8_t action) {
+// It has no NLM_F_EXCL, with which the kernel also refuses a rule that merely resembles another.
+Message rule_message(uint16_t type, const PolicyRule& rule) {
   fib_rule_hdr header{};
-  header.family = number_of(family);
-  header.action = action;
-  const bool put = change == Change::kPut;
-  Message message(put ? RTM_NEWRULE : RTM_DELRULE,
-                  NLM_F_ACK | (put ? NLM_F_CREATE | NLM_F_EXCL : 0), header);
-  message.put_u32(FRA_PRIORITY, priority);
-  message.put_u8(FRA_PROTOCOL, kRouteProtocol);
-  return message;
-}
-
-// It may be so already.
-Status request(NetlinkSocket& socket, Change change, Message& message, const std::string& what) {
-  const bool put = change == Change::kPut;
-  Status done = socket.request(message, (put ? "add " : "remove ") + what);
-  const ErrorClass already = put ? ErrorClass::kAlreadyExists : ErrorClass::kNotFound;
-  return !done.ok() && done.error().code == already ? ok_status() : done;
-}
-
-Status change_rule(NetlinkSocket& socket, Change change, const MarkRule& rule) {
-  Message message = rule_message(change, rule.family, rule.priority, FR_ACT_TO_TBL);
-  message.put_u32(FRA_TABLE, rule.table);
+  header.family = number_of(rule.family);
+  if (rule.action == RuleAction::kLookup) header.action = FR_ACT_TO_TBL;
+  if (rule.action == RuleAction::kGoto) header.action = FR_ACT_GOTO;
+  if (rule.action == RuleAction::kNop) header.action = FR_ACT_NOP;
+  header.src_len = rule.from ? rule.from->length : 0;
+  header.dst_len = rule.to ? rule.to->length : 0;
+  Message message(type, NLM_F_ACK | (type == RTM_NEWRULE ? NLM_F_CREATE : 0), header);
+  message.put_u32(FRA_PRIORITY, rule.priority);
+  message.put_u8(FRA_PROTOCOL, rule.protocol);
+  if (rule.action == RuleAction::kLookup) message.put_u32(FRA_TABLE, rule.target);
+  if (rule.action == RuleAction::kGoto) message.put_u32(FRA_GOTO, rule.target);
   if (rule.mask != 0) {
     message.put_u32(FRA_FWMARK, rule.mark);
     message.put_u32(FRA_FWMASK, rule.mask);
   }
-  return request(socket, change, message, told(rule));
+  if (rule.from) message.put_ip(FRA_SRC, rule.from->ip);
+  if (rule.to) message.put_ip(FRA_DST, rule.to->ip);
+  if (!rule.iif.empty()) message.put_string(FRA_IIFNAME, rule.iif);
+  if (rule.suppress_prefix_length) {
+    message.put_u32(FRA_SUPPRESS_PREFIXLEN, *rule.suppress_prefix_length);
+  }
+  return message;
 }
 
-Status change_exemption(NetlinkSocket& socket, Change change, const MarkRule& rule,
-                        const std::string& link) {
-  const std::string what = "the exemption of " + link + " from " + told(rule);
-  Message after = rule_message(change, rule.family, rule.priority + 1, FR_ACT_NOP);
-  SHOAL_TRY(request(socket, change, after, what));
-  Message before = rule_message(change, rule.family, rule.priority - 1, FR_ACT_GOTO);
-  before.put_string(FRA_IIFNAME, link);
-  before.put_u32(FRA_GOTO, rule.priority + 1);
-  return request(socket, change, before, what);
+std::string rule_name(const PolicyRule& rule) {
+  return "routing rule " + std::to_string(rule.priority) +
+         (rule.family == Family::kV4 ? " for IPv4" : " for IPv6");
 }
 
-}  // namespace
-
-Status put_rule(NetlinkSocket& socket, const MarkRule& rule) {
-  return change_rule(socket, Change::kPut, rule);
-}
-
-Status delete_rule(NetlinkSocket& socket, const MarkRule& rule) {
-  return change_rule(socket, Change::kDelete, rule);
-}
-
-Status put_exemption(NetlinkSocket& socket, const MarkRule& rule, const std::string& link) {
-  return change_exemption(socket, Change::kPut, rule, link);
-}
-
-Status delete_exemption(NetlinkSocket& socket, const MarkRule& rule, const std::string& link) {
-  return change_exemption(socket, Change::kDelete, rule, link);
-}
-
-Status put_route(NetlinkSocket& socket, uint32_t table, const Prefix& destination,
+Status add_route(NetlinkSocket& socket, int flags, uint32_t table, const Prefix& destination,
                  const std::optional<Ip>& gateway, int link) {
   rtmsg header{};
   header.rtm_family = number_of(destination.ip.family());
@@ -88,13 +94,69 @@ Status put_route(NetlinkSocket& socket, uint32_t table, const Prefix& destinatio
   header.rtm_scope = gateway || destination.ip.is_v6() ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK;
   header.rtm_type = RTN_UNICAST;
   if (gateway) header.rtm_flags = RTNH_F_ONLINK;
-  Message message(RTM_NEWROUTE, NLM_F_ACK | NLM_F_CREATE | NLM_F_REPLACE, header);
+  Message message(RTM_NEWROUTE, NLM_F_ACK | NLM_F_CREATE | flags, header);
   message.put_u32(RTA_TABLE, table);
   if (destination.length > 0) message.put_ip(RTA_DST, destination.network().ip);
   if (gateway) message.put_ip(RTA_GATEWAY, *gateway);
   message.put_u32(RTA_OIF, static_cast<uint32_t>(link));
   return socket.request(message, "add the route to " + destination.network().str() +
                                      " in routing table " + std::to_string(table));
+}
+
+}  // namespace
+
+Result<std::vector<PolicyRule>> dump_rules(NetlinkSocket& socket) {
+  std::vector<PolicyRule> rules;
+  Message message(RTM_GETRULE, 0, fib_rule_hdr{});
+  SHOAL_TRY(socket.dump(
+      message, "list routing rules",
+      [&](const nlmsghdr* part) {
+        if (part->nlmsg_type != RTM_NEWRULE) return;
+        const auto& header = *static_cast<const fib_rule_hdr*>(nlmsg_data(part));
+        if (header.family != AF_INET && header.family != AF_INET6) return;
+        rules.push_back(parse_rule(header, Attributes::of<fib_rule_hdr>(part)));
+      },
+      [&] { rules.clear(); }));
+  return rules;
+}
+
+Result<RuleChanges> sync_rules(NetlinkSocket& socket, std::span<const PolicyRule> present,
+                               std::span<const PolicyRule> wanted,
+                               bool (*is_own)(const PolicyRule&)) {
+  std::multiset<PolicyRule> surplus;
+  for (const PolicyRule& rule : present) {
+    if (is_own(rule)) surplus.insert(rule);
+  }
+  RuleChanges changes;
+  for (const PolicyRule& rule : wanted) {
+    if (!surplus.extract(rule).empty()) continue;
+    Message message = rule_message(RTM_NEWRULE, rule);
+    SHOAL_TRY(socket.request(message, "add " + rule_name(rule)));
+    ++changes.added;
+  }
+  // A lookup goes before the rules that exempt packets from it.
+  for (const RuleAction action : {RuleAction::kLookup, RuleAction::kGoto, RuleAction::kNop}) {
+    for (auto rule = surplus.rbegin(); rule != surplus.rend(); ++rule) {
+      if (rule->action != action) continue;
+      Message message = rule_message(RTM_DELRULE, *rule);
+      const Status removed = socket.request(message, "remove " + rule_name(*rule));
+      if (!removed.ok() && removed.error().code != ErrorClass::kNotFound) return removed.error();
+      ++changes.removed;
+    }
+  }
+  return changes;
+}
+
+Status put_route(NetlinkSocket& socket, uint32_t table, const Prefix& destination,
+                 const std::optional<Ip>& gateway, int link) {
+  return add_route(socket, NLM_F_REPLACE, table, destination, gateway, link);
+}
+
+Result<bool> restore_route(NetlinkSocket& socket, uint32_t table, const Prefix& destination,
+                           int link) {
+  const Status added = add_route(socket, NLM_F_EXCL, table, destination, {}, link);
+  if (!added.ok() && added.error().code != ErrorClass::kAlreadyExists) return added.error();
+  return added.ok();
 }
 
 Status put_neighbour(NetlinkSocket& socket, int link, const Ip& ip, const Mac& mac) {

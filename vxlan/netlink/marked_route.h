@@ -4,35 +4,40 @@
 
 #include <cstdint>
 #include <optional>
-#include <string>
+#include <span>
+#include <vector>
 
 #include "base/types/ip.h"
+#include "vxlan/model/policy_rule.h"
 #include "vxlan/netlink/socket.h"
 
 namespace shoal::vxlan {
 
-// "from all fwmark MARK/MASK lookup TABLE", at that priority; every packet when the mask is 0.
-struct MarkRule {
-  Family family = Family::kV4;
-  uint32_t priority = 0;
-  uint32_t table = 0;
-  uint32_t mark = 0;
-  uint32_t mask = 0;
+// Returns the rules of IPv4 and IPv6, each family in the order in which the kernel applies them.
+Result<std::vector<PolicyRule>> dump_rules(NetlinkSocket& socket);
+
+struct RuleChanges {
+  size_t added = 0;
+  size_t removed = 0;
+
+  // Rules that only moved to another priority were not missing.
+  bool restored() const { return added > removed; }
 };
 
-// kUnimplemented when the namespace has nothing of that family.
-Status put_rule(NetlinkSocket& socket, const MarkRule& rule);
-Status delete_rule(NetlinkSocket& socket, const MarkRule& rule);
-
-// What comes in by the link of that name passes over `rule`, and over no other: a rule before it
-// jumps to one after it that does nothing. Errors as above.
-Status put_exemption(NetlinkSocket& socket, const MarkRule& rule, const std::string& link);
-Status delete_exemption(NetlinkSocket& socket, const MarkRule& rule, const std::string& link);
+// Makes `wanted` the only rules of `present` that `is_own` accepts. It adds rules in the given
+// order before it removes any, so that no packet finds a gap.
+Result<RuleChanges> sync_rules(NetlinkSocket& socket, std::span<const PolicyRule> present,
+                               std::span<const PolicyRule> wanted,
+                               bool (*is_own)(const PolicyRule&));
 
 // `link`: index there. `gateway` need not be in a subnet of the link; without one the destination
 // is on the link.
 Status put_route(NetlinkSocket& socket, uint32_t table, const Prefix& destination,
                  const std::optional<Ip>& gateway, int link);
+// Adds an on-link route unless the table has one to that destination, and returns whether it did.
+// Unlike put_route(), it causes no notification if nothing changes.
+Result<bool> restore_route(NetlinkSocket& socket, uint32_t table, const Prefix& destination,
+                           int link);
 // A permanent one.
 Status put_neighbour(NetlinkSocket& socket, int link, const Ip& ip, const Mac& mac);
 

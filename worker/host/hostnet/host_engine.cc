@@ -62,7 +62,8 @@ Result<std::unique_ptr<HostEngine>> HostEngine::open(const HostPlaneOptions& opt
     return probe.valid() ? ok_status() : vxlan::errno_error(errno, "open a socket");
   }));
   vxlan::NetlinkMonitor monitor = SHOAL_TRY(
-      vxlan::NetlinkMonitor::open(host, {RTNLGRP_LINK, RTNLGRP_IPV4_IFADDR, RTNLGRP_IPV6_IFADDR}));
+      vxlan::NetlinkMonitor::open(host, {RTNLGRP_LINK, RTNLGRP_IPV4_IFADDR, RTNLGRP_IPV6_IFADDR,
+                                         RTNLGRP_IPV4_RULE, RTNLGRP_IPV6_RULE}));
   WatchSet watches = SHOAL_TRY(WatchSet::make());
   std::unique_ptr<HostEngine> engine(new HostEngine(options, std::move(host), std::move(socket),
                                                     std::move(remover), std::move(probe),
@@ -148,14 +149,19 @@ HostPass HostEngine::pass(Look how, bool repairing) {
   // What keeps networks apart stands before they do.
   const bool changed =
       applied_ == nullptr || (applied_ != state_->networks && *applied_ != *state_->networks);
-  if (everywhere || changed || stirred_) decide_forwarding(result);
+  if (everywhere || changed || stirred_) {
+    decide_forwarding(result);
+    const Status routed = policy_routing_.review(host_, socket_, *state_->networks);
+    if (!routed.ok()) result.problems.push_back(routed.error());
+  }
   pass_rules(everywhere, result);
   watch_firewalls(how);
   const bool look = everywhere || changed || (how == Look::kStirred && stirred_);
   const std::optional<HostSight> sight = pass_networks(look, result);
   const HostSight* const seen = sight ? &*sight : nullptr;
   pass_ports(seen != nullptr, result);
-  for (const EndpointId& id : work_of(how, seen)) {
+  const std::set<EndpointId> work = work_of(how, seen);
+  for (const EndpointId& id : work) {
     const HostEndpoint& wanted = *state_->endpoint(id);
     if (is_settled(wanted, how, seen)) {
       result.attached[id] = {endpoints_.find(id)->ifname, mtu_of(wanted.desired)};
@@ -175,6 +181,7 @@ HostPass HostEngine::pass(Look how, bool repairing) {
       result.endpoint_errors.emplace(id, attached.error());
     }
   }
+  review_other_subnets(work, result);
   if (everywhere) turn_.clear();
   if (repairing) endpoints_.remove_gone_from(result.endpoint_errors);
   // Our own changes are no reason to look at every link; somebody's that were made meanwhile are
@@ -304,6 +311,7 @@ Status HostEngine::ensure_table(bool look, HostPass& result) {
     wanted.open.insert(wanted.open.end(), endpoint->open.begin(), endpoint->open.end());
   }
   wanted.accepted = options_.accepted;
+  wanted.replies = policy_routing_.table(*state_);
   wanted.guard_v4 = forwarding_v4_.is_ours();
   wanted.guard_v6 = forwarding_v6_.is_ours();
   wanted.routing_mesh = leads_ingress();
@@ -335,6 +343,16 @@ Status HostEngine::ensure_table(bool look, HostPass& result) {
   if (rules_) rules_->drain();
   table_ = wanted;
   return ok_status();
+}
+
+void HostEngine::review_other_subnets(const std::set<EndpointId>& work, HostPass& result) {
+  bool changed = false;
+  for (const EndpointId& id : work) {
+    EndpointHandle* const handle = endpoints_.find(id);
+    if (handle != nullptr)
+      changed |= policy_routing_.review_endpoint(*state_->endpoint(id), handle->socket);
+  }
+  if (changed) pass_rules(false, result);
 }
 
 void HostEngine::pass_ports(bool bridges_too, HostPass& result) {

@@ -15,6 +15,7 @@
 #include "vxlan/netlink/generation.h"
 #include "worker/host/hostnet/forwarding.h"
 #include "worker/host/hostnet/host_plane.h"
+#include "worker/host/hostnet/policy_routing.h"
 #include "worker/host/hostnet/port_rules.h"
 #include "worker/kernel/endpoint_set.h"
 #include "worker/kernel/firewall_watch.h"
@@ -90,6 +91,7 @@ class HostEngine {
   // Whether somebody changed rules without our being told. Every so many looks, else false.
   bool rules_moved();
   void watch_firewalls(Look how);
+  void review_other_subnets(const std::set<EndpointId>& work, HostPass& result);
   void pass_ports(bool bridges_too, HostPass& result);
   // The dump that a look needs, with the networks made right and what is left over removed.
   std::optional<HostSight> pass_networks(bool look, HostPass& result);
@@ -138,6 +140,7 @@ class HostEngine {
   std::shared_ptr<FirewallWatch> firewall_ = FirewallWatch::of(host_);
   GuardWatch guard_watch_;
   PortRules port_rules_;
+  PolicyRouting policy_routing_{options_.run_dir};
   Forwarding forwarding_v4_;
   Forwarding forwarding_v6_;
   std::optional<std::set<std::string>> foreign_bridges_;  // at the last look

@@ -9,16 +9,12 @@
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/marked_route.h"
 #include "vxlan/netlink/message.h"
-#include "worker/service/ingress/passage.h"
 
 namespace shoal::worker {
 namespace {
 
-// These rules must precede the common rule, which matches the marks of all gates.
-constexpr uint32_t kGatePriority = kIngressPriority - 1;
-
 struct GateRoute {
-  vxlan::MarkRule rule;
+  uint32_t table;
   Ip next_hop;
   Mac mac;
 };
@@ -31,9 +27,7 @@ std::vector<GateRoute> gate_routes(const vxlan::ReturnTables& task,
     for (const vxlan::IngressGate& gate : gates) {
       const std::optional<Ip> next_hop = vxlan::gate_next_hop(gate, address->family());
       if (!next_hop) continue;
-      const uint32_t mark = vxlan::gate_mark(gate);
-      routes.push_back(
-          {{address->family(), kGatePriority, mark, mark, UINT32_MAX}, *next_hop, gate.mac});
+      routes.push_back({vxlan::gate_mark(gate), *next_hop, gate.mac});
     }
   }
   return routes;
@@ -49,7 +43,7 @@ Status delete_next_hop(vxlan::NetlinkSocket& socket, int link, const GateRoute& 
   rtmsg route_header{};
   route_header.rtm_family = family;
   vxlan::Message default_route(RTM_DELROUTE, NLM_F_ACK, route_header);
-  default_route.put_u32(RTA_TABLE, route.rule.table);
+  default_route.put_u32(RTA_TABLE, route.table);
   SHOAL_TRY(ok_if_gone(socket.request(default_route, "remove the route via " + name)));
   ndmsg neighbour_header{};
   neighbour_header.ndm_family = family;
@@ -61,6 +55,22 @@ Status delete_next_hop(vxlan::NetlinkSocket& socket, int link, const GateRoute& 
 
 }  // namespace
 
+std::vector<vxlan::PolicyRule> gate_rules(std::span<const vxlan::IngressGate> gates, Family family,
+                                          uint32_t priority) {
+  std::vector<vxlan::PolicyRule> rules;
+  for (const vxlan::IngressGate& gate : gates) {
+    if (!vxlan::gate_next_hop(gate, family)) continue;
+    const uint32_t mark = vxlan::gate_mark(gate);
+    rules.push_back({.family = family,
+                     .priority = priority,
+                     .target = mark,
+                     .mark = mark,
+                     .mask = UINT32_MAX,
+                     .protocol = vxlan::kRouteProtocol});
+  }
+  return rules;
+}
+
 Status put_gate_routes(const vxlan::NamespaceFd& netns, const vxlan::ReturnTables& task,
                        std::span<const vxlan::IngressGate> gates) {
   vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open(netns));
@@ -68,8 +78,7 @@ Status put_gate_routes(const vxlan::NamespaceFd& netns, const vxlan::ReturnTable
   for (const GateRoute& route : gate_routes(task, gates)) {
     const Prefix everything{route.next_hop.is_v4() ? Ip() : Ip::v6({}), 0};
     SHOAL_TRY(vxlan::put_neighbour(socket, link, route.next_hop, route.mac));
-    SHOAL_TRY(vxlan::put_route(socket, route.rule.table, everything, route.next_hop, link));
-    SHOAL_TRY(vxlan::put_rule(socket, route.rule));
+    SHOAL_TRY(vxlan::put_route(socket, route.table, everything, route.next_hop, link));
   }
   return ok_status();
 }
@@ -78,11 +87,10 @@ Status delete_gate_routes(const vxlan::NamespaceFd& netns, const vxlan::ReturnTa
                           std::span<const vxlan::IngressGate> gates) {
   vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open(netns));
   const Result<vxlan::Link> link = vxlan::get_link(socket, task.ifname);
-  if (!link.ok() && link.error().code != ErrorClass::kNotFound) return link.error();
+  // The kernel removes routes and neighbours together with their interface.
+  if (!link.ok()) return ok_if_gone(link.error());
   for (const GateRoute& route : gate_routes(task, gates)) {
-    SHOAL_TRY(vxlan::delete_rule(socket, route.rule));
-    // The kernel removes routes and neighbours together with their interface, but keeps rules.
-    if (link.ok()) SHOAL_TRY(delete_next_hop(socket, link->index, route));
+    SHOAL_TRY(delete_next_hop(socket, link->index, route));
   }
   return ok_status();
 }

@@ -1,7 +1,13 @@
 #include "worker/service/ingress/ingress_engine.h"
 
+#include <linux/rtnetlink.h>
+
+#include <array>
+#include <bit>
+
 #include "base/runtime/files.h"
 #include "base/runtime/system_ports.h"
+#include "worker/kernel/rule_plan.h"
 #include "worker/overlay/attach/probe.h"
 
 namespace shoal::worker {
@@ -20,8 +26,30 @@ Result<std::unique_ptr<IngressEngine>> IngressEngine::open(const IngressPlaneOpt
       SHOAL_TRY(options.host_namespace.empty() ? vxlan::NamespaceFd::open_own()
                                                : vxlan::NamespaceFd::open(options.host_namespace));
   WatchSet watches = SHOAL_TRY(WatchSet::make());
-  return std::unique_ptr<IngressEngine>(
+  std::unique_ptr<IngressEngine> engine(
       new IngressEngine(options.run_dir, std::move(host), std::move(watches), probe_egress_hook()));
+  const auto table = std::bit_cast<std::array<char, sizeof(uint32_t)>>(kIngressTableNumber);
+  SHOAL_TRY(engine->watch({RTNLGRP_IPV4_RULE, RTNLGRP_IPV6_RULE}, ""));
+  SHOAL_TRY(engine->watch({RTNLGRP_IPV4_ROUTE, RTNLGRP_IPV6_ROUTE}, {table.begin(), table.end()}));
+  // The kernel removes the IPv4 routes of an interface that goes down, and does not report that.
+  SHOAL_TRY(engine->watch({RTNLGRP_LINK}, std::string(vxlan::kIngressLink)));
+  return engine;
+}
+
+Status IngressEngine::watch(const std::vector<int>& groups, std::string text) {
+  vxlan::NetlinkMonitor monitor = SHOAL_TRY(vxlan::NetlinkMonitor::open(host_, groups));
+  const uint64_t token = SHOAL_TRY(watches_.add(monitor.fd()));
+  monitors_.emplace(token, Watch{std::move(monitor), std::move(text)});
+  return ok_status();
+}
+
+bool IngressEngine::handle_event(uint64_t token) {
+  const auto found = monitors_.find(token);
+  if (found == monitors_.end()) return false;
+  Watch& watch = found->second;
+  if (!watch.monitor.drain_naming(watch.text) || !state_ || state_->network.empty()) return false;
+  passage_.note_routing_change();
+  return true;
 }
 
 IngressPass IngressEngine::pass(Look look, bool) {

@@ -3,8 +3,11 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "vxlan/netlink/namespace.h"
 #include "worker/kernel/handles.h"
@@ -28,9 +31,10 @@ class IngressEngine {
   bool has_state() const { return state_.has_value(); }
   IngressPass pass(Look look, bool repairing);
 
-  // It watches nothing but its own thread's wake-up, and is never in the way for long.
   WatchSet& watches() { return watches_; }
-  bool handle_event(uint64_t) { return false; }
+  // Returns true if a notification concerns the mesh's interface, rules or routes on the host.
+  bool handle_event(uint64_t token);
+  // A pass is never in the way for long.
   void set_hurried(const std::function<bool()>&) {}
 
  private:
@@ -48,10 +52,18 @@ class IngressEngine {
     ports_.want(std::move(state.services));
     state_ = std::move(state);
   }
+  // Notifications that contain `text` cause a pass.
+  Status watch(const std::vector<int>& groups, std::string text);
   void pass_host(bool look, IngressPass& result);
+
+  struct Watch {
+    vxlan::NetlinkMonitor monitor;
+    std::string text;
+  };
 
   vxlan::NamespaceFd host_;
   WatchSet watches_;
+  std::map<uint64_t, Watch> monitors_;  // by token
   std::optional<IngressState> state_;
   bool first_ = true;
   Ipv4Fallback fallback_;

@@ -7,14 +7,15 @@
 #include <linux/rtnetlink.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "vxlan/filter/filter.h"
 #include "vxlan/filter/ingress_table.h"
 #include "vxlan/netlink/apply.h"
 #include "vxlan/netlink/child_link.h"
 #include "vxlan/netlink/dump.h"
-#include "vxlan/netlink/marked_route.h"
 #include "vxlan/netlink/message.h"
+#include "worker/kernel/rule_plan.h"
 #include "worker/overlay/reconcile/reconcile.h"
 
 namespace shoal::worker {
@@ -39,10 +40,6 @@ std::vector<Family> families_of(const std::vector<Prefix>& subnets) {
     }
   }
   return out;
-}
-
-vxlan::MarkRule rule_of(Family family) {
-  return {family, kIngressPriority, kIngressTableNumber, vxlan::kIngressMark, vxlan::kIngressMask};
 }
 
 // The host's link of that name; nothing when there is none.
@@ -154,10 +151,34 @@ Status Passage::add_neighbours(const Neighbours& wanted) {
   return ok_status();
 }
 
+Result<vxlan::RuleChanges> Passage::keep_rules(const std::vector<Prefix>& subnets) {
+  const PolicyRules present = SHOAL_TRY(vxlan::dump_rules(*socket_));
+  health_.set(subnets.empty() ? std::vector<HealthWarning>() : find_capturing_rules(present));
+  return vxlan::sync_rules(*socket_, present, plan_mesh_rules(present, families_of(subnets)),
+                           is_mesh_rule);
+}
+
+Result<size_t> Passage::restore_routing(const Wanted& wanted, int link) {
+  size_t ops = SHOAL_TRY(keep_rules(wanted.subnets)).restored() ? 1 : 0;
+  for (const Prefix& subnet : wanted.subnets) {
+    if (SHOAL_TRY(vxlan::restore_route(*socket_, kIngressTableNumber, subnet, link))) ++ops;
+  }
+  return ops;
+}
+
 Result<size_t> Passage::ensure(const vxlan::NamespaceFd& host, const Wanted& wanted, bool look) {
-  if (!look && applied_ == wanted) return 0U;
-  applied_.reset();
+  const bool routing_changed = std::exchange(routing_changed_, false);
+  const bool believed = !look && applied_ == wanted;
+  if (believed && !routing_changed) return 0U;
   NetlinkSocket& outside = *SHOAL_TRY(socket(host));
+  if (believed) {
+    const std::optional<Link> link = SHOAL_TRY(find(outside));
+    if (link && is_complete(*link, wanted)) {
+      Result<size_t> restored = restore_routing(wanted, link->index);
+      if (restored.ok()) return restored;
+    }
+  }
+  applied_.reset();
   Overlay overlay = SHOAL_TRY(open(wanted.network));
   size_t ops = 0;
   std::optional<Link> link = SHOAL_TRY(find(outside));
@@ -178,10 +199,7 @@ Result<size_t> Passage::ensure(const vxlan::NamespaceFd& host, const Wanted& wan
     SHOAL_TRY(raise(outside, link->index, wanted, overlay.bridge.mtu));
   }
   SHOAL_TRY(add_neighbours(wanted.neighbours));
-  for (const Family family : families_of(wanted.subnets)) {
-    SHOAL_TRY(vxlan::put_exemption(outside, rule_of(family), kLink));
-    SHOAL_TRY(vxlan::put_rule(outside, rule_of(family)));
-  }
+  SHOAL_TRY(keep_rules(wanted.subnets));
   for (const Prefix& subnet : wanted.subnets) {
     SHOAL_TRY(vxlan::put_route(outside, kIngressTableNumber, subnet, {}, link->index));
   }
@@ -193,13 +211,9 @@ Result<size_t> Passage::remove(const vxlan::NamespaceFd& host, bool look) {
   if (!look && !applied_) return 0U;
   NetlinkSocket& outside = *SHOAL_TRY(socket(host));
   const std::optional<Link> link = SHOAL_TRY(find(outside));
+  SHOAL_TRY(keep_rules({}));
   // It may have gone with the network.
   if (!link && !applied_) return 0U;
-  for (const Family family : {Family::kV4, Family::kV6}) {
-    Status deleted = vxlan::delete_rule(outside, rule_of(family));
-    if (deleted.ok()) deleted = vxlan::delete_exemption(outside, rule_of(family), kLink);
-    if (!deleted.ok() && deleted.error().code != ErrorClass::kUnimplemented) return deleted.error();
-  }
   if (link) SHOAL_TRY(take_away(*link));
   applied_.reset();
   return 1U;

@@ -10,6 +10,7 @@
 // device, namespace or processor's queue between. The interface has no address, so nothing of the
 // host's own addresses changes; and it asks nobody for his: who has which is told. Its MTU is
 // the bridge's. Answers are exempt from the rule, as a client may have an address of those subnets.
+// worker/kernel/rule_plan.h lists the rules.
 //
 // Used on the thread of the ingress' plane.
 #pragma once
@@ -18,17 +19,15 @@
 #include <string>
 #include <vector>
 
+#include "base/runtime/health.h"
 #include "base/types/id.h"
 #include "vxlan/model/model.h"
+#include "vxlan/netlink/marked_route.h"
 #include "vxlan/netlink/namespace.h"
 #include "vxlan/netlink/socket.h"
 #include "worker/service/ingress/ingress_state.h"
 
 namespace shoal::worker {
-
-// Of the rule and its table, here and in tasks' namespaces: before the main table's rule (32766).
-inline constexpr uint32_t kIngressTableNumber = 8353;
-inline constexpr uint32_t kIngressPriority = 8353;
 
 class Passage {
  public:
@@ -50,6 +49,8 @@ class Passage {
   Result<size_t> ensure(const vxlan::NamespaceFd& host, const Wanted& wanted, bool look);
   // `look`: also what an earlier process left.
   Result<size_t> remove(const vxlan::NamespaceFd& host, bool look);
+  // Makes the next ensure() check the interface, the rules and the routes.
+  void note_routing_change() { routing_changed_ = true; }
 
  private:
   // The network's namespace, and its bridge.
@@ -65,6 +66,8 @@ class Passage {
   Result<size_t> stand_table(const Overlay& overlay);
   Status take_away(const vxlan::Link& link);
   Status add_neighbours(const Neighbours& wanted);
+  Result<vxlan::RuleChanges> keep_rules(const std::vector<Prefix>& subnets);
+  Result<size_t> restore_routing(const Wanted& wanted, int link);
 
   const std::string run_dir_;
   const vxlan::EgressHook hook_;
@@ -73,6 +76,8 @@ class Passage {
   std::string listing_;                         // of the table at the bridge
   // As wanted last, and there. Others stay until somebody else has the address.
   Neighbours neighbours_;
+  bool routing_changed_ = false;
+  health::Source health_;
 };
 
 }  // namespace shoal::worker

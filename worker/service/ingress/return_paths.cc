@@ -10,8 +10,8 @@
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/marked_route.h"
 #include "worker/kernel/namespace_check.h"
+#include "worker/kernel/rule_plan.h"
 #include "worker/service/ingress/gate_routes.h"
-#include "worker/service/ingress/passage.h"
 
 namespace shoal::worker {
 namespace {
@@ -38,9 +38,37 @@ Status set_sysctls(const vxlan::ReturnTables& tables) {
   return vxlan::write_sysctl("net/ipv6/fwmark_reflect", "1", true);
 }
 
-Status put_routes(const vxlan::NamespaceFd& space, const vxlan::ReturnTables& tables) {
+// The rules precede those of a VPN that runs in the task. `own_rules` lists the gates that need a
+// rule each.
+Status put_rules(vxlan::NetlinkSocket& socket, const vxlan::ReturnTables& tables,
+                 std::span<const IngressGate> own_rules) {
+  const PolicyRules present = SHOAL_TRY(vxlan::dump_rules(socket));
+  PolicyRules wanted;
+  for (const std::optional<Ip>& address : {tables.v4, tables.v6}) {
+    if (!address) continue;
+    const Family family = address->family();
+    const uint32_t priority = leading_priority(present, family);
+    // These must precede the common rule, which matches the marks of all gates.
+    std::ranges::move(gate_rules(own_rules, family, priority - 1), std::back_inserter(wanted));
+    vxlan::PolicyRule rule{.family = family,
+                           .priority = kLastPriority,
+                           .target = kIngressTableNumber,
+                           .protocol = vxlan::kRouteProtocol};
+    wanted.push_back(rule);
+    rule.priority = priority;
+    rule.mark = vxlan::kIngressMark;
+    rule.mask = vxlan::kIngressMask;
+    wanted.push_back(rule);
+  }
+  SHOAL_TRY(vxlan::sync_rules(socket, present, wanted, is_mesh_rule));
+  return ok_status();
+}
+
+Status put_routes(const vxlan::NamespaceFd& space, const vxlan::ReturnTables& tables,
+                  std::span<const IngressGate> own_rules) {
   vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open(space));
   const int link = SHOAL_TRY(vxlan::get_link(socket, tables.ifname)).index;
+  SHOAL_TRY(put_rules(socket, tables, own_rules));
   for (const std::optional<Ip>& address : {tables.v4, tables.v6}) {
     if (!address) continue;
     const Family family = address->family();
@@ -48,9 +76,6 @@ Status put_routes(const vxlan::NamespaceFd& space, const vxlan::ReturnTables& ta
     const Prefix all{family == Family::kV4 ? Ip() : Ip::v6({}), 0};
     SHOAL_TRY(vxlan::put_neighbour(socket, link, via, kNobody));
     SHOAL_TRY(vxlan::put_route(socket, kIngressTableNumber, all, via, link));
-    SHOAL_TRY(vxlan::put_rule(socket, {family, kIngressPriority, kIngressTableNumber,
-                                       vxlan::kIngressMark, vxlan::kIngressMask}));
-    SHOAL_TRY(vxlan::put_rule(socket, {family, kLastPriority, kIngressTableNumber, 0, 0}));
   }
   return ok_status();
 }
@@ -86,10 +111,10 @@ bool ReturnPaths::is_kept(const IngressTask& task) {
 
 Status ReturnPaths::put_all_routes(const vxlan::NamespaceFd& space,
                                    const vxlan::ReturnTables& tables) const {
-  if (hook_ == vxlan::EgressHook::kMissing) {
-    SHOAL_TRY(put_gate_routes(space, tables, values_of(gates_)));
-  }
-  return put_routes(space, tables);
+  if (hook_ == vxlan::EgressHook::kAvailable) return put_routes(space, tables, {});
+  const std::vector<IngressGate> gates = values_of(gates_);
+  SHOAL_TRY(put_gate_routes(space, tables, gates));
+  return put_routes(space, tables, gates);
 }
 
 Status ReturnPaths::set_up(const IngressTask& task, std::string& listing) {
@@ -131,7 +156,7 @@ Status ReturnPaths::change_gates(const IngressTask& task, const Gates& now) cons
     SHOAL_TRY(put_gate_routes(space.fd, task.tables, added));
     // A socket caches the common route while its gate is gone. On older kernels a new IPv6 rule
     // does not invalidate that cache, but replacing the route does.
-    SHOAL_TRY(put_routes(space.fd, task.tables));
+    SHOAL_TRY(put_routes(space.fd, task.tables, values_of(now)));
   }
   return socket.change(vxlan::kIngressTable, arrivals);
 }
@@ -139,13 +164,7 @@ Status ReturnPaths::change_gates(const IngressTask& task, const Gates& now) cons
 Status ReturnPaths::take_down(const IngressTask& task) const {
   const OpenedNamespace space = SHOAL_TRY(open_namespace(task.space));
   vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open(space.fd));
-  for (const std::optional<Ip>& address : {task.tables.v4, task.tables.v6}) {
-    if (!address) continue;
-    SHOAL_TRY(vxlan::delete_rule(socket, {address->family(), kIngressPriority, kIngressTableNumber,
-                                          vxlan::kIngressMark, vxlan::kIngressMask}));
-    SHOAL_TRY(
-        vxlan::delete_rule(socket, {address->family(), kLastPriority, kIngressTableNumber, 0, 0}));
-  }
+  SHOAL_TRY(put_rules(socket, {}, {}));
   if (hook_ == vxlan::EgressHook::kMissing) {
     SHOAL_TRY(delete_gate_routes(space.fd, task.tables, values_of(gates_)));
   }
