@@ -12,9 +12,11 @@ constexpr uint64_t kRemovalMarks = uint64_t{1} << 24;
 
 uint64_t removal_mark_of(uint64_t key_id) { return key_id / kKeySequences % kRemovalMarks; }
 
-// Never 0, which marks the keys from before any removal.
-uint64_t removal_mark_of(const RemovedNode& node) {
-  return crc32c(as_bytes(node.id.view())) % (kRemovalMarks - 1) + 1;
+// Never 0, which marks the keys from before any removal. A removed manager can forge certificates,
+// and so fetch new keys, until the root CA is replaced. A new root therefore changes the mark too.
+uint64_t removal_mark_of(const Cluster& cluster) {
+  const uint32_t root = crc32c(as_bytes(cluster.root_certificate));
+  return crc32c(as_bytes(cluster.removed_nodes.back().id.view()), root) % (kRemovalMarks - 1) + 1;
 }
 
 }  // namespace
@@ -23,13 +25,13 @@ uint64_t next_gossip_key_id(const Cluster& cluster) {
   uint64_t id = 0;
   for (const GossipKey& key : cluster.gossip_keys.keys) id = std::max(id, key.id + 1);
   if (cluster.removed_nodes.empty()) return id;
-  const uint64_t mark = removal_mark_of(cluster.removed_nodes.back());
+  const uint64_t mark = removal_mark_of(cluster);
   return id + (mark + kRemovalMarks - removal_mark_of(id)) % kRemovalMarks * kKeySequences;
 }
 
 bool has_exposed_gossip_key(const Cluster& cluster) {
   if (cluster.removed_nodes.empty()) return false;
-  const uint64_t mark = removal_mark_of(cluster.removed_nodes.back());
+  const uint64_t mark = removal_mark_of(cluster);
   return std::ranges::any_of(cluster.gossip_keys.keys, [mark](const GossipKey& key) {
     return removal_mark_of(key.id) != mark;
   });

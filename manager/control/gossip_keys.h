@@ -8,7 +8,7 @@
 // A key's id records the last removal before its generation. The store therefore says by itself
 // whether rotations are outstanding, also to a new leader and after a restart, and managers of any
 // version apply them. The id's bits are: 0-15 a sequence number, which packets carry; 16-39 a hash
-// of the removed node's id; the rest a counter that keeps ids growing.
+// of the removed node's id and the root CA; the rest a counter that keeps ids growing.
 #pragma once
 
 #include <optional>
