@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 """Services on five hosts, three of them managers, while daemons are killed, hosts cut off and
-drained, and services scaled and updated at random.
+drained, and services scaled and updated at random. Hosts also change their addresses, MTUs, clocks
+and firewall rules.
 
     python3 tests/cluster/chaos.py --seconds 900 --seed 1
 
 At the end, when all is well again: every service has exactly its replicas, every host the
 containers of its tasks and no other, every address one owner, every VIP and published port
-leads to the tasks that run; and once the services are removed nothing of them is left.
+leads to the tasks that run, requests are answered, and no node has a warning; and once the
+services are removed nothing of them is left.
 """
 import argparse
 import json
@@ -18,7 +20,9 @@ import time
 from collections import Counter
 from pathlib import Path
 
+from clocks import Clocks
 from containers import Containerd, missing
+from host_faults import HostFaults
 from kernel import overlays, same
 from lab import SKIPPED, SOURCE, Lab, run, wait_until
 
@@ -29,6 +33,8 @@ MOST_REPLICAS = 12
 PAUSE = (0.2, 3.0)     # seconds from one act to the next
 SETTLED = 180          # seconds until all is as wanted, on a busy machine
 NETWORK = "shop"
+PARTS = {"web": "frontend", "api": "api", "db": "db"}  # of deploy/shop
+WEB_PORT = 8080
 
 
 def say(text):
@@ -36,8 +42,9 @@ def say(text):
 
 
 class Chaos:
-    def __init__(self, lab, seconds, seed):
-        self.lab, self.seconds = lab, seconds
+    def __init__(self, lab, clocks, seconds, seed):
+        self.lab, self.clocks, self.seconds = lab, clocks, seconds
+        self.faults = None
         self.random = random.Random(seed)
         self.replicas = dict(SERVICES)
         self.away = {}     # host: what was done to it
@@ -45,15 +52,16 @@ class Chaos:
         self.acts = Counter()
         self.bare = []     # what the hosts held before there were services
 
+    def manager(self):
+        return next(host for host in HOSTS[:MANAGERS] if host not in self.away)
+
     def shoal(self, *arguments, check=True):
         """On a manager that answers; a change may have to wait for a leader."""
-        for host in HOSTS[:MANAGERS]:
-            if host not in self.away:
-                return self.lab.shoal(host, *arguments, check=check)
-        raise AssertionError("no manager is there")
+        return self.lab.shoal(self.manager(), *arguments, check=check)
 
     def set_up(self):
         self.lab.up(len(HOSTS), MANAGERS)
+        self.faults = HostFaults(self.lab, self.clocks, self.random)
         with tempfile.TemporaryDirectory() as files:
             image = Path(files) / "shop.tar"
             run(SOURCE / "deploy/shop/image", image)
@@ -64,7 +72,8 @@ class Chaos:
         for name, replicas in SERVICES.items():
             self.shoal("service", "create", "-d", "--name", name, "--network", NETWORK,
                        "--replicas", replicas, "--restart-delay", "1s", "--update-monitor", "1s",
-                       "--update-failure-action", "continue", "-p", "80", "shop", name)
+                       "--update-failure-action", "continue",
+                       "-p", f"{WEB_PORT}:80" if name == "web" else "80", "shop", PARTS[name])
         self.settle()
 
     # --- what happens; a manager is touched only while the others are there ---
@@ -84,9 +93,36 @@ class Chaos:
             self.lab("cut", host)
             self.away[host] = "cut"
 
+    def disturb(self, host, how, fault):
+        if self.may_go(host):
+            fault(host)
+            self.away[host] = how
+
+    def move(self, host):
+        self.disturb(host, "move", self.faults.move)
+
+    def narrow(self, host):
+        self.disturb(host, "narrow", self.faults.narrow)
+
+    def skew_clock(self, host):
+        self.disturb(host, "clock", self.faults.skew_clock)
+
+    def add_firewall(self, host):
+        self.disturb(host, "firewall", self.faults.add_firewall)
+
     def bring_back(self, host):
         how = self.away.pop(host, None)
-        if how == "kill":
+        if how:
+            say(f"{host} is back from: {how}")
+        if how == "move":
+            self.faults.wait_until_followed(host, self.manager())
+        elif how == "narrow":
+            self.faults.widen(host)
+        elif how == "clock":
+            self.faults.correct_clock(host)
+        elif how == "firewall":
+            self.faults.remove_firewall(host)
+        elif how == "kill":
             self.lab("start", host)
         elif how == "cut":
             self.lab("heal")
@@ -117,7 +153,10 @@ class Chaos:
 
     def do(self, deed, host):
         self.acts[deed.__name__] += 1
+        away = dict(self.away)
         deed(host)
+        if host in self.away and host not in away:
+            say(f"{host}: {self.away[host]}")
         time.sleep(self.random.uniform(*PAUSE))
 
     def each_once(self):
@@ -128,10 +167,16 @@ class Chaos:
                            (self.drain, drained), (self.scale, None), (self.bring_back, killed),
                            (self.activate, drained)):
             self.do(deed, host)
+        self.bring_back(cut)
+        for deed in (self.move, self.narrow, self.skew_clock, self.add_firewall):
+            host = self.random.choice(HOSTS)
+            self.do(deed, host)
+            self.bring_back(host)
 
     def act(self):
-        deeds = (self.kill, self.cut, self.bring_back, self.bring_back, self.bring_back, self.drain,
-                 self.activate, self.activate, self.scale, self.update)
+        deeds = (self.kill, self.cut, self.move, self.narrow, self.skew_clock, self.add_firewall,
+                 *[self.bring_back] * 9, self.drain, self.activate, self.activate,
+                 *[self.scale, self.update] * 2)
         self.do(self.random.choice(deeds), self.random.choice(HOSTS))
 
     # --- what is, and what should be ---
@@ -170,7 +215,19 @@ class Chaos:
                 backends = {addresses[task] for task, _ in tasks if task.startswith(f"{service}.")}
                 if led.get(addresses[service], set()) != backends:
                     return f"{name} on {host} is led to {led} by {service}, not to {backends}"
-        return self.problem_of_ports(dict(tasks))
+        return self.problem_of_ports(dict(tasks)) or self.problem_of_health()
+
+    def problem_of_health(self):
+        for host, client in zip(HOSTS, HOSTS[1:] + HOSTS[:1]):
+            warnings = self.lab.json(host, "status", "--json")["Warnings"]
+            if warnings:
+                return f"{host} warns: {warnings}"
+            if self.replicas["web"] and self.replicas["api"]:
+                page = self.lab.on(client, "curl", "-sSf", "--noproxy", "*", "-m", 10,
+                                   f"http://{self.faults.addresses[host]}:{WEB_PORT}/").stdout
+                if "Orders so far" not in page:
+                    return f"{host} answers {page!r}"
+        return None
 
     def problem_of_ports(self, tasks):
         endpoints = self.lab.json(HOSTS[0], "endpoint", "ls", "ingress", "--json")
@@ -235,6 +292,8 @@ class Chaos:
         begun = time.monotonic()
         self.settle()
         say(f"all is as it should be after {time.monotonic() - begun:.0f} s")
+        # The hosts then hold what they held at first, unless an address that was used is leaked.
+        self.faults.restore_addresses(self.manager())
         self.shoal("service", "rm", *SERVICES)
         wait_until(lambda: all(self.lab.shoal(host, "ps", "-aq").stdout == "" for host in HOSTS),
                    "no container is left", deadline=SETTLED)
@@ -255,8 +314,9 @@ def main():
     containerd = Containerd()
     lab = Lab()
     lab.environment["SHOAL_LAB_CONTAINERD"] = str(containerd.socket)
+    clocks = Clocks(lab, HOSTS)
     try:
-        Chaos(lab, arguments.seconds, arguments.seed).run()
+        Chaos(lab, clocks, arguments.seconds, arguments.seed).run()
     except AssertionError:
         for host in HOSTS:
             print(f"--- {host}\n{lab.log(host, 60)}", file=sys.stderr)
@@ -264,6 +324,7 @@ def main():
     finally:
         lab.down()
         containerd.stop()
+        clocks.close()
 
 
 if __name__ == "__main__":
