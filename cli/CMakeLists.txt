@@ -38,6 +38,6 @@ shoal_test(cli_test
         commands/service_parse_test.cc client/service_spec_test.cc client/service_view_test.cc
         client/service_log_test.cc client/file_commands_test.cc
   DEPS cli_client)
-shoal_test(cli_spellings_test SOURCES commands/spellings_test.cc client/system_commands_test.cc DEPS cli_client)
+shoal_test(cli_spellings_test SOURCES commands/spellings_test.cc client/system_commands_test.cc client/ca_command_test.cc DEPS cli_client)
 shoal_test(cli_input_test SOURCES commands/input_test.cc DEPS cli_client)
 shoal_test(cli_flags_test SOURCES commands/mount_flags_test.cc DEPS cli_flags)

@@ -38,3 +38,4 @@ shoal_test(node_config_test SOURCES config/config_test.cc
   ALONE config/default_bridge_test.cc config/variants_test.cc
   DEPS node_config_file)
 shoal_test(node_gossip_keys_test SOURCES gossip_keys_test.cc DEPS node_inspect)
+shoal_test(node_clock_test SOURCES clock_diagnosis_test.cc DEPS node_host)

@@ -113,6 +113,27 @@ TEST_F(Credentials, AWorkerCannotPoseAsAManager) {
   EXPECT_EQ(ask(joining_channel(root_.certificate, address_)), "refused");
 }
 
+TEST_F(Credentials, ACrossSignedRootWorksBothWaysAndARetiredRootIsRefusedImmediately) {
+  const CaRotation next = make_next_root(root_, SystemClock().wall()).value();
+  const KeyPair next_root{next.root_certificate, next.root_key};
+  const auto rotated = [&](const std::string& name, const NodeId& node, const std::string& roots) {
+    IdentityFiles files = identity(name, next_root, node, Role::kManager);
+    const std::string chain = read_file(files.certificate).value() + next.cross_certificate;
+    EXPECT_TRUE(write_file_atomic(files.certificate, chain).ok());
+    EXPECT_TRUE(write_file_atomic(files.root_certificate, roots).ok());
+    return files;
+  };
+  const std::string both = root_.certificate + next.root_certificate;
+  const IdentityFiles fresh = rotated("fresh", kClient, both);
+  const IdentityFiles old = identity("old", root_, kClient, Role::kWorker);
+  EXPECT_EQ(ask(manager_channel(fresh, address_)), "manager " + kClient.str());
+  rotated("server", kServer, both);
+  EXPECT_EQ(ask(manager_channel(old, address_)), "worker " + kClient.str());
+  rotated("server", kServer, next.root_certificate);
+  EXPECT_EQ(ask(manager_channel(old, address_)), "refused");
+  EXPECT_EQ(ask(manager_channel(fresh, address_)), "manager " + kClient.str());
+}
+
 TEST(GrpcStatus, RoundTrip) {
   for (int code = 0; code <= static_cast<int>(ErrorClass::kInternal); ++code) {
     const Error error{static_cast<ErrorClass>(code), "why"};

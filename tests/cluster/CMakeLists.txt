@@ -5,6 +5,11 @@ add_subdirectory(web)
 shoal_executable(shoald_next SOURCES next_version.cc ${CMAKE_SOURCE_DIR}/node/main.cc ${CMAKE_SOURCE_DIR}/node/options.cc
   DEPS node_node node_config_file api_grpc)
 set_target_properties(shoald_next PROPERTIES OUTPUT_NAME shoald RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin/next)
+# Shifts the wall clock of a daemon (clocks.py).
+add_library(clock_shim MODULE clock_shim.cc)
+target_compile_options(clock_shim PRIVATE -fno-sanitize=all)
+target_link_options(clock_shim PRIVATE -fno-sanitize=all)
+set_target_properties(clock_shim PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME lab COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/lab_test.py -v)
 set_tests_properties(lab PROPERTIES LABELS netns TIMEOUT 300 RESOURCE_LOCK kernel COST 1000 SKIP_RETURN_CODE 77)
@@ -12,7 +17,7 @@ set_tests_properties(lab PROPERTIES LABELS netns TIMEOUT 300 RESOURCE_LOCK kerne
 # how soon something must have happened.
 set(suites address advertise connectivity isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
     cleanup clones cut_off systemd
-    readme lifecycle certificates ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
+    readme lifecycle certificates clocks ca_rotation join_retry ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
     teardown snapshot encryption injection containers health adoption volumes services ingress secrets logs tasks parity source chaos
     backend input messages spellings many_ports plugin_protocol load_images pull_images logins runtime completion links scheduling mounts
     host_access mtu no_ipv6 distance old_kernel newer_nft real_shop)

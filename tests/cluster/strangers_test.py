@@ -14,8 +14,8 @@ STRANGER = SOURCE / "tests/cluster/stranger.py"
 PYTHON = "/usr/bin/python3"  # the one that python3-grpcio is for
 MEMORY_MIB = 400
 MIB = 1 << 20
-ROOT, ISSUE, RENEW = (f"/shoal.ca.Ca/{name}" for name in (
-    "GetRootCertificate", "IssueCertificate", "RenewCertificate"))
+ROOT, ISSUE, RENEW, RECOVER = (f"/shoal.ca.Ca/{name}" for name in (
+    "GetRootCertificate", "IssueCertificate", "RenewCertificate", "RecoverCertificate"))
 DISPATCH = "/shoal.dispatch.Dispatcher/"
 # These services are only on the unix socket.
 LOCAL = ("/shoal.control.Local/", "/shoal.containers.Containers/", "/shoal.resources.Resources/")
@@ -98,7 +98,8 @@ class Strangers(ClusterTest):
     def test_without_a_certificate_one_may_only_join(self):
         for method, status in self.statuses().items():
             with self.subTest(method=method):
-                wanted = {ROOT: "OK", ISSUE: "INVALID_ARGUMENT"}.get(method, "UNAUTHENTICATED")
+                wanted = {ROOT: "OK", ISSUE: "INVALID_ARGUMENT",
+                          RECOVER: "INVALID_ARGUMENT"}.get(method, "UNAUTHENTICATED")
                 if method.startswith(LOCAL):
                     wanted = "UNIMPLEMENTED"  # not on this port at all
                 self.assertEqual(status, wanted)

@@ -1,0 +1,173 @@
+// The leader's decisions about expired certificates and about rotating the root CA.
+#include "manager/api/ca_rotation.h"
+#include "manager/api/certificate_recovery.h"
+#include "manager/store/store_fixture.h"
+#include "model/security/x509.h"
+
+namespace shoal::manager {
+namespace {
+
+using std::chrono::hours;
+using ::testing::HasSubstr;
+
+constexpr hours kValidity{2160};
+
+// Is the leader of a cluster of one manager, h1, and one worker, h2.
+class CaTest : public ::testing::Test, public Replica {
+ protected:
+  CaTest() {
+    const KeyPair root = make_root_ca(now_).value();
+    Cluster cluster = test_cluster();
+    cluster.root_certificate = root.certificate;
+    cluster.root_key = root.private_key;
+    apply(InitCluster{cluster, test_node("h1", Role::kManager)});
+    apply(CreateNode{test_node("h2")});
+    report("h1", {});
+  }
+
+  const Store& store() const override { return store_; }
+  const NodeId& self() const override { return self_; }
+  bool is_leader() const override { return true; }
+  std::optional<HostPort> leader_address() const override { return std::nullopt; }
+  void propose(Command command, AnswerDone done) override {
+    done(store_.apply(store_.applied_index() + 1, command).answer);
+  }
+  void read(StatusDone done) override { done(ok_status()); }
+  WallTime wall() const override { return now_; }
+  Rng& rng() override { return rng_; }
+  NodeState state_of(const Node& node) const override { return node.status.state; }
+  bool reachable(uint64_t) const override { return true; }
+  std::optional<Error> quorum_lost() const override { return std::nullopt; }
+  std::vector<Peer> peers() const override { return {}; }
+  void describe_raft(shoal::control::GetRaftStatusResponse&) const override {}
+  uint64_t leader_raft_id() const override { return 1; }
+
+  void apply(Operation operation) {
+    propose({now_, 1, std::move(operation)},
+            [](const Result<Answer>& answer) { EXPECT_TRUE(answer) << answer.error().message; });
+  }
+  // The node says what a node of this version says once it has followed the cluster's roots.
+  void report(const std::string& name, WallTime expiry) {
+    NodeDescription description = test_node(name).description;
+    description.state_version = kCaRotationVersion;
+    description.roots_digest = roots_digest(store_.cluster()->trusted_roots());
+    description.certificate_expires_at = expiry;
+    apply(UpdateNode{.id = id_of<NodeId>(name), .description = description});
+  }
+  KeyPair renew_worker() {
+    const SigningRequest request = make_signing_request().value();
+    report("h2", now_ + kValidity);
+    return {issue_certificate(*store_.cluster(), request.csr, worker_, Role::kWorker, now_).value(),
+            request.private_key};
+  }
+  ca::RecoverCertificateRequest signed_request(const KeyPair& identity) {
+    ca::RecoverCertificateRequest request;
+    request.set_certificate(identity.certificate);
+    request.set_csr("csr");
+    if (const auto first = recovery_.judge(request)) request.set_challenge(first->challenge);
+    request.set_signature(sign_recovery(identity.private_key, request.challenge(), "csr").value());
+    return request;
+  }
+  std::string verdict(const ca::RecoverCertificateRequest& request) {
+    const auto verdict = recovery_.judge(request);
+    if (!verdict) return verdict.error().message;
+    EXPECT_EQ(verdict->node, worker_);
+    return verdict->challenge.empty() ? "granted" : "challenged";
+  }
+  std::string recover(const KeyPair& identity) { return verdict(signed_request(identity)); }
+  std::string rotate(uint64_t expiry_seconds = 0) {
+    std::string out = "no answer";
+    rotate_ca(*this, expiry_seconds,
+              [&](const Status& status) { out = status ? "" : status.error().message; });
+    return out;
+  }
+  CaRotation rotation() const { return store_.cluster()->ca_rotation.value_or(CaRotation{}); }
+  FinishCaRotation finish() const {
+    return {rotation().root_certificate, std::string(16, 'W'), std::string(16, 'M')};
+  }
+
+  WallTime now_{1'790'000'000LL * 1'000'000'000};
+  const NodeId self_ = id_of<NodeId>("h1");
+  const NodeId worker_ = id_of<NodeId>("h2");
+  Store store_;
+  SeededRng rng_{1};
+  CertificateRecovery recovery_{*this};
+};
+
+TEST_F(CaTest, AProofWorksOnceAndOnlyForItsSigningRequest) {
+  const KeyPair identity = renew_worker();
+  now_ = now_ + 2 * kValidity;
+  const ca::RecoverCertificateRequest request = signed_request(identity);
+  ca::RecoverCertificateRequest altered = request;
+  altered.set_csr("another");
+  EXPECT_THAT(verdict(altered), HasSubstr("not signed with the key"));
+  EXPECT_THAT(recover({identity.certificate, make_signing_request()->private_key}),
+              HasSubstr("not signed with the key"));
+  EXPECT_EQ(verdict(request), "granted") << "failed attempts leave the challenge as it is";
+  EXPECT_EQ(verdict(request), "challenged");
+  ca::RecoverCertificateRequest replayed = signed_request(identity);
+  replayed.set_signature(request.signature());
+  EXPECT_THAT(verdict(replayed), HasSubstr("not signed with the key"));
+}
+
+TEST_F(CaTest, OnlyTheLatestCertificateOfAMemberIsRecovered) {
+  const KeyPair first = renew_worker();
+  now_ = now_ + hours(1500);
+  const KeyPair second = renew_worker();
+  now_ = now_ + 2 * kValidity;
+  EXPECT_THAT(recover(first), HasSubstr("was replaced"));
+  EXPECT_EQ(recover(second), "granted");
+  apply(RemoveNode{worker_, true});
+  EXPECT_THAT(recover(second), HasSubstr("was removed"));
+}
+
+TEST_F(CaTest, TheGracePeriodLimitsHowLongANodeMayBeAway) {
+  const KeyPair identity = renew_worker();
+  now_ = now_ + kValidity + kDefaultCertificateGrace + hours(-1);
+  EXPECT_EQ(recover(identity), "granted");
+  now_ = now_ + hours(2);
+  EXPECT_THAT(recover(identity), HasSubstr("grace period"));
+  apply(UpdateNode{.id = worker_, .status = NodeStatus{NodeState::kReady, ""}});
+  EXPECT_EQ(recover(identity), "granted") << "the node was never away";
+  apply(SetCertificateGrace{Duration::zero()});
+  EXPECT_THAT(recover(identity), HasSubstr("grace period"));
+}
+
+TEST_F(CaTest, ARotationIsRefusedWhileANodeRunsAnOlderVersion) {
+  EXPECT_THAT(rotate(), HasSubstr("an older shoald runs on h2"));
+  EXPECT_FALSE(store_.cluster()->ca_rotation);
+  EXPECT_TRUE(nodes_with_other_roots(store_).empty());
+  EXPECT_EQ(version_of(StartCaRotation{}), kCaRotationVersion);
+  EXPECT_EQ(version_of(SetCertificateGrace{}), kCaRotationVersion);
+}
+
+TEST_F(CaTest, ARotationBridgesBothRootsAndThenRetiresTheOldOne) {
+  const KeyPair old = renew_worker();
+  const Cluster before = *store_.cluster();
+  ASSERT_EQ(rotate(), "");
+  const CaRotation started = rotation();
+  EXPECT_EQ(rotate(), "");
+  EXPECT_EQ(rotation(), started) << "a second request joins the first";
+  EXPECT_THAT(rotate(7200), HasSubstr("in progress"));
+  EXPECT_EQ(nodes_with_other_roots(store_).size(), 2U);
+  EXPECT_EQ(recover(old), "granted");
+  const KeyPair fresh = renew_worker();
+  EXPECT_TRUE(fresh.certificate.ends_with(started.cross_certificate));
+  EXPECT_EQ(nodes_with_other_roots(store_).size(), 1U);
+
+  const FinishCaRotation command = finish();
+  apply(command);
+  apply(command);
+  const Cluster& after = *store_.cluster();
+  EXPECT_EQ(after.trusted_roots(), started.root_certificate);
+  EXPECT_EQ(after.root_key, started.root_key);
+  EXPECT_NE(after.worker_secret, before.worker_secret);
+  EXPECT_NE(after.manager_secret, before.manager_secret);
+  EXPECT_THAT(recover(old), HasSubstr("current root CA"));
+  EXPECT_EQ(recover(fresh), "granted");
+  EXPECT_FALSE(store_.check({now_, 1, StartCaRotation{before.root_certificate, started}}))
+      << "its cross certificate is signed by a retired root";
+}
+
+}  // namespace
+}  // namespace shoal::manager
