@@ -48,9 +48,10 @@ std::set<std::string> hardware_addresses() {
       continue;
     }
     const unsigned char* b = link->sll_addr;
+    const Mac mac({b[0], b[1], b[2], b[3], b[4], b[5]});
+    if (mac.is_zero()) continue;  // The kernel's fallback tunnel devices have no address.
     auto& macs = std::filesystem::exists(directory + "/device", error) ? physical : others;
-    if (macs.size() < kMaxRecordedMacs)
-      macs.insert(Mac({b[0], b[1], b[2], b[3], b[4], b[5]}).str());
+    if (macs.size() < kMaxRecordedMacs) macs.insert(mac.str());
   }
   return physical.empty() ? others : physical;
 }

@@ -79,6 +79,7 @@ void SessionClient::Impl::notice_identity(const Session::Input& input) {
   if (held && stream_target_ == config_.original_manager && closed->manager == config_.self) {
     guard_.on_refused("another host already runs the manager of node " + config_.self.str(), now);
   }
+  if (!closed->manager.empty() && !closed->leader) guard_.on_leaderless(now);
 }
 
 dispatch::WorkerMessage SessionClient::Impl::registration() const {

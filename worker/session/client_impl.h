@@ -20,7 +20,9 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
         rng_(rng),
         observer_(observer),
         session_(config_.managers, rng),
-        guard_(config_.origin, clock.now()),
+        // The list of a manager's node includes that manager and its original.
+        guard_(config_.origin, config_.managers.size() > (config_.original_manager ? 2U : 1U),
+               clock.now()),
         standing_(guard_.standing()),
         timer_(strand.make_timer()),
         health_timer_(strand.make_timer()) {}

@@ -5,17 +5,22 @@
 
 namespace shoal::worker {
 
-IdentityGuard::IdentityGuard(StateOrigin origin, Instant now)
+IdentityGuard::IdentityGuard(StateOrigin origin, bool other_managers, Instant now)
     : host_id_(std::move(origin.host_id)),
       unconfirmed_(origin.kind == StateOrigin::Kind::kOtherHost),
       probation_until_(now + origin.probation) {
   if (origin.kind == StateOrigin::Kind::kEarlierBoot) gossip_held_until_ = now + kRebootHold;
-  if (unconfirmed_) manager_held_until_ = now + kManagerHold;
+  if (!unconfirmed_) return;
+  manager_held_until_ = now + (other_managers ? kIsolatedManagerHold : kManagerHold);
+}
+
+void IdentityGuard::on_leaderless(Instant now) {
+  if (manager_held_until_) manager_held_until_ = std::min(*manager_held_until_, now + kManagerHold);
 }
 
 void IdentityGuard::on_checking(Instant now) {
   if (gossip_held_until_) gossip_held_until_ = now + kRebootHold;
-  if (manager_held_until_) manager_held_until_ = now + kManagerHold;
+  if (manager_held_until_) manager_held_until_ = std::max(*manager_held_until_, now + kManagerHold);
 }
 
 void IdentityGuard::on_accepted(Instant now) {

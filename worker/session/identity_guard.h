@@ -36,11 +36,17 @@ class IdentityGuard {
   // A clone with the original's hardware addresses looks like a reboot. After a reboot, gossip
   // therefore waits this long for the leader's answer.
   static constexpr Duration kRebootHold = std::chrono::seconds(3);
-  // A restored manager may be needed to elect the leader that has to accept it. It joins raft when
-  // neither a leader nor the original has answered for this long.
+  // A restored manager may be needed to elect the leader that has to accept it. It joins raft after
+  // this long if it is the only manager, or if another manager reports that there is no leader.
   static constexpr Duration kManagerHold = std::chrono::seconds(5);
+  // If no other manager answers, this host is probably isolated. It still joins raft in the end,
+  // because all managers may have been restored together.
+  static constexpr Duration kIsolatedManagerHold = std::chrono::seconds(30);
 
-  IdentityGuard(StateOrigin origin, Instant now);
+  IdentityGuard(StateOrigin origin, bool other_managers, Instant now);
+
+  // A manager answered that it knows no leader.
+  void on_leaderless(Instant now);
 
   // These are the leader's answers to a registration.
   void on_checking(Instant now);

@@ -8,7 +8,7 @@ namespace {
 using OriginKind = StateOrigin::Kind;
 constexpr Instant kBoot{1'000'000'000};
 
-IdentityGuard guard_for(OriginKind kind) { return {{kind, "host", {}}, kBoot}; }
+IdentityGuard guard_for(OriginKind kind) { return {{kind, "host", {}}, false, kBoot}; }
 std::string code_of(const IdentityGuard& guard) {
   return guard.warning().value_or(HealthWarning()).code;
 }
@@ -42,6 +42,14 @@ TEST(IdentityGuard, ACopyGossipsOnlyOnceItIsAccepted) {
   EXPECT_TRUE(guard.standing().may_gossip);
   EXPECT_EQ(code_of(guard), "");
   EXPECT_EQ(guard.claim(later).probation, manager::kCopyProbation);
+}
+
+TEST(IdentityGuard, ACopiedManagerJoinsRaftSoonerWhenTheOthersNeedIt) {
+  IdentityGuard guard({OriginKind::kOtherHost, "host", {}}, true, kBoot);
+  EXPECT_EQ(guard.next_deadline(), kBoot + IdentityGuard::kIsolatedManagerHold);
+  guard.on_leaderless(kBoot);
+  guard.on_leaderless(kBoot + std::chrono::seconds(1));
+  EXPECT_EQ(guard.next_deadline(), kBoot + IdentityGuard::kManagerHold);
 }
 
 TEST(IdentityGuard, ARefusedCopyStaysAClone) {
