@@ -46,7 +46,9 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
                           guard_.applied(changes, machine_->store());
                           gossip_keys_->store_changed();
                           for (const Change& change : changes) {
-                            if (std::holds_alternative<Cluster>(change.object)) follow_unlock_key();
+                            if (!std::holds_alternative<Cluster>(change.object)) continue;
+                            follow_unlock_key();
+                            ca_supervisor_->schedule();
                           }
                           dispatcher_->applied(changes);
                           orchestrator_->applied(changes);
@@ -151,7 +153,7 @@ void ManagerImpl::make_driver(uint64_t raft_id, std::vector<raft::Member> peers)
   watch_quorum();
   members_->attach(driver_.get());
   gate_.open(*transport_);
-  ca_supervisor_->start();
+  ca_supervisor_->schedule();
   // Not at once: what was loaded may be older than what the log brings, and each change is an
   // fsync.
   key_timer_->wake_at(clock_.now() + kFollowKeyAgain, [this, alive = std::weak_ptr(alive_)] {

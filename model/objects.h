@@ -255,7 +255,7 @@ struct RemovedNode {
   friend bool operator==(const RemovedNode&, const RemovedNode&) = default;
 };
 
-// The root CA that replaces the cluster's (docs/adr/0013-ca-rotation.md). All fields are PEM.
+// The root CA that replaces the cluster's (docs/protocol/certificates.md). All are PEM.
 struct CaRotation {
   std::string root_certificate;
   std::string root_key;

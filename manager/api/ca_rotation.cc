@@ -12,7 +12,8 @@
 namespace shoal::manager {
 namespace {
 
-constexpr Duration kCaCheckInterval = std::chrono::seconds(1);
+constexpr Duration kCaCheckInterval = std::chrono::seconds(5);
+constexpr Duration kRotationCheckInterval = std::chrono::milliseconds(500);
 // The same bounds as for `init --cert-expiry`.
 constexpr uint64_t kMinCertExpirySeconds = 3600;
 constexpr uint64_t kMaxCertExpirySeconds = 87'600ULL * 3600;
@@ -161,10 +162,13 @@ void set_certificate_grace(Replica& replica, uint64_t seconds, StatusDone done) 
   });
 }
 
-void CaSupervisor::start() {
-  timer_->wake_at(clock_.now() + kCaCheckInterval, [this, alive = std::weak_ptr(alive_)] {
+void CaSupervisor::schedule() {
+  const Cluster* cluster = replica_.store().cluster();
+  const bool rotating = cluster != nullptr && cluster->ca_rotation;
+  const Duration interval = rotating ? kRotationCheckInterval : kCaCheckInterval;
+  timer_->wake_at(clock_.now() + interval, [this, alive = std::weak_ptr(alive_)] {
     if (alive.expired()) return;
-    start();
+    schedule();
     check();
   });
 }

@@ -1,5 +1,5 @@
-// The rotation of the root CA (docs/adr/0013-ca-rotation.md): the calls that start and show it, and
-// the leader's part in finishing it. All progress is in the store, so any leader can continue.
+// The rotation of the root CA (docs/protocol/certificates.md): the calls that start and show it,
+// and the leader's part in finishing it. All progress is in the store, so any leader can continue.
 //
 // Thread rule: strand.
 #pragma once
@@ -30,7 +30,8 @@ class CaSupervisor {
   CaSupervisor(Strand& strand, Clock& clock, Replica& replica)
       : clock_(clock), replica_(replica), timer_(strand.make_timer()) {}
 
-  void start();
+  // Plans the next check. Call it at the start, and when the cluster object changes.
+  void schedule();
   void stop();
 
  private:
