@@ -97,6 +97,7 @@ shoal_library(worker_hostnet SHELL
           host/hostnet/host_engine_gone.cc host/hostnet/policy_routing.cc host/hostnet/forwarding_claim.cc
   LOCAL_NAMES kComponent
   DEPS worker_attach vxlan_netlink vxlan_filter vxlan_plan vxlan_model base_types base_runtime Threads::Threads)
+shoal_test(worker_hostnet_test SOURCES host/hostnet/forwarding_claim_test.cc DEPS worker_hostnet)
 shoal_library(worker_ingress_plane SHELL
   SOURCES service/ingress/ingress_engine.cc service/ingress/ingress_plane.cc service/ingress/passage.cc
           service/ingress/ipv4_fallback.cc

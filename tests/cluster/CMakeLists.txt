@@ -16,7 +16,7 @@ set_tests_properties(lab PROPERTIES LABELS netns TIMEOUT 300 RESOURCE_LOCK kerne
 # Labs live side by side, and a suite mostly waits: several run at once. Alone are those that load the machine, or that say
 # how soon something must have happened.
 set(suites address advertise connectivity isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
-    cleanup clones cut_off systemd
+    firewall vxlan_sources cleanup clones cut_off systemd
     readme lifecycle certificates clocks ca_rotation join_retry ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
     teardown snapshot encryption injection containers health adoption volumes services ingress secrets logs tasks parity source chaos
     backend input messages spellings many_ports plugin_protocol load_images pull_images logins runtime completion links scheduling mounts

@@ -233,6 +233,44 @@ TEST_F(Vips, ConnectionsAreSpreadEvenlyAndSeeTheClient) {
   }
 }
 
+TEST_F(Vips, ClientsBehindAGatewayAreBalancedToo) {
+  constexpr int kLaptop = 9;
+  const std::string laptop = Topology::space_name(kLaptop);
+  const auto run = [&](const std::string& where, const std::string& script) {
+    lab_.in(where, "sh -ec '" + script + "'");
+  };
+  lab_.add_namespace(laptop);
+  run("e1", "ip link add tun0 up type veth peer name tun0 netns " + lab_.path(laptop));
+  run("e1",
+      "ip addr add 172.30.8.1/24 dev tun0; ip addr add fd08::1/64 dev tun0 nodad; "
+      "sysctl -w net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1");
+  run(laptop,
+      "ip link set tun0 up; ip addr add 172.30.8.2/24 dev tun0; "
+      "ip addr add fd08::2/64 dev tun0 nodad; ip route add default via 172.30.8.1; "
+      "ip route add default via fd08::1");
+  run("e2", "ip route add 172.30.8.0/24 via 10.0.1.10; ip route add fd08::/64 via fd00:1::10");
+  for (const Ip& vip : {vip4_, vip6_}) {
+    const Ip task = address(2, vip.family());
+    tasks_.emplace_back(space(2), task);
+    serve(vip, {task});
+    ASSERT_TRUE(eventually([&] { return ping(space(kLaptop), task); }));
+    const auto expect_client = [&](const Ip& client) {
+      const auto flow = connect_tcp(kLaptop, vip);
+      EXPECT_TRUE(flow && flow->client == client && carries(*flow)) << client.str();
+      const auto datagram = ask_udp(udp_client(kLaptop, vip));
+      EXPECT_TRUE(datagram && datagram->client == client) << client.str();
+    };
+    expect_client(ip(vip.is_v4() ? "172.30.8.2" : "fd08::2"));
+    lab_.in("e1",
+            "nft 'table inet vpn { chain out { type nat hook postrouting priority 100; masquerade; "
+            "}; }'");
+    expect_client(address(1, vip.family()));
+    lab_.in("e1", "nft delete table inet vpn");
+    serve(vip, {});
+    EXPECT_EQ(refusal(kLaptop, vip), ECONNREFUSED);
+  }
+}
+
 TEST_F(Vips, ANamespaceHasOneTaskAsLongAsThatRuns) {
   lead(2);
   tasks_.clear();

@@ -17,8 +17,9 @@ constexpr size_t kMaxNamedLinks = 6;
 // The names of all of Shoal's interfaces begin like this, unless a user has named a bridge.
 constexpr char kFixedStem[] = "shoal";
 constexpr char kNetworkStem[] = "br-";
-// The managers' default port, and the port of encrypted overlays.
-constexpr char kManagerPortText[] = "2377";
+// A worker needs the default control port once it is promoted.
+constexpr uint16_t kDefaultControlPort = 2377;
+// Encrypted overlays use this port.
 constexpr char kTunnelPortText[] = "7947";
 
 SamplePacket reply_to(SamplePacket packet) {
@@ -102,8 +103,9 @@ class Remedy {
 
   // Returns pairs of a protocol and a port.
   std::vector<std::pair<std::string, std::string>> ports() const {
+    const uint16_t control = needs_.cluster.control_port;
     std::vector<std::pair<std::string, std::string>> out = {
-        {"tcp", kManagerPortText},
+        {"tcp", std::to_string(control != 0 ? control : kDefaultControlPort)},
         {"udp", std::to_string(needs_.cluster.data_path_port)},
         {"udp", kTunnelPortText}};
     if (needs_.cluster.gossip_port == 0) return out;
@@ -271,6 +273,9 @@ std::vector<SamplePacket> cluster_samples(const ClusterTraffic& cluster, const s
     if (peer.family() != cluster.local.family()) continue;
     if (++sampled > kMaxSampledPeers) break;
     SamplePacket packet{peer.family(), link, "", peer, cluster.local};
+    packet.protocol = kSampleTcp;
+    packet.port = cluster.control_port;
+    if (cluster.control_port != 0) out.push_back(packet);
     packet.port = cluster.gossip_port;
     for (const uint8_t protocol : {kSampleTcp, kSampleUdp}) {
       packet.protocol = protocol;
@@ -304,7 +309,7 @@ std::optional<HealthWarning> advise(std::span<const ForeignDrop> drops, const Fi
     losses.push_back("forwarded packets for " + first_names(forwarded) +
                      ", so containers lose external connectivity or published ports");
   }
-  if (input) losses.emplace_back("gossip or VXLAN packets from other nodes");
+  if (input) losses.emplace_back("control, gossip or VXLAN packets from other nodes");
   return HealthWarning{"firewall-drops-traffic",
                        "the host firewall (" + separated(tables, ", ") + ") drops " +
                            separated(losses, ", and it drops "),

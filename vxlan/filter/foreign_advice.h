@@ -37,6 +37,7 @@ struct ClusterTraffic {
   std::set<Ip> peers;
   uint16_t gossip_port = 0;  // 0: unknown
   uint16_t data_path_port = 0;
+  uint16_t control_port = 0;  // 0: This node is no manager.
 
   friend bool operator==(const ClusterTraffic&, const ClusterTraffic&) = default;
 };

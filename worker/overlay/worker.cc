@@ -163,6 +163,7 @@ WorkerState Worker::desired() const {
   }
   if (const auto own = catalogue_.nodes().find(config_.self); own != catalogue_.nodes().end()) {
     state.gossip_port = own->second.addresses.gossip.value_or(HostPort()).port;
+    state.control_port = own->second.addresses.control.value_or(HostPort()).port;
   }
   state.complete = adopted_;
   state.kernel_ipv6 = vxlan::kernel_has_ipv6();

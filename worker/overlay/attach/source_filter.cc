@@ -71,7 +71,7 @@ Result<bool> SourceFilter::ensure(const WorkerState& state, const Reconciled& wa
                                   bool look) {
   const HostPort local{state.data_path_address, state.data_path_port};
   const std::set<Ip> members = other_members(state);
-  firewall_->set_cluster({local.ip, members, state.gossip_port, local.port});
+  firewall_->set_cluster({local.ip, members, state.gossip_port, local.port, state.control_port});
   Installed next{local, vxlan::source_elements(members, clear_vnis(wanted, local.port)), true};
   if (next.elements.empty()) {
     if (!complete || removed_) return false;

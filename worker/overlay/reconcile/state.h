@@ -115,7 +115,8 @@ struct WorkerState {
   // True once this is everything: only then is removed what is ours and not named here.
   bool complete = false;
   bool kernel_ipv6 = true;
-  uint16_t gossip_port = 0;  // 0: unknown
+  uint16_t gossip_port = 0;   // 0: unknown
+  uint16_t control_port = 0;  // 0: This node is no manager.
 
   friend bool operator==(const WorkerState&, const WorkerState&) = default;
 };
