@@ -21,6 +21,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <ctime>
+#include <utility>
 
 namespace {
 
@@ -42,9 +43,20 @@ const std::atomic<int64_t>* mapped_offset = nullptr;
 
 int64_t offset() { return mapped_offset == nullptr ? 0 : mapped_offset->load(); }
 
-timespec unshifted(timespec time) {
-  time.tv_sec = std::max<int64_t>(time.tv_sec - offset(), 0);
-  return time;
+// The kernel ends a wait when the clock reaches its deadline, so a step lengthens or shortens it.
+// To imitate that, a wait is cut into slices, and each slice reads the offset again.
+timespec end_of_slice(const timespec& deadline) {
+  timespec now{};
+  clock_gettime(CLOCK_REALTIME, &now);
+  timespec end = deadline.tv_sec <= now.tv_sec ? deadline : timespec{now.tv_sec + 1, 0};
+  end.tv_sec = std::max<int64_t>(end.tv_sec - offset(), 0);
+  return end;
+}
+
+bool has_passed(const timespec& deadline) {
+  timespec now{};
+  clock_gettime(CLOCK_REALTIME, &now);
+  return std::pair(now.tv_sec, now.tv_nsec) >= std::pair(deadline.tv_sec, deadline.tv_nsec);
 }
 
 // The guard of a static variable would call syscall(), which is replaced below.
@@ -91,25 +103,33 @@ int pthread_cond_timedwait(pthread_cond_t* condition, pthread_mutex_t* mutex,
   if ((__atomic_load_n(&condition->__data.__wrefs, __ATOMIC_RELAXED) & kMonotonic) != 0) {
     return pthread_cond_clockwait(condition, mutex, CLOCK_MONOTONIC, deadline);
   }
-  const timespec real = unshifted(*deadline);
-  return pthread_cond_clockwait(condition, mutex, CLOCK_REALTIME, &real);
+  const timespec end = end_of_slice(*deadline);
+  const int result = pthread_cond_clockwait(condition, mutex, CLOCK_REALTIME, &end);
+  // Callers expect spurious wake-ups.
+  return result == ETIMEDOUT && !has_passed(*deadline) ? 0 : result;
 }
 
-// Abseil, and so gRPC, waits on a futex until a time of the wall clock.
+// Abseil and libstdc++ wait on a futex until a time of the wall clock.
 long syscall(long number, ...) noexcept {
   std::array<long, 6> arguments{};
   va_list list;
   va_start(list, number);
   for (long& argument : arguments) argument = va_arg(list, long);
   va_end(list);
-  timespec real{};
-  if (number == SYS_futex && (arguments[1] & FUTEX_CLOCK_REALTIME) != 0 && arguments[3] != 0) {
-    // NOLINTNEXTLINE(performance-no-int-to-ptr): system calls pass pointers as numbers.
-    real = unshifted(*reinterpret_cast<const timespec*>(arguments[3]));
-    arguments[3] = reinterpret_cast<long>(&real);
+  const auto call = [&](auto timeout) {
+    return original(real_syscall, "syscall")(number, arguments[0], arguments[1], arguments[2],
+                                             timeout, arguments[4], arguments[5]);
+  };
+  if (number != SYS_futex || (arguments[1] & FUTEX_CLOCK_REALTIME) == 0 || arguments[3] == 0) {
+    return call(arguments[3]);
   }
-  return original(real_syscall, "syscall")(number, arguments[0], arguments[1], arguments[2],
-                                           arguments[3], arguments[4], arguments[5]);
+  // NOLINTNEXTLINE(performance-no-int-to-ptr): system calls pass pointers as numbers.
+  const timespec& deadline = *reinterpret_cast<const timespec*>(arguments[3]);
+  while (true) {
+    const timespec end = end_of_slice(deadline);
+    const long result = call(&end);
+    if (result != -1 || errno != ETIMEDOUT || has_passed(deadline)) return result;
+  }
 }
 
 }  // extern "C"

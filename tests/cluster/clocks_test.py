@@ -4,12 +4,13 @@ import re
 import time
 
 from autolock_test import KEY
-from clocks import DAY
+from clocks import DAY, HOUR
 from lab import main, run, wait_until
 from pki import DATE, ClockTest
 from workload import Workload
 
 BOTH_TIMES = f"{DATE}.*{DATE}"
+RECONNECT_SECONDS = 1
 
 
 class SwitchedOff(ClockTest):
@@ -134,6 +135,17 @@ class OneManager(ClockTest):
         self.assertEqual(list(self.statuses()), ["h1"])
         self.clocks.set(0)
         self.add_worker()
+
+    def test_a_worker_still_reconnects_after_its_clock_was_set_back(self):
+        self.init()
+        self.add_worker()
+        self.lab("stop", "h1")
+        self.warning("h2", "no-manager")
+        # The step comes while gRPC waits for its next connection attempt.
+        self.clocks.set(-HOUR / 2, "h2")
+        time.sleep(2 * RECONNECT_SECONDS)
+        self.lab("start", "h1")
+        self.wait_until_well()
 
     def test_a_locked_manager_renews_after_it_is_unlocked(self):
         key = KEY.search(self.init("--autolock")).group()
