@@ -161,6 +161,14 @@ TEST_F(ControlTest, SecretsAndKeysRotate) {
   EXPECT_EQ(rotate_gossip_key(store_, draw()).error().code, ErrorClass::kConflict);
 }
 
+TEST_F(ControlTest, ADnsServerWithAZoneNeedsManagersThatCanDecodeIt) {
+  AttachEndpoint attach;
+  attach.spec.names.servers = {*ZonedIp::parse("fe80::53")};
+  EXPECT_EQ(version_of(attach), 1U);
+  attach.spec.names.servers = {*ZonedIp::parse("fe80::53%eth0")};
+  EXPECT_EQ(version_of(attach), 8U);
+}
+
 TEST_F(ControlTest, ARotationDoneTwiceGivesOneToken) {
   const std::string id = "0123456789abcdefghijklmno";
   accept(rotate_join_token(store_, Role::kWorker, id, draw()));

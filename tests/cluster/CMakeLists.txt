@@ -15,7 +15,8 @@ add_test(NAME lab COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/l
 set_tests_properties(lab PROPERTIES LABELS netns TIMEOUT 300 RESOURCE_LOCK kernel COST 1000 SKIP_RETURN_CODE 77)
 # Labs live side by side, and a suite mostly waits: several run at once. Alone are those that load the machine, or that say
 # how soon something must have happened.
-set(suites address advertise connectivity isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
+set(suites control_socket demotion dns_upstreams gossip_keys
+    address advertise connectivity isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
     firewall vxlan_sources cleanup clones cut_off systemd
     readme lifecycle certificates clocks ca_rotation join_retry ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
     teardown snapshot encryption injection containers health adoption volumes services ingress secrets logs tasks parity source chaos

@@ -138,7 +138,7 @@ class Names(ClusterTest):
         waits = self.end("waits", "--dns", dead.ip4())
         floods = self.end("floods", "--dns", dead.ip4())
         other = self.end("other")
-        # The resolver says so, within a second as forwarder_test knows, before dig gives up.
+        # The resolver says so before dig gives up; forwarder_test checks the deadline.
         said = waits.run("dig", "@127.0.0.11", "+time=30", "+tries=1", "slow.example").stdout
         self.assertIn("status: SERVFAIL", said)
         process = floods.start("python3", "-c", FLOOD)

@@ -42,6 +42,19 @@ PersistedState example() {
   return state;
 }
 
+TEST(PersistedState, KeepsTheZonesOfDnsServers) {
+  PersistedState state = example();
+  for (auto& [key, attachment] : state.attachments) {
+    attachment.endpoint.spec.names.servers.emplace_back(*Ip::parse("fe80::53"), "eth0");
+    const auto decoded = decode_attachment(encode_attachment(attachment), "f");
+    ASSERT_TRUE(decoded.ok());
+    EXPECT_EQ(*decoded, attachment);
+  }
+  const auto decoded = decode_state(encode_state(state), "f");
+  ASSERT_TRUE(decoded.ok());
+  EXPECT_EQ(*decoded, state);
+}
+
 TEST(PersistedState, RoundTrips) {
   for (const PersistedState& state : {PersistedState{}, example()}) {
     const auto decoded = decode_state(encode_state(state), "f");
