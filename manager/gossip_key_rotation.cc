@@ -31,7 +31,7 @@ void GossipKeyRotation::stop_waiting() {
   health_.clear();
 }
 
-// A node that is switched off gets the current keys with its next session.
+// A node that is switched off gets the current keys when it reconnects.
 std::vector<NodeId> GossipKeyRotation::running_nodes_without_keys() {
   std::vector<NodeId> running;
   std::vector<NodeId> not_ready;

@@ -1,6 +1,7 @@
 shoal_proto(proto_common FILES common.proto)
 shoal_proto(proto_services FILES services.proto)
-shoal_proto(proto_control GRPC FILES control.proto DEPS proto_common proto_services)
+shoal_proto(proto_control_ca FILES control_ca.proto DEPS proto_common)
+shoal_proto(proto_control GRPC FILES control.proto DEPS proto_common proto_control_ca proto_services)
 shoal_proto(proto_dispatch GRPC FILES dispatch.proto DEPS proto_common proto_services)
 shoal_proto(proto_ca GRPC FILES ca.proto DEPS proto_common)
 shoal_proto(proto_store FILES store.proto DEPS proto_common proto_services)

@@ -112,7 +112,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   std::unique_ptr<Timer> timer_;
   std::unique_ptr<Timer> health_timer_;
   std::function<std::vector<HealthWarning>()> health_source_;
-  std::optional<std::vector<HealthWarning>> health_sent_;  // in this session
+  std::optional<std::vector<HealthWarning>> health_sent_;  // on the open stream
   std::map<HostPort, std::shared_ptr<grpc::Channel>> channels_;
   std::shared_ptr<Stream> stream_;
   uint64_t stream_number_ = 0;
