@@ -102,6 +102,7 @@ void Core::receive_message(const Head& head, const HostPort& from, const Message
     swim_.receive_ping_request(*request, from, now);
   } else if (const auto* ack = std::get_if<Ack>(&message)) {
     path_.acked(ack->number, now);
+    swim_.measure_ack(head.sender, *ack, now);
     swim_.receive_ack(head.sender, *ack);
   } else if (const auto* testimony = std::get_if<Testimony>(&message)) {
     swim_.receive_testimony(head.sender, *testimony);

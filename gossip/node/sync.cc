@@ -11,6 +11,8 @@ namespace {
 // A datagram that is not answered is asked again after this, and so often.
 constexpr Duration kSyncRetry = std::chrono::milliseconds(250);
 constexpr size_t kSyncTries = 4;
+// The last try waits longer, because a distant member's answer to the first may still be under way.
+constexpr Duration kLastSyncWait = std::chrono::seconds(2);
 // Questions in datagrams; a session that is not over by then has much to bring.
 constexpr size_t kDatagramRounds = 8;
 // What a question or an answer about one network is given at least.
@@ -80,7 +82,7 @@ void Core::send_sync(const NodeId& peer, Syncing& syncing, Instant now) {
   syncing.streams = syncing.streams || syncing.plain.size() > plain_budget();
   if (!syncing.streams) {
     ++syncing.tries;
-    syncing.again = now + kSyncRetry;
+    syncing.again = now + (syncing.tries < kSyncTries ? kSyncRetry : kLastSyncWait);
     effects_.datagrams.push_back({*address, swim_.peer(peer), syncing.plain});
     return;
   }

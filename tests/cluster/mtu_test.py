@@ -72,8 +72,8 @@ class Ipv4Underlay(NarrowTest):
         self.narrow(1280, "h2")
         self.publish_big("h1")
         self.wait_for_big()
-        mss = self.outside(sys.executable, "-c", PRINT_MSS, self.addresses["h2"], 8080).stdout
-        self.assertLessEqual(int(mss), 1280 - 50 - 40)
+        ask = (sys.executable, "-c", PRINT_MSS, self.addresses["h2"], 8080)
+        wait_until(lambda: int(self.outside(*ask).stdout) <= 1280 - 50 - 40, "the MSS fits")
 
     def test_a_dual_stack_overlay_keeps_ipv4_and_refuses_new_endpoints(self):
         self.network("dual", "--ipv6")
@@ -85,7 +85,8 @@ class Ipv4Underlay(NarrowTest):
         self.assert_transfer(client, server.ip4())
         wait_until(lambda: "network dual carries only IPv4" in self.status("h1"), "h1 warns")
         late = Workload(self, "h1", "late")
-        refused = self.lab.shoal("h1", "attach", "dual", "--netns", late.netns, check=False)
+        refused = self.lab.shoal("h1", "attach", "dual", "--netns", late.netns, "--name", "late",
+                                 check=False)
         self.assertIn("use a network without IPv6, or raise the underlay's MTU by 29",
                       refused.stderr)
         self.set_mtu(1500)

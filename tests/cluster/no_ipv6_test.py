@@ -53,7 +53,7 @@ class MixedHosts(ShopTest):
         self.network("dual", "--ipv6")
         netns = Workload(self, "h1", "dual").netns
         for command in (("network", "create", "-d", "bridge", "--ipv6", "six"),
-                        ("attach", "dual", "--netns", netns)):
+                        ("attach", "dual", "--netns", netns, "--name", "dual")):
             self.assertIn(NO_IPV6, self.lab.shoal("h1", *command, check=False).stderr)
 
 

@@ -116,6 +116,9 @@ void Worker::announce(const Attachment& record, std::function<void()> done) {
   advertise(record);
   if (ports_.on_change) ports_.on_change();
   cache_soon();
+  // The data plane must learn that the endpoint is established, and so may lose IPv6.
+  const auto is_v6 = [](const Prefix& address) { return address.ip.is_v6(); };
+  if (std::ranges::any_of(record.endpoint.addresses, is_v6)) kernel_dirty();
   when_routed(record.space,
               [id = record.endpoint.id, done = std::move(done)](const Status& routed) {
                 // The overlay itself works. `status` reports the problem, and it is retried.

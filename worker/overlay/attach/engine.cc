@@ -133,6 +133,8 @@ std::string Engine::path_of(const NetworkId& network) const {
 }
 
 uint32_t Engine::read_link_mtu(bool everywhere, PassResult& result) {
+  // Nothing follows the link's MTU while the host has no endpoints.
+  if (state_->local.empty()) link_mtu_.reset();
   if (state_->underlay_mtu != 0 || state_->local.empty()) return state_->underlay_mtu;
   if (everywhere || !link_mtu_) {
     const auto link = vxlan::find_link_with_address(host_socket_, state_->data_path_address);

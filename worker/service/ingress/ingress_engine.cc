@@ -57,13 +57,15 @@ IngressPass IngressEngine::pass(Look look, bool) {
   IngressPass result;
   const bool everywhere = look == Look::kEverywhere || first_;
   first_ = false;
-  if (fallback_.review(look != Look::kBelieve)) want(fallback_.filtered());
+  const bool families_changed = fallback_.review(look != Look::kBelieve);
+  if (families_changed) want(fallback_.filtered());
   if (fallback_.crossed()) {
     const Result<size_t> removed = passage_.remove(host_, true);
     if (!removed.ok()) result.errors.push_back(removed.error());
   }
   pass_host(everywhere, result);
   returns_.apply(*state_, everywhere, result);
+  if (families_changed) result.ops = 0;  // following the MTU is not a repair
   result.elapsed = SystemClock().now() - start;
   return result;
 }
