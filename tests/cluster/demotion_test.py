@@ -25,7 +25,8 @@ def field(number, data):
 
 def manager_statuses(lab):
     rows = lab.shoal("h1", "node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}")
-    return {row.split()[0]: row.split()[1:] for row in rows.stdout.splitlines()}
+    # A node that has a certificate but has not registered has no hostname.
+    return {row[0]: row[1:] for row in map(str.split, rows.stdout.splitlines()) if row}
 
 
 def leader_of(lab):

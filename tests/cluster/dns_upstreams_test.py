@@ -35,7 +35,7 @@ class Upstreams(ClusterTest):
         client = self.client("client", "--dns", self.server.ip4())
         # FORMERR and NOTIMP come last, because they turn EDNS off for the server.
         for fault, count in (("upper", 1), ("trailing", 1), ("dropedns", 1), ("cut", 100),
-                             ("notcp", 30), ("oversize", 400), ("formerr", 1), ("notimp", 1)):
+                             ("notcp", 29), ("oversize", 400), ("formerr", 1), ("notimp", 1)):
             for flag in ("+notcp", "+tcp"):
                 with self.subTest(fault=fault, transport=flag):
                     # Shoal always tries EDNS for a client that wants DNSSEC.
