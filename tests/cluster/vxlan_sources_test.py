@@ -140,6 +140,9 @@ class Sources(ClusterTest):
             self.assertTrue(only_members_are_heard())
         finally:
             self.lab("start", "h1")
+        # An attach waits for the new daemon's first pass, which must not replace the table.
+        Workload(self, "h1", "later").attach("red")
+        self.assertGreater(self.dropped("h1", "not_a_member"), 0)
         self.assertTrue(only_members_are_heard())
         for damage in ("delete table inet shoal-vxlan", "flush set inet shoal-vxlan vnis",
                        f"add element inet shoal-vxlan members {{ {self.address['h3']} }}"):

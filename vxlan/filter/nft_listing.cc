@@ -56,7 +56,9 @@ Listing Listing::of(const Table& table) {
   Listing out;
   for_each_message(encode({{}, {table}}),
                    [&](const nlmsghdr&, ByteView message) { out.add(message); });
-  out.parts_ = static_cast<uint32_t>(table.counters.size() + out.chains_.size() + out.sets_.size());
+  // The kernel does not count anonymous sets.
+  out.parts_ =
+      static_cast<uint32_t>(table.counters.size() + out.chains_.size() + table.sets.size());
   return out;
 }
 
