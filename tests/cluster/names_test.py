@@ -151,6 +151,8 @@ class Names(ClusterTest):
             self.assertEqual(other.resolve(f"n{number}.example"), ["198.51.100.1"])
             self.assertEqual(other.resolve("dead"), [dead.ip4()])
         process.kill()
+        failures = "dns_forward_failures_total"
+        wait_until(lambda: self.counters()[failures] > before[failures], "the queries time out")
         after = self.counters()
         for name in ("dns_queries_total", "dns_local_answers_total", "dns_forwards_total",
                      "dns_forward_failures_total", "dns_forwards_refused_total"):
