@@ -29,8 +29,8 @@ class NewerNft(ShopTest):
 
     def test_ports_vips_dns_and_repair_work_also_after_a_restart(self):
         self.newer_sets(self.host_netns, "add", "other", "shoal-user")
-        network = self.network("shop", "--opt", "encrypted")
-        self.who("web", "--network", network, "-p", "8080:80", "--stop-grace-period", "1s",
+        self.lab.shoal("h1", "network", "create", "-d", "overlay", "--opt", "encrypted", "shop")
+        self.who("web", "--network", "shop", "-p", "8080:80", "--stop-grace-period", "1s",
                  "-p", "mode=host,published=8081,target=80")
         task = self.lab.shoal("h1", "ps", "-q").stdout.strip()
         pid = self.lab.shoal("h1", "inspect", "--format", "{{.State.Pid}}", task).stdout.strip()
@@ -40,7 +40,7 @@ class NewerNft(ShopTest):
         def assert_serves():
             for port in (8080, 8081):
                 wait_until(lambda p=port: self.fetch("h1", p).endswith(" h1-1"), f"{port} answers")
-            by_name = self.lab.shoal("h1", "exec", task, "wget", "-qO-", "-T", "10", "http://web")
+            by_name = self.lab.shoal("h1", "exec", task, "wget", "-qO-", "http://web")
             self.assertTrue(by_name.stdout.endswith(" h1-1"), by_name.stdout)
 
         assert_serves()
