@@ -12,6 +12,7 @@
 #include "vxlan/filter/ingress_return.h"
 #include "vxlan/filter/netfilter_writer.h"
 #include "vxlan/filter/nft_encode.h"
+#include "vxlan/filter/source_table.h"
 #include "vxlan/filter/untracked.h"
 
 namespace shoal::testing {
@@ -39,6 +40,9 @@ vxlan::HostTable busy_host() {
   table.accepted = vxlan::PacketMark{2, 3};
   table.guard_v4 = table.guard_v6 = true;
   table.foreign_bridges = table.runtime_bridges = {"docker0"};
+  table.replies.marks = true;
+  table.replies.uplinks = {{ip("192.0.2.1"), 0x04000000}, {ip("2001:db8::1"), 0x05000000}};
+  table.replies.other_subnets = {{ip("172.18.0.2"), prefix("10.0.0.0/24")}};
   return table;
 }
 
@@ -141,6 +145,9 @@ TEST_F(Nft, ReloadsTheTablesOfAHost) {
   write(vxlan::render_barrier(4789, {Vni{4097}}));
   write(vxlan::render_esp_table());
   write(vxlan::render_untracked({4789}));
+  const nft::Table sources = vxlan::render_source_table({ip("192.0.2.1"), 4789}, {});
+  write(sources);
+  EXPECT_TRUE(*vxlan::has_table(space(), sources)) << "it has an anonymous set";
   write(vxlan::render_ingress_table(
       vxlan::elements_of(vxlan::IngressLead{nft::kTcp, 8080, 80, {ip("10.0.0.2")}})));
   write(vxlan::render_gate_table(vxlan::EgressHook::kMissing));

@@ -217,6 +217,7 @@ class ExpressionWriter {
       if (copied->field == kRouteMss) to_network_order(layout_of(kRouteMss).size);
     } else if (const auto* mapped = std::get_if<Mapped>(&source)) {
       load(mapped->key, mapped->modulus);
+      if (mapped->mask) mask(value_bytes(mapped->key.front(), *mapped->mask));
       look_up(mapped->map, kFirstRegister);
     } else if (const auto* hashed = std::get_if<Hashed>(&source)) {
       hash(*hashed);

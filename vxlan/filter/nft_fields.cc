@@ -91,8 +91,6 @@ FieldLayout layout_of(Field field) {
   switch (field) {
     case kIifname:         return {L::kMeta, NFT_META_IIFNAME, 16, T::kIfname, kHost};
     case kOifname:         return {L::kMeta, NFT_META_OIFNAME, 16, T::kIfname, kHost};
-    case kIif:             return {L::kMeta, NFT_META_IIF, 4, T::kIfindex, kHost};
-    case kOif:             return {L::kMeta, NFT_META_OIF, 4, T::kIfindex, kHost};
     case kIifkind:         return {L::kMeta, NFT_META_IIFKIND, 16, T::kIfname, kHost};
     case kNfproto:         return {L::kMeta, NFT_META_NFPROTO, 1, T::kNfproto, kHost};
     case kL4proto:         return {L::kMeta, NFT_META_L4PROTO, 1, T::kProtocol, kHost};
@@ -121,7 +119,6 @@ FieldLayout layout_of(Field field) {
     case kCtMark:          return {L::kConntrack, NFT_CT_MARK, 4, T::kMark, kHost};
     case kCtDirection:     return {L::kConntrack, NFT_CT_DIRECTION, 1, T::kCtDirection, kHost};
     case kCtProtocol:      return {L::kConntrack, NFT_CT_PROTOCOL, 1, T::kProtocol, kNetwork};
-    case kCtOriginalDport: return {L::kOriginalTuple, NFT_CT_PROTO_DST, 2, T::kService, kNetwork};
     case kCtZone:          return {L::kOriginalTuple, NFT_CT_ZONE, 2, T::kInteger, kHost};
     case kSaddrType:       return {L::kFib, NFTA_FIB_F_SADDR, 4, T::kAddressType, kHost};
     case kDaddrType:       return {L::kFib, NFTA_FIB_F_DADDR, 4, T::kAddressType, kHost};

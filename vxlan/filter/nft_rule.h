@@ -26,8 +26,6 @@ namespace shoal::vxlan::nft {
 enum Field : uint8_t {
   kIifname,
   kOifname,
-  kIif,
-  kOif,
   kIifkind,    // "bridge", "veth"; the rule ends on an interface without a kind
   kNfproto,    // see Rule::family()
   kL4proto,    // see Rule::protocol()
@@ -56,14 +54,13 @@ enum Field : uint8_t {
   kCtMark,
   kCtDirection,
   kCtProtocol,
-  kCtOriginalDport,  // ct original proto-dst
-  kCtZone,           // ct original zone
-  kSaddrType,        // fib saddr type
-  kDaddrType,        // fib daddr type
-  kDaddrTypeOnIif,   // fib daddr . iif type
-  kReversePath,  // fib saddr . iif oif: 0 if the route to the source leaves by another interface
-  kLinkToSaddr,  // fib saddr oifname
-  kLinkToDaddr,  // fib daddr oifname
+  kCtZone,          // ct original zone
+  kSaddrType,       // fib saddr type
+  kDaddrType,       // fib daddr type
+  kDaddrTypeOnIif,  // fib daddr . iif type
+  kReversePath,     // fib saddr . iif oif: 0 if the route to the source leaves by another interface
+  kLinkToSaddr,     // fib saddr oifname
+  kLinkToDaddr,     // fib daddr oifname
   // These addresses of a connection need a match on the family first.
   kCtOriginalSaddr4,  // ct original ip saddr
   kCtOriginalSaddr6,
@@ -95,11 +92,11 @@ using Key = std::vector<Field>;
 // Values of fields, with the kernel's numbers.
 inline constexpr uint8_t kIcmp = 1, kTcp = 6, kUdp = 17, kIcmp6 = 58, kSctp = 132;  // kL4proto
 inline constexpr uint32_t kEtherIp = 0x0800, kEtherArp = 0x0806, kEtherIp6 = 0x86dd;
-inline constexpr uint32_t kInvalid = 1, kEstablished = 2, kRelated = 4, kNew = 8;  // kCtState
-inline constexpr uint32_t kSnatted = 0x10, kDnatted = 0x20;                        // kCtStatus
-inline constexpr uint32_t kOriginal = 0, kReply = 1;                               // kCtDirection
-inline constexpr uint32_t kLocal = 2;            // kSaddrType, kDaddrType
-inline constexpr uint32_t kSyn = 2, kReset = 4;  // kTcpFlags
+inline constexpr uint32_t kEstablished = 2, kRelated = 4, kNew = 8;  // kCtState
+inline constexpr uint32_t kDnatted = 0x20;                           // kCtStatus
+inline constexpr uint32_t kOriginal = 0, kReply = 1;                 // kCtDirection
+inline constexpr uint32_t kLocal = 2;                                // kSaddrType, kDaddrType
+inline constexpr uint32_t kSyn = 2, kReset = 4;                      // kTcpFlags
 
 // A constant. A number takes the size and the byte order of the field that it is used with.
 struct Value {
@@ -125,7 +122,8 @@ struct Copied {  // FIELD, or FIELD & MASK
 struct Mapped {  // KEY map @MAP; the rule ends if the map lacks the key
   Key key;
   std::string map;
-  uint32_t modulus = 0;  // of kRandom in the key
+  uint32_t modulus = 0;       // of kRandom in the key
+  std::optional<Value> mask;  // KEY & MASK map @MAP, for a key of one field
 };
 struct Random {  // numgen random mod MODULUS offset OFFSET
   uint32_t modulus, offset;

@@ -42,7 +42,7 @@ class Fields {
   Fields& ip(const Ip& address);
   Fields& mac(const Mac& address);
   Fields& ifname(std::string_view name);
-  // These are in the host's byte order. An interface index is a mark too.
+  // These are in the host's byte order.
   Fields& mark(uint32_t value);
   Fields& zone(uint16_t value);
 
