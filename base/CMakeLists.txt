@@ -33,7 +33,8 @@ shoal_test(base_test EMULATED
           types/backoff_test.cc
           types/zoned_ip_test.cc
           codec/text_test.cc codec/json_test.cc codec/nearest_test.cc codec/compress_test.cc codec/call_frame_test.cc crypto/crypto_test.cc crypto/sealer_test.cc runtime/files_test.cc
-          runtime/crew_test.cc runtime/health_test.cc runtime/pace_test.cc runtime/real_time_test.cc runtime/strand_test.cc
+          runtime/crew_test.cc runtime/health_test.cc runtime/real_time_test.cc runtime/strand_test.cc
+  ALONE runtime/pace_test.cc
   DEPS base_types base_codec base_json base_compress base_crypto base_runtime)
 shoal_test(base_unicode_test EMULATED SOURCES codec/unicode_test.cc DEPS base_codec)
 shoal_test(base_plain_calls_test SOURCES rpc/plain_calls_test.cc DEPS base_plain_calls)
