@@ -166,8 +166,11 @@ void CaSupervisor::schedule() {
   const Cluster* cluster = replica_.store().cluster();
   const bool rotating = cluster != nullptr && cluster->ca_rotation;
   const Duration interval = rotating ? kRotationCheckInterval : kCaCheckInterval;
-  timer_->wake_at(clock_.now() + interval, [this, alive = std::weak_ptr(alive_)] {
+  // Frequent changes of the cluster object must not postpone the check.
+  next_check_ = std::min(next_check_, clock_.now() + interval);
+  timer_->wake_at(next_check_, [this, alive = std::weak_ptr(alive_)] {
     if (alive.expired()) return;
+    next_check_ = Instant::max();
     schedule();
     check();
   });

@@ -41,6 +41,7 @@ class CaSupervisor {
   Clock& clock_;
   Replica& replica_;
   std::unique_ptr<Timer> timer_;
+  Instant next_check_ = Instant::max();
   health::Source health_;
   bool finishing_ = false;
   std::shared_ptr<int> alive_ = std::make_shared<int>();

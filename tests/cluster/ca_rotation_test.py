@@ -71,6 +71,7 @@ class UnderLoad(Rotation, ContainerdTest):
         return {"accepted\n": True, "refused\n": False}[said]
 
     def test_no_request_is_lost_and_the_old_certificates_are_refused_afterwards(self):
+        self.lab.shoal("h1", "update", "--dispatcher-heartbeat", "2s")
         serving = self.hosts[:4]
         import_image(self.lab, serving, self.files)
         self.lab.shoal("h1", "service", "create", "--name", "shop", "--replicas", 4,
@@ -100,8 +101,9 @@ class UnderLoad(Rotation, ContainerdTest):
                        not in ("", leader), "another manager leads")
             self.lab("start", leader)
             # The rotation waits for h5, so the old root is still in use.
+            wait_until(lambda: self.statuses(survivor)["h5"] == "Down", "h5 is down")
             wait_until(lambda: "waiting for nodes that are down (h5)" in self.lab.shoal(
-                survivor, "node", "ls").stderr, "the managers say what they wait for", deadline=60)
+                survivor, "node", "ls").stderr, "the managers say what they wait for")
             self.assertEqual(self.root(survivor), old_root)
             calls = self.open_call(survivor, old, CALLS)
             print(LIST_NODES.hex(), file=calls.stdin)
