@@ -8,6 +8,7 @@
 #include "base/runtime/log.h"
 #include "node/host.h"
 #include "vxlan/netlink/dump.h"
+#include "worker/host/hostnet/forwarding_claim.h"
 
 namespace shoal::node {
 namespace {
@@ -95,16 +96,22 @@ const HostNetwork& HostWatch::network(const Identity& identity) {
 
 Identity HostWatch::follow(Identity identity, Instant now) {
   const Addressing before = static_cast<const Addressing&>(identity);
-  health_.set(tracker_.follow(identity, settings_, network(identity), now));
+  const HostNetwork& host = network(identity);
+  const Underlay underlay = underlay_of(identity, host);
+  if (host.find(underlay.source) == nullptr || host.find(underlay.vtep) == nullptr) {
+    worker::note_lost_address(now);
+  }
+  health_.set(tracker_.follow(identity, settings_, host, now));
   std::ranges::replace(identity.managers, before.advertise, identity.advertise);
-  const auto log_change = [](const char* kind, const Ip& from, const Ip& to) {
+  const auto note_change = [now](const char* kind, const Ip& from, const Ip& to) {
     if (from == to) return;
+    worker::note_lost_address(now);
     log::info("node", "this node's address changed kind={} old={} new={}", kind, from.str(),
               to.str());
   };
-  log_change("advertise", before.advertise.ip, identity.advertise.ip);
-  log_change("data-path", before.data_path, identity.data_path);
-  log_change("listen", before.listen.ip, identity.listen.ip);
+  note_change("advertise", before.advertise.ip, identity.advertise.ip);
+  note_change("data-path", before.data_path, identity.data_path);
+  note_change("listen", before.listen.ip, identity.listen.ip);
   return identity;
 }
 

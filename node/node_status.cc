@@ -115,7 +115,9 @@ void Node::fill_managers(control::StatusResponse& out) const {
   for (const manager::Node& node : cluster->managers) {
     control::StatusResponse::Manager& item = *out.add_managers();
     item.set_node_id(node.id.str());
-    const bool connected = node.addresses.control && session == node.addresses.control;
+    // A manager behind NAT reaches itself on loopback.
+    const bool local = session && session->ip.is_loopback() && node.id == cluster->node.id;
+    const bool connected = local || (node.addresses.control && session == node.addresses.control);
     if (node.addresses.control) item.set_address(node.addresses.control->str());
     item.set_connected(connected);
     // Only the leader keeps sessions; a manager knows better.

@@ -1,7 +1,7 @@
 """Helpers for tests that change the addresses of the lab's hosts."""
 import itertools
 
-from lab import wait_until
+from lab import Refused, wait_until
 from workload import Workload
 
 SPARE_HOST_NUMBERS = itertools.count(50)  # The lab itself uses .11 to .35.
@@ -31,9 +31,12 @@ class Underlay:
         return {item["Code"] for item in self.lab.json(host, "status", "--json")["Health"]}
 
     def wait_until_healthy(self, *hosts):
-        for host in hosts:
-            wait_until(lambda h=host: not self.lab.json(h, "status", "--json")["Warnings"],
-                       f"{host} has no warning")
+        def healthy():
+            for host in hosts:
+                if warnings := self.lab.json(host, "status", "--json")["Warnings"]:
+                    raise Refused(f"{host}: {warnings}")
+            return True
+        wait_until(healthy, "no node has a warning")
 
     def wait_for_addresses(self, host, **wanted):
         """Waits until the managers list these addresses, such as DataPath, for a ready node."""

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <sstream>
 #include <string>
@@ -19,9 +20,13 @@
 namespace shoal::worker {
 namespace {
 
-// A few stray packets, for example to an address that the host has just lost, cause no warning.
+// A few stray packets cause no warning.
 constexpr Duration kLastingDrops = std::chrono::seconds(3);
 constexpr Duration kDropsOver = std::chrono::seconds(30);
+// Linux trusts a neighbor entry for up to 45 seconds, and then probes it for 8 more.
+constexpr Duration kNeighborLife = std::chrono::seconds(60);
+
+std::atomic<int64_t> strays_until_ns{0};
 
 // The two IPv4 keys are the same setting.
 std::vector<std::string> forwarding_keys(Family family) {
@@ -92,6 +97,8 @@ bool configures_forwarding(const std::filesystem::path& etc, Family family,
   });
 }
 
+void note_lost_address(Instant now) { strays_until_ns = (now + kNeighborLife).nanoseconds; }
+
 void GuardWatch::check(const vxlan::NamespaceFd& host, bool v4, bool v6) {
   const Instant now = SystemClock().now();
   if (!(v4 || v6) || (first_drop_ && now - last_drop_ > kDropsOver)) {
@@ -107,6 +114,7 @@ void GuardWatch::check(const vxlan::NamespaceFd& host, bool v4, bool v6) {
   // The counter restarts from zero whenever the table is replaced.
   const Result<uint64_t> dropped = socket_->count(vxlan::kHostTable, vxlan::kGuardCounter);
   if (!dropped || std::exchange(dropped_, *dropped) >= *dropped) return;
+  if (now.nanoseconds < strays_until_ns) return;
   last_drop_ = now;
   if (!first_drop_) first_drop_ = now;
   if (now - *first_drop_ < kLastingDrops) return;

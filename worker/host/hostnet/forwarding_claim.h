@@ -40,6 +40,11 @@ class ForwardingClaim {
 bool configures_forwarding(const std::filesystem::path& etc, Family family,
                            std::filesystem::file_time_type since);
 
+// Until their neighbor entries expire, other hosts send packets for an address that this host has
+// lost, and the kernel takes those for routed packets. GuardWatch ignores drops for that long.
+// Any thread may call this.
+void note_lost_address(Instant now);
+
 // Warns while the restriction drops connections that the host is asked to route.
 class GuardWatch {
  public:
