@@ -13,7 +13,7 @@ shoal_library(worker_attach SHELL
   DEPS worker_session worker_reconcile vxlan_tunnel vxlan_netlink vxlan_filter vxlan_plan vxlan_model base_types
        base_runtime Threads::Threads)
 
-shoal_test(worker_attach_test SOURCES kernel/removals_test.cc DEPS worker_attach)
+shoal_test(worker_attach_test SOURCES kernel/removals_test.cc kernel/rule_plan_test.cc DEPS worker_attach)
 
 shoal_library(worker_session PURE
   SOURCES session/session.cc session/catalogue.cc session/host_routes.cc session/record.cc

@@ -20,7 +20,7 @@ set(suites control_socket demotion dns_upstreams gossip_keys
     firewall vxlan_sources cleanup clones cut_off systemd
     readme lifecycle certificates clocks ca_rotation join_retry ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
     teardown snapshot encryption injection containers health adoption volumes services ingress secrets logs tasks parity source chaos
-    backend input messages spellings many_ports plugin_protocol load_images pull_images logins runtime completion links scheduling mounts
+    backend input messages spellings many_ports port_ranges routing plugin_protocol load_images pull_images logins runtime completion links scheduling mounts
     host_access mtu no_ipv6 distance old_kernel newer_nft real_shop)
 set(suites_alone transfer partition failover scale rounds gossip quickstart soak load)
 foreach(suite IN LISTS suites suites_alone)

@@ -125,7 +125,6 @@ FieldLayout layout_of(Field field) {
     case kDaddrTypeOnIif:  return {L::kFib, NFTA_FIB_F_DADDR | kOnIif, 4, T::kAddressType, kHost};
     case kReversePath:     return {L::kFib, NFTA_FIB_F_SADDR | kOnIif, 4, T::kIfindex, kHost};
     case kLinkToSaddr:     return {L::kFib, NFTA_FIB_F_SADDR, 16, T::kIfname, kHost};
-    case kLinkToDaddr:     return {L::kFib, NFTA_FIB_F_DADDR, 16, T::kIfname, kHost};
     case kCtOriginalSaddr4: return {L::kOriginalTuple, NFT_CT_SRC_IP, 4, T::kIpv4, kNetwork};
     case kCtOriginalSaddr6: return {L::kOriginalTuple, NFT_CT_SRC_IP6, 16, T::kIpv6, kNetwork};
     case kCtOriginalDaddr4: return {L::kOriginalTuple, NFT_CT_DST_IP, 4, T::kIpv4, kNetwork};

@@ -60,7 +60,6 @@ enum Field : uint8_t {
   kDaddrTypeOnIif,  // fib daddr . iif type
   kReversePath,     // fib saddr . iif oif: 0 if the route to the source leaves by another interface
   kLinkToSaddr,     // fib saddr oifname
-  kLinkToDaddr,     // fib daddr oifname
   // These addresses of a connection need a match on the family first.
   kCtOriginalSaddr4,  // ct original ip saddr
   kCtOriginalSaddr6,

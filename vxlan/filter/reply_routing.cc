@@ -24,6 +24,11 @@ Ip detour_address(Family family) {
   return Ip::v6({0x20, 0x01, 0x0d, 0xb8, 0x53, 0x53, 0, 0, 0, 0, 0, 0, 0, 0, 0, 8});
 }
 
+// Matches a packet that has the source address of an endpoint, but comes from elsewhere.
+Rule from_outside(Family family) {
+  return Rule().in({saddr(family)}, set_name("subnets", family)).not_in({kIifname}, "bridges");
+}
+
 void add_subnet_sets(std::span<const BridgeRules> bridges, Table& table) {
   for (const Family family : kBothFamilies) {
     Set subnets{.name = set_name("subnets", family), .key = {saddr(family)}, .interval = true};
@@ -62,29 +67,30 @@ void add_mark_chains(const ReplyRouting& routing, Table& table) {
   table.chains.insert(table.chains.end(), {uplink, ports, own});
 }
 
-void add_detour_chains(Table& table) {
+void add_detour_chains(std::span<const BridgeRules> bridges, Table& table) {
+  // A client that has a more specific route needs no detour. These are single rules because nft
+  // 1.0.6 cannot load a saved ruleset that looks up "fib oifname" in a named set.
+  Chain flag{"flag_detour"};
+  for (const BridgeRules& bridge : bridges) {
+    for (const Prefix& subnet : bridge.subnets) {
+      flag.rules.push_back(Rule()
+                               .within(saddr(subnet.ip.family()), subnet.network())
+                               .is(kLinkToSaddr, bridge.bridge)
+                               .set_from(kCtMark, Blended{kCtMark, ~kMarkByte, kDetourMark}));
+    }
+  }
   Chain find{"find_detour"};
   Chain detour{"detour"};
   Chain restore{"restore_client"};
   for (const Family family : kBothFamilies) {
     const Ip address = detour_address(family);
     const Copied client{original_saddr(family)};
-    find.rules.push_back(Rule()
-                             .in({saddr(family)}, set_name("subnets", family))
-                             .not_in({kIifname}, "bridges")
-                             .is_not(kDaddrType, kLocal)
-                             .set_from(kCtMark, Blended{kCtMark, ~kMarkByte, kDetourMark}));
-    // A more specific route to the client needs no detour.
-    detour.rules.push_back(Rule()
-                               .family(family)
-                               .is(kCtDirection, kOriginal)
-                               .in({kLinkToSaddr}, "bridges")
-                               .set(saddr(family), address));
-    detour.rules.push_back(Rule()
-                               .family(family)
-                               .is(kCtDirection, kReply)
-                               .in({kLinkToDaddr}, "bridges")
-                               .set(daddr(family), address));
+    find.rules.push_back(from_outside(family).is_not(kDaddrType, kLocal).go_to(flag.name));
+    // The check of the source spares ICMP errors that routers send about the connection.
+    detour.rules.push_back(
+        from_outside(family).is(kCtDirection, kOriginal).set(saddr(family), address));
+    detour.rules.push_back(
+        Rule().family(family).is(kCtDirection, kReply).set(daddr(family), address));
     for (const Field field : {saddr(family), daddr(family)}) {
       restore.rules.push_back(Rule().is(field, address).set_from(field, client));
     }
@@ -93,7 +99,7 @@ void add_detour_chains(Table& table) {
   const Chain end{"end_detour",
                   Hook{kFilter, kForward, kRaw},
                   {Rule().masked(kCtMark, kMarkByte, kDetourMark).go_to(restore.name)}};
-  table.chains.insert(table.chains.end(), {find, detour, restore, end});
+  table.chains.insert(table.chains.end(), {flag, find, detour, restore, end});
 }
 
 void add_client_nat(const ReplyRouting& routing, Table& table) {
@@ -101,9 +107,9 @@ void add_client_nat(const ReplyRouting& routing, Table& table) {
   for (const Family family : kBothFamilies) {
     // A translation to the same address stops the later chain from masquerading the client as if
     // it were an endpoint.
-    nat.rules.push_back(Rule()
-                            .masked(kCtMark, kMarkByte, kDetourMark)
+    nat.rules.push_back(from_outside(family)
                             .is(kOifname, kIngressLink)
+                            .is_not(kSaddrType, kLocal)
                             .snat(family, Copied{saddr(family)}));
     Set others{.name = set_name("other_subnets", family),
                .key = {daddr(family), saddr(family)},
@@ -135,7 +141,7 @@ void add_reply_routing(const ReplyRouting& routing, std::span<const BridgeRules>
     add_mark_chains(routing, table);
     route.rules.push_back(Rule().has(kCtStatus, kDnatted).jump("mark_ports"));
   }
-  add_detour_chains(table);
+  add_detour_chains(bridges, table);
   route.rules.push_back(Rule().has(kCtState, kNew).has(kCtStatus, kDnatted).jump("find_detour"));
   route.rules.push_back(Rule().masked(kCtMark, kMarkByte, kDetourMark).go_to("detour"));
   table.chains.push_back(std::move(route));

@@ -101,6 +101,16 @@ TEST_F(TaskContainerTest, WithoutNetworksIsOnTheDefaultBridge) {
   EXPECT_EQ(make()->networks_size(), 0);
 }
 
+TEST_F(TaskContainerTest, ManyConsecutivePortsBecomeRanges) {
+  for (uint16_t port = 1000; port < 1300; ++port) task_.host_ports.push_back({port, port});
+  task_.host_ports.push_back({1300, 1300, manager::Protocol::kUdp});
+  for (const uint16_t port : {80, 81, 83}) task_.host_ports.push_back({port, 0});
+  const auto made = make();
+  ASSERT_TRUE(made.ok()) << made.error().message;
+  EXPECT_THAT(made->networks(1).spec().ports(),
+              ElementsAre("1000-1299:1000-1299/tcp", "1300:1300/udp", "80-81/tcp", "83/tcp"));
+}
+
 TEST_F(TaskContainerTest, HasDockersLabelsAndWordsOfItsOwn) {
   spec_.set_hostname("{{.Service.Name}}-{{.Task.Slot}}");
   spec_.add_env("AT={{.Node.Hostname}} {{.Service.Labels.tier}}");

@@ -41,7 +41,8 @@ Status write_link_list(const std::string& path, const std::set<std::string>& lin
 
 struct HostAddressing {
   UplinkFacts facts;
-  std::map<Ip, std::string> links;  // the interface of each address
+  std::map<Ip, std::string> links;    // the interface of each address
+  std::set<std::string> own_bridges;  // those that exist
 };
 
 Result<HostAddressing> read_addressing(vxlan::NetlinkSocket& socket, const HostNetworks& networks) {
@@ -56,7 +57,11 @@ Result<HostAddressing> read_addressing(vxlan::NetlinkSocket& socket, const HostN
   out.facts.has_mesh = host.find(vxlan::kIngressLink) != nullptr;
   for (const auto& [index, address] : SHOAL_TRY(vxlan::dump_addresses(socket))) {
     const vxlan::Link* const link = host.find_index(index);
-    if (link == nullptr || !is_routable(address.ip) || own.contains(link->name)) continue;
+    if (link == nullptr || !is_routable(address.ip)) continue;
+    if (own.contains(link->name)) {
+      out.own_bridges.insert(link->name);
+      continue;
+    }
     out.facts.addresses.push_back(address.ip);
     out.links.emplace(address.ip, link->name);
     if (link->kind == vxlan::LinkKind::kBridge) out.facts.foreign_bridges.push_back(address);
@@ -80,11 +85,13 @@ Status PolicyRouting::review(const vxlan::NamespaceFd& host, vxlan::NetlinkSocke
   for (const auto& [address, bits] : uplinks_) {
     if (address.is_v4()) links.insert(addressing.links.at(address));
   }
+  // The reverse path of a reply to the host's own uplink address would follow the source rule.
+  if (!links.empty()) links.merge(addressing.own_bridges);
   return validate_marks_on(host, links);
 }
 
 Status PolicyRouting::validate_marks_on(const vxlan::NamespaceFd& host,
-                                        const std::set<std::string>& uplinks) {
+                                        const std::set<std::string>& links) {
   if (!enabled_) {
     const Result<std::string> text = read_file(marker_);
     std::istringstream lines(text.ok() ? *text : std::string());
@@ -93,19 +100,18 @@ Status PolicyRouting::validate_marks_on(const vxlan::NamespaceFd& host,
     enabled_ = std::move(listed);
   }
   std::set<std::string>& enabled = *enabled_;
-  if (uplinks.empty() && enabled.empty()) return ok_status();
+  if (links.empty() && enabled.empty()) return ok_status();
   return vxlan::run_in_namespace(host, [&]() -> Status {
-    for (const std::string& link : uplinks) {
+    for (const std::string& link : links) {
       const bool strict = effective_ipv4_setting(link, "rp_filter") == 1;
       if (!strict || effective_ipv4_setting(link, "src_valid_mark") != 0) continue;
       enabled.insert(link);
       SHOAL_TRY(write_link_list(marker_, enabled));
       SHOAL_TRY(set_src_valid_mark(link, "1"));
-      log::info("host_plane", "enabled src_valid_mark on a source-routed uplink interface={}",
-                link);
+      log::info("host_plane", "enabled src_valid_mark for source routing interface={}", link);
     }
     for (auto link = enabled.begin(); link != enabled.end();) {
-      if (uplinks.contains(*link)) {
+      if (links.contains(*link)) {
         ++link;
         continue;
       }

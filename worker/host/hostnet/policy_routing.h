@@ -4,8 +4,8 @@
 //
 // With strict reverse path filtering, the kernel accepts a request on a source-routed uplink only
 // if the filter sees the packet's mark. PolicyRouting therefore enables src_valid_mark on such an
-// interface. A file in the run directory lists these interfaces, so that any later process can undo
-// the change.
+// interface, and on Shoal's bridges. A file in the run directory lists these interfaces, so that
+// any later process can undo the change.
 //
 // Used on the thread of the host's reconcile loop.
 #pragma once
@@ -38,7 +38,7 @@ class PolicyRouting {
  private:
   using OtherSubnets = std::set<std::pair<Ip, Prefix>>;
 
-  Status validate_marks_on(const vxlan::NamespaceFd& host, const std::set<std::string>& uplinks);
+  Status validate_marks_on(const vxlan::NamespaceFd& host, const std::set<std::string>& links);
 
   const std::string marker_;
   std::optional<std::set<std::string>> enabled_;  // the content of marker_, once it has been read

@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <fstream>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <sstream>
 
@@ -19,13 +20,13 @@ namespace fs = std::filesystem;
 constexpr size_t kCommSize = 64;  // the kernel's names have 15 bytes
 
 // "00000000:1F90": an address in hexadecimal, a colon, the port.
-bool is_port(const std::string& local, uint16_t port) {
+std::optional<uint16_t> port_of(const std::string& local) {
   const size_t colon = local.find(':');
-  if (colon == std::string::npos) return false;
-  uint32_t number = 0;
+  if (colon == std::string::npos) return std::nullopt;
+  uint16_t number = 0;
   const char* const end = local.data() + local.size();
   const auto [stop, code] = std::from_chars(local.data() + colon + 1, end, number, 16);
-  return code == std::errc() && stop == end && number == port;
+  return code == std::errc() && stop == end ? std::optional(number) : std::nullopt;
 }
 
 // Inodes of the sockets that have the port, by /proc/net/tcp and its like: sl, local, remote,
@@ -41,7 +42,7 @@ void add_inodes(const std::string& file, uint16_t port, std::set<std::string>& o
     for (int i = 0; i < 10 && fields >> field; ++i) {
       if (i == 1) local = field;
     }
-    if (field != "0" && is_port(local, port)) out.insert("socket:[" + field + "]");
+    if (field != "0" && port_of(local) == port) out.insert("socket:[" + field + "]");
   }
 }
 
@@ -98,6 +99,32 @@ std::string PortClaim::find_holder(const PortBinding& binding) {
     }
   }
   return {};
+}
+
+PortRange ephemeral_ports() {
+  PortRange range;
+  std::ifstream("/proc/sys/net/ipv4/ip_local_port_range") >> range.first >> range.last;
+  return range;
+}
+
+std::set<uint16_t> client_ports(PortProtocol protocol) {
+  // These are TCP_LISTEN, and TCP_CLOSE for a UDP socket that is not connected.
+  const std::string serving = protocol == PortProtocol::kTcp ? "0A" : "07";
+  const std::string base = "/proc/thread-self/net/" + std::string(to_string(protocol));
+  std::set<uint16_t> clients;
+  std::set<uint16_t> servers;
+  for (const std::string& file : {base, base + "6"}) {
+    std::ifstream in(file);
+    std::string line;
+    std::getline(in, line);  // the titles
+    while (std::getline(in, line)) {
+      std::string slot, local, remote, state;
+      std::istringstream(line) >> slot >> local >> remote >> state;
+      if (const auto port = port_of(local)) (state == serving ? servers : clients).insert(*port);
+    }
+  }
+  std::erase_if(clients, [&](uint16_t port) { return servers.contains(port); });
+  return clients;
 }
 
 std::string find_port_owner(PortProtocol protocol, const Ip& ip, uint16_t port) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -34,5 +35,11 @@ class PortClaim {
   const std::vector<PortBinding> bindings_;
   const uint64_t netns_;
 };
+
+// These two describe the calling thread's network namespace.
+// Returns the range from which the kernel picks the local ports of outgoing connections.
+PortRange ephemeral_ports();
+// Returns the local ports that connected sockets have and no server has.
+std::set<uint16_t> client_ports(PortProtocol protocol);
 
 }  // namespace shoal::worker

@@ -4,10 +4,12 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <cstring>
 #include <tuple>
 
+#include "base/runtime/system_ports.h"
 #include "vxlan/netlink/errno_error.h"
 
 namespace shoal::worker {
@@ -106,20 +108,71 @@ void Reservations::truncate(Holding& holding, size_t bindings, size_t sockets) {
     index_.remove({holding.bindings.back(), &holding.owner});
   }
   for (; holding.sockets.size() > sockets; holding.sockets.pop_back()) {
-    if (holding.sockets.back().socket == nullptr) --unreserved_;
+    const Held::Lack lack = holding.sockets.back().lack;
+    if (lack != Held::Lack::kNothing && --unreserved_[lack] == 0) unreserved_.erase(lack);
   }
 }
 
 void Reservations::report_health() {
-  const bool warn = unreserved_ > 0;
-  if (std::exchange(warned_, warn) == warn) return;
-  if (!warn) return health_.clear();
-  health_.raise(
-      {"ports-not-reserved",
-       "shoald's limit of " + std::to_string(descriptor_limit()) +
-           " open files is too low to reserve every published port. All ports are "
-           "forwarded, but some do not answer on [::1], and another program can bind them",
-       "raise LimitNOFILE of shoald.service and restart shoald, or publish fewer ports"});
+  std::set<Held::Lack> lacks;
+  for (const auto& [lack, count] : unreserved_) lacks.insert(lack);
+  if (std::exchange(warned_, lacks) == lacks) return;
+  const std::string effect =
+      ". All ports are forwarded, but some do not answer on [::1], and another program can bind "
+      "them";
+  std::vector<HealthWarning> warnings;
+  if (lacks.contains(Held::Lack::kDescriptors)) {
+    warnings.push_back(
+        {"ports-not-reserved",
+         "shoald's limit of " + std::to_string(descriptor_limit()) +
+             " open files is too low to reserve every published port" + effect,
+         "raise LimitNOFILE of shoald.service and restart shoald, or publish fewer ports"});
+  }
+  if (lacks.contains(Held::Lack::kEphemeralPorts)) {
+    warnings.push_back({"ports-not-reserved",
+                        "reserving every published port would leave this host too few ports for "
+                        "outgoing connections" +
+                            effect,
+                        "publish ports outside net.ipv4.ip_local_port_range, or move that range "
+                        "and restart shoald"});
+  }
+  health_.set(std::move(warnings));
+}
+
+Reservations::Held Reservations::keep(UniqueFd socket, PortProtocol protocol, DescriptorUse use,
+                                      std::optional<size_t> max_ephemeral) {
+  // All instances take from the same ephemeral ports.
+  static std::atomic<size_t> ephemeral_udp = 0;
+  static std::atomic<size_t> ephemeral_others = 0;
+  std::atomic<size_t>* count = protocol == PortProtocol::kUdp ? &ephemeral_udp : &ephemeral_others;
+  Held held;
+  if (max_ephemeral && *count >= *max_ephemeral) {
+    held.lack = Held::Lack::kEphemeralPorts;
+  } else if (held.lease = DescriptorLease::acquire(use); !held.lease) {
+    held.lack = Held::Lack::kDescriptors;
+  }
+  if (held.lack != Held::Lack::kNothing) {
+    ++unreserved_[held.lack];
+    return held;
+  }
+  const size_t weight = max_ephemeral ? 1 : 0;
+  *count += weight;
+  held.socket.reset(new UniqueFd(std::move(socket)), [count, weight](const UniqueFd* closed) {
+    delete closed;
+    *count -= weight;
+  });
+  return held;
+}
+
+bool Reservations::has_only_clients(const PortBinding& binding, uint16_t port) {
+  const Instant now = SystemClock().now();
+  auto& [expires, ports] = client_ports_[binding.protocol];
+  if (now >= expires) {
+    ports = client_ports(binding.protocol);
+    expires = now + std::chrono::seconds(1);
+  }
+  return ports.contains(port) &&
+         PortClaim::find_holder({binding.protocol, binding.host_ip, {port, port}, {}}).empty();
 }
 
 std::unique_ptr<Reservations::Holding> Reservations::make_holding(const std::string& owner,
@@ -155,19 +208,23 @@ Status Reservations::bind_all(const PortBinding& binding, Detail detail, Holding
   }
   const bool loopback = binding.protocol == PortProtocol::kTcp && binding.host_ip.is_v6() &&
                         (binding.host_ip.is_unspecified() || binding.host_ip.is_loopback());
-  for (uint32_t port = binding.host.first; port <= binding.host.last; ++port) {
+  const PortRange ephemeral =
+      holding.use == DescriptorUse::kBulkPort ? ephemeral_ports() : PortRange();
+  for (uint32_t number = binding.host.first; number <= binding.host.last; ++number) {
+    const auto port = static_cast<uint16_t>(number);
+    const bool is_ephemeral = port >= ephemeral.first && port <= ephemeral.last;
     UniqueFd fd;
-    const int error = bind_port(binding, static_cast<uint16_t>(port), dual_stack, fd);
-    if (error != 0) {
-      return refused(error, binding, static_cast<uint16_t>(port), detail == Detail::kOwner);
+    const int error = bind_port(binding, port, dual_stack, fd);
+    if (error == EADDRINUSE && is_ephemeral && !holding.searching &&
+        has_only_clients(binding, port)) {
+      continue;
     }
-    const uint32_t to = binding.port.first + (port - binding.host.first);
-    Held held{nullptr, DescriptorLease::acquire(holding.use), static_cast<uint16_t>(to), loopback};
-    if (held.lease) {
-      held.socket = std::make_shared<const UniqueFd>(std::move(fd));
-    } else {
-      ++unreserved_;
-    }
+    if (error != 0) return refused(error, binding, port, detail == Detail::kOwner);
+    std::optional<size_t> max_ephemeral;
+    if (is_ephemeral) max_ephemeral = ephemeral.size() - ephemeral.size() / 4;
+    Held held = keep(std::move(fd), binding.protocol, holding.use, max_ephemeral);
+    held.port = static_cast<uint16_t>(binding.port.first + (port - binding.host.first));
+    held.loopback = loopback;
     holding.sockets.push_back(std::move(held));
   }
   return ok_status();
@@ -217,9 +274,9 @@ Status Reservations::take_at(const PortRequest& request, uint16_t first, Detail 
 
 Status Reservations::take_one(const PortRequest& request, Detail detail, Cursors& cursors,
                               Holding& holding) {
-  if (request.host && request.host->size() == request.port.size()) {
-    return take_at(request, request.host->first, detail, holding);
-  }
+  const bool fixed = request.host && request.host->size() == request.port.size();
+  holding.searching = !fixed;
+  if (request.host && fixed) return take_at(request, request.host->first, detail, holding);
   const PortRange choice = request.host.value_or(kDrawnPorts);
   // Ports that were just given back are not drawn again at once.
   uint16_t& cursor =
@@ -288,7 +345,7 @@ Status Reservations::take_again(const EndpointId& id, const std::string& owner,
 bool Reservations::lacks_sockets(const EndpointId& id) const {
   const auto found = held_.find(id);
   return found != held_.end() && std::ranges::any_of(found->second->sockets, [](const Held& held) {
-           return held.socket == nullptr;
+           return held.lack == Held::Lack::kDescriptors;
          });
 }
 

@@ -10,12 +10,16 @@
 // the ports' share of descriptors (descriptor_lease.h), a port is only tested for a conflict and
 // stays unreserved. The kernel still forwards it, and a health warning reports the condition.
 //
+// A wide range may overlap the ephemeral ports. It leaves a quarter of them unreserved, because the
+// host could then open no connection, and it does not conflict with an outgoing connection.
+//
 // In the namespace of the calling thread. One thread at a time.
 #pragma once
 
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -24,6 +28,7 @@
 #include "base/runtime/unique_fd.h"
 #include "base/types/id.h"
 #include "base/types/result.h"
+#include "base/types/time.h"
 #include "worker/host/hostnet/descriptor_lease.h"
 #include "worker/host/hostnet/port_owner.h"
 #include "worker/host/publish/port_index.h"
@@ -65,7 +70,10 @@ class Reservations {
 
  private:
   struct Held {
+    enum class Lack : uint8_t { kNothing, kDescriptors, kEphemeralPorts };
+
     std::shared_ptr<const UniqueFd> socket;  // null if the port is unreserved
+    Lack lack = Lack::kNothing;
     std::optional<DescriptorLease> lease;
     uint16_t port = 0;  // of the endpoint
     bool loopback = false;
@@ -73,6 +81,7 @@ class Reservations {
   struct Holding {
     std::string owner;
     DescriptorUse use = DescriptorUse::kPort;
+    bool searching = false;  // whether the port that is being bound is one of several choices
     std::vector<PortBinding> bindings;
     std::vector<Held> sockets;
     std::optional<PortClaim> claim;  // names the owner to other instances of this class
@@ -93,13 +102,19 @@ class Reservations {
   void record(const PortBinding& binding, Holding& holding);
   // Frees all but the first `bindings` bindings and the first `sockets` sockets.
   void truncate(Holding& holding, size_t bindings, size_t sockets);
+  // Keeps the socket if the limits allow. `max_ephemeral` is set if the port counts as ephemeral.
+  Held keep(UniqueFd socket, PortProtocol protocol, DescriptorUse use,
+            std::optional<size_t> max_ephemeral);
+  bool has_only_clients(const PortBinding& binding, uint16_t port);
   void report_health();
 
   const DescriptorUse use_;
   std::map<EndpointId, std::unique_ptr<Holding>> held_;
-  PortIndex index_;        // points to the owners in `held_`
-  size_t unreserved_ = 0;  // ports of all holdings that have no socket
-  bool warned_ = false;
+  PortIndex index_;                          // points to the owners in `held_`
+  std::map<Held::Lack, size_t> unreserved_;  // counts the ports of all holdings; no count is 0
+  std::set<Held::Lack> warned_;
+  // The kernel's list of sockets is long, so client_ports() is read at most once a second.
+  std::map<PortProtocol, std::pair<Instant, std::set<uint16_t>>> client_ports_;
   health::Source health_;
   uint16_t next_drawn_ = kDrawnPorts.first;
 };
