@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """A cluster in which h1's daemon finds no IPv6 in its kernel, h2 has disabled IPv6 by sysctl, and
-h3 has IPv6. tests/vm/no_ipv6_test.py covers a kernel that really lacks it."""
+h3 has IPv6. tests/vm/ipv4_kernel_test.py covers a kernel that really lacks it."""
 import sys
 from pathlib import Path
 
