@@ -60,15 +60,19 @@ Dispatcher::Verdict Dispatcher::verdict_on(StreamId stream, Instant now) const {
   if (host.clone) return Verdict::kRefuse;
   if (health.stream) {
     const Session& holder = sessions_.at(*health.stream);
-    const bool same_id = holder.host_id == host.host_id;
-    const bool id_unknown = !host.unconfirmed && (holder.host_id.empty() || host.host_id.empty());
+    // 0.1.0 sends no host ID, and its clones keep the original's address, so the hostname decides.
+    const bool same_name =
+        health.description && health.description->hostname == claim.description.hostname;
+    const bool same_host = holder.host_id.empty() || host.host_id.empty()
+                               ? same_name && !host.unconfirmed
+                               : holder.host_id == host.host_id;
     const bool same_address =
         health.addresses && health.addresses->gossip == claim.addresses.gossip;
     // The older stream is one whose end has not been noticed yet.
-    if (*health.stream == stream || (same_address && (same_id || id_unknown))) {
+    if (*health.stream == stream || (same_address && same_host)) {
       return Verdict::kAdmit;
     }
-    if (host.is_original() && !same_id && now < holder.probation_until) return Verdict::kDisplace;
+    if (host.is_original() && !same_host && now < holder.probation_until) return Verdict::kDisplace;
     if (holder.spoke > claim.since) return Verdict::kRefuse;
   }
   if (host.refused && !health.expired) return Verdict::kRefuse;

@@ -73,6 +73,13 @@ TEST_F(ClaimsTest, AMemorySnapshotAtAnotherAddressIsRefused) {
   EXPECT_TRUE(refused(kSecond));
 }
 
+TEST_F(ClaimsTest, ACloneThatRunsTheFirstReleaseIsKnownByItsHostname) {
+  dispatcher_.opened(kSecond, node_id('a'), now_);
+  dispatcher_.registered(kSecond, {.hostname = "clone"}, node().addresses, now_);
+  answer(kOriginal);
+  EXPECT_TRUE(refused(kSecond));
+}
+
 TEST_F(ClaimsTest, ANodeThatMovedWaitsOnlyForTheChallenge) {
   claim(kSecond, 2, {.host_id = "original"});
   dispatcher_.gossiped(node_id('a'), now_ + seconds(1));  // It gossips from its new address.
