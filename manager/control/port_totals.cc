@@ -7,6 +7,10 @@
 namespace shoal::manager::control {
 namespace {
 
+// A command must fit in a raft entry of 1.5 MiB, together with the service's other settings. Only
+// ports with a long address can reach this size.
+constexpr size_t kMaxPortListBytes = size_t{768} * 1024;
+
 struct PortTotals {
   PortTotals() = default;
   explicit PortTotals(const ServiceSpec& spec)
@@ -19,6 +23,19 @@ struct PortTotals {
   size_t host = 0;
   size_t with_affinity = 0;
 };
+
+Status check_port_list_size(const ServiceSpec& spec) {
+  constexpr size_t kMaxBytesBesideAddress = 18;
+  size_t bytes = 0;
+  for (const ServicePort& port : spec.ports) {
+    bytes += kMaxBytesBesideAddress + (port.address ? port.address->str().size() : 0);
+  }
+  if (bytes <= kMaxPortListBytes) return ok_status();
+  return invalid_argument("the " + std::to_string(spec.ports.size()) +
+                          " published ports and their addresses take " + std::to_string(bytes) +
+                          " bytes (the limit is " + std::to_string(kMaxPortListBytes) +
+                          "): publish fewer ports, or omit the address");
+}
 
 Status check_nodes_take_many_ports(const Store& store) {
   for (const Node* node : store.nodes()) {
@@ -34,6 +51,7 @@ Status check_nodes_take_many_ports(const Store& store) {
 }  // namespace
 
 Status check_port_totals(const Store& store, const ServiceSpec& spec, const Service* before) {
+  SHOAL_TRY(check_port_list_size(spec));
   const PortTotals now(spec);
   const PortTotals old = before == nullptr ? PortTotals() : PortTotals(before->spec);
   if (now.with_affinity > std::max(old.with_affinity, kMaxAffinityPorts)) {

@@ -104,9 +104,12 @@ class PortRanges(PublishedTest):
                    "the last port answers on [::1]")
 
     def test_too_many_ports_are_refused(self):
-        refused = self.lab.shoal("h1", "service", "create", "-d", "--client-affinity",
-                                 "-p", f"{RANGE}:{RANGE}", "shop", check=False)
-        self.assertIn("client affinity can publish at most 1024", refused.stderr)
+        address = "[fd00:1111:2222:3333:4444:5555:6666:7777]"
+        for flags, error in ((("--client-affinity", "-p", f"{RANGE}:80"), "at most 1024"),
+                             (("-p", f"{address}:1-32000:80"), "omit the address"),
+                             (("-p", "1-40000:80"), "the limit is 32768")):
+            refused = self.lab.shoal("h1", "service", "create", "-d", *flags, "shop", check=False)
+            self.assertIn(error, refused.stderr)
         self.assertEqual(self.lab.shoal("h1", "service", "ls", "-q").stdout, "")
 
 
