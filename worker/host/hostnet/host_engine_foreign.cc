@@ -28,7 +28,6 @@ bool HostEngine::rules_moved() {
 }
 
 void HostEngine::watch_firewalls(Look how) {
-  if (how == Look::kBelieve) return;
   std::vector<vxlan::ForwardedLink> links;
   for (const auto& network : *state_->networks) {
     const vxlan::BridgeRules& rules = network.rules;
