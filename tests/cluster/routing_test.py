@@ -167,6 +167,17 @@ class Routing(PublishedTest):
         wait_until(lambda: self.sh("sysctl -n net.ipv4.conf.second.src_valid_mark") == "0\n",
                    "src_valid_mark is restored")
 
+    def test_a_source_routed_uplink_that_is_a_tunnel(self):
+        for inside, own, peer in (((), 1, 2), (router("first"), 2, 1)):
+            self.change(f"""ip link add tunnel type vxlan id 9 dstport 8472 \\
+                    local 198.18.1.{own} remote 198.18.1.{peer}
+                ip address add 198.18.3.{own}/24 dev tunnel; ip link set tunnel up""",
+                        "ip link del tunnel", inside=inside)
+        self.sh("ip route add default via 198.18.3.2 table 103")
+        self.add_rules(["from 198.18.3.1 table 103"], (4,))
+        self.wait_for_answers("h1", router("first"), "198.51.100.1",
+                              f"198.18.3.1:{MESH}", f"198.18.3.1:{BRIDGE}")
+
     def test_uplinks_that_are_chosen_by_connection_marks(self):
         self.add_default_routes(102, "via 198.18.2.2", "via fd18:2::2")
         self.add_rules(["fwmark 2 table 102"])

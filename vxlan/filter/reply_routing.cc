@@ -64,7 +64,14 @@ void add_mark_chains(const ReplyRouting& routing, Table& table) {
   const Chain own{"route_own",
                   Hook{kRoute, kOutput, kAfterDstnat},
                   {Rule().has(kCtStatus, kDnatted).go_to(ports.name)}};
-  table.chains.insert(table.chains.end(), {uplink, ports, own});
+  // An uplink that is a VXLAN device would route its outer packet by the mark, back into itself.
+  const Chain unmark{"unmark_ports",
+                     Hook{kFilter, kPostrouting, kRaw},
+                     {Rule()
+                          .masked(kMark, kEitherKindMask, kBridgeKind)
+                          .has(kCtStatus, kDnatted)
+                          .set_from(kMark, Copied{kMark, ~kMarkByte})}};
+  table.chains.insert(table.chains.end(), {uplink, ports, own, unmark});
 }
 
 void add_detour_chains(std::span<const BridgeRules> bridges, Table& table) {

@@ -108,7 +108,7 @@ Status add_route(NetlinkSocket& socket, int flags, uint32_t table, const Prefix&
 Result<std::vector<PolicyRule>> dump_rules(NetlinkSocket& socket) {
   std::vector<PolicyRule> rules;
   Message message(RTM_GETRULE, 0, fib_rule_hdr{});
-  SHOAL_TRY(socket.dump(
+  const Status listed = socket.dump(
       message, "list routing rules",
       [&](const nlmsghdr* part) {
         if (part->nlmsg_type != RTM_NEWRULE) return;
@@ -116,7 +116,9 @@ Result<std::vector<PolicyRule>> dump_rules(NetlinkSocket& socket) {
         if (header.family != AF_INET && header.family != AF_INET6) return;
         rules.push_back(parse_rule(header, Attributes::of<fib_rule_hdr>(part)));
       },
-      [&] { rules.clear(); }));
+      [&] { rules.clear(); });
+  // A kernel without policy routing has no rules.
+  if (!listed.ok() && listed.error().code != ErrorClass::kUnimplemented) return listed.error();
   return rules;
 }
 
