@@ -14,6 +14,7 @@
 #include "vxlan/filter/filter.h"
 #include "vxlan/netlink/apply.h"
 #include "vxlan/netlink/dump.h"
+#include "vxlan/netlink/ipv6_support.h"
 #include "vxlan/netlink/namespace.h"
 #include "vxlan/netlink/xfrm.h"
 
@@ -111,6 +112,7 @@ class Prober {
   static Status try_esp(const vxlan::NamespaceFd& space) {
     vxlan::EspSocket socket = SHOAL_TRY(vxlan::EspSocket::open(space));
     for (const Ip& ip : {Ip::v4(0x7f000001), Ip::v6({15, 1})}) {
+      if (ip.is_v6() && !vxlan::kernel_has_ipv6()) continue;
       SHOAL_TRY(socket.apply(vxlan::plan_esp({ip, {}, {}}, {})));
       SHOAL_TRY(socket.add({ip, {ip, vxlan::spi_of(1)}, vxlan::derive_esp_key({}), 1}));
     }
