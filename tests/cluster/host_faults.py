@@ -1,6 +1,5 @@
 """What administrators and other programs do to a lab's hosts while shoald runs."""
 import itertools
-from pathlib import Path
 
 from clocks import DAY, HOUR
 from lab import wait_until
@@ -65,8 +64,6 @@ class HostFaults:
         """Loads a ruleset as nftables.service does, which flushes Shoal's tables too."""
         self.lab.on(host, "nft", f"flush ruleset; table inet {FOREIGN_TABLE} "
                     f"{{ chain rules {{ {self.random.choice(FOREIGN_CHAINS)} }}; }}")
-        self.lab.on(host, "python3", "-B", Path(__file__).with_name("newer_nft.py"), "add",
-                    FOREIGN_TABLE)
 
     def remove_firewall(self, host):
         self.lab.on(host, "nft", "delete", "table", "inet", FOREIGN_TABLE)
