@@ -29,7 +29,7 @@ class ClaimsTest : public DispatcherTest {
   // The stream answers after a round trip of one second.
   void answer(StreamId stream) {
     advance(seconds(1));
-    dispatcher_.spoke(stream, now_);
+    dispatcher_.heard(stream, now_);
     advance(kChallengeInterval);
   }
   bool admitted(StreamId stream) { return dispatcher_.node_of(stream) != nullptr; }
@@ -55,7 +55,7 @@ TEST_F(ClaimsTest, ALiveOriginalKeepsItsSessionAndTheManagersWarnUntilTheCloneIs
     ASSERT_EQ(told<ClusterInfo>(stream).back().warnings.size(), 1U);
     EXPECT_EQ(told<ClusterInfo>(stream).back().warnings[0].code, "node-cloned");
   }
-  dispatcher_.spoke(9, now_);
+  dispatcher_.heard(9, now_);
   advance(kCloneWarningLife);
   EXPECT_TRUE(dispatcher_.health_of(node()).empty());
   EXPECT_TRUE(told<ClusterInfo>(9).back().warnings.empty());

@@ -168,16 +168,14 @@ const NodeDescription* Dispatcher::description_of(const NodeId& id) const {
 
 void Dispatcher::heartbeat(StreamId stream, Instant now) {
   if (registered_session(stream) == nullptr) return;
-  spoke(stream, now);
+  heard(stream, now);
   send_ack(stream);
 }
 
-void Dispatcher::heard(StreamId stream, Instant when) {
-  const auto it = sessions_.find(stream);
-  if (it == sessions_.end() || !it->second.registered) return;
-  Health& health = health_.at(it->second.node);
-  const Instant deadline = when + period() * kMissedHeartbeats;
-  if (deadline > health.deadline) refresh_deadline(it->second.node, health, deadline);
+void Dispatcher::extend_deadline(const NodeId& node, Instant heard_at) {
+  Health& health = health_.at(node);
+  const Instant deadline = heard_at + period() * kMissedHeartbeats;
+  if (deadline > health.deadline) refresh_deadline(node, health, deadline);
 }
 
 const NodeId* Dispatcher::node_of(StreamId stream) const {

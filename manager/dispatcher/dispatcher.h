@@ -144,10 +144,8 @@ class Dispatcher {
   // What the node says of itself has changed.
   void described(StreamId stream, NodeDescription description, Instant now);
   void heartbeat(StreamId stream, Instant now);
-  // It lived at `when`, and wants no answer. Before tick() of a time that a deadline has reached.
+  // A message arrived on the stream at `when`. Before tick() of a time that a deadline has reached.
   void heard(StreamId stream, Instant when);
-  // Like heard(), for a message that arrived on the stream itself.
-  void spoke(StreamId stream, Instant when);
   // Like heard(), for a gossip packet from any node, with or without a session.
   void gossiped(const NodeId& node, Instant when);
   // Replaces the warnings that the node reported.
@@ -263,6 +261,7 @@ class Dispatcher {
 
   Duration period() const;
   void refresh_deadline(const NodeId& id, Health& health, Instant deadline);
+  void extend_deadline(const NodeId& node, Instant heard_at);
   void change_pace(Instant now);
   std::vector<NodeId> take_asked(Instant now);
   void watch(const Node& node, Instant now);

@@ -7,13 +7,13 @@
 
 namespace shoal::manager {
 
-void Dispatcher::spoke(StreamId stream, Instant when) {
+void Dispatcher::heard(StreamId stream, Instant when) {
   const auto it = sessions_.find(stream);
   if (it == sessions_.end() || !it->second.registered) return;
   Session& session = it->second;
   session.spoke = std::max(session.spoke, when);
   if (session.awaited_since && *session.awaited_since <= when) session.awaited_since.reset();
-  heard(stream, when);
+  extend_deadline(session.node, when);
 }
 
 void Dispatcher::gossiped(const NodeId& node, Instant when) {
@@ -21,7 +21,7 @@ void Dispatcher::gossiped(const NodeId& node, Instant when) {
   if (it == health_.end()) return;
   Health& health = it->second;
   if (node != self_) health.gossiped = std::max(health.gossiped, when);
-  if (health.stream) heard(*health.stream, when);
+  if (health.stream) extend_deadline(node, when);
 }
 
 void Dispatcher::send_ack(StreamId stream) {

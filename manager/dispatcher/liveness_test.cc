@@ -13,7 +13,7 @@ class LivenessTest : public ServicesTest {
   // Node b works. Node a only gossips, if even that.
   void elapse(int count, bool a_gossips = true) {
     for (; count > 0; --count) {
-      dispatcher_.spoke('b', now_);
+      dispatcher_.heard('b', now_);
       if (a_gossips) dispatcher_.gossiped(node_id('a'), now_);
       advance(seconds(1));
     }
@@ -49,7 +49,7 @@ TEST_F(LivenessTest, AStreamThatAnswersStaysReady) {
   for (int i = 0; i < 200; ++i) {
     elapse(1);
     const size_t asked = told<HeartbeatAck>('a').size();
-    if (std::exchange(answered, asked) < asked) dispatcher_.spoke('a', now_);
+    if (std::exchange(answered, asked) < asked) dispatcher_.heard('a', now_);
     ASSERT_EQ(state('a'), NodeState::kReady) << i;
   }
   EXPECT_LE(answered, 6U) << "an idle stream is asked rarely";

@@ -102,7 +102,7 @@ Status DispatcherServer::may_dispatch(const Caller& caller) const {
 void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& message) {
   const auto stream = streams_.find(id);
   if (stream == streams_.end()) return;
-  core_.spoke(id, clock_.now());
+  core_.heard(id, clock_.now());
   if (message.has_register_() || message.has_clone()) {
     auto registration =
         wire::from_wire(message.has_clone() ? message.clone() : message.register_());
@@ -316,17 +316,17 @@ grpc::ByteBuffer DispatcherServer::encode(const Told& told) {
 }
 
 void DispatcherServer::note_heard(StreamId id, SessionStream& stream) {
-  if (const auto when = stream.take_heard()) core_.spoke(id, *when);
+  if (const auto when = stream.take_heard()) core_.heard(id, *when);
   const NodeId* node = core_.node_of(id);
   if (life_signs_ == nullptr || node == nullptr) return;
-  if (const auto when = life_signs_->heard(*node)) core_.heard(id, *when);
+  if (const auto when = life_signs_->heard(*node)) core_.gossiped(*node, *when);
 }
 
 // Only when a deadline is reached: the core asks them all once a period, and judges then.
 void DispatcherServer::ask_who_was_heard() {
   if (clock_.now() < core_.next_deadline()) return;
   for (const auto& [id, stream] : streams_) {
-    if (const auto when = stream->take_heard()) core_.spoke(id, *when);
+    if (const auto when = stream->take_heard()) core_.heard(id, *when);
   }
   if (life_signs_ == nullptr) return;
   for (const Node* node : replica_.store().nodes()) {
