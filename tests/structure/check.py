@@ -10,6 +10,7 @@ import sys
 import time
 from pathlib import Path
 
+import health_codes
 import layering
 import links
 import named_tests
@@ -22,7 +23,7 @@ def violations(root, cache=None):
     ratchet_file = Path(root) / "tests/structure/ratchet.json"
     ratchet = json.loads(ratchet_file.read_text()) if ratchet_file.exists() else {}
     return [*layering.check(tree), *text_rules.check(tree, ratchet, cache),
-            *named_tests.check(tree), *links.check(tree)]
+            *named_tests.check(tree), *links.check(tree), *health_codes.check(tree)]
 
 
 def main():
