@@ -13,12 +13,14 @@ class OneManager(Underlay, ShopTest):
         create_networks(cls.lab)
 
     def containers(self):
-        return [self.lab.shoal(host, "ps", "-aq").stdout for host in self.hosts]
+        """A restarted task would have another container."""
+        return self.lab.shoal("h2", "ps", "-aq").stdout.split()
 
     def test_a_worker_and_the_manager_move_under_a_service(self):
         self.who("web", "-p", "8080:80", "--constraint", "node.hostname==h2")
         one, other = self.pairs("h1", "h2")
         before = self.containers()
+        self.assertEqual(len(before), 1)
         for mover in ("h2", "h1"):
             new = self.addresses[mover] = self.move(mover)
             self.wait_for_addresses(mover, Gossip=f"{new}:7946", DataPath=new)
