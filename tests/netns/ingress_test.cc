@@ -187,9 +187,7 @@ TEST_F(Ingress, TheGateFollowsItsNetworksMtu) {
   for (const uint32_t mtu : {1350, 1450}) {
     topology_.networks[0].underlay_mtu = mtu + 50;
     topology_.apply(3);
-    lab_.in("h1", "ip rule del priority 8353");  // until a full pass
-    ASSERT_TRUE(eventually([&] { return lab_.in("h1", "ip rule list priority 8353") != ""; }));
-    EXPECT_EQ(gate("mtu"), std::to_string(mtu) + "\n");
+    EXPECT_TRUE(eventually([&] { return gate("mtu") == std::to_string(mtu) + "\n"; })) << mtu;
     EXPECT_EQ(gate("ifindex"), index);
     Client client(outside(), ip(host_address(1, Family::kV4)), SOCK_STREAM);
     EXPECT_EQ(client.hear().substr(0, 5), "four ");

@@ -289,7 +289,13 @@ Result<size_t> PortLeads::apply(const vxlan::NamespaceFd& host, bool lead, bool 
     forget_flows(host);
   }
   // A socket that listened earlier would accept the connections that the table is to forward.
-  for (const Key& key : std::exchange(unrelayed_, {})) relay(key);
+  if (!unrelayed_.empty()) {
+    // The relay's thread connects from the namespace in which it was started.
+    SHOAL_TRY(vxlan::run_in_namespace(host, [&]() -> Status {
+      for (const Key& key : std::exchange(unrelayed_, {})) relay(key);
+      return ok_status();
+    }));
+  }
   return in_place || took_over ? 0U : 1U;
 }
 
