@@ -152,8 +152,9 @@ void OverlayLeases::send_release(const EndpointId& id, std::function<void()> don
       log::warn("worker", "cannot release a lease, will retry endpoint={} error={}", id.str(),
                 released.error().message);
       const Duration delay = kReleaseBackoff.after(release_delay_);
-      retry_timer_->wake_at(ports_.clock.now() + delay, [this, delay] {
-        release_delay_ = requests_.empty() ? delay : Duration::zero();
+      const bool awaited = !requests_.empty();
+      retry_timer_->wake_at(ports_.clock.now() + delay, [this, delay, awaited] {
+        release_delay_ = awaited || !requests_.empty() ? Duration::zero() : delay;
         send_pending();
       });
       return done();
