@@ -70,8 +70,7 @@ TEST(WorkerSuccessor, IsRefusedWhenTheLeaseCannotBeGivenBack) {
   ASSERT_TRUE(again.answer.has_value());
   EXPECT_EQ(again.answer->error().code, ErrorClass::kAlreadyExists);
   host.managers.detach_error.reset();
-  // A retry was due together with the timeout. If it ran second, nobody waited, so it backed off.
-  host.loop.advance(OverlayLeases::kReleaseBackoff.after(OverlayLeases::kReleaseRetry));
+  host.loop.advance(OverlayLeases::kReleaseRetry);
   host.expect_clean();
 }
 
