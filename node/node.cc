@@ -161,7 +161,6 @@ Status Node::start_cluster() {
   *identity = follow_addresses(*identity);
   set_identity(*identity);
   if (identity->role == manager::Role::kManager) SHOAL_TRY(resume_manager_unless_copied(*identity));
-  strand_.call([&] { wanted_role_ = identity->role; });  // until the managers say otherwise
   SHOAL_TRY(start_worker(*identity));
   strand_.call([this] { check_role(); });
   schedule_renewal();
@@ -236,6 +235,7 @@ void Node::set_identity(std::optional<Identity> identity) {
 }
 
 Status Node::start_worker(const Identity& identity) {
+  strand_.call([&] { wanted_role_ = identity.role; });  // until the managers say otherwise
   description_.hostname = read_hostname();
   const Underlay underlay = underlay_of(identity, host_watch_->network(identity));
   worker_part_ = SHOAL_TRY(WorkerPart::start(
