@@ -65,11 +65,19 @@ class FakeSystemd:
         return sum(report.get("WATCHDOG") == "1" for report in self.reports(seconds))
 
 
+def thread_name(task):
+    """Returns None for a thread that has ended since it was listed."""
+    try:
+        return (task / "comm").read_text().strip()
+    except (FileNotFoundError, ProcessLookupError):
+        return None
+
+
 @contextlib.contextmanager
 def suspended(pid, name):
     """Suspends one thread of a process, as a debugger does."""
     thread, = (int(task.name) for task in Path(f"/proc/{pid}/task").iterdir()
-               if (task / "comm").read_text().strip() == name)
+               if thread_name(task) == name)
     libc = ctypes.CDLL(None, use_errno=True)
 
     def ptrace(request):

@@ -7,6 +7,8 @@ from kernel import overlays, picture
 from lab import ClusterTest, run, main, wait_until
 from workload import Workload
 
+MEMBERS_TABLE = "shoal-vxlan"
+
 
 class Teardown(ClusterTest):
     def processes(self, host):
@@ -19,6 +21,17 @@ class Teardown(ClusterTest):
     def hosts_pictures(self):
         return {host: (picture(self.lab, host), overlays(self.lab, host), self.processes(host))
                 for host in self.hosts}
+
+    def setUp(self):
+        for host in self.hosts:
+            wait_until(lambda h=host: self.lab.on(h, "nft", "list", "table", "inet", MEMBERS_TABLE),
+                       f"{host} knows the other member")
+
+    def picture_after_leaving(self, host):
+        """A member keeps one table even without endpoints, and removes it when it leaves."""
+        kernel, *rest = self.hosts_pictures()[host]
+        kernel["rules"] = [rule for rule in kernel["rules"] if MEMBERS_TABLE not in rule]
+        return (kernel, *rest)
 
     def wait_for_hosts(self, before):
         """The way out of overlays stays some seconds, for who comes next."""
@@ -60,7 +73,7 @@ class Teardown(ClusterTest):
                 self.wait_for_hosts(before)
 
     def test_leave_and_join_again(self):
-        before = self.hosts_pictures()["h2"]
+        before = self.picture_after_leaving("h2")
         self.network("shop")
         end = Workload(self, "h2", "end")
         end.run("true")
@@ -87,7 +100,7 @@ class Teardown(ClusterTest):
         bare = picture(self.lab, "h2", end.netns)
         wait_until(lambda: self.lab.on("h2", "ip", "link", "show", "shoal_gwbridge",
                                        check=False).returncode, "no way out is left of before")
-        before = self.hosts_pictures()["h2"]
+        before = self.picture_after_leaving("h2")
         end.attach("shop")
         node = self.lab.json("h2", "status", "--json")["NodeID"]
         self.lab("kill", "all")
