@@ -29,7 +29,9 @@ class OneManager(Underlay, ShopTest):
                 wait_until(lambda h=host: self.asked(h) == (self.client, "h2-1"),
                            f"the published port answers on {host}")
             self.wait_until_healthy(*self.hosts)
-        self.assertIn(f"{new}:2377", self.lab.shoal("h1", "raft", "status").stdout)
+            self.assertNotIn("are not safe", self.lab.log(mover, 200))
+        wait_until(lambda: f"{new}:2377" in self.lab.shoal("h1", "raft", "status").stdout,
+                   "raft has the new address")
         self.assertEqual(self.containers(), before)
 
     def test_nodes_move_while_their_daemons_are_stopped(self):

@@ -53,6 +53,17 @@ bool plant(const UniqueFd& probe, const HostPort& to, const Bytes& packet) {
                 address.size) >= 0;
 }
 
+bool is_local_address(const vxlan::NamespaceFd& host, const Ip& ip) {
+  bool local = true;
+  (void)vxlan::run_in_namespace(host, [&] {
+    const UniqueFd fd(socket(ip.is_v4() ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+    vxlan::SocketAddress address = vxlan::SocketAddress::of({ip, 0});
+    local = bind(fd.get(), address.get(), address.size) == 0 || errno != EADDRNOTAVAIL;
+    return ok_status();
+  });
+  return local;
+}
+
 }  // namespace
 
 // Only hosts with encrypted overlays are told of every change of rules.
@@ -182,7 +193,8 @@ Status Barrier::test_way_in(const WorkerState& state) {
   }
   counted_.reset();
   const HostPort self{state.data_path_address, state.data_path_port};
-  if (plant(probe_, self, {0})) counted_ = now;
+  // A packet for an address that the host has lost would leave, and so never be counted.
+  if (is_local_address(host_, self.ip) && plant(probe_, self, {0})) counted_ = now;
   return ok_status();
 }
 
