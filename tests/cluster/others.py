@@ -111,6 +111,8 @@ CHANGING = (
     r"\n33:33:\S+ dev \S+ self permanent",
     r"\nanycast .*",
 )
+# Beside a foreign routing rule, Shoal has one of its own for each bridge.
+SHOAL_RULE = "fwmark 0x40000000/0xe0000000 lookup main"
 SYSCTLS = r"^net\.(ipv4|ipv6|bridge)\."
 # Of the machine's load, not of anybody's will.
 MOVING_SYSCTLS = re.compile(r"stable_secret|\.neigh\..*(unres_qlen)|tcp_fastopen_key")
@@ -150,7 +152,8 @@ def belongings(lab, host):
         commands += [f"ip -d link show {bridge}", f"ip -d link show master {bridge}",
                      f"ip addr show {bridge}", f"bridge fdb show br {bridge}",
                      f"ip route show table all dev {bridge}"]
-    commands += ["bridge -d link show dev lodger0", "bridge -d link show dev lodger1", "ip rule",
+    commands += ["bridge -d link show dev lodger0", "bridge -d link show dev lodger1",
+                 f"ip rule | grep -v '{SHOAL_RULE}'",
                  "ip -n lodger -d link", "ip -n lodger route show table all"]
     return still(shell(lab, host, "\n".join(f"echo '# {each}'; {each}" for each in commands)))
 
