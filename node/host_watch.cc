@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <utility>
 
 #include "base/runtime/log.h"
 #include "node/host.h"
@@ -68,12 +69,12 @@ Result<std::unique_ptr<HostWatch>> HostWatch::open() {
 const HostNetwork& HostWatch::network(const Identity& identity) {
   if (monitor_.drain() || stale_) {
     auto addresses = dump_assigned(socket_);
+    const bool was_stale = std::exchange(stale_, !addresses.ok());
     if (addresses) {
       network_.addresses = *std::move(addresses);
-    } else if (!stale_) {
+    } else if (!was_stale) {
       log::warn("node", "cannot read the host's addresses error={}", addresses.error().message);
     }
-    stale_ = !addresses.ok();
   }
   network_.sources.clear();
   // Routes only matter for an address that the host does not have.

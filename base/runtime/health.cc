@@ -22,12 +22,18 @@ Registry& registry() {
   return *instance;
 }
 
-std::vector<HealthWarning> replace(const Source* source, std::vector<HealthWarning> warnings) {
+std::vector<HealthWarning> warnings_of(const Source* source) {
   Registry& all = registry();
   const std::lock_guard lock(all.mutex);
-  auto previous = all.warnings.extract(source);
+  const auto found = all.warnings.find(source);
+  return found != all.warnings.end() ? found->second : std::vector<HealthWarning>();
+}
+
+void replace(const Source* source, std::vector<HealthWarning> warnings) {
+  Registry& all = registry();
+  const std::lock_guard lock(all.mutex);
+  all.warnings.erase(source);
   if (!warnings.empty()) all.warnings.emplace(source, std::move(warnings));
-  return previous ? std::move(previous.mapped()) : std::vector<HealthWarning>();
 }
 
 bool has_code(const std::vector<HealthWarning>& warnings, const std::string& code) {
@@ -39,7 +45,7 @@ bool has_code(const std::vector<HealthWarning>& warnings, const std::string& cod
 Source::~Source() { replace(this, {}); }
 
 void Source::set(std::vector<HealthWarning> warnings) {
-  const std::vector<HealthWarning> previous = replace(this, warnings);
+  const std::vector<HealthWarning> previous = warnings_of(this);
   for (const HealthWarning& warning : warnings) {
     if (has_code(previous, warning.code)) continue;
     log::warn("health", "{} code={}", warning.text(), warning.code);
@@ -48,6 +54,7 @@ void Source::set(std::vector<HealthWarning> warnings) {
     if (has_code(warnings, warning.code)) continue;
     log::info("health", "a warning has cleared code={}", warning.code);
   }
+  replace(this, std::move(warnings));
 }
 
 std::vector<HealthWarning> current() {

@@ -14,7 +14,7 @@ struct HealthWarning {
 
   std::string text() const { return cause + ": " + remedy; }
 
-  friend auto operator<=>(const HealthWarning&, const HealthWarning&) = default;
+  friend auto operator<=>(const HealthWarning&, const HealthWarning&) = default;  // NOLINT
 };
 
 }  // namespace shoal

@@ -231,11 +231,13 @@ TEST_F(Nft, TheUsersTableIsRemovedOnlyIfUntouched) {
   EXPECT_TRUE(keep(true));
   EXPECT_FALSE(keep(false));
   EXPECT_FALSE(keep(false));
+  const char* const with_comment =
+      "delete table inet shoal-user; add table inet shoal-user { comment \"mine\"; chain forward "
+      "{ type filter hook forward priority -1; }; }";
   for (const std::string change :
        {"add rule inet shoal-user forward drop", "add chain inet shoal-user mine",
         "chain inet shoal-user forward { policy drop; }", "add counter inet shoal-user mine",
-        "delete table inet shoal-user; add table inet shoal-user { comment \"mine\"; chain forward "
-        "{ type filter hook forward priority -1; }; }"}) {
+        with_comment}) {
     EXPECT_TRUE(keep(true));
     run_nft(change);
     const std::string users = run_nft("list table inet shoal-user");

@@ -139,7 +139,9 @@ Result<std::string> read_firewalls(const FirewallNeeds& needs) {
 }
 
 // The child has only this thread, so it must not log or take any other lock of the daemon. The C
-// library keeps malloc usable across fork().
+// library keeps malloc usable across fork(). An exception must end the child, not unwind into the
+// daemon's code.
+// NOLINTNEXTLINE(bugprone-exception-escape)
 [[noreturn]] void run_child(const FirewallNeeds& needs, int pipe) noexcept {
   // The child must not keep the daemon's sockets and file locks alive, or outlive it for long.
   dup2(pipe, STDOUT_FILENO);

@@ -51,7 +51,7 @@ struct PolicyRule {
   bool inverted = false;
   bool has_other_selectors = false;
 
-  friend auto operator<=>(const PolicyRule&, const PolicyRule&) = default;
+  friend auto operator<=>(const PolicyRule&, const PolicyRule&) = default;  // NOLINT
 };
 
 }  // namespace shoal::vxlan
