@@ -225,7 +225,7 @@ TEST_F(EncryptedTest, ABarrierThatDoesNotStayIsNone) {
   EXPECT_TRUE(eventually([&] {
     const auto errors = set_state(plane, topology_->state_of(1)).endpoint_errors;
     return !errors.empty() &&
-           errors.begin()->second.message.find("another program") != std::string::npos;
+           errors.begin()->second.message.find("keeps changing the cleartext") != std::string::npos;
   }));
   over = true;
   rival.join();
