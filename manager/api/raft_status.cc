@@ -31,9 +31,10 @@ shoal::control::RaftMemberStatus* find(shoal::control::GetRaftStatusResponse& re
   return nullptr;
 }
 
-void answered(uint64_t raft_id, const Ask& ask, const grpc::Status& status, Collection& all) {
+void answered(uint64_t raft_id, const shoal::control::GetRaftStatusResponse& response,
+              const grpc::Status& status, Collection& all) {
   if (status.ok()) {
-    merge_raft_status(raft_id, ask.response, all.out);
+    merge_raft_status(raft_id, response, all.out);
   } else if (auto* member = find(all.out, raft_id)) {
     const bool refused = status.error_code() != grpc::StatusCode::UNAVAILABLE &&
                          status.error_code() != grpc::StatusCode::DEADLINE_EXCEEDED;
@@ -65,6 +66,20 @@ void merge_raft_status(uint64_t by, const shoal::control::GetRaftStatusResponse&
   *into.mutable_missing() = answer.missing();
 }
 
+void ask_raft_status(Strand& strand, LeaderCalls& calls, const Replica::Peer& peer,
+                     PeerStatusDone done) {
+  auto ask = std::make_shared<Ask>();
+  ask->context.set_deadline(std::chrono::system_clock::now() + kRaftStatusTimeout);
+  ask->request.set_only_this(true);
+  ask->channel = calls.channel_to(peer.address.str());
+  using google::protobuf::Message;
+  grpc::TemplatedGenericStub<Message, Message>(ask->channel)
+      .UnaryCall(&ask->context, rpc::kGetRaftStatus.name, {}, &ask->request, &ask->response,
+                 [&strand, ask, done = std::move(done)](const grpc::Status& status) {
+                   strand.post([ask, done, status] { done(status, ask->response); });
+                 });
+}
+
 void collect_raft_status(Strand& strand, Replica& replica, LeaderCalls& calls,
                          std::function<void(shoal::control::GetRaftStatusResponse)> done) {
   auto all = std::make_shared<Collection>();
@@ -79,19 +94,11 @@ void collect_raft_status(Strand& strand, Replica& replica, LeaderCalls& calls,
   all->open = peers.size();
   if (peers.empty()) return all->done(std::move(all->out));
   for (const Replica::Peer& peer : peers) {
-    auto ask = std::make_shared<Ask>();
-    ask->context.set_deadline(std::chrono::system_clock::now() + kRaftStatusTimeout);
-    ask->request.set_only_this(true);
-    ask->channel = calls.channel_to(peer.address.str());
-    using google::protobuf::Message;
-    grpc::TemplatedGenericStub<Message, Message>(ask->channel)
-        .UnaryCall(&ask->context, rpc::kGetRaftStatus.name, {}, &ask->request, &ask->response,
-                   [&strand, ask, all, id = peer.raft_id](const grpc::Status& status) {
-                     strand.post([ask, all, id, status] {
-                       answered(id, *ask, status, *all);
-                       if (--all->open == 0) all->done(std::move(all->out));
-                     });
-                   });
+    ask_raft_status(strand, calls, peer,
+                    [all, id = peer.raft_id](const grpc::Status& status, const auto& response) {
+                      answered(id, response, status, *all);
+                      if (--all->open == 0) all->done(std::move(all->out));
+                    });
   }
 }
 

@@ -17,6 +17,12 @@ namespace shoal::manager {
 // Of one member; people wait for the slowest.
 inline constexpr std::chrono::milliseconds kRaftStatusTimeout{1500};
 
+// Asks one peer what it knows itself. `done` runs once, on the strand, which must outlive the call.
+using PeerStatusDone =
+    std::function<void(const grpc::Status&, const shoal::control::GetRaftStatusResponse&)>;
+void ask_raft_status(Strand& strand, LeaderCalls& calls, const Replica::Peer& peer,
+                     PeerStatusDone done);
+
 // `done` once, on the strand.
 void collect_raft_status(Strand& strand, Replica& replica, LeaderCalls& calls,
                          std::function<void(shoal::control::GetRaftStatusResponse)> done);
