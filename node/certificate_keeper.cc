@@ -10,8 +10,8 @@ namespace shoal::node {
 namespace {
 
 constexpr Duration kCertificateTick = std::chrono::seconds(1);
-// The part of its validity after which a certificate is renewed, drawn anew each time: nodes that
-// joined together do not renew together.
+// A certificate is renewed after a random fraction of its validity, so that nodes that joined
+// together do not renew together.
 constexpr uint64_t kRenewFromPercent = 50;
 constexpr uint64_t kRenewToPercent = 80;
 // NTP slews a clock by far less than this in one tick.

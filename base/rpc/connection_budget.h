@@ -44,7 +44,7 @@ class ConnectionBudget {
   bool release_spares(Instant now);
   // Takes released spares back. Returns true if none is missing; otherwise call it again later.
   bool refill_spares(Instant now);
-  // Shuts down every admitted connection that is still open, whoever owns it now.
+  // Shuts down every admitted connection that is still open, even if gRPC now owns it.
   void disconnect_all();
 
  private:

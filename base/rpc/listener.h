@@ -65,7 +65,7 @@ class Listener {
   // Begins to accept. The server must have been started and must outlive stop().
   void start(std::unique_ptr<Acceptor> acceptor, GuestProtocol guest = {});
   void stop();
-  // Shuts down every connection that was accepted so far and is still open, whoever owns it now.
+  // Shuts down every accepted connection that is still open, even if gRPC now owns it.
   // Any thread.
   void disconnect_all() { budget_.disconnect_all(); }
   uint64_t refused() const { return refused_; }

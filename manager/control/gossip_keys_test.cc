@@ -66,7 +66,7 @@ TEST(GossipKeyPacer, WaitsForAllNodesAndThenForPacketsInFlight) {
   now = now + GossipKeyPacer::kSettleTime;
   EXPECT_TRUE(pacer.may_rotate(true, now));
   EXPECT_FALSE(pacer.is_delayed(now));
-  EXPECT_FALSE(pacer.may_rotate(true, now)) << "each rotation waits anew";
+  EXPECT_FALSE(pacer.may_rotate(true, now)) << "each rotation has its own wait";
 }
 
 TEST(GossipKeyPacer, GivesUpOnANodeOnlyOnce) {

@@ -2,10 +2,10 @@
 // nodes. VXLAN has no authentication, so any UDP datagram to the data path port could otherwise put
 // a frame into any overlay of the host.
 //
-//     input       A packet with one of this host's VNIs must come from a member's address, and go
-//     to
-//                 this host's data path address. Other VNIs belong to other programs and pass. The
-//                 counter "not_a_member" counts the drops.
+//     input       A packet with one of this host's VNIs must come from a member's address, and
+//                 go to this host's data path address. Other VNIs belong to other programs and
+//                 pass. Packets that fail either test are dropped and counted.
+//                 Counter: "not_a_member".
 //     forward     Only a member may send through this host to a member's data path port. Otherwise
 //                 masquerading would give a workload's packet this host's address. The host does
 //                 not know the VNIs of other nodes, so this applies to all VNIs. Counter:

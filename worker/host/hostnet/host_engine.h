@@ -136,7 +136,7 @@ class HostEngine {
   int rules_unchecked_ = 0;  // looks since rules_moved() asked
   vxlan::RulesGeneration generation_;
   bool rules_changed_ = false;
-  bool ports_due_ = false;  // somebody may have changed their table
+  bool ports_due_ = false;  // Another program may have changed the ports table.
   std::shared_ptr<FirewallWatch> firewall_ = FirewallWatch::of(host_);
   GuardWatch guard_watch_;
   PortRules port_rules_;
