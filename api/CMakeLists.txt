@@ -23,3 +23,4 @@ shoal_test(api_resources_test SOURCES backend/filters_test.cc backend/resource_r
   backend/default_driver_test.cc DEPS api_resources)
 shoal_test(api_service_routes_test SOURCES backend/service_routes_test.cc DEPS api_service_routes)
 shoal_test(api_router_test SOURCES backend/cluster_router_test.cc DEPS api_backend)
+add_subdirectory(docker)

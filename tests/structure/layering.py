@@ -33,6 +33,8 @@ FORBIDDEN = [
      "the command line links the views, so they may not depend on the daemon"),
     (r"api/grpc/", r"(?!(base|proto|api/(backend|view|grpc))/)",
      "a front door only translates: the backend decides, so that no two doors can disagree"),
+    (r"api/docker/", r"(?!(base|proto|api/(backend|view|docker))/)",
+     "a front door only translates: the backend decides, so that no two doors can disagree"),
     (r"proto/", r"(?!(base|proto)/)", "every part may use the contracts, so they depend on none"),
     (r"cli/", r"(raft|gossip|vxlan|manager|worker|node|api(?!/view/))/",
      "the command line prints the daemon's answers: it needs base, proto, model and api/view"),

@@ -1,0 +1,7 @@
+add_subdirectory(http)
+set(areas archives cluster containers events images runtime services streams system)
+foreach(area IN LISTS areas)
+  add_subdirectory(${area})
+endforeach()
+list(TRANSFORM areas PREPEND api_docker_)
+shoal_library(api_docker SHELL SOURCES routes.cc DEPS ${areas})
