@@ -4,7 +4,8 @@ shoal_library(cli_flags SHELL SOURCES commands/option_values.cc commands/mount_f
   DEPS base_codec model_spec base_json base_types base_time_text proto_containers_messages)
 # Not PURE: CLI11, which it is made of, can read files and the environment (we never ask it to).
 shoal_library(cli_commands SHELL
-  SOURCES commands/parse.cc commands/completion.cc commands/endpoint_flags.cc
+  SOURCES commands/parse.cc commands/completion.cc commands/cluster_flags.cc commands/docker_parse.cc
+          commands/endpoint_flags.cc
           commands/container_parse.cc commands/service_parse.cc commands/volume_parse.cc commands/file_parse.cc
           commands/registry_parse.cc commands/ca_parse.cc
           commands/system_parse.cc commands/spellings.cc commands/suggestions.cc commands/flag_conflicts.cc
@@ -16,7 +17,8 @@ shoal_library(cli_credentials SHELL
   DEPS base_codec base_json model)
 shoal_test(cli_credentials_test SOURCES client/credential_store_test.cc DEPS cli_credentials)
 shoal_library(cli_client SHELL
-  SOURCES client/client.cc client/terminal.cc client/call.cc client/endpoint_spec.cc client/network_commands.cc client/filters.cc
+  SOURCES client/client.cc client/docker_client.cc client/terminal.cc
+          client/call.cc client/endpoint_spec.cc client/network_commands.cc client/filters.cc
           client/network_spec.cc client/raft_view.cc client/node_commands.cc client/system_commands.cc
           client/backup_file.cc client/execute.cc client/exit_code.cc
           client/container_spec.cc client/container_commands.cc client/session.cc

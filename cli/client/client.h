@@ -71,6 +71,8 @@ class Client {
   Result<control::RestoreResponse> restore(const control::InitRequest& settings,
                                            const std::string& file, const std::string& unlock_key);
 
+  const std::string& socket() const { return socket_; }
+
   // A sentence for the person, beside the answers so far; empty: none.
   const std::string& notice() const { return notice_; }
 

@@ -9,7 +9,9 @@
 #include "base/types/time.h"
 #include "cli/client/backup_file.h"
 #include "cli/client/ca_command.h"
+#include "cli/client/columns.h"
 #include "cli/client/container_commands.h"
+#include "cli/client/docker_client.h"
 #include "cli/client/endpoint_spec.h"
 #include "cli/client/file_commands.h"
 #include "cli/client/filters.h"
@@ -24,23 +26,6 @@
 
 namespace shoal::cli {
 namespace {
-
-const std::vector<Column> kNodeColumns = {{"ID", "{{.ID}}"},
-                                          {"HOSTNAME", "{{.Hostname}}"},
-                                          {"STATUS", "{{.Status}}"},
-                                          {"AVAILABILITY", "{{.Availability}}"},
-                                          {"MANAGER STATUS", "{{.ManagerStatus}}"},
-                                          {"ADDRESS", "{{.Address}}"},
-                                          {"ENGINE VERSION", "{{.EngineVersion}}"}};
-const std::vector<Column> kNetworkColumns = {{"NETWORK ID", "{{.ID}}"},
-                                             {"NAME", "{{.Name}}"},
-                                             {"DRIVER", "{{.Driver}}"},
-                                             {"SCOPE", "{{.Scope}}"},
-                                             {"SUBNETS", "{{.Subnets}}"}};
-const std::vector<Column> kEndpointColumns = {
-    {"ENDPOINT ID", "{{.ID}}"}, {"NAME", "{{.Name}}"},           {"NETWORK", "{{.Network}}"},
-    {"NODE", "{{.Node}}"},      {"ADDRESSES", "{{.Addresses}}"}, {"MAC", "{{.MAC}}"},
-    {"PORTS", "{{.Ports}}"}};
 
 constexpr char kOpenBackup[] =
     "Keep this file secret. It contains the cluster's CA key, the join tokens and all secrets, so "
@@ -409,6 +394,9 @@ class Executor {
     return execute_service_command(client_, output_, command, out_);
   }
 
+  Status operator()(const DockerCommand& command) {
+    return run_docker_client(command, client_.socket());
+  }
   Status operator()(const RegistryCommand& command) {
     return execute_registry_command(client_, command, out_);
   }

@@ -11,6 +11,7 @@
 #include "base/types/result.h"
 #include "cli/commands/ca_commands.h"
 #include "cli/commands/container_commands.h"
+#include "cli/commands/docker_parse.h"
 #include "cli/commands/endpoint_kinds.h"
 #include "cli/commands/file_commands.h"
 #include "cli/commands/registry_commands.h"
@@ -171,8 +172,8 @@ using Command =
                  NetworkListCommand, NetworkPruneCommand, NetworkConnectCommand,
                  NetworkInspectCommand, NetworkRemoveCommand, AttachCommand, DetachCommand,
                  EndpointListCommand, EndpointInspectCommand, RaftStatusCommand, BackupCommand,
-                 RestoreCommand, ContainerCommand, VolumeCommand, ServiceCommand, FileCommand,
-                 RegistryCommand, SystemCommand, CaCommand>;
+                 RestoreCommand, DockerCommand, ContainerCommand, VolumeCommand, ServiceCommand,
+                 FileCommand, RegistryCommand, SystemCommand, CaCommand>;
 
 struct Invocation {
   std::string socket;

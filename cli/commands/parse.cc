@@ -1,9 +1,9 @@
 #include <CLI/CLI.hpp>
 
-#include "base/runtime/duration.h"
 #include "base/version/version.h"
 #include "cli/commands/arguments.h"
 #include "cli/commands/ca_parse.h"
+#include "cli/commands/cluster_flags.h"
 #include "cli/commands/completion.h"
 #include "cli/commands/container_parse.h"
 #include "cli/commands/endpoint_flags.h"
@@ -60,11 +60,12 @@ class Parser {
     add_file_commands(app_, invocation_.output,
                       [this](FileCommand command) { invocation_.command = std::move(command); });
     add_completion();
+    add_docker_commands(app_);
     add_system_commands(app_, invocation_);
     add_spellings(app_);
   }
 
-  std::variant<Invocation, Message> run(std::vector<std::string> arguments) {
+  std::variant<Invocation, Message> run(std::vector<std::string> arguments, DockerCommand docker) {
     auto checked = checked_arguments(app_, arguments);
     if (!checked) return Message{"shoal: " + checked.error().message + "\n", 2};
     arguments = std::move(*checked);
@@ -79,6 +80,12 @@ class Parser {
       return usage_error(unknown_.empty() ? sentence_of(error) : unknown_);
     }
     if (!text_.empty()) return Message{text_, 0};
+    if (app_.got_subcommand("stack") || app_.got_subcommand("compose")) {
+      if (docker.name.empty() || app_.count("--timeout") != 0) {
+        return usage_error("only --socket may precede `stack` or `compose`");
+      }
+      invocation_.command = std::move(docker);
+    }
     if (auto refused = cross_check(invocation_)) return Message{"shoal: " + *refused + "\n", 2};
     if (const Status checked = check_flag_conflicts(app_, invocation_); !checked) {
       return usage_error(checked.error().message);
@@ -128,41 +135,6 @@ class Parser {
     app->add_option("-f,--format", invocation_.output.format,
                     "Output format: 'json' or a Go template such as '{{.Name}}'");
     app->add_flag("--json", invocation_.output.json, "Print JSON (the default)");
-  }
-
-  void add_addresses(CLI::App* app, AddressFlags& flags) {
-    app->add_option("--advertise-addr", flags.advertise_addr,
-                    "Address advertised to other nodes: IP|INTERFACE[:PORT]");
-    app->add_option("--listen-addr", flags.listen_addr,
-                    "Listen address for cluster management traffic: IP|INTERFACE[:PORT] (default "
-                    "0.0.0.0:2377)");
-    app->add_option("--data-path-addr", flags.data_path_addr,
-                    "Address for VXLAN traffic: IP|INTERFACE (default: the advertised address)");
-    app->add_option("--gossip-port", flags.gossip_port,
-                    "Port for gossip between nodes (default 7946)")
-        ->check(CLI::Range(1, 65535));
-    app->add_option("--availability", flags.availability,
-                    "Availability of the node: active, pause or drain")
-        ->check(CLI::IsMember({"active", "pause", "drain"}))
-        ->capture_default_str();
-  }
-
-  static void add_heartbeat(CLI::App* app, uint32_t& milliseconds) {
-    app->add_option_function<std::string>(
-           "--dispatcher-heartbeat",
-           [&milliseconds](const std::string& text) {
-             const auto period = parse_duration(text);
-             const int64_t count =
-                 period ? std::chrono::ceil<std::chrono::milliseconds>(*period).count() : 0;
-             if (!period) {
-               throw CLI::ValidationError("--dispatcher-heartbeat", period.error().message);
-             }
-             // What is out of bounds is refused by the managers, whose bounds they are.
-             milliseconds = static_cast<uint32_t>(std::clamp<int64_t>(count, 1, UINT32_MAX));
-           },
-           "Interval between node heartbeats, 100ms to 1m; a node's tasks are rescheduled after "
-           "three missed heartbeats (default 5s)")
-        ->type_name("DURATION");
   }
 
   void add_cluster_commands() {
@@ -484,7 +456,9 @@ class Parser {
 
 std::variant<Invocation, Message> parse(const std::vector<std::string>& arguments) {
   Parser parser;
-  return parser.run(parser.respelled(arguments));
+  std::vector<std::string> own = arguments;
+  DockerCommand docker = split_docker_command(own);
+  return parser.run(parser.respelled(own), std::move(docker));
 }
 
 }  // namespace shoal::cli

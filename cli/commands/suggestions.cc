@@ -18,8 +18,8 @@ constexpr size_t kMinPrefixBytes = 3;
 // misleading suggestion for them.
 constexpr std::pair<std::string_view, const char*> kDockerOnly[] = {
     {"shoal",
-     "build builder buildx commit compose context cp diff events export history manifest pause "
-     "plugin push rename save search stack stats tag top trust unpause"},
+     "build builder buildx commit context cp diff events export history manifest pause "
+     "plugin push rename save search stats tag top trust unpause"},
     {"container", "commit cp diff export pause prune rename stats top unpause update"},
     {"image", "build history prune push save tag"},
     {"ca", "--ca-cert --ca-key --external-ca"},
