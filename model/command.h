@@ -136,7 +136,7 @@ struct RemoveFile {
   TaskFileId id;
 };
 
-// The newest command version. Nodes of this version also follow a rotation of the root CA.
+// Nodes of this command version also follow a rotation of the root CA.
 inline constexpr uint32_t kCaRotationVersion = 8;
 
 // Does nothing while a rotation is in progress.
@@ -154,6 +154,9 @@ struct FinishCaRotation {
 struct SetCertificateGrace {
   Duration period{};
 };
+
+// The newest command version. It brought what the Docker Engine API needs.
+inline constexpr uint32_t kDockerApiVersion = 9;
 
 using Operation =
     std::variant<InitCluster, CreateNetwork, RemoveNetwork, AttachEndpoint, DetachEndpoint,

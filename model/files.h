@@ -33,6 +33,7 @@ struct TaskFile {
   std::string data;  // for tasks alone: it is in no log line and, of a secret, in no answer
   WallTime created_at;
   uint64_t version = 0;
+  WallTime updated_at;  // when the labels last changed; zero: never
   Unknown unknown;
 
   friend bool operator==(const TaskFile&, const TaskFile&) = default;

@@ -62,6 +62,6 @@ uint32_t version_of(const Operation& operation) {
   return is_by_esp(network->spec) ? 3 : 2;
 }
 
-uint32_t state_version() { return kCaRotationVersion; }
+uint32_t state_version() { return kDockerApiVersion; }
 
 }  // namespace shoal::manager

@@ -193,6 +193,7 @@ services::File to_wire(const TaskFile& file) {
   out.set_data(file.data);
   out.set_created_at(file.created_at.nanoseconds);
   out.set_version(file.version);
+  out.set_updated_at(file.updated_at.nanoseconds);
   put_unknown(file.unknown, out);
   return out;
 }
@@ -206,6 +207,7 @@ Result<TaskFile> from_wire(const services::File& file) {
   out.data = SHOAL_TRY(text(file.data(), "the file", kMaxFileData));
   out.created_at = {file.created_at()};
   out.version = file.version();
+  out.updated_at = {file.updated_at()};
   out.unknown = SHOAL_TRY(unknown_of(file));
   return out;
 }

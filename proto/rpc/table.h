@@ -27,6 +27,8 @@
   SHOAL_CLUSTER_RPC(X, GetJoinToken, kWrite) \
   SHOAL_CLUSTER_RPC(X, GetUnlockKey, kWrite) \
   SHOAL_CLUSTER_RPC(X, UpdateCluster, kWrite) \
+  SHOAL_CLUSTER_RPC(X, InspectCluster, kRead) \
+  SHOAL_CLUSTER_RPC(X, UpdateSettings, kWrite) \
   SHOAL_CLUSTER_RPC(X, InspectCa, kRead) \
   SHOAL_CLUSTER_RPC(X, RotateCa, kWrite) \
   SHOAL_CLUSTER_RPC(X, ListNodes, kRead) \
@@ -50,6 +52,7 @@
   SHOAL_CLUSTER_RPC(X, CreateFile, kWrite) \
   SHOAL_CLUSTER_RPC(X, ListFiles, kRead) \
   SHOAL_CLUSTER_RPC(X, InspectFile, kRead) \
+  SHOAL_CLUSTER_RPC(X, UpdateFile, kWrite) \
   SHOAL_CLUSTER_RPC(X, RemoveFile, kWrite) \
   SHOAL_CLUSTER_RPC(X, GetRaftStatus, kRead) \
   X(Calls, "control.Cluster/Calls", kWrite, control, CallBatch, control, AnswerBatch) \

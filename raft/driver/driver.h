@@ -99,6 +99,12 @@ class Driver {
   // Fails what is pending and takes no further part. Saves under way still finish.
   void stop();
 
+  // Replaces DriverConfig's snapshot_entries and keep_entries, from the next applied entry on.
+  void set_compaction(Index snapshot_entries, Index keep_entries) {
+    config_.snapshot_entries = snapshot_entries;
+    config_.keep_entries = keep_entries;
+  }
+
   void receive(Message message);
   // The transfer of a snapshot to a member ended.
   void report_snapshot(RaftId to, bool delivered);
