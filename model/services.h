@@ -148,6 +148,9 @@ struct ServiceSpec {
   EndpointMode endpoint_mode = EndpointMode::kVip;
   std::vector<ServicePort> ports;
   bool client_affinity = false;  // all connections of a client go to one task
+  // Only the Docker API reads these two fields (proto/services.proto).
+  std::string docker_form;
+  uint64_t force_offset = 0;
   Unknown unknown;
 
   friend bool operator==(const ServiceSpec&, const ServiceSpec&) = default;

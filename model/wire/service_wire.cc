@@ -9,6 +9,9 @@
 namespace shoal::manager::wire {
 namespace {
 
+// A 0.1.0 manager cannot decode a spec with more than kMaxUnknown bytes of newer fields.
+constexpr size_t kMaxDockerForm = kMaxUnknown - 1024;
+
 // Enumerations of both sides have the same order, so that one table serves both ways.
 template <typename To, typename From>
 Result<To> choice(From value, int most, const char* field) {
@@ -276,6 +279,8 @@ services::ServiceSpec to_wire(const ServiceSpec& spec) {
   out.set_endpoint_mode(spec.endpoint_mode == EndpointMode::kVip ? services::VIP : services::DNSRR);
   for (const ServicePort& port : spec.ports) *out.add_ports() = to_wire(port);
   out.set_client_affinity(spec.client_affinity);
+  out.set_docker_form(spec.docker_form);
+  out.set_force_offset(spec.force_offset);
   put_unknown(spec.unknown, out);
   return out;
 }
@@ -293,6 +298,8 @@ Result<ServiceSpec> from_wire(const services::ServiceSpec& spec) {
   out.endpoint_mode = SHOAL_TRY(choice<EndpointMode>(spec.endpoint_mode(), 1, "the endpoint mode"));
   out.ports = SHOAL_TRY(ports_from_wire(spec.ports()));
   out.client_affinity = spec.client_affinity();
+  out.docker_form = SHOAL_TRY(text(spec.docker_form(), "the Docker form", kMaxDockerForm));
+  out.force_offset = spec.force_offset();
   out.unknown = SHOAL_TRY(unknown_of(spec));
   return out;
 }
