@@ -2,6 +2,7 @@ shoal_library(base_types PURE SOURCES types/check.cc types/error.cc types/ip.cc 
   types/zoned_ip.cc)
 shoal_library(base_codec PURE SOURCES codec/bytes.cc codec/text.cc codec/nearest.cc codec/crc32c.cc codec/call_frame.cc
   codec/unicode.cc DEPS base_types)
+shoal_library(base_option_text PURE SOURCES codec/option_text.cc DEPS base_types)
 shoal_library(base_json PURE ALONE codec/json.cc DEPS base_types)
 shoal_library(base_compress PURE SOURCES codec/compress.cc DEPS base_types base_codec shoal_zstd)
 shoal_library(base_crypto PURE SOURCES crypto/crypto.cc crypto/sealer.cc DEPS base_types base_codec shoal_sodium)

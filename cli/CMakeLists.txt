@@ -1,7 +1,7 @@
 shoal_library(cli_render PURE SOURCES render/render.cc DEPS api_value base_codec)
 shoal_library(cli_flags SHELL SOURCES commands/option_values.cc commands/mount_flags.cc
           commands/container_values.cc commands/container_flags.cc commands/pair_file.cc commands/access_flags.cc
-  DEPS base_codec model_spec base_json base_types base_time_text proto_containers_messages)
+  DEPS base_codec model_mount_text base_json base_types base_time_text proto_containers_messages)
 # Not PURE: CLI11, which it is made of, can read files and the environment (we never ask it to).
 shoal_library(cli_commands SHELL
   SOURCES commands/parse.cc commands/completion.cc commands/cluster_flags.cc commands/docker_parse.cc

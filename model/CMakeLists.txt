@@ -23,6 +23,7 @@ shoal_library(model_wire SHELL
 shoal_library(model_spec SHELL SOURCES spec/container_rules.cc spec/service_defaults.cc spec/task_spec.cc
           spec/mount_rules.cc spec/security_options.cc
   DEPS base_template model_port model_container model_wire proto_containers_messages)
+shoal_library(model_mount_text SHELL SOURCES spec/mount_text.cc DEPS base_option_text model_spec)
 shoal_library(model_limits SHELL SOURCES spec/limits.cc DEPS model_port proto_containers_messages)
 shoal_library(model_service_messages SHELL SOURCES wire/service_messages.cc
   DEPS model_wire model proto_dispatch)

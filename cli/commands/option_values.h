@@ -9,19 +9,11 @@
 #include <string_view>
 #include <vector>
 
+#include "base/codec/option_text.h"
 #include "base/types/result.h"
 
 namespace shoal::cli {
 
-std::string to_lowercase(std::string_view text);
-std::vector<std::string> split_at(std::string_view text, char separator);
-
-// Accepts "true", "t", "1", "false", "f" and "0" in any case. Errors name `key`.
-Result<bool> parse_bool(std::string_view key, std::string_view text);
-// `base` is 8 or 10. Errors name `key`.
-Result<uint32_t> parse_unsigned(std::string_view key, std::string_view text, int base = 10);
-// Accepts sizes such as "512m", "1.5g", "1024" and "10 MB". Each unit is a power of 1024.
-Result<int64_t> parse_bytes(const std::string& text);
 // Converts a number of CPUs such as "1.5" to billionths of a CPU. Errors name `flag`.
 Result<int64_t> parse_cpus(const std::string& flag, const std::string& text);
 
