@@ -70,6 +70,13 @@
   SHOAL_CONTAINERS_RPC(X, StartExec, StartExec, kWrite) \
   SHOAL_CONTAINERS_RPC(X, CloseInput, CloseInput, kWrite) \
   SHOAL_CONTAINERS_RPC(X, Resize, Resize, kWrite) \
+  SHOAL_STREAMS_RPC(X, OpenAttach, kWrite) \
+  SHOAL_STREAMS_RPC(X, CloseAttach, kWrite) \
+  SHOAL_STREAMS_RPC(X, WaitFor, kRead) \
+  SHOAL_STREAMS_RPC(X, CreateExec, kWrite) \
+  SHOAL_STREAMS_RPC(X, PrepareExec, kWrite) \
+  SHOAL_STREAMS_RPC(X, InspectExec, kRead) \
+  SHOAL_STREAMS_RPC(X, ResizeExec, kWrite) \
   SHOAL_CONTAINERS_RPC(X, ListImages, ListImages, kRead) \
   SHOAL_CONTAINERS_RPC(X, LoadImages, LoadImages, kWrite) \
   SHOAL_CONTAINERS_RPC(X, ImportImage, ImportImage, kWrite) \
@@ -104,6 +111,8 @@
 #define SHOAL_CONTAINERS_RPC(X, id, name, access) \
   X(id, "containers.Containers/" #name, access, containers, name##Request, \
     containers, name##Response)
+#define SHOAL_STREAMS_RPC(X, name, access) \
+  X(name, "streams.Streams/" #name, access, streams, name##Request, streams, name##Response)
 #define SHOAL_RESOURCES_RPC(X, name, access, request, package, response) \
   X(name, "resources.Resources/" #name, access, resources, request, package, response)
 
