@@ -201,7 +201,7 @@ class Driver {
   Index compaction_point(Index snapshot) const;
   Index needed_by_followers() const;
 
-  const DriverConfig config_;
+  DriverConfig config_;
   LogStore& store_;
   Transport& transport_;
   StateMachine& machine_;
