@@ -29,7 +29,8 @@ void Node::want_role(manager::Role role) {
 // Strand. `view_` is absent while init or join are under way: those check when they are done.
 void Node::check_role() {
   if (!view_ || role_pending_) return;
-  if (view_->role == wanted_role_ && !raft_join_pending_) return;
+  // A change can fail after the certificate already has the new role.
+  if (view_->role == wanted_role_ && !raft_join_pending_ && role_error_.empty()) return;
   role_pending_ = true;
   const manager::Role wanted = wanted_role_;
   later([this, wanted] { follow_role(wanted); });

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The cluster port authorizes by a node's current role, whatever its certificate says."""
 import json
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -126,7 +127,10 @@ class MissedPromotion(ClusterTest):
     def test_a_manager_that_missed_a_promotion_follows_the_promoted_leader(self):
         self.lab("stop", "h3")
         self.lab.shoal("h1", "node", "promote", "h4")
-        wait_until(lambda: manager_statuses(self.lab)["h4"] == ["Reachable"], "h4 is a manager")
+        # A learner is listed as reachable too, but it cannot win an election.
+        wait_until(lambda: re.search(r"^h4 +\S+ +follower ",
+                                     self.lab.shoal("h1", "raft", "status").stdout, re.M),
+                   "h4 is a voter")
 
         def h4_leads():
             if (leader := leader_of(self.lab)) != "h4":
@@ -138,6 +142,22 @@ class MissedPromotion(ClusterTest):
         wait_until(lambda: self.lab.shoal("h3", "node", "ls", check=False).stderr == "" and
                    manager_statuses(self.lab)["h3"] == ["Reachable"], "h3 has caught up")
         self.assertEqual(leader_of(self.lab), "h4")
+
+
+class LatePromotion(ClusterTest):
+    def codes(self):
+        return [warning["Code"] for warning in self.lab.json("h2", "status", "--json")["Health"]]
+
+    def test_the_warning_clears_when_the_promotion_succeeds_after_all(self):
+        self.lab.on("h2", "nft", "add table inet block; add chain inet block in "
+                    "{ type filter hook input priority 0; }; "
+                    "add rule inet block in tcp dport 2377 reject with tcp reset")
+        self.lab.shoal("h1", "node", "promote", "h2")
+        wait_until(lambda: "role-change-failed" in self.codes(), "h2 warns", deadline=120)
+        self.lab.on("h2", "nft", "delete table inet block")
+        wait_until(lambda: "2 of 2 managers" in self.lab.shoal("h1", "raft", "status").stdout,
+                   "h2 is a voter")
+        wait_until(lambda: "role-change-failed" not in self.codes(), "the warning clears")
 
 
 if __name__ == "__main__":
