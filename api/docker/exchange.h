@@ -31,6 +31,9 @@ namespace shoal::api::docker {
 // The minor numbers of the API versions 1.N that are accepted. The newest is advertised.
 inline constexpr int kOldestApiVersion = 24;
 inline constexpr int kNewestApiVersion = 44;
+// The Docker release that introduced the newest API version. Clients compare the engine's version
+// with Docker's releases, and some would refuse Shoal's own number as too old.
+inline constexpr char kEngineVersion[] = "25.0.0";
 
 // A temporary file in the state directory, which is removed with its last reference.
 struct SpooledBody {
@@ -47,7 +50,7 @@ struct Hijacked {
 
 class Exchange {
  public:
-  struct State;  // exchange_state.h
+  struct State;  // http/exchange_state.h
   explicit Exchange(State& state) : state_(state) {}
 
   // The request.
@@ -78,8 +81,8 @@ class Exchange {
   Result<SpooledBody> spool_body();
 
   // The response. A handler that returns an error before it responds sends Docker's error document
-  // with the usual status of the error's class (status_codes.h). After begin_stream(), an error
-  // only cuts the response short, so the handler must report it in the stream's own format.
+  // with the usual status of the error's class (http/status_codes.h). After begin_stream(), an
+  // error only cuts the response short, so the handler must report it in the stream's own format.
 
   void set_header(std::string_view name, std::string_view value);
   Status respond(unsigned status);

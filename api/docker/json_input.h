@@ -31,6 +31,8 @@ class JsonInput {
  public:
   // Returns kInvalidArgument for malformed or too deeply nested JSON. Empty text reads as null.
   static Result<JsonInput> parse(std::string_view text);
+  // Returns an upper estimate of the bytes that the parsed form of `text` takes.
+  static size_t parsed_size(std::string_view text);
 
   // Returns the member of an object. The member counts as read (see unread()).
   JsonInput operator[](std::string_view key) const;

@@ -39,8 +39,10 @@ UniqueFd open_placeholder() { return UniqueFd(open("/dev/null", O_RDONLY | O_CLO
 
 }  // namespace
 
-ConnectionBudget::ConnectionBudget(int listening_socket)
+ConnectionBudget::ConnectionBudget(int listening_socket, size_t max_connections, size_t spares)
     : local_(is_unix_socket(listening_socket)),
+      max_connections_(max_connections),
+      max_spares_(spares),
       descriptors_(opendir("/proc/self/fd"), closedir),
       placeholder_(open_placeholder()),
       scratch_(open_placeholder()) {
@@ -64,7 +66,7 @@ bool ConnectionBudget::is_spent(Instant now) {
   rlimit files{RLIM_INFINITY, RLIM_INFINITY};
   getrlimit(RLIMIT_NOFILE, &files);
   const size_t limit = files.rlim_cur;
-  const size_t max_connections = std::min(kMaxConnections, limit / (local_ ? 4 : 2));
+  const size_t max_connections = std::min(max_connections_, limit / (local_ ? 4 : 2));
   const bool no_headroom = open_descriptors(now) + std::min(kHeadroom, limit / 4) > limit;
   if (no_headroom || connections_.size() >= max_connections) forget_closed(now);
   return no_headroom || connections_.size() >= max_connections;
@@ -130,12 +132,12 @@ bool ConnectionBudget::release_spares(Instant now) {
 bool ConnectionBudget::refill_spares(Instant now) {
   if (!local_) return true;
   const std::lock_guard lock(mutex_);
-  while (spares_.size() < kSpares && now >= next_refill_) {
+  while (spares_.size() < max_spares_ && now >= next_refill_) {
     UniqueFd spare = open_placeholder();
     if (!spare.valid()) break;
     spares_.push_back(std::move(spare));
   }
-  return spares_.size() == kSpares;
+  return spares_.size() == max_spares_;
 }
 
 }  // namespace shoal

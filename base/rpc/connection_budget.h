@@ -35,7 +35,8 @@ class ConnectionBudget {
   static constexpr size_t kSparesPerConnection = 4;
   static constexpr Duration kRefillDelay = std::chrono::seconds(1);
 
-  explicit ConnectionBudget(int listening_socket);
+  explicit ConnectionBudget(int listening_socket, size_t max_connections = kMaxConnections,
+                            size_t spares = kSpares);
 
   bool is_local() const { return local_; }
   // Records an accepted connection. Returns false if the caller must close it instead.
@@ -62,6 +63,8 @@ class ConnectionBudget {
   void disconnect(int fd, ino_t inode);
 
   const bool local_;
+  const size_t max_connections_;
+  const size_t max_spares_;
   std::mutex mutex_;
   std::map<int, Connection> connections_;  // by descriptor
   uint64_t next_sequence_ = 0;

@@ -82,7 +82,8 @@ Result<std::unique_ptr<Listener>> Listener::open(const HostPort& listen) {
   return make(std::move(socket));
 }
 
-Result<std::unique_ptr<Listener>> Listener::open_unix(const std::string& path) {
+Result<std::unique_ptr<Listener>> Listener::open_unix(const std::string& path,
+                                                      size_t max_connections, size_t spares) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   if (path.size() >= sizeof address.sun_path) {
@@ -95,7 +96,7 @@ Result<std::unique_ptr<Listener>> Listener::open_unix(const std::string& path) {
       chmod(path.c_str(), kSocketMode) != 0 || ::listen(fd.get(), kBacklog) != 0) {
     return internal_error("cannot listen on " + path + ": " + std::strerror(errno));
   }
-  return make(std::move(fd));
+  return make(std::move(fd), max_connections, spares);
 }
 
 Result<std::unique_ptr<Listener>> Listener::take(UniqueFd bound) {
@@ -105,10 +106,12 @@ Result<std::unique_ptr<Listener>> Listener::take(UniqueFd bound) {
   return make(std::move(bound));
 }
 
-Result<std::unique_ptr<Listener>> Listener::make(UniqueFd socket) {
+Result<std::unique_ptr<Listener>> Listener::make(UniqueFd socket, size_t max_connections,
+                                                 size_t spares) {
   UniqueFd wake(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   if (!wake.valid()) return resource_exhausted("cannot create an eventfd: too many open files");
-  return std::unique_ptr<Listener>(new Listener(std::move(socket), std::move(wake)));
+  return std::unique_ptr<Listener>(
+      new Listener(std::move(socket), std::move(wake), max_connections, spares));
 }
 
 Listener::~Listener() { stop(); }
@@ -192,6 +195,7 @@ bool Listener::accept_one() {
 }
 
 void Listener::sort(UniqueFd connection) {
+  if (!acceptor_) return guest_.take(std::move(connection));
   if (!guest_.take) return give_to_grpc(std::move(connection));
   if (give(connection)) return;
   silent_.push_back({std::move(connection), now() + std::chrono::milliseconds(kFirstByteMs)});

@@ -57,13 +57,17 @@ class Listener {
   // A stream socket that is bound already.
   static Result<std::unique_ptr<Listener>> take(UniqueFd bound);
   // A socket at `path`, which must not exist, for its owner and group.
-  static Result<std::unique_ptr<Listener>> open_unix(const std::string& path);
+  static Result<std::unique_ptr<Listener>> open_unix(
+      const std::string& path, size_t max_connections = ConnectionBudget::kMaxConnections,
+      size_t spares = ConnectionBudget::kSpares);
   ~Listener();
   Listener(const Listener&) = delete;
   Listener& operator=(const Listener&) = delete;
 
   // Begins to accept. The server must have been started and must outlive stop().
   void start(std::unique_ptr<Acceptor> acceptor, GuestProtocol guest = {});
+  // Begins to accept on a socket that gRPC does not share. `take` must not block.
+  void start(std::function<void(UniqueFd)> take) { start(nullptr, {.take = std::move(take)}); }
   void stop();
   // Shuts down every accepted connection that is still open, even if gRPC now owns it.
   // Any thread.
@@ -78,9 +82,13 @@ class Listener {
     Instant until;
   };
 
-  static Result<std::unique_ptr<Listener>> make(UniqueFd socket);
-  explicit Listener(UniqueFd socket, UniqueFd wake)
-      : socket_(std::move(socket)), wake_(std::move(wake)), budget_(socket_.get()) {}
+  static Result<std::unique_ptr<Listener>> make(
+      UniqueFd socket, size_t max_connections = ConnectionBudget::kMaxConnections,
+      size_t spares = ConnectionBudget::kSpares);
+  Listener(UniqueFd socket, UniqueFd wake, size_t max_connections, size_t spares)
+      : socket_(std::move(socket)),
+        wake_(std::move(wake)),
+        budget_(socket_.get(), max_connections, spares) {}
   void run();
   bool wait(bool for_connections);
   bool accept_one();

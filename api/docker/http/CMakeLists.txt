@@ -1,1 +1,8 @@
-shoal_library(api_docker_http SHELL DEPS api_value proto_resources proto_rpc)
+shoal_library(api_docker_parsers SHELL
+  SOURCES ../json_input.cc parameters.cc target.cc text.cc
+  ALONE request_parser.cc
+  DEPS api_value base_codec base_json proto_rpc Boost::headers)
+shoal_library(api_docker_http SHELL
+  SOURCES ../router.cc connection.cc exchange_backend.cc exchange_request.cc exchange_response.cc
+          serve.cc server.cc
+  DEPS api_docker_parsers base_listener base_runtime proto_resources)

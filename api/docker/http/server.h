@@ -1,0 +1,38 @@
+// Server serves the Docker Engine API on a Unix socket, with one thread for each connection.
+//
+// When kMaxConnections are open, a new connection replaces the oldest one of the process that holds
+// the most (base/rpc/connection_budget.h), so one client cannot lock out the others.
+//
+// Thread rule: one thread opens, starts and destroys the server.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "api/docker/router.h"
+
+namespace shoal::api::docker {
+
+class Server {
+ public:
+  // Compose holds two streams for each container, and `docker stats` holds one.
+  static constexpr size_t kMaxConnections = 2048;
+
+  // Creates the socket, and empties `spool_dir`. Connections wait until start(). It replaces a
+  // socket that an earlier daemon left, but returns kAlreadyExists if a program listens on it.
+  static Result<std::unique_ptr<Server>> open(const std::string& socket,
+                                              const std::string& spool_dir, Router router);
+  // Ends all requests, waits for their threads and removes the socket.
+  ~Server();
+
+  // `backend` must outlive the server.
+  void start(rpc::Handler& backend);
+
+ private:
+  class Impl;
+  explicit Server(std::unique_ptr<Impl> impl);
+
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace shoal::api::docker

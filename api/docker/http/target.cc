@@ -1,0 +1,114 @@
+#include "api/docker/http/target.h"
+
+#include <algorithm>
+#include <charconv>
+#include <climits>
+
+#include "api/docker/exchange.h"
+#include "api/docker/http/text.h"
+#include "base/codec/unicode.h"
+
+namespace shoal::api::docker {
+namespace {
+
+// `docker save` sends one parameter for each image.
+constexpr size_t kMaxQueryParameters = 4096;
+
+// Removes the text up to the first `separator`, and the separator, from `text` and returns it.
+std::string_view take_until(std::string_view& text, char separator) {
+  const std::string_view first = text.substr(0, text.find(separator));
+  text.remove_prefix(std::min(text.size(), first.size() + 1));
+  return first;
+}
+
+Result<std::string> percent_decode(std::string_view text, bool plus_is_space) {
+  std::string out;
+  out.reserve(text.size());
+  for (size_t i = 0; i < text.size(); ++i) {
+    if (text[i] != '%') {
+      out.push_back(plus_is_space && text[i] == '+' ? ' ' : text[i]);
+      continue;
+    }
+    const std::string_view digits = text.substr(i + 1, 2);
+    unsigned char byte = 0;
+    if (std::from_chars(digits.data(), digits.data() + digits.size(), byte, 16).ptr -
+            digits.data() !=
+        2) {
+      return invalid_argument("invalid URL escape \"%" + excerpt(digits) + "\"");
+    }
+    out.push_back(static_cast<char>(byte));
+    i += 2;
+  }
+  if (!is_utf8(out) || out.find('\0') != std::string::npos) {
+    return invalid_argument("invalid URL: \"" + excerpt(out) +
+                            "\" is not valid UTF-8 or contains a null byte");
+  }
+  return out;
+}
+
+int take_version_number(std::string_view& version) {
+  const std::string_view digits = take_until(version, '.');
+  int number = 0;
+  const auto parsed = std::from_chars(digits.data(), digits.data() + digits.size(), number);
+  return parsed.ec == std::errc::result_out_of_range ? INT_MAX : number;
+}
+
+// Removes the version prefix from `path`.
+Result<int> take_api_version(std::string& path) {
+  const size_t end = path.find_first_not_of("0123456789.", 2);
+  if (!path.starts_with("/v") || end == 2 || end == std::string::npos || path[end] != '/') {
+    return kNewestApiVersion;
+  }
+  const std::string text = path.substr(2, end - 2);
+  path.erase(0, end);
+  std::string_view rest = text;
+  const int major = take_version_number(rest);
+  const int minor = take_version_number(rest);
+  if (std::pair(major, minor) > std::pair(1, kNewestApiVersion)) {
+    return invalid_argument("client version " + excerpt(text) +
+                            " is too new. Maximum supported API version is 1." +
+                            std::to_string(kNewestApiVersion));
+  }
+  if (std::pair(major, minor) < std::pair(1, kOldestApiVersion)) {
+    return invalid_argument(
+        "client version " + excerpt(text) + " is too old. Minimum supported API version is 1." +
+        std::to_string(kOldestApiVersion) + ", please upgrade your client to a newer version");
+  }
+  return minor;
+}
+
+}  // namespace
+
+Result<Target> parse_target(std::string_view text) {
+  std::string_view path = take_until(text, '?');
+  // A proxy may send the absolute form (RFC 9112, section 3.2.2).
+  if (const size_t scheme = path.find("://");
+      !path.starts_with('/') && scheme != std::string_view::npos) {
+    const size_t slash = path.find('/', scheme + 3);
+    path = slash == std::string_view::npos ? "/" : path.substr(slash);
+  }
+  if (!path.starts_with('/')) {
+    return invalid_argument("invalid URL: \"" + excerpt(path) + "\" does not begin with a slash");
+  }
+  Target target;
+  target.path = SHOAL_TRY(percent_decode(path, false));
+  // Docker lists container names with a leading slash, and clients put them into paths unchanged.
+  const auto repeated =
+      std::ranges::unique(target.path, [](char a, char b) { return a == '/' && b == '/'; });
+  target.path.erase(repeated.begin(), repeated.end());
+  target.api_version = SHOAL_TRY(take_api_version(target.path));
+  while (!text.empty()) {
+    std::string_view parameter = take_until(text, '&');
+    if (parameter.empty()) continue;
+    if (target.query.size() == kMaxQueryParameters) {
+      return invalid_argument("invalid URL: the query has more than " +
+                              std::to_string(kMaxQueryParameters) + " parameters");
+    }
+    std::string name = SHOAL_TRY(percent_decode(take_until(parameter, '='), true));
+    std::string value = SHOAL_TRY(percent_decode(parameter, true));
+    target.query.emplace_back(std::move(name), std::move(value));
+  }
+  return target;
+}
+
+}  // namespace shoal::api::docker
