@@ -48,6 +48,7 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
                           for (const Change& change : changes) {
                             if (!std::holds_alternative<Cluster>(change.object)) continue;
                             follow_unlock_key();
+                            follow_raft_settings();
                             ca_supervisor_->schedule();
                           }
                           dispatcher_->applied(changes);
@@ -58,6 +59,7 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
                           guard_.rebuild(machine_->store());
                           gossip_keys_->store_changed();
                           follow_unlock_key();
+                          follow_raft_settings();
                           dispatcher_->store_replaced();
                           orchestrator_->store_replaced();
                         },
@@ -149,6 +151,7 @@ void ManagerImpl::make_driver(uint64_t raft_id, std::vector<raft::Member> peers)
        [this](raft::RaftId, uint64_t epoch, const std::string& message) {
          expelled(epoch, message);
        }});
+  follow_raft_settings();
   no_leader_since_ = clock_.now();
   watch_quorum();
   members_->attach(driver_.get());

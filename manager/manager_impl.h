@@ -114,6 +114,7 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   void finish_pending(const Status& status);
   void housekeeping();
   void follow_unlock_key();
+  void follow_raft_settings();
   // What is saved as the beginning of the new group, and as whom it goes on.
   struct NewGroup {
     raft::LogStore::Batch batch;

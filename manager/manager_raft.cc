@@ -71,6 +71,14 @@ bool ManagerImpl::reachable(uint64_t raft_id) const {
   });
 }
 
+void ManagerImpl::follow_raft_settings() {
+  const Cluster* cluster = store().cluster();
+  if (cluster == nullptr || !driver_) return;
+  const raft::DriverConfig defaults;
+  driver_->set_compaction(cluster->settings.snapshot_interval.value_or(defaults.snapshot_entries),
+                          cluster->settings.kept_log_entries.value_or(defaults.keep_entries));
+}
+
 void ManagerImpl::follow_unlock_key() {
   const Cluster* cluster = store().cluster();
   if (cluster == nullptr || stopped_) return;

@@ -52,6 +52,7 @@ struct UpdateNode {
   std::optional<NodeStatus> status;
   std::optional<uint64_t> raft_id;  // 0 clears it
   std::optional<Role> certified_role;
+  uint64_t expected_version = 0;  // The update is refused if the node has another. 0: any
 };
 // Releases the node's endpoints too. A node that is ready needs `force`.
 struct RemoveNode {
@@ -158,11 +159,29 @@ struct SetCertificateGrace {
 // The newest command version. It brought what the Docker Engine API needs.
 inline constexpr uint32_t kDockerApiVersion = 9;
 
+// Removes a network that only stopping tasks still use. Its name is free immediately. The record
+// stays (Network::removed_name) until the command that releases its last endpoint.
+struct RetireNetwork {
+  NetworkId id;
+};
+struct SetFileLabels {
+  TaskFileId id;
+  uint64_t expected_version = 0;  // 0: any
+  Labels labels;
+};
+struct SetClusterSettings {
+  uint64_t expected_version = 0;  // 0: any
+  ClusterSettings settings;
+  Duration heartbeat_period{};           // zero: unchanged
+  Duration node_certificate_validity{};  // zero: unchanged
+};
+
 using Operation =
     std::variant<InitCluster, CreateNetwork, RemoveNetwork, AttachEndpoint, DetachEndpoint,
                  CreateNode, UpdateNode, RemoveNode, RotateJoinToken, RotateGossipKey, SetUnlockKey,
                  CreateService, UpdateService, RemoveService, ChangeTasks, ReportTasks, CreateFile,
-                 RemoveFile, SetHeartbeat, StartCaRotation, FinishCaRotation, SetCertificateGrace>;
+                 RemoveFile, SetHeartbeat, StartCaRotation, FinishCaRotation, SetCertificateGrace,
+                 RetireNetwork, SetFileLabels, SetClusterSettings>;
 
 // An operation is of the version that brought it; one whose effect changes is a new operation.
 // Nothing is proposed that a manager cannot apply.

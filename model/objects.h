@@ -103,7 +103,12 @@ struct Network {
   WallTime created_at;
   WallTime updated_at;
   uint64_t version = 0;
+  // A removed network stays in the store until its last tasks have stopped, and keeps its subnets
+  // and its VNI. This was its name. Its spec has a generated one, so that the name is free again.
+  std::string removed_name;
   Unknown unknown;
+
+  bool is_removed() const { return !removed_name.empty(); }
 
   friend bool operator==(const Network&, const Network&) = default;
 };
@@ -162,6 +167,7 @@ struct NodeSpec {
   Role role = Role::kWorker;
   Availability availability = Availability::kActive;
   Labels labels;
+  std::string name;  // optional, and only displayed
   Unknown unknown;
 
   friend bool operator==(const NodeSpec&, const NodeSpec&) = default;
@@ -266,6 +272,21 @@ struct CaRotation {
 
 inline constexpr Duration kDefaultCertificateGrace = std::chrono::hours(24 * 365);
 
+// The settings that command version 9 added. An absent value means the default.
+struct ClusterSettings {
+  Labels labels;
+  std::optional<uint32_t> task_history;       // exited tasks that are kept for each slot
+  std::optional<uint64_t> snapshot_interval;  // raft entries between two snapshots
+  std::optional<uint64_t> kept_log_entries;   // raft entries that are kept behind a snapshot
+  uint64_t force_rotate = 0;                  // Docker's clients change it to rotate the root CA.
+  WallTime updated_at;
+  Unknown unknown;
+
+  friend bool operator==(const ClusterSettings&, const ClusterSettings&) = default;
+};
+
+inline constexpr uint32_t kDefaultTaskHistory = 5;
+
 struct Cluster {
   ClusterId id;
   std::string root_certificate;  // PEM
@@ -290,6 +311,7 @@ struct Cluster {
   std::optional<CaRotation> ca_rotation;  // present while a rotation is in progress
   // How long an expired node certificate can still be renewed; absent: kDefaultCertificateGrace.
   std::optional<Duration> certificate_grace;
+  ClusterSettings settings;
   Unknown unknown;
 
   // Returns the roots that nodes must trust, as PEM.

@@ -41,7 +41,12 @@ bool has_dns_zone(const Operation& operation) {
 // the credentials and the platforms, and its store would then differ from the others.
 // Version 8 brought the rotation of the root CA, and the grace period for expired certificates.
 // It also brought services with more ports than an older manager can decode.
+// Version 9 brought the removal of networks with stopping tasks, new labels for secrets and
+// configs, more cluster settings, and node updates that depend on the node's version.
 uint32_t version_of(const Operation& operation) {
+  if (operation.index() >= Operation(RetireNetwork()).index()) return kDockerApiVersion;
+  const auto* node = std::get_if<UpdateNode>(&operation);
+  if (node != nullptr && node->expected_version != 0) return kDockerApiVersion;
   if (operation.index() >= Operation(StartCaRotation()).index()) return kCaRotationVersion;
   if (has_dns_zone(operation)) return kCaRotationVersion;
   const ServiceSpec* const spec = service_spec_in(operation);

@@ -48,6 +48,7 @@ Status list_endpoints(const worker::Worker& worker, const ClusterCall& call) {
 Status inspect_network(const worker::Worker& worker, const ClusterCall& call) {
   const auto& request = request_of<control::InspectNetworkRequest>(call);
   const manager::Network network = SHOAL_TRY(worker.catalogue().find_network(request.network()));
+  if (network.is_removed()) return not_found("no such network: " + network.id.str());
   auto& response = response_of<control::InspectNetworkResponse>(call);
   *response.mutable_network() = to_wire(network);
   for (const manager::Endpoint& endpoint : worker.endpoints()) {
@@ -113,6 +114,7 @@ Status answer_as_worker(const worker::Worker& worker, const ClusterCall& call) {
   switch (call.method) {
     case ClusterMethod::kListNetworks:
       for (const auto& [id, network] : worker.catalogue().networks()) {
+        if (network->is_removed()) continue;
         *response_of<control::ListNetworksResponse>(call).add_networks() = to_wire(*network);
       }
       return ok_status();

@@ -1,8 +1,13 @@
-// Settings of the whole cluster: its heartbeat, and autolock with its key; see cluster_api.h.
+// Settings of the whole cluster: its heartbeat, autolock with its key, and the rest; see
+// cluster_api.h.
 #include "manager/api/ca_rotation.h"
 #include "manager/api/cluster_api.h"
 #include "manager/security/data_key.h"
+#include "manager/security/token.h"
+#include "model/security/x509.h"
+#include "model/wire/common_wire.h"
 #include "proto/control.pb.h"
+#include "raft/driver/driver.h"
 
 namespace shoal::manager {
 namespace {
@@ -80,6 +85,49 @@ void ClusterApi::update_cluster(const CallPtr& call, const std::string& request_
     }
     done(ok_status());
   });
+}
+
+void ClusterApi::update_settings(const CallPtr& call, StatusDone done) {
+  const auto build = [this, call]() -> Result<Command> {
+    const auto& request = request_of<shoal::control::UpdateSettingsRequest>(*call);
+    SetClusterSettings op;
+    op.expected_version = request.version();
+    op.settings = SHOAL_TRY(wire::from_wire(request.settings()));
+    op.heartbeat_period = std::chrono::milliseconds(request.dispatcher_heartbeat_ms());
+    op.node_certificate_validity = SHOAL_TRY(certificate_validity(request.cert_expiry_seconds()));
+    return control::propose(replica_.store(), std::move(op), draw());
+  };
+  change(replica_, build, [done = std::move(done)](const Result<Answer>& result) {
+    done(result ? ok_status() : Status(result.error()));
+  });
+}
+
+Status ClusterApi::inspect_cluster(const ClusterCall& call) {
+  const Cluster* cluster = replica_.store().cluster();
+  if (cluster == nullptr) return unavailable("the cluster is being initialized: try again");
+  auto& out = response_of<shoal::control::InspectClusterResponse>(call);
+  out.Clear();
+  out.set_id(cluster->id.str());
+  out.set_version(cluster->version);
+  out.set_created_at(cluster->created_at.nanoseconds);
+  ClusterSettings settings = cluster->settings;
+  const raft::DriverConfig defaults;
+  settings.task_history = settings.task_history.value_or(kDefaultTaskHistory);
+  settings.snapshot_interval = settings.snapshot_interval.value_or(defaults.snapshot_entries);
+  settings.kept_log_entries = settings.kept_log_entries.value_or(defaults.keep_entries);
+  *out.mutable_settings() = wire::to_wire(settings);
+  out.set_dispatcher_heartbeat_ms(
+      static_cast<uint32_t>(cluster->heartbeat_period / std::chrono::milliseconds(1)));
+  out.set_autolock(!cluster->unlock_key.empty());
+  for (const Prefix& pool : cluster->address_pools) out.add_address_pools(pool.str());
+  out.set_mask_length_v4(cluster->mask_length_v4);
+  out.set_data_path_port(cluster->data_path_port);
+  out.set_worker_token(format_token(cluster->root_certificate, cluster->worker_secret));
+  out.set_manager_token(format_token(cluster->root_certificate, cluster->manager_secret));
+  const Issuer issuer = SHOAL_TRY(issuer_of_root(cluster->root_certificate));
+  out.set_root_subject(issuer.subject);
+  out.set_root_public_key(issuer.public_key);
+  return inspect_ca(replica_, *out.mutable_ca());
 }
 
 }  // namespace shoal::manager

@@ -135,10 +135,16 @@ Status inspect_ca(const Replica& replica, shoal::control::InspectCaResponse& res
   return ok_status();
 }
 
+Result<Duration> certificate_validity(uint64_t seconds) {
+  if (seconds != 0 && (seconds < kMinCertExpirySeconds || seconds > kMaxCertExpirySeconds)) {
+    return invalid_argument("invalid --cert-expiry: expected a duration from 1h to 87600h");
+  }
+  return from_seconds(seconds);
+}
+
 void rotate_ca(Replica& replica, uint64_t cert_expiry_seconds, StatusDone done) {
-  if (cert_expiry_seconds != 0 && (cert_expiry_seconds < kMinCertExpirySeconds ||
-                                   cert_expiry_seconds > kMaxCertExpirySeconds)) {
-    return done(invalid_argument("invalid --cert-expiry: expected a duration from 1h to 87600h"));
+  if (const auto validity = certificate_validity(cert_expiry_seconds); !validity) {
+    return done(validity.error());
   }
   change(
       replica,

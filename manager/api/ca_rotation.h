@@ -17,6 +17,9 @@ namespace shoal::manager {
 // Returns the nodes that have not reported the roots that the cluster trusts now.
 std::vector<const Node*> nodes_with_other_roots(const Store& store);
 
+// Checks the bounds of --cert-expiry. Zero, which means "unchanged", is accepted.
+Result<Duration> certificate_validity(uint64_t seconds);
+
 Status inspect_ca(const Replica& replica, shoal::control::InspectCaResponse& response);
 // kUnimplemented while a node runs a version that cannot follow a rotation.
 void rotate_ca(Replica& replica, uint64_t cert_expiry_seconds, StatusDone done);

@@ -9,6 +9,7 @@
 #include "manager/control/encryption.h"
 #include "manager/control/queries.h"
 #include "manager/security/token.h"
+#include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/health_wire.h"
 
@@ -35,6 +36,13 @@ RemoteTry remote_of(const ClusterCall& call) {
 
 bool is_read(ClusterMethod method) { return rpc::info(method).access == rpc::Access::kRead; }
 
+// An older leader does not know these methods, so the manager that receives the call serves it.
+// It can read the store, and it refuses a change because not all managers could apply it.
+bool is_new_in_version_9(ClusterMethod method) {
+  return method == ClusterMethod::kInspectCluster || method == ClusterMethod::kUpdateSettings ||
+         method == ClusterMethod::kUpdateFile;
+}
+
 }  // namespace
 
 void ClusterApi::handle(std::shared_ptr<ClusterCall> call) {
@@ -53,7 +61,13 @@ void ClusterApi::open(std::shared_ptr<LogStream> stream) {
 
 void ClusterApi::start(const CallPtr& call) {
   if (call->method == ClusterMethod::kGetRaftStatus) return raft_status(call);
+  if (call->method == ClusterMethod::kInspectCluster && !call->forwarded &&
+      request_of<shoal::control::InspectClusterRequest>(*call).local()) {
+    return call->done(inspect_cluster(*call));
+  }
   LeaderCalls::Call leader_call;
+  leader_call.anywhere =
+      is_new_in_version_9(call->method) && !replica_.store().check_version(kDockerApiVersion);
   leader_call.request_id = call->request_id;
   leader_call.deadline = rpc::bounded(call->deadline);
   leader_call.forwarded = call->forwarded;
@@ -93,6 +107,8 @@ void ClusterApi::execute(const CallPtr& call, const LeaderCalls::Call& now, Stat
       return get_unlock_key(call, now.request_id, std::move(done));
     case ClusterMethod::kUpdateCluster:
       return update_cluster(call, now.request_id, std::move(done));
+    case ClusterMethod::kUpdateSettings:
+      return update_settings(call, std::move(done));
     case ClusterMethod::kRotateCa:
       return rotate_ca(replica_,
                        request_of<shoal::control::RotateCaRequest>(*call).cert_expiry_seconds(),
@@ -115,6 +131,8 @@ void ClusterApi::execute(const CallPtr& call, const LeaderCalls::Call& now, Stat
       return remove_service(call, now, std::move(done));
     case ClusterMethod::kCreateFile:
       return create_file(call, now, std::move(done));
+    case ClusterMethod::kUpdateFile:
+      return update_file(call, std::move(done));
     case ClusterMethod::kRemoveFile:
       return remove_file(call, now, std::move(done));
     default:
@@ -221,6 +239,7 @@ void ClusterApi::remove_network(const CallPtr& call, const LeaderCalls::Call& no
 void ClusterApi::update_node(const CallPtr& call, StatusDone done) {
   const auto& request = request_of<shoal::control::UpdateNodeRequest>(*call);
   control::NodeChange wanted;
+  wanted.version = request.version();
   for (const std::string& field : request.fields()) {
     if (field == "role") {
       const auto role = wire::from_wire(request.spec().role());
@@ -236,9 +255,13 @@ void ClusterApi::update_node(const CallPtr& call, StatusDone done) {
       auto parsed = wire::from_wire(spec);
       if (!parsed) return done(parsed.error());
       wanted.labels = std::move(parsed->labels);
+    } else if (field == "name") {
+      auto name = wire::text(request.spec().name(), "the node's name", wire::kMaxText);
+      if (!name) return done(name.error());
+      wanted.name = std::move(*name);
     } else {
       return done(invalid_argument("cannot update node field \"" + field.substr(0, 64) +
-                                   "\": expected role, availability or labels"));
+                                   "\": expected role, availability, labels or name"));
     }
   }
   const auto answer = [call, done](const Result<Answer>& result) {
@@ -248,28 +271,33 @@ void ClusterApi::update_node(const CallPtr& call, StatusDone done) {
     *response_of<shoal::control::UpdateNodeResponse>(*call).mutable_node() = wire::to_wire(*node);
     done(ok_status());
   };
-  const auto apply_rest = [this, call, wanted, answer] {
+  const auto apply_rest = [this, call, answer](const control::NodeChange& rest) {
     change(
         replica_,
-        [this, call, wanted] {
+        [this, call, rest] {
           return control::update_node(replica_.store(),
                                       request_of<shoal::control::UpdateNodeRequest>(*call).node(),
-                                      call->self_or(replica_.self()), wanted, draw());
+                                      call->self_or(replica_.self()), rest, draw());
         },
         answer);
   };
-  if (wanted.role != Role::kWorker) return apply_rest();
+  if (wanted.role != Role::kWorker) return apply_rest(wanted);
   // Demotion: out of the raft group first.
   replica_.read([this, call, wanted, done, answer, apply_rest](const Status& status) {
     if (!status) return done(status);
     const auto& name = request_of<shoal::control::UpdateNodeRequest>(*call).node();
     const auto node = control::inspect_node(replica_.store(), name, call->self_or(replica_.self()));
     if (!node) return done(node.error());
-    if (node->spec.role != Role::kManager) return apply_rest();
-    members_.demote(node->id, [wanted, answer, apply_rest](const Result<Answer>& result) {
-      const bool more = wanted.availability || wanted.labels;
+    if (node->spec.role != Role::kManager) return apply_rest(wanted);
+    const Status current = check_sequence(wanted.version, node->version,
+                                          "node " + replica_.store().node_name(node->id));
+    if (!current) return done(current);
+    control::NodeChange rest = wanted;
+    rest.version = 0;  // The demotion itself changes the version.
+    members_.demote(node->id, [rest, answer, apply_rest](const Result<Answer>& result) {
+      const bool more = rest.availability || rest.labels || rest.name;
       if (!result || !more) return answer(result);
-      apply_rest();
+      apply_rest(rest);
     });
   });
 }
@@ -391,6 +419,8 @@ Status ClusterApi::answer_read(const ClusterCall& call) {
       *response.mutable_network() = wire::to_wire(view.network);
       break;
     }
+    case ClusterMethod::kInspectCluster:
+      return inspect_cluster(call);
     case ClusterMethod::kInspectCa:
       return inspect_ca(replica_, response_of<shoal::control::InspectCaResponse>(call));
     case ClusterMethod::kListFiles:

@@ -47,6 +47,8 @@ class ClusterApi final : public ClusterHandler {
   // autolock.cc
   void get_unlock_key(const CallPtr& call, const std::string& request_id, StatusDone done);
   void update_cluster(const CallPtr& call, const std::string& request_id, StatusDone done);
+  void update_settings(const CallPtr& call, StatusDone done);
+  Status inspect_cluster(const ClusterCall& call);
   void update_node(const CallPtr& call, StatusDone done);
   void remove_node(const CallPtr& call, bool retry, StatusDone done);
   void remove_worker(const CallPtr& call, bool retry, StatusDone done);
@@ -64,6 +66,7 @@ class ClusterApi final : public ClusterHandler {
   // file_calls.cc
   void create_file(const CallPtr& call, const LeaderCalls::Call& now, StatusDone done);
   void remove_file(const CallPtr& call, const LeaderCalls::Call& now, StatusDone done);
+  void update_file(const CallPtr& call, StatusDone done);
   Status answer_file_read(const ClusterCall& call);
 
   control::Draw draw() { return {replica_.wall(), replica_.rng()}; }

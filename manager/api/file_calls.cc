@@ -40,6 +40,23 @@ void ClusterApi::remove_file(const CallPtr& call, const LeaderCalls::Call& now, 
   });
 }
 
+// An update that changes nothing writes nothing, so it also works beside older managers.
+void ClusterApi::update_file(const CallPtr& call, StatusDone done) {
+  replica_.read([this, call, done = std::move(done)](const Status& status) {
+    if (!status) return done(status);
+    const auto& asked = request_of<shoal::control::UpdateFileRequest>(*call);
+    const Result<TaskFile> wanted = wire::from_wire(asked.wanted());
+    if (!wanted) return done(wanted.error());
+    auto planned = control::update_file(replica_.store(), asked.file(), *wanted, draw());
+    if (!planned) return done(planned.error());
+    std::optional<Command>& command = *planned;
+    if (!command) return done(ok_status());
+    replica_.propose(std::move(*command), [done](const Result<Answer>& answer) {
+      done(answer ? ok_status() : Status(answer.error()));
+    });
+  });
+}
+
 Status ClusterApi::answer_file_read(const ClusterCall& call) {
   const Store& store = replica_.store();
   if (call.method == ClusterMethod::kListFiles) {

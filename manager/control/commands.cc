@@ -9,6 +9,7 @@
 #include "manager/control/gossip_keys.h"
 #include "manager/control/network_spec.h"
 #include "manager/control/queries.h"
+#include "model/rules/rules.h"
 #include "model/weight.h"
 
 namespace shoal::manager::control {
@@ -37,6 +38,37 @@ std::string random_bytes(Rng& rng, size_t size) {
 bool has_family(const std::vector<Prefix>& pools, Family family) {
   return std::any_of(pools.begin(), pools.end(),
                      [family](const Prefix& pool) { return pool.ip.family() == family; });
+}
+
+bool asks_for_part_of(const NetworkSpec& spec, const Network& other) {
+  const auto vni = requested_vni(spec);
+  if (vni && *vni == other.vni) return true;
+  return std::ranges::any_of(spec.subnets, [&other](const SubnetSpec& asked) {
+    return asked.subnet && std::ranges::any_of(other.subnets, [&asked](const Subnet& subnet) {
+             return subnet.prefix.overlaps(*asked.subnet);
+           });
+  });
+}
+
+// A stack that is deployed again right after its removal may ask for the subnet or the VNI that its
+// stopping tasks still use. kUnavailable makes the caller retry until its deadline. Waiting for a
+// node that is down would be in vain.
+Status wait_for_retired(const Store& store, const NetworkSpec& spec) {
+  for (const NetworkId& id : store.retired_networks()) {
+    const Network& retired = *store.network(id);
+    if (!asks_for_part_of(spec, retired)) continue;
+    const std::string held =
+        "the subnet or VNI is still in use by tasks of the removed network \"" +
+        retired.removed_name + "\"";
+    for (const Endpoint* endpoint : store.endpoints_of(id)) {
+      const Node* node = store.node(endpoint->node_id);
+      if (node == nullptr || node->status.state != NodeState::kDown) continue;
+      return conflict(held + " on node " + store.node_name(node->id) +
+                      ", which is down: start or remove that node, or choose another subnet");
+    }
+    return unavailable(held + ": try again when they have stopped");
+  }
+  return ok_status();
 }
 
 }  // namespace
@@ -77,6 +109,7 @@ Result<Command> create_network(const Store& store, NetworkSpec spec,
   if (cluster != nullptr && draws_subnets(op.spec)) {
     op.avoid = SHOAL_TRY(routes_to_avoid(host_routes, cluster->address_pools));
   }
+  SHOAL_TRY(wait_for_retired(store, op.spec));
   Command command = SHOAL_TRY(propose(store, op, draw));
   SHOAL_TRY(check_overlap_with_routes(op.spec, host_routes));
   return command;
@@ -110,7 +143,9 @@ Result<Command> remove_network_once(const Store& store, const Request& request,
 
 Result<Command> remove_network(const Store& store, std::string_view network, Draw draw) {
   const Network* found = SHOAL_TRY(store.find_network(network));
-  return propose(store, RemoveNetwork{found->id}, draw);
+  Result<Command> command = propose(store, RemoveNetwork{found->id}, draw);
+  if (command || !store.check_version(kDockerApiVersion)) return command;
+  return propose(store, RetireNetwork{found->id}, draw);
 }
 
 Result<Command> attach_endpoint(const Store& store, EndpointId id, std::string_view network,
@@ -141,6 +176,10 @@ Result<Command> update_node(const Store& store, std::string_view node, const Nod
   UpdateNode op;
   op.id = found.id;
   op.spec = found.spec;
+  SHOAL_TRY(check_sequence(change.version, found.version, "node " + store.node_name(found.id)));
+  // Older managers cannot repeat the check when they apply the command.
+  if (store.check_version(kDockerApiVersion)) op.expected_version = change.version;
+  if (change.name) op.spec->name = *change.name;
   if (change.role) op.spec->role = *change.role;
   if (change.availability) op.spec->availability = *change.availability;
   if (change.labels) {

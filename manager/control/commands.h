@@ -36,6 +36,7 @@ Result<Command> init_cluster(const Store& store, Cluster cluster, Node node, Dra
 // them.
 Result<Command> create_network(const Store& store, NetworkSpec spec,
                                std::span<const HostRoute> host_routes, Draw draw);
+// A network that only stopping tasks use is retired, once all managers can do that.
 Result<Command> remove_network(const Store& store, std::string_view network, Draw draw);
 
 // One wish of one caller, which may be tried again: see Command.
@@ -66,6 +67,8 @@ struct NodeChange {
   std::optional<Role> role;
   std::optional<Availability> availability;
   std::optional<Labels> labels;
+  std::optional<std::string> name;
+  uint64_t version = 0;  // The change is refused if the node has another. 0: any
 };
 // `self`: the node the request came from, for the name "self".
 Result<Command> update_node(const Store& store, std::string_view node, const NodeId& self,

@@ -1,5 +1,7 @@
 #include "manager/control/files.h"
 
+#include "base/crypto/crypto.h"
+
 namespace shoal::manager::control {
 namespace {
 
@@ -13,6 +15,7 @@ TaskFile shown(const TaskFile& file, bool with_data) {
   if (with_data && file.kind == FileKind::kConfig) out.data = file.data;
   out.created_at = file.created_at;
   out.version = file.version;
+  out.updated_at = file.updated_at;
   out.unknown = file.unknown;
   return out;
 }
@@ -45,6 +48,23 @@ Result<Command> remove_file_once(const Store& store, const Request& request, Fil
   command.request = request.id;
   command.since = request.since;
   return command;
+}
+
+Result<std::optional<Command>> update_file(const Store& store, std::string_view file,
+                                           const TaskFile& wanted, Draw draw) {
+  const TaskFile* found = SHOAL_TRY(store.find_file(wanted.kind, file));
+  const std::string noun = noun_of(found->kind);
+  const bool same_data = wanted.data.empty() ||
+                         crypto::constant_time_equal(as_bytes(wanted.data), as_bytes(found->data));
+  if (!same_data || (!wanted.name.empty() && wanted.name != found->name)) {
+    return invalid_argument(
+        "only updates to Labels are allowed: to change the name or the data of " + noun + " \"" +
+        found->name + "\", create a " + noun + " with another name");
+  }
+  Command command =
+      SHOAL_TRY(propose(store, SetFileLabels{found->id, wanted.version, wanted.labels}, draw));
+  if (wanted.labels == found->labels) return std::optional<Command>();
+  return std::optional(std::move(command));
 }
 
 std::vector<TaskFile> list_files(const Store& store, FileKind kind) {

@@ -15,6 +15,10 @@ Result<Command> create_file_once(const Store& store, const Request& request, Tas
                                  Draw draw);
 Result<Command> remove_file_once(const Store& store, const Request& request, FileKind kind,
                                  std::string_view file, Draw draw);
+// Gives `file` the labels of `wanted`, if it has that version (0: any). The name and the data of
+// `wanted` must be empty or unchanged. Returns no command if nothing changes.
+Result<std::optional<Command>> update_file(const Store& store, std::string_view file,
+                                           const TaskFile& wanted, Draw draw);
 
 std::vector<TaskFile> list_files(const Store& store, FileKind kind);  // by name, without data
 // With the data of a config, never with a secret's.

@@ -13,7 +13,11 @@ std::vector<T> values(const std::vector<const T*>& pointers) {
 
 }  // namespace
 
-std::vector<Network> list_networks(const Store& store) { return values(store.networks()); }
+std::vector<Network> list_networks(const Store& store) {
+  std::vector<const Network*> networks = store.networks();
+  std::erase_if(networks, [](const Network* network) { return network->is_removed(); });
+  return values(networks);
+}
 
 Result<NetworkView> inspect_network(const Store& store, std::string_view network, WallTime now) {
   const Network* found = SHOAL_TRY(store.find_network(network));

@@ -164,6 +164,7 @@ Surroundings Orchestrator::surroundings(const Service& service) const {
   std::map<uint64_t, std::vector<Constraint>> former;
   for (const auto& [revision, spec] : service.former) former[revision] = constraints_of(spec);
   Surroundings around;
+  around.task_history = store_.cluster()->settings.task_history.value_or(kDefaultTaskHistory);
   around.keeps = [this, wanted = constraints_of(service.spec.task), former = std::move(former)](
                      const NodeId& id, uint64_t revision) {
     const Node* node = store_.node(id);

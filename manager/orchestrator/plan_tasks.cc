@@ -143,8 +143,11 @@ ServicePlan plan_tasks(const Service& service, std::span<const Task* const> task
   if (!service.is_job()) plan_update(service, slots, now, plan);
   for (const auto& [key, slot] : slots) {
     // A job counts what it has done.
-    if (is_done(service, slot) || slot.over.size() <= kTaskHistory) continue;
-    for (size_t i = 0; i + kTaskHistory < slot.over.size(); ++i) {
+    if (is_done(service, slot) || slot.over.empty()) continue;
+    // The restart policy reads the last task, and the delay after rejections reads several.
+    const bool rejected = slot.over.back()->status.state == TaskState::kRejected;
+    const size_t kept = std::max(around.task_history, rejected ? kTaskHistory : size_t{1});
+    for (size_t i = 0; i + kept < slot.over.size(); ++i) {
       if (is_in_restart_window(service, slot, *slot.over[i])) continue;
       plan.forget.push_back(slot.over[i]->id);
     }

@@ -23,7 +23,7 @@
 namespace shoal::manager {
 
 // Tasks of a slot that are over and still shown (Docker's --task-history-limit).
-inline constexpr size_t kTaskHistory = 5;
+inline constexpr size_t kTaskHistory = kDefaultTaskHistory;
 
 // What the service's tasks stand on.
 struct Surroundings {
@@ -35,6 +35,7 @@ struct Surroundings {
   std::vector<NodeId> eligible;   // of a global service: where a task is to be
   std::set<NodeId> paused = {};   // of those: a task that is stopped there gets no successor
   std::set<NodeId> cut_off = {};  // These nodes keep their running tasks, but cannot start any.
+  size_t task_history = kTaskHistory;
 
   bool strands(const Task& task) const {
     return task.status.state < TaskState::kRunning && cut_off.contains(task.node_id);

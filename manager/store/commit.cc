@@ -49,7 +49,12 @@ void Store::erase(const Cluster& /*cluster*/) { SHOAL_CHECK(false, "a cluster is
 
 void Store::put(const Network& network) {
   const auto [it, added] = networks_.try_emplace(network.id, network);
-  SHOAL_CHECK(added, "a network is made once");
+  if (!added) {
+    SHOAL_CHECK(network.is_removed(), "only its removal changes a network");
+    unindex(it->second.network);
+    it->second.network = network;
+  }
+  if (network.is_removed()) retired_.insert(network.id);
   network_index_.emplace(network.id, &it->second);
   network_names_.emplace(network.spec.name, network.id);
   for (const Subnet& subnet : network.subnets) subnets_.add(subnet.prefix, network.spec.name);
@@ -63,11 +68,16 @@ void Store::put(const Network& network) {
   }
 }
 
-void Store::erase(const Network& network) {
+void Store::unindex(const Network& network) {
   network_names_.erase(network.spec.name);
   for (const Subnet& subnet : network.subnets) subnets_.remove(subnet.prefix);
   vnis_.release(network.vni);
   if (network.spec.ingress) ingress_ = NetworkId();
+}
+
+void Store::erase(const Network& network) {
+  unindex(network);
+  retired_.erase(network.id);
   network_index_.erase(network.id);
   networks_.erase(network.id);
 }

@@ -12,6 +12,8 @@ constexpr size_t kGossipKeySize = 32;
 constexpr size_t kUnlockKeySize = 32;
 // New, sealing and old: a node that missed one rotation still understands and is understood.
 constexpr size_t kRingSize = 3;
+// Every manager holds all kept tasks in memory.
+constexpr uint32_t kMaxTaskHistory = 1000;
 
 // The second oldest of a full ring: all nodes got it a rotation ago. Of a shorter ring the oldest,
 // which all have.
@@ -31,6 +33,18 @@ Status check_unlock_key(std::string_view key) {
 Status check_key(const GossipKey& key) {
   if (key.key.size() == kGossipKeySize) return ok_status();
   return invalid_argument("a gossip key must have 32 bytes, not " + std::to_string(key.key.size()));
+}
+
+Status check_settings(const ClusterSettings& settings) {
+  SHOAL_TRY(check_labels("cluster labels", settings.labels));
+  if (settings.task_history > kMaxTaskHistory) {
+    return invalid_argument("invalid task history limit: expected 0 to " +
+                            std::to_string(kMaxTaskHistory));
+  }
+  if (settings.snapshot_interval == uint64_t{0}) {
+    return invalid_argument("the snapshot interval must be at least one raft entry");
+  }
+  return ok_status();
 }
 
 }  // namespace
@@ -158,6 +172,26 @@ Result<Store::Plan> Store::plan(const SetCertificateGrace& op, const Context& co
   if (op.period == cluster_->certificate_grace) return Plan{*cluster_, {}};
   Cluster after = *cluster_;
   after.certificate_grace = op.period;
+  after.version = context.index;
+  return Plan{after, {{after, false}}};
+}
+
+Result<Store::Plan> Store::plan(const SetClusterSettings& op, const Context& context) const {
+  SHOAL_TRY(check_sequence(op.expected_version, cluster_->version, "the cluster"));
+  SHOAL_TRY(check_settings(op.settings));
+  Cluster after = *cluster_;
+  if (op.heartbeat_period != Duration::zero()) {
+    SHOAL_TRY(check_heartbeat(op.heartbeat_period));
+    after.heartbeat_period = op.heartbeat_period;
+  }
+  if (op.node_certificate_validity < Duration::zero()) {
+    return invalid_argument("the validity of node certificates must be positive");
+  }
+  if (op.node_certificate_validity != Duration::zero()) {
+    after.node_certificate_validity = op.node_certificate_validity;
+  }
+  after.settings = op.settings;
+  after.settings.updated_at = context.now;
   after.version = context.index;
   return Plan{after, {{after, false}}};
 }

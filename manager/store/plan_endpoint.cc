@@ -8,7 +8,7 @@ namespace shoal::manager {
 Status Store::check_attach(const AttachEndpoint& op, const NetworkState*& state) const {
   SHOAL_TRY(EndpointId::parse(op.id.str()));
   const NetworkState* found = find_state(op.network_id);
-  if (found == nullptr) {
+  if (found == nullptr || found->network.is_removed()) {
     return not_found("no such network: " + printable(op.network_id.str()));
   }
   state = found;

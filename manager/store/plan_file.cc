@@ -73,6 +73,22 @@ Result<Store::Plan> Store::plan(const RemoveFile& op, const Context& context) co
   return result;
 }
 
+Result<Store::Plan> Store::plan(const SetFileLabels& op, const Context& context) const {
+  const TaskFile* found = file(op.id);
+  if (found == nullptr) return not_found("no such secret or config: " + printable(op.id.str()));
+  const std::string noun = noun_of(found->kind);
+  SHOAL_TRY(check_sequence(op.expected_version, found->version, noun + " \"" + found->name + "\""));
+  SHOAL_TRY(check_labels(noun + " labels", op.labels));
+  Plan result;
+  if (op.labels == found->labels) return result;
+  TaskFile after = *found;
+  after.labels = op.labels;
+  after.updated_at = context.now;
+  after.version = context.index;
+  result.changes.push_back({std::move(after), false});
+  return result;
+}
+
 // Its tasks have it or will: those that are wanted, those of a former revision that still run, and
 // those that it goes back to when the update under way fails.
 bool Store::needs_file(const Service& service, const TaskFileId& id) const {
@@ -137,8 +153,8 @@ std::vector<const TaskFile*> Store::files(FileKind kind) const {
 
 void Store::put(const TaskFile& file) {
   file_names_.emplace(std::pair(file.kind, file.name), file.id);
-  file_bytes_ += file.data.size();
-  files_.emplace(file.id, file);
+  // Only the labels of a file that exists can change.
+  if (files_.insert_or_assign(file.id, file).second) file_bytes_ += file.data.size();
 }
 
 void Store::erase(const TaskFile& file) {

@@ -1,3 +1,6 @@
+#include <algorithm>
+#include <utility>
+
 #include "manager/store/store.h"
 #include "model/ingress.h"
 #include "model/ipam/subnet_plan.h"
@@ -43,7 +46,9 @@ Result<Store::Plan> Store::plan(const CreateNetwork& op, const Context& context)
 
 Result<Store::Plan> Store::plan(const RemoveNetwork& op, const Context& context) const {
   const NetworkState* found = find_state(op.id);
-  if (found == nullptr) return not_found("no such network: " + printable(op.id.str()));
+  if (found == nullptr || found->network.is_removed()) {
+    return not_found("no such network: " + printable(op.id.str()));
+  }
   const NetworkState& state = *found;
   Plan result{state.network, {}};
   if (state.network.spec.ingress) {
@@ -63,21 +68,62 @@ Result<Store::Plan> Store::plan(const RemoveNetwork& op, const Context& context)
   } else if (!state.endpoints.empty() || !state.services.empty()) {
     return in_use(state);
   }
+  plan_erase(state, context.index, result.changes);
+  remember_removal(context.request, op.id, context.index, result.changes);
+  return result;
+}
+
+Result<Store::Plan> Store::plan(const RetireNetwork& op, const Context& context) const {
+  const NetworkState* state = find_state(op.id);
+  const auto is_stopping = [this](const auto& named) {
+    const Task* user = task(named.second->task_id);
+    return user != nullptr && user->desired != TaskState::kRunning;
+  };
+  const bool waits = state != nullptr && !state->network.is_removed() &&
+                     !state->network.spec.ingress && state->services.empty() &&
+                     !state->endpoints.empty() &&
+                     std::ranges::all_of(state->endpoints, is_stopping);
+  if (!waits) return plan(RemoveNetwork{op.id}, context);
+
+  // Older workers do not know removed_name, so the generated name keeps their lookups unambiguous.
+  Network retired = state->network;
+  retired.removed_name = std::exchange(retired.spec.name, "removed-" + op.id.str());
+  if (network_names_.contains(retired.spec.name)) return in_use(*state);
+  retired.updated_at = context.now;
+  retired.version = context.index;
+  // The cluster's record must not be older, or the search for a VNI would continue at this one.
+  Cluster after = *cluster_;
+  after.version = context.index;
+  Plan result{state->network, {}};
+  result.changes.push_back({std::move(after), false});
+  result.changes.push_back({std::move(retired), false});
+  remember_removal(context.request, op.id, context.index, result.changes);
+  return result;
+}
+
+void Store::plan_erase(const NetworkState& state, uint64_t index,
+                       std::vector<Change>& changes) const {
   for (const auto& [ip, until] : state.addresses.quarantined()) {
-    result.changes.push_back({Quarantined{op.id, ip, until}, true});
+    changes.push_back({Quarantined{state.network.id, ip, until}, true});
   }
-  for (const AddressCursor& cursor : state.addresses.cursors()) {
-    result.changes.push_back({cursor, true});
-  }
+  for (const AddressCursor& cursor : state.addresses.cursors()) changes.push_back({cursor, true});
   if (state.network.version == vni_drawn_at_) {
     // With it goes what tells where the search for a VNI goes on.
     Cluster after = *cluster_;
-    after.version = context.index;
-    result.changes.push_back({std::move(after), false});
+    after.version = index;
+    changes.push_back({std::move(after), false});
   }
-  result.changes.push_back({state.network, true});
-  remember_removal(context.request, op.id, context.index, result.changes);
-  return result;
+  changes.push_back({state.network, true});
+}
+
+void Store::erase_unused_retired(std::vector<Change>& changes) {
+  for (auto next = retired_.begin(); next != retired_.end();) {
+    const NetworkState& state = *find_state(*next++);
+    if (!state.endpoints.empty()) continue;
+    const size_t first = changes.size();
+    plan_erase(state, applied_index_, changes);
+    for (size_t i = first; i < changes.size(); ++i) commit(changes[i]);
+  }
 }
 
 Error Store::in_use(const NetworkState& state) const {

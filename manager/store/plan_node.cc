@@ -68,6 +68,7 @@ Result<Store::Plan> Store::plan(const CreateNode& op, const Context& context) co
 Result<Store::Plan> Store::plan(const UpdateNode& op, const Context& context) const {
   const Node* before = node(op.id);
   if (before == nullptr) return not_found("no such node: " + printable(op.id.str()));
+  SHOAL_TRY(check_sequence(op.expected_version, before->version, "node " + node_name(op.id)));
   Node after = *before;
   if (op.spec) after.spec = *op.spec;
   if (op.description) after.description = *op.description;

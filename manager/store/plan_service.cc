@@ -50,7 +50,9 @@ Service with_credentials(Service service, const RegistryCredentials& credentials
 Status Store::check_networks(const ServiceSpec& spec) const {
   for (const NetworkUse& use : spec.task.networks) {
     const Network* found = network(use.network);
-    if (found == nullptr) return not_found("no such network: " + printable(use.network.str()));
+    if (found == nullptr || found->is_removed()) {
+      return not_found("no such network: " + printable(use.network.str()));
+    }
     if (!found->spec.ingress) continue;
     return invalid_argument("network \"" + found->spec.name +
                             "\" is the ingress network, and a service cannot be attached to it "

@@ -57,9 +57,11 @@ const Network* Store::network(const NetworkId& id) const {
 
 Result<const Network*> Store::find_network(std::string_view text) const {
   const auto named = network_names_.find(std::string(text));
-  if (named != network_names_.end()) return network(named->second);
-  if (const Network* exact = network(NetworkId(text))) return exact;
-  const auto hits = with_prefix(networks_, text, kNamedInRefusal + 1);
+  if (named != network_names_.end() && !retired_.contains(named->second)) {
+    return network(named->second);
+  }
+  auto hits = with_prefix(networks_, text, kNamedInRefusal + 1 + retired_.size());
+  std::erase_if(hits, [this](const auto& hit) { return retired_.contains(hit->first); });
   if (hits.empty()) return not_found("no such network: " + printable(text));
   if (hits.size() > 1) return ambiguous_prefix("network", text, hits);
   return &hits.front()->second.network;

@@ -4,6 +4,12 @@
 
 namespace shoal::manager {
 
+Status check_sequence(uint64_t expected, uint64_t version, const std::string& object) {
+  if (expected == 0 || expected == version) return ok_status();
+  return conflict("update out of sequence: " + object +
+                  " was changed by another request; inspect it and try again");
+}
+
 Outcome Store::apply(uint64_t index, const Command& command) {
   SHOAL_CHECK(index > applied_index_, "an entry is applied once, in order");
   applied_index_ = index;
@@ -16,6 +22,7 @@ Outcome Store::apply(uint64_t index, const Command& command) {
                           command.reuse_quarantined};
     carry_out(*tasks, context, outcome.changes);
   }
+  erase_unused_retired(outcome.changes);
   for (Change& change : plan_expiry(command.proposed_at)) {
     commit(change);
     outcome.changes.push_back(std::move(change));

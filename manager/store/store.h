@@ -43,6 +43,9 @@ inline constexpr size_t kHandledRequests = 8192;
 // How many holders a refusal names before "and N more".
 inline constexpr size_t kNamedInRefusal = 5;
 
+// Refuses an update of `object` that was made from another version. 0 expects any version.
+Status check_sequence(uint64_t expected, uint64_t version, const std::string& object);
+
 class Store {
  public:
   Store() = default;
@@ -68,7 +71,9 @@ class Store {
 
   const Cluster* cluster() const { return cluster_ ? &*cluster_ : nullptr; }
 
+  // network() and networks() include the removed networks whose tasks are still stopping.
   const Network* network(const NetworkId& id) const;
+  const std::set<NetworkId>& retired_networks() const { return retired_; }
   // By name, then id, then unique prefix of an id. kNotFound, kConflict (ambiguous).
   Result<const Network*> find_network(std::string_view text) const;
   std::vector<const Network*> networks() const;  // by name
@@ -165,6 +170,7 @@ class Store {
   Result<Plan> plan(const InitCluster& op, const Context& context) const;
   Result<Plan> plan(const CreateNetwork& op, const Context& context) const;
   Result<Plan> plan(const RemoveNetwork& op, const Context& context) const;
+  Result<Plan> plan(const RetireNetwork& op, const Context& context) const;
   Result<Plan> plan(const AttachEndpoint& op, const Context& context) const;
   Result<Plan> plan(const DetachEndpoint& op, const Context& context) const;
   Result<Plan> plan(const CreateNode& op, const Context& context) const;
@@ -177,6 +183,7 @@ class Store {
   Result<Plan> plan(const StartCaRotation& op, const Context& context) const;
   Result<Plan> plan(const FinishCaRotation& op, const Context& context) const;
   Result<Plan> plan(const SetCertificateGrace& op, const Context& context) const;
+  Result<Plan> plan(const SetClusterSettings& op, const Context& context) const;
   // plan_service.cc
   Result<Plan> plan(const CreateService& op, const Context& context) const;
   Result<Plan> plan(const UpdateService& op, const Context& context) const;
@@ -198,6 +205,7 @@ class Store {
   // plan_file.cc
   Result<Plan> plan(const CreateFile& op, const Context& context) const;
   Result<Plan> plan(const RemoveFile& op, const Context& context) const;
+  Result<Plan> plan(const SetFileLabels& op, const Context& context) const;
   Status check_files(const ServiceSpec& spec) const;
   bool needs_file(const Service& service, const TaskFileId& id) const;
 
@@ -213,6 +221,9 @@ class Store {
   std::string place_of(const Endpoint& endpoint) const;
   void plan_release(const Endpoint& endpoint, WallTime now, std::vector<Change>& changes) const;
   Error in_use(const NetworkState& state) const;
+  void plan_erase(const NetworkState& state, uint64_t index, std::vector<Change>& changes) const;
+  // Erases the retired networks that have lost their last endpoint.
+  void erase_unused_retired(std::vector<Change>& changes);
   std::vector<Change> plan_expiry(WallTime now) const;
   std::optional<Cluster> without_expired_nodes(WallTime now) const;
 
@@ -227,6 +238,7 @@ class Store {
   void put(const Service& service);
   void put(const Task& task);
   void put(const TaskFile& file);
+  void unindex(const Network& network);
   void erase(const Cluster& cluster);
   void erase(const Network& network);
   void erase(const Endpoint& endpoint);
@@ -256,6 +268,7 @@ class Store {
   std::vector<Object> loading_;  // the others
 
   std::map<std::string, NetworkId> network_names_;
+  std::set<NetworkId> retired_;  // the networks for which is_removed() is true
   SubnetIndex subnets_;
   VniPool vnis_;
   // cluster_->next_vni follows from the network that drew last and from the cluster's record,

@@ -48,6 +48,7 @@ void put(store::Command& out, const UpdateNode& op) {
     message->set_clear_raft_id(*op.raft_id == 0);
   }
   if (op.certified_role) message->set_certified_role(to_wire(*op.certified_role));
+  message->set_expected_version(op.expected_version);
 }
 void put(store::Command& out, const RemoveNode& op) {
   out.mutable_remove_node()->set_id(op.id.str());
@@ -131,6 +132,22 @@ void put(store::Command& out, const CreateFile& op) {
 void put(store::Command& out, const RemoveFile& op) {
   out.mutable_remove_file()->set_id(op.id.str());
 }
+void put(store::Command& out, const RetireNetwork& op) {
+  out.mutable_retire_network()->set_id(op.id.str());
+}
+void put(store::Command& out, const SetFileLabels& op) {
+  auto* message = out.mutable_set_file_labels();
+  message->set_id(op.id.str());
+  message->set_expected_version(op.expected_version);
+  message->mutable_labels()->insert(op.labels.begin(), op.labels.end());
+}
+void put(store::Command& out, const SetClusterSettings& op) {
+  auto* message = out.mutable_set_cluster_settings();
+  message->set_expected_version(op.expected_version);
+  *message->mutable_settings() = to_wire(op.settings);
+  message->set_heartbeat_period(op.heartbeat_period.count());
+  message->set_node_certificate_validity(op.node_certificate_validity.count());
+}
 
 Result<Operation> read(const store::InitCluster& message) {
   InitCluster op;
@@ -179,6 +196,24 @@ Result<Operation> read(const store::UpdateNode& message) {
   if (message.certified_role() != common::ROLE_UNSPECIFIED) {
     op.certified_role = SHOAL_TRY(from_wire(message.certified_role()));
   }
+  op.expected_version = message.expected_version();
+  return Operation(std::move(op));
+}
+
+Result<Operation> read(const store::SetFileLabels& message) {
+  SetFileLabels op;
+  op.id = SHOAL_TRY(TaskFileId::parse(message.id()));
+  op.expected_version = message.expected_version();
+  op.labels = SHOAL_TRY(labels(message.labels(), "labels"));
+  return Operation(std::move(op));
+}
+
+Result<Operation> read(const store::SetClusterSettings& message) {
+  SetClusterSettings op;
+  op.expected_version = message.expected_version();
+  op.settings = SHOAL_TRY(from_wire(message.settings()));
+  op.heartbeat_period = Duration(message.heartbeat_period());
+  op.node_certificate_validity = Duration(message.node_certificate_validity());
   return Operation(std::move(op));
 }
 
@@ -333,6 +368,12 @@ Result<Operation> operation_from_wire(const store::Command& message) {
       return Operation(CreateFile{SHOAL_TRY(from_wire(message.create_file().file()))});
     case store::Command::kRemoveFile:
       return Operation(RemoveFile{SHOAL_TRY(TaskFileId::parse(message.remove_file().id()))});
+    case store::Command::kRetireNetwork:
+      return Operation(RetireNetwork{SHOAL_TRY(NetworkId::parse(message.retire_network().id()))});
+    case store::Command::kSetFileLabels:
+      return read(message.set_file_labels());
+    case store::Command::kSetClusterSettings:
+      return read(message.set_cluster_settings());
     case store::Command::OP_NOT_SET:
       break;
   }

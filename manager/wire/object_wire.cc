@@ -130,6 +130,7 @@ store::Cluster to_wire(const Cluster& cluster) {
   out.set_encrypt_by_default(cluster.encrypt_by_default);
   if (cluster.ca_rotation) *out.mutable_ca_rotation() = to_wire(*cluster.ca_rotation);
   if (cluster.certificate_grace) out.set_certificate_grace(cluster.certificate_grace->count());
+  if (cluster.settings != ClusterSettings()) *out.mutable_settings() = to_wire(cluster.settings);
   put_unknown(cluster.unknown, out);
   return out;
 }
@@ -183,6 +184,7 @@ Result<Cluster> from_wire(const store::Cluster& cluster) {
   if (cluster.has_certificate_grace()) {
     out.certificate_grace = Duration(cluster.certificate_grace());
   }
+  out.settings = SHOAL_TRY(wire::from_wire(cluster.settings()));
   out.unknown = SHOAL_TRY(unknown_of(cluster));
   return out;
 }

@@ -407,6 +407,18 @@ Status verify_recovery(std::string_view certificate, std::string_view challenge,
   return ok_status();
 }
 
+Result<Issuer> issuer_of_root(std::string_view root) {
+  const CertPtr certificate = SHOAL_TRY(parse_certificate(root));
+  const auto der = [](auto encode, const auto* object) {
+    std::string out(static_cast<size_t>(std::max(encode(object, nullptr), 0)), '\0');
+    auto* end = reinterpret_cast<unsigned char*>(out.data());
+    if (!out.empty()) encode(object, &end);
+    return out;
+  };
+  return Issuer{der(i2d_X509_NAME, X509_get_subject_name(certificate.get())),
+                der(i2d_X509_PUBKEY, X509_get_X509_PUBKEY(certificate.get()))};
+}
+
 std::string roots_digest(std::string_view roots) {
   std::string digest(SHA256_DIGEST_LENGTH, '\0');
   SHA256(bytes_in(roots), roots.size(), reinterpret_cast<unsigned char*>(digest.data()));

@@ -78,6 +78,13 @@ Result<std::string> sign_recovery(std::string_view private_key, std::string_view
 Status verify_recovery(std::string_view certificate, std::string_view challenge,
                        std::string_view csr, std::string_view signature);
 
+// The subject and the SubjectPublicKeyInfo of a root certificate, both in DER.
+struct Issuer {
+  std::string subject;
+  std::string public_key;
+};
+Result<Issuer> issuer_of_root(std::string_view root);
+
 // Returns NodeDescription::roots_digest for a node that trusts `roots`.
 std::string roots_digest(std::string_view roots);
 // Formats a time for messages, in whole seconds: "2026-01-02T03:04:05Z".

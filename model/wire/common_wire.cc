@@ -162,6 +162,30 @@ Result<Endpoint> from_wire(const common::Endpoint& endpoint) {
   return out;
 }
 
+common::ClusterSettings to_wire(const ClusterSettings& settings) {
+  common::ClusterSettings out;
+  out.mutable_labels()->insert(settings.labels.begin(), settings.labels.end());
+  if (settings.task_history) out.set_task_history(*settings.task_history);
+  if (settings.snapshot_interval) out.set_snapshot_interval(*settings.snapshot_interval);
+  if (settings.kept_log_entries) out.set_kept_log_entries(*settings.kept_log_entries);
+  out.set_force_rotate(settings.force_rotate);
+  out.set_updated_at(settings.updated_at.nanoseconds);
+  put_unknown(settings.unknown, out);
+  return out;
+}
+
+Result<ClusterSettings> from_wire(const common::ClusterSettings& settings) {
+  ClusterSettings out;
+  out.labels = SHOAL_TRY(labels(settings.labels(), "labels"));
+  if (settings.has_task_history()) out.task_history = settings.task_history();
+  if (settings.has_snapshot_interval()) out.snapshot_interval = settings.snapshot_interval();
+  if (settings.has_kept_log_entries()) out.kept_log_entries = settings.kept_log_entries();
+  out.force_rotate = settings.force_rotate();
+  out.updated_at = {settings.updated_at()};
+  out.unknown = SHOAL_TRY(unknown_of(settings));
+  return out;
+}
+
 common::GossipKeyRing to_wire(const GossipKeyRing& ring) {
   common::GossipKeyRing out;
   for (const GossipKey& key : ring.keys) {

@@ -58,6 +58,9 @@ Result<NodeStatus> from_wire(const common::NodeStatus& status);
 common::Node to_wire(const Node& node);
 Result<Node> from_wire(const common::Node& node);
 
+common::ClusterSettings to_wire(const ClusterSettings& settings);
+Result<ClusterSettings> from_wire(const common::ClusterSettings& settings);
+
 common::GossipKeyRing to_wire(const GossipKeyRing& ring);
 Result<GossipKeyRing> from_wire(const common::GossipKeyRing& ring);
 common::SubnetUsage to_wire(const SubnetUsage& usage);

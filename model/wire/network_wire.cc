@@ -115,6 +115,7 @@ common::Network to_wire(const Network& network) {
   out.set_created_at(network.created_at.nanoseconds);
   out.set_updated_at(network.updated_at.nanoseconds);
   out.set_version(network.version);
+  out.set_removed_name(network.removed_name);
   put_unknown(network.unknown, out);
   return out;
 }
@@ -133,6 +134,7 @@ Result<Network> from_wire(const common::Network& network) {
   out.created_at = {network.created_at()};
   out.updated_at = {network.updated_at()};
   out.version = network.version();
+  out.removed_name = SHOAL_TRY(text(network.removed_name(), "the network's former name", kMaxText));
   out.unknown = SHOAL_TRY(unknown_of(network));
   return out;
 }

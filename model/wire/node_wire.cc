@@ -27,6 +27,7 @@ common::NodeSpec to_wire(const NodeSpec& spec) {
   out.set_role(to_wire(spec.role));
   out.set_availability(to_wire(spec.availability));
   out.mutable_labels()->insert(spec.labels.begin(), spec.labels.end());
+  out.set_name(spec.name);
   put_unknown(spec.unknown, out);
   return out;
 }
@@ -36,6 +37,7 @@ Result<NodeSpec> from_wire(const common::NodeSpec& spec) {
   out.role = SHOAL_TRY(from_wire(spec.role()));
   out.availability = SHOAL_TRY(from_wire(spec.availability()));
   out.labels = SHOAL_TRY(labels(spec.labels(), "labels"));
+  out.name = SHOAL_TRY(text(spec.name(), "the node's name", kMaxText));
   out.unknown = SHOAL_TRY(unknown_of(spec));
   return out;
 }
