@@ -1,6 +1,7 @@
 shoal_library(api_value PURE DEPS base_template)
 shoal_library(api_view SHELL
-  SOURCES view/view.cc view/container_settings.cc view/container_view.cc view/service_view.cc
+  SOURCES view/container_ports.cc
+          view/view.cc view/container_settings.cc view/container_view.cc view/service_view.cc
   LOCAL_NAMES kShortId id_text time_text capitalised
   DEPS model_port api_value base_codec proto_control_messages proto_containers_messages)
 shoal_library(api_system_view SHELL SOURCES view/system_view.cc DEPS api_view proto_resources)
@@ -13,10 +14,11 @@ shoal_library(api_service_routes SHELL SOURCES backend/service_routes.cc
 shoal_library(api_backend SHELL
   SOURCES backend/backend.cc backend/lifecycle_routes.cc backend/container_routes.cc backend/cluster_router.cc
           backend/local_router.cc backend/attachments.cc backend/pull_routes.cc backend/registry_routes.cc backend/describe_image_route.cc
-          backend/detach_route.cc
+          backend/container_set_routes.cc backend/detach_route.cc
   LOCAL_NAMES list_endpoints inspect_network inspect_endpoint
   DEPS api_resources manager_backup manager_control manager_data_key model_wire worker_local worker_runtime
        worker_worker api_service_routes model_limits)
+shoal_library(api_short_mounts SHELL SOURCES backend/short_mounts.cc DEPS model_mount_text)
 shoal_library(api_grpc SHELL SOURCES grpc/local_server.cc
   DEPS api_backend base_listener base_plain_calls proto_rpc_service)
 shoal_test(api_resources_test SOURCES backend/filters_test.cc backend/resource_routes_test.cc

@@ -141,14 +141,14 @@ shoal_library(worker_runtime SHELL
   SOURCES runtime/containers.cc runtime/containers_adopt.cc runtime/container_record.cc runtime/health_output.cc
           runtime/containerd.cc runtime/container_spec.cc runtime/host_files.cc
           runtime/apparmor.cc runtime/containers_host.cc runtime/host_devices.cc runtime/mount_namespace.cc
-          runtime/volume_device.cc runtime/containers_shutdown.cc
+          runtime/volume_device.cc runtime/containers_size.cc runtime/containers_shutdown.cc
           runtime/containers_logs.cc runtime/given_files.cc runtime/containers_run.cc runtime/containers_networks.cc
           runtime/containers_exec.cc runtime/containers_health.cc runtime/containers_volumes.cc runtime/volumes.cc
           runtime/image_root.cc
           runtime/containers_events.cc runtime/containers_leftovers.cc runtime/containers_links.cc
   ALONE runtime/images.cc runtime/image_pull.cc runtime/image_writer.cc
   LOCAL_NAMES kLostExitCode kLookAgain kLog kPiece kMostName kKill kShortestId
-  DEPS model_spec worker_oci worker_log_files worker_naming base_rpc base_runtime proto_containerd proto_containers_messages
+  DEPS base_option_text model_spec worker_oci worker_log_files worker_naming base_rpc base_runtime proto_containerd proto_containers_messages
        proto_control_messages worker_archive worker_registry worker_link_variables)
 shoal_test(worker_runtime_test
   SOURCES runtime/container_record_test.cc runtime/restart_test.cc runtime/image_test.cc

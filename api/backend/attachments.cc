@@ -86,9 +86,13 @@ worker::Containers::Networks Attachments::for_containers() {
               if (!found) return done(found.error());
               const manager::NetworkSpec& spec = found->spec;
               const bool routed = spec.driver == "bridge" || spec.driver == "overlay";
-              done(worker::Containers::FoundNetwork{found->id.str(), routed && !spec.internal,
-                                                    host_known(network),
-                                                    worker::is_plugin(spec.driver)});
+              worker::Containers::FoundNetwork out{found->id.str(), routed && !spec.internal,
+                                                   host_known(network),
+                                                   worker::is_plugin(spec.driver), spec.name};
+              for (const manager::Subnet& subnet : found->subnets) {
+                if (spec.driver != "overlay") out.gateways.push_back(subnet.gateway.str());
+              }
+              done(std::move(out));
             });
           },
           [this](std::string network, std::string endpoint, Done<common::Endpoint> done) {

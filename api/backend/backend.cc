@@ -12,6 +12,7 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
     : cluster_(cluster) {
   add_lifecycle_routes(routes_, node);
   add_container_routes(routes_, runtime);
+  add_container_set_routes(routes_, runtime);
   add_detach_route(routes_, runtime, cluster);
   add_pull_routes(routes_, runtime);
   add_resource_routes(routes_, *this);

@@ -11,10 +11,12 @@
 #include <string>
 #include <vector>
 
+#include "api/view/container_ports.h"
 #include "api/view/container_view.h"
 #include "api/view/service_view.h"
 #include "api/view/view.h"
 #include "base/runtime/until.h"
+#include "model/port.h"
 
 namespace shoal::api {
 namespace {
@@ -37,6 +39,7 @@ struct Term {
   bool flag = false;
   int32_t number = 0;
   std::shared_ptr<const RE2> pattern = nullptr;
+  PortSpec ports{};
 };
 
 template <typename T>
@@ -120,6 +123,21 @@ Status parse_time(Term& term) {
   return ok_status();
 }
 
+Status parse_nanoseconds(Term& term) {
+  const char* const end = term.text.data() + term.text.size();
+  const auto parsed = std::from_chars(term.text.data(), end, term.time.nanoseconds);
+  return parsed.ec == std::errc() && parsed.ptr == end ? ok_status() : invalid_term(term, "a time");
+}
+
+Status parse_ports(Term& term) {
+  const Result<PortSpec> ports = parse_port_spec(term.text);
+  if (!ports || term.text.find(':') != std::string::npos) {
+    return invalid_term(term, "PORT[-PORT][/PROTOCOL]");
+  }
+  term.ports = *ports;
+  return ok_status();
+}
+
 Status parse_pattern(Term& term) {
   RE2::Options options;
   options.set_log_errors(false);
@@ -154,9 +172,21 @@ bool has_swarm_label(const google::protobuf::Map<std::string, std::string>& labe
 bool is_on_network(const containers::Container& container, const Term& term) {
   const auto is_named = [&](const auto& each) { return each.network() == term.text; };
   const auto has_id = [&](const auto& each) { return each.network_id().starts_with(term.text); };
+  const auto is_known_as = [&](const auto& each) {
+    return each.second.name() == term.text || each.second.id().starts_with(term.text);
+  };
   return container.spec().network_mode() == term.text ||
+         std::ranges::any_of(container.status().networks(), is_known_as) ||
          std::ranges::any_of(container.spec().networks(), is_named) ||
          std::ranges::any_of(container.status().endpoints(), has_id);
+}
+
+template <uint16_t cli::ContainerPort::*Number>
+bool has_port(const containers::Container& container, const Term& term) {
+  return std::ranges::any_of(cli::active_ports(container), [&](const cli::ContainerPort& port) {
+    return port.protocol == manager::to_string(term.ports.protocol) &&
+           term.ports.port.first <= port.*Number && port.*Number <= term.ports.port.last;
+  });
 }
 
 // The term is a volume's name, a bind mount's source, or a mount point.
@@ -235,14 +265,22 @@ constexpr Key<services::File> kFileKeys[] = {
     {"name", Combine::kAny, [](auto& f, auto& term) { return f.name().starts_with(term.text); }}};
 
 constexpr Key<containers::Container> kContainerKeys[] = {
+    {"ancestor", Combine::kAny, [](auto& c, auto& term) { return c.image_digest() == term.text; }},
+    {"before", Combine::kAll,
+     [](auto& c, auto& term) { return c.created_at() < term.time.nanoseconds; }, parse_nanoseconds},
     {"exited", Combine::kAny, [](auto& c, auto& term) {
        return c.status().state() == containers::ContainerStatus::EXITED &&
               c.status().exit_code() == term.number;
      }, parse_exit_code},
+    {"expose", Combine::kAny, has_port<&cli::ContainerPort::port>, parse_ports},
     {"health", Combine::kAny, [](auto& c, auto& term) {
        return term.text == (c.status().health().empty() ? "none" : c.status().health());
      }, parse_health},
     {"id", Combine::kAny, [](auto& c, auto& term) { return c.id().starts_with(term.text); }},
+    {"is-task", Combine::kOne,
+     [](auto& c, auto& term) { return cli::is_task(c) == term.flag; }, parse_dangling},
+    // Only Windows has other kinds of isolation.
+    {"isolation", Combine::kAny, [](auto&, auto& term) { return term.text == "default"; }},
     {"label", Combine::kAll,
      [](auto& c, auto& term) { return has_label(c.spec().labels(), term); }},
     // Docker stores a container's name with a leading slash, and scripts rely on "^/NAME$".
@@ -250,9 +288,20 @@ constexpr Key<containers::Container> kContainerKeys[] = {
        return has_match(c.spec().name(), term) || has_match("/" + c.spec().name(), term);
      }, parse_pattern},
     {"network", Combine::kAny, is_on_network},
+    {"publish", Combine::kAny, has_port<&cli::ContainerPort::host_port>, parse_ports},
+    {"since", Combine::kAll,
+     [](auto& c, auto& term) { return c.created_at() > term.time.nanoseconds; }, parse_nanoseconds},
     {"status", Combine::kAny,
      [](auto& c, auto& term) { return cli::state_text(c) == term.text; }, parse_status},
     {"volume", Combine::kAny, has_mount}};
+
+constexpr Key<containers::Container> kContainerPruneKeys[] = {
+    {"label", Combine::kAll,
+     [](auto& c, auto& term) { return has_label(c.spec().labels(), term); }},
+    {"label!", Combine::kAll,
+     [](auto& c, auto& term) { return !has_label(c.spec().labels(), term); }},
+    {"until", Combine::kOne,
+     [](auto& c, auto& term) { return c.created_at() < term.time.nanoseconds; }, parse_time}};
 
 constexpr Key<containers::Volume> kVolumeKeys[] = {
     {"dangling", Combine::kOne,
@@ -344,6 +393,10 @@ Result<Predicate<services::File>> file_filter(const Filters& filters) {
 }
 Result<Predicate<containers::Container>> container_filter(const Filters& filters) {
   return compile<containers::Container>(kContainerKeys, filters);
+}
+Result<Predicate<containers::Container>> container_prune_filter(const Filters& filters,
+                                                                WallTime now) {
+  return compile<containers::Container>(kContainerPruneKeys, filters, now);
 }
 Result<Predicate<containers::Volume>> volume_filter(const Filters& filters) {
   return compile<containers::Volume>(kVolumeKeys, filters);

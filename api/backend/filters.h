@@ -33,7 +33,11 @@ Result<Predicate<NetworkWithUse>> network_filter(const Filters& filters, WallTim
 Result<Predicate<control::ServiceState>> service_filter(const Filters& filters);
 Result<Predicate<control::ListedTask>> task_filter(const Filters& filters);
 Result<Predicate<services::File>> file_filter(const Filters& filters);
+// The caller first replaces the value of "before" and "since" with the time at which that container
+// was created, in nanoseconds, and the value of "ancestor" with that image's ID.
 Result<Predicate<containers::Container>> container_filter(const Filters& filters);
+Result<Predicate<containers::Container>> container_prune_filter(const Filters& filters,
+                                                                WallTime now);
 Result<Predicate<containers::Volume>> volume_filter(const Filters& filters);
 Result<Predicate<common::Node>> node_filter(const Filters& filters);
 Result<Predicate<containers::Image>> image_filter(const Filters& filters);

@@ -243,12 +243,6 @@ void add_resource_routes(Routes& routes, rpc::Handler& backend) {
     find_objects(backend, rpc::kListFiles, request.list(),
                  &control::ListFilesResponse::mutable_files, file_filter(request.filters()), reply);
   });
-  routes.add(rpc::kFindContainers, [&backend](const auto& request, const auto& reply) {
-    containers::ListRequest list = request.list();
-    if (has_filter(request.filters(), "status")) list.set_all(true);
-    find_objects(backend, rpc::kListContainers, list, &containers::ListResponse::mutable_containers,
-                 container_filter(request.filters()), reply);
-  });
   routes.add(rpc::kFindVolumes, [&backend](const auto& request, const auto& reply) {
     find_objects(backend, rpc::kListVolumes, request.list(),
                  &containers::ListVolumesResponse::mutable_volumes,

@@ -72,6 +72,7 @@ class Routes {
 // Each function is in the file of its name. The second argument must outlive `routes`.
 void add_lifecycle_routes(Routes& routes, Lifecycle& node);
 void add_container_routes(Routes& routes, worker::Containers& runtime);
+void add_container_set_routes(Routes& routes, worker::Containers& runtime);
 void add_detach_route(Routes& routes, worker::Containers& runtime, rpc::Handler& cluster);
 void add_pull_routes(Routes& routes, worker::Containers& runtime);
 void add_describe_image_route(Routes& routes, worker::Containers& runtime);

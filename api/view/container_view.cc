@@ -28,29 +28,6 @@ std::string port_text(const std::string& port) {
   return colon == port.npos ? port : port.substr(0, colon) + "->" + port.substr(colon + 1);
 }
 
-std::string status_text(const containers::Container& container, WallTime now) {
-  const ContainerStatus& status = container.status();
-  const auto since = [&](int64_t then) { return rough_duration(now - WallTime{then}); };
-  const std::string code = "(" + std::to_string(status.exit_code()) + ") ";
-  switch (status.state()) {
-    case ContainerStatus::RUNNING: {
-      const std::string health =
-          status.health() == "starting" ? "health: starting" : status.health();
-      return "Up " + since(status.started_at()) + (health.empty() ? "" : " (" + health + ")");
-    }
-    case ContainerStatus::RESTARTING:
-      return "Restarting " + code + since(status.finished_at()) + " ago";
-    case ContainerStatus::EXITED:
-      return "Exited " + code + since(status.finished_at()) + " ago";
-    default:
-      return "Created";
-  }
-}
-
-std::string time_text(int64_t time) {
-  return time == 0 ? "0001-01-01T00:00:00Z" : to_rfc3339({time});
-}
-
 Value networks_of(const containers::Container& container) {
   Value out = Value::object({});
   const auto& endpoints = container.status().endpoints();
@@ -74,6 +51,33 @@ Value networks_of(const containers::Container& container) {
 }
 
 }  // namespace
+
+std::string status_text(const containers::Container& container, WallTime now) {
+  const ContainerStatus& status = container.status();
+  const auto since = [&](int64_t then) { return rough_duration(now - WallTime{then}); };
+  const std::string code = "(" + std::to_string(status.exit_code()) + ") ";
+  switch (status.state()) {
+    case ContainerStatus::RUNNING: {
+      const std::string health =
+          status.health() == "starting" ? "health: starting" : status.health();
+      return "Up " + since(status.started_at()) + (health.empty() ? "" : " (" + health + ")");
+    }
+    case ContainerStatus::RESTARTING:
+      return "Restarting " + code + since(status.finished_at()) + " ago";
+    case ContainerStatus::EXITED:
+      return "Exited " + code + since(status.finished_at()) + " ago";
+    default:
+      return "Created";
+  }
+}
+
+std::string container_time(int64_t time) {
+  return time == 0 ? "0001-01-01T00:00:00Z" : to_rfc3339({time});
+}
+
+bool is_task(const containers::Container& container) {
+  return container.spec().labels().contains("com.docker.swarm.task.id");
+}
 
 const char* state_text(const containers::Container& container) {
   switch (container.status().state()) {
@@ -173,13 +177,13 @@ Value container_document(const containers::Container& container) {
                                {"Pid", status.pid()},
                                {"ExitCode", status.exit_code()},
                                {"Error", status.error()},
-                               {"StartedAt", time_text(status.started_at())},
-                               {"FinishedAt", time_text(status.finished_at())}});
+                               {"StartedAt", container_time(status.started_at())},
+                               {"FinishedAt", container_time(status.finished_at())}});
   if (!status.health().empty()) {
     Value log = Value::array();
     for (const containers::HealthCheckResult& check : status.health_log()) {
-      log.push(Value::object({{"Start", time_text(check.started_at())},
-                              {"End", time_text(check.finished_at())},
+      log.push(Value::object({{"Start", container_time(check.started_at())},
+                              {"End", container_time(check.finished_at())},
                               {"ExitCode", check.exit_code()},
                               {"Output", check.output()}}));
     }

@@ -14,6 +14,12 @@ Value image_row(const containers::Image& image, WallTime now, bool full);
 Value container_document(const containers::Container& container);
 
 const char* state_text(const containers::Container& container);  // "running"
+// Returns a text such as "Up 5 minutes (healthy)".
+std::string status_text(const containers::Container& container, WallTime now);
+// Returns RFC 3339, with Go's zero time for 0.
+std::string container_time(int64_t time);
+// Returns whether the container belongs to a task of a service.
+bool is_task(const containers::Container& container);
 // "5 minutes", "About an hour".
 std::string rough_duration(Duration duration);
 std::string rough_size(uint64_t bytes);  // "4.26MB"

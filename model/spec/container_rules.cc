@@ -22,6 +22,9 @@ constexpr int64_t kMinNanoCpus = 10'000'000;  // The kernel refuses a quota belo
 constexpr size_t kMaxVolumeName = 255;
 constexpr size_t kMostName = 63;           // it is a name on networks, too
 constexpr int64_t kLeastMemory = 6 << 20;  // Docker's: less does not start
+constexpr int64_t kMinCpuMicros = 1000;    // the kernel's range for a period, and its lowest quota
+constexpr int64_t kMaxCpuPeriodMicros = 1'000'000;
+constexpr int32_t kMaxOomScoreAdj = 1000;
 constexpr uint32_t kHighestSignal = 64;
 constexpr uint32_t kFirstRealTime = 34;  // as glibc and Docker count
 
@@ -144,12 +147,60 @@ Status check_process(const containers::ContainerSpec& spec) {
                             quote_input(variable.substr(0, variable.find('=') + 1)) +
                             ": expected KEY=VALUE without null bytes");
   }
-  const int64_t cpus = spec.resources().nano_cpus();
-  if (cpus <= 0 || cpus >= kMinNanoCpus) return ok_status();
-  return invalid_argument("the CPU limit is too low: the minimum is 0.01 CPUs");
+  const int32_t score = spec.oom_score_adj();
+  if (score >= -kMaxOomScoreAdj && score <= kMaxOomScoreAdj) return ok_status();
+  return invalid_argument("Invalid value " + std::to_string(score) +
+                          ", range for oom score adj is [-1000, 1000]");
+}
+
+Status check_memory_limits(const containers::Resources& limits) {
+  const int64_t memory = limits.memory();
+  if (memory != 0 && memory < kLeastMemory) {
+    return invalid_argument("Minimum memory limit allowed is 6MB");
+  }
+  const int64_t swap = limits.memory_swap();
+  if (swap > 0 && memory == 0) {
+    return invalid_argument("You should always set the Memory limit when using Memoryswap limit");
+  }
+  if (swap != 0 && swap != -1 && swap < memory) {
+    return invalid_argument(
+        "Minimum memoryswap limit should be larger than memory limit: it counts memory and swap "
+        "together");
+  }
+  const int64_t reservation = limits.memory_reservation();
+  if (reservation != 0 && reservation < kLeastMemory) {
+    return invalid_argument("Minimum memory reservation allowed is 6MB");
+  }
+  if (memory == 0 || reservation <= memory) return ok_status();
+  return invalid_argument("Minimum memory limit can not be less than memory reservation limit");
+}
+
+Status check_cpu_limits(const containers::Resources& limits) {
+  const int64_t cpus = limits.nano_cpus();
+  const int64_t period = limits.cpu_period();
+  const int64_t quota = limits.cpu_quota();
+  if (cpus > 0 && cpus < kMinNanoCpus) {
+    return invalid_argument("the CPU limit is too low: the minimum is 0.01 CPUs");
+  }
+  if (cpus > 0 && (period > 0 || quota > 0)) {
+    return invalid_argument(std::string("Conflicting options: Nano CPUs and CPU ") +
+                            (period > 0 ? "Period" : "Quota") + " cannot both be set");
+  }
+  if (period != 0 && (period < kMinCpuMicros || period > kMaxCpuPeriodMicros)) {
+    return invalid_argument("invalid CPU period " + std::to_string(period) +
+                            ": expected 1000 to 1000000 microseconds");
+  }
+  if (quota <= 0 || quota >= kMinCpuMicros) return ok_status();
+  return invalid_argument("invalid CPU quota " + std::to_string(quota) +
+                          ": expected at least 1000 microseconds, or -1 for no limit");
 }
 
 }  // namespace
+
+Status check_resources(const containers::Resources& limits) {
+  SHOAL_TRY(check_cpu_limits(limits));
+  return check_memory_limits(limits);
+}
 
 Result<uint32_t> parse_signal(const std::string& text) {
   uint32_t number = 0;
@@ -224,10 +275,7 @@ Status check_container_spec(const containers::ContainerSpec& spec) {
   if (spec.auto_remove() && spec.restart().condition() != containers::RestartPolicy::NO) {
     return invalid_argument("conflicting options: cannot specify both --restart and --rm");
   }
-  const int64_t memory = spec.resources().memory();
-  if (memory != 0 && memory < kLeastMemory) {
-    return invalid_argument("Minimum memory limit allowed is 6MB");
-  }
+  SHOAL_TRY(check_resources(spec.resources()));
   if (spec.working_dir().empty() || spec.working_dir().starts_with('/')) return ok_status();
   return invalid_argument("the working directory '" + spec.working_dir() +
                           "' is invalid, it needs to be an absolute path");

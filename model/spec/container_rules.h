@@ -14,6 +14,9 @@ namespace shoal {
 // kInvalidArgument: what is wrong, whatever the image.
 Status check_container_spec(const containers::ContainerSpec& spec);
 
+// Checks the memory and CPU limits, as check_container_spec() does. Returns kInvalidArgument.
+Status check_resources(const containers::Resources& limits);
+
 // "KILL", "SIGKILL", "kill", "9". kInvalidArgument.
 Result<uint32_t> parse_signal(const std::string& text);
 

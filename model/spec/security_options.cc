@@ -1,6 +1,7 @@
 #include "model/spec/security_options.h"
 
 #include <algorithm>
+#include <charconv>
 #include <set>
 
 #include "model/quote.h"
@@ -65,7 +66,71 @@ Status check_device(const containers::Device& device, bool privileged) {
                           " in a privileged container: remove --privileged or the permissions");
 }
 
+// Removes a device number or "*", and the character `end` that follows it, from `rest`.
+bool take_device_number(std::string_view& rest, char end, int64_t& number) {
+  const size_t size = rest.find(end);
+  if (size == rest.npos) return false;
+  const std::string_view text = rest.substr(0, size);
+  rest.remove_prefix(size + 1);
+  if (text == "*") return true;
+  uint32_t parsed = 0;
+  const auto [last, error] = std::from_chars(text.data(), text.data() + size, parsed);
+  number = parsed;
+  return error == std::errc() && last == text.data() + size;
+}
+
+Status check_namespace_modes(const containers::ContainerSpec& spec) {
+  const std::string& ipc = spec.ipc_mode();
+  if (ipc.starts_with("container:")) {
+    return invalid_argument("IPC mode " + quote_input(ipc) +
+                            " is not supported: use host, or share a volume at /dev/shm");
+  }
+  if (!ipc.empty() && ipc != "private" && ipc != "shareable" && ipc != "host" && ipc != "none") {
+    return invalid_argument("invalid IPC mode: " + quote_input(ipc) +
+                            ": expected private, shareable, host or none");
+  }
+  if (!spec.uts_mode().empty() && spec.uts_mode() != "host") {
+    return invalid_argument("invalid UTS mode: " + quote_input(spec.uts_mode()) +
+                            ": expected host");
+  }
+  if (spec.uts_mode() == "host" && !(spec.hostname().empty() && spec.domainname().empty())) {
+    return invalid_argument(
+        "conflicting options: hostname and the UTS mode: remove the hostname and the domain name");
+  }
+  const std::string& cgroup = spec.cgroupns_mode();
+  if (cgroup.empty() || cgroup == "host" || cgroup == "private") return ok_status();
+  return invalid_argument("invalid cgroup namespace mode: " + quote_input(cgroup) +
+                          ": expected host or private");
+}
+
+Status check_protected_paths(const containers::PathList& list) {
+  for (const std::string& path : list.paths()) {
+    if (path.starts_with('/')) continue;
+    return invalid_argument("invalid masked or read-only path " + quote_input(path) +
+                            ": the path must be absolute");
+  }
+  return ok_status();
+}
+
 }  // namespace
+
+Result<DeviceRule> parse_device_rule(const std::string& text) {
+  DeviceRule rule;
+  std::string_view rest = text;
+  if (rest.starts_with("a ") || rest.starts_with("b ") || rest.starts_with("c ")) {
+    rule.type = rest.front();
+    rest.remove_prefix(2);
+    const bool numbers =
+        take_device_number(rest, ':', rule.major) && take_device_number(rest, ' ', rule.minor);
+    rule.access = rest;
+    if (numbers && !rest.empty() && rest.size() <= 3 &&
+        rest.find_first_not_of("rwm") == rest.npos) {
+      return rule;
+    }
+  }
+  return invalid_argument("invalid device cgroup rule format: " + quote_input(text) +
+                          ": expected TYPE MAJOR:MINOR ACCESS, such as \"c 7:* rwm\"");
+}
 
 Result<SecurityOptions> parse_security_options(const containers::ContainerSpec& spec) {
   SecurityOptions out;
@@ -75,6 +140,10 @@ Result<SecurityOptions> parse_security_options(const containers::ContainerSpec& 
 
 Status check_host_access(const containers::ContainerSpec& spec) {
   SHOAL_TRY(parse_security_options(spec));
+  SHOAL_TRY(check_namespace_modes(spec));
+  SHOAL_TRY(check_protected_paths(spec.masked_paths()));
+  SHOAL_TRY(check_protected_paths(spec.readonly_paths()));
+  for (const std::string& rule : spec.device_cgroup_rules()) SHOAL_TRY(parse_device_rule(rule));
   std::set<std::string> paths;
   for (const containers::Device& device : spec.devices()) {
     SHOAL_TRY(check_device(device, spec.privileged()));

@@ -1,8 +1,9 @@
-// The settings that widen or narrow a container's access to its host: --security-opt, --device,
-// --group-add and --pid. These checks depend on neither the host nor the image.
+// The settings that widen or narrow a container's access to its host: security options, devices,
+// groups and namespaces. These checks depend on neither the host nor the image.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 
 #include "base/types/result.h"
@@ -22,7 +23,18 @@ struct SecurityOptions {
 // Parses spec.security_options. The last value of an option counts. Returns kInvalidArgument.
 Result<SecurityOptions> parse_security_options(const containers::ContainerSpec& spec);
 
-// Checks all four settings. Returns kInvalidArgument.
+// A number of -1 matches every device.
+struct DeviceRule {
+  char type = 'a';
+  int64_t major = -1;
+  int64_t minor = -1;
+  std::string access;
+};
+
+// Parses a rule such as "c 7:* rwm". Returns kInvalidArgument.
+Result<DeviceRule> parse_device_rule(const std::string& text);
+
+// Checks all these settings. Returns kInvalidArgument.
 Status check_host_access(const containers::ContainerSpec& spec);
 
 }  // namespace shoal

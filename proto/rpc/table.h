@@ -59,6 +59,8 @@
   SHOAL_CONTAINERS_RPC(X, CreateContainer, Create, kWrite) \
   SHOAL_CONTAINERS_RPC(X, StartContainer, Start, kWrite) \
   SHOAL_CONTAINERS_RPC(X, StopContainer, Stop, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, RestartContainer, Restart, kWrite) \
+  SHOAL_CONTAINERS_RPC(X, MeasureContainers, Measure, kRead) \
   SHOAL_CONTAINERS_RPC(X, KillContainer, Kill, kWrite) \
   SHOAL_CONTAINERS_RPC(X, RemoveContainer, Remove, kWrite) \
   SHOAL_CONTAINERS_RPC(X, WaitContainer, Wait, kRead) \
@@ -100,6 +102,7 @@
   SHOAL_RESOURCES_RPC(X, DescribeSystem, kRead, DescribeSystemRequest, \
                       resources, SystemDescription) \
   SHOAL_RESOURCES_RPC(X, PruneNetworks, kWrite, PruneRequest, resources, Pruned) \
+  SHOAL_RESOURCES_RPC(X, PruneContainers, kWrite, PruneRequest, resources, Pruned) \
   SHOAL_RESOURCES_RPC(X, PruneVolumes, kWrite, PruneRequest, resources, Pruned) \
   SHOAL_RESOURCES_RPC(X, CreateScopedNetwork, kWrite, CreateScopedNetworkRequest, \
                       control, CreateNetworkResponse)

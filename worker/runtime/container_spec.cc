@@ -6,9 +6,13 @@
 #include <set>
 #include <unordered_map>
 
+#include "base/codec/option_text.h"
+#include "model/port.h"
+#include "model/quote.h"
 #include "model/spec/mount_rules.h"
 #include "model/spec/security_options.h"
 #include "worker/runtime/accounts.h"
+#include "worker/runtime/image_platform.h"
 
 namespace shoal::worker {
 namespace {
@@ -51,6 +55,79 @@ void inherit_env(const ImageConfig& image, containers::ContainerSpec& spec) {
   for (const std::string& variable : spec.env()) given.emplace(key_of(variable));
   for (const std::string& variable : image.env) {
     if (!given.contains(key_of(variable))) spec.add_env(variable);
+  }
+}
+
+void set_limits(const containers::Resources& limits, OciContainer& out) {
+  out.memory = limits.memory();
+  out.memory_swap = limits.memory_swap();
+  out.memory_reservation = limits.memory_reservation();
+  out.nano_cpus = limits.nano_cpus();
+  out.cpu_quota = limits.cpu_quota();
+  out.cpu_period = limits.cpu_period();
+  out.cpu_shares = limits.cpu_shares();
+  out.pids = limits.pids();
+  out.cpuset_cpus = limits.cpuset_cpus();
+  out.cpuset_mems = limits.cpuset_mems();
+  out.shm_bytes = static_cast<uint64_t>(std::max<int64_t>(0, limits.shm_bytes()));
+}
+
+void set_host_access(const containers::ContainerSpec& spec, OciContainer& out) {
+  out.privileged = spec.privileged();
+  out.host_pid = spec.pid_mode() == "host";
+  out.host_ipc = spec.ipc_mode() == "host";
+  out.no_shm = spec.ipc_mode() == "none";
+  out.host_uts = spec.uts_mode() == "host";
+  if (const Result<SecurityOptions> security = parse_security_options(spec)) {
+    out.unmasked_paths = security->unmasked_paths;
+    out.seccomp = security->seccomp;
+  }
+  const auto paths = [](const containers::PathList& list) {
+    return std::vector<std::string>(list.paths().begin(), list.paths().end());
+  };
+  if (spec.has_masked_paths()) out.masked_paths = paths(spec.masked_paths());
+  if (spec.has_readonly_paths()) out.readonly_paths = paths(spec.readonly_paths());
+  for (const std::string& text : spec.device_cgroup_rules()) {
+    if (const Result<DeviceRule> rule = parse_device_rule(text)) {
+      out.device_rules.push_back({rule->type, rule->major, rule->minor, rule->access});
+    }
+  }
+}
+
+// Returns the user's settings, and the image's where the user gave none.
+containers::Health configured_health(const containers::ContainerSpec& spec,
+                                     const ImageConfig& image) {
+  containers::Health out = spec.health();
+  if (out.none()) {
+    out.clear_test();
+    return out;
+  }
+  const std::vector<std::string>& test = image.health.test;
+  if (out.test().empty() && test.size() > 1 && test.front() != "NONE") {
+    out.set_shell(test.front() == "CMD-SHELL");
+    out.mutable_test()->Assign(test.begin() + 1, test.end());
+  }
+  if (out.interval() == 0) out.set_interval(image.health.interval);
+  if (out.timeout() == 0) out.set_timeout(image.health.timeout);
+  if (out.start_period() == 0) out.set_start_period(image.health.start_period);
+  if (out.retries() == 0) out.set_retries(image.health.retries);
+  return out;
+}
+
+// As in Docker, a port that has a mapping already gets no second one.
+void publish_image_ports(const ImageConfig& image, common::EndpointSpec& endpoint) {
+  std::vector<PortSpec> mapped;
+  for (const std::string& text : endpoint.ports()) {
+    if (const Result<PortSpec> port = parse_port_spec(text)) mapped.push_back(*port);
+  }
+  for (const std::string& text : image.exposed) {
+    const Result<PortSpec> port = parse_port_spec(text);
+    const bool covered = port && std::ranges::any_of(mapped, [&](const PortSpec& other) {
+                           return other.protocol == port->protocol &&
+                                  other.port.first <= port->port.first &&
+                                  port->port.last <= other.port.last;
+                         });
+    if (!covered) endpoint.add_ports(text);
   }
 }
 
@@ -134,25 +211,17 @@ OciContainer container_of(const containers::ContainerSpec& spec, OciProcess proc
   out.process = std::move(process);
   out.hostname = spec.hostname();
   out.read_only = spec.read_only();
-  out.privileged = spec.privileged();
-  out.host_pid = spec.pid_mode() == "host";
-  if (const Result<SecurityOptions> security = parse_security_options(spec)) {
-    out.unmasked_paths = security->unmasked_paths;
-    out.seccomp = security->seccomp;
-  }
-  const containers::Resources& limits = spec.resources();
-  out.memory = limits.memory();
-  out.nano_cpus = limits.nano_cpus();
-  out.cpu_shares = limits.cpu_shares();
-  out.pids = limits.pids();
-  out.cpuset_cpus = limits.cpuset_cpus();
-  out.shm_bytes = static_cast<uint64_t>(std::max<int64_t>(0, limits.shm_bytes()));
+  out.oom_score_adj = spec.oom_score_adj();
+  out.annotations.insert(spec.annotations().begin(), spec.annotations().end());
+  set_host_access(spec, out);
+  set_limits(spec.resources(), out);
   // Docker's: any user may listen on port 80, and ping. Not in a namespace that is another's.
   if (spec.network_mode().empty() || spec.network_mode() == "none") {
     out.sysctls = {{"net.ipv4.ip_unprivileged_port_start", "0"}};
     // The kernel refuses a range whose ends are no groups here.
     if (all_groups) out.sysctls.emplace_back("net.ipv4.ping_group_range", "0 2147483647");
   }
+  if (!spec.domainname().empty()) out.sysctls.emplace_back("kernel.domainname", spec.domainname());
   for (const auto& [key, value] : spec.sysctls()) out.sysctls.emplace_back(key, value);
   for (const char* file : {"resolv.conf", "hosts", "hostname"}) {
     const std::string target = std::string("/etc/") + file;
@@ -172,21 +241,59 @@ OciContainer container_of(const containers::ContainerSpec& spec, OciProcess proc
   return out;
 }
 
+std::string cgroup_path_of(const containers::Container& container, const std::string& space) {
+  const std::string& parent = container.spec().cgroup_parent();
+  return clean_path((parent.empty() ? space : parent) + "/" + container.id());
+}
+
+bool has_cgroup_namespace(const containers::ContainerSpec& spec, bool unified) {
+  return spec.cgroupns_mode().empty() ? unified : spec.cgroupns_mode() == "private";
+}
+
+Status check_platform(const containers::ContainerSpec& spec, const ImageConfig& image) {
+  if (spec.platform().empty()) return ok_status();
+  std::vector<std::string> parts = split_at(to_lowercase(spec.platform()), '/');
+  if (parts.size() > 3 || std::ranges::count(parts, "") != 0) {
+    return invalid_argument("invalid platform " + quote_input(spec.platform()) +
+                            ": expected OS/ARCHITECTURE, such as linux/amd64");
+  }
+  const ImagePlatform host = host_platform();
+  // A single word is the operating system or the architecture.
+  if (parts.size() == 1 && (parts[0] == "linux" || parts[0] == "windows")) {
+    parts.push_back(host.architecture);
+  } else if (parts.size() == 1) {
+    parts.insert(parts.begin(), host.os);
+  }
+  parts.resize(3);
+  const ImagePlatform wanted{parts[0], parts[1], parts[2]};
+  const ImagePlatform& found = image.platform.architecture.empty() ? host : image.platform;
+  const bool same_variant =
+      wanted.variant.empty() || found.variant.empty() || wanted.variant == found.variant;
+  if (same_variant && platform_text({wanted.os, wanted.architecture, ""}) ==
+                          platform_text({found.os, found.architecture, ""})) {
+    return ok_status();
+  }
+  return not_found("image with reference " + spec.image() +
+                   " was found but does not match the specified platform: wanted " +
+                   platform_text(wanted) + ", actual: " + platform_text(found));
+}
+
+void inherit_mounts(const containers::ContainerSpec& source, bool read_only,
+                    containers::ContainerSpec& spec) {
+  std::set<std::string> taken;
+  for (const containers::Mount& mount : spec.mounts()) taken.insert(clean_path(mount.target()));
+  for (const containers::Mount& mount : source.mounts()) {
+    if (mount.type() == "tmpfs" || taken.contains(clean_path(mount.target()))) continue;
+    containers::Mount& copy = *spec.add_mounts();
+    copy = mount;
+    copy.set_inherited(true);
+    copy.set_read_only(read_only || mount.read_only());
+  }
+}
+
 containers::Health health_of(const containers::ContainerSpec& spec, const ImageConfig& image) {
-  containers::Health out = spec.health();
-  if (out.none()) {
-    out.clear_test();
-    return out;
-  }
-  const std::vector<std::string>& test = image.health.test;
-  if (out.test().empty() && test.size() > 1 && test.front() != "NONE") {
-    out.set_shell(test.front() == "CMD-SHELL");
-    out.mutable_test()->Assign(test.begin() + 1, test.end());
-  }
-  if (out.interval() == 0) out.set_interval(image.health.interval);
-  if (out.timeout() == 0) out.set_timeout(image.health.timeout);
-  if (out.start_period() == 0) out.set_start_period(image.health.start_period);
-  if (out.retries() == 0) out.set_retries(image.health.retries);
+  containers::Health out = configured_health(spec, image);
+  if (out.none()) return out;
   constexpr int64_t kUsual = 30'000'000'000;
   if (out.interval() <= 0) out.set_interval(kUsual);
   if (out.timeout() <= 0) out.set_timeout(kUsual);
@@ -234,10 +341,9 @@ void inherit(const ImageConfig& image, containers::ContainerSpec& spec) {
   if (spec.user().empty()) spec.set_user(image.user);
   if (spec.working_dir().empty()) spec.set_working_dir(image.working_dir);
   if (spec.publish_all() && !spec.networks().empty()) {
-    for (const std::string& port : image.exposed) {
-      spec.mutable_networks(0)->mutable_spec()->add_ports(port);
-    }
+    publish_image_ports(image, *spec.mutable_networks(0)->mutable_spec());
   }
+  spec.mutable_image_entrypoint()->Assign(image.entrypoint.begin(), image.entrypoint.end());
   for (const auto& [key, value] : image.labels) {
     if (!key.starts_with(kTaskLabels)) spec.mutable_labels()->insert({key, value});
   }
@@ -245,6 +351,7 @@ void inherit(const ImageConfig& image, containers::ContainerSpec& spec) {
   if (spec.stop_signal().empty() && parse_signal(image.stop_signal).ok()) {
     spec.set_stop_signal(image.stop_signal);
   }
+  *spec.mutable_configured_health() = configured_health(spec, image);
   *spec.mutable_health() = health_of(spec, image);
 }
 

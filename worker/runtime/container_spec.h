@@ -34,6 +34,19 @@ std::vector<std::string> merge_env(std::vector<std::string> base,
 OciContainer container_of(const containers::ContainerSpec& spec, OciProcess process,
                           const std::string& files, bool all_groups = true);
 
+// Returns the path of a container's control group. `space` is the daemon's containerd namespace.
+std::string cgroup_path_of(const containers::Container& container, const std::string& space);
+// `unified` says whether the host has only version 2 of control groups.
+bool has_cgroup_namespace(const containers::ContainerSpec& spec, bool unified);
+
+// Returns kNotFound if the spec requests another platform than the image has, because that error
+// makes Docker's clients pull the right image.
+Status check_platform(const containers::ContainerSpec& spec, const ImageConfig& image);
+
+// Adds the bind and volume mounts of `source` whose targets are still free.
+void inherit_mounts(const containers::ContainerSpec& source, bool read_only,
+                    containers::ContainerSpec& spec);
+
 // What is checked, and how: the user's, else the image's. An empty test: nothing is.
 containers::Health health_of(const containers::ContainerSpec& spec, const ImageConfig& image);
 

@@ -191,7 +191,12 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
   set_volumes_disposable(of, false);
   log::info(kLog, "created a container id={} name={} {}", of->id(), of->spec().name(), took.text());
   containers::CreateResponse response;
-  response.set_platform_warning(image.image.platform_warning());
+  if (request.spec().platform().empty()) {
+    response.set_platform_warning(image.image.platform_warning());
+  }
+  if (request.spec().resources().memory_swap() > 0 && !counts_swap()) {
+    response.add_warnings("the swap limit is ignored, because this kernel does not count swap");
+  }
   const std::lock_guard lock(mutex_);
   *response.mutable_container() = of->record;
   if (!of->spec().interactive()) return response;
@@ -263,8 +268,8 @@ google::protobuf::Any Containers::oci_spec_of(const containers::Container& recor
       container_of(record.spec(), process, directory_of(names_of) + "/names", has_all_groups());
   use_host(record.spec(), container);
   container.netns = netns;
-  container.cgroup_path = "/" + containerd_.space() + "/" + record.id();
-  container.cgroup_namespace = has_unified_cgroups();
+  container.cgroup_path = cgroup_path_of(record, containerd_.space());
+  container.cgroup_namespace = has_cgroup_namespace(record.spec(), has_unified_cgroups());
   container.counts_swap = counts_swap();
   google::protobuf::Any out;
   out.set_type_url(kOciSpecType);
@@ -400,6 +405,8 @@ Result<containers::InspectResponse> Containers::inspect(const containers::Inspec
   const Ptr of = SHOAL_TRY(find(request.container()));
   containers::InspectResponse response;
   const std::lock_guard lock(mutex_);
+  response.set_names_directory(directory_of(of) + "/names");
+  response.set_apparmor_profile(of->process.apparmor_profile);
   *response.mutable_container() = of->record;
   response.mutable_container()->mutable_status()->mutable_health_log()->Assign(
       of->health_log.begin(), of->health_log.end());

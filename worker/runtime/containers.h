@@ -64,6 +64,8 @@ class Containers {
     bool publishes = false;  // ports can be published by it
     bool has_host = false;   // "host-gateway" means something on it
     bool is_plugin = false;  // its driver is a plugin, which may publish ports itself
+    std::string name{};
+    std::vector<std::string> gateways{};  // as in containers::NetworkInfo
   };
   // How a container gets onto networks, as the daemon does it for any workload. Answered on any
   // thread.
@@ -129,6 +131,7 @@ class Containers {
   Result<containers::StopResponse> stop(const containers::StopRequest& request);
   Result<containers::KillResponse> kill(const containers::KillRequest& request);
   Result<containers::RemoveResponse> remove(const containers::RemoveRequest& request);
+  Result<containers::MeasureResponse> measure(const containers::MeasureRequest& request);
   Result<containers::ListResponse> list(const containers::ListRequest& request);
   Result<containers::InspectResponse> inspect(const containers::InspectRequest& request);
   Result<containers::ExecResponse> exec(const containers::ExecRequest& request);
@@ -251,6 +254,7 @@ class Containers {
   void use_host(const containers::ContainerSpec& spec, OciContainer& container) const;
 
   // containers_volumes.cc
+  Status inherit_volumes(containers::ContainerSpec& spec);
   Status name_volumes(const ImageConfig& image, containers::ContainerSpec& spec) const;
   Status make_volumes(const containers::ContainerSpec& spec,
                       const std::vector<containerd::Mount>& rootfs);
@@ -275,6 +279,7 @@ class Containers {
   Status wait_for_kill(const Ptr& of, uint64_t run);
 
   // containers_networks.cc
+  void note_networks(const Ptr& of);
   Status attach_all(const Ptr& of, uint32_t pid);
   void detach_all(const Ptr& of);
   Status link_names(const Ptr& of, uint32_t pid) const;

@@ -66,7 +66,15 @@ void Containers::check_later(const Ptr& of, uint64_t run) {
     if (health.test().empty() || of->run != run || !of->is_running()) return;
     delay = Duration(health.interval());
     const bool starts = of->record.status().health() == "starting";
-    if (starts && health.start_period() > 0) delay = std::min(delay, kStartInterval);
+    if (starts && health.start_period() > 0) {
+      const Duration configured(health.start_interval());
+      const Duration running(wall_now() - of->record.status().started_at());
+      if (configured <= Duration::zero()) {
+        delay = std::min(delay, kStartInterval);
+      } else if (running < Duration(health.start_period())) {
+        delay = configured;
+      }
+    }
   }
   crew_.after(delay, [this, of, run] { check_health(of, run); });
 }

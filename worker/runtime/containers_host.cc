@@ -11,6 +11,7 @@
 
 #include "model/spec/security_options.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/host_devices.h"
 #include "worker/runtime/host_files.h"
@@ -72,6 +73,8 @@ std::string pid_peer_of(const containers::ContainerSpec& spec) {
 // The result is the spec that is reserved, so no prune can remove the new anonymous volumes.
 Result<containers::ContainerSpec> Containers::complete_spec(containers::ContainerSpec spec,
                                                             const ImageConfig& image) {
+  SHOAL_TRY(check_platform(spec, image));
+  SHOAL_TRY(inherit_volumes(spec));
   SHOAL_TRY(name_volumes(image, spec));
   if (const std::string peer = pid_peer_of(spec); !peer.empty()) {
     const Ptr other = SHOAL_TRY(find(peer));

@@ -201,8 +201,31 @@ Attachments Containers::share_out(Attachments all, bool has_run) {
   return all;
 }
 
+// With the turn held. Keeps what `inspect` shows of the networks, so that a list of containers
+// needs no lookup. The attach has reported a network that does not exist.
+void Containers::note_networks(const Ptr& of) {
+  std::vector<std::string> references;
+  const std::string& mode = of->spec().network_mode();
+  if (mode == "host" || mode == kNoNetwork) references.push_back(mode);
+  for (const containers::Attachment& each : of->spec().networks()) {
+    if (each.network() != kNoNetwork) references.push_back(each.network());
+  }
+  google::protobuf::Map<std::string, containers::NetworkInfo> all;
+  for (const std::string& reference : references) {
+    const Result<FoundNetwork> found = find_network(reference);
+    if (!found) continue;
+    containers::NetworkInfo& info = all[reference];
+    info.set_id(found->id);
+    info.set_name(found->name);
+    info.mutable_gateways()->Assign(found->gateways.begin(), found->gateways.end());
+  }
+  const std::lock_guard lock(mutex_);
+  of->record.mutable_status()->mutable_networks()->swap(all);
+}
+
 Status Containers::attach_all(const Ptr& of, uint32_t pid) {
   Attachments wanted = attachments_of(of->spec());
+  if (!of->spec().network_mode().empty()) note_networks(of);
   if (!of->spec().network_mode().empty() || wanted[0].network() == kNoNetwork) return ok_status();
   bool has_run = false;
   {
@@ -223,6 +246,7 @@ Status Containers::attach_all(const Ptr& of, uint32_t pid) {
     }
     endpoints.push_back(std::move(*attached->mutable_endpoint()));
   }
+  note_networks(of);
   const std::lock_guard lock(mutex_);
   of->record.mutable_status()->mutable_endpoints()->Assign(endpoints.begin(), endpoints.end());
   return ok_status();
@@ -340,6 +364,7 @@ Result<control::AttachResponse> Containers::connect_now(
   of->record.mutable_spec()->mutable_networks()->Assign(all.begin(), all.end());
   if (response.has_endpoint()) *of->record.mutable_status()->add_endpoints() = response.endpoint();
   lock.unlock();
+  note_networks(of);
   SHOAL_TRY(save(of));
   return response;
 }
@@ -370,6 +395,7 @@ Result<control::DetachResponse> Containers::disconnect_now(const Ptr& of,
     of->record.mutable_spec()->mutable_networks()->Assign(all.begin(), all.end());
     if (attached) of->record.mutable_status()->mutable_endpoints()->DeleteSubrange(at, 1);
     lock.unlock();
+    note_networks(of);
     SHOAL_TRY(save(of));
     return control::DetachResponse();
   }

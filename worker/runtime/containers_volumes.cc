@@ -11,6 +11,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/system_ports.h"
+#include "model/quote.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
@@ -49,6 +50,28 @@ void remove_old_pipes(const std::string& directory) {
 
 }  // namespace
 
+// As in Docker, the container's own mounts take precedence, and then those of later containers.
+Status Containers::inherit_volumes(containers::ContainerSpec& spec) {
+  for (int i = spec.volumes_from_size() - 1; i >= 0; --i) {
+    const std::string& text = spec.volumes_from(i);
+    const size_t colon = text.find(':');
+    const std::string mode = colon == text.npos ? "rw" : text.substr(colon + 1);
+    if (colon == 0 || text.empty() || (mode != "ro" && mode != "rw")) {
+      return invalid_argument("invalid volumes-from " + quote_input(text) +
+                              ": expected CONTAINER, CONTAINER:ro or CONTAINER:rw");
+    }
+    const Result<Ptr> source = find(text.substr(0, colon));
+    // Clients take kNotFound from a create for a missing image, and pull it.
+    if (!source && source.error().code == ErrorClass::kNotFound) {
+      return invalid_argument("invalid volumes-from: " + source.error().message);
+    }
+    if (!source) return source.error();
+    const std::lock_guard lock(mutex_);
+    inherit_mounts((*source)->spec(), mode == "ro", spec);
+  }
+  return ok_status();
+}
+
 // Adds a mount for each VOLUME of the image, and names the anonymous volumes.
 Status Containers::name_volumes(const ImageConfig& image, containers::ContainerSpec& spec) const {
   SHOAL_TRY(add_image_volumes(image, spec));
@@ -73,7 +96,7 @@ Status Containers::make_volumes(const containers::ContainerSpec& spec,
       const std::lock_guard lock(volumes_turn_);
       SHOAL_TRY(volumes_.make(mount.source(), labels, options, mount.anonymous()));
     }
-    if (mount.no_copy()) continue;
+    if (mount.no_copy() || mount.inherited()) continue;
     SHOAL_TRY(volumes_.fill(mount.source(), rootfs, mount.target(), stopping_.get_token()));
   }
   return ok_status();

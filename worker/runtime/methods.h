@@ -83,6 +83,8 @@ inline constexpr Method<containerd::CommitSnapshotRequest> kCommitSnapshot{
     "/containerd.services.snapshots.v1.Snapshots/Commit"};
 inline constexpr Method<containerd::StatSnapshotRequest, containerd::StatSnapshotResponse>
     kStatSnapshot{"/containerd.services.snapshots.v1.Snapshots/Stat"};
+inline constexpr Method<containerd::StatSnapshotRequest, containerd::SnapshotUsageResponse>
+    kSnapshotUsage{"/containerd.services.snapshots.v1.Snapshots/Usage"};
 
 inline constexpr Method<containerd::ApplyRequest, containerd::ApplyResponse> kApplyDiff{
     "/containerd.services.diff.v1.Diff/Apply"};

@@ -7,6 +7,7 @@
 #include <boost/json/serialize.hpp>
 
 #include "base/codec/json.h"
+#include "model/container/protected_paths.h"
 #include "worker/runtime/seccomp.h"
 #include "worker/runtime/seccomp_file.h"
 
@@ -18,15 +19,6 @@ namespace json = boost::json;
 constexpr uint64_t kShmBytes = 64U << 20;
 constexpr int64_t kCpuPeriod = 100'000;  // microseconds; the kernel's own
 constexpr int64_t kNanosPerCpu = 1'000'000'000;
-
-// What of /proc and /sys says things of the host, or changes it.
-constexpr std::array kMasked = {
-    "/proc/asound",     "/proc/acpi",        "/proc/interrupts",
-    "/proc/kcore",      "/proc/keys",        "/proc/latency_stats",
-    "/proc/timer_list", "/proc/timer_stats", "/proc/sched_debug",
-    "/proc/scsi",       "/sys/firmware",     "/sys/devices/virtual/powercap"};
-constexpr std::array kReadOnly = {"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys",
-                                  "/proc/sysrq-trigger"};
 
 template <typename Strings>
 json::array strings(const Strings& from) {
@@ -77,7 +69,7 @@ size_t depth_of(std::string_view path) {
 json::array mounts_of(const OciContainer& container) {
   const std::string shm = std::to_string(container.shm_bytes ? container.shm_bytes : kShmBytes);
   const std::string access = container.privileged ? "rw" : "ro";
-  const std::vector<OciMount> usual = {
+  std::vector<OciMount> usual = {
       {"proc", "proc", "/proc", {"nosuid", "noexec", "nodev"}},
       {"tmpfs", "tmpfs", "/dev", {"nosuid", "strictatime", "mode=755", "size=65536k"}},
       {"devpts",
@@ -88,6 +80,8 @@ json::array mounts_of(const OciContainer& container) {
       {"cgroup", "cgroup", "/sys/fs/cgroup", {"nosuid", "noexec", "nodev", "relatime", access}},
       {"mqueue", "mqueue", "/dev/mqueue", {"nosuid", "noexec", "nodev"}},
       {"tmpfs", "shm", "/dev/shm", {"nosuid", "noexec", "nodev", "mode=1777", "size=" + shm}}};
+  if (container.host_ipc) usual.back() = {"bind", "/dev/shm", "/dev/shm", {"rbind", "rprivate"}};
+  if (container.no_shm) usual.pop_back();
   json::array out;
   // What somebody mounts at the same place takes the place of it.
   for (const OciMount& mount : usual) {
@@ -100,6 +94,33 @@ json::array mounts_of(const OciContainer& container) {
   std::vector<OciMount> own = container.mounts;
   std::ranges::stable_sort(own, {}, [](const OciMount& mount) { return depth_of(mount.target); });
   for (const OciMount& mount : own) out.emplace_back(mount_of(mount));
+  return out;
+}
+
+json::object memory_of(const OciContainer& container) {
+  json::object out;
+  if (container.memory_reservation > 0) out["reservation"] = container.memory_reservation;
+  if (container.memory <= 0) return out;
+  out["limit"] = container.memory;
+  if (!container.counts_swap) return out;
+  // As in Docker, the default allows as much swap as memory.
+  const int64_t twice = container.memory > INT64_MAX / 2 ? -1 : container.memory * 2;
+  out["swap"] = container.memory_swap != 0 ? container.memory_swap : twice;
+  return out;
+}
+
+json::object cpu_of(const OciContainer& container) {
+  json::object out;
+  if (container.nano_cpus > 0) {
+    out["period"] = kCpuPeriod;
+    out["quota"] = container.nano_cpus / (kNanosPerCpu / kCpuPeriod);
+  } else if (container.cpu_quota > 0 || container.cpu_period > 0) {
+    out["period"] = container.cpu_period > 0 ? container.cpu_period : kCpuPeriod;
+    out["quota"] = container.cpu_quota > 0 ? container.cpu_quota : -1;
+  }
+  if (container.cpu_shares > 0) out["shares"] = container.cpu_shares;
+  if (!container.cpuset_cpus.empty()) out["cpus"] = container.cpuset_cpus;
+  if (!container.cpuset_mems.empty()) out["mems"] = container.cpuset_mems;
   return out;
 }
 
@@ -127,22 +148,18 @@ json::object resources_of(const OciContainer& container) {
       device["major"] = given.major;
       device["minor"] = given.minor;
     }
+    for (const OciDeviceRule& rule : container.device_rules) {
+      json::object& device = allow(true, rule.access.c_str());
+      device["type"] = std::string(1, rule.type);
+      if (rule.major >= 0) device["major"] = rule.major;
+      if (rule.minor >= 0) device["minor"] = rule.minor;
+    }
   }
   json::object out{{"devices", std::move(devices)}};
-  if (container.memory > 0) {
-    json::object memory{{"limit", container.memory}};
-    // As much swap again, as Docker.
-    if (container.counts_swap) memory["swap"] = container.memory * 2;
+  if (json::object memory = memory_of(container); !memory.empty()) {
     out["memory"] = std::move(memory);
   }
-  json::object cpu;
-  if (container.nano_cpus > 0) {
-    cpu["period"] = kCpuPeriod;
-    cpu["quota"] = container.nano_cpus * kCpuPeriod / kNanosPerCpu;
-  }
-  if (container.cpu_shares > 0) cpu["shares"] = container.cpu_shares;
-  if (!container.cpuset_cpus.empty()) cpu["cpus"] = container.cpuset_cpus;
-  if (!cpu.empty()) out["cpu"] = std::move(cpu);
+  if (json::object cpu = cpu_of(container); !cpu.empty()) out["cpu"] = std::move(cpu);
   if (container.pids > 0) out["pids"] = json::object{{"limit", container.pids}};
   return out;
 }
@@ -174,9 +191,9 @@ void add_seccomp(const OciContainer& container, json::object& out) {
 
 json::object linux_of(const OciContainer& container) {
   json::array namespaces;
-  for (const char* type : {"mount", "uts", "ipc"}) {
-    namespaces.emplace_back(json::object{{"type", type}});
-  }
+  namespaces.emplace_back(json::object{{"type", "mount"}});
+  if (!container.host_uts) namespaces.emplace_back(json::object{{"type", "uts"}});
+  if (!container.host_ipc) namespaces.emplace_back(json::object{{"type", "ipc"}});
   json::object pid{{"type", "pid"}};
   if (!container.pid_namespace.empty()) pid["path"] = container.pid_namespace;
   if (!container.host_pid) namespaces.emplace_back(std::move(pid));
@@ -188,9 +205,11 @@ json::object linux_of(const OciContainer& container) {
                    {"cgroupsPath", container.cgroup_path},
                    {"resources", resources_of(container)}};
   if (!container.privileged && !container.unmasked_paths) {
-    out["maskedPaths"] = strings(kMasked);
-    out["readonlyPaths"] = strings(kReadOnly);
+    out["maskedPaths"] = strings(kMaskedPaths);
+    out["readonlyPaths"] = strings(kReadOnlyPaths);
   }
+  if (container.masked_paths) out["maskedPaths"] = strings(*container.masked_paths);
+  if (container.readonly_paths) out["readonlyPaths"] = strings(*container.readonly_paths);
   add_seccomp(container, out);
   if (const char* propagation = root_propagation(container)) out["rootfsPropagation"] = propagation;
   json::array& devices = out["devices"].emplace_array();
@@ -214,13 +233,18 @@ json::object linux_of(const OciContainer& container) {
 }  // namespace
 
 std::string render_oci_spec(const OciContainer& container) {
-  const json::object out{
-      {"ociVersion", "1.0.2"},
-      {"process", process_of(container.process)},
-      {"root", json::object{{"path", "rootfs"}, {"readonly", container.read_only}}},
-      {"hostname", container.hostname},
-      {"mounts", mounts_of(container)},
-      {"linux", linux_of(container)}};
+  json::object process = process_of(container.process);
+  if (container.oom_score_adj != 0) process["oomScoreAdj"] = container.oom_score_adj;
+  json::object out{{"ociVersion", "1.0.2"},
+                   {"process", std::move(process)},
+                   {"root", json::object{{"path", "rootfs"}, {"readonly", container.read_only}}},
+                   {"hostname", container.host_uts ? std::string() : container.hostname},
+                   {"mounts", mounts_of(container)},
+                   {"linux", linux_of(container)}};
+  if (!container.annotations.empty()) {
+    json::object& annotations = out["annotations"].emplace_object();
+    for (const auto& [key, value] : container.annotations) annotations[key] = value;
+  }
   return json::serialize(out);
 }
 

@@ -3,6 +3,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -65,6 +67,14 @@ struct OciDevice {
   std::string access = "rwm";  // The container may read, write and mknod it.
 };
 
+// Allows access to devices without creating them. A number of -1 matches every device.
+struct OciDeviceRule {
+  char type = 'a';  // 'b' for block devices, 'c' for character devices, 'a' for both
+  int64_t major = -1;
+  int64_t minor = -1;
+  std::string access;
+};
+
 struct OciContainer {
   OciProcess process;
   std::string hostname;
@@ -82,7 +92,20 @@ struct OciContainer {
   int64_t cpu_shares = 0;
   int64_t pids = 0;
   std::string cpuset_cpus;
-  uint64_t shm_bytes = 0;  // 0: 64 MiB
+  uint64_t shm_bytes = 0;   // 0: 64 MiB
+  int64_t memory_swap = 0;  // 0: twice `memory`; -1: unlimited
+  int64_t memory_reservation = 0;
+  int64_t cpu_quota = 0;   // microseconds in each period
+  int64_t cpu_period = 0;  // microseconds
+  std::string cpuset_mems;
+  int32_t oom_score_adj = 0;  // 0: that of containerd's shim
+  std::vector<OciDeviceRule> device_rules;
+  std::map<std::string, std::string> annotations;
+  std::optional<std::vector<std::string>> masked_paths;  // These replace the default lists.
+  std::optional<std::vector<std::string>> readonly_paths;
+  bool host_ipc = false;
+  bool no_shm = false;
+  bool host_uts = false;
   bool host_pid = false;
   std::string pid_namespace;  // The path of a namespace to join. Empty means a new one.
   bool unmasked_paths = false;
