@@ -29,8 +29,7 @@ void Node::want_role(manager::Role role) {
 // Strand. `view_` is absent while init or join are under way: those check when they are done.
 void Node::check_role() {
   if (!view_ || role_pending_) return;
-  // A change can fail after the certificate already has the new role.
-  if (view_->role == wanted_role_ && !raft_join_pending_ && role_error_.empty()) return;
+  if (view_->role == wanted_role_ && !raft_join_pending_) return;
   role_pending_ = true;
   const manager::Role wanted = wanted_role_;
   later([this, wanted] { follow_role(wanted); });
@@ -49,7 +48,8 @@ void Node::follow_role(manager::Role wanted) {
   strand_.call([&] {
     role_pending_ = false;
     role_error_ = followed ? std::string() : followed.error().message;
-    if (followed) raft_join_pending_ = false;
+    // A change can fail after the certificate already has the new role, and must then be retried.
+    raft_join_pending_ = !followed;
     if (followed || wanted_role_ != wanted) {
       role_backoff_.reset();
       check_role();
