@@ -1,4 +1,5 @@
 """Fixtures for the Docker Engine API: the stock client, and plain HTTP on a Unix socket."""
+import contextlib
 import http.client
 import json
 import os
@@ -57,7 +58,9 @@ class Api:
         if query:
             target += "?" + urllib.parse.urlencode(query, doseq=True)
         connection = UnixConnection(self.path)
-        connection.request(method, target, body, headers)
+        # A server may refuse a request and close the connection before the body is sent.
+        with contextlib.suppress(BrokenPipeError, ConnectionResetError):
+            connection.request(method, target, body, headers)
         return connection.getresponse()
 
     def request(self, method, route, body=None, headers=None, **query):

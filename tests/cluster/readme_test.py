@@ -4,6 +4,7 @@ import unittest
 
 import transcripts
 from containers import ContainerdTest, main, root_file_system
+from docker_api import DOCKER
 from lab import SOURCE
 from transcripts import Step, TranscriptTest
 
@@ -50,14 +51,14 @@ class Coverage(unittest.TestCase):
 
 class Readme(ContainerdTest, TranscriptTest):
     def test_the_commands_on_two_hosts(self):
-        # Tests pull nothing from a public registry, so busybox's web server stands in for nginx.
-        root_file_system(self.files / "nginx.tar")
+        root_file_system(self.files / "busybox.tar")
         for host in self.hosts:
-            self.lab.shoal(host, "import", "-c", 'CMD ["httpd", "-f", "-h", "/www"]',
-                           self.files / "nginx.tar", "nginx")
+            self.lab.shoal(host, "import", self.files / "busybox.tar", "busybox")
+            self.exports[host] = (f"export PATH={DOCKER.parent}:$PATH "
+                                  f"DOCKER_CONFIG={self.files}\n")
         self.follow(step for step in transcripts.read("README.md") if step.host)
         for host in self.hosts:
-            self.follow([Step(host, "curl -sS 192.0.2.2:8080", "the page\n")])
+            self.follow([Step(host, "curl -sS 192.0.2.2:8080", "<h1>The shop</h1>\n...fish...")])
         # The worker has a task and an ingress endpoint, and neither requires --force.
         self.lab.shoal("h2", "leave")
 

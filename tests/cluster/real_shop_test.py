@@ -3,79 +3,19 @@
 nginx serves the page and proxies `/orders` to a small service, which stores orders in PostgreSQL.
 Only the manager logs in to the registry, and no host has an image before the test begins.
 """
-import http.client
-import itertools
 import json
 import os
 import sys
 import tempfile
-import threading
-import time
-from concurrent.futures import ThreadPoolExecutor
-from ctypes import CDLL, get_errno
 
 import containers
 import debian_images
 from containers import ContainerdTest
+from customers import PORT, Customers, join_fabric
 from lab import SKIPPED, run, wait_until
 from registry import PASSWORD, USER, Registry
 
-PORT = 8080
-CLONE_NEWNET = 0x40000000
 DEPLOY_SECONDS = 240  # pulls, initdb and health checks on a busy machine
-PAUSE_SECONDS = 0.05  # between the requests of one customer
-
-
-class Customers:
-    """Inside a `with` block, one client per host loads the page and places orders."""
-
-    def __init__(self, network_namespace, addresses):
-        self.network_namespace, self.addresses = network_namespace, addresses
-        self.numbers = itertools.count(1)
-        self.pages, self.orders, self.failures = [], [], []
-        self.done = threading.Event()
-        self.pool = ThreadPoolExecutor(len(addresses) + 1, initializer=self.enter_namespace)
-        self.clients = []
-
-    def enter_namespace(self):
-        with open(self.network_namespace, "rb") as namespace:
-            if CDLL(None, use_errno=True).setns(namespace.fileno(), CLONE_NEWNET):
-                raise OSError(get_errno(), os.strerror(get_errno()))
-
-    @staticmethod
-    def request(address, path):
-        connection = http.client.HTTPConnection(address, PORT, timeout=30)
-        try:
-            connection.request("GET", path)
-            response = connection.getresponse()
-            body = response.read().decode().strip()
-            if response.status != 200:
-                raise http.client.HTTPException(f"status {response.status}: {body}")
-            return body
-        finally:
-            connection.close()
-
-    def get(self, path):
-        """Returns the reply through each host."""
-        return [self.pool.submit(self.request, address, path).result()
-                for address in self.addresses]
-
-    def shop(self, address):
-        while not self.done.wait(PAUSE_SECONDS):
-            try:
-                self.pages.append(self.request(address, "/"))
-                self.orders.append(int(self.request(address, f"/orders?{next(self.numbers)}")))
-            except (OSError, http.client.HTTPException) as error:
-                self.failures.append(f"{time.strftime('%X')} through {address}: {error!r}")
-
-    def __enter__(self):
-        self.clients = [self.pool.submit(self.shop, address) for address in self.addresses]
-        return self
-
-    def __exit__(self, *_):
-        self.done.set()
-        for client in self.clients:
-            client.result()
 
 
 class RealShopTest(ContainerdTest):
@@ -91,9 +31,7 @@ class RealShopTest(ContainerdTest):
         os.environ["SHOAL_LAB_CONFIG"] = config.name
         super().setUpClass()
         manager = cls.lab.env("h1")
-        cls.fabric = manager["NETNS"].removesuffix("h1") + "fabric"
-        run("nsenter", f"--net={cls.fabric}", "ip", "address", "add",
-            manager["ADDRESS"].rsplit(".", 1)[0] + ".250/24", "dev", "fabric")
+        cls.fabric = join_fabric(cls.lab)
         cls.registry = Registry(cls.lab, "h1", cls.addClassCleanup, manager["ADDRESS"],
                                 password=True)
         cls.lab.environment["DOCKER_CONFIG"] = str(cls.files / "anonymous")

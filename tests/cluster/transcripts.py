@@ -75,6 +75,10 @@ class TranscriptTest(ClusterTest):
     JOIN = False
     token = None
 
+    def setUp(self):
+        super().setUp()
+        self.exports = dict.fromkeys(self.hosts, "")  # Each step runs in a shell of its own.
+
     def fill_in(self, text):
         return EXAMPLE_ADDRESS.sub(lambda match: self.lab.env(f"h{match[1]}")["ADDRESS"], text)
 
@@ -84,13 +88,16 @@ class TranscriptTest(ClusterTest):
         command, expected = self.fill_in(step.command), self.fill_in(step.output)
         if EXAMPLE_TOKEN in command:
             command = command.replace(EXAMPLE_TOKEN, self.token)
+        if command.startswith("export "):
+            self.exports[step.host] += command + "\n"
+            return
         if command.endswith(" &"):
             started = self.lab.start(step.host, "sh", "-c", "exec " + command.removesuffix(" &"))
             self.addCleanup(started.communicate)
             self.addCleanup(started.kill)
             return
         done = self.lab.on(step.host, "bash", "-o", "pipefail", "-c",
-                           f"exec 2>&1\n{SUDO}{command}", check=check)
+                           f"exec 2>&1\n{SUDO}{self.exports[step.host]}{command}", check=check)
         if not doctest.OutputChecker().check_output(
                 expected, done.stdout, doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE):
             raise Refused(f"{step.host}$ {command}\nprinted\n{done.stdout}\ninstead of\n{expected}")
