@@ -13,6 +13,7 @@ shoal_library(api_service_routes SHELL SOURCES backend/service_routes.cc
   DEPS model_container model_wire proto_control_messages proto_rpc)
 shoal_library(api_backend SHELL
   SOURCES backend/backend.cc backend/lifecycle_routes.cc backend/container_routes.cc backend/cluster_router.cc
+          backend/stream_routes.cc
           backend/local_router.cc backend/attachments.cc backend/pull_routes.cc backend/registry_routes.cc backend/describe_image_route.cc
           backend/container_set_routes.cc backend/detach_route.cc
   LOCAL_NAMES list_endpoints inspect_network inspect_endpoint

@@ -127,7 +127,8 @@ shoal_library(worker_oci PURE
 shoal_library(worker_link_variables PURE SOURCES runtime/link_variables.cc DEPS model_port base_types)
 shoal_test(worker_link_variables_test SOURCES runtime/link_variables_test.cc DEPS worker_link_variables)
 shoal_library(worker_log_line PURE SOURCES runtime/log_line.cc DEPS base_types)
-shoal_library(worker_log_files SHELL SOURCES runtime/log_files.cc DEPS worker_log_line)
+shoal_library(worker_log_files SHELL SOURCES runtime/log_files.cc runtime/log_clients.cc runtime/log_pipes.cc
+  DEPS worker_log_line)
 shoal_library(worker_registry SHELL
   SOURCES runtime/registry.cc runtime/registry_errors.cc runtime/registry_settings.cc runtime/image_policy.cc
           runtime/program.cc
@@ -145,11 +146,12 @@ shoal_library(worker_runtime SHELL
           runtime/containers_logs.cc runtime/given_files.cc runtime/containers_run.cc runtime/containers_networks.cc
           runtime/containers_exec.cc runtime/containers_health.cc runtime/containers_volumes.cc runtime/volumes.cc
           runtime/image_root.cc
+          runtime/containers_attach.cc runtime/containers_user_execs.cc runtime/containers_wait.cc runtime/exec_table.cc
           runtime/containers_events.cc runtime/containers_leftovers.cc runtime/containers_links.cc
   ALONE runtime/images.cc runtime/image_pull.cc runtime/image_writer.cc
   LOCAL_NAMES kLostExitCode kLookAgain kLog kPiece kMostName kKill kShortestId
   DEPS base_option_text model_spec worker_oci worker_log_files worker_naming base_rpc base_runtime proto_containerd proto_containers_messages
-       proto_control_messages worker_archive worker_registry worker_link_variables)
+       proto_control_messages proto_streams worker_archive worker_registry worker_link_variables)
 shoal_test(worker_runtime_test
   SOURCES runtime/container_record_test.cc runtime/restart_test.cc runtime/image_test.cc
   ALONE runtime/oci_spec_test.cc runtime/container_spec_test.cc runtime/log_files_test.cc

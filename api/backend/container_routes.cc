@@ -5,6 +5,7 @@
 #include "model/spec/limits.h"
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
+#include "worker/runtime/host_files.h"
 
 namespace shoal::api {
 namespace {
@@ -97,7 +98,7 @@ class LogSender : public std::enable_shared_from_this<LogSender> {
     bool more = true;
     while (more && response.lines().empty()) {
       // What it says last is there before it is known to have ended.
-      const bool runs = request_.follow() && view_->is_running();
+      const bool runs = request_.follow() && view_->is_running() && !is_past_until();
       auto lines = view_->reader().read();
       more = !lines.empty();
       for (auto& line : lines) add(line, response);
@@ -106,6 +107,10 @@ class LogSender : public std::enable_shared_from_this<LogSender> {
     if (response.lines().empty()) return stream_->finish(ok_status());
     response.set_tag(view_->tag());
     stream_->write(response, [self = shared_from_this()] { self->next({}); });
+  }
+
+  bool is_past_until() const {
+    return request_.until() > 0 && worker::wall_now() > request_.until();
   }
 
   void add(worker::LogReader::Line& line, containers::LogsResponse& response) const {

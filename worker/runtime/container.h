@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "base/runtime/unique_fd.h"
 #include "base/types/backoff.h"
 #include "proto/containers.pb.h"
 #include "worker/runtime/containerd.h"
@@ -41,8 +42,23 @@ class Took {
 inline constexpr char kUserExec = 'x';
 inline constexpr char kHealthExec = 'h';
 
+// Returns the ID that users know, given containerd's ID of a user's exec.
+inline std::string exec_id_of(const std::string& exec) {
+  return exec.starts_with(kUserExec) ? exec.substr(1) : std::string();
+}
+
+inline constexpr int32_t kExecNotStarted = 126;  // Docker's exit code
+
+// A caller of Containers::wait_for().
+struct Watcher {
+  bool until_removed = false;
+  std::function<void(Result<int32_t>)> done;
+  std::function<bool()> is_abandoned;
+};
+
 struct Exec {
-  bool detached = false;
+  bool detached = false;    // The process is deleted as soon as it exits.
+  bool discarding = false;  // Its client has left.
   bool started = false;
   std::optional<int32_t> exit_code;
   std::vector<std::function<void(Result<int32_t>)>> waiters;
@@ -53,6 +69,10 @@ struct Exec {
 
 struct Container {
   std::mutex turn;  // of who changes its state
+
+  // Guarded by `turn`. It is open if a client ended the input before the start, and keeps what that
+  // client wrote in the pipe.
+  UniqueFd closed_input;
 
   // Guarded by Containers::mutex_.
   containers::Container record;
@@ -68,7 +88,8 @@ struct Container {
   bool awaited = false;     // a reader was announced and has not come yet
   bool restarting = false;  // `restart` stops it, so its next exit does not remove it
   std::vector<std::function<void(Result<int32_t>)>> waiters;
-  std::map<std::string, Exec> execs;                     // the oldest first, by their names
+  std::vector<Watcher> watchers;
+  std::map<std::string, Exec> execs;                     // by containerd's IDs
   std::deque<containers::HealthCheckResult> health_log;  // oldest first; not persisted
 
   const std::string& id() const { return record.id(); }

@@ -33,16 +33,6 @@ std::string space_of(const std::string& directory) {
   return "shoal-" + digest_of(directory).substr(7, kShortId);
 }
 
-std::string new_id() {
-  SystemRng rng;
-  std::array<uint8_t, 32> bytes{};
-  for (size_t i = 0; i < bytes.size(); i += 8) {
-    const uint64_t number = rng.next();
-    std::copy_n(reinterpret_cast<const uint8_t*>(&number), 8, bytes.begin() + i);
-  }
-  return to_hex(bytes);
-}
-
 bool may_be_id(std::string_view text) {
   return !text.empty() && text.find_first_not_of("0123456789abcdef") == text.npos;
 }
@@ -75,12 +65,24 @@ void Containers::stop() {
     };
     for (const auto& [id, of] : containers_) {
       take(of->waiters);
+      for (Watcher& watcher : of->watchers) waiters.push_back(std::move(watcher.done));
+      of->watchers.clear();
       for (auto& [exec, process] : of->execs) take(process.waiters);
     }
   }
   for (const auto& waiter : waiters) {
     waiter(unavailable("shoald is stopping; the container keeps running"));
   }
+}
+
+std::string Containers::new_id() {
+  SystemRng rng;
+  std::array<uint8_t, 32> bytes{};
+  for (size_t i = 0; i < bytes.size(); i += 8) {
+    const uint64_t number = rng.next();
+    std::copy_n(reinterpret_cast<const uint8_t*>(&number), 8, bytes.begin() + i);
+  }
+  return to_hex(bytes);
 }
 
 std::string Containers::directory_of(const Ptr& of) const {
@@ -197,14 +199,15 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
   if (request.spec().resources().memory_swap() > 0 && !counts_swap()) {
     response.add_warnings("the swap limit is ignored, because this kernel does not count swap");
   }
+  if (of->spec().interactive()) {
+    const containers::AttachResponse pipes = SHOAL_TRY(add_client(of));
+    response.set_stdin(pipes.stdin());
+    response.set_stdout(pipes.stdout());
+    response.set_stderr(pipes.stderr());
+  }
   const std::lock_guard lock(mutex_);
   *response.mutable_container() = of->record;
-  if (!of->spec().interactive()) return response;
-  const std::string io = directory_of(of) + "/io/";
-  if (of->spec().open_stdin()) response.set_stdin(io + "stdin");
-  response.set_stdout(io + "stdout");
-  if (!of->spec().tty()) response.set_stderr(io + "stderr");
-  return with_shared_pipes(std::move(response));
+  return response;
 }
 
 Status Containers::make(const Ptr& of, const Images::Found& image) {
@@ -222,10 +225,6 @@ Status Containers::make(const Ptr& of, const Images::Found& image) {
   const std::string directory = directory_of(of);
   const SpaceNames names = SHOAL_TRY(first_names_of(spec));
   SHOAL_TRY(make_container_directory(directory, names, places_.resolv_conf));
-  if (spec.open_stdin()) SHOAL_TRY(make_pipe(directory + "/io/stdin"));
-  if (spec.interactive()) {
-    for (const char* pipe : {"stdout", "stderr"}) SHOAL_TRY(make_pipe(directory + "/io/" + pipe));
-  }
   containerd::PrepareSnapshotRequest prepare;
   prepare.set_snapshotter(kSnapshotter);
   prepare.set_key(of->id());
@@ -268,6 +267,7 @@ google::protobuf::Any Containers::oci_spec_of(const containers::Container& recor
       container_of(record.spec(), process, directory_of(names_of) + "/names", has_all_groups());
   use_host(record.spec(), container);
   container.netns = netns;
+  container.create_hook = logger_hook(record);
   container.cgroup_path = cgroup_path_of(record, containerd_.space());
   container.cgroup_namespace = has_cgroup_namespace(record.spec(), has_unified_cgroups());
   container.counts_swap = counts_swap();
@@ -347,10 +347,12 @@ Status Containers::remove_now(const Ptr& of) {
     return removed.error();
   }
   dispose_of_volumes(of);
+  hang_up_clients(of);
   {
     const std::lock_guard lock(mutex_);
     of->gone = true;
     containers_.erase(of->id());
+    exec_table_.remove_container(of->id());
     if (of->spec().auto_remove()) {
       departed_[of->id()] = {of->record.status().exit_code(), of};
       departures_.push_back(of->id());
@@ -363,6 +365,7 @@ Status Containers::remove_now(const Ptr& of) {
   }
   remove_unread_log(of);
   tell(of);
+  tell_watchers(of);
   return ok_status();
 }
 
@@ -378,6 +381,7 @@ void Containers::remove_if_unwanted(const Ptr& of, Duration waited) {
   if (removed) return;
   const ErrorClass code = removed.error().code;
   if (code != ErrorClass::kUnavailable && code != ErrorClass::kDeadlineExceeded) {
+    tell_watchers(of, removed);
     return log::warn(kLog, "cannot remove a container id={} name={} error={}", of->id(),
                      of->spec().name(), removed.error().message);
   }
@@ -410,6 +414,7 @@ Result<containers::InspectResponse> Containers::inspect(const containers::Inspec
   *response.mutable_container() = of->record;
   response.mutable_container()->mutable_status()->mutable_health_log()->Assign(
       of->health_log.begin(), of->health_log.end());
+  for (std::string& id : exec_table_.unfinished(of->id())) response.add_exec_ids(std::move(id));
   return response;
 }
 

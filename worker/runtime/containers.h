@@ -7,7 +7,7 @@
 //     DIRECTORY/ID/names/   resolv.conf hosts hostname   written by NameFileStore, by a link
 //                                                        RUN_DIR/names/DEVICE-INODE to it
 //     DIRECTORY/ID/log/     log log.1 ...                written by shoal-log
-//     DIRECTORY/ID/io/      pipes of who is attached to it, and of execs
+//     DIRECTORY/ID/io/      pipes of its input and output (log_pipes.h), and of execs
 //     DIRECTORY/volumes/    see volumes.h
 //
 // Its paths are given to containerd, which must see them as this process does.
@@ -38,6 +38,7 @@
 #include "proto/control.pb.h"
 #include "worker/runtime/apparmor.h"
 #include "worker/runtime/containerd.h"
+#include "worker/runtime/exec_table.h"
 #include "worker/runtime/given_files.h"
 #include "worker/runtime/images.h"
 #include "worker/runtime/log_files.h"
@@ -150,6 +151,19 @@ class Containers {
   // Answers once the container has ended and, with auto_remove, has been removed. May block.
   void wait(const containers::WaitRequest& request, Done<containers::WaitResponse> done);
 
+  // The calls of streams.proto.
+  Result<streams::OpenAttachResponse> open_attach(const streams::OpenAttachRequest& request);
+  Result<streams::CloseAttachResponse> close_attach(const streams::CloseAttachRequest& request);
+  Result<streams::CreateExecResponse> create_exec(const streams::CreateExecRequest& request);
+  Result<streams::PrepareExecResponse> prepare_recorded_exec(
+      const streams::PrepareExecRequest& request);
+  Result<streams::InspectExecResponse> inspect_exec(const streams::InspectExecRequest& request);
+  Result<streams::ResizeExecResponse> resize_exec(const streams::ResizeExecRequest& request);
+  // Returns when the wait is registered. `done` then receives the exit code, possibly before the
+  // return. It may be dropped once `is_abandoned`, which must not block, returns true.
+  Status wait_for(const streams::WaitForRequest& request, Done<int32_t> done,
+                  std::function<bool()> is_abandoned);
+
   // A user's attach and detach. Those that name a container (`network connect` and `disconnect`)
   // change which networks it is on, for its next starts too; all others are Networks' alone.
   void connect(control::AttachRequest request, std::chrono::system_clock::time_point deadline,
@@ -198,6 +212,28 @@ class Containers {
     return response;
   }
 
+  // containers_attach.cc
+  static Status check_responsive(const Container& container, std::string_view action);
+  bool has_direct_pipes(const Ptr& of) const;
+  std::vector<std::string> logger_hook(const containers::Container& record) const;
+  Status connect_streams(const Ptr& of, containerd::CreateTaskRequest& request);
+  Result<containers::AttachResponse> add_client(const Ptr& of);
+  void hang_up_clients(const Ptr& of);
+  Status close_shim_input(const Ptr& of, const std::string& exec);
+  Status resize_terminal(const Ptr& of, const std::string& exec, uint32_t height, uint32_t width);
+
+  // containers_wait.cc
+  std::optional<int32_t> departed_exit_code(const std::string& id);
+  void tell_watchers(const Ptr& of, const Status& removal = ok_status());
+  void tell_waiters(const Ptr& of);
+
+  // containers_user_execs.cc
+  Result<Ptr> exec_target(const std::string& reference);
+  Status claim_exec(const streams::PrepareExecRequest& request,
+                    streams::PrepareExecResponse& response);
+  void make_room_for_exec_output(const Ptr& of, const std::string& exec) const;
+  void discard_exec_output(const Ptr& of, const std::string& exec, Duration waited = {});
+
   // containers_adopt.cc
   Status ready();
   Status adopt();
@@ -231,6 +267,7 @@ class Containers {
   void remove_unread_log(const Ptr& of);
 
   // containers.cc
+  static std::string new_id();
   Result<Ptr> find(const std::string& reference);
   Result<Ptr> running(const std::string& reference);
   Result<Ptr> reserve(containers::ContainerSpec spec);
@@ -242,6 +279,7 @@ class Containers {
   Status remove_now(const Ptr& of);
   void remove_if_unwanted(const Ptr& of, Duration waited = {});
   std::string directory_of(const Ptr& of) const;
+  std::string io_of(const Ptr& of) const { return directory_of(of) + "/io/"; }
   void tell(const Ptr& of);  // with mutex_ free
 
   // containers_host.cc
@@ -269,11 +307,10 @@ class Containers {
   Status begin(const Ptr& of, const std::vector<GivenFile>& files = {});
   Status begin_task(const Ptr& of, const std::vector<GivenFile>& files);
   Result<uint32_t> create_task(const Ptr& of);
-  Status end_task(const Ptr& of);  // logs its error, too
+  Status end_task(const Ptr& of, bool has_exited = false);  // logs its error, too
   void watch(const Ptr& of, uint64_t run, Duration waited = {});
   void ended(const Ptr& of, uint64_t run, int32_t exit_code);
   void restart_later(const Ptr& of, uint64_t run, Duration delay);
-  void tell_waiters(const Ptr& of);
   Status signal(const Ptr& of, const std::string& exec, uint32_t signal, bool all);
   bool wait_for_end(const Ptr& of, uint64_t run, Duration time);
   Status wait_for_kill(const Ptr& of, uint64_t run);
@@ -306,7 +343,8 @@ class Containers {
 
   // containers_exec.cc
   Result<std::string> prepare_exec(const Ptr& of, const containers::ExecRequest& request,
-                                   containers::ExecResponse& response, char kind);
+                                   containers::ExecResponse& response, char kind,
+                                   const streams::Exec* recorded = nullptr);
   void watch_exec(const Ptr& of, const std::string& exec, Duration waited = {});
   void wait_for_exec(const Ptr& of, std::string exec, const Done<int32_t>& done);
   void exec_ended(const Ptr& of, const std::string& exec, int32_t exit_code);
@@ -330,6 +368,7 @@ class Containers {
   std::map<std::string, Ptr> containers_;     // by id
   std::map<std::string, Departed> departed_;  // by id
   std::deque<std::string> departures_;        // the keys of departed_, oldest first
+  ExecTable exec_table_;
   std::shared_ptr<const Listener> listener_;
   uint64_t news_ = 0;  // told so far
 

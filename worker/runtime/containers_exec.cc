@@ -8,6 +8,7 @@
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
+#include "worker/runtime/emit_event.h"
 #include "worker/runtime/host_files.h"
 
 namespace shoal::worker {
@@ -26,7 +27,8 @@ std::string new_exec_id(char kind) {
 }  // namespace
 
 Result<std::string> Containers::prepare_exec(const Ptr& of, const containers::ExecRequest& request,
-                                             containers::ExecResponse& response, char kind) {
+                                             containers::ExecResponse& response, char kind,
+                                             const streams::Exec* recorded) {
   OciProcess process;
   uint32_t pid = 0;
   std::string abandoned;
@@ -50,6 +52,10 @@ Result<std::string> Containers::prepare_exec(const Ptr& of, const containers::Ex
   process.env = merge_env(std::move(process.env), {request.env().begin(), request.env().end()});
   if (!request.working_dir().empty()) process.cwd = request.working_dir();
   process.terminal = request.tty();
+  if (recorded != nullptr) {
+    process.terminal_height = recorded->size().height();
+    process.terminal_width = recorded->size().width();
+  }
   if (request.privileged()) {
     process.capabilities =
         available_capabilities(SHOAL_TRY(capabilities({}, {}, true)), bounding_capabilities());
@@ -60,7 +66,7 @@ Result<std::string> Containers::prepare_exec(const Ptr& of, const containers::Ex
                                           read_in_root(root, "etc/group")));
     SHOAL_TRY(add_groups(of->spec(), read_in_root(root, "etc/group"), process.user));
   }
-  const std::string id = new_exec_id(kind);
+  const std::string id = recorded != nullptr ? kind + recorded->id() : new_exec_id(kind);
   containerd::ExecProcessRequest exec;
   exec.set_container_id(of->id());
   exec.set_exec_id(id);
@@ -97,28 +103,34 @@ Result<std::string> Containers::prepare_exec(const Ptr& of, const containers::Ex
   return id;
 }
 
-Result<containers::ExecResponse> Containers::exec(const containers::ExecRequest& request) {
-  if (request.command().empty()) return invalid_argument("No exec command specified");
-  const Ptr of = SHOAL_TRY(running(request.container()));
-  containers::ExecResponse response;
-  SHOAL_TRY(prepare_exec(of, request, response, kUserExec));
-  return with_shared_pipes(std::move(response));
-}
-
 Result<containers::StartExecResponse> Containers::start_exec(
     const containers::StartExecRequest& request) {
-  const Ptr of = SHOAL_TRY(running(request.container()));
+  const std::string id = exec_id_of(request.exec());
+  const auto not_started = [&](const Error& error) {
+    const std::lock_guard lock(mutex_);
+    const ExecTable::Entry* const entry = exec_table_.find(id);
+    if (entry != nullptr && !entry->exec.running()) exec_table_.finish(id, kExecNotStarted);
+    return error;
+  };
+  const Result<Ptr> target = running(request.container());
+  if (!target) return not_started(target.error());
+  const Ptr& of = *target;
   containerd::StartRequest start;
   start.set_container_id(of->id());
   start.set_exec_id(request.exec());
-  if (const auto started = containerd_.call(kStartTask, start); !started) {
+  const auto started = containerd_.call(kStartTask, start);
+  if (!started) {
     forget_exec(of, request.exec());
-    return start_error(started.error());
+    return not_started(start_error(started.error()));
   }
   {
     const std::lock_guard lock(mutex_);
     const auto found = of->execs.find(request.exec());
     if (found != of->execs.end()) found->second.started = true;
+    if (ExecTable::Entry* const entry = exec_table_.find(id)) {
+      entry->exec.set_running(true);
+      entry->exec.set_pid(started->pid());
+    }
   }
   watch_exec(of, request.exec());
   return containers::StartExecResponse();
@@ -144,13 +156,19 @@ void Containers::wait_for_exec(const Ptr& of, std::string exec, const Done<int32
   {
     const std::lock_guard lock(mutex_);
     known = of->execs.contains(exec);
-    Exec& process = of->execs[exec];
-    code = process.exit_code;
-    if (!code) process.waiters.push_back(done);
+    const ExecTable::Entry* const entry = exec_table_.find(exec_id_of(exec));
+    if (!known && entry != nullptr && entry->exec.has_exit_code()) {
+      code = entry->exec.exit_code();
+    } else {
+      Exec& process = of->execs[exec];
+      code = process.exit_code;
+      if (!code) process.waiters.push_back(done);
+    }
   }
   if (code) {
     done(*code);
-    return forget_exec(of, exec);
+    if (known) forget_exec(of, exec);
+    return;
   }
   // Of a daemon before this one: containerd knows it still.
   if (!known) watch_exec(of, exec);
@@ -159,8 +177,13 @@ void Containers::wait_for_exec(const Ptr& of, std::string exec, const Done<int32
 void Containers::exec_ended(const Ptr& of, const std::string& exec, int32_t exit_code) {
   std::vector<Done<int32_t>> waiters;
   bool detached = false;
+  const std::string id = exec_id_of(exec);
+  if (!id.empty()) make_room_for_exec_output(of, exec);
   {
     const std::lock_guard lock(mutex_);
+    if (exec_table_.finish(id, exit_code)) {
+      emit_event(of->record, "exec_die", {{"execID", id}, {"exitCode", std::to_string(exit_code)}});
+    }
     const auto found = of->execs.find(exec);
     if (found == of->execs.end()) return;
     detached = found->second.detached;
@@ -185,28 +208,6 @@ void Containers::forget_exec(const Ptr& of, const std::string& exec) {
   }
   const std::lock_guard lock(mutex_);
   of->execs.erase(exec);
-}
-
-Result<containers::CloseInputResponse> Containers::close_input(
-    const containers::CloseInputRequest& request) {
-  const Ptr of = SHOAL_TRY(find(request.container()));
-  containerd::CloseIoRequest close;
-  close.set_container_id(of->id());
-  close.set_exec_id(request.exec());
-  close.set_stdin(true);
-  SHOAL_TRY(containerd_.call(kCloseIo, close));
-  return containers::CloseInputResponse();
-}
-
-Result<containers::ResizeResponse> Containers::resize(const containers::ResizeRequest& request) {
-  const Ptr of = SHOAL_TRY(find(request.container()));
-  containerd::ResizePtyRequest resize;
-  resize.set_container_id(of->id());
-  resize.set_exec_id(request.exec());
-  resize.set_width(request.width());
-  resize.set_height(request.height());
-  SHOAL_TRY(containerd_.call(kResizePty, resize));
-  return containers::ResizeResponse();
 }
 
 }  // namespace shoal::worker

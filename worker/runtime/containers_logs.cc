@@ -66,10 +66,13 @@ void Containers::remove_unread_log(const Ptr& of) {
 Result<std::unique_ptr<Containers::LogView>> Containers::logs(
     const containers::LogsRequest& request) {
   const Ptr of = SHOAL_TRY(find_log(request.container()));
-  if (of->spec().interactive()) {
+  if (of->spec().log_driver() == "none") {
+    return unimplemented("configured logging driver does not support reading");
+  }
+  if (has_direct_pipes(of)) {
     return conflict("container " + of->spec().name() +
-                    " has no logs: it was run with -i or -t and without -d, so its output goes "
-                    "only to the attached client");
+                    " has no logs: Shoal 0.1.0 ran it with -i or -t and without -d, so its output "
+                    "went only to the attached client");
   }
   std::optional<uint64_t> tail;
   if (request.has_tail()) tail = request.tail();

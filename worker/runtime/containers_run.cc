@@ -1,5 +1,4 @@
 // A container's run, from its start to its end and what follows; see containers.h.
-#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -13,6 +12,7 @@
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/host_files.h"
+#include "worker/runtime/log_pipes.h"
 
 namespace shoal::worker {
 namespace {
@@ -22,26 +22,16 @@ constexpr std::chrono::milliseconds kLookAgain{100};
 constexpr std::chrono::seconds kKillTime{10};  // from KILL to the end
 constexpr std::chrono::seconds kReaderTime{10};
 constexpr uint32_t kStopSeconds = 10;  // Docker's
-constexpr uint64_t kLogBytes = 10U << 20;
-constexpr uint32_t kLogFiles = 3;
 constexpr int kLostExitCode = 255;
 constexpr uint32_t kKill = 9;
 
-// As Go's url.Parse reads it.
-std::string escaped(std::string_view text) {
-  constexpr char kDigits[] = "0123456789ABCDEF";
-  std::string out;
-  for (const char c : text) {
-    const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                       c == '/' || c == '-' || c == '_' || c == '.';
-    if (plain) {
-      out += c;
-    } else {
-      const auto byte = static_cast<uint8_t>(c);
-      out += {'%', kDigits[byte >> 4U], kDigits[byte & 15U]};
-    }
-  }
-  return out;
+// Docker's exit code for a container whose start failed.
+int32_t exit_code_of_failure(const Error& error) {
+  const auto says = [&](const char* words) {
+    return error.message.find(words) != std::string::npos;
+  };
+  if (says("executable file not found") || says("no such file or directory")) return 127;
+  return says("permission denied") || says("is a directory") ? 126 : 128;
 }
 
 }  // namespace
@@ -70,7 +60,7 @@ Result<containers::StartResponse> Containers::start(const containers::StartReque
       of->awaited = false;
     }
     // Of what never ran nothing is to be seen.
-    if (of->spec().auto_remove()) (void)remove_now(of);
+    if (of->spec().auto_remove()) tell_watchers(of, remove_now(of));
     return begun.error();
   }
   if (request.attached()) {
@@ -88,7 +78,11 @@ Result<containers::StartResponse> Containers::start(const containers::StartReque
 // With the turn held.
 Status Containers::begin(const Ptr& of, const std::vector<GivenFile>& files) {
   const Status begun = begin_task(of, files);
-  if (!begun) release_volumes(of);
+  if (!begun) {
+    release_volumes(of);
+    LoggerControl(io_of(of)).finish();
+    hang_up_clients(of);
+  }
   bool ended = !begun;
   {
     const std::lock_guard lock(mutex_);
@@ -99,6 +93,7 @@ Status Containers::begin(const Ptr& of, const std::vector<GivenFile>& files) {
         condition == RestartCondition::kAlways || condition == RestartCondition::kUnlessStopped;
     // What it lacks may come back: a manager, a port, a directory.
     if (status.state() == containers::ContainerStatus::RESTARTING && forever) ended = false;
+    if (ended) status.set_exit_code(exit_code_of_failure(begun.error()));
     if (ended && status.state() != containers::ContainerStatus::CREATED) {
       status.set_state(containers::ContainerStatus::EXITED);
     }
@@ -124,6 +119,10 @@ Status Containers::begin_task(const Ptr& of, const std::vector<GivenFile>& files
   const auto run = [&]() -> Status {
     SHOAL_TRY(attach_all(of, pid));
     SHOAL_TRY(give_files(pid, files));
+    const containers::ContainerSpec& spec = of->spec();
+    if (spec.tty() && spec.console_height() > 0 && spec.console_width() > 0) {
+      SHOAL_TRY(resize_terminal(of, "", spec.console_height(), spec.console_width()));
+    }
     containerd::StartRequest start;
     start.set_container_id(of->id());
     if (const auto started = containerd_.call(kStartTask, start); !started) {
@@ -135,6 +134,7 @@ Status Containers::begin_task(const Ptr& of, const std::vector<GivenFile>& files
     (void)end_task(of);
     return run;
   }
+  if (of->closed_input.valid()) (void)close_shim_input(of, "");
   uint64_t number = 0;
   {
     const std::lock_guard lock(mutex_);
@@ -174,30 +174,7 @@ Result<uint32_t> Containers::create_task(const Ptr& of) {
     mounts.set_key(of->id());
     *request.mutable_rootfs() = SHOAL_TRY(containerd_.call(kSnapshotMounts, mounts)).mounts();
   }
-  request.set_terminal(of->spec().tty());
-  const std::string io = directory_of(of) + "/io/";
-  // The shim waits for a reader, and who had it open may be gone.
-  std::vector<UniqueFd> readers;
-  if (of->spec().interactive()) {
-    request.set_stdout(io + "stdout");
-    if (!of->spec().tty()) request.set_stderr(io + "stderr");
-    for (const std::string& pipe : {request.stdout(), request.stderr()}) {
-      if (!pipe.empty()) readers.emplace_back(open(pipe.c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC));
-    }
-  } else {
-    const uint64_t bytes = of->spec().log_max_bytes() ? of->spec().log_max_bytes() : kLogBytes;
-    const uint32_t files = of->spec().log_max_files() ? of->spec().log_max_files() : kLogFiles;
-    // One parameter: their order would be lost on the way.
-    request.set_stdout("binary://" + escaped(places_.logger) + "?" +
-                       escaped(directory_of(of) + "/log") + "=" + std::to_string(bytes) + "x" +
-                       std::to_string(files));
-    request.set_stderr(request.stdout());
-  }
-  if (of->spec().open_stdin()) {
-    request.set_stdin(io + "stdin");
-    // Without a writer it would end at once. shoal-log is one from now on, or who runs it.
-    readers.emplace_back(open(request.stdin().c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC));
-  }
+  SHOAL_TRY(connect_streams(of, request));
   auto created = containerd_.call(kCreateTask, request);
   if (!created && created.error().code == ErrorClass::kAlreadyExists) {
     // Left by a start that was cut short.
@@ -209,8 +186,10 @@ Result<uint32_t> Containers::create_task(const Ptr& of) {
 }
 
 // With the turn held. What is left of its last run goes, whatever its state.
-Status Containers::end_task(const Ptr& of) {
-  (void)signal(of, "", kKill, true);  // mostly there is nothing any more
+Status Containers::end_task(const Ptr& of, bool has_exited) {
+  // A signal costs a run of runc. After an exit, deleting the task kills the other processes.
+  if (!has_exited) (void)signal(of, "", kKill, true);
+  LoggerControl logger(io_of(of));
   containerd::DeleteTaskRequest request;
   request.set_container_id(of->id());
   auto deleted = containerd_.call(kDeleteTask, request);
@@ -218,6 +197,7 @@ Status Containers::end_task(const Ptr& of) {
     std::this_thread::sleep_for(kLookAgain);  // it is on its way out
     deleted = containerd_.call(kDeleteTask, request);
   }
+  if (deleted || deleted.error().code == ErrorClass::kNotFound) logger.finish();
   detach_all(of);
   if (deleted || deleted.error().code == ErrorClass::kNotFound) return ok_status();
   log::warn(kLog, "cannot delete a container's containerd task id={} name={} error={}", of->id(),
@@ -248,7 +228,8 @@ void Containers::ended(const Ptr& of, uint64_t run, int32_t exit_code) {
   // The event for an OOM kill may arrive after the exit, or while no daemon runs.
   const bool suspect = exit_code != 0 || of->spec().resources().memory() > 0;
   const Result<bool> oom = suspect ? has_oom_kills(of) : Result<bool>(false);
-  (void)end_task(of);
+  (void)end_task(of, true);
+  hang_up_clients(of);
   release_volumes(of);
   std::optional<Duration> delay;
   bool restarting = false;
@@ -277,7 +258,8 @@ void Containers::ended(const Ptr& of, uint64_t run, int32_t exit_code) {
   (void)save(of);
   // Last, so that a caller finds the container saved or removed. Callers who do not register as
   // waiters take the turn for the same reason.
-  if (!delay) tell_waiters(of);
+  if (delay) return tell_watchers(of);
+  tell_waiters(of);
 }
 
 void Containers::restart_later(const Ptr& of, uint64_t run, Duration delay) {
@@ -297,18 +279,6 @@ void Containers::restart_later(const Ptr& of, uint64_t run, Duration delay) {
     const std::lock_guard lock(mutex_);
     if (is_wanted()) restart_later(of, run, std::min(delay * 2, kLongestRestartDelay));
   });
-}
-
-// Who waits for the end of what runs no more.
-void Containers::tell_waiters(const Ptr& of) {
-  std::vector<Done<int32_t>> waiters;
-  int32_t code = 0;
-  {
-    const std::lock_guard lock(mutex_);
-    std::swap(waiters, of->waiters);
-    code = of->record.status().exit_code();
-  }
-  for (const auto& waiter : waiters) waiter(code);
 }
 
 Status Containers::signal(const Ptr& of, const std::string& exec, uint32_t signal, bool all) {
@@ -394,38 +364,6 @@ Result<containers::KillResponse> Containers::kill(const containers::KillRequest&
   SHOAL_TRY(this->signal(of, "", signal, false));
   if (signal == kKill) SHOAL_TRY(wait_for_kill(of, run));
   return containers::KillResponse();
-}
-
-void Containers::wait(const containers::WaitRequest& request, Done<containers::WaitResponse> done) {
-  const Done<int32_t> answer = [done](const Result<int32_t>& code) {
-    if (!code) return done(code.error());
-    containers::WaitResponse response;
-    response.set_exit_code(*code);
-    done(response);
-  };
-  const auto found = find(request.container());
-  if (!found) {
-    std::unique_lock lock(mutex_);
-    const auto departed = departed_.find(request.container());
-    if (departed == departed_.end()) return done(found.error());
-    const int32_t code = departed->second.exit_code;
-    const Ptr leaving = departed->second.container.lock();
-    lock.unlock();
-    if (leaving != nullptr) {
-      const std::lock_guard turn(leaving->turn);  // its removal may be under way
-    }
-    return answer(code);
-  }
-  const Ptr& of = *found;
-  if (!request.exec().empty()) return wait_for_exec(of, request.exec(), answer);
-  const std::lock_guard turn(of->turn);
-  const Status settled = settle(of);
-  std::unique_lock lock(mutex_);
-  if (of->is_active()) return of->waiters.push_back(answer);
-  const int32_t code = of->record.status().exit_code();
-  lock.unlock();
-  if (!settled) return answer(settled.error());
-  answer(code);
 }
 
 }  // namespace shoal::worker

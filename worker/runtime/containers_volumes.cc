@@ -1,4 +1,4 @@
-// Volumes of containers, and their terminals beside their logs; see containers.h.
+// Volumes of containers; see containers.h.
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -35,17 +35,6 @@ void warn_of_volume(const Status& status, const std::string& name, const std::st
   if (status || status.error().code == ErrorClass::kNotFound) return;
   log::warn("volumes", "cannot clean up a volume name={} container={} error={}", name, container,
             status.error().message);
-}
-
-// Pipes that nobody reads any more. One that was just made has not been opened yet.
-void remove_old_pipes(const std::string& directory) {
-  constexpr std::chrono::minutes kOld{1};
-  std::error_code error;
-  for (const auto& entry : std::filesystem::directory_iterator(directory, error)) {
-    const auto age = std::filesystem::file_time_type::clock::now() - entry.last_write_time(error);
-    const UniqueFd reader(open(entry.path().c_str(), O_WRONLY | O_NONBLOCK | O_CLOEXEC));
-    if (!reader.valid() && age > kOld) std::filesystem::remove(entry.path(), error);
-  }
 }
 
 }  // namespace
@@ -222,31 +211,6 @@ Result<containers::RemoveVolumeResponse> Containers::remove_volume(
   }
   SHOAL_TRY(volumes_.remove(request.name()));
   return containers::RemoveVolumeResponse();
-}
-
-Result<containers::AttachResponse> Containers::attach(const containers::AttachRequest& request) {
-  const Ptr of = SHOAL_TRY(running(request.container()));
-  const containers::ContainerSpec& spec = of->spec();
-  const std::string io = directory_of(of) + "/io/";
-  containers::AttachResponse response;
-  response.set_tty(spec.tty());
-  // Beside a log containerd gives an input to terminals alone.
-  const bool has_input = spec.open_stdin() && (spec.tty() || spec.interactive());
-  if (has_input) response.set_stdin(io + "stdin");
-  std::string out = io + "std";
-  if (!spec.interactive()) {
-    // shoal-log writes to all that are there.
-    static std::atomic<uint64_t> number{0};
-    SHOAL_TRY(make_directories(io + "attached"));
-    remove_old_pipes(io + "attached");
-    out = io + "attached/" + std::to_string(wall_now()) + "-" + std::to_string(++number) + ".";
-  }
-  for (const char* end : {"out", "err"}) {
-    if (spec.tty() && end[0] == 'e') continue;
-    SHOAL_TRY(make_pipe(out + end));
-    (end[0] == 'o' ? response.mutable_stdout() : response.mutable_stderr())->assign(out + end);
-  }
-  return with_shared_pipes(std::move(response));
 }
 
 }  // namespace shoal::worker

@@ -34,13 +34,10 @@ void LogWriter::rotate() {
   const auto path = [&](uint32_t age) {
     return directory_ + "/log" + (age == 0 ? "" : "." + std::to_string(age));
   };
-  if (bounds_.files <= 1) {
-    unlink(path(0).c_str());
-  } else {
-    for (uint32_t age = bounds_.files - 1; age > 0; --age) {
-      rename(path(age - 1).c_str(), path(age).c_str());
-    }
-  }
+  const uint32_t oldest = std::max(bounds_.files, 1U) - 1;
+  // ext4 writes a file to the disk immediately when it is renamed over another one.
+  unlink(path(oldest).c_str());
+  for (uint32_t age = oldest; age > 0; --age) rename(path(age - 1).c_str(), path(age).c_str());
   open();
 }
 

@@ -27,14 +27,37 @@ std::optional<WallTime> parse_time(std::string_view text) {
   return WallTime{since.count()};
 }
 
-}  // namespace
-
-void append_log_line(std::string& to, const LogLine& line) {
-  to += to_rfc3339(line.time);
+void append_line(std::string& to, std::string_view time, const LogLine& line) {
+  to += time;
   to += line.from_stderr ? " stderr " : " stdout ";
   to += line.whole ? "F " : "P ";
   to += line.text;
   to += '\n';
+}
+
+}  // namespace
+
+void append_log_line(std::string& to, const LogLine& line) {
+  append_line(to, to_rfc3339(line.time), line);
+}
+
+void LineSplitter::append(std::string& to, WallTime now, std::string_view chunk) {
+  const std::string time = to_rfc3339(now);  // Formatting costs more than copying a line.
+  rest_ += chunk;
+  std::string_view text = rest_;
+  while (true) {
+    const size_t end = text.substr(0, kMostLogPart).find('\n');
+    const bool whole = end != text.npos;
+    if (!whole && text.size() < kMostLogPart) break;
+    append_line(to, time, {now, from_stderr_, whole, text.substr(0, whole ? end : kMostLogPart)});
+    text.remove_prefix(whole ? end + 1 : kMostLogPart);
+  }
+  rest_.erase(0, rest_.size() - text.size());
+}
+
+void LineSplitter::finish(std::string& to, WallTime now) {
+  if (!rest_.empty()) append_log_line(to, {now, from_stderr_, false, rest_});
+  rest_.clear();
 }
 
 std::optional<LogLine> parse_log_line(std::string_view line) {

@@ -29,4 +29,19 @@ void append_log_line(std::string& to, const LogLine& line);
 // `line` without its end of line, which the result points into. Nothing when it is none.
 std::optional<LogLine> parse_log_line(std::string_view line);
 
+// Turns the chunks of one output stream into log lines.
+class LineSplitter {
+ public:
+  explicit LineSplitter(bool from_stderr) : from_stderr_(from_stderr) {}
+
+  // Appends the lines that `chunk` completes to `to`, and keeps the rest for the next call.
+  void append(std::string& to, WallTime now, std::string_view chunk);
+  // Appends the last line of the stream if it has no newline.
+  void finish(std::string& to, WallTime now);
+
+ private:
+  bool from_stderr_;
+  std::string rest_;  // shorter than kMostLogPart
+};
+
 }  // namespace shoal::worker

@@ -1,9 +1,15 @@
-// shoal-log DIRECTORY BYTESxFILES: writes what a container says to its log. containerd's shim
-// starts it with the container: its output is file 3 and its errors file 4; that 5 is closed says
-// that they are read. Terminals that are attached to the container get the same.
-#include <dirent.h>
+// shoal-log DIRECTORY BYTESxFILES [--hook] writes a container's output to its log and to the
+// attached clients (log_pipes.h). With 0 files, it keeps no log.
+//
+// Usually containerd's shim starts it, with the output on descriptor 3 and the errors on descriptor
+// 4, and waits until it closes descriptor 5. However, the shim gives such a container no input
+// unless it has a terminal. For that case the shim writes to named pipes, and runc starts this
+// program as a createRuntime hook. In both cases it is a child of the shim and outlives shoald.
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/signalfd.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <array>
@@ -12,132 +18,145 @@
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
-#include <map>
+#include <optional>
 
 #include "base/runtime/unique_fd.h"
+#include "worker/runtime/log_clients.h"
 #include "worker/runtime/log_files.h"
+#include "worker/runtime/log_pipes.h"
 
 namespace shoal::worker {
 namespace {
 
-volatile std::sig_atomic_t ending = 0;
+constexpr size_t kReadBytes = 64U << 10;  // the default capacity of a pipe
 
-// Who is attached has made two pipes, NUMBER.out and NUMBER.err. Who reads too slowly misses some:
-// the container does not wait for him.
-class Terminals {
+// Receives shoald's commands, and the SIGTERM with which the shim announces the container's end.
+class Commands {
  public:
-  explicit Terminals(std::string directory) : directory_(std::move(directory)) {}
-
-  void tell(bool is_stderr, const char* data, size_t size) {
-    look();
-    for (auto it = pipes_.begin(); it != pipes_.end();) {
-      const bool meant = it->first.ends_with(is_stderr ? ".err" : ".out");
-      const bool gone = meant && write(it->second.get(), data, size) < 0 && errno == EPIPE;
-      it = gone ? pipes_.erase(it) : std::next(it);
-    }
+  explicit Commands(const std::string& io) {
+    sigset_t term;
+    sigemptyset(&term);
+    sigaddset(&term, SIGTERM);
+    sigprocmask(SIG_BLOCK, &term, nullptr);
+    signals_ = UniqueFd(signalfd(-1, &term, SFD_NONBLOCK));
+    mkfifo((io + kControlPipe).c_str(), 0600);
+    control_ = open_named_pipe(io + kControlPipe, O_RDWR);
   }
-  // Those that came since; that their pipes are closed at last tells them of the end.
-  void look() {
-    DIR* const all = opendir(directory_.c_str());
-    if (all == nullptr) return;
-    while (const dirent* entry = readdir(all)) {
-      const std::string name = entry->d_name;
-      if (name.starts_with('.') || pipes_.contains(name)) continue;
-      UniqueFd pipe(open((directory_ + "/" + name).c_str(), O_WRONLY | O_NONBLOCK | O_CLOEXEC));
-      if (pipe.valid()) pipes_.emplace(name, std::move(pipe));
-    }
-    closedir(all);
+
+  // Waits for one of `files` or for a command. After kQuitCommand it does not block.
+  template <size_t N>
+  bool wait(std::array<pollfd, N>& files) {
+    std::array<pollfd, N + 2> all{{{signals_.get(), POLLIN, 0}, {control_.get(), POLLIN, 0}}};
+    std::copy(files.begin(), files.end(), all.begin() + 2);
+    const int count = poll(all.data(), all.size(), quitting_ ? 0 : -1);
+    std::copy(all.begin() + 2, all.end(), files.begin());
+    signalfd_siginfo signal{};
+    if (all[0].revents != 0 && read(signals_.get(), &signal, sizeof signal) > 0) take(kQuitCommand);
+    char command = 0;
+    if (all[1].revents != 0 && read(control_.get(), &command, 1) > 0) take(command);
+    return count != 0;
+  }
+
+  bool wait_for_room(int pipe) {
+    if (draining_) return false;
+    std::array<pollfd, 1> room{{{pipe, POLLOUT, 0}}};
+    wait(room);
+    return true;
   }
 
  private:
-  const std::string directory_;
-  std::map<std::string, UniqueFd> pipes_;
-};
-
-class Input {
- public:
-  Input(int file, bool is_stderr) : file_(file), is_stderr_(is_stderr) {}
-
-  int file() const { return file_; }
-  // Takes what is there and appends its lines to `out`. False at the end.
-  bool take(std::string& out, Terminals& terminals) {
-    std::array<char, kMostLogPart> piece{};
-    const ssize_t size = read(file_, piece.data(), piece.size());
-    if (size < 0) return errno == EINTR || errno == EAGAIN;
-    if (size > 0) terminals.tell(is_stderr_, piece.data(), static_cast<size_t>(size));
-    rest_.append(piece.data(), static_cast<size_t>(size));
-    tell(out, size == 0);
-    return size > 0;
+  void take(char command) {
+    quitting_ = quitting_ || command == kQuitCommand;
+    draining_ = draining_ || quitting_ || command == kDrainCommand;
   }
 
- private:
-  void tell(std::string& out, bool at_end) {
-    const WallTime now{
-        std::chrono::duration_cast<Duration>(std::chrono::system_clock::now().time_since_epoch())
-            .count()};
-    std::string_view text = rest_;
-    for (size_t end = text.find('\n'); end != text.npos; end = text.find('\n')) {
-      append_log_line(out, {now, is_stderr_, true, text.substr(0, end)});
-      text.remove_prefix(end + 1);
-    }
-    if (text.size() >= kMostLogPart || (at_end && !text.empty())) {
-      append_log_line(out, {now, is_stderr_, false, text});
-      text = {};
-    }
-    rest_.erase(0, rest_.size() - text.size());
-  }
-
-  const int file_;
-  const bool is_stderr_;
-  std::string rest_;  // of a line that has no end yet
+  UniqueFd signals_;
+  UniqueFd control_;
+  bool draining_ = false;
+  bool quitting_ = false;
 };
 
-int run(const char* directory, const char* bounds) {
-  LogBounds kept;
+// Returns a pidfd of the container's process, whose state runc writes to a hook's input.
+UniqueFd open_container_process() {
+  std::string state;
+  std::array<char, 4096> chunk{};
+  for (ssize_t size = 0; (size = read(0, chunk.data(), chunk.size())) > 0;) {
+    state.append(chunk.data(), static_cast<size_t>(size));
+  }
+  constexpr std::string_view kKey = "\"pid\":";
+  const size_t at = state.find(kKey);
+  if (at == std::string::npos) return {};
+  const long pid = std::strtol(state.c_str() + at + kKey.size(), nullptr, 10);
+  return UniqueFd(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
+}
+
+// runc waits until a hook has exited and closed its output. Only the child returns.
+void leave_runc() {
+  const pid_t child = fork();
+  if (child != 0) _exit(child < 0 ? 1 : 0);
+  setsid();
+  const UniqueFd null(open("/dev/null", O_RDWR));
+  for (const int file : {0, 1, 2}) dup2(null.get(), file);
+}
+
+WallTime now() {
+  const auto since = std::chrono::system_clock::now().time_since_epoch();
+  return {std::chrono::duration_cast<Duration>(since).count()};
+}
+
+int run(const std::string& directory, const char* bounds, bool is_hook) {
   unsigned long long bytes = 0;
   unsigned files = 0;
   if (std::sscanf(bounds, "%llux%u", &bytes, &files) != 2) return 2;
-  kept.bytes = bytes;
-  kept.files = files;
-  LogWriter log(directory, kept);
-  const std::string io = std::string(directory) + "/../io/";
-  Terminals terminals(io + "attached");
-  // While somebody may still write to it the container's input does not end.
-  const UniqueFd input(open((io + "stdin").c_str(), O_RDWR | O_NONBLOCK | O_CLOEXEC));
   std::signal(SIGPIPE, SIG_IGN);
+  const std::string io = directory + "/../io/";
+  Commands commands(io);
+  std::optional<LogWriter> log;
+  if (files > 0) log.emplace(directory, LogBounds{bytes, files});
+  AttachedClients clients(io + kAttachedDirectory,
+                          [&commands](int pipe) { return commands.wait_for_room(pipe); });
 
-  // The shim says so when the container has ended. What it wrote before is still to be read, and
-  // who inherited the pipes may keep them open for ever.
-  sigset_t term;
-  sigset_t before;
-  sigemptyset(&term);
-  sigaddset(&term, SIGTERM);
-  sigprocmask(SIG_BLOCK, &term, &before);
-  sigdelset(&before, SIGTERM);
-  struct sigaction action {};
-  action.sa_handler = [](int) { ending = 1; };
-  sigaction(SIGTERM, &action, nullptr);
-
-  std::array<Input, 2> inputs = {Input(3, false), Input(4, true)};
-  std::array<pollfd, 2> ready{};
-  for (size_t i = 0; i < inputs.size(); ++i) {
-    fcntl(inputs[i].file(), F_SETFL, O_NONBLOCK);
-    ready[i] = {inputs[i].file(), POLLIN, 0};
+  const UniqueFd out = is_hook ? open_named_pipe(io + kHookStdoutPipe, O_RDONLY) : UniqueFd(3);
+  const UniqueFd err = is_hook ? open_named_pipe(io + kHookStderrPipe, O_RDONLY) : UniqueFd(4);
+  if (fcntl(out.get(), F_SETFL, O_NONBLOCK) != 0 || fcntl(err.get(), F_SETFL, O_NONBLOCK) != 0) {
+    std::perror("shoal-log: cannot open the container's output");
+    return 1;
   }
-  close(5);
+  // A process that has closed its output may still read input, so its clients stay attached.
+  const UniqueFd process = is_hook ? open_container_process() : UniqueFd();
+  // The shim closes a terminal when its input ends, so that input always has a writer.
+  const UniqueFd terminal_input = is_hook ? UniqueFd() : open_named_pipe(io + kStdinPipe, O_RDWR);
+  if (is_hook) {
+    leave_runc();
+  } else {
+    close(5);
+  }
+
+  std::array<pollfd, 3> ready{
+      {{out.get(), POLLIN, 0}, {err.get(), POLLIN, 0}, {process.get(), POLLIN, 0}}};
+  std::array<LineSplitter, 2> splitters = {LineSplitter(false), LineSplitter(true)};
+  std::array<char, kReadBytes> chunk;
   std::string lines;
-  while (ready[0].fd >= 0 || ready[1].fd >= 0) {
-    const timespec now{};
-    const int count = ppoll(ready.data(), ready.size(), ending ? &now : nullptr, &before);
-    if (count == 0) break;
-    if (count < 0) continue;
-    for (size_t i = 0; i < inputs.size(); ++i) {
-      if (ready[i].revents != 0 && !inputs[i].take(lines, terminals)) ready[i].fd = -1;
+  // A process that inherited the pipes may keep them open for ever, hence kQuitCommand.
+  while ((ready[0].fd >= 0 || ready[1].fd >= 0 || ready[2].fd >= 0) && commands.wait(ready)) {
+    if (ready[2].revents != 0) ready[2].fd = -1;
+    for (size_t i = 0; i < splitters.size(); ++i) {
+      if (ready[i].revents == 0) continue;
+      const ssize_t size = read(ready[i].fd, chunk.data(), chunk.size());
+      if (size == 0 || (size < 0 && errno != EINTR && errno != EAGAIN)) ready[i].fd = -1;
+      if (size <= 0) continue;
+      const std::string_view text(chunk.data(), static_cast<size_t>(size));
+      if (log) {
+        splitters[i].append(lines, now(), text);
+        if (!lines.empty()) log->write(lines);
+        lines.clear();
+      }
+      clients.send(i == 1, text);
     }
-    if (!lines.empty()) log.write(lines);
-    lines.clear();
   }
-  terminals.look();
+  for (LineSplitter& splitter : splitters) splitter.finish(lines, now());
+  if (log && !lines.empty()) log->write(lines);
+  clients.scan();  // Clients notice the end only when a writer closes their pipes.
   return 0;
 }
 
@@ -145,7 +164,8 @@ int run(const char* directory, const char* bounds) {
 }  // namespace shoal::worker
 
 int main(int argc, char** argv) {
-  if (argc == 3) return shoal::worker::run(argv[1], argv[2]);
+  const bool is_hook = argc == 4 && std::string_view(argv[3]) == shoal::worker::kLoggerHookFlag;
+  if (argc == 3 || is_hook) return shoal::worker::run(argv[1], argv[2], is_hook);
   std::fputs(
       "usage: shoal-log DIRECTORY BYTESxFILES\n"
       "containerd starts this program with file descriptors 3, 4 and 5.\n"

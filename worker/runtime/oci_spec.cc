@@ -245,11 +245,20 @@ std::string render_oci_spec(const OciContainer& container) {
     json::object& annotations = out["annotations"].emplace_object();
     for (const auto& [key, value] : container.annotations) annotations[key] = value;
   }
+  if (!container.create_hook.empty()) {
+    out["hooks"].emplace_object()["createRuntime"].emplace_array().emplace_back(
+        json::object{{"path", container.create_hook[0]}, {"args", strings(container.create_hook)}});
+  }
   return json::serialize(out);
 }
 
 std::string render_oci_process(const OciProcess& process) {
-  return json::serialize(process_of(process));
+  json::object out = process_of(process);
+  if (process.terminal && process.terminal_height > 0 && process.terminal_width > 0) {
+    out["consoleSize"] =
+        json::object{{"height", process.terminal_height}, {"width", process.terminal_width}};
+  }
+  return json::serialize(out);
 }
 
 OciProcess parse_oci_process(std::string_view spec) {

@@ -43,6 +43,8 @@ struct OciProcess {
   std::string cwd = "/";
   OciUser user;
   bool terminal = false;
+  uint32_t terminal_height = 0;  // 0 means unknown, as for the width.
+  uint32_t terminal_width = 0;
   std::vector<std::string> capabilities;  // "CAP_CHOWN"
   std::vector<OciLimit> limits;
   bool no_new_privileges = false;
@@ -106,6 +108,7 @@ struct OciContainer {
   bool host_ipc = false;
   bool no_shm = false;
   bool host_uts = false;
+  std::vector<std::string> create_hook;  // A program of the host and its arguments, or empty.
   bool host_pid = false;
   std::string pid_namespace;  // The path of a namespace to join. Empty means a new one.
   bool unmasked_paths = false;

@@ -1,0 +1,80 @@
+// The routes of streams.proto. They run on the runtime's thread pool because they block.
+#include <mutex>
+#include <optional>
+
+#include "api/backend/parts.h"
+#include "api/backend/routes.h"
+#include "model/spec/limits.h"
+#include "proto/streams.pb.h"
+#include "worker/runtime/containers.h"
+
+namespace shoal::api {
+namespace {
+
+// Sends the two messages of WaitFor in order, although the condition may hold before the first one
+// has been written.
+class WaitForSender : public std::enable_shared_from_this<WaitForSender> {
+ public:
+  explicit WaitForSender(StreamPtr stream) : stream_(std::move(stream)) {}
+
+  void start(worker::Containers& runtime, const streams::WaitForRequest& request) {
+    const auto self = shared_from_this();
+    const Status registered = runtime.wait_for(
+        request, [self](const Result<int32_t>& code) { self->advance(code); },
+        [self] { return self->stream_->is_gone(); });
+    if (!registered) return stream_->finish(registered);
+    stream_->write(streams::WaitForResponse(), [self] { self->advance(std::nullopt); });
+  }
+
+ private:
+  // The second of the two calls sends the result.
+  void advance(const std::optional<Result<int32_t>>& result) {
+    std::unique_lock lock(mutex_);
+    if (result) result_ = *result;
+    if (++calls_ < 2) return;
+    lock.unlock();
+    if (!result_) return stream_->finish(result_.error());
+    streams::WaitForResponse response;
+    response.set_done(true);
+    response.set_exit_code(*result_);
+    stream_->write(response, [stream = stream_] { stream->finish(ok_status()); });
+  }
+
+  const StreamPtr stream_;
+  std::mutex mutex_;  // guards the members below
+  Result<int32_t> result_ = 0;
+  int calls_ = 0;
+};
+
+Result<streams::CreateExecResponse> record_exec(worker::Containers& runtime,
+                                                const streams::CreateExecRequest& request) {
+  SHOAL_TRY(check_exec_limits(request.exec().process()));
+  return runtime.create_exec(request);
+}
+
+}  // namespace
+
+void add_stream_routes(Routes& routes, worker::Containers& runtime) {
+  const auto add_blocking = [&](const auto& method, auto work) {
+    routes.add(method, [&runtime, work](const auto& request, const auto& reply) {
+      const auto job = [&runtime, &request, work, reply] {
+        reply(std::invoke(work, runtime, request));
+      };
+      if (!runtime.crew().post(job)) reply(stopping_error());
+    });
+  };
+  add_blocking(rpc::kOpenAttach, &worker::Containers::open_attach);
+  add_blocking(rpc::kCloseAttach, &worker::Containers::close_attach);
+  add_blocking(rpc::kCreateExec, record_exec);
+  add_blocking(rpc::kPrepareExec, &worker::Containers::prepare_recorded_exec);
+  add_blocking(rpc::kInspectExec, &worker::Containers::inspect_exec);
+  add_blocking(rpc::kResizeExec, &worker::Containers::resize_exec);
+  routes.add_stream(rpc::kWaitFor, [&runtime](const auto& request, const StreamPtr& stream) {
+    const auto job = [&runtime, &request, stream] {
+      std::make_shared<WaitForSender>(stream)->start(runtime, request);
+    };
+    if (!runtime.crew().post(job)) stream->finish(stopping_error());
+  });
+}
+
+}  // namespace shoal::api
