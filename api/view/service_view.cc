@@ -57,19 +57,10 @@ std::string replicas_text(const control::ServiceState& state) {
          (most == 0 ? "" : " (max " + std::to_string(most) + " per node)");
 }
 
-Value port_value(const services::Port& port) {
-  Value out = Value::object({{"Protocol", protocol_text(port.protocol())},
-                             {"TargetPort", port.target()},
-                             {"PublishedPort", port.published()},
-                             {"PublishMode", port.mode() == services::HOST ? "host" : "ingress"}});
-  if (!port.address().empty()) out.set("Address", port.address());
-  if (port.prefer_local()) out.set("Traffic", "local");
-  return out;
-}
 template <typename Ports>
 Value ports_value(const Ports& ports) {
   Value out = Value::array();
-  for (const services::Port& port : ports) out.push(port_value(port));
+  for (const services::Port& port : ports) out.push(service_port_value(port));
   return out;
 }
 
@@ -199,16 +190,6 @@ Value endpoint_value(const ServiceSpec& spec) {
   return out;
 }
 
-Value spec_value(const ServiceSpec& spec) {
-  return Value::object({{"Name", spec.name()},
-                        {"Labels", map_value(spec.labels())},
-                        {"TaskTemplate", task_value(spec.task())},
-                        {"Mode", mode_value(spec)},
-                        {"UpdateConfig", update_value(spec.update())},
-                        {"RollbackConfig", update_value(spec.rollback())},
-                        {"EndpointSpec", endpoint_value(spec)}});
-}
-
 const char* update_state_text(services::UpdateStatus::State state) {
   constexpr const char* kNames[] = {"",
                                     "updating",
@@ -330,6 +311,34 @@ Value::Array task_rows(std::vector<control::ListedTask> tasks, WallTime now, boo
   return rows;
 }
 
+Value service_port_value(const services::Port& port) {
+  Value out = Value::object({{"Protocol", protocol_text(port.protocol())},
+                             {"TargetPort", port.target()},
+                             {"PublishedPort", port.published()},
+                             {"PublishMode", port.mode() == services::HOST ? "host" : "ingress"}});
+  if (!port.address().empty()) out.set("Address", port.address());
+  if (port.prefer_local()) out.set("Traffic", "local");
+  return out;
+}
+
+Value service_spec_value(const ServiceSpec& spec) {
+  return Value::object({{"Name", spec.name()},
+                        {"Labels", map_value(spec.labels())},
+                        {"TaskTemplate", task_value(spec.task())},
+                        {"Mode", mode_value(spec)},
+                        {"UpdateConfig", update_value(spec.update())},
+                        {"RollbackConfig", update_value(spec.rollback())},
+                        {"EndpointSpec", endpoint_value(spec)}});
+}
+
+Value update_status_value(const services::UpdateStatus& update) {
+  Value status = Value::object({{"State", update_state_text(update.state())},
+                                {"StartedAt", to_rfc3339({update.started_at()})}});
+  if (update.completed_at() != 0) status.set("CompletedAt", to_rfc3339({update.completed_at()}));
+  status.set("Message", update.message());
+  return status;
+}
+
 Value service_document(const control::InspectServiceResponse& response) {
   const services::Service& service = response.service().service();
   Value vips = Value::array();
@@ -342,18 +351,13 @@ Value service_document(const control::InspectServiceResponse& response) {
                                   {"Version", Value::object({{"Index", service.spec_version()}})},
                                   {"CreatedAt", to_rfc3339({service.created_at()})},
                                   {"UpdatedAt", to_rfc3339({service.updated_at()})},
-                                  {"Spec", spec_value(service.spec())}});
-  if (service.has_previous()) document.set("PreviousSpec", spec_value(service.previous()));
+                                  {"Spec", service_spec_value(service.spec())}});
+  if (service.has_previous()) document.set("PreviousSpec", service_spec_value(service.previous()));
   document.set("Endpoint", Value::object({{"Spec", endpoint_value(service.spec())},
                                           {"Ports", ports_value(service.ports())},
                                           {"VirtualIPs", std::move(vips)}}));
-  const services::UpdateStatus& update = service.update();
-  if (update.state() != services::UpdateStatus::NONE) {
-    Value status = Value::object({{"State", update_state_text(update.state())},
-                                  {"StartedAt", to_rfc3339({update.started_at()})}});
-    if (update.completed_at() != 0) status.set("CompletedAt", to_rfc3339({update.completed_at()}));
-    status.set("Message", update.message());
-    document.set("UpdateStatus", std::move(status));
+  if (service.update().state() != services::UpdateStatus::NONE) {
+    document.set("UpdateStatus", update_status_value(service.update()));
   }
   document.set("ServiceStatus",
                Value::object({{"RunningTasks", response.service().running()},

@@ -16,6 +16,13 @@ namespace shoal::cli {
 Value service_row(const control::ServiceState& state, bool full);
 Value::Array task_rows(std::vector<control::ListedTask> tasks, WallTime now, bool full);
 
+// Returns the Spec of a service's document.
+Value service_spec_value(const services::ServiceSpec& spec);
+// Returns the UpdateStatus of a service that has one.
+Value update_status_value(const services::UpdateStatus& update);
+// Returns one entry of Endpoint.Ports.
+Value service_port_value(const services::Port& port);
+
 // Of `inspect`, and of `inspect --pretty`.
 Value service_document(const control::InspectServiceResponse& response);
 std::string service_text(const control::InspectServiceResponse& response);

@@ -1,5 +1,6 @@
 // Services: made, changed, removed and looked at; see cluster_api.h.
 #include <algorithm>
+#include <set>
 
 #include "manager/api/cluster_api.h"
 #include "manager/api/listed_task.h"
@@ -67,6 +68,24 @@ shoal::control::ServiceState to_wire(const control::ServiceView& view) {
   out.set_current(view.current);
   out.set_completed(view.completed);
   return out;
+}
+
+void add_task_details(const Store& store, const std::vector<control::TaskView>& views,
+                      shoal::control::ListTasksResponse& response) {
+  response.set_details(true);
+  std::set<ServiceId> seen;
+  auto listed = response.mutable_tasks()->begin();
+  for (const control::TaskView& view : views) {
+    for (const Endpoint* endpoint : store.endpoints_of_task(view.task.id)) {
+      *listed->add_endpoints() = wire::to_wire(*endpoint);
+    }
+    ++listed;
+    const Service* service = store.service(view.task.service_id);
+    if (service == nullptr || !seen.insert(service->id).second) continue;
+    services::Service& added = *response.add_services();
+    added = wire::to_wire(*service);
+    added.clear_previous();
+  }
 }
 
 const Service& service_in(const Answer& answer) {
@@ -188,7 +207,15 @@ Status ClusterApi::answer_service_read(const ClusterCall& call) {
   const Store& store = replica_.store();
   if (call.method == ClusterMethod::kListServices) {
     auto& response = response_of<shoal::control::ListServicesResponse>(call);
-    for (const auto& view : control::list_services(store)) *response.add_services() = to_wire(view);
+    response.set_details(request_of<shoal::control::ListServicesRequest>(call).details());
+    for (const auto& view : control::list_services(store, response.details())) {
+      shoal::control::ServiceState& state = *response.add_services();
+      state = to_wire(view);
+      if (!response.details()) continue;
+      for (const Endpoint* vip : store.vips_of(view.service.id)) {
+        *state.add_vips() = wire::to_wire(*vip);
+      }
+    }
     return ok_status();
   }
   if (call.method == ClusterMethod::kInspectService) {
@@ -203,10 +230,11 @@ Status ClusterApi::answer_service_read(const ClusterCall& call) {
   }
   if (call.method != ClusterMethod::kListTasks) return internal_error("this call is not a read");
   const auto& asked = request_of<shoal::control::ListTasksRequest>(call);
-  const auto views = SHOAL_TRY(
-      control::list_tasks(store, asked.service(), asked.node(), call.self_or(replica_.self())));
+  const auto views = SHOAL_TRY(control::list_tasks(
+      store, asked.service(), asked.node(), call.self_or(replica_.self()), asked.id_prefix()));
   auto& response = response_of<shoal::control::ListTasksResponse>(call);
   for (const auto& view : views) *response.add_tasks() = listed_task(view);
+  if (asked.details()) add_task_details(store, views, response);
   return ok_status();
 }
 

@@ -127,6 +127,14 @@ Status check_bound_ports(const Store& store, const ServiceSpec& spec,
   return ok_status();
 }
 
+// An older leader could not parse such a constraint, and would place tasks without it.
+Status check_engine_labels(const Store& store, const ServiceSpec& spec) {
+  const Placement& placement = spec.task.placement;
+  const bool used = std::ranges::any_of(placement.constraints, names_engine_label) ||
+                    std::ranges::any_of(placement.spread, names_engine_label);
+  return used ? store.check_version(kDockerApiVersion) : ok_status();
+}
+
 Status check_image_digest(std::string_view digest) {
   constexpr std::string_view kPrefix = "sha256:";
   constexpr size_t kDigits = 64;
@@ -187,6 +195,7 @@ Result<Command> create_service_once(const Store& store, const Request& request, 
     if (op.spec.name.empty()) op.spec.name = request.id.substr(0, kMadeUpName);
     op.spec = SHOAL_TRY(normalise(std::move(op.spec)));
     SHOAL_TRY(check_bound_ports(store, op.spec, {}));
+    SHOAL_TRY(check_engine_labels(store, op.spec));
     SHOAL_TRY(check_port_totals(store, op.spec, nullptr));
     command = SHOAL_TRY(propose(store, std::move(op), draw));
   }
@@ -202,7 +211,11 @@ Result<Command> update_service_once(const Store& store, const Request& request,
   if (change.spec) {
     op.spec = SHOAL_TRY(normalise(std::move(*change.spec)));
     SHOAL_TRY(check_bound_ports(store, op.spec, found->spec.ports));
-    op.spec.task.force = force_of(*found, op.spec);
+    SHOAL_TRY(check_engine_labels(store, op.spec));
+    const uint64_t force = force_of(*found, op.spec);
+    // A Docker client reads back the ForceUpdate that it sent.
+    if (!op.spec.docker_form.empty()) op.spec.force_offset += force - op.spec.task.force;
+    op.spec.task.force = force;
   }
   const bool changed_since = request.since != 0 && found->spec_version > request.since;
   const UpdateState state = found->update.state;
@@ -253,12 +266,12 @@ Result<Command> create_ingress(const Store& store, Draw draw) {
   return create_network(store, std::move(spec), host_routes(store), draw);
 }
 
-std::vector<ServiceView> list_services(const Store& store) {
+std::vector<ServiceView> list_services(const Store& store, bool with_previous) {
   std::vector<ServiceView> out;
   for (const Service* service : store.services()) {
     out.push_back(view_of(store, *service));
     out.back().service.former.clear();
-    out.back().service.previous.reset();
+    if (!with_previous) out.back().service.previous.reset();
   }
   return out;
 }
@@ -289,12 +302,14 @@ TaskView view_task(const Store& store, const Task& task) {
 }
 
 Result<std::vector<TaskView>> list_tasks(const Store& store, std::string_view service,
-                                         std::string_view node, const NodeId& self) {
+                                         std::string_view node, const NodeId& self,
+                                         std::string_view id_prefix) {
   ServiceId only;
   if (!service.empty()) only = SHOAL_TRY(store.find_service(service))->id;
   std::vector<TaskView> out;
   const auto add = [&](const std::vector<const Task*>& tasks) {
     for (const Task* task : tasks) {
+      if (!task->id.view().starts_with(id_prefix)) continue;
       if (only.empty() || task->service_id == only) out.push_back(view_task(store, *task));
     }
   };
@@ -302,6 +317,8 @@ Result<std::vector<TaskView>> list_tasks(const Store& store, std::string_view se
     add(store.tasks_of_node(SHOAL_TRY(inspect_node(store, node, self)).id));
   } else if (!only.empty()) {
     add(store.tasks_of(only));
+  } else if (const auto id = TaskId::parse(id_prefix)) {
+    if (const Task* task = store.task(*id)) add({task});
   } else {
     for (const Service* each : store.services()) add(store.tasks_of(each->id));
   }

@@ -46,7 +46,8 @@ struct ServiceView {
   uint32_t current = 0;    // of these, those of the wanted revision
   uint32_t completed = 0;  // of a job
 };
-std::vector<ServiceView> list_services(const Store& store);  // by name, without former revisions
+// Sorted by name, and without former revisions.
+std::vector<ServiceView> list_services(const Store& store, bool with_previous = false);
 Result<ServiceView> inspect_service(const Store& store, std::string_view service);
 
 struct TaskView {
@@ -60,6 +61,7 @@ struct TaskView {
 TaskView view_task(const Store& store, const Task& task);
 // `service` and `node` empty: of all, on all. `self`: what the node "self" is.
 Result<std::vector<TaskView>> list_tasks(const Store& store, std::string_view service,
-                                         std::string_view node, const NodeId& self);
+                                         std::string_view node, const NodeId& self,
+                                         std::string_view id_prefix = {});
 
 }  // namespace shoal::manager::control

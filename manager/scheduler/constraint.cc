@@ -10,6 +10,7 @@ namespace shoal::manager {
 namespace {
 
 constexpr std::string_view kLabelPrefix = "node.labels.";
+constexpr std::string_view kEngineLabelPrefix = "engine.labels.";
 constexpr std::array<std::string_view, 6> kKeys = {
     "node.id", "node.hostname", "node.role", "node.ip", "node.platform.os", "node.platform.arch"};
 constexpr std::string_view kPossible =
@@ -24,12 +25,18 @@ std::string_view trimmed(std::string_view text) {
 
 // Keys ignore case, but the name of a label does not.
 std::string normalized_key(std::string_view key) {
-  const bool label = folded(key).starts_with(kLabelPrefix);
-  if (!label) return folded(key);
-  return std::string(kLabelPrefix) + std::string(key.substr(kLabelPrefix.size()));
+  std::string lower = folded(key);
+  for (const std::string_view prefix : {kLabelPrefix, kEngineLabelPrefix}) {
+    if (lower.starts_with(prefix)) return std::string(kLabelPrefix).append(key, prefix.size());
+  }
+  return lower;
 }
 
 }  // namespace
+
+bool names_engine_label(std::string_view text) {
+  return folded(trimmed(text)).starts_with(kEngineLabelPrefix);
+}
 
 Result<Constraint> Constraint::parse(std::string_view text) {
   const auto refuse = [&](const std::string& why) {

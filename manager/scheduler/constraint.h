@@ -28,6 +28,10 @@ class Constraint {
   std::optional<Prefix> addresses_;  // of node.ip
 };
 
+// Returns whether a constraint or a preference begins with "engine.labels.". shoald has no labels
+// of its own, so such a key refers to the node's label of the same name.
+bool names_engine_label(std::string_view text);
+
 // "node.labels.zone" -> "zone"; kInvalidArgument when nodes cannot be spread over it.
 Result<std::string> spread_label(std::string_view text);
 

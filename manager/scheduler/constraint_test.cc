@@ -52,10 +52,19 @@ TEST(ConstraintTest, KeysIgnoreCaseButLabelNamesDoNot) {
   EXPECT_EQ(*spread_label("Node.Labels.Zone"), "Zone");
 }
 
+TEST(ConstraintTest, EngineLabelsAreNodeLabels) {
+  EXPECT_TRUE(allows("Engine.Labels.zone==east"));
+  EXPECT_FALSE(allows("engine.labels.disk==ssd"));
+  EXPECT_TRUE(allows("engine.labels.disk!=ssd"));
+  EXPECT_EQ(*spread_label("engine.labels.zone"), "zone");
+  EXPECT_TRUE(names_engine_label(" ENGINE.labels.zone==east"));
+  EXPECT_FALSE(names_engine_label("node.labels.engine.labels.zone==east"));
+}
+
 TEST(ConstraintTest, SaysWhatIsPossible) {
   for (const char* text :
        {"", "node.id", "node.id=x", "node.name==x", "node.labels.==x", "node.role==leader",
-        "node.ip==here", "node.hostname==", "==x", "engine.labels.a==b"}) {
+        "node.ip==here", "node.hostname==", "==x", "engine.labels.==b"}) {
     const auto refused = Constraint::parse(text);
     ASSERT_FALSE(refused.ok()) << text;
     EXPECT_EQ(refused.error().code, ErrorClass::kInvalidArgument);
