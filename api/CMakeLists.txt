@@ -7,10 +7,11 @@ shoal_library(api_view SHELL
 shoal_library(api_system_view SHELL SOURCES view/system_view.cc DEPS api_view proto_resources)
 
 shoal_library(api_resources SHELL
-  SOURCES backend/filters.cc backend/resource_routes.cc backend/system_routes.cc backend/default_driver.cc
+  SOURCES backend/task_search.cc
+          backend/filters.cc backend/resource_routes.cc backend/system_routes.cc backend/default_driver.cc
   DEPS api_view base_time_text proto_resources proto_rpc shoal_re2)
 shoal_library(api_service_routes SHELL SOURCES backend/service_routes.cc
-  DEPS model_container model_wire proto_control_messages proto_rpc)
+  DEPS model_container model_wire proto_containers_messages proto_control_messages proto_rpc)
 shoal_library(api_backend SHELL
   SOURCES backend/backend.cc backend/lifecycle_routes.cc backend/container_routes.cc backend/cluster_router.cc
           backend/stream_routes.cc

@@ -8,6 +8,7 @@
 
 #include "api/backend/filters.h"
 #include "api/backend/routes.h"
+#include "api/backend/task_search.h"
 
 namespace shoal::api {
 namespace {
@@ -65,8 +66,7 @@ void find_networks(rpc::Handler& backend, const resources::FindNetworksRequest& 
 void find_tasks(rpc::Handler& backend, const resources::FindTasksRequest& request,
                 const Reply<control::ListTasksResponse>& reply) {
   const auto list = [&backend, &request, reply](const Filters& filters) {
-    find_objects(backend, rpc::kListTasks, request.list(),
-                 &control::ListTasksResponse::mutable_tasks, task_filter(filters), reply);
+    search_tasks(backend, request.list(), filters, reply);
   };
   const auto is_self = [](const auto& each) {
     return each.key() == "node" && each.value() == "self";

@@ -5,6 +5,7 @@
 #include "model/container/image_name.h"
 #include "model/registry.h"
 #include "model/wire/registry_wire.h"
+#include "proto/containers.pb.h"
 #include "proto/control.pb.h"
 
 namespace shoal::api {
@@ -57,6 +58,18 @@ std::optional<std::string> older_node(const control::ListNodesResponse& list, bo
   return std::nullopt;
 }
 
+// Returns whether the tasks have settings that a 0.1.0 node would ignore and that matter for
+// security or for data.
+bool has_newer_settings(const services::TaskSpec& task) {
+  containers::ContainerSpec container;
+  if (!container.ParseFromString(task.container())) return false;
+  const auto has_options = [](const containers::Mount& mount) {
+    return !mount.volume_options().empty() || !mount.bind_recursive().empty();
+  };
+  return !container.security_options().empty() || !container.group_add().empty() ||
+         std::ranges::any_of(container.mounts(), has_options);
+}
+
 // One create or update. Each step starts the next, and the pending callback keeps the object alive.
 template <typename Request, typename Response>
 class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, Response>> {
@@ -69,10 +82,10 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
         request_(std::move(request)),
         reply_(std::move(reply)) {}
 
-  void create() { check_nodes(request_.resolve_image() != control::RESOLVE_IMAGE_NEVER); }
+  void create() { check_nodes(may_resolve()); }
 
   void update() {
-    if (request_.rollback()) return check_nodes(false);
+    if (request_.rollback() || pinned_by_client()) return check_nodes(false);
     control::InspectServiceRequest inspect;
     inspect.set_service(request_.service());
     cluster_.call(rpc::kInspectService, std::move(inspect), reply_.deadline(),
@@ -84,6 +97,12 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
 
  private:
   services::TaskSpec& task() { return *request_.mutable_spec()->mutable_task(); }
+  bool pinned_by_client() const {
+    return request_.resolve_image() == control::RESOLVE_IMAGE_BY_CLIENT;
+  }
+  bool may_resolve() const {
+    return request_.resolve_image() != control::RESOLVE_IMAGE_NEVER && !pinned_by_client();
+  }
 
   void compare_with(const services::Service& service) {
     const services::TaskSpec& stored = service.spec().task();
@@ -93,14 +112,21 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
     if (same_image) earlier_pin_ = pin_of(stored);
     // The nodes of a service that is not pinned ask the registry themselves when it is forced.
     const bool forced = task().force() > stored.force() && !stored.image_digest().empty();
-    const control::ResolveImage when = request_.resolve_image();
-    check_nodes(when == control::RESOLVE_IMAGE_ALWAYS ||
-                (when != control::RESOLVE_IMAGE_NEVER && (!same_image || forced)));
+    check_nodes(request_.resolve_image() == control::RESOLVE_IMAGE_ALWAYS ||
+                (may_resolve() && (!same_image || forced)));
   }
 
   void check_nodes(bool resolve) {
     resolve = resolve && names_a_repository(task().image());
-    if (!resolve && !request_.has_registry_credentials()) return submit();
+    if (pinned_by_client() && request_.has_registry_credentials() &&
+        request_.registry_credentials().registry().empty()) {
+      request_.mutable_registry_credentials()->set_registry(
+          manager::image_registry(task().image()));
+    }
+    const bool depends_on_versions =
+        pinned_by_client() &&
+        (!task().placement().platforms().empty() || has_newer_settings(task()));
+    if (!resolve && !depends_on_versions && !request_.has_registry_credentials()) return submit();
     cluster_.call(rpc::kListNodes, {}, reply_.deadline(),
                   [self = this->shared_from_this(), resolve](const auto& list, const std::string&) {
                     if (!list) return self->reply_(list.error());
@@ -123,6 +149,7 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
                             "credentials: upgrade it");
       }
     }
+    if (pinned_by_client()) adapt_to_older_nodes(nodes);
     if (!resolve || older_manager) return submit();
     const auto given = manager::wire::credentials_in(request_);
     if (!given) return reply_(given.error());
@@ -131,6 +158,21 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
                               [self = this->shared_from_this()](const Credentials& stored) {
                                 self->ask_registry(stored);
                               });
+  }
+
+  // Docker's clients add the image's platforms unasked, so these must not fail the request.
+  void adapt_to_older_nodes(const control::ListNodesResponse& nodes) {
+    const auto older_manager = older_node(nodes, true);
+    if (older_manager && !task().placement().platforms().empty()) {
+      task().mutable_placement()->clear_platforms();
+      warnings_.push_back("the image's platforms are ignored, because manager " + *older_manager +
+                          " runs an older shoald: upgrade it");
+    }
+    const auto older = older_node(nodes, false);
+    if (!older || !has_newer_settings(task())) return;
+    warnings_.push_back("node " + *older +
+                        " runs an older shoald, which ignores privileges, groups and mount "
+                        "options: upgrade it, or exclude it with a constraint");
   }
 
   void ask_registry(Credentials credentials) {

@@ -37,6 +37,8 @@ class Value {
   const Value* find(std::string_view key) const;
   const Array* as_array() const { return std::get_if<Array>(&data_); }
   const Object* as_object() const { return std::get_if<Object>(&data_); }
+  Array* mutable_array() { return std::get_if<Array>(&data_); }
+  Object* mutable_object() { return std::get_if<Object>(&data_); }
   // Returns nullptr unless the value holds a T: bool, int64_t, uint64_t, double or std::string.
   template <typename T>
   const T* as() const {
