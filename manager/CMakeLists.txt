@@ -69,6 +69,7 @@ shoal_library(manager_api SHELL
        model_credentials raft_driver base_runtime base_rpc base_crypto proto_rpc_service proto_ca)
 shoal_library(manager_dispatcher_server SHELL
   SOURCES dispatcher/wire.cc dispatcher/session_stream.cc dispatcher/server.cc dispatcher/log_broker.cc
+          dispatcher/server_rename.cc
   DEPS manager_dispatcher manager_api model_service_messages manager_wire proto_dispatch)
 shoal_library(manager_manager SHELL
   SOURCES manager.cc manager_impl.cc manager_raft.cc manager_refound.cc manager_status.cc manager_certificate.cc joiner.cc

@@ -164,6 +164,12 @@ inline constexpr uint32_t kDockerApiVersion = 9;
 struct RetireNetwork {
   NetworkId id;
 };
+// Only the node that holds an endpoint may rename it. Idempotent.
+struct RenameEndpoint {
+  EndpointId id;
+  NodeId node_id;
+  std::string name;
+};
 struct SetFileLabels {
   TaskFileId id;
   uint64_t expected_version = 0;  // 0: any
@@ -181,7 +187,7 @@ using Operation =
                  CreateNode, UpdateNode, RemoveNode, RotateJoinToken, RotateGossipKey, SetUnlockKey,
                  CreateService, UpdateService, RemoveService, ChangeTasks, ReportTasks, CreateFile,
                  RemoveFile, SetHeartbeat, StartCaRotation, FinishCaRotation, SetCertificateGrace,
-                 RetireNetwork, SetFileLabels, SetClusterSettings>;
+                 RetireNetwork, RenameEndpoint, SetFileLabels, SetClusterSettings>;
 
 // An operation is of the version that brought it; one whose effect changes is a new operation.
 // Nothing is proposed that a manager cannot apply.

@@ -71,6 +71,9 @@ struct CommandText {
     return "attach endpoint " + op.id.str() + " \"" + op.spec.name + "\" to network " +
            op.network_id.str() + " on node " + op.node_id.str();
   }
+  std::string operator()(const manager::RenameEndpoint& op) const {
+    return "rename endpoint " + op.id.str() + " to \"" + op.name + "\"";
+  }
   std::string operator()(const manager::DetachEndpoint& op) const {
     return "detach endpoint " + op.id.str();
   }

@@ -39,7 +39,7 @@ shoal_test(worker_naming_test
   DEPS worker_name_files)
 shoal_library(worker_sandbox SHELL
   SOURCES sandbox/admission.cc sandbox/attach.cc sandbox/endpoint_directory.cc sandbox/endpoint_table.cc
-          sandbox/resolvers.cc sandbox/sandboxes.cc
+          sandbox/rename.cc sandbox/resolvers.cc sandbox/sandboxes.cc
   DEPS worker_persist worker_naming worker_dns_names base_ports base_runtime)
 shoal_library(worker_worker SHELL
   SOURCES overlay/worker.cc overlay/worker_disk.cc overlay/worker_heard.cc overlay/worker_snapshot.cc overlay/operations.cc
@@ -111,7 +111,7 @@ shoal_library(worker_records SHELL SOURCES host/local/records.cc DEPS worker_per
 shoal_library(worker_local SHELL
   SOURCES host/local/gwbridge.cc host/local/gwbridge_ports.cc host/local/plugin_shell.cc host/local/published.cc
           host/local/adapters.cc host/local/local_predefined.cc host/local/local_plugins.cc host/local/local_driver.cc
-          host/local/local_networks.cc
+          host/local/local_networks.cc host/local/local_rename.cc
   LOCAL_NAMES kLog kMaxFile kShortId kToldText
   DEPS worker_book worker_plugin_client worker_publish worker_reserve worker_records worker_hostnet worker_worker base_runtime)
 shoal_test(worker_local_networks_test
@@ -138,6 +138,9 @@ shoal_library(worker_archive SHELL SOURCES runtime/archive_files.cc runtime/arch
 shoal_test(worker_images_test
   SOURCES runtime/archive_test.cc runtime/registry_test.cc
   DEPS worker_archive worker_registry)
+shoal_library(worker_container_control SHELL
+  SOURCES runtime/process_table.cc runtime/resource_update.cc runtime/usage_reader.cc
+  DEPS base_json model_spec proto_container_control)
 shoal_library(worker_runtime SHELL
   SOURCES runtime/containers.cc runtime/containers_adopt.cc runtime/container_record.cc runtime/health_output.cc
           runtime/containerd.cc runtime/container_spec.cc runtime/host_files.cc
@@ -148,10 +151,11 @@ shoal_library(worker_runtime SHELL
           runtime/image_root.cc
           runtime/containers_attach.cc runtime/containers_user_execs.cc runtime/containers_wait.cc runtime/exec_table.cc
           runtime/containers_events.cc runtime/containers_leftovers.cc runtime/containers_links.cc
+          runtime/containers_pause.cc runtime/containers_rename.cc runtime/containers_update.cc runtime/containers_usage.cc
   ALONE runtime/images.cc runtime/image_pull.cc runtime/image_writer.cc
   LOCAL_NAMES kLostExitCode kLookAgain kLog kPiece kMostName kKill kShortestId
   DEPS base_option_text model_spec worker_oci worker_log_files worker_naming base_rpc base_runtime proto_containerd proto_containers_messages
-       proto_control_messages proto_streams worker_archive worker_registry worker_link_variables)
+       proto_control_messages proto_streams worker_archive worker_registry worker_link_variables worker_container_control)
 shoal_test(worker_runtime_test
   SOURCES runtime/container_record_test.cc runtime/restart_test.cc runtime/image_test.cc
   ALONE runtime/oci_spec_test.cc runtime/container_spec_test.cc runtime/log_files_test.cc

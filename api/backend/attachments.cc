@@ -79,26 +79,33 @@ Result<control::AttachResponse> to_wire(const Result<worker::Attached>& attached
 }  // namespace
 
 worker::Containers::Networks Attachments::for_containers() {
-  return {std::bind_front(&Attachments::attach, this), std::bind_front(&Attachments::detach, this),
-          [this](std::string network, Done<worker::Containers::FoundNetwork> done) {
-            strand_.post([this, network = std::move(network), done = std::move(done)] {
-              const auto found = find_network(network);
-              if (!found) return done(found.error());
-              const manager::NetworkSpec& spec = found->spec;
-              const bool routed = spec.driver == "bridge" || spec.driver == "overlay";
-              worker::Containers::FoundNetwork out{found->id.str(), routed && !spec.internal,
-                                                   host_known(network),
-                                                   worker::is_plugin(spec.driver), spec.name};
-              for (const manager::Subnet& subnet : found->subnets) {
-                if (spec.driver != "overlay") out.gateways.push_back(subnet.gateway.str());
-              }
-              done(std::move(out));
-            });
-          },
-          [this](std::string network, std::string endpoint, Done<common::Endpoint> done) {
-            strand_.post([this, network = std::move(network), endpoint = std::move(endpoint),
-                          done = std::move(done)] { done(find_endpoint(network, endpoint)); });
-          }};
+  return {
+      std::bind_front(&Attachments::attach, this), std::bind_front(&Attachments::detach, this),
+      [this](std::string network, Done<worker::Containers::FoundNetwork> done) {
+        strand_.post([this, network = std::move(network), done = std::move(done)] {
+          const auto found = find_network(network);
+          if (!found) return done(found.error());
+          const manager::NetworkSpec& spec = found->spec;
+          const bool routed = spec.driver == "bridge" || spec.driver == "overlay";
+          worker::Containers::FoundNetwork out{found->id.str(), routed && !spec.internal,
+                                               host_known(network), worker::is_plugin(spec.driver),
+                                               spec.name};
+          for (const manager::Subnet& subnet : found->subnets) {
+            if (spec.driver != "overlay") out.gateways.push_back(subnet.gateway.str());
+          }
+          done(std::move(out));
+        });
+      },
+      [this](std::string network, std::string endpoint, Done<common::Endpoint> done) {
+        strand_.post([this, network = std::move(network), endpoint = std::move(endpoint),
+                      done = std::move(done)] { done(find_endpoint(network, endpoint)); });
+      },
+      [this](std::string id, std::string name, std::function<void(Status)> done) {
+        strand_.post([this, id = std::move(id), name = std::move(name), done = std::move(done)] {
+          if (!parts_.require_running() || parts_.local == nullptr) return done(stopping_error());
+          parts_.local->rename_endpoint(EndpointId(id), name, done);
+        });
+      }};
 }
 
 Result<common::Endpoint> Attachments::find_endpoint(const std::string& network,

@@ -13,6 +13,7 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
   add_lifecycle_routes(routes_, node);
   add_container_routes(routes_, runtime);
   add_container_set_routes(routes_, runtime);
+  add_container_control_routes(routes_, runtime);
   add_detach_route(routes_, runtime, cluster);
   add_stream_routes(routes_, runtime);
   add_pull_routes(routes_, runtime);

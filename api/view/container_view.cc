@@ -58,6 +58,7 @@ std::string status_text(const containers::Container& container, WallTime now) {
   const std::string code = "(" + std::to_string(status.exit_code()) + ") ";
   switch (status.state()) {
     case ContainerStatus::RUNNING: {
+      if (status.paused()) return "Up " + since(status.started_at()) + " (Paused)";
       const std::string health =
           status.health() == "starting" ? "health: starting" : status.health();
       return "Up " + since(status.started_at()) + (health.empty() ? "" : " (" + health + ")");
@@ -82,7 +83,7 @@ bool is_task(const containers::Container& container) {
 const char* state_text(const containers::Container& container) {
   switch (container.status().state()) {
     case ContainerStatus::RUNNING:
-      return "running";
+      return container.status().paused() ? "paused" : "running";
     case ContainerStatus::RESTARTING:
       return "restarting";
     case ContainerStatus::EXITED:
@@ -172,6 +173,7 @@ Value container_document(const containers::Container& container) {
   const ContainerStatus& status = container.status();
   Value state = Value::object({{"Status", state_text(container)},
                                {"Running", status.state() == ContainerStatus::RUNNING},
+                               {"Paused", status.paused()},
                                {"Restarting", status.state() == ContainerStatus::RESTARTING},
                                {"OOMKilled", status.oom_killed()},
                                {"Pid", status.pid()},

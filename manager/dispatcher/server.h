@@ -29,7 +29,9 @@ inline constexpr Duration kCatchUpAgain = std::chrono::milliseconds(50);
 using DispatchService = dispatch::Dispatcher::WithRawCallbackMethod_Session<
     dispatch::Dispatcher::WithCallbackMethod_AttachEndpoint<
         dispatch::Dispatcher::WithCallbackMethod_DetachEndpoint<
-            dispatch::Dispatcher::WithCallbackMethod_SendLogs<dispatch::Dispatcher::Service>>>>;
+            dispatch::Dispatcher::WithCallbackMethod_RenameEndpoint<
+                dispatch::Dispatcher::WithCallbackMethod_SendLogs<
+                    dispatch::Dispatcher::Service>>>>>;
 
 class DispatcherServer final : public DispatchService {
  public:
@@ -52,6 +54,9 @@ class DispatcherServer final : public DispatchService {
   grpc::ServerUnaryReactor* DetachEndpoint(grpc::CallbackServerContext* context,
                                            const dispatch::DetachEndpointRequest* request,
                                            dispatch::DetachEndpointResponse* response) override;
+  grpc::ServerUnaryReactor* RenameEndpoint(grpc::CallbackServerContext* context,
+                                           const dispatch::RenameEndpointRequest* request,
+                                           dispatch::RenameEndpointResponse* response) override;
   grpc::ServerUnaryReactor* SendLogs(grpc::CallbackServerContext* context,
                                      const dispatch::SendLogsRequest* request,
                                      dispatch::SendLogsResponse* response) override;
@@ -70,6 +75,7 @@ class DispatcherServer final : public DispatchService {
   void attach(const Unary& call, const dispatch::AttachEndpointRequest& request,
               dispatch::AttachEndpointResponse* response);
   void detach(const Unary& call, const dispatch::DetachEndpointRequest& request);
+  void rename(const Unary& call, const dispatch::RenameEndpointRequest& request);
   // Whether the node can have an endpoint on it, when the network is encrypted.
   Status check_encryption(const std::string& network, const NodeId& node) const;
   Status may_dispatch(const Caller& caller) const;

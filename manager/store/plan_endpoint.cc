@@ -1,5 +1,6 @@
 #include "base/ports/ports.h"
 #include "manager/store/store.h"
+#include "model/container/long_names.h"
 #include "model/ingress.h"
 #include "model/rules/rules.h"
 
@@ -23,14 +24,39 @@ Status Store::check_attach(const AttachEndpoint& op, const NetworkState*& state)
     return not_found("no such node: " + printable(op.node_id.str()));
   }
   SHOAL_TRY(check_endpoint_spec(op.spec));
-  const auto named = state->folded_names.find(folded(op.spec.name));
-  if (named != state->folded_names.end()) {
+  return check_name_is_free(*state, op.spec.name, op.id);
+}
+
+// A long name may be held under its abbreviation, from the time before all managers accepted it.
+Status Store::check_name_is_free(const NetworkState& state, const std::string& name,
+                                 const EndpointId& self) const {
+  for (const std::string& form : {name, short_form_of(name)}) {
+    const auto named = state.folded_names.find(folded(form));
+    if (named == state.folded_names.end() || named->second->id == self) continue;
     return already_exists("endpoint \"" + named->second->spec.name +
-                          "\" already exists on network \"" + network_name + "\" (" +
+                          "\" already exists on network \"" + state.network.spec.name + "\" (" +
                           place_of(*named->second) +
                           "): choose another name, or detach that endpoint first");
   }
   return ok_status();
+}
+
+Result<Store::Plan> Store::plan(const RenameEndpoint& op, const Context& context) const {
+  const Endpoint* found = endpoint(op.id);
+  if (found == nullptr) return not_found("no such endpoint: " + printable(op.id.str()));
+  const NetworkState& state = *find_state(found->network_id);
+  if (found->node_id != op.node_id || !found->service_id.empty() || state.network.spec.ingress) {
+    return permission_denied("cannot rename endpoint \"" + found->spec.name +
+                             "\": it belongs to a service, to the routing mesh or to another node");
+  }
+  if (found->spec.name == op.name) return Plan{*found, {}};
+  SHOAL_TRY(check_endpoint_name(op.name));
+  SHOAL_TRY(check_name_is_free(state, op.name, op.id));
+  Endpoint renamed = *found;
+  renamed.spec.name = op.name;
+  renamed.version = context.index;
+  // The indexes know an endpoint by its name. Its addresses are not quarantined in between.
+  return Plan{renamed, {{*found, true}, {renamed, false}}};
 }
 
 Result<Store::Plan> Store::plan(const AttachEndpoint& op, const Context& context) const {

@@ -173,6 +173,7 @@ class Store {
   Result<Plan> plan(const RetireNetwork& op, const Context& context) const;
   Result<Plan> plan(const AttachEndpoint& op, const Context& context) const;
   Result<Plan> plan(const DetachEndpoint& op, const Context& context) const;
+  Result<Plan> plan(const RenameEndpoint& op, const Context& context) const;
   Result<Plan> plan(const CreateNode& op, const Context& context) const;
   Result<Plan> plan(const UpdateNode& op, const Context& context) const;
   Result<Plan> plan(const RemoveNode& op, const Context& context) const;
@@ -212,6 +213,8 @@ class Store {
   Plan plan_again(const HandledRequest& handled, const Operation& operation) const;
   void remember_removal(const std::string& request, const NetworkId& id, uint64_t index,
                         std::vector<Change>& changes) const;
+  Status check_name_is_free(const NetworkState& state, const std::string& name,
+                            const EndpointId& self) const;
   Status check_attach(const AttachEndpoint& op, const NetworkState*& state) const;
   Status check_node_update(const Node& before, const Node& after) const;
   // An endpoint with an address of each family and a MAC; `changes` get it and what goes with it.

@@ -33,6 +33,11 @@ void put(store::Command& out, const DetachEndpoint& op) {
   out.mutable_detach_endpoint()->set_id(op.id.str());
   out.mutable_detach_endpoint()->set_node_id(op.node_id.str());
 }
+void put(store::Command& out, const RenameEndpoint& op) {
+  out.mutable_rename_endpoint()->set_id(op.id.str());
+  out.mutable_rename_endpoint()->set_node_id(op.node_id.str());
+  out.mutable_rename_endpoint()->set_name(op.name);
+}
 void put(store::Command& out, const CreateNode& op) {
   *out.mutable_create_node()->mutable_node() = to_wire(op.node);
 }
@@ -178,6 +183,14 @@ Result<Operation> read(const store::DetachEndpoint& message) {
   DetachEndpoint op;
   op.id = SHOAL_TRY(EndpointId::parse(message.id()));
   op.node_id = SHOAL_TRY(optional_id<NodeId>(message.node_id()));
+  return Operation(std::move(op));
+}
+
+Result<Operation> read(const store::RenameEndpoint& message) {
+  RenameEndpoint op;
+  op.id = SHOAL_TRY(EndpointId::parse(message.id()));
+  op.node_id = SHOAL_TRY(NodeId::parse(message.node_id()));
+  op.name = message.name();
   return Operation(std::move(op));
 }
 
@@ -332,6 +345,8 @@ Result<Operation> operation_from_wire(const store::Command& message) {
       return read(message.attach_endpoint());
     case store::Command::kDetachEndpoint:
       return read(message.detach_endpoint());
+    case store::Command::kRenameEndpoint:
+      return read(message.rename_endpoint());
     case store::Command::kCreateNode:
       return Operation(CreateNode{SHOAL_TRY(from_wire(message.create_node().node()))});
     case store::Command::kUpdateNode:

@@ -203,6 +203,7 @@ std::vector<Operation> operations() {
           AttachEndpoint{id<EndpointId>('e'), id<NetworkId>('n'), id<NodeId>('h'), endpoint().spec},
           DetachEndpoint{id<EndpointId>('e'), NodeId()},
           DetachEndpoint{id<EndpointId>('e'), id<NodeId>('h')},
+          RenameEndpoint{id<EndpointId>('e'), id<NodeId>('h'), "web"},
           CreateNode{node()},
           UpdateNode{.id = id<NodeId>('h')},
           UpdateNode{.id = id<NodeId>('h'), .status = NodeStatus{}, .raft_id = 0},

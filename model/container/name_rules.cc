@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/container/long_names.h"
 #include "model/quote.h"
 
 namespace shoal {
@@ -17,6 +18,8 @@ bool is_name_char(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
          c == '-' || c == '.';
 }
+
+bool is_link_part(std::string_view name) { return is_host_name(name) || is_long_name(name); }
 
 template <typename List>
 Status check_count(const char* what, const List& list) {
@@ -69,11 +72,22 @@ Result<LinkSpec> parse_link(std::string_view text) {
   const std::string_view endpoint = text.substr(0, colon);
   const std::string_view alias =
       colon == std::string_view::npos ? endpoint : text.substr(colon + 1);
-  if (is_host_name(endpoint) && is_host_name(alias)) {
+  if (is_link_part(endpoint) && is_link_part(alias)) {
     return LinkSpec{std::string(endpoint), std::string(alias)};
   }
   return invalid_argument("invalid link " + quote_input(text) +
                           ": expected ENDPOINT or ENDPOINT:ALIAS, such as \"db:sql\"");
+}
+
+bool redirect_link(std::string& link, std::string_view from, std::string_view to) {
+  const Result<LinkSpec> parsed = parse_link(link);
+  if (!parsed || parsed->endpoint != from) return false;
+  link = (is_link_part(to) ? std::string(to) : abbreviate_name(to)) + ":" + parsed->alias;
+  return true;
+}
+
+std::string dns_name_of(std::string_view endpoint) {
+  return is_host_name(endpoint) ? std::string(endpoint) : abbreviate_name(endpoint);
 }
 
 Result<HostSpec> parse_host(std::string_view text) {

@@ -19,6 +19,10 @@ struct LinkSpec {
 };
 // kInvalidArgument, with a sentence that repeats what was said; as those below.
 Result<LinkSpec> parse_link(std::string_view text);
+// Makes a link to the endpoint `from` refer to `to`, under the same alias. Returns whether it did.
+bool redirect_link(std::string& link, std::string_view from, std::string_view to);
+// Returns the endpoint's name if DNS can carry it, and its abbreviation otherwise (long_names.h).
+std::string dns_name_of(std::string_view endpoint);
 
 struct HostSpec {
   std::string name;

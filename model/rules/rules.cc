@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "model/container/long_names.h"
 #include "model/ipam/subnet_plan.h"
 
 namespace shoal::manager {
@@ -137,8 +138,16 @@ Status check_network_spec(const NetworkSpec& spec) {
   return check_subnet_specs(spec);
 }
 
+Status check_endpoint_name(std::string_view name) {
+  if (name.size() <= kMaxShortName) return check_name("endpoint", name);
+  if (is_long_name(name)) return ok_status();
+  return invalid_argument("invalid endpoint name " + quote_printable(name) +
+                          ": expected 1 to 255 letters, digits, \"_\", \".\" and \"-\", starting "
+                          "with a letter or digit");
+}
+
 Status check_endpoint_spec(const EndpointSpec& spec) {
-  SHOAL_TRY(check_name("endpoint", spec.name));
+  SHOAL_TRY(check_endpoint_name(spec.name));
   if (spec.aliases.size() > kMaxAliases) {
     return invalid_argument("endpoint \"" + spec.name + "\" has " +
                             std::to_string(spec.aliases.size()) + " aliases: the limit is " +

@@ -31,6 +31,8 @@ std::string folded(std::string_view name);
 
 // `noun`: "network" or "endpoint".
 Status check_name(std::string_view noun, std::string_view name);
+// An endpoint's name may be longer than other names (model/container/long_names.h).
+Status check_endpoint_name(std::string_view name);
 Status check_labels(std::string_view noun, const Labels& labels);
 
 // Name (reserved ones too), driver name's form, flags that exclude each other, subnets, options,

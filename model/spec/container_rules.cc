@@ -8,6 +8,7 @@
 #include "model/container/capabilities.h"
 #include "model/container/image_name.h"
 #include "model/container/log_tag.h"
+#include "model/container/long_names.h"
 #include "model/container/name_rules.h"
 #include "model/mac_address.h"
 #include "model/port.h"
@@ -20,7 +21,6 @@ namespace {
 
 constexpr int64_t kMinNanoCpus = 10'000'000;  // The kernel refuses a quota below 1 ms in 100 ms.
 constexpr size_t kMaxVolumeName = 255;
-constexpr size_t kMostName = 63;           // it is a name on networks, too
 constexpr int64_t kLeastMemory = 6 << 20;  // Docker's: less does not start
 constexpr int64_t kMinCpuMicros = 1000;    // the kernel's range for a period, and its lowest quota
 constexpr int64_t kMaxCpuPeriodMicros = 1'000'000;
@@ -38,14 +38,7 @@ constexpr std::array<std::pair<std::string_view, int>, 31> kSignals = {
      {"XFSZ", SIGXFSZ}, {"VTALRM", SIGVTALRM}, {"PROF", SIGPROF}, {"WINCH", SIGWINCH},
      {"IO", SIGIO},     {"PWR", SIGPWR},       {"SYS", SIGSYS}}};
 
-bool is_name(std::string_view name) {
-  const auto is_word = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-  };
-  return name.size() >= 2 && name.size() <= kMostName && is_word(name.front()) &&
-         std::all_of(name.begin(), name.end(),
-                     [&](char c) { return is_word(c) || c == '_' || c == '.' || c == '-'; });
-}
+bool is_name(std::string_view name) { return name.size() >= 2 && is_endpoint_name(name); }
 
 // By getrlimit(2).
 constexpr std::array kUlimits = {"core",    "cpu",      "data",   "fsize",      "locks",
@@ -258,7 +251,7 @@ Status check_container_spec(const containers::ContainerSpec& spec) {
   if (!spec.name().empty() && !is_name(spec.name())) {
     return invalid_argument(
         "Invalid container name (" + spec.name().substr(0, 64) +
-        "), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed, and the length must be 2 to 63");
+        "), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed, and the length must be 2 to 255");
   }
   SHOAL_TRY(whole_image_name(spec.image()));
   SHOAL_TRY(check_mounts(spec));

@@ -67,6 +67,12 @@
   SHOAL_CONTAINERS_RPC(X, ListContainers, List, kRead) \
   SHOAL_CONTAINERS_RPC(X, InspectContainer, Inspect, kRead) \
   SHOAL_CONTAINERS_RPC(X, AttachContainer, Attach, kWrite) \
+  SHOAL_CONTAINER_CONTROL_RPC(X, RenameContainer, Rename, kWrite) \
+  SHOAL_CONTAINER_CONTROL_RPC(X, PauseContainer, Pause, kWrite) \
+  SHOAL_CONTAINER_CONTROL_RPC(X, UnpauseContainer, Unpause, kWrite) \
+  SHOAL_CONTAINER_CONTROL_RPC(X, UpdateContainer, Update, kWrite) \
+  SHOAL_CONTAINER_CONTROL_RPC(X, TopContainer, Top, kRead) \
+  SHOAL_CONTAINER_CONTROL_RPC(X, ContainerStats, Stats, kRead) \
   SHOAL_CONTAINERS_RPC(X, Logs, Logs, kRead) \
   SHOAL_CONTAINERS_RPC(X, Exec, Exec, kWrite) \
   SHOAL_CONTAINERS_RPC(X, StartExec, StartExec, kWrite) \
@@ -116,6 +122,9 @@
     containers, name##Response)
 #define SHOAL_STREAMS_RPC(X, name, access) \
   X(name, "streams.Streams/" #name, access, streams, name##Request, streams, name##Response)
+#define SHOAL_CONTAINER_CONTROL_RPC(X, id, name, access) \
+  X(id, "containers.ContainerControl/" #name, access, containers, name##Request, \
+    containers, name##Response)
 #define SHOAL_RESOURCES_RPC(X, name, access, request, package, response) \
   X(name, "resources.Resources/" #name, access, resources, request, package, response)
 

@@ -5,6 +5,7 @@
 #include <set>
 #include <string>
 
+#include "proto/container_control.pb.h"
 #include "proto/resources.pb.h"
 #include "proto/rpc/call.h"
 #include "proto/streams.pb.h"
@@ -30,7 +31,8 @@ TEST(RpcTable, EachRpcHasOneRow) {
   std::multiset<std::string> declared;
   for (const auto* file :
        {control::InitRequest::descriptor()->file(), containers::Container::descriptor()->file(),
-        streams::Exec::descriptor()->file(), resources::Filter::descriptor()->file()}) {
+        streams::Exec::descriptor()->file(), containers::TopRequest::descriptor()->file(),
+        resources::Filter::descriptor()->file()}) {
     for (int i = 0; i < file->service_count(); ++i) {
       const auto& service = *file->service(i);
       for (int k = 0; k < service.method_count(); ++k) {

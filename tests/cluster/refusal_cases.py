@@ -84,7 +84,7 @@ ATTACHED = [
      (*IDLE, "--name", "x", "--add-host", "host:host-gateway")),
     (INVALID, "--name must not be empty", (*IDLE, "--name", "")),
     (INVALID, NAME, (*IDLE, "--name", "sp ace")),
-    (INVALID, NAME, (*IDLE, "--name", "a" * 300)),
+    (INVALID, "1 to 255 letters", (*IDLE, "--name", "a" * 256)),
     (EXISTS, "\"web\" already exists on network \"shop\" (node h1)", (*IDLE, "--name", "web")),
     (EXISTS, "\"web\" already exists on network \"shop\" (node h1)", (*IDLE, "--name", "WEB")),
     (INVALID, "not-an-address", (*IDLE, "--name", "x", "--ip", "not-an-address")),

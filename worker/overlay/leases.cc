@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/runtime/log.h"
+#include "model/container/long_names.h"
 
 namespace shoal::worker {
 
@@ -53,7 +54,9 @@ void OverlayLeases::ask(const RequestPtr& request) {
   request->name_released = false;
   ports_.managers.hurry();
   const AllocateRequest& asked = request->asked;
-  ports_.managers.attach(asked.id, asked.network, asked.spec, asked.deadline,
+  manager::EndpointSpec spec = asked.spec;
+  if (request->abbreviated) spec.name = abbreviate_name(spec.name);
+  ports_.managers.attach(asked.id, asked.network, spec, asked.deadline,
                          [this, alive = std::weak_ptr(alive_), request](Result<Lease> lease) {
                            if (!alive.expired()) on_answer(request, std::move(lease));
                          });
@@ -63,6 +66,14 @@ void OverlayLeases::on_answer(const RequestPtr& request, Result<Lease> lease) {
   if (lease && lease->endpoint.id != request->asked.id) {
     return finish(request, internal_error("the manager answered with another endpoint's lease"));
   }
+  // An old leader calls a long name invalid, and a new one reports its old followers.
+  const bool refused = !lease && (lease.error().code == ErrorClass::kInvalidArgument ||
+                                  lease.error().code == ErrorClass::kUnimplemented);
+  if (refused && !request->abbreviated && is_long_name(request->asked.spec.name)) {
+    request->abbreviated = true;
+    return ask(request);
+  }
+  if (lease && request->abbreviated) lease->endpoint.spec.name = request->asked.spec.name;
   const bool in_use = !lease && lease.error().code == ErrorClass::kAlreadyExists;
   if (!in_use || request->timed_out) return finish(request, std::move(lease));
   start_timer(request);
@@ -107,10 +118,24 @@ bool OverlayLeases::may_be_released_soon(const std::string& name) const {
     return other->scope == Scope::kOverlay && other->leaving;
   };
   const auto may_match = [&](const auto& item) {
-    return item.second.empty() || item.second == name;
+    return item.second.empty() || item.second == short_form_of(name);
   };
   return std::ranges::any_of(ports_.sandboxes.table().named(name), leaves) ||
          std::ranges::any_of(pending_, may_match);
+}
+
+void OverlayLeases::rename(const EndpointId& id, const std::string& name,
+                           std::function<void(Status)> done) {
+  ports_.managers.hurry();
+  ports_.managers.rename(
+      id, name, ports_.clock.now() + kManagerTimeout,
+      [alive = std::weak_ptr(alive_), done = std::move(done)](const Status& renamed) {
+        if (alive.expired()) return;
+        if (renamed || renamed.error().code != ErrorClass::kUnimplemented) return done(renamed);
+        done(unimplemented(
+            "renaming an endpoint on an overlay network needs a newer shoald on all managers: "
+            "upgrade them, or stop the container before you rename it"));
+      });
 }
 
 void OverlayLeases::when_reachable(std::function<void(Status)> done) {
@@ -139,7 +164,7 @@ void OverlayLeases::release(const manager::Endpoint& endpoint, bool awaited,
 }
 
 bool OverlayLeases::queue_release(const manager::Endpoint& endpoint) {
-  return pending_.emplace(endpoint.id, endpoint.spec.name).second;
+  return pending_.emplace(endpoint.id, short_form_of(endpoint.spec.name)).second;
 }
 
 void OverlayLeases::send_release(const EndpointId& id, std::function<void()> done) {
@@ -162,7 +187,8 @@ void OverlayLeases::send_release(const EndpointId& id, std::function<void()> don
     release_delay_ = Duration::zero();
     const std::string name = pending_.extract(id).mapped();
     for (const RequestPtr& request : requests_) {
-      if (name.empty() || name == request->asked.spec.name) request->name_released = true;
+      const bool same = name.empty() || name == short_form_of(request->asked.spec.name);
+      if (same) request->name_released = true;
     }
     ports_.sandboxes.on_released(Scope::kOverlay, id);
     retry_waiting();

@@ -4,6 +4,8 @@
 //   - A release is retried until a manager confirms it. The endpoint's record stays until then.
 //   - If the managers refuse a name that this host may be about to release, the request waits for
 //     that release and is repeated. This is the normal case after a power failure.
+//   - If a manager is too old for a long name, the lease gets the name's abbreviation. This host
+//     and gossip still use the whole name.
 //
 // The strand owns this object, and every callback runs on the strand.
 #pragma once
@@ -36,6 +38,8 @@ class OverlayLeases {
   void stop();
 
   void acquire(AllocateRequest request, std::function<void(Result<Lease>)> done);
+  // As NetworkDriver::rename().
+  void rename(const EndpointId& id, const std::string& name, std::function<void(Status)> done);
   // Fails with kUnavailable if no manager is reachable within kManagerTimeout.
   void when_reachable(std::function<void(Status)> done);
   // As NetworkDriver::release().
@@ -56,6 +60,7 @@ class OverlayLeases {
     std::function<void(Result<Lease>)> done;
     std::optional<Error> name_in_use;  // set while the request waits for a release
     bool name_released = false;        // a release of that name finished during the call
+    bool abbreviated = false;
     bool timed_out = false;
     std::unique_ptr<Timer> timer;
   };

@@ -37,6 +37,9 @@ class ManagerCalls {
                       std::function<void(Result<Lease>)> done) = 0;
   // Idempotent: what is gone is detached.
   virtual void detach(const EndpointId& id, std::function<void(Status)> done) = 0;
+  // Idempotent; the deadline and the errors are those of attach().
+  virtual void rename(const EndpointId& id, const std::string& name, Instant deadline,
+                      std::function<void(Status)> done) = 0;
   // Whether a session with the leader is active now.
   virtual bool reachable() const = 0;
   // Nodes are heard again, or somebody waits: if no session is active, tries for one soon.

@@ -167,6 +167,10 @@ class Worker final : private gossip::Observer, private NetworkDriver {
                        Done<NamespaceRef> done) override;
   Result<NetworkId> validate(AttachRequest& request) const override;
   void allocate(AllocateRequest request, Done<manager::Endpoint> done) override;
+  void rename(const manager::Endpoint& endpoint, const std::string& name,
+              const Done<void>& done) override {
+    leases_.rename(endpoint.id, name, done);
+  }
   void when_releasable(const Done<void>& done) override { leases_.when_reachable(done); }
   void release(const manager::Endpoint& endpoint, bool awaited,
                std::function<void()> done) override;

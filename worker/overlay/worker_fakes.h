@@ -92,6 +92,11 @@ class FakeManagers final : public ManagerCalls {
     leases.erase(id);
     loop_.post([done] { done(ok_status()); });
   }
+  void rename(const EndpointId& id, const std::string& name, Instant,
+              std::function<void(Status)> done) override {
+    leases.at(id).spec.name = name;
+    loop_.post([done] { done(ok_status()); });
+  }
   bool reachable() const override { return up; }
   void hurry() override { ++hurries; }
   void doubt(const HostPort& manager) override { doubted.push_back(manager); }

@@ -68,7 +68,9 @@ struct Exec {
 };
 
 struct Container {
-  std::mutex turn;  // of who changes its state
+  std::mutex turn;          // of who changes its state
+  std::mutex rename_lock;   // taken before the turn of any container
+  std::mutex freezer_lock;  // held while it is paused or unpaused; taken after the turn
 
   // Guarded by `turn`. It is open if a client ended the input before the start, and keeps what that
   // client wrote in the pipe.
@@ -92,6 +94,9 @@ struct Container {
   std::map<std::string, Exec> execs;                     // by containerd's IDs
   std::deque<containers::HealthCheckResult> health_log;  // oldest first; not persisted
 
+  int64_t resumed_at = 0;  // when its last pause ended
+
+  bool is_task() const { return spec().labels().contains("com.docker.swarm.task.id"); }
   const std::string& id() const { return record.id(); }
   const containers::ContainerSpec& spec() const { return record.spec(); }
   bool is_running() const {
@@ -110,6 +115,7 @@ struct Container {
     status.clear_finished_at();
     status.clear_exit_code();
     status.clear_stopped();
+    status.clear_paused();
     status.clear_oom_killed();
     status.clear_failing_streak();
     status.set_health(spec().health().test().empty() ? "" : "starting");

@@ -304,6 +304,11 @@ Result<containers::RemoveResponse> Containers::remove(const containers::RemoveRe
     const std::lock_guard turn(of->turn);
     SHOAL_TRY(settle(of));
     const std::lock_guard lock(mutex_);
+    if (of->record.status().paused() && !request.force()) {
+      return conflict("You cannot remove a paused container " + of->id().substr(0, kShortId) +
+                      ". Unpause and then stop the container before attempting removal or force "
+                      "remove");
+    }
     active = of->is_active();
   }
   if (active && !request.force()) {

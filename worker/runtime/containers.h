@@ -34,6 +34,7 @@
 #include <vector>
 
 #include "base/runtime/crew.h"
+#include "proto/container_control.pb.h"
 #include "proto/containers.pb.h"
 #include "proto/control.pb.h"
 #include "worker/runtime/apparmor.h"
@@ -79,6 +80,8 @@ class Containers {
     // Finds this host's endpoint on a network by its name or its full id.
     std::function<void(std::string network, std::string endpoint, Done<common::Endpoint>)>
         find_endpoint;
+    // Renames this host's endpoint with that ID.
+    std::function<void(std::string id, std::string name, std::function<void(Status)>)> rename{};
   };
   struct Places {
     std::string socket;       // containerd's
@@ -133,6 +136,12 @@ class Containers {
   Result<containers::KillResponse> kill(const containers::KillRequest& request);
   Result<containers::RemoveResponse> remove(const containers::RemoveRequest& request);
   Result<containers::MeasureResponse> measure(const containers::MeasureRequest& request);
+  Result<containers::RenameResponse> rename(const containers::RenameRequest& request);
+  Result<containers::PauseResponse> pause(const containers::PauseRequest& request);
+  Result<containers::UnpauseResponse> unpause(const containers::UnpauseRequest& request);
+  Result<containers::UpdateResponse> update(const containers::UpdateRequest& request);
+  Result<containers::TopResponse> top(const containers::TopRequest& request);
+  Result<containers::StatsResponse> stats(const containers::StatsRequest& request);
   Result<containers::ListResponse> list(const containers::ListRequest& request);
   Result<containers::InspectResponse> inspect(const containers::InspectRequest& request);
   Result<containers::ExecResponse> exec(const containers::ExecRequest& request);
@@ -255,6 +264,18 @@ class Containers {
   void find_missed_ooms();
   Result<bool> has_oom_kills(const Ptr& of);
   void note_oom(const Ptr& of, uint64_t run);
+
+  // containers_rename.cc
+  Status rename_now(const Ptr& of, const std::string& name, std::string& old_name,
+                    std::vector<Ptr>& dependents);
+  void follow_rename(const Ptr& dependent, const std::string& id, const std::string& from,
+                     const std::string& to);
+  void restore_endpoint_names(const Ptr& of, Duration waited = {});
+  void restore_endpoint_names_later(const Ptr& of, Duration waited = {});
+
+  // containers_pause.cc
+  Status thaw(const Ptr& of);
+  void thaw_for_signal(const Ptr& of, uint32_t signal);
 
   // containers_links.cc
   Status resolve_links(containers::ContainerSpec& spec);

@@ -95,6 +95,7 @@ void Containers::adopt_one(const containerd::Container& stored, const containerd
     containers_[of->id()] = of;
   }
   adopt_execs(of);
+  if (of->record.status().renaming()) restore_endpoint_names_later(of);
   if (listed != nullptr && listed->status() != containerd::UNKNOWN) return resume(of, listed);
   if (listed == nullptr && settle(of)) return;
   log::warn(kLog, "waiting for a container's shim to answer id={} name={}", of->id(),
@@ -141,10 +142,12 @@ void Containers::resume(const Ptr& of, const containerd::Process* task) {
       crew_.post([this, of, run] { recover_endpoints(of, run); });
     }
     status.set_state(containers::ContainerStatus::RUNNING);
+    status.set_paused(task->status() != containerd::RUNNING);
     lock.unlock();
     watch(of, run);
     return check_later(of, run);
   }
+  status.clear_paused();
   const int64_t unseen = of->is_active() ? 0 : of->ended_since(task);
   if (unseen != 0) status.set_started_at(unseen);  // or before
   if (of->is_active() || unseen != 0) {

@@ -83,8 +83,12 @@ void Containers::check_health(const Ptr& of, uint64_t run) {
   containers::ExecRequest request;
   Duration timeout{};
   {
-    const std::lock_guard lock(mutex_);
+    std::unique_lock lock(mutex_);
     if (of->run != run || !of->is_running()) return;
+    if (of->record.status().paused()) {
+      lock.unlock();
+      return check_later(of, run);
+    }
     const containers::Health& health = of->spec().health();
     if (health.shell()) {
       for (const char* word : {"/bin/sh", "-c"}) request.add_command(word);
@@ -136,8 +140,14 @@ void Containers::checked(const Ptr& of, uint64_t run, containers::HealthCheckRes
   const bool healthy = result.exit_code() == 0;
   bool is_news = false;
   {
-    const std::lock_guard lock(mutex_);
+    std::unique_lock lock(mutex_);
     if (of->run != run || !of->is_running()) return;
+    // A check that a pause interrupted says nothing about the container.
+    const bool interrupted = result.started_at() < of->resumed_at && of->resumed_at <= wall_now();
+    if (of->record.status().paused() || interrupted) {
+      lock.unlock();
+      return check_later(of, run);
+    }
     const bool first = of->health_log.empty();
     of->health_log.push_back(std::move(result));
     if (of->health_log.size() > kMaxHealthLog) of->health_log.pop_front();

@@ -62,7 +62,6 @@ Status Containers::resolve_links(containers::ContainerSpec& spec) {
     if (attachment.spec().names().links().empty()) continue;
     if (!is_same_network(attachment.network(), kLinkNetwork)) continue;
     for (std::string& text : *attachment.mutable_spec()->mutable_names()->mutable_links()) {
-      // Not parse_link(), because a full id is too long for a DNS name.
       const std::string target = text.substr(0, text.find(':'));
       const std::string alias = text.substr(text.find(':') + 1);
       if (find_endpoint(kLinkNetwork, target)) continue;

@@ -44,6 +44,9 @@ Result<containers::StartResponse> Containers::start(const containers::StartReque
   {
     const std::lock_guard lock(mutex_);
     if (of->gone) return not_found("No such container: " + request.container());
+    if (of->record.status().paused()) {
+      return conflict("cannot start a paused container, try unpause instead");
+    }
     if (of->is_running()) return containers::StartResponse();
     if (static_cast<size_t>(of->spec().files_size()) != files.size()) {
       return conflict("container " + of->spec().name() +
@@ -242,6 +245,7 @@ void Containers::ended(const Ptr& of, uint64_t run, int32_t exit_code) {
     status.set_finished_at(wall_now());
     status.set_pid(0);
     status.clear_health();
+    status.clear_paused();
     delay = restart_delay(policy_of(of->spec().restart()),
                           {.exit_code = exit_code,
                            .stopped = status.stopped(),
@@ -288,6 +292,7 @@ Status Containers::signal(const Ptr& of, const std::string& exec, uint32_t signa
   request.set_signal(signal);
   request.set_all(all);
   SHOAL_TRY(containerd_.call(kKillTask, request));
+  if (exec.empty()) thaw_for_signal(of, signal);
   return ok_status();
 }
 

@@ -64,6 +64,10 @@ void send_signal(Containerd& client, const std::string& id, uint32_t signal) {
   request.set_signal(signal);
   request.set_all(signal == SIGKILL);
   (void)client.call(kKillTask, request);
+  // A paused container receives no signal. For any other, this call fails and changes nothing.
+  containerd::TaskRequest task;
+  task.set_container_id(id);
+  (void)client.call(kResumeTask, task);
 }
 
 // Returns kNotFound if the container has no task.

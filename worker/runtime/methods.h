@@ -51,6 +51,14 @@ inline constexpr Method<containerd::CloseIoRequest> kCloseIo{
     "/containerd.services.tasks.v1.Tasks/CloseIO"};
 inline constexpr Method<containerd::WaitRequest, containerd::WaitResponse> kWaitTask{
     "/containerd.services.tasks.v1.Tasks/Wait"};
+inline constexpr Method<containerd::TaskRequest> kPauseTask{
+    "/containerd.services.tasks.v1.Tasks/Pause"};
+inline constexpr Method<containerd::TaskRequest> kResumeTask{
+    "/containerd.services.tasks.v1.Tasks/Resume"};
+inline constexpr Method<containerd::TaskRequest, containerd::ListPidsResponse> kListPids{
+    "/containerd.services.tasks.v1.Tasks/ListPids"};
+inline constexpr Method<containerd::UpdateTaskRequest> kUpdateTask{
+    "/containerd.services.tasks.v1.Tasks/Update"};
 inline constexpr Method<containerd::TaskMetricsRequest, containerd::TaskMetricsResponse>
     kTaskMetrics{"/containerd.services.tasks.v1.Tasks/Metrics"};
 

@@ -25,11 +25,21 @@ void EndpointTable::erase(const EndpointId& id) {
   SandboxEndpoint* const endpoint = find(id);
   if (endpoint == nullptr) return;
   set_plumbed(*endpoint, false);
-  const auto [first, last] = by_name_.equal_range(endpoint->record.endpoint.spec.name);
-  by_name_.erase(
-      std::find_if(first, last, [&](const auto& item) { return item.second == endpoint; }));
+  unindex_name(*endpoint);
   Endpoints& endpoints = endpoints_.at(static_cast<size_t>(endpoint->scope));
   endpoints.erase(endpoints.find(id));
+}
+
+void EndpointTable::unindex_name(const SandboxEndpoint& endpoint) {
+  const auto [first, last] = by_name_.equal_range(endpoint.record.endpoint.spec.name);
+  by_name_.erase(
+      std::find_if(first, last, [&](const auto& item) { return item.second == &endpoint; }));
+}
+
+void EndpointTable::rename(SandboxEndpoint& endpoint, const std::string& name) {
+  unindex_name(endpoint);
+  endpoint.record.endpoint.spec.name = name;
+  by_name_.emplace(name, &endpoint);
 }
 
 void EndpointTable::set_plumbed(SandboxEndpoint& endpoint, bool plumbed) {

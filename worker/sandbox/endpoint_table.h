@@ -39,6 +39,7 @@ class EndpointTable {
   // the methods below may change them.
   SandboxEndpoint& insert(Scope scope, Attachment record);
   void erase(const EndpointId& id);
+  void rename(SandboxEndpoint& endpoint, const std::string& name);
   void set_plumbed(SandboxEndpoint& endpoint, bool plumbed);
 
   SandboxEndpoint* find(const EndpointId& id);
@@ -58,6 +59,8 @@ class EndpointTable {
                                         const std::string& reference) const;
 
  private:
+  void unindex_name(const SandboxEndpoint& endpoint);
+
   std::array<Endpoints, kScopes> endpoints_;
   std::multimap<std::string, const SandboxEndpoint*> by_name_;
   std::map<std::string, List> by_namespace_;

@@ -59,6 +59,10 @@ class NetworkDriver {
   // After kUnavailable, kDeadlineExceeded or kInternal the endpoint may be allocated, and
   // release() follows. After any other error the driver holds nothing for it.
   virtual void allocate(AllocateRequest request, Done<manager::Endpoint> done) = 0;
+  // Moves the reservation of an allocated endpoint's name to `name`. It is idempotent, and may have
+  // taken effect after kUnavailable or kDeadlineExceeded. announce() follows a success.
+  virtual void rename(const manager::Endpoint& endpoint, const std::string& name,
+                      const Done<void>& done) = 0;
   // Delays a detach without --force until release() can succeed.
   virtual void when_releasable(const Done<void>& done) { done(ok_status()); }
   // Calls Sandboxes::on_released() once the endpoint is free, which may be long after `done`.

@@ -83,6 +83,12 @@ class Sandboxes {
   // endpoints of all drivers. `force` skips NetworkDriver::when_releasable().
   void detach(Scope scope, const std::string& network, const std::string& endpoint, bool force,
               std::function<void(Status)> done);
+  // Renames an attached endpoint in its driver, on disk and in DNS. Its interface stays as it is.
+  void rename(const EndpointId& id, const std::string& name,
+              const std::function<void(Status)>& done);
+  // Makes this host's links to the endpoint name `from` on that network refer to `to`.
+  void redirect_links(Scope scope, const NetworkId& network, const std::string& from,
+                      const std::string& to);
   // Removes an endpoint in any phase, after the operations that are queued for its namespace.
   // `done` may be empty, and is not called if the driver is removed first.
   void remove(const EndpointId& id, std::function<void()> done);

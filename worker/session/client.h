@@ -97,6 +97,8 @@ class SessionClient final : public ManagerCalls {
   void attach(const EndpointId& id, const std::string& network, const manager::EndpointSpec& spec,
               Instant deadline, std::function<void(Result<Lease>)> done) override;
   void detach(const EndpointId& id, std::function<void(Status)> done) override;
+  void rename(const EndpointId& id, const std::string& name, Instant deadline,
+              std::function<void(Status)> done) override;
   bool reachable() const override;
   void hurry() override;
   void doubt(const HostPort& manager) override;

@@ -199,6 +199,19 @@ void SessionClient::attach(const EndpointId& id, const std::string& network,
       deadline);
 }
 
+void SessionClient::rename(const EndpointId& id, const std::string& name, Instant deadline,
+                           std::function<void(Status)> done) {
+  dispatch::RenameEndpointRequest request;
+  request.set_endpoint_id(id.str());
+  request.set_name(name);
+  impl_->call<dispatch::RenameEndpointRequest, dispatch::RenameEndpointResponse>(
+      std::move(request), &dispatch::Dispatcher::Stub::async::RenameEndpoint,
+      [done = std::move(done)](const Result<dispatch::RenameEndpointResponse>& response) {
+        done(response.ok() ? ok_status() : Status(response.error()));
+      },
+      deadline);
+}
+
 void SessionClient::detach(const EndpointId& id, std::function<void(Status)> done) {
   dispatch::DetachEndpointRequest request;
   request.set_endpoint_id(id.str());

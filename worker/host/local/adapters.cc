@@ -87,6 +87,10 @@ void HostPortsAdapter::serve_loopback(const EndpointId& id, const Ip& to) {
   if (!listeners.empty()) relay_->serve(id, std::move(listeners));
 }
 
+void HostPortsAdapter::rename(const EndpointId& id, const std::string& owner) {
+  thread_.post([this, id, owner] { reservations_.rename(id, owner); });
+}
+
 void HostPortsAdapter::release(const EndpointId& id) {
   thread_.post([this, id] {
     relay_->drop(id);

@@ -46,6 +46,7 @@ class HostPortsAdapter final : public HostPorts {
   void take_again(const EndpointId& id, std::string owner, std::vector<PortBinding> bindings,
                   const Ip& to, std::function<void(Status)> done) override;
   void relay(const EndpointId& id, const Ip& to) override;
+  void rename(const EndpointId& id, const std::string& owner) override;
   void release(const EndpointId& id) override;
 
  private:

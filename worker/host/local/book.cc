@@ -253,6 +253,22 @@ Result<manager::Endpoint> Book::lease(const NetworkId& network, const EndpointId
   return endpoint;
 }
 
+Status Book::rename(const EndpointId& id, const std::string& name) {
+  const auto home = homes_.find(id);
+  if (home == homes_.end()) return not_found("this host has no endpoint " + id.str());
+  SHOAL_TRY(manager::check_endpoint_name(name));
+  Entry& entry = networks_.at(home->second);
+  std::string& held = entry.endpoints.at(id).spec.name;
+  if (manager::folded(held) != manager::folded(name) && has_name(entry, name)) {
+    return already_exists("network " + told(entry.network.spec.name) +
+                          " already has an endpoint named " + told(name) + ": choose another name");
+  }
+  entry.names.erase(manager::folded(held));
+  entry.names.insert(manager::folded(name));
+  held = name;
+  return ok_status();
+}
+
 void Book::release(const EndpointId& id) {
   const auto home = homes_.find(id);
   if (home == homes_.end()) return;

@@ -67,6 +67,8 @@ class Book {
   // (the name, an address that is held), kResourceExhausted.
   Result<manager::Endpoint> lease(const NetworkId& network, const EndpointId& id,
                                   const manager::EndpointSpec& spec, const Mac& mac, WallTime now);
+  // kNotFound, kInvalidArgument, kAlreadyExists.
+  Status rename(const EndpointId& id, const std::string& name);
   // What is not held is released.
   void release(const EndpointId& id);
 

@@ -96,6 +96,7 @@ class FakeHostPorts final : public HostPorts {
     loop_.post([done, answer] { done(answer); });
   }
   void relay(const EndpointId& id, const Ip& to) override { relayed[id] = to; }
+  void rename(const EndpointId&, const std::string&) override {}
   void release(const EndpointId& id) override { held.erase(id); }
 
   std::map<EndpointId, Ip> relayed;

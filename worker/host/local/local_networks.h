@@ -72,6 +72,10 @@ class LocalNetworks final : private NetworkDriver {
               std::function<void(Status)> done) {
     ports_.sandboxes.detach(Scope::kLocal, network, endpoint, false, std::move(done));
   }
+  // Renames any endpoint of this host. That includes overlay endpoints, whose published ports are
+  // reserved here too.
+  void rename_endpoint(const EndpointId& id, const std::string& name,
+                       const std::function<void(Status)>& done);
   // From the plane.
   void on_endpoint_gone(const EndpointId& id, const std::string& reason);
   // Nothing of it is left: it need not be remembered.
@@ -105,6 +109,8 @@ class LocalNetworks final : private NetworkDriver {
   void allocate(AllocateRequest request, Done<manager::Endpoint> done) override;
   void release(const manager::Endpoint& endpoint, bool awaited,
                std::function<void()> done) override;
+  void rename(const manager::Endpoint& endpoint, const std::string& name,
+              const Done<void>& done) override;
   void join(const Attachment& record, const Done<void>& done) override;
   void update(const NamespaceRef& space) override;
   void plumb(const Attachment& record, Done<PlumbedInterface> done) override;

@@ -48,6 +48,7 @@ class HostPorts {
                           std::function<void(Status)> done) = 0;
   // What `id` has is relayed to another address from now on.
   virtual void relay(const EndpointId& id, const Ip& to) = 0;
+  virtual void rename(const EndpointId& id, const std::string& owner) = 0;
   virtual void release(const EndpointId& id) = 0;
 };
 

@@ -61,8 +61,8 @@ void add_names(SpaceNames& to, const manager::Endpoint& endpoint, const manager:
   for (const std::string& text : names.links) {
     const Result<LinkSpec> link = parse_link(text);
     if (!link) continue;
-    const Name target = *Name::from_text(link->endpoint);
-    more.resolver.links.push_back({*Name::from_text(link->alias), target, network.id});
+    const Name target = *Name::from_text(dns_name_of(link->endpoint));
+    more.resolver.links.push_back({*Name::from_text(dns_name_of(link->alias)), target, network.id});
     // Where names are found by links only, the endpoint's own is one of them.
     if (link->alias != link->endpoint) more.resolver.links.push_back({target, target, network.id});
   }
@@ -112,6 +112,8 @@ void add_defaults(SpaceNames& to, const NameDefaults& defaults) {
 std::vector<std::string> further_names(const manager::EndpointSpec& spec) {
   std::vector<std::string> out = spec.aliases;
   if (!spec.names.hostname.empty()) out.push_back(spec.names.hostname);
+  // Links find an endpoint by this name.
+  if (!spec.name.empty() && !is_host_name(spec.name)) out.push_back(dns_name_of(spec.name));
   return out;
 }
 

@@ -1,0 +1,29 @@
+// Serves RenameEndpoint; see server.h.
+#include "manager/control/commands.h"
+#include "manager/dispatcher/server.h"
+#include "model/security/credentials.h"
+
+namespace shoal::manager {
+
+grpc::ServerUnaryReactor* DispatcherServer::RenameEndpoint(
+    grpc::CallbackServerContext* context, const dispatch::RenameEndpointRequest* request,
+    dispatch::RenameEndpointResponse*) {
+  const Unary call{context, context->DefaultReactor(), caller_of(*context)};
+  post([this, call, request] { rename(call, *request); });
+  return call.reactor;
+}
+
+void DispatcherServer::rename(const Unary& call, const dispatch::RenameEndpointRequest& request) {
+  if (const Status allowed = admit_unary(call); !allowed) return finish(call, allowed);
+  const auto build = [this, node = call.caller.node, &request]() -> Result<Command> {
+    const EndpointId id = SHOAL_TRY(EndpointId::parse(request.endpoint_id()));
+    return control::propose(replica_.store(), manager::RenameEndpoint{id, node, request.name()},
+                            {replica_.wall(), replica_.rng()});
+  };
+  change(replica_, build, [this, call](const Result<Answer>& answer) {
+    --unary_calls_;
+    finish(call, answer ? ok_status() : Status(answer.error()));
+  });
+}
+
+}  // namespace shoal::manager

@@ -1,0 +1,128 @@
+// Reports the processes and the resource usage of containers; see containers.h.
+#include <sys/sysinfo.h>
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "base/runtime/files.h"
+#include "worker/runtime/container.h"
+#include "worker/runtime/container_spec.h"
+#include "worker/runtime/containers.h"
+#include "worker/runtime/emit_event.h"
+#include "worker/runtime/host_files.h"
+#include "worker/runtime/process_table.h"
+#include "worker/runtime/program.h"
+#include "worker/runtime/usage_reader.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr std::chrono::seconds kPsTimeout{10};
+// One argument may have 128 KiB, and a PID with its comma has up to 8 bytes.
+constexpr size_t kMaxSelectedPids = 10'000;
+
+Result<std::string> run_ps(std::vector<std::string> arguments, const std::set<uint32_t>& pids,
+                           const std::stop_token& stop) {
+  arguments.insert(arguments.begin(), "ps");
+  // Selecting the processes saves reading all others, but some options exclude -q.
+  if (!pids.empty() && pids.size() <= kMaxSelectedPids) {
+    std::string selection = "-q";
+    for (const uint32_t pid : pids) selection.append(std::to_string(pid)).append(",");
+    selection.pop_back();
+    arguments.push_back(std::move(selection));
+    Result<std::string> selected = run_program(arguments, kPsTimeout, stop);
+    if (selected) return selected;
+    arguments.pop_back();
+  }
+  Result<std::string> all = run_program(arguments, kPsTimeout, stop);
+  if (all) return all;
+  if (all.error().code == ErrorClass::kNotFound) {
+    return internal_error("ps is not installed on the host: run `apt-get install procps`");
+  }
+  if (all.error().code != ErrorClass::kInternal) return all;
+  return internal_error("ps failed with these options: see ps(1) for the valid ones");
+}
+
+std::string text_of_file(const std::string& path) {
+  Result<std::string> text = read_file(path);
+  return text ? std::move(*text) : std::string();
+}
+
+UsageHost usage_host() {
+  struct sysinfo info {};
+  sysinfo(&info);
+  return {uint64_t{info.totalram} * info.mem_unit, static_cast<uint64_t>(sysconf(_SC_CLK_TCK))};
+}
+
+// Clients divide the container's CPU time by the host's. Docker sums /proc/stat for the latter,
+// which grows at the same rate as this product, but in steps of 10 ms and at a far higher cost.
+void read_host_cpu(containers::ContainerStats::Cpu& cpu) {
+  const auto cpus = static_cast<uint32_t>(sysconf(_SC_NPROCESSORS_ONLN));
+  const std::chrono::nanoseconds uptime = std::chrono::steady_clock::now().time_since_epoch();
+  cpu.set_online_cpus(cpus);
+  cpu.set_host_total(static_cast<uint64_t>(uptime.count()) * cpus);
+}
+
+}  // namespace
+
+Result<containers::TopResponse> Containers::top(const containers::TopRequest& request) {
+  const std::vector<std::string> arguments = SHOAL_TRY(ps_arguments(request.ps_args()));
+  const Ptr of = SHOAL_TRY(running(request.container()));
+  containerd::TaskRequest task;
+  task.set_container_id(of->id());
+  const auto listed = containerd_.call(kListPids, task);
+  if (!listed && listed.error().code == ErrorClass::kNotFound) {
+    return conflict("container " + request.container() + " is not running");
+  }
+  if (!listed) return listed.error();
+  std::set<uint32_t> pids;
+  for (const auto& process : listed->processes()) pids.insert(process.pid());
+  const std::string output = SHOAL_TRY(run_ps(arguments, pids, stopping_.get_token()));
+  containers::TopResponse table = SHOAL_TRY(parse_ps_output(output, pids));
+  const std::lock_guard lock(mutex_);
+  emit_event(of->record, "top");
+  return table;
+}
+
+Result<containers::StatsResponse> Containers::stats(const containers::StatsRequest& request) {
+  SHOAL_TRY(ready());
+  std::vector<Ptr> chosen;
+  for (const std::string& reference : request.containers()) {
+    chosen.push_back(SHOAL_TRY(find(reference)));
+  }
+  if (chosen.empty()) {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [id, of] : containers_) {
+      if (of->made && (request.all() || of->is_active())) chosen.push_back(of);
+    }
+    std::ranges::sort(chosen, std::greater(),
+                      [](const Ptr& of) { return of->record.created_at(); });
+  }
+  const UsageHost host = usage_host();
+  const bool unified = has_unified_cgroups();
+  containers::StatsResponse response;
+  for (const Ptr& of : chosen) {
+    containers::ContainerStats& out = *response.add_containers();
+    std::unique_lock lock(mutex_);
+    out.set_id(of->id());
+    out.set_name(of->spec().name());
+    if (!of->is_running()) continue;
+    const uint32_t pid = of->record.status().pid();
+    const bool on_host = of->spec().network_mode() == "host";
+    const std::string cgroup = cgroup_path_of(of->record, containerd_.space());
+    lock.unlock();
+    const auto read = [&](std::string_view controller, std::string_view file) {
+      std::string path = "/sys/fs/cgroup";
+      if (!unified) path.append("/").append(controller);
+      return text_of_file(path.append(cgroup).append("/").append(file));
+    };
+    out.set_read_at(wall_now());
+    read_host_cpu(*out.mutable_cpu());
+    read_cgroup_usage({unified, read}, host, out);
+    if (on_host) continue;
+    read_interface_usage(text_of_file("/proc/" + std::to_string(pid) + "/net/dev"), out);
+  }
+  return response;
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,59 @@
+// Renames attached endpoints; see sandboxes.h.
+#include "base/runtime/log.h"
+#include "model/container/name_rules.h"
+#include "worker/sandbox/sandboxes.h"
+
+namespace shoal::worker {
+
+void Sandboxes::rename(const EndpointId& id, const std::string& name,
+                       const std::function<void(Status)>& done) {
+  const Error missing = not_found("this host has no endpoint " + id.str());
+  const SandboxEndpoint* const found = table_.find(id);
+  if (found == nullptr) return done(missing);
+  const OperationPtr operation = begin(found->scope, done);
+  const auto finish = [this, operation, done](const Status& status) {
+    end(operation);
+    done(status);
+  };
+  // The lock of the namespace keeps the endpoint in the table during these steps.
+  const auto announce = step(operation, [this, operation, id, finish](const Status& saved) {
+    if (!saved) return finish(saved.error().wrap("cannot persist the endpoint's new name"));
+    slot(operation->scope).driver->announce(table_.find(id)->record, step(operation, [finish] {
+                                              finish(ok_status());
+                                            }));
+  });
+  const auto persist = step(operation, [=, this](const Status& reserved) {
+    if (!reserved) return finish(reserved);
+    SandboxEndpoint& endpoint = *table_.find(id);
+    table_.rename(endpoint, name);
+    slot(operation->scope).store->save_endpoint(endpoint.record, announce);
+  });
+  lock(operation, found->record.space, [=, this] {
+    const SandboxEndpoint* const endpoint = table_.find(id);
+    if (endpoint == nullptr || endpoint->leaving || !endpoint->attached()) return finish(missing);
+    operation->may_have_happened = true;
+    slot(operation->scope).driver->rename(endpoint->record.endpoint, name, persist);
+  });
+}
+
+void Sandboxes::redirect_links(Scope scope, const NetworkId& network, const std::string& from,
+                               const std::string& to) {
+  for (const auto& [id, each] : table_.all(scope)) {
+    if (each.record.endpoint.network_id != network || each.leaving) continue;
+    bool changed = false;
+    for (std::string& link : table_.find(id)->record.endpoint.spec.names.links) {
+      changed = redirect_link(link, from, to) || changed;
+    }
+    if (!changed) continue;
+    const auto report = [id = id](const Status& status) {
+      if (status) return;
+      log::warn("sandbox", "cannot update a link to a renamed endpoint endpoint={} error={}",
+                id.str(), status.error().message);
+    };
+    // A running attach saves its record and configures its resolver by itself.
+    if (each.attached()) slot(scope).store->save_endpoint(each.record, report);
+    if (each.plumbed) report(sync(scope, each.record.space));
+  }
+}
+
+}  // namespace shoal::worker
