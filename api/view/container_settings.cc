@@ -5,6 +5,7 @@
 #include <charconv>
 #include <set>
 
+#include "model/container/protected_paths.h"
 #include "model/port.h"
 
 namespace shoal::cli {
@@ -39,6 +40,7 @@ Value ulimits_value(const containers::ContainerSpec& spec) {
 }
 
 Value log_options_value(const containers::ContainerSpec& spec) {
+  if (!spec.log_options().empty()) return map_value(spec.log_options());
   Value out = Value::object({});
   if (spec.log_max_files() != 0) out.set("max-file", std::to_string(spec.log_max_files()));
   if (spec.log_max_bytes() != 0) out.set("max-size", exact_size(spec.log_max_bytes()));
@@ -49,6 +51,7 @@ Value log_options_value(const containers::ContainerSpec& spec) {
 Value bind_options_value(const containers::Mount& mount) {
   Value out = Value::object({});
   if (!mount.propagation().empty()) out.set("Propagation", mount.propagation());
+  if (mount.long_form()) out.set("CreateMountpoint", true);
   if (mount.bind_recursive() == "disabled") out.set("NonRecursive", true);
   if (mount.bind_recursive() == "writable") out.set("ReadOnlyNonRecursive", true);
   if (mount.bind_recursive() == "readonly") out.set("ReadOnlyForceRecursive", true);
@@ -108,6 +111,7 @@ Value devices_value(const containers::ContainerSpec& spec) {
 
 // Returns the options of a mount as --volume and --tmpfs take them.
 std::string short_mount_options(const containers::Mount& mount) {
+  if (mount.has_options_text()) return mount.options_text();
   std::string out;
   if (mount.read_only()) out += ",ro";
   if (mount.no_copy()) out += ",nocopy";
@@ -128,8 +132,9 @@ void set_host_mounts(const containers::ContainerSpec& spec, Value& host_config) 
   Value tmpfs = Value::object({});
   Value mounts = Value::array();
   for (const containers::Mount& mount : spec.mounts()) {
+    if (mount.inherited()) continue;
     const std::string options = short_mount_options(mount);
-    if (!mount.short_form() && !mount.make_source()) {
+    if (mount.long_form() || (!mount.short_form() && !mount.make_source())) {
       mounts.push(mount_value(mount));
     } else if (mount.type() == "tmpfs") {
       tmpfs.set(mount.target(), options);
@@ -167,6 +172,12 @@ PortBindings port_bindings(const containers::ContainerSpec& spec) {
   return out;
 }
 
+bool has_default_paths(const containers::ContainerSpec& spec) {
+  return !spec.privileged() &&
+         std::ranges::none_of(spec.security_options(),
+                              [](const auto& option) { return option.starts_with("systempaths"); });
+}
+
 }  // namespace
 
 Value health_value(const containers::Health& health) {
@@ -174,11 +185,23 @@ Value health_value(const containers::Health& health) {
   if (health.none()) test.push("NONE");
   if (!health.test().empty()) test.push(health.shell() ? "CMD-SHELL" : "CMD");
   for (const std::string& word : health.test()) test.push(word);
-  return Value::object({{"Test", std::move(test)},
-                        {"Interval", health.interval()},
-                        {"Timeout", health.timeout()},
-                        {"StartPeriod", health.start_period()},
-                        {"Retries", health.retries()}});
+  Value out = Value::object({{"Test", std::move(test)},
+                             {"Interval", health.interval()},
+                             {"Timeout", health.timeout()},
+                             {"StartPeriod", health.start_period()},
+                             {"Retries", health.retries()}});
+  if (health.start_interval() != 0) out.set("StartInterval", health.start_interval());
+  return out;
+}
+
+Value masked_paths_value(const containers::ContainerSpec& spec) {
+  if (spec.has_masked_paths()) return list_value(spec.masked_paths().paths());
+  return has_default_paths(spec) ? list_value(kMaskedPaths) : Value();
+}
+
+Value readonly_paths_value(const containers::ContainerSpec& spec) {
+  if (spec.has_readonly_paths()) return list_value(spec.readonly_paths().paths());
+  return has_default_paths(spec) ? list_value(kReadOnlyPaths) : Value();
 }
 
 Value container_config(const containers::Container& container) {

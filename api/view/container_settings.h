@@ -29,6 +29,9 @@ Value map_value(const Map& map) {
 Value container_config(const containers::Container& container);
 Value container_host_config(const containers::ContainerSpec& spec);
 Value endpoint_settings(const common::EndpointSpec& spec);
+// These return the paths that the container cannot read or cannot write, or null if there are none.
+Value masked_paths_value(const containers::ContainerSpec& spec);
+Value readonly_paths_value(const containers::ContainerSpec& spec);
 // Returns the Healthcheck of a container, a service or an image.
 Value health_value(const containers::Health& health);
 // Returns one entry of a container's Mounts.

@@ -168,8 +168,7 @@ Value image_row(const containers::Image& image, WallTime now, bool full) {
        {"Size", rough_size(image.bytes())}});
 }
 
-Value container_document(const containers::Container& container) {
-  const containers::ContainerSpec& spec = container.spec();
+Value container_state(const containers::Container& container) {
   const ContainerStatus& status = container.status();
   Value state = Value::object({{"Status", state_text(container)},
                                {"Running", status.state() == ContainerStatus::RUNNING},
@@ -193,6 +192,12 @@ Value container_document(const containers::Container& container) {
                                        {"FailingStreak", status.failing_streak()},
                                        {"Log", std::move(log)}}));
   }
+  return state;
+}
+
+Value container_document(const containers::Container& container) {
+  const containers::ContainerSpec& spec = container.spec();
+  const ContainerStatus& status = container.status();
   Value mounts = Value::array();
   for (const containers::Mount& mount : spec.mounts()) mounts.push(mount_point_value(mount));
   Value arguments = Value::array();
@@ -207,7 +212,7 @@ Value container_document(const containers::Container& container) {
        {"Name", spec.name()},
        {"Path", status.command().empty() ? "" : status.command(0)},
        {"Args", std::move(arguments)},
-       {"State", std::move(state)},
+       {"State", container_state(container)},
        {"Image", container.image_digest()},
        {"RestartCount", status.restarts()},
        {"Mounts", std::move(mounts)},

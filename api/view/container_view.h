@@ -12,6 +12,7 @@ Value container_row(const containers::Container& container, WallTime now, bool f
 Value image_row(const containers::Image& image, WallTime now, bool full);
 // Of `inspect`.
 Value container_document(const containers::Container& container);
+Value container_state(const containers::Container& container);  // its member State
 
 const char* state_text(const containers::Container& container);  // "running"
 // Returns a text such as "Up 5 minutes (healthy)".

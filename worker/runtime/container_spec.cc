@@ -287,7 +287,9 @@ void inherit_mounts(const containers::ContainerSpec& source, bool read_only,
     containers::Mount& copy = *spec.add_mounts();
     copy = mount;
     copy.set_inherited(true);
-    copy.set_read_only(read_only || mount.read_only());
+    if (!read_only) continue;
+    copy.set_read_only(true);
+    copy.clear_options_text();
   }
 }
 

@@ -1,1 +1,3 @@
-shoal_library(api_docker_containers SHELL SOURCES routes.cc DEPS api_docker_http)
+shoal_library(api_docker_containers SHELL
+  SOURCES create_input.cc documents.cc lookup.cc network_input.cc routes.cc settings_documents.cc spec_input.cc
+  DEPS api_docker_http api_short_mounts api_view base_option_text)

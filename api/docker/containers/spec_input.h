@@ -1,11 +1,12 @@
 // Reads the parts of a container's settings that several routes share.
 //
-// A value that is malformed, or that Shoal must refuse, is recorded with JsonInput::reject(), so the
-// caller checks status() once. Members that these functions do not know stay unread, and
+// A value that is malformed, or that Shoal must refuse, is recorded with JsonInput::reject(), so
+// the caller checks status() once. Members that these functions do not know stay unread, and
 // warn_of_unread() reports them. The backend validates the resulting messages.
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "api/docker/json_input.h"
@@ -19,6 +20,8 @@ void read_health(const JsonInput& in, containers::Health& out);
 void read_mounts(const JsonInput& in, containers::ContainerSpec& out);
 // Appends an array of {Name, Soft, Hard}.
 void read_ulimits(const JsonInput& in, containers::ContainerSpec& out);
+// Returns whether Docker has a log driver of this name without plugins. Empty is the default.
+bool is_log_driver(std::string_view name);
 // Reads LogConfig's Type and Config, or a service's LogDriver Name and Options.
 void read_log_config(const JsonInput& driver, const JsonInput& options,
                      containers::ContainerSpec& out, std::vector<std::string>& warnings);
@@ -26,7 +29,7 @@ void read_log_config(const JsonInput& driver, const JsonInput& options,
 // Docker, because clients send back what `inspect` returned.
 void read_endpoint(const JsonInput& in, common::EndpointSpec& out);
 // Reads the memory, CPU and PID limits of a HostConfig or of an update. A field of `out` changes
-// only if its member is not zero; PidsLimit changes it whenever it is present.
+// only if its member is not zero, but a PidsLimit of zero or less sets -1, which means unlimited.
 void read_resources(const JsonInput& in, containers::Resources& out);
 // Reads {Name, MaximumRetryCount}.
 void read_restart_policy(const JsonInput& in, containers::RestartPolicy& out);
