@@ -16,7 +16,7 @@ shoal_library(api_backend SHELL
   SOURCES backend/backend.cc backend/lifecycle_routes.cc backend/container_routes.cc backend/cluster_router.cc
           backend/stream_routes.cc
           backend/local_router.cc backend/attachments.cc backend/pull_routes.cc backend/registry_routes.cc backend/describe_image_route.cc
-          backend/container_set_routes.cc backend/detach_route.cc backend/container_control_routes.cc
+          backend/container_set_routes.cc backend/detach_route.cc backend/describe_runtime.cc backend/container_control_routes.cc
   LOCAL_NAMES list_endpoints inspect_network inspect_endpoint
   DEPS api_resources manager_backup manager_control manager_data_key model_wire worker_local worker_runtime
        worker_worker api_service_routes model_limits)

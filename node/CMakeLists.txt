@@ -24,11 +24,11 @@ shoal_library(node_node SHELL
   DEPS node_host node_identity node_process node_config vxlan_handshake base_listener manager_data_key worker_task_runner worker_runtime worker_adapters
        worker_ingress worker_local gossip_driver manager_manager
        manager_backup manager_control
-       manager_allocator node_limit_watch api_backend)
+       manager_allocator node_limit_watch api_backend api_docker_http)
 shoal_library(node_inspect SHELL SOURCES inspect.cc inspect_local.cc gossip_keys.cc
   DEPS node_identity worker_local worker_client manager_manager manager_tables manager_store manager_wire manager_data_key raft_storage)
 shoal_executable(shoal-state SOURCES state_main.cc DEPS node_inspect base_prompt base_version)
-shoal_executable(shoald SOURCES main.cc options.cc ALONE monotonic_waits.cc DEPS node_node node_config_file api_grpc)
+shoal_executable(shoald SOURCES main.cc options.cc ALONE monotonic_waits.cc DEPS node_node node_config_file api_grpc api_docker)
 target_link_options(shoald PRIVATE LINKER:--wrap=syscall)  # for monotonic_waits.cc
 if(NOT SHOAL_SANITIZE)  # sanitizers bring an allocator of their own
   target_link_libraries(shoald PRIVATE PkgConfig::jemalloc)

@@ -10,6 +10,7 @@
 #include <sstream>
 #include <vector>
 
+#include "api/docker/http/server.h"
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "node/daemon_locks.h"
@@ -189,6 +190,10 @@ void remove_run_dir(const Paths& paths, ErrorList& errors) {
   if (fs::is_socket(paths.socket, error)) {
     collect(remove_file(paths.socket), "control socket", errors);
   }
+  if (fs::is_socket(paths.docker_socket(), error)) {
+    collect(api::docker::remove_stale_socket(paths.docker_socket()), "Docker API socket", errors);
+  }
+  fs::remove_all(paths.spool_dir(), error);
   for (const char* each : {"/names", "/netns", ""}) rmdir((paths.run_dir + each).c_str());
 }
 

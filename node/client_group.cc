@@ -119,6 +119,7 @@ Status ClientGroup::prepare_directories() const {
     SHOAL_TRY(share_directory(socket_dir));
   }
   std::vector<fs::path> directories = directories_down_to(paths_.run_dir, paths_.socket);
+  directories.emplace_back(paths_.run_dir);  // It holds the Docker API's socket.
   for (const std::string& top : {paths_.state_dir, paths_.run_dir}) {
     for (const fs::path& each : directories_down_to(top, paths_.containers_dir)) {
       directories.push_back(each);
@@ -129,7 +130,7 @@ Status ClientGroup::prepare_directories() const {
   return ok_status();
 }
 
-Status ClientGroup::share_socket() const { return share_file(paths_.socket); }
+Status ClientGroup::share_socket(const std::string& socket) const { return share_file(socket); }
 
 Status ClientGroup::share_pipe(const std::string& pipe) const {
   if (!id_) return ok_status();

@@ -1,4 +1,4 @@
-// ClientGroup gives one group access to the control socket, as Docker does for the group "docker".
+// ClientGroup gives one group access to the daemon's sockets, as Docker does for its own group.
 // A member can start a privileged container, so membership is equivalent to root.
 //
 // `shoal` opens two kinds of files itself: the socket, and the named pipes of `run -i`, `attach`
@@ -31,7 +31,7 @@ class ClientGroup {
   // Applies the group to the daemon's directories, or takes back the access that an earlier start
   // gave. It also creates the socket's directory.
   Status prepare_directories() const;
-  Status share_socket() const;
+  Status share_socket(const std::string& socket) const;
   // `pipe` is below the containers directory.
   Status share_pipe(const std::string& pipe) const;
 

@@ -10,7 +10,10 @@
 #include <chrono>
 #include <csignal>
 #include <cstdio>
+#include <filesystem>
 
+#include "api/docker/http/server.h"
+#include "api/docker/routes.h"
 #include "api/grpc/local_server.h"
 #include "base/codec/unicode.h"
 #include "base/rpc/callback_threads.h"
@@ -141,6 +144,20 @@ int serve(const Options& options, const sigset_t& signals, Node& node, SystemdNo
   }
 }
 
+Result<std::unique_ptr<api::docker::Server>> open_docker_api(const Paths& paths,
+                                                             const ClientGroup& group) {
+  const std::string socket = paths.docker_socket();
+  if (std::filesystem::path(paths.socket).lexically_normal() ==
+      std::filesystem::path(socket).lexically_normal()) {
+    return invalid_argument("--socket " + paths.socket +
+                            " is the Docker API's socket: choose another name");
+  }
+  auto server = api::docker::Server::open(socket, paths.spool_dir(), api::docker::make_router());
+  if (!server) return server.error().wrap("cannot open the Docker API's socket");
+  SHOAL_TRY(group.share_socket(socket));
+  return server;
+}
+
 // Serves until it is told to stop. The caller says the error: all threads have ended by then, and
 // it is the last line of the log.
 Status run(const Options& options) {
@@ -170,9 +187,12 @@ Status run(const Options& options) {
   strand.start("shoal-strand", Strand::Turn::kFirst);
   Node node(options.paths, options.config, group, std::move(missing), options.shortest_cert_expiry,
             strand, clock, rng);
+  // The socket must exist before the node starts or adopts the containers that mount it.
+  auto docker_api = SHOAL_TRY(open_docker_api(options.paths, group));
   SHOAL_TRY(node.start());
   auto server = SHOAL_TRY(api::LocalServer::open(options.paths.socket, node.backend()));
-  SHOAL_TRY(group.share_socket());
+  SHOAL_TRY(group.share_socket(options.paths.socket));
+  docker_api->start(node.backend());
   log::info(kLog, "listening socket={} version=\"{}\"", options.paths.socket, version_and_commit());
   systemd.ready(node.summary());
 
@@ -180,6 +200,7 @@ Status run(const Options& options) {
   systemd.stopping();
   log::info(kLog, "stopping; containers and networks keep working signal={}",
             signal == SIGTERM ? "SIGTERM" : "SIGINT");
+  docker_api.reset();
   node.stop();
   server.reset();
   return remove_file(options.paths.socket);

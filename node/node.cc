@@ -107,7 +107,8 @@ void Node::start_containers() {
       .resolv_conf = paths_.resolv_conf,
       .logger = std::filesystem::path(program).parent_path() / "shoal-log",
       .registries = {config_.insecure_registries, config_.registry_mirrors},
-      .share_pipe = [this](const std::string& pipe) { return group_.share_pipe(pipe); }};
+      .share_pipe = [this](const std::string& pipe) { return group_.share_pipe(pipe); },
+      .docker_socket = paths_.docker_socket()};
   containers_ =
       std::make_unique<worker::Containers>(std::move(places), attachments_.for_containers());
   backend_ = std::make_unique<api::Backend>(*this, router_, *containers_);

@@ -14,6 +14,10 @@ struct Paths {
   // What containers have mounted. containerd must see it by the same path. Empty: in state_dir.
   std::string containers_dir;
 
+  // It does not follow `socket`, whose directory may be /run or belong to another daemon too.
+  std::string docker_socket() const { return run_dir + "/docker.sock"; }
+  // Holds request bodies of the Docker API while they are processed.
+  std::string spool_dir() const { return state_dir + "/spool"; }
   std::string manager_dir() const { return state_dir + "/manager"; }
   // There from the start of an init, join or clean-up to its end.
   std::string unfinished() const { return state_dir + "/unfinished"; }

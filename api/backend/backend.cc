@@ -5,6 +5,7 @@
 #include "api/backend/cluster_router.h"
 #include "api/backend/registry_routes.h"
 #include "manager/backup/backup.h"
+#include "proto/resources.pb.h"
 
 namespace shoal::api {
 
@@ -22,7 +23,7 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
   add_service_routes(routes_, cluster,
                      {std::bind_front(resolve_service_image, std::ref(runtime)),
                       std::bind_front(&ClusterRouter::stored_credentials, &cluster)});
-  add_system_routes(routes_, *this);
+  add_system_routes(routes_, *this, describe_runtime(runtime));
   add_describe_image_route(routes_, runtime);
   for (const rpc::MethodInfo& method : rpc::kMethods) {
     const Routes::Route& route = routes_[method.id];

@@ -80,6 +80,9 @@ void add_pull_routes(Routes& routes, worker::Containers& runtime);
 void add_describe_image_route(Routes& routes, worker::Containers& runtime);
 // These routes are composed of other calls to `backend`.
 void add_resource_routes(Routes& routes, rpc::Handler& backend);
-void add_system_routes(Routes& routes, rpc::Handler& backend);
+// `fixed` holds the facts that never change while the daemon runs, as describe_runtime() gives
+// them.
+void add_system_routes(Routes& routes, rpc::Handler& backend, resources::SystemDescription fixed);
+resources::SystemDescription describe_runtime(const worker::Containers& runtime);
 
 }  // namespace shoal::api

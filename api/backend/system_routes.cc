@@ -16,18 +16,22 @@ namespace {
 
 using resources::SystemDescription;
 
-std::string operating_system_name() {
-  constexpr std::string_view kKey = "PRETTY_NAME=";
+// `key` ends with "=".
+std::string os_release(std::string_view key, const char* if_missing) {
   for (const char* path : {"/etc/os-release", "/usr/lib/os-release"}) {
     std::ifstream file(path);
     for (std::string line; std::getline(file, line);) {
-      if (!line.starts_with(kKey)) continue;
+      if (!line.starts_with(key)) continue;
       // A string field must be UTF-8, which the file does not guarantee.
       std::erase_if(line, [](unsigned char c) { return c == '"' || c < ' ' || c > '~'; });
-      return line.substr(kKey.size());
+      return line.substr(key.size());
     }
   }
-  return "Linux";
+  return if_missing;
+}
+
+bool is_sysctl_on(const char* name) {
+  return std::ifstream(std::string("/proc/sys/") + name).get() == '1';
 }
 
 void describe_kernel(SystemDescription& system) {
@@ -42,6 +46,9 @@ void describe_kernel(SystemDescription& system) {
   struct statfs cgroups {};
   const bool v1 = statfs("/sys/fs/cgroup", &cgroups) == 0 && cgroups.f_type == TMPFS_MAGIC;
   system.set_cgroup_version(v1 ? 1 : 2);
+  system.set_ipv4_forwarding(is_sysctl_on("net/ipv4/ip_forward"));
+  system.set_bridge_netfilter_v4(is_sysctl_on("net/bridge/bridge-nf-call-iptables"));
+  system.set_bridge_netfilter_v6(is_sysctl_on("net/bridge/bridge-nf-call-ip6tables"));
 }
 
 // Counts one kind of object after the other. A count that fails becomes a warning, because `info`
@@ -57,11 +64,14 @@ class SystemCounter : public std::enable_shared_from_this<SystemCounter> {
     count("containers", rpc::kListContainers, request, &SystemCounter::count_images,
           [this](const containers::ListResponse& list) {
             uint32_t running = 0;
+            uint32_t paused = 0;
             for (const containers::Container& container : list.containers()) {
-              if (container.status().state() == containers::ContainerStatus::RUNNING) ++running;
+              if (container.status().state() != containers::ContainerStatus::RUNNING) continue;
+              ++(container.status().paused() ? paused : running);
             }
             system_.set_containers(static_cast<uint32_t>(list.containers_size()));
             system_.set_containers_running(running);
+            system_.set_containers_paused(paused);
           });
   }
 
@@ -114,17 +124,17 @@ class SystemCounter : public std::enable_shared_from_this<SystemCounter> {
 
 }  // namespace
 
-void add_system_routes(Routes& routes, rpc::Handler& backend) {
+void add_system_routes(Routes& routes, rpc::Handler& backend, SystemDescription fixed) {
   // A route must not block, so the file is read now.
-  const std::string name = operating_system_name();
-  routes.add(rpc::kDescribeSystem, [&backend, name](const auto&, const auto& reply) {
+  fixed.set_operating_system(os_release("PRETTY_NAME=", "Linux"));
+  fixed.set_os_version(os_release("VERSION_ID=", ""));
+  routes.add(rpc::kDescribeSystem, [&backend, fixed](const auto&, const auto& reply) {
     backend.call(
         rpc::kStatus, {}, reply.deadline(),
-        [&backend, name, reply](Result<control::StatusResponse> status, const std::string&) {
+        [&backend, fixed, reply](Result<control::StatusResponse> status, const std::string&) {
           if (!status) return reply(status.error());
-          SystemDescription system;
+          SystemDescription system = fixed;
           *system.mutable_status() = std::move(*status);
-          system.set_operating_system(name);
           describe_kernel(system);
           std::make_shared<SystemCounter>(backend, std::move(system), reply)->count_containers();
         });

@@ -15,8 +15,13 @@ std::optional<PatternMatch> match_pattern(std::string_view pattern, std::string_
     return PatternMatch{pattern.size(), {}};
   }
   const size_t close = pattern.find('}', open);
+  std::string_view after = pattern.substr(close + 1);
+  // A second parameter is the last segment of the path.
+  if (after.ends_with('}')) {
+    after = after.substr(0, after.rfind('/'));
+    path = path.substr(0, path.rfind('/'));
+  }
   const std::string_view before = pattern.substr(0, open);
-  const std::string_view after = pattern.substr(close + 1);
   const size_t literal = before.size() + after.size();
   if (path.size() <= literal || !path.starts_with(before) || !path.ends_with(after)) {
     return std::nullopt;

@@ -26,8 +26,9 @@ class Router {
     std::string id;
   };
 
-  // A pattern has at most one parameter: {id} matches one segment, and {name...} one or more, as in
-  // "/images/{name...}/json". The matching pattern with the most literal characters wins.
+  // In a pattern, {id} matches one segment, and {name...} one or more, as in
+  // "/images/{name...}/json". The matching pattern with the most literal characters wins. The last
+  // segment may be a second parameter, which the handler cannot read.
   void add(std::string_view method, std::string_view pattern, Handler handler);
   // Match::route is null if no route matches.
   Match find(std::string_view method, std::string_view path) const;

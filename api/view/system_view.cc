@@ -75,8 +75,9 @@ Value info_document(const resources::SystemDescription& system) {
   for (const std::string& warning : system.warnings()) warnings.push(warning);
   return Value::object({{"Containers", system.containers()},
                         {"ContainersRunning", system.containers_running()},
-                        {"ContainersPaused", 0},
-                        {"ContainersStopped", system.containers() - system.containers_running()},
+                        {"ContainersPaused", system.containers_paused()},
+                        {"ContainersStopped", system.containers() - system.containers_running() -
+                                                  system.containers_paused()},
                         {"Images", system.images()},
                         {"Driver", "overlayfs"},
                         {"LoggingDriver", "local"},

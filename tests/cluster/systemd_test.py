@@ -271,7 +271,7 @@ class Group(Service):
                                        "do test ! -r $f || echo $f; done").stdout.split()
         # The certificates are public.
         self.assertEqual(sorted(Path(path).name for path in readable),
-                         ["node.crt", "root.crt", "shoal.sock"])
+                         ["docker.sock", "node.crt", "root.crt", "shoal.sock"])
 
     def test_members_pass_files_and_use_the_pipes_of_containers(self):
         self.start("--group", GROUP)

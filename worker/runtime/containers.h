@@ -92,6 +92,7 @@ class Containers {
     RegistrySettings registries{};
     // Lets clients that are not root open a pipe below `directory`. It may be empty.
     std::function<Status(const std::string& pipe)> share_pipe{};
+    std::string docker_socket{};  // Shoal's Docker API; see docker_socket.h
   };
 
   Containers(Places places, Networks networks);
@@ -126,6 +127,7 @@ class Containers {
   // For calls.
   Crew& crew() { return callers_; }
   Images& images() { return images_; }
+  const Places& places() const { return places_; }
 
   Result<containers::CreateResponse> create(const containers::CreateRequest& request);
   // `files`: one for each of its spec's, in their order. Else it is not started: tasks alone have

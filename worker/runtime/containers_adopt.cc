@@ -14,6 +14,7 @@
 #include "worker/runtime/container_record.h"
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
+#include "worker/runtime/docker_socket.h"
 #include "worker/runtime/host_files.h"
 
 namespace shoal::worker {
@@ -144,6 +145,7 @@ void Containers::resume(const Ptr& of, const containerd::Process* task) {
     status.set_state(containers::ContainerStatus::RUNNING);
     status.set_paused(task->status() != containerd::RUNNING);
     lock.unlock();
+    renew_docker_sockets(of->spec(), task->pid(), places_.docker_socket, directory_of(of));
     watch(of, run);
     return check_later(of, run);
   }

@@ -13,6 +13,7 @@
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
+#include "worker/runtime/docker_socket.h"
 #include "worker/runtime/host_devices.h"
 #include "worker/runtime/host_files.h"
 #include "worker/runtime/mount_namespace.h"
@@ -100,7 +101,9 @@ Status Containers::prepare_host(const containers::ContainerSpec& spec,
     if (mount.bind_recursive() == "readonly" && !has_recursive_read_only()) {
       return unimplemented("bind-recursive=readonly needs Linux 5.12 or later: remove the option");
     }
-    if (mount.propagation().empty()) continue;
+    if (mount.propagation().empty() || is_docker_socket(mount.source(), places_.docker_socket)) {
+      continue;
+    }
     const std::string& source = mount.type() == "volume" ? mount.volume_path() : mount.source();
     SHOAL_TRY(in_mount_namespace_of(
         places_.socket, [&] { return check_propagation_source(source, mount.propagation()); }));
@@ -150,6 +153,10 @@ void Containers::restore_tmpfs_modes(const Ptr& of, uint32_t pid) const {
 void Containers::use_host(const containers::ContainerSpec& spec, OciContainer& container) const {
   for (OciMount& mount : container.mounts) {
     if (!has_recursive_read_only()) std::erase(mount.options, "rro");
+    if (mount.type == "bind" && is_docker_socket(mount.source, places_.docker_socket)) {
+      mount.source = kSocketPlaceholder;
+      mount.options = {"bind", "rprivate", "ro"};
+    }
     if (mount.type != "volume") continue;
     mount.type = "bind";
     mount.source = volumes_.path_of(mount.source);

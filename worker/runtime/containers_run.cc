@@ -11,6 +11,7 @@
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
+#include "worker/runtime/docker_socket.h"
 #include "worker/runtime/host_files.h"
 #include "worker/runtime/log_pipes.h"
 
@@ -122,6 +123,7 @@ Status Containers::begin_task(const Ptr& of, const std::vector<GivenFile>& files
   const auto run = [&]() -> Status {
     SHOAL_TRY(attach_all(of, pid));
     SHOAL_TRY(give_files(pid, files));
+    SHOAL_TRY(mount_docker_sockets(of->spec(), pid, places_.docker_socket, directory_of(of)));
     const containers::ContainerSpec& spec = of->spec();
     if (spec.tty() && spec.console_height() > 0 && spec.console_width() > 0) {
       SHOAL_TRY(resize_terminal(of, "", spec.console_height(), spec.console_width()));
@@ -152,7 +154,7 @@ Status Containers::begin_task(const Ptr& of, const std::vector<GivenFile>& files
 
 Result<uint32_t> Containers::create_task(const Ptr& of) {
   for (const containers::Mount& mount : of->spec().mounts()) {
-    if (mount.type() != "bind") continue;
+    if (mount.type() != "bind" || is_docker_socket(mount.source(), places_.docker_socket)) continue;
     std::error_code error;
     if (mount.make_source() && std::filesystem::create_directories(mount.source(), error)) {
       chmod(mount.source().c_str(), 0755);  // whoever the container is

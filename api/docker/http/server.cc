@@ -26,13 +26,15 @@ constexpr size_t kConnectionStackBytes = 1U << 20;
 // The control socket keeps most spare descriptors, because the operator repairs the daemon there.
 constexpr size_t kSpareDescriptors = ConnectionBudget::kSparesPerConnection;
 
+}  // namespace
+
 Status remove_stale_socket(const std::string& path) {
   sockaddr_un address{};
   address.sun_family = AF_UNIX;
   if (path.size() >= sizeof address.sun_path) {
     return invalid_argument(path + " is longer than " +
                             std::to_string(sizeof address.sun_path - 1) +
-                            " characters: choose a shorter directory for --socket");
+                            " characters: choose a shorter --run-dir");
   }
   struct stat found {};
   if (lstat(path.c_str(), &found) != 0) return ok_status();
@@ -41,13 +43,10 @@ Status remove_stale_socket(const std::string& path) {
   if (!S_ISSOCK(found.st_mode) ||
       connect(probe.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0 ||
       errno != ECONNREFUSED) {
-    return already_exists(path + " belongs to another program: choose another directory for " +
-                          "--socket");
+    return already_exists(path + " belongs to another program: choose another --run-dir");
   }
   return remove_file(path);
 }
-
-}  // namespace
 
 class Server::Impl {
  public:

@@ -13,13 +13,15 @@
 
 namespace shoal::api::docker {
 
+// Removes a socket that an earlier daemon left. Returns kAlreadyExists if a program listens on it.
+Status remove_stale_socket(const std::string& path);
+
 class Server {
  public:
   // Compose holds two streams for each container, and `docker stats` holds one.
   static constexpr size_t kMaxConnections = 2048;
 
-  // Creates the socket, and empties `spool_dir`. Connections wait until start(). It replaces a
-  // socket that an earlier daemon left, but returns kAlreadyExists if a program listens on it.
+  // Creates the socket, and empties `spool_dir`. Connections wait until start().
   static Result<std::unique_ptr<Server>> open(const std::string& socket,
                                               const std::string& spool_dir, Router router);
   // Ends all requests, waits for their threads and removes the socket.

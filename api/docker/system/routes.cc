@@ -1,7 +1,114 @@
 #include "api/docker/system/routes.h"
 
-namespace shoal::api::docker {
+#include "api/docker/http/text.h"
+#include "api/docker/system/info.h"
 
-void add_system_routes(Router&) {}
+namespace shoal::api::docker {
+namespace {
+
+constexpr char kNoBuilds[] =
+    "Shoal does not build images: build with Docker, BuildKit or Buildah, then push the image to "
+    "a registry or import it with `docker load`";
+constexpr char kNoCommits[] =
+    "Shoal does not commit containers: use `docker export` and `docker import`, or build the image "
+    "with Docker, BuildKit or Buildah";
+constexpr char kNoManagedPlugins[] =
+    "Shoal does not support managed plugins: run a network plugin as a host service with a socket "
+    "in /run/docker/plugins, and use the local volume driver's options for NFS or CIFS";
+constexpr char kNoCheckpoints[] =
+    "Shoal does not support checkpoints: use `docker pause` to suspend a container, and keep its "
+    "state in a volume";
+
+std::string swarm_header(const control::StatusResponse& status) {
+  switch (status.membership()) {
+    case control::StatusResponse::ACTIVE:
+      return status.has_raft() ? "active/manager" : "active/worker";
+    case control::StatusResponse::PENDING:
+      return "pending";
+    case control::StatusResponse::LOCKED:
+      return "locked";
+    default:
+      return "inactive";
+  }
+}
+
+Status ping(Exchange& exchange) {
+  // Without the header, clients ask /info when they need to know.
+  const auto deadline = std::chrono::system_clock::now() + std::chrono::seconds(1);
+  if (const auto status = exchange.call(rpc::kStatus, {}, deadline)) {
+    exchange.set_header("Swarm", swarm_header(*status));
+  }
+  // Clients then use POST /build, whose error they show. BuildKit's handshake would hide it.
+  exchange.set_header("Builder-Version", "1");
+  exchange.set_header("Cache-Control", "no-cache, no-store, must-revalidate");
+  exchange.set_header("Pragma", "no-cache");
+  return exchange.respond(200, "text/plain; charset=utf-8", "OK");
+}
+
+Status describe_version(Exchange& exchange) {
+  return exchange.respond(200, engine_version_document());
+}
+
+Status describe_engine(Exchange& exchange) {
+  const auto system = SHOAL_TRY(exchange.call(rpc::kDescribeSystem, {}));
+  Value cluster;
+  if (system.status().has_raft()) cluster = Value::object({{"ID", system.status().cluster_id()}});
+  return exchange.respond(200, engine_info_document(system, cluster, exchange.api_version()));
+}
+
+Status list_plugins(Exchange& exchange) {
+  google::protobuf::RepeatedPtrField<resources::Filter> filters;
+  SHOAL_TRY(exchange.filters(filters));
+  for (const resources::Filter& filter : filters) {
+    if (filter.key() == "enabled" || filter.key() == "capability") continue;
+    return invalid_argument("invalid filter '" + excerpt(filter.key()) + "'");
+  }
+  return exchange.respond(200, Value::array());
+}
+
+Status inspect_plugin(Exchange& exchange) {
+  return not_found("plugin \"" + excerpt(exchange.id()) + "\" not found");
+}
+
+// `docker system prune` includes the build cache, which is always empty.
+Status prune_build_cache(Exchange& exchange) {
+  return exchange.respond(200, Value::object({{"CachesDeleted", Value()}, {"SpaceReclaimed", 0}}));
+}
+
+Handler not_offered(const char* message) {
+  return [message](Exchange&) -> Status { return unimplemented(message); };
+}
+
+}  // namespace
+
+void add_system_routes(Router& router) {
+  router.add("GET", "/_ping", ping);
+  router.add("HEAD", "/_ping", ping);
+  router.add("GET", "/version", describe_version);
+  router.add("GET", "/info", describe_engine);
+
+  router.add("POST", "/build", not_offered(kNoBuilds));
+  router.add("POST", "/build/cancel", not_offered(kNoBuilds));
+  router.add("POST", "/build/prune", prune_build_cache);
+  router.add("POST", "/session", not_offered(kNoBuilds));
+  router.add("POST", "/grpc", not_offered(kNoBuilds));
+  router.add("POST", "/commit", not_offered(kNoCommits));
+
+  router.add("GET", "/plugins", list_plugins);
+  router.add("GET", "/plugins/{name...}/json", inspect_plugin);
+  router.add("GET", "/plugins/privileges", not_offered(kNoManagedPlugins));
+  router.add("POST", "/plugins/pull", not_offered(kNoManagedPlugins));
+  router.add("POST", "/plugins/create", not_offered(kNoManagedPlugins));
+  router.add("POST", "/plugins/{name...}/enable", not_offered(kNoManagedPlugins));
+  router.add("POST", "/plugins/{name...}/disable", not_offered(kNoManagedPlugins));
+  router.add("POST", "/plugins/{name...}/push", not_offered(kNoManagedPlugins));
+  router.add("POST", "/plugins/{name...}/upgrade", not_offered(kNoManagedPlugins));
+  router.add("POST", "/plugins/{name...}/set", not_offered(kNoManagedPlugins));
+  router.add("DELETE", "/plugins/{name...}", not_offered(kNoManagedPlugins));
+
+  router.add("GET", "/containers/{id}/checkpoints", not_offered(kNoCheckpoints));
+  router.add("POST", "/containers/{id}/checkpoints", not_offered(kNoCheckpoints));
+  router.add("DELETE", "/containers/{id}/checkpoints/{checkpoint}", not_offered(kNoCheckpoints));
+}
 
 }  // namespace shoal::api::docker

@@ -1,0 +1,44 @@
+// The part of DescribeSystem that comes from the container runtime's settings.
+#include "api/backend/routes.h"
+#include "base/codec/text.h"
+#include "base/codec/unicode.h"
+#include "base/crypto/crypto.h"
+#include "base/runtime/files.h"
+#include "proto/resources.pb.h"
+#include "worker/runtime/containers.h"
+#include "worker/runtime/host_files.h"
+
+namespace shoal::api {
+namespace {
+
+// machine-id(5) asks programs to publish only a hash of the ID. The directory tells apart the
+// daemons of one machine.
+std::string engine_id(const std::string& directory) {
+  Result<std::string> machine = read_file("/etc/machine-id");
+  if (!machine || machine->empty()) machine = read_file("/proc/sys/kernel/hostname");
+  const std::string input = "shoal engine " + (machine ? *machine : "") + directory;
+  std::string id = to_hex(crypto::sha256(as_bytes(input))).substr(0, 32);
+  for (const size_t at : {20, 16, 12, 8}) id.insert(at, "-");
+  return id;
+}
+
+}  // namespace
+
+resources::SystemDescription describe_runtime(const worker::Containers& runtime) {
+  const worker::Containers::Places& places = runtime.places();
+  resources::SystemDescription system;
+  system.set_engine_id(engine_id(places.directory));
+  system.set_containers_directory(escape_line(places.directory));
+  for (const std::string& registry : places.registries.insecure_registries) {
+    system.add_insecure_registries(registry);
+  }
+  for (const std::string& mirror : places.registries.registry_mirrors) {
+    system.add_registry_mirrors(mirror);
+  }
+  system.set_swap_limit(worker::counts_swap());
+  const Result<std::string> apparmor = read_file("/sys/module/apparmor/parameters/enabled");
+  system.set_apparmor(apparmor && apparmor->starts_with('Y'));
+  return system;
+}
+
+}  // namespace shoal::api
