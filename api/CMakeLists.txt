@@ -10,6 +10,7 @@ shoal_library(api_resources SHELL
   SOURCES backend/task_search.cc
           backend/filters.cc backend/resource_routes.cc backend/system_routes.cc backend/default_driver.cc
   DEPS api_view base_time_text proto_resources proto_rpc shoal_re2)
+shoal_library(api_image_filters SHELL SOURCES backend/image_filters.cc DEPS base_time_text proto_images)
 shoal_library(api_service_routes SHELL SOURCES backend/service_routes.cc
   DEPS model_container model_wire proto_containers_messages proto_control_messages proto_rpc)
 shoal_library(api_backend SHELL
@@ -17,8 +18,10 @@ shoal_library(api_backend SHELL
           backend/stream_routes.cc
           backend/local_router.cc backend/attachments.cc backend/pull_routes.cc backend/registry_routes.cc backend/describe_image_route.cc
           backend/container_set_routes.cc backend/detach_route.cc backend/describe_runtime.cc backend/container_control_routes.cc
+          backend/image_routes.cc
   LOCAL_NAMES list_endpoints inspect_network inspect_endpoint
-  DEPS api_resources manager_backup manager_control manager_data_key model_wire worker_local worker_runtime
+  DEPS api_image_filters worker_image_transfers
+       api_resources manager_backup manager_control manager_data_key model_wire worker_local worker_runtime
        worker_worker api_service_routes model_limits)
 shoal_library(api_short_mounts SHELL SOURCES backend/short_mounts.cc DEPS model_mount_text)
 shoal_library(api_grpc SHELL SOURCES grpc/local_server.cc

@@ -122,7 +122,7 @@ shoal_test(worker_sandbox_test SOURCES sandbox/endpoint_directory_test.cc sandbo
 
 shoal_library(worker_oci PURE
   SOURCES runtime/oci_spec.cc runtime/restart.cc runtime/container_names.cc runtime/seccomp.cc runtime/image_config.cc
-          runtime/accounts.cc runtime/image_platform.cc runtime/seccomp_file.cc
+          runtime/accounts.cc runtime/image_platform.cc runtime/image_removal.cc runtime/seccomp_file.cc
   DEPS model_container base_types base_codec base_json base_crypto)
 shoal_library(worker_link_variables PURE SOURCES runtime/link_variables.cc DEPS model_port base_types)
 shoal_test(worker_link_variables_test SOURCES runtime/link_variables_test.cc DEPS worker_link_variables)
@@ -133,7 +133,7 @@ shoal_library(worker_registry SHELL
   SOURCES runtime/registry.cc runtime/registry_errors.cc runtime/registry_settings.cc runtime/image_policy.cc
           runtime/program.cc
   DEPS worker_oci base_runtime proto_containers_messages)
-shoal_library(worker_archive SHELL SOURCES runtime/archive_files.cc runtime/archive_images.cc
+shoal_library(worker_archive SHELL SOURCES runtime/archive_files.cc runtime/archive_images.cc runtime/archive_writer.cc
   DEPS worker_oci base_runtime shoal_libarchive)
 shoal_test(worker_images_test
   SOURCES runtime/archive_test.cc runtime/registry_test.cc
@@ -156,6 +156,9 @@ shoal_library(worker_runtime SHELL
   LOCAL_NAMES kLostExitCode kLookAgain kLog kPiece kMostName kKill kShortestId
   DEPS base_option_text model_spec worker_oci worker_log_files worker_naming base_rpc base_runtime proto_containerd proto_containers_messages
        proto_control_messages proto_streams worker_archive worker_registry worker_link_variables worker_container_control)
+shoal_library(worker_image_transfers SHELL
+  SOURCES runtime/image_catalog.cc runtime/image_export.cc runtime/volume_size.cc
+  DEPS worker_runtime base_time_text proto_images)
 shoal_test(worker_runtime_test
   SOURCES runtime/container_record_test.cc runtime/restart_test.cc runtime/image_test.cc
   ALONE runtime/oci_spec_test.cc runtime/container_spec_test.cc runtime/log_files_test.cc

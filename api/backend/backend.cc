@@ -17,6 +17,7 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
   add_container_control_routes(routes_, runtime);
   add_detach_route(routes_, runtime, cluster);
   add_stream_routes(routes_, runtime);
+  add_image_routes(routes_, runtime);
   add_pull_routes(routes_, runtime);
   add_resource_routes(routes_, *this);
   add_registry_routes(routes_, runtime);

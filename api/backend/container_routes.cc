@@ -52,7 +52,7 @@ Result<containers::ListImagesResponse> list_images(Containers& runtime,
 Result<containers::LoadImagesResponse> load_images(Containers& runtime,
                                                    const containers::LoadImagesRequest& request) {
   containers::LoadImagesResponse out;
-  for (auto& image : SHOAL_TRY(runtime.images().load(request.path()))) {
+  for (auto& image : SHOAL_TRY(runtime.images().load(request))) {
     *out.add_images() = std::move(image);
   }
   return out;
@@ -158,7 +158,6 @@ void add_container_routes(Routes& routes, Containers& runtime) {
   add_blocking(rpc::kLoadImages, load_images);
   add_blocking(rpc::kImportImage, import_image);
   add_blocking(rpc::kPullImage, pull_image);
-  add_blocking(rpc::kRemoveImage, &Containers::remove_image);
   add_blocking(rpc::kCreateVolume, create_volume);
   add_blocking(rpc::kListVolumes, &Containers::list_volumes);
   add_blocking(rpc::kRemoveVolume, &Containers::remove_volume);

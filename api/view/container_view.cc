@@ -156,10 +156,11 @@ Value container_row(const containers::Container& container, WallTime now, bool f
 Value image_row(const containers::Image& image, WallTime now, bool full) {
   const size_t at = image.name().find('@');
   const size_t colon = image.name().rfind(':', at);
-  const bool tagged = colon != image.name().npos && image.name().find('/', colon) >= at;
+  const bool named = image.name() != image.id();
+  const bool tagged = named && colon != image.name().npos && image.name().find('/', colon) >= at;
   const std::string id = image.id().substr(std::min<size_t>(7, image.id().size()));
   return Value::object(
-      {{"Repository", image.name().substr(0, tagged ? colon : at)},
+      {{"Repository", named ? image.name().substr(0, tagged ? colon : at) : "<none>"},
        {"Tag", tagged ? image.name().substr(colon + 1, at - colon - 1) : "<none>"},
        {"ID", full ? image.id() : id.substr(0, kShortId)},
        {"Digest", image.digest()},

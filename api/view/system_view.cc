@@ -145,6 +145,7 @@ Value image_document(const resources::ImageDescription& image) {
   Value digests = Value::array();
   std::set<std::string> seen;
   for (const containers::Image& name : image.names()) {
+    if (name.name() == name.id()) continue;
     const Value row = image_row(name, {}, true);
     if (member_text(row, "Tag") != "<none>") tags.push(name.name());
     const std::string digest = member_text(row, "Repository") + "@" + name.digest();

@@ -92,6 +92,15 @@
   X(StreamPullImage, "containers.Containers/StreamPullImage", kWrite, containers, \
     PullImageRequest, containers, PullProgress) \
   SHOAL_CONTAINERS_RPC(X, RemoveImage, RemoveImage, kWrite) \
+  SHOAL_IMAGES_RPC(X, ListImageSummaries, kRead, ListImageSummariesRequest, ImageSummaries) \
+  SHOAL_IMAGES_RPC(X, InspectImage, kRead, InspectImageRequest, ImageDetails) \
+  SHOAL_IMAGES_RPC(X, TagImage, kWrite, TagImageRequest, TagImageResponse) \
+  SHOAL_IMAGES_RPC(X, SaveImages, kRead, SaveImagesRequest, ArchiveChunk) \
+  SHOAL_IMAGES_RPC(X, PushImage, kWrite, PushImageRequest, PushProgress) \
+  SHOAL_IMAGES_RPC(X, ResolveImage, kRead, ResolveImageRequest, ResolvedImage) \
+  SHOAL_IMAGES_RPC(X, MeasureDiskUsage, kRead, DiskUsageRequest, DiskUsage) \
+  X(PruneImages, "images.Images/PruneImages", kWrite, resources, PruneRequest, \
+    containers, RemoveImageResponse) \
   SHOAL_CONTAINERS_RPC(X, CreateVolume, CreateVolume, kWrite) \
   SHOAL_CONTAINERS_RPC(X, ListVolumes, ListVolumes, kRead) \
   SHOAL_CONTAINERS_RPC(X, RemoveVolume, RemoveVolume, kWrite) \
@@ -125,6 +134,8 @@
 #define SHOAL_CONTAINER_CONTROL_RPC(X, id, name, access) \
   X(id, "containers.ContainerControl/" #name, access, containers, name##Request, \
     containers, name##Response)
+#define SHOAL_IMAGES_RPC(X, name, access, request, response) \
+  X(name, "images.Images/" #name, access, images, request, images, response)
 #define SHOAL_RESOURCES_RPC(X, name, access, request, package, response) \
   X(name, "resources.Resources/" #name, access, resources, request, package, response)
 

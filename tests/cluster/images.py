@@ -29,8 +29,9 @@ class ImagesTest(ContainerdTest):
         return dict(row.split() for row in rows.splitlines())
 
     def remove_images(self):
-        for name, digest in self.images().items():
-            self.shoal("rmi", "-f", name.replace(":<none>", "@" + digest))
+        # Each rmi removes one name, and an image is listed once for each of its names.
+        for image in self.shoal("images", "-q").stdout.split():
+            self.shoal("rmi", "-f", image)
 
     def archive(self, name, version="1", **settings):
         """Returns an archive of an image that has `version` in the file /version."""

@@ -423,24 +423,4 @@ Result<containers::InspectResponse> Containers::inspect(const containers::Inspec
   return response;
 }
 
-Result<containers::RemoveImageResponse> Containers::remove_image(
-    const containers::RemoveImageRequest& request) {
-  SHOAL_TRY(ready());
-  const Images::Found image = SHOAL_TRY(images_.find(request.name()));
-  if (!request.force()) {
-    const std::lock_guard lock(mutex_);
-    for (const auto& [id, of] : containers_) {
-      if (of->record.image_digest() != image.image.id()) continue;
-      return conflict("conflict: unable to remove repository reference \"" + request.name() +
-                      "\" (must force) - container " + id.substr(0, kShortId) +
-                      " is using its "
-                      "referenced image: remove the container with `shoal rm`, or use --force");
-    }
-  }
-  SHOAL_TRY(images_.remove(SHOAL_TRY(whole_image_name(image.image.name()))));
-  containers::RemoveImageResponse response;
-  response.add_untagged(image.image.name());
-  return response;
-}
-
 }  // namespace shoal::worker

@@ -157,8 +157,6 @@ class Containers {
       const containers::ListVolumesRequest& request);
   Result<containers::RemoveVolumeResponse> remove_volume(
       const containers::RemoveVolumeRequest& request);
-  Result<containers::RemoveImageResponse> remove_image(
-      const containers::RemoveImageRequest& request);
   // Answers once the container has ended and, with auto_remove, has been removed. May block.
   void wait(const containers::WaitRequest& request, Done<containers::WaitResponse> done);
 

@@ -218,7 +218,11 @@ Status apply_change(ImageConfig& config, std::string_view line) {
   });
   std::string_view rest = blank == line.npos ? "" : line.substr(blank + 1);
   rest.remove_prefix(std::min(rest.find_first_not_of(' '), rest.size()));
-  const std::string text(rest);
+  std::string text(rest);
+  // The older form is ENV KEY VALUE.
+  if (const size_t end = text.find_first_of(" ="); word == "ENV" && end != text.npos) {
+    text[end] = '=';
+  }
   const size_t equals = text.find('=');
   if (text.empty() || ((word == "ENV" || word == "LABEL") && equals == text.npos)) {
     return invalid_argument("incomplete change \"" + std::string(line.substr(0, 64)) +
@@ -253,7 +257,7 @@ Status apply_change(ImageConfig& config, std::string_view line) {
   return ok_status();
 }
 
-std::string render_image_config(const ImageConfig& from) {
+std::string render_image_config(const ImageConfig& from, const std::string& comment) {
   json::object config;
   if (!from.entrypoint.empty()) config["Entrypoint"] = array_of(from.entrypoint);
   if (!from.command.empty()) config["Cmd"] = array_of(from.command);
@@ -266,12 +270,19 @@ std::string render_image_config(const ImageConfig& from) {
   json::object labels;
   for (const auto& [key, value] : from.labels) labels[key] = value;
   if (!labels.empty()) config["Labels"] = std::move(labels);
-  return json::serialize(json::object{
-      {"architecture", host_platform().architecture},
-      {"os", "linux"},
+  const ImagePlatform platform = from.platform.os.empty() ? host_platform() : from.platform;
+  json::object whole{
+      {"architecture", platform.architecture},
+      {"os", platform.os},
       {"created", from.created},
       {"config", std::move(config)},
-      {"rootfs", json::object{{"type", "layers"}, {"diff_ids", array_of(from.diff_ids)}}}});
+      {"rootfs", json::object{{"type", "layers"}, {"diff_ids", array_of(from.diff_ids)}}}};
+  if (!platform.variant.empty()) whole["variant"] = platform.variant;
+  if (!comment.empty()) {
+    whole["history"].emplace_array().emplace_back(
+        json::object{{"created", from.created}, {"comment", comment}});
+  }
+  return json::serialize(whole);
 }
 
 std::string render_image_manifest(const ImageManifest& manifest) {

@@ -13,6 +13,7 @@
 namespace shoal::worker {
 
 inline constexpr char kManifestType[] = "application/vnd.oci.image.manifest.v1+json";
+inline constexpr char kIndexType[] = "application/vnd.oci.image.index.v1+json";
 inline constexpr char kConfigType[] = "application/vnd.oci.image.config.v1+json";
 inline constexpr char kLayerType[] = "application/vnd.oci.image.layer.v1.tar";
 
@@ -84,7 +85,8 @@ std::vector<std::string> chain_ids(const std::vector<std::string>& diff_ids);
 // Applies one line of a Dockerfile, as `import --change` takes: CMD, ENTRYPOINT, ENV, EXPOSE,
 // LABEL, STOPSIGNAL, USER, VOLUME or WORKDIR. kInvalidArgument.
 Status apply_change(ImageConfig& config, std::string_view line);
-std::string render_image_config(const ImageConfig& config);
+// `comment` becomes the image's history. An empty platform means this host's.
+std::string render_image_config(const ImageConfig& config, const std::string& comment = "");
 std::string render_image_manifest(const ImageManifest& manifest);
 
 // "sha256:" and the digest of `text`.

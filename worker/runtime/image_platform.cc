@@ -1,9 +1,12 @@
 #include "worker/runtime/image_platform.h"
 
+#include <algorithm>
+#include <array>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 
 #include "base/codec/json.h"
+#include "model/container/image_name.h"
 
 namespace shoal::worker {
 namespace {
@@ -26,6 +29,7 @@ int match_rank(const ImagePlatform& image, const ImagePlatform& host) {
   if (!image.os.empty() && image.os != host.os) return 0;
   if (image.architecture.empty()) return 1;
   if (go_architecture(image.architecture) != host.architecture) return 0;
+  if (!host.variant.empty() && image.variant == host.variant) return 4;
   // Every CPU of the architecture can run the baseline variant.
   const bool baseline = image.variant.empty() || image.variant == "v1" || image.variant == "v8";
   return baseline ? 3 : 2;
@@ -48,6 +52,47 @@ std::string platform_text(const ImagePlatform& platform) {
   return platform.variant.empty() ? text : text + "/" + platform.variant;
 }
 
+Result<ImagePlatform> parse_platform(std::string_view text) {
+  constexpr std::array<std::string_view, 10> kArchitectures = {
+      "386",      "amd64", "arm",     "arm64",   "loong64",
+      "mips64le", "ppc64", "ppc64le", "riscv64", "s390x"};
+  constexpr std::array<std::string_view, 5> kSystems = {"linux", "windows", "darwin", "macos",
+                                                        "freebsd"};
+  const auto refusal = [text](const std::string& why) {
+    return invalid_argument("invalid platform " + quoted_for_error(text) + ": " + why);
+  };
+  std::vector<std::string> parts(1);
+  for (const char c : text) {
+    if (c == '/') {
+      parts.emplace_back();
+    } else {
+      parts.back() += c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    }
+  }
+  for (const std::string& part : parts) {
+    if (part.empty() ||
+        part.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_-") != part.npos) {
+      return refusal(quoted_for_error(part) + " is an invalid component");
+    }
+  }
+  if (parts.size() > 3) return refusal("expected OS[/ARCHITECTURE[/VARIANT]]");
+  if (parts.size() == 1 && std::ranges::count(kSystems, parts[0]) != 0) {
+    parts.push_back(host_platform().architecture);
+  } else if (parts.size() == 1) {
+    if (std::ranges::count(kArchitectures, go_architecture(parts[0])) == 0) {
+      return refusal("unknown operating system or architecture");
+    }
+    parts.insert(parts.begin(), "linux");
+  }
+  if (parts[0] != "linux") return refusal("the operating system is not supported: use linux");
+  parts.resize(3);
+  return ImagePlatform{parts[0], std::string(go_architecture(parts[1])), parts[2]};
+}
+
+bool suits_platform(const ImagePlatform& image, const ImagePlatform& wanted) {
+  return match_rank(image, wanted) > 0;
+}
+
 std::string platform_warning(std::string_view platform) {
   const std::string host = platform_text(host_platform());
   if (platform.empty() || platform == host || platform.starts_with(host + "/")) return "";
@@ -58,6 +103,14 @@ std::string platform_warning(std::string_view platform) {
 bool is_image_index(std::string_view text) {
   const auto value = parse_json(text);
   return value && value->is_object() && find_json(value->get_object(), "manifests") != nullptr;
+}
+
+std::string manifest_media_type(std::string_view text) {
+  const auto value = parse_json(text);
+  std::string type = string_member(value ? &*value : nullptr, "mediaType");
+  if (!type.empty()) return type;
+  // Only OCI documents may leave their type out.
+  return is_image_index(text) ? kIndexType : kManifestType;
 }
 
 Result<std::vector<IndexEntry>> parse_image_index(std::string_view text) {

@@ -16,6 +16,11 @@ namespace shoal::worker {
 ImagePlatform host_platform();
 // For example "linux/amd64" or "linux/arm/v7". Empty if the image names no architecture.
 std::string platform_text(const ImagePlatform& platform);
+// Reads OS[/ARCHITECTURE[/VARIANT]] or ARCHITECTURE, in any case. This host supplies the missing
+// parts. Fails with kInvalidArgument, also for an operating system other than Linux.
+Result<ImagePlatform> parse_platform(std::string_view text);
+// Returns whether an image for the platform `image` is what a user who asked for `wanted` meant.
+bool suits_platform(const ImagePlatform& image, const ImagePlatform& wanted);
 // Returns Docker's warning for an image that was built for another platform, or an empty string.
 // `platform` is a result of platform_text().
 std::string platform_warning(std::string_view platform);
@@ -28,6 +33,8 @@ struct IndexEntry {
 
 // Returns whether `text` is a manifest list, as opposed to the manifest of one image.
 bool is_image_index(std::string_view text);
+// Returns the media type of a manifest or a manifest list.
+std::string manifest_media_type(std::string_view text);
 // Leaves out attestations, which are not images. Fails with kInvalidArgument.
 Result<std::vector<IndexEntry>> parse_image_index(std::string_view text);
 // Returns the entry that suits `host` best, or nothing if `host` can run none.

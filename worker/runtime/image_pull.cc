@@ -28,12 +28,12 @@ constexpr std::chrono::hours kMaxDownloadTime{12};
 // A pull starts over if its tag is pushed again meanwhile.
 constexpr int kMaxPullRounds = 3;
 
-Error no_matching_manifest(const std::vector<IndexEntry>& entries) {
+Error no_matching_manifest(const std::vector<IndexEntry>& entries, const ImagePlatform& wanted) {
   std::string offered;
   for (const IndexEntry& entry : entries) {
     offered += (offered.empty() ? "" : ", ") + platform_text(entry.platform);
   }
-  return not_found("no matching manifest for " + platform_text(host_platform()) +
+  return not_found("no matching manifest for " + platform_text(wanted) +
                    " in the manifest list entries (" + offered + ")");
 }
 
@@ -93,11 +93,12 @@ class ImagePull {
     std::string own = by_digest + digest;
     if (is_image_index(manifest)) {
       const auto entries = SHOAL_TRY(parse_image_index(manifest));
-      std::optional<IndexEntry> entry = choose_entry(entries, host_platform());
+      const ImagePlatform wanted = access_.platform.value_or(host_platform());
+      std::optional<IndexEntry> entry = choose_entry(entries, wanted);
       for (const IndexEntry& each : entries) {
         if (each.manifest.digest == preferred) entry = each;
       }
-      if (!entry) return no_matching_manifest(entries);
+      if (!entry) return no_matching_manifest(entries, wanted);
       own = by_digest + entry->manifest.digest;
       manifest = SHOAL_TRY(with_retries([&] { return registries_.manifest(own, access_); }, true));
     }
@@ -105,6 +106,11 @@ class ImagePull {
     const std::string config =
         SHOAL_TRY(with_retries([&] { return registries_.config(own, access_); }, true));
     ImageDocuments image = SHOAL_TRY(parse_image_documents(manifest, config));
+    if (access_.platform && !suits_platform(image.config.platform, *access_.platform)) {
+      return not_found("the image was found but does not match the specified platform: wanted " +
+                       platform_text(*access_.platform) + ", actual " +
+                       platform_text(image.config.platform));
+    }
     image.digest = digest;
     return image;
   }

@@ -19,7 +19,7 @@ using PullReport = std::function<void(const containers::PullProgress&)>;
 
 // Stores and unpacks the image's layers, and leaves it to the caller to record the image. Reports
 // every step but DONE. Fails as Registries does, and with kNotFound if a manifest list has no image
-// for this host's platform.
+// for the wanted platform.
 Result<ImageDocuments> pull_layers(const Registries& registries, const RegistryAccess& access,
                                    const std::string& reference, ImageWriter& writer,
                                    const PullReport& report);

@@ -203,8 +203,7 @@ Result<containerd::Image> ImageWriter::record(const std::string& name, const std
                     digest_of(image.manifest_text), std::ssize(image.manifest_text)};
   SHOAL_TRY(containerd_.write_blob(target, image.manifest_text, labels, lease_));
 
-  containerd::CreateImageRequest create;
-  containerd::Image& stored = *create.mutable_image();
+  containerd::Image stored;
   stored.set_name(name);
   *stored.mutable_target() = to_descriptor(target);
   auto& own = *stored.mutable_labels();
@@ -215,16 +214,6 @@ Result<containerd::Image> ImageWriter::record(const std::string& name, const std
   own[image_label::kDigest] = image.digest;
   own[image_label::kPlatform] = platform_text(image.config.platform);
   if (!origin.empty()) own[image_label::kOrigin] = origin;
-  const auto created = call(kCreateImage, create);
-  if (created) return stored;
-  if (created.error().code != ErrorClass::kAlreadyExists) return created.error();
-  containerd::UpdateImageRequest update;
-  *update.mutable_image() = stored;
-  const auto updated = call(kUpdateImage, update);
-  if (updated) return stored;
-  if (updated.error().code != ErrorClass::kNotFound) return updated.error();
-  // The old image of this name was removed in between.
-  SHOAL_TRY(call(kCreateImage, create));
   return stored;
 }
 

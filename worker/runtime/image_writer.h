@@ -26,7 +26,7 @@ inline constexpr char kCreated[] = "shoal.created";
 inline constexpr char kBytes[] = "shoal.bytes";
 inline constexpr char kDigest[] = "shoal.digest";
 inline constexpr char kPlatform[] = "shoal.platform";
-// Only a pulled image has an origin, which is one of the two values below.
+// Only a pulled or pushed image has an origin, which is one of the two values below.
 inline constexpr char kOrigin[] = "shoal.origin";
 inline constexpr char kFromRegistry[] = "registry";
 inline constexpr char kFromInsecureRegistry[] = "insecure-registry";
@@ -58,7 +58,8 @@ class ImageWriter {
   // kDataLoss if `expected_diff_id` is neither empty nor that ID.
   Result<std::string> unpack(const Blob& layer, const std::string& expected_diff_id,
                              const std::string& parent);
-  // Gives `name` to an image whose layers are unpacked. `origin` may be empty.
+  // Stores the documents of an image whose layers are unpacked. Returns the record that gives
+  // `name` to the image once ImageNames has stored it. `origin` may be empty.
   Result<containerd::Image> record(const std::string& name, const std::string& origin,
                                    const ImageDocuments& image);
 

@@ -1,9 +1,12 @@
 #include "worker/runtime/registry.h"
 
+#include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 
+#include "base/codec/json.h"
 #include "base/codec/text.h"
+#include "base/runtime/files.h"
 #include "model/container/image_name.h"
 #include "worker/runtime/image_platform.h"
 #include "worker/runtime/image_policy.h"
@@ -51,8 +54,16 @@ Result<std::string> Registries::skopeo(const std::string& host, std::vector<std:
   ProgramOptions options{.inputs = {}, .keep_going = keep_going};
   // setpriv makes the kernel end skopeo if the daemon is killed.
   std::vector<std::string> command = {"setpriv", "--pdeathsig", "KILL", "skopeo"};
-  if (image_policy_path().empty()) command.emplace_back("--insecure-policy");
-  if (host == kDockerHub && !settings_.registry_mirrors.empty()) {
+  const bool copy = arguments.front() == "copy";
+  // The policy judges where images come from, and a pushed image is already on this host.
+  const bool push = copy && arguments.back().starts_with("docker://");
+  if (push || image_policy_path().empty()) command.emplace_back("--insecure-policy");
+  if (access.platform) {
+    command.push_back("--override-arch=" + access.platform->architecture);
+    const std::string& variant = access.platform->variant;
+    if (!variant.empty()) command.push_back("--override-variant=" + variant);
+  }
+  if (!push && host == kDockerHub && !settings_.registry_mirrors.empty()) {
     command.push_back("--registries-conf=" + options.add_input(mirrors_conf(settings_)));
   }
   command.push_back(arguments.front());
@@ -62,8 +73,8 @@ Result<std::string> Registries::skopeo(const std::string& host, std::vector<std:
     command.push_back("--authfile=" + options.add_input(auth_file(host, auth)));
   }
   if (access.insecure || is_insecure_registry(settings_, host)) {
-    command.emplace_back(arguments.front() == "copy" ? "--src-tls-verify=false"
-                                                     : "--tls-verify=false");
+    const char* const side = push ? "--dest-" : copy ? "--src-" : "--";
+    command.push_back(std::string(side) + "tls-verify=false");
   }
   command.insert(command.end(), arguments.begin() + 1, arguments.end());
   auto output = run_program(command, access.timeout, access.stop, options);
@@ -130,7 +141,7 @@ Result<ResolvedImage> Registries::resolve(const std::string& reference,
   const auto start = std::chrono::steady_clock::now();
   const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
   const std::string text = SHOAL_TRY(manifest(reference, access));
-  ResolvedImage resolved{digest_of(text), {}};
+  ResolvedImage resolved{digest_of(text), {}, manifest_media_type(text), text.size()};
   if (is_image_index(text)) {
     for (const IndexEntry& entry : SHOAL_TRY(parse_image_index(text))) {
       if (!entry.platform.architecture.empty()) resolved.platforms.push_back(entry.platform);
@@ -156,6 +167,44 @@ Status Registries::download(const std::string& reference, const std::string& dir
                     "oci:" + directory + "/layout:image"},
                    access, keep_going));
   return ok_status();
+}
+
+Result<Blob> Registries::upload(const std::string& directory, const std::string& reference,
+                                const RegistryAccess& access) const {
+  const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
+  const std::string digest_file = directory + "/pushed";
+  SHOAL_TRY(skopeo(
+      image.registry,
+      {"copy", "--quiet", "--digestfile=" + digest_file, "dir:" + directory, skopeo_source(image)},
+      access));
+  Blob pushed;
+  pushed.digest = SHOAL_TRY(read_file(digest_file));
+  // The push has succeeded, so an account that may not read the manifest only loses its size.
+  RegistryAccess brief = access;
+  brief.timeout = RegistryAccess().timeout;
+  if (const auto text = manifest(image.repository + "@" + pushed.digest, brief)) {
+    pushed.type = manifest_media_type(*text);
+    pushed.size = std::ssize(*text);
+  }
+  return pushed;
+}
+
+Result<std::vector<std::string>> Registries::tags(const std::string& reference,
+                                                  const RegistryAccess& access) const {
+  const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
+  const std::string text =
+      SHOAL_TRY(skopeo(image.registry, {"list-tags", "docker://" + image.repository}, access));
+  const auto list = parse_json(text);
+  const boost::json::value* const found =
+      list && list->is_object() ? find_json(list->get_object(), "Tags") : nullptr;
+  std::vector<std::string> tags;
+  if (found != nullptr && found->is_array()) {
+    for (const boost::json::value& tag : found->get_array()) {
+      if (tag.is_string()) tags.emplace_back(tag.get_string());
+    }
+  }
+  if (!tags.empty()) return tags;
+  return not_found("not found in registry " + image.registry + ": the repository has no tags");
 }
 
 }  // namespace shoal::worker

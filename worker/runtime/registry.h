@@ -10,6 +10,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <vector>
@@ -30,11 +31,15 @@ struct RegistryAccess {
   // The limit for one call of a Registries method.
   Duration timeout = std::chrono::seconds(90);
   std::stop_token stop;
+  // The platform to pull. Without one, a manifest list yields the host's.
+  std::optional<ImagePlatform> platform{};
 };
 
 struct ResolvedImage {
   std::string digest;  // of the manifest list, or of the manifest if there is no list
   std::vector<ImagePlatform> platforms;
+  std::string media_type{};  // of the document that `digest` names, as is the size
+  size_t size = 0;
 };
 
 class Registries {
@@ -55,6 +60,14 @@ class Registries {
   // five times a second, and ends the download by returning false.
   Status download(const std::string& reference, const std::string& directory,
                   const RegistryAccess& access, const std::function<bool()>& keep_going) const;
+  // Pushes the image in `directory`, which has its manifest.json and each blob under the hex digits
+  // of its digest. Returns the manifest that the registry got, which differs if skopeo compressed a
+  // layer.
+  Result<Blob> upload(const std::string& directory, const std::string& reference,
+                      const RegistryAccess& access) const;
+  // Returns the tags of the repository that `reference` names.
+  Result<std::vector<std::string>> tags(const std::string& reference,
+                                        const RegistryAccess& access) const;
 
  private:
   // Runs skopeo with `arguments`, which start with its subcommand.

@@ -1,1 +1,3 @@
-shoal_library(api_docker_images SHELL SOURCES routes.cc DEPS api_docker_http)
+shoal_library(api_docker_images SHELL
+  SOURCES documents.cc names.cc routes.cc transfers.cc
+  DEPS api_docker_http api_view base_time_text proto_images)

@@ -1,7 +1,149 @@
 #include "api/docker/images/routes.h"
 
-namespace shoal::api::docker {
+#include "api/docker/images/documents.h"
+#include "api/docker/images/names.h"
+#include "api/docker/images/transfers.h"
 
-void add_images_routes(Router&) {}
+namespace shoal::api::docker {
+namespace {
+
+Status handle_image_list(Exchange& exchange) {
+  images::ListImageSummariesRequest request;
+  SHOAL_TRY(exchange.filters(*request.mutable_filters()));
+  // Clients before API 1.41 name a repository like this. `all` has no effect, because there are no
+  // intermediate images.
+  if (const std::string pattern = exchange.query("filter"); !pattern.empty()) {
+    resources::Filter& filter = *request.add_filters();
+    filter.set_key("reference");
+    filter.set_value(pattern);
+  }
+  const auto found =
+      SHOAL_TRY(with_image_error(exchange.call(rpc::kListImageSummaries, std::move(request))));
+  const ImageCounts counts{.shared_size = exchange.query_bool("shared-size")};
+  Value list = Value::array();
+  for (const images::ImageSummary& image : found.images()) {
+    list.push(image_list_entry(image, exchange.api_version(), counts));
+  }
+  return exchange.respond(200, list);
+}
+
+Result<images::ImageDetails> requested_image(Exchange& exchange) {
+  images::InspectImageRequest request;
+  request.set_image(exchange.id());
+  return with_image_error(exchange.call(rpc::kInspectImage, std::move(request)));
+}
+
+Status handle_image_inspect(Exchange& exchange) {
+  const images::ImageDetails image = SHOAL_TRY(requested_image(exchange));
+  return exchange.respond(200, SHOAL_TRY(image_inspect_document(image, exchange.api_version())));
+}
+
+Status handle_image_history(Exchange& exchange) {
+  const images::ImageDetails image = SHOAL_TRY(requested_image(exchange));
+  return exchange.respond(200, SHOAL_TRY(image_history_document(image)));
+}
+
+Status handle_image_tag(Exchange& exchange) {
+  images::TagImageRequest request;
+  request.set_image(exchange.id());
+  request.set_name(SHOAL_TRY(name_with_tag(exchange.query("repo"), exchange.query("tag"))));
+  SHOAL_TRY(with_image_error(exchange.call(rpc::kTagImage, std::move(request))));
+  return exchange.respond(201);
+}
+
+// `noprune` has no effect, because images have no parents.
+Status handle_image_delete(Exchange& exchange) {
+  containers::RemoveImageRequest request;
+  request.set_name(exchange.id());
+  request.set_force(exchange.query_bool("force"));
+  request.set_docker_rules(true);
+  const auto removal = SHOAL_TRY(
+      with_image_error(exchange.call(rpc::kRemoveImage, std::move(request), rpc::kNoDeadline)));
+  Value items = Value::array();
+  add_removal_items(removal, items);
+  return exchange.respond(200, items);
+}
+
+Status handle_image_prune(Exchange& exchange) {
+  resources::PruneRequest request;
+  SHOAL_TRY(exchange.filters(*request.mutable_filters()));
+  Value items = Value::array();
+  uint64_t reclaimed = 0;
+  SHOAL_TRY(exchange.stream(rpc::kPruneImages, std::move(request), [&](const auto& removal) {
+    add_removal_items(removal, items);
+    reclaimed += removal.bytes();
+    return ok_status();
+  }));
+  if (items.as_array()->empty()) items = Value();
+  return exchange.respond(
+      200, Value::object({{"ImagesDeleted", std::move(items)}, {"SpaceReclaimed", reclaimed}}));
+}
+
+Status handle_image_search(Exchange&) {
+  return unimplemented(
+      "searching for images is not supported: use the registry's website or `skopeo list-tags`");
+}
+
+Status handle_registry_login(Exchange& exchange) {
+  const JsonInput body = SHOAL_TRY(exchange.json_body());
+  containers::LoginRequest request;
+  containers::RegistryAuth& auth = *request.mutable_auth();
+  auth.set_username(body["username"].string());
+  auth.set_password(body["password"].string());
+  auth.set_identity_token(body["identitytoken"].string());
+  auth.set_server(body["serveraddress"].string());
+  if (body["registrytoken"].has_value()) {
+    body["registrytoken"].reject("not supported: log in with a password or an identity token");
+  }
+  SHOAL_TRY(body.status());
+  const auto checked = exchange.call(rpc::kLogin, std::move(request), rpc::kNoDeadline);
+  if (!checked) return registry_failure(checked.error());
+  return exchange.respond(200,
+                          Value::object({{"IdentityToken", ""}, {"Status", "Login Succeeded"}}));
+}
+
+Status handle_distribution(Exchange& exchange) {
+  images::ResolveImageRequest request;
+  request.set_name(exchange.id());
+  SHOAL_TRY(exchange.registry_auth(*request.mutable_auth()));
+  const auto image = exchange.call(rpc::kResolveImage, std::move(request));
+  if (!image) {
+    const Error& error = image.error();
+    return error.code == ErrorClass::kUnauthenticated ? image_error(error)
+                                                      : registry_failure(error);
+  }
+  Value platforms = Value::array();
+  for (const auto& each : image->platforms()) {
+    Value platform = Value::object({{"architecture", each.architecture()}, {"os", each.os()}});
+    if (!each.variant().empty()) platform.set("variant", each.variant());
+    platforms.push(std::move(platform));
+  }
+  Value descriptor = Value::object(
+      {{"mediaType", image->media_type()}, {"digest", image->digest()}, {"size", image->bytes()}});
+  return exchange.respond(200, Value::object({{"Descriptor", std::move(descriptor)},
+                                              {"Platforms", std::move(platforms)}}));
+}
+
+}  // namespace
+
+void add_images_routes(Router& router) {
+  router.add("GET", "/images/json", handle_image_list);
+  router.add("GET", "/images/search", handle_image_search);
+  router.add("GET", "/images/get", [](Exchange& exchange) {
+    return handle_image_save(exchange, exchange.query_all("names"));
+  });
+  router.add("GET", "/images/{name...}/get",
+             [](Exchange& exchange) { return handle_image_save(exchange, {exchange.id()}); });
+  router.add("GET", "/images/{name...}/json", handle_image_inspect);
+  router.add("GET", "/images/{name...}/history", handle_image_history);
+  router.add("POST", "/images/create", handle_image_create);
+  router.add("POST", "/images/load", handle_image_load);
+  router.add("POST", "/images/prune", handle_image_prune);
+  router.add("POST", "/images/{name...}/push", handle_image_push);
+  router.add("POST", "/images/{name...}/tag", handle_image_tag);
+  router.add("DELETE", "/images/{name...}", handle_image_delete);
+  router.add("POST", "/auth", handle_registry_login);
+  router.add("GET", "/distribution/{name...}/json", handle_distribution);
+}
 
 }  // namespace shoal::api::docker

@@ -1,0 +1,208 @@
+// The routes that list, tag, remove and prune images, and the route of disk usage. They run on the
+// runtime's thread pool because they block.
+#include <atomic>
+
+#include "api/backend/image_filters.h"
+#include "api/backend/parts.h"
+#include "api/backend/routes.h"
+#include "api/backend/stream_senders.h"
+#include "base/runtime/events.h"
+#include "worker/runtime/containers.h"
+#include "worker/runtime/host_files.h"
+#include "worker/runtime/image_catalog.h"
+#include "worker/runtime/volume_size.h"
+
+namespace shoal::api {
+namespace {
+
+// `docker service create` waits for this answer, and continues without it.
+constexpr Duration kResolveImageTimeout = std::chrono::seconds(15);
+// A measurement reads every directory of every volume, and continues if its caller goes away.
+constexpr int kMaxDiskMeasurements = 8;
+
+Result<containers::ListResponse> every_container(worker::Containers& runtime) {
+  containers::ListRequest request;
+  request.set_all(true);
+  return runtime.list(request);
+}
+
+Result<std::vector<worker::ImageUser>> image_users(worker::Containers& runtime) {
+  const containers::ListResponse all = SHOAL_TRY(every_container(runtime));
+  std::vector<worker::ImageUser> users;
+  for (const containers::Container& container : all.containers()) {
+    const auto state = container.status().state();
+    users.push_back({container.id(), container.image_digest(),
+                     state != containers::ContainerStatus::CREATED &&
+                         state != containers::ContainerStatus::EXITED});
+  }
+  return users;
+}
+
+Result<worker::ImageCatalog> catalog_with_users(worker::Containers& runtime) {
+  const auto users = SHOAL_TRY(image_users(runtime));
+  return worker::read_catalog(runtime.images(), users);
+}
+
+Result<images::ImageSummaries> list_image_summaries(
+    worker::Containers& runtime, const images::ListImageSummariesRequest& request) {
+  const auto build_time = [&runtime](const std::string& reference) -> Result<int64_t> {
+    return SHOAL_TRY(worker::inspect_image(runtime.images(), reference)).summary().created_at();
+  };
+  const ImageFilter filter =
+      SHOAL_TRY(ImageFilter::for_list(request.filters(), WallTime{worker::wall_now()}, build_time));
+  images::ImageSummaries out;
+  for (images::ImageSummary& image : SHOAL_TRY(catalog_with_users(runtime))) {
+    if (filter.apply(image)) *out.add_images() = std::move(image);
+  }
+  return out;
+}
+
+Result<images::ImageDetails> inspect_stored_image(worker::Containers& runtime,
+                                                  const images::InspectImageRequest& request) {
+  return worker::inspect_image(runtime.images(), request.image());
+}
+
+Result<images::TagImageResponse> tag_stored_image(worker::Containers& runtime,
+                                                  const images::TagImageRequest& request) {
+  SHOAL_TRY(runtime.images().tag(request.image(), request.name()));
+  return images::TagImageResponse();
+}
+
+Result<containers::RemoveImageResponse> remove_stored_image(
+    worker::Containers& runtime, const containers::RemoveImageRequest& request) {
+  const auto users = SHOAL_TRY(image_users(runtime));
+  return worker::remove_image(runtime.images(),
+                              {request.name(), request.force(), request.docker_rules()}, users);
+}
+
+Result<images::ResolvedImage> resolve_in_registry(worker::Containers& runtime,
+                                                  const images::ResolveImageRequest& request) {
+  worker::Images& store = runtime.images();
+  const worker::RegistryAccess access{
+      .auth = request.auth(), .timeout = kResolveImageTimeout, .stop = store.stop_token()};
+  const worker::ResolvedImage found = SHOAL_TRY(store.registries().resolve(request.name(), access));
+  images::ResolvedImage out;
+  out.set_digest(found.digest);
+  out.set_media_type(found.media_type);
+  out.set_bytes(found.size);
+  for (const worker::ImagePlatform& platform : found.platforms) {
+    images::ResolvedImage::Platform& added = *out.add_platforms();
+    added.set_os(platform.os);
+    added.set_architecture(platform.architecture);
+    added.set_variant(platform.variant);
+  }
+  return out;
+}
+
+Status measure_containers_into(worker::Containers& runtime, images::DiskUsage& usage) {
+  containers::ListResponse all = SHOAL_TRY(every_container(runtime));
+  containers::MeasureRequest request;
+  for (const containers::Container& container : all.containers()) request.add_ids(container.id());
+  const containers::MeasureResponse measured = SHOAL_TRY(runtime.measure(request));
+  for (containers::Container& container : *all.mutable_containers()) {
+    const auto size = measured.sizes().find(container.id());
+    if (size == measured.sizes().end()) continue;  // It was just removed.
+    images::DiskUsage::OfContainer& added = *usage.add_containers();
+    *added.mutable_size() = size->second;
+    *added.mutable_container() = std::move(container);
+  }
+  return ok_status();
+}
+
+Status measure_volumes_into(worker::Containers& runtime, images::DiskUsage& usage) {
+  containers::ListVolumesResponse all = SHOAL_TRY(runtime.list_volumes({}));
+  for (containers::Volume& volume : *all.mutable_volumes()) {
+    images::DiskUsage::OfVolume& added = *usage.add_volumes();
+    added.set_bytes(-1);
+    // A device may be a network file system, which could block for ever.
+    if (volume.options().empty()) {
+      added.set_bytes(static_cast<int64_t>(
+          SHOAL_TRY(worker::directory_bytes(volume.path(), runtime.images().stop_token()))));
+    }
+    *added.mutable_volume() = std::move(volume);
+  }
+  return ok_status();
+}
+
+Result<images::DiskUsage> measure_disk_usage(worker::Containers& runtime,
+                                             const images::DiskUsageRequest& request) {
+  images::DiskUsage usage;
+  if (request.images()) {
+    const worker::ImageCatalog catalog = SHOAL_TRY(catalog_with_users(runtime));
+    usage.mutable_images()->Assign(catalog.begin(), catalog.end());
+    usage.set_layer_bytes(worker::layer_bytes(catalog));
+  }
+  if (request.containers()) SHOAL_TRY(measure_containers_into(runtime, usage));
+  if (request.volumes()) SHOAL_TRY(measure_volumes_into(runtime, usage));
+  return usage;
+}
+
+// A container or a tag may have appeared since the image was listed, so both are checked again.
+Result<containers::RemoveImageResponse> remove_unused_image(worker::Containers& runtime,
+                                                            const std::string& id,
+                                                            bool only_dangling) {
+  const auto users = SHOAL_TRY(image_users(runtime));
+  if (std::ranges::count(users, id, &worker::ImageUser::image_id) != 0) {
+    return conflict("a container uses the image " + id);
+  }
+  return worker::remove_image(
+      runtime.images(),
+      {.reference = id, .force = true, .docker_rules = true, .only_untagged = only_dangling}, {});
+}
+
+Status prune_unused_images(worker::Containers& runtime, const Filters& filters, rpc::Stream& stream,
+                           ProgressSender<containers::RemoveImageResponse>& sender) {
+  const auto filter = SHOAL_TRY(ImageFilter::for_prune(filters, WallTime{worker::wall_now()}));
+  ErrorList errors;
+  uint64_t reclaimed = 0;
+  for (images::ImageSummary& image : SHOAL_TRY(catalog_with_users(runtime))) {
+    if (stream.is_gone()) break;
+    if (image.containers() != 0 || !filter.apply(image)) continue;
+    const auto removed = remove_unused_image(runtime, image.id(), filter.only_dangling());
+    if (removed) {
+      reclaimed += removed->bytes();
+      sender.add(*removed);
+      continue;
+    }
+    const ErrorClass code = removed.error().code;
+    if (code != ErrorClass::kConflict && code != ErrorClass::kNotFound) errors.add(removed.error());
+    // Each further removal would wait just as long for containerd.
+    if (code == ErrorClass::kUnavailable || code == ErrorClass::kDeadlineExceeded) break;
+  }
+  events::emit("image", "prune", "", {{"reclaimed", std::to_string(reclaimed)}});
+  return errors.empty() ? ok_status() : Status(errors.join());
+}
+
+}  // namespace
+
+void add_image_routes(Routes& routes, worker::Containers& runtime) {
+  const auto add_blocking = [&](const auto& method, auto work) {
+    routes.add(method, [&runtime, work](const auto& request, const auto& reply) {
+      const auto job = [&runtime, &request, work, reply] { reply(work(runtime, request)); };
+      if (!runtime.crew().post(job)) reply(stopping_error());
+    });
+  };
+  add_blocking(rpc::kListImageSummaries, list_image_summaries);
+  add_blocking(rpc::kInspectImage, inspect_stored_image);
+  add_blocking(rpc::kTagImage, tag_stored_image);
+  add_blocking(rpc::kRemoveImage, remove_stored_image);
+  add_blocking(rpc::kResolveImage, resolve_in_registry);
+  const auto measuring = std::make_shared<std::atomic<int>>(0);
+  add_blocking(rpc::kMeasureDiskUsage, [measuring](worker::Containers& all, const auto& request) {
+    Result<images::DiskUsage> usage =
+        conflict("the disk usage is already being measured: try again when that has finished");
+    if (++*measuring <= kMaxDiskMeasurements) usage = measure_disk_usage(all, request);
+    --*measuring;
+    return usage;
+  });
+  routes.add_stream(rpc::kPruneImages, [&runtime](const auto& request, const StreamPtr& stream) {
+    // The request lives as long as the stream.
+    const auto job = [&runtime, &request, stream] {
+      const auto sender = std::make_shared<ProgressSender<containers::RemoveImageResponse>>(stream);
+      sender->finish(prune_unused_images(runtime, request.filters(), *stream, *sender));
+    };
+    if (!runtime.crew().post(job)) stream->finish(stopping_error());
+  });
+}
+
+}  // namespace shoal::api

@@ -1,0 +1,133 @@
+#include "api/docker/images/documents.h"
+
+#include <algorithm>
+
+#include "api/view/container_settings.h"
+#include "base/runtime/until.h"
+
+namespace shoal::api::docker {
+namespace {
+
+constexpr int64_t kNanosecondsPerSecond = 1'000'000'000;
+constexpr char kGoZeroTime[] = "0001-01-01T00:00:00Z";
+
+// Returns the image's own settings, with the zero values that Docker adds for those that it lacks.
+Value image_settings(const JsonInput& settings) {
+  const Value::Object defaults = {
+      {"Hostname", ""},       {"Domainname", ""},      {"User", ""},
+      {"AttachStdin", false}, {"AttachStdout", false}, {"AttachStderr", false},
+      {"Tty", false},         {"OpenStdin", false},    {"StdinOnce", false},
+      {"Env", Value()},       {"Cmd", Value()},        {"Image", ""},
+      {"Volumes", Value()},   {"WorkingDir", ""},      {"Entrypoint", Value()},
+      {"OnBuild", Value()},   {"Labels", Value()}};
+  Value out = Value::object({});
+  for (const auto& [key, zero] : defaults) {
+    out.set(key, settings[key].present() ? settings[key].value() : zero);
+  }
+  for (const char* key :
+       {"ExposedPorts", "Healthcheck", "ArgsEscaped", "StopSignal", "StopTimeout", "Shell"}) {
+    if (settings[key].present()) out.set(key, settings[key].value());
+  }
+  return out;
+}
+
+Result<JsonInput> parse_stored_config(const images::ImageDetails& image) {
+  Result<JsonInput> config = JsonInput::parse(image.config());
+  if (config) return config;
+  return data_loss("cannot read the image's configuration: " + config.error().message);
+}
+
+}  // namespace
+
+Value image_list_entry(const images::ImageSummary& image, int api_version, ImageCounts counts) {
+  Value tags = cli::list_value(image.tags());
+  Value digests = cli::list_value(image.digests());
+  if (api_version < 43 && image.tags().empty() && image.digests().empty()) {
+    tags.push("<none>:<none>");
+    digests.push("<none>@<none>");
+  }
+  Value entry =
+      Value::object({{"Containers", counts.containers ? Value(image.containers()) : Value(-1)},
+                     {"Created", image.created_at() / kNanosecondsPerSecond},
+                     {"Id", image.id()},
+                     {"Labels", image.labels().empty() ? Value() : cli::map_value(image.labels())},
+                     {"ParentId", ""},
+                     {"RepoDigests", std::move(digests)},
+                     {"RepoTags", std::move(tags)},
+                     {"SharedSize", counts.shared_size ? Value(image.shared_bytes()) : Value(-1)},
+                     {"Size", image.bytes()}});
+  if (api_version < 44) entry.set("VirtualSize", image.bytes());
+  return entry;
+}
+
+Result<Value> image_inspect_document(const images::ImageDetails& image, int api_version) {
+  const images::ImageSummary& summary = image.summary();
+  const JsonInput config = SHOAL_TRY(parse_stored_config(image));
+  std::string comment = config["comment"].string();
+  if (const auto history = config["history"].items(); comment.empty() && !history.empty()) {
+    comment = history.back()["comment"].string();
+  }
+  Value layers = Value::array();
+  for (const auto& layer : summary.layers()) layers.push(layer.diff_id());
+  const std::string created = config["created"].string();
+  const std::string os = config["os"].string();
+  const int64_t tagged = summary.tagged_at();
+  Value document = Value::object(
+      {{"Id", summary.id()},
+       {"RepoTags", cli::list_value(summary.tags())},
+       {"RepoDigests", cli::list_value(summary.digests())},
+       {"Parent", ""},
+       {"Comment", comment},
+       {"Created", created.empty() ? kGoZeroTime : created},
+       {"Container", config["container"].string()},
+       {"ContainerConfig", image_settings(config["container_config"])},
+       {"DockerVersion", config["docker_version"].string()},
+       {"Author", config["author"].string()},
+       {"Config", image_settings(config["config"])},
+       {"Architecture", config["architecture"].string()},
+       {"Os", os.empty() ? "linux" : os},
+       {"Size", summary.bytes()},
+       {"GraphDriver", Value::object({{"Data", Value()}, {"Name", "overlayfs"}})},
+       {"RootFS", Value::object({{"Type", "layers"}, {"Layers", std::move(layers)}})},
+       {"Metadata",
+        Value::object({{"LastTagTime", tagged == 0 ? kGoZeroTime : to_rfc3339({tagged})}})}});
+  if (config["variant"].has_value()) document.set("Variant", config["variant"].string());
+  if (api_version < 44) document.set("VirtualSize", summary.bytes());
+  return document;
+}
+
+Result<Value> image_history_document(const images::ImageDetails& image) {
+  const images::ImageSummary& summary = image.summary();
+  const std::vector<JsonInput> history = SHOAL_TRY(parse_stored_config(image))["history"].items();
+  Value::Array steps;  // oldest first
+  int layer = 0;
+  const auto add_step = [&](const JsonInput* step) {
+    const auto text = [step](const char* key) { return step ? (*step)[key].string() : ""; };
+    const bool has_layer =
+        layer < summary.layers_size() && (step == nullptr || !(*step)["empty_layer"].boolean());
+    const auto created = parse_until(text("created"), {});
+    steps.push_back(
+        Value::object({{"Comment", text("comment")},
+                       {"Created", created ? created->nanoseconds / kNanosecondsPerSecond : 0},
+                       {"CreatedBy", text("created_by")},
+                       {"Size", has_layer ? summary.layers(layer++).bytes() : 0}}));
+  };
+  for (const JsonInput& step : history) add_step(&step);
+  // An image need not describe its layers.
+  while (layer < summary.layers_size()) add_step(nullptr);
+  std::ranges::reverse(steps);
+  for (Value& step : steps) {
+    const bool newest = &step == &steps.front();
+    step.set("Id", newest ? summary.id() : "<missing>");
+    step.set("Tags", newest && !summary.tags().empty() ? cli::list_value(summary.tags()) : Value());
+  }
+  return Value::array(std::move(steps));
+}
+
+void add_removal_items(const containers::RemoveImageResponse& removal, Value& items) {
+  for (const std::string& name : removal.untagged())
+    items.push(Value::object({{"Untagged", name}}));
+  for (const std::string& id : removal.deleted()) items.push(Value::object({{"Deleted", id}}));
+}
+
+}  // namespace shoal::api::docker

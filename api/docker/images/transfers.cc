@@ -1,0 +1,210 @@
+#include "api/docker/images/transfers.h"
+
+#include <algorithm>
+#include <sstream>
+#include <utility>
+
+#include "api/docker/images/names.h"
+#include "api/view/container_view.h"
+#include "proto/images.pb.h"
+
+namespace shoal::api::docker {
+namespace {
+
+// The first line begins the response, so an earlier error still gets its own HTTP status.
+Status send_progress(Exchange& exchange, const Value& line) {
+  if (!exchange.has_responded()) SHOAL_TRY(exchange.begin_stream("application/json"));
+  return exchange.write_json_line(line);
+}
+
+Status send_status_line(Exchange& exchange, const std::string& status) {
+  return send_progress(exchange, Value::object({{"status", status}}));
+}
+
+Status send_error_line(Exchange& exchange, const Error& error) {
+  return send_progress(exchange,
+                       Value::object({{"errorDetail", Value::object({{"message", error.message}})},
+                                      {"error", error.message}}));
+}
+
+Status report_transfer_error(Exchange& exchange, const Error& error) {
+  return exchange.has_responded() ? send_error_line(exchange, error) : Status(error);
+}
+
+Value layer_line(const std::string& digest, const char* status, Value detail = Value::object({})) {
+  constexpr size_t kShortLayerDigits = 12;
+  return Value::object({{"status", status},
+                        {"progressDetail", std::move(detail)},
+                        {"id", digest.substr(digest.find(':') + 1, kShortLayerDigits)}});
+}
+
+// Translates the steps of a pull, which may cover several tags.
+class PullLines {
+ public:
+  explicit PullLines(Exchange& exchange) : exchange_(exchange) {}
+
+  Status add(const containers::PullProgress& progress) {
+    using containers::PullProgress;
+    // A retry before the first answer must not hide the status of the error that may follow.
+    if (progress.step() == PullProgress::RETRYING && !exchange_.has_responded()) return ok_status();
+    if (std::exchange(reference_, progress.reference()) != progress.reference()) {
+      SHOAL_TRY(send_progress(
+          exchange_,
+          Value::object({{"status", "Pulling from " + progress.path()}, {"id", reference_}})));
+    }
+    switch (progress.step()) {
+      case PullProgress::LAYER_EXISTS:
+        return send_progress(exchange_, layer_line(progress.layer(), "Already exists"));
+      case PullProgress::LAYER_WAITING:
+        pending_.push_back(progress.layer());
+        return send_progress(exchange_, layer_line(progress.layer(), "Pulling fs layer"));
+      case PullProgress::LAYER_DOWNLOADED:
+        std::erase(pending_, progress.layer());
+        return send_progress(exchange_, layer_line(progress.layer(), "Download complete"));
+      case PullProgress::LAYER_UNPACKED:
+        std::erase(pending_, progress.layer());
+        return send_progress(exchange_, layer_line(progress.layer(), "Pull complete"));
+      case PullProgress::DOWNLOADING:
+        return count_bytes(progress);
+      case PullProgress::RETRYING:
+        return send_status_line(exchange_, "Retrying: " + progress.reason());
+      case PullProgress::DONE:
+        return conclude(progress);
+      default:
+        return ok_status();
+    }
+  }
+
+ private:
+  // The count covers all missing layers, and appears on the line of the first one.
+  Status count_bytes(const containers::PullProgress& progress) {
+    if (pending_.empty()) return ok_status();
+    Value line = layer_line(
+        pending_.front(), "Downloading",
+        Value::object({{"current", progress.current_bytes()}, {"total", progress.total_bytes()}}));
+    line.set("progress", cli::rough_size(progress.current_bytes()) + "/" +
+                             cli::rough_size(progress.total_bytes()));
+    return send_progress(exchange_, line);
+  }
+
+  Status conclude(const containers::PullProgress& done) {
+    SHOAL_TRY(send_status_line(exchange_, "Digest: " + done.image().digest()));
+    const std::string outcome =
+        done.up_to_date() ? "Image is up to date" : "Downloaded newer image";
+    return send_status_line(exchange_, "Status: " + outcome + " for " + done.image().name());
+  }
+
+  Exchange& exchange_;
+  std::string reference_;
+  std::vector<std::string> pending_;  // the layers that are not downloaded yet
+};
+
+Status pull_from_registry(Exchange& exchange) {
+  std::string from = exchange.query("fromImage");
+  if (from.ends_with(':')) from.pop_back();
+  const std::string name = SHOAL_TRY(name_with_tag(from, exchange.query("tag")));
+  containers::PullImageRequest request;
+  request.set_name(name);
+  request.set_all_tags(!has_tag_or_digest(name));
+  request.set_platform(exchange.query("platform"));
+  SHOAL_TRY(exchange.registry_auth(*request.mutable_auth()));
+  PullLines lines(exchange);
+  const Status pulled = exchange.stream(rpc::kStreamPullImage, std::move(request),
+                                        [&lines](const auto& step) { return lines.add(step); });
+  return pulled ? pulled : report_transfer_error(exchange, pull_failure(pulled.error(), name));
+}
+
+Status import_from_body(Exchange& exchange) {
+  if (!exchange.has_query("fromSrc")) {
+    return invalid_argument("set fromImage to pull an image, or fromSrc=- to import one");
+  }
+  if (exchange.query("fromSrc") != "-") {
+    return invalid_argument(
+        "importing from a URL is not supported: use `curl URL | docker import - NAME`");
+  }
+  containers::ImportImageRequest request;
+  if (const std::string repository = exchange.query("repo"); !repository.empty()) {
+    request.set_name(SHOAL_TRY(name_with_tag(repository, exchange.query("tag"))));
+  }
+  if (request.name().find('@') != std::string::npos) {
+    return invalid_argument("cannot import digest reference: use NAME[:TAG]");
+  }
+  // One parameter may hold several lines of a Dockerfile.
+  for (const std::string& changes : exchange.query_all("changes")) {
+    std::istringstream lines(changes);
+    for (std::string line; std::getline(lines >> std::ws, line);) request.add_changes(line);
+  }
+  const std::string message = exchange.query("message");
+  request.set_comment(message.empty() ? "Imported from -" : message);
+  request.set_platform(exchange.query("platform"));
+  const auto imported = SHOAL_TRY(exchange.upload(rpc::kImportImage, std::move(request)));
+  return send_status_line(exchange, imported.image().id());
+}
+
+Status send_push_step(Exchange& exchange, const images::PushProgress& progress) {
+  switch (progress.step()) {
+    case images::PushProgress::STARTED:
+      return send_status_line(exchange,
+                              "The push refers to repository [" + progress.repository() + "]");
+    case images::PushProgress::LAYER_PREPARING:
+      return send_progress(exchange, layer_line(progress.layer(), "Preparing"));
+    case images::PushProgress::LAYER_PUSHED:
+      return send_progress(exchange, layer_line(progress.layer(), "Pushed"));
+    case images::PushProgress::TAG_PUSHED:
+      SHOAL_TRY(
+          send_status_line(exchange, progress.tag() + ": digest: " + progress.digest() +
+                                         " size: " + std::to_string(progress.manifest_bytes())));
+      return send_progress(
+          exchange, Value::object({{"progressDetail", Value::object({})},
+                                   {"aux", Value::object({{"Tag", progress.tag()},
+                                                          {"Digest", progress.digest()},
+                                                          {"Size", progress.manifest_bytes()}})}}));
+    default:
+      return ok_status();
+  }
+}
+
+}  // namespace
+
+Status handle_image_create(Exchange& exchange) {
+  return exchange.query("fromImage").empty() ? import_from_body(exchange)
+                                             : pull_from_registry(exchange);
+}
+
+// As in Docker, a bad archive is reported inside a 200. A load has no progress to suppress, so its
+// output is always that of `quiet`.
+Status handle_image_load(Exchange& exchange) {
+  containers::LoadImagesRequest request;
+  request.set_keep_unnamed(true);
+  const auto loaded = exchange.upload(rpc::kLoadImages, std::move(request));
+  if (!loaded) return send_error_line(exchange, loaded.error());
+  for (const containers::Image& image : loaded->images()) {
+    const std::string what = image.name() == image.id() ? "Loaded image ID: " : "Loaded image: ";
+    SHOAL_TRY(send_progress(exchange, Value::object({{"stream", what + image.name() + "\n"}})));
+  }
+  return ok_status();
+}
+
+Status handle_image_push(Exchange& exchange) {
+  images::PushImageRequest request;
+  request.set_name(SHOAL_TRY(name_with_tag(exchange.id(), exchange.query("tag"))));
+  request.set_all_tags(!has_tag_or_digest(request.name()));
+  SHOAL_TRY(exchange.registry_auth(*request.mutable_auth()));
+  const Status pushed =
+      exchange.stream(rpc::kPushImage, std::move(request),
+                      [&exchange](const auto& step) { return send_push_step(exchange, step); });
+  return pushed ? pushed : report_transfer_error(exchange, registry_failure(pushed.error()));
+}
+
+Status handle_image_save(Exchange& exchange, const std::vector<std::string>& names) {
+  images::SaveImagesRequest request;
+  request.mutable_images()->Assign(names.begin(), names.end());
+  return with_image_error(exchange.stream(rpc::kSaveImages, std::move(request),
+                                          [&exchange](const auto& chunk) -> Status {
+                                            if (!exchange.has_responded())
+                                              SHOAL_TRY(exchange.begin_stream("application/x-tar"));
+                                            return exchange.write(chunk.data());
+                                          }));
+}
+
+}  // namespace shoal::api::docker
