@@ -148,7 +148,7 @@ shoal_library(worker_runtime SHELL
           runtime/volume_device.cc runtime/containers_size.cc runtime/containers_shutdown.cc
           runtime/containers_logs.cc runtime/given_files.cc runtime/containers_run.cc runtime/containers_networks.cc
           runtime/containers_exec.cc runtime/containers_health.cc runtime/containers_volumes.cc runtime/volumes.cc
-          runtime/docker_socket.cc runtime/image_root.cc
+          runtime/docker_socket.cc runtime/image_names.cc runtime/image_root.cc
           runtime/containers_attach.cc runtime/containers_user_execs.cc runtime/containers_wait.cc runtime/exec_table.cc
           runtime/containers_events.cc runtime/containers_leftovers.cc runtime/containers_links.cc
           runtime/containers_pause.cc runtime/containers_rename.cc runtime/containers_update.cc runtime/containers_usage.cc
