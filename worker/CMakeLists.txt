@@ -160,7 +160,8 @@ shoal_library(worker_image_transfers SHELL
   SOURCES runtime/image_catalog.cc runtime/image_export.cc runtime/volume_size.cc
   DEPS worker_runtime base_time_text proto_images)
 shoal_test(worker_runtime_test
-  SOURCES runtime/container_record_test.cc runtime/restart_test.cc runtime/image_test.cc
+  SOURCES runtime/container_record_test.cc runtime/exec_table_test.cc
+          runtime/restart_test.cc runtime/image_test.cc
   ALONE runtime/oci_spec_test.cc runtime/container_spec_test.cc runtime/log_files_test.cc
         runtime/program_test.cc runtime/volumes_test.cc
   DEPS worker_runtime)

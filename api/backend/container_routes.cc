@@ -93,6 +93,10 @@ class LogSender : public std::enable_shared_from_this<LogSender> {
       auto view = runtime_.logs(request_);
       if (!view) return stream_->finish(view.error());
       view_ = std::move(*view);
+      if (request_.announce()) {
+        return stream_->write(containers::LogsResponse(),
+                              [self = shared_from_this()] { self->next({}); });
+      }
     }
     containers::LogsResponse response;
     bool more = true;

@@ -91,19 +91,29 @@ Result<Session> Session::open(const Pipes& pipes) {
 Session::Input Session::pass_input() {
   constexpr char kCtrlP = 16;
   constexpr char kCtrlQ = 17;
-  if (!tty_) return move(0, in_.get()) ? Input::kGoesOn : Input::kEnded;
-  std::array<char, 4096> piece{};
+  std::array<char, 32768> piece{};
   const ssize_t size = read(0, piece.data(), piece.size());
   if (size < 0 && (errno == EINTR || errno == EAGAIN)) return Input::kGoesOn;
   if (size <= 0) return Input::kEnded;
-  std::string typed;
+  if (!tty_) {
+    unsent_.assign(piece.data(), static_cast<size_t>(size));
+    return Input::kGoesOn;
+  }
   for (const char c : std::string_view(piece.data(), static_cast<size_t>(size))) {
     if (held_back_ && c == kCtrlQ) return Input::kDetached;
-    if (held_back_) typed += kCtrlP;
+    if (held_back_) unsent_ += kCtrlP;
     held_back_ = c == kCtrlP;
-    if (!held_back_) typed += c;
+    if (!held_back_) unsent_ += c;
   }
-  return write_all(in_.get(), typed.data(), typed.size()) ? Input::kGoesOn : Input::kEnded;
+  return Input::kGoesOn;
+}
+
+// This must not block, because the process may be waiting until its output is read.
+Session::Input Session::send_input() {
+  const ssize_t size = write(in_.get(), unsent_.data(), unsent_.size());
+  if (size < 0) return errno == EINTR || errno == EAGAIN ? Input::kGoesOn : Input::kEnded;
+  unsent_.erase(0, static_cast<size_t>(size));
+  return Input::kGoesOn;
 }
 
 bool Session::run(const Calls& calls) {
@@ -117,6 +127,8 @@ bool Session::run(const Calls& calls) {
   std::array<pollfd, 3> ends{
       {{out_.get(), POLLIN, 0}, {err_.get(), POLLIN, 0}, {in_.valid() ? 0 : -1, POLLIN, 0}}};
   while (ends[0].fd >= 0 || ends[1].fd >= 0) {
+    if (in_.valid())
+      ends[2] = unsent_.empty() ? pollfd{0, POLLIN, 0} : pollfd{in_.get(), POLLOUT, 0};
     const int ready = poll(ends.data(), ends.size(), -1);
     if (resized) {
       resized = 0;
@@ -126,8 +138,11 @@ bool Session::run(const Calls& calls) {
     if (ends[0].revents != 0 && !move(out_.get(), 1)) ends[0].fd = -1;
     if (ends[1].revents != 0 && !move(err_.get(), 2)) ends[1].fd = -1;
     if (ends[2].revents == 0) continue;
-    const Input input = pass_input();
-    if (input == Input::kDetached) return false;
+    const Input input = unsent_.empty() ? pass_input() : send_input();
+    if (input == Input::kDetached) {
+      send_input();
+      return false;
+    }
     if (input == Input::kEnded) {
       ends[2].fd = -1;
       in_ = UniqueFd();

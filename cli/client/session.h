@@ -34,10 +34,12 @@ class Session {
   Session() = default;
   enum class Input { kGoesOn, kEnded, kDetached };
   Input pass_input();
+  Input send_input();
 
   UniqueFd in_;
   UniqueFd out_;
   UniqueFd err_;
+  std::string unsent_;  // input for which the pipe has had no room yet
   bool tty_ = false;
   bool held_back_ = false;  // Ctrl-P was typed last
 };

@@ -11,6 +11,7 @@
 #include "worker/runtime/emit_event.h"
 #include "worker/runtime/host_files.h"
 #include "worker/runtime/log_pipes.h"
+#include "worker/runtime/paused.h"
 
 namespace shoal::worker {
 namespace {
@@ -59,7 +60,7 @@ Status Containers::check_responsive(const Container& container, std::string_view
     return conflict("cannot " + std::string(action) + ": container " + container.spec().name() +
                     " is restarting, wait until the container is running");
   }
-  return ok_status();
+  return require_unpaused(container.record, action);
 }
 
 bool Containers::has_direct_pipes(const Ptr& of) const {

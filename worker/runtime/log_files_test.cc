@@ -24,6 +24,19 @@ TEST(LogLine, IsReadAsItWasWritten) {
   }
 }
 
+TEST(LineSplitter, JoinsChunksAndCutsLongLines) {
+  const std::string time = "1970-01-01T00:00:00.000000001Z stdout ";
+  const std::string part(kMostLogPart, 'x');
+  LineSplitter splitter(false);
+  std::string out;
+  splitter.append(out, WallTime{1}, "on");
+  EXPECT_EQ(out, "");
+  splitter.append(out, WallTime{1}, "e\n\n" + part + "y\nrest");
+  splitter.finish(out, WallTime{1});
+  EXPECT_EQ(out, time + "F one\n" + time + "F \n" + time + "P " + part + "\n" + time + "F y\n" +
+                     time + "P rest\n");
+}
+
 class LogFiles : public testing::Test {
  protected:
   void SetUp() override { std::filesystem::create_directories(directory_); }
