@@ -4,7 +4,7 @@
 //     attached/NAME.out   a copy of the output for one client, which shoal-log writes
 //     attached/NAME.err
 //     pipe.out, pipe.err  from the shim to shoal-log, if shoal-log was started as an OCI hook
-//     control             from shoald to shoal-log; it has a reader as long as shoal-log runs
+//     ../log-control      from shoald to shoal-log, which reads it as long as it runs
 //
 // shoal-log outlives an upgrade, so these names and commands must not change. The shoal-log of
 // 0.1.0 has no control pipe, and drops the output that a client does not read in time.
@@ -20,7 +20,7 @@ inline constexpr char kStdinPipe[] = "stdin";
 inline constexpr char kAttachedDirectory[] = "attached";
 inline constexpr char kHookStdoutPipe[] = "pipe.out";
 inline constexpr char kHookStderrPipe[] = "pipe.err";
-inline constexpr char kControlPipe[] = "control";
+inline constexpr char kControlPipe[] = "../log-control";
 inline constexpr char kLoggerHookFlag[] = "--hook";
 
 // The container has exited, so shoal-log must stop waiting for slow clients.
