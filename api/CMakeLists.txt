@@ -4,6 +4,7 @@ shoal_library(api_view SHELL
           view/view.cc view/container_settings.cc view/container_view.cc view/service_view.cc
   LOCAL_NAMES kShortId id_text time_text capitalised
   DEPS model_port api_value base_codec proto_control_messages proto_containers_messages)
+shoal_library(api_event_view SHELL SOURCES view/event_view.cc DEPS api_value proto_events)
 shoal_library(api_system_view SHELL SOURCES view/system_view.cc DEPS api_view proto_resources)
 
 shoal_library(api_resources SHELL
@@ -13,15 +14,18 @@ shoal_library(api_resources SHELL
 shoal_library(api_image_filters SHELL SOURCES backend/image_filters.cc DEPS base_time_text proto_images)
 shoal_library(api_service_routes SHELL SOURCES backend/service_routes.cc
   DEPS model_container model_wire proto_containers_messages proto_control_messages proto_rpc)
+shoal_library(api_events SHELL SOURCES backend/event_filter.cc backend/event_streams.cc
+  DEPS base_runtime proto_events proto_rpc)
 shoal_library(api_backend SHELL
-  SOURCES backend/backend.cc backend/lifecycle_routes.cc backend/container_routes.cc backend/cluster_router.cc
+  SOURCES backend/archive_routes.cc
+          backend/backend.cc backend/lifecycle_routes.cc backend/container_routes.cc backend/cluster_router.cc
           backend/stream_routes.cc
           backend/local_router.cc backend/attachments.cc backend/pull_routes.cc backend/registry_routes.cc backend/describe_image_route.cc
           backend/container_set_routes.cc backend/detach_route.cc backend/describe_runtime.cc backend/container_control_routes.cc
           backend/image_routes.cc
   LOCAL_NAMES list_endpoints inspect_network inspect_endpoint
   DEPS api_image_filters worker_image_transfers
-       api_resources manager_backup manager_control manager_data_key model_wire worker_local worker_runtime
+       api_events api_resources manager_backup manager_control manager_data_key model_wire worker_local worker_runtime
        worker_worker api_service_routes model_limits)
 shoal_library(api_short_mounts SHELL SOURCES backend/short_mounts.cc DEPS model_mount_text)
 shoal_library(api_grpc SHELL SOURCES grpc/local_server.cc

@@ -12,7 +12,7 @@ shoal_library(base_template PURE
   DEPS base_types)
 shoal_library(base_ports PURE DEPS base_types)
 shoal_library(base_runtime SHELL
-  SOURCES runtime/crew.cc runtime/health.cc runtime/log.cc runtime/strand.cc runtime/files.cc runtime/pace.cc runtime/real_time.cc runtime/system_ports.cc
+  SOURCES runtime/crew.cc runtime/event_log.cc runtime/health.cc runtime/log.cc runtime/strand.cc runtime/files.cc runtime/pace.cc runtime/real_time.cc runtime/system_ports.cc
   DEPS base_types base_codec base_ports base_crypto Boost::headers shoal_spdlog Threads::Threads)
 
 set(version_source ${CMAKE_CURRENT_BINARY_DIR}/version.cc)
@@ -43,3 +43,7 @@ shoal_test(base_rpc_test SOURCES rpc/callback_threads_test.cc rpc/status_test.cc
   rpc/connection_budget_test.cc DEPS base_rpc base_listener)
 shoal_test(base_time_text_test SOURCES runtime/duration_test.cc runtime/until_test.cc DEPS base_time_text)
 shoal_test(base_template_test SOURCES template/template_test.cc DEPS base_template)
+
+shoal_library(base_tar SHELL SOURCES tar/confined.cc tar/extract.cc tar/pack.cc tar/reader.cc
+  ALONE tar/decompress.cc
+  DEPS base_codec base_types shoal_libarchive)

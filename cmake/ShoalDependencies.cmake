@@ -38,7 +38,7 @@ target_link_libraries(shoal_grpc INTERFACE
 find_library(SHOAL_PROTOBUF libprotobuf.a REQUIRED)
 add_library(shoal_protobuf INTERFACE)
 target_link_libraries(shoal_protobuf INTERFACE ${SHOAL_PROTOBUF} Threads::Threads)
-# The static libarchive adds only the tar reader. The shared one would load libxml2 and ICU into the daemon.
+# The static libarchive adds only the code for tar. The shared one would load libxml2 and ICU into the daemon.
 # Every Debian system has the compression libraries, because apt needs them.
 find_library(SHOAL_LIBARCHIVE libarchive.a REQUIRED)
 add_library(shoal_libarchive INTERFACE)

@@ -38,6 +38,7 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
       joiner_(std::make_unique<Joiner>(strand, config_.identity, config_.control_address)),
       tls_(config_.identity, clock) {
   guard_.rebuild(machine_->store());
+  events_.rebuild(machine_->store());
   gossip_keys_->store_changed();
   cluster_api_->set_health_source(
       [this](const Node& node) { return dispatcher_->core().health_of(node); });
@@ -53,6 +54,7 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
                           }
                           dispatcher_->applied(changes);
                           orchestrator_->applied(changes);
+                          events_.applied(machine_->applied_index(), changes);
                         },
                     .replaced =
                         [this] {
@@ -62,6 +64,7 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
                           follow_raft_settings();
                           dispatcher_->store_replaced();
                           orchestrator_->store_replaced();
+                          events_.rebuild(machine_->store());
                         },
                     .failed =
                         [](const Error& error) {
@@ -145,6 +148,9 @@ void ManagerImpl::make_driver(uint64_t raft_id, std::vector<raft::Member> peers)
   transport_->set_handlers(
       {[this](raft::Message message) {
          heard_[message.from] = clock_.now();
+         if (message.type == raft::MessageType::kAppend) {
+           events_.leader_has_committed(message.commit);
+         }
          driver_->receive(std::move(message));
        },
        [this](raft::RaftId to, bool delivered) { driver_->report_snapshot(to, delivered); },
@@ -179,6 +185,7 @@ void ManagerImpl::bootstrap(InitCluster init, Done done) {
   init_ = std::move(*command);
   pending_ = std::move(done);
   make_driver(raft_id, {});
+  events_.started(0);
   const Status status = driver_->bootstrap({raft_id, config_.control_address.str(), false});
   if (!status) finish_pending(status);
 }
@@ -194,7 +201,9 @@ void ManagerImpl::propose_init() {
 
 Status ManagerImpl::start_member(const RaftMemberFile& file) {
   make_driver(file.raft_id, file.members);
-  return driver_->start();
+  SHOAL_TRY(driver_->start());
+  events_.started(driver_->status().last_index);
+  return ok_status();
 }
 
 Status ManagerImpl::resume() {

@@ -12,6 +12,7 @@
 #include "manager/api/leader_calls.h"
 #include "manager/api/membership_service.h"
 #include "manager/api/raft_members.h"
+#include "manager/cluster_events.h"
 #include "manager/dispatcher/server.h"
 #include "manager/gossip_key_rotation.h"
 #include "manager/joiner.h"
@@ -139,6 +140,7 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   std::unique_ptr<raft::RocksLogStore> log_;
   std::unique_ptr<StateMachine> machine_;
   RaftGuard guard_;
+  ClusterEvents events_;
   RaftGate gate_;
   std::unique_ptr<Timer> raft_timer_;
   std::unique_ptr<Timer> housekeeping_timer_;

@@ -106,6 +106,7 @@ void ManagerImpl::follow_unlock_key() {
 void ManagerImpl::on_leader_change(raft::RaftId leader, raft::Term term, bool is_self) {
   if (stopped_) return;
   log::info("manager", "raft leader changed leader={} term={} self={}", leader, term, is_self);
+  if (is_self) events_.became_leader();
   if (leader != 0) {
     no_leader_since_.reset();
   } else if (!no_leader_since_) {

@@ -13,8 +13,10 @@ shoal_proto(proto_streams FILES streams.proto DEPS proto_containers_messages)
 shoal_proto(proto_container_control FILES container_control.proto DEPS proto_containers_messages)
 shoal_proto(proto_resources FILES resources.proto DEPS proto_control_messages proto_containers_messages)
 shoal_proto(proto_images FILES images.proto DEPS proto_resources)
+shoal_proto(proto_events FILES events.proto DEPS proto_resources)
+shoal_proto(proto_archives FILES archives.proto)
 
 shoal_library(proto_rpc SHELL SOURCES rpc/call.cc DEPS base_types shoal_protobuf)
 shoal_library(proto_rpc_service SHELL SOURCES rpc/service.cc rpc/call_stream.cc rpc/invalid_text.cc
   DEPS base_codec proto_rpc proto_control_messages base_rpc)
-shoal_test(proto_rpc_test SOURCES rpc/table_test.cc DEPS proto_rpc proto_images proto_container_control proto_streams proto_resources)
+shoal_test(proto_rpc_test SOURCES rpc/table_test.cc DEPS proto_rpc proto_archives proto_events proto_images proto_container_control proto_streams proto_resources)

@@ -150,12 +150,14 @@ shoal_library(worker_runtime SHELL
           runtime/containers_exec.cc runtime/containers_health.cc runtime/containers_volumes.cc runtime/volumes.cc
           runtime/docker_socket.cc runtime/image_names.cc runtime/image_root.cc
           runtime/containers_attach.cc runtime/containers_user_execs.cc runtime/containers_wait.cc runtime/exec_table.cc
+          runtime/container_files.cc runtime/container_mounts.cc runtime/containers_files.cc runtime/layer_changes.cc
+          runtime/lifecycle_events.cc
           runtime/containers_events.cc runtime/containers_leftovers.cc runtime/containers_links.cc
           runtime/containers_pause.cc runtime/containers_rename.cc runtime/containers_update.cc runtime/containers_usage.cc
   ALONE runtime/images.cc runtime/image_pull.cc runtime/image_writer.cc
   LOCAL_NAMES kLostExitCode kLookAgain kLog kPiece kMostName kKill kShortestId
   DEPS base_option_text model_spec worker_oci worker_log_files worker_naming base_rpc base_runtime proto_containerd proto_containers_messages
-       proto_control_messages proto_streams worker_archive worker_registry worker_link_variables worker_container_control)
+       proto_control_messages proto_streams worker_archive worker_registry base_tar proto_archives worker_link_variables worker_container_control)
 shoal_library(worker_image_transfers SHELL
   SOURCES runtime/image_catalog.cc runtime/image_export.cc runtime/volume_size.cc
   DEPS worker_runtime base_time_text proto_images)

@@ -93,6 +93,7 @@ worker::Containers::Networks Attachments::for_containers() {
           for (const manager::Subnet& subnet : found->subnets) {
             if (spec.driver != "overlay") out.gateways.push_back(subnet.gateway.str());
           }
+          out.driver = spec.driver;
           done(std::move(out));
         });
       },

@@ -3,9 +3,11 @@
 #include <string_view>
 
 #include "api/backend/cluster_router.h"
+#include "api/backend/event_streams.h"
 #include "api/backend/registry_routes.h"
 #include "manager/backup/backup.h"
 #include "proto/resources.pb.h"
+#include "worker/runtime/containers.h"
 
 namespace shoal::api {
 
@@ -18,6 +20,8 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
   add_detach_route(routes_, runtime, cluster);
   add_stream_routes(routes_, runtime);
   add_image_routes(routes_, runtime);
+  add_archive_routes(routes_, runtime);
+  add_event_routes(routes_, runtime.stop_token());
   add_pull_routes(routes_, runtime);
   add_resource_routes(routes_, *this);
   add_registry_routes(routes_, runtime);

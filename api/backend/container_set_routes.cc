@@ -8,8 +8,8 @@
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
 #include "api/view/container_view.h"
+#include "base/runtime/events.h"
 #include "worker/runtime/containers.h"
-#include "worker/runtime/emit_event.h"
 #include "worker/runtime/host_files.h"
 
 namespace shoal::api {
@@ -61,7 +61,6 @@ Result<containers::RestartResponse> restart_container(worker::Containers& runtim
   containers::StartRequest start;
   start.set_container(container.id());
   SHOAL_TRY(runtime.start(start));
-  worker::emit_event(container, "restart");
   return containers::RestartResponse();
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/runtime/events.h"
 #include "model/wire/common_wire.h"
 #include "proto/control.pb.h"
 
@@ -25,6 +26,10 @@ bool names_network(const LocalNetworks& local, const std::string& reference) {
   return found.ok() || found.error().code != ErrorClass::kNotFound;
 }
 
+events::Attributes network_attributes(const manager::NetworkSpec& spec) {
+  return {{"name", spec.name}, {"type", spec.driver}};
+}
+
 bool create(LocalNetworks& local, const std::shared_ptr<ClusterCall>& call) {
   const auto& wire = request_of<control::CreateNetworkRequest>(*call).spec();
   const auto* end = std::end(kLocalDrivers);
@@ -39,6 +44,7 @@ bool create(LocalNetworks& local, const std::shared_ptr<ClusterCall>& call) {
   }
   local.create(std::move(*spec), [call](const Result<manager::Network>& made) {
     if (!made) return call->done(made.error());
+    events::emit("network", "create", made->id.str(), network_attributes(made->spec));
     *response_of<control::CreateNetworkResponse>(*call).mutable_network() = to_wire(*made);
     call->done(ok_status());
   });
@@ -48,8 +54,11 @@ bool create(LocalNetworks& local, const std::shared_ptr<ClusterCall>& call) {
 bool remove(LocalNetworks& local, const std::shared_ptr<ClusterCall>& call) {
   const std::string& network = request_of<control::RemoveNetworkRequest>(*call).network();
   if (!names_network(local, network)) return false;
-  local.remove(network, [call](const Result<NetworkId>& removed) {
+  const auto found = local.book().find_network(network);
+  const auto attributes = found ? network_attributes((*found)->spec) : events::Attributes();
+  local.remove(network, [call, attributes](const Result<NetworkId>& removed) {
     if (!removed) return call->done(removed.error());
+    events::emit("network", "destroy", removed->str(), attributes);
     response_of<control::RemoveNetworkResponse>(*call).set_id(removed->str());
     call->done(ok_status());
   });

@@ -77,6 +77,7 @@ void add_container_control_routes(Routes& routes, worker::Containers& runtime);
 void add_detach_route(Routes& routes, worker::Containers& runtime, rpc::Handler& cluster);
 void add_stream_routes(Routes& routes, worker::Containers& runtime);
 void add_image_routes(Routes& routes, worker::Containers& runtime);
+void add_archive_routes(Routes& routes, worker::Containers& runtime);
 void add_pull_routes(Routes& routes, worker::Containers& runtime);
 void add_describe_image_route(Routes& routes, worker::Containers& runtime);
 // These routes are composed of other calls to `backend`.

@@ -105,6 +105,12 @@
   SHOAL_CONTAINERS_RPC(X, ListVolumes, ListVolumes, kRead) \
   SHOAL_CONTAINERS_RPC(X, RemoveVolume, RemoveVolume, kWrite) \
   SHOAL_CONTAINERS_RPC(X, Login, Login, kRead) \
+  X(WatchEvents, "events.Events/WatchEvents", kRead, events, WatchRequest, events, EventBatch) \
+  SHOAL_ARCHIVES_RPC(X, StatPath, kRead, PathRequest, PathStat) \
+  SHOAL_ARCHIVES_RPC(X, GetArchive, kRead, PathRequest, ArchiveChunk) \
+  SHOAL_ARCHIVES_RPC(X, ExportContainer, kRead, ContainerRequest, ArchiveChunk) \
+  SHOAL_ARCHIVES_RPC(X, PutArchive, kWrite, PutArchiveRequest, PutArchiveResponse) \
+  SHOAL_ARCHIVES_RPC(X, ListChanges, kRead, ContainerRequest, ChangeBatch) \
   SHOAL_RESOURCES_RPC(X, FindNetworks, kRead, FindNetworksRequest, control, ListNetworksResponse) \
   SHOAL_RESOURCES_RPC(X, FindServices, kRead, FindServicesRequest, control, ListServicesResponse) \
   SHOAL_RESOURCES_RPC(X, FindTasks, kRead, FindTasksRequest, control, ListTasksResponse) \
@@ -136,6 +142,8 @@
     containers, name##Response)
 #define SHOAL_IMAGES_RPC(X, name, access, request, response) \
   X(name, "images.Images/" #name, access, images, request, images, response)
+#define SHOAL_ARCHIVES_RPC(X, name, access, request, response) \
+  X(name, "archives.Archives/" #name, access, archives, request, archives, response)
 #define SHOAL_RESOURCES_RPC(X, name, access, request, package, response) \
   X(name, "resources.Resources/" #name, access, resources, request, package, response)
 

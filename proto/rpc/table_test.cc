@@ -5,7 +5,9 @@
 #include <set>
 #include <string>
 
+#include "proto/archives.pb.h"
 #include "proto/container_control.pb.h"
+#include "proto/events.pb.h"
 #include "proto/images.pb.h"
 #include "proto/resources.pb.h"
 #include "proto/rpc/call.h"
@@ -33,7 +35,8 @@ TEST(RpcTable, EachRpcHasOneRow) {
   for (const auto* file :
        {control::InitRequest::descriptor()->file(), containers::Container::descriptor()->file(),
         streams::Exec::descriptor()->file(), containers::TopRequest::descriptor()->file(),
-        images::DiskUsage::descriptor()->file(), resources::Filter::descriptor()->file()}) {
+        images::DiskUsage::descriptor()->file(), archives::Change::descriptor()->file(),
+        events::Event::descriptor()->file(), resources::Filter::descriptor()->file()}) {
     for (int i = 0; i < file->service_count(); ++i) {
       const auto& service = *file->service(i);
       for (int k = 0; k < service.method_count(); ++k) {

@@ -13,6 +13,7 @@
 #include "base/types/backoff.h"
 #include "proto/containers.pb.h"
 #include "worker/runtime/containerd.h"
+#include "worker/runtime/copy_gate.h"
 #include "worker/runtime/oci_spec.h"
 
 namespace shoal::worker {
@@ -71,6 +72,7 @@ struct Container {
   std::mutex turn;          // of who changes its state
   std::mutex rename_lock;   // taken before the turn of any container
   std::mutex freezer_lock;  // held while it is paused or unpaused; taken after the turn
+  CopyGate copies;
 
   // Guarded by `turn`. It is open if a client ended the input before the start, and keeps what that
   // client wrote in the pipe.
@@ -90,6 +92,8 @@ struct Container {
   bool awaited = false;     // a reader was announced and has not come yet
   bool restarting = false;  // `restart` stops it, so its next exit does not remove it
   std::vector<std::function<void(Result<int32_t>)>> waiters;
+  bool stop_event_due = false;     // Its next exit is followed by the event "stop".
+  bool restart_event_due = false;  // Its next start is followed by the event "restart".
   std::vector<Watcher> watchers;
   std::map<std::string, Exec> execs;                     // by containerd's IDs
   std::deque<containers::HealthCheckResult> health_log;  // oldest first; not persisted

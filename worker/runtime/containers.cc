@@ -15,6 +15,7 @@
 #include "worker/runtime/container_names.h"
 #include "worker/runtime/container_record.h"
 #include "worker/runtime/container_spec.h"
+#include "worker/runtime/emit_event.h"
 #include "worker/runtime/host_files.h"
 #include "worker/runtime/image_root.h"
 
@@ -257,6 +258,7 @@ Status Containers::make(const Ptr& of, const Images::Found& image) {
   of->process = std::move(process);
   of->rootfs = std::move(rootfs);
   of->made = true;
+  emit_event(of->record, "create");
   return ok_status();
 }
 
@@ -319,6 +321,7 @@ Result<containers::RemoveResponse> Containers::remove(const containers::RemoveRe
     containers::StopRequest stop;
     stop.set_container(of->id());
     stop.set_signal("KILL");
+    stop.set_removing(true);
     const auto stopped = this->stop(stop);
     // With --rm it is gone by now.
     if (!stopped && stopped.error().code != ErrorClass::kNotFound) return stopped.error();
@@ -335,6 +338,7 @@ Status Containers::remove_now(const Ptr& of) {
     const std::lock_guard lock(mutex_);
     if (of->gone) return ok_status();
   }
+  of->copies.wait_until_idle();
   if (of->made) SHOAL_TRY(end_task(of));  // a process that may still run keeps its files
   if (of->spec().auto_remove()) set_volumes_disposable(of, true);
   const auto is_gone = [](const auto& result) {
@@ -357,6 +361,7 @@ Status Containers::remove_now(const Ptr& of) {
     const std::lock_guard lock(mutex_);
     of->gone = true;
     containers_.erase(of->id());
+    if (of->made) emit_event(of->record, "destroy");
     exec_table_.remove_container(of->id());
     if (of->spec().auto_remove()) {
       departed_[of->id()] = {of->record.status().exit_code(), of};

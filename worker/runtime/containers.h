@@ -49,6 +49,8 @@
 namespace shoal::worker {
 
 struct Container;
+struct ContainerMounts;
+class ContainerFiles;
 
 class Containers {
  public:
@@ -68,6 +70,7 @@ class Containers {
     bool is_plugin = false;  // its driver is a plugin, which may publish ports itself
     std::string name{};
     std::vector<std::string> gateways{};  // as in containers::NetworkInfo
+    std::string driver{};
   };
   // How a container gets onto networks, as the daemon does it for any workload. Answered on any
   // thread.
@@ -123,6 +126,7 @@ class Containers {
   Result<std::vector<News>> follow(Listener listener);
   // What failed meanwhile says nothing of containers.
   bool is_stopping() const { return stopping_.stop_requested(); }
+  std::stop_token stop_token() const { return stopping_.get_token(); }
 
   // For calls.
   Crew& crew() { return callers_; }
@@ -172,6 +176,10 @@ class Containers {
   // return. It may be dropped once `is_abandoned`, which must not block, returns true.
   Status wait_for(const streams::WaitForRequest& request, Done<int32_t> done,
                   std::function<bool()> is_abandoned);
+
+  // Without `with_mounts`, the result can only list the container's changes.
+  Result<std::unique_ptr<ContainerFiles>> open_files(const std::string& reference,
+                                                     bool with_mounts);
 
   // A user's attach and detach. Those that name a container (`network connect` and `disconnect`)
   // change which networks it is on, for its next starts too; all others are Networks' alone.
@@ -264,6 +272,7 @@ class Containers {
   void find_missed_ooms();
   Result<bool> has_oom_kills(const Ptr& of);
   void note_oom(const Ptr& of, uint64_t run);
+  void emit_kill(const Ptr& of, uint64_t run, uint32_t signal);
 
   // containers_rename.cc
   Status rename_now(const Ptr& of, const std::string& name, std::string& old_name,
@@ -276,6 +285,10 @@ class Containers {
   // containers_pause.cc
   Status thaw(const Ptr& of);
   void thaw_for_signal(const Ptr& of, uint32_t signal);
+
+  // containers_files.cc
+  Result<ContainerMounts> mount_stopped(const Ptr& of,
+                                        const std::vector<containerd::Mount>& rootfs);
 
   // containers_links.cc
   Status resolve_links(containers::ContainerSpec& spec);

@@ -8,6 +8,7 @@
 #include "base/runtime/log.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containers.h"
+#include "worker/runtime/emit_event.h"
 
 namespace shoal::worker {
 namespace {
@@ -84,9 +85,17 @@ void Containers::note_oom(const Ptr& of, uint64_t run) {
     const std::lock_guard lock(mutex_);
     if (of->run != run || !of->is_running() || of->record.status().oom_killed()) return;
     of->record.mutable_status()->set_oom_killed(true);
+    emit_event(of->record, "oom");
   }
   log::warn(kLog, "a container ran out of memory id={} name={}", of->id(), of->spec().name());
   (void)save(of);
+}
+
+// Call this before the signal is sent, so that "kill" precedes "die".
+void Containers::emit_kill(const Ptr& of, uint64_t run, uint32_t signal) {
+  const std::lock_guard lock(mutex_);
+  if (of->run != run || !of->is_running()) return;
+  emit_event(of->record, "kill", {{"signal", std::to_string(signal)}});
 }
 
 }  // namespace shoal::worker

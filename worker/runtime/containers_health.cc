@@ -4,6 +4,7 @@
 
 #include "worker/runtime/container.h"
 #include "worker/runtime/containers.h"
+#include "worker/runtime/emit_event.h"
 #include "worker/runtime/health_output.h"
 #include "worker/runtime/host_files.h"
 
@@ -164,6 +165,7 @@ void Containers::checked(const Ptr& of, uint64_t run, containers::HealthCheckRes
       status.set_failing_streak(status.failing_streak() + 1);
       if (status.failing_streak() >= health.retries()) status.set_health("unhealthy");
     }
+    if (status.health() != before) emit_event(of->record, "health_status: " + status.health());
     // Who waits for it to become healthy hears why it does not.
     is_news = status.health() != before ||
               (before == "starting" && (first || status.failing_streak() != failures));

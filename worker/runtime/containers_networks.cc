@@ -10,6 +10,7 @@
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
+#include "worker/runtime/lifecycle_events.h"
 
 namespace shoal::worker {
 namespace {
@@ -217,6 +218,7 @@ void Containers::note_networks(const Ptr& of) {
     containers::NetworkInfo& info = all[reference];
     info.set_id(found->id);
     info.set_name(found->name);
+    info.set_driver(found->driver);
     info.mutable_gateways()->Assign(found->gateways.begin(), found->gateways.end());
   }
   const std::lock_guard lock(mutex_);
@@ -365,6 +367,9 @@ Result<control::AttachResponse> Containers::connect_now(
   if (response.has_endpoint()) *of->record.mutable_status()->add_endpoints() = response.endpoint();
   lock.unlock();
   note_networks(of);
+  lock.lock();
+  emit_network_changes(before, of->record);
+  lock.unlock();
   SHOAL_TRY(save(of));
   return response;
 }
@@ -396,6 +401,9 @@ Result<control::DetachResponse> Containers::disconnect_now(const Ptr& of,
     if (attached) of->record.mutable_status()->mutable_endpoints()->DeleteSubrange(at, 1);
     lock.unlock();
     note_networks(of);
+    lock.lock();
+    emit_network_changes(before, of->record);
+    lock.unlock();
     SHOAL_TRY(save(of));
     return control::DetachResponse();
   }

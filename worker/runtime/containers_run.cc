@@ -13,6 +13,7 @@
 #include "worker/runtime/containers.h"
 #include "worker/runtime/docker_socket.h"
 #include "worker/runtime/host_files.h"
+#include "worker/runtime/lifecycle_events.h"
 #include "worker/runtime/log_pipes.h"
 
 namespace shoal::worker {
@@ -81,6 +82,7 @@ Result<containers::StartResponse> Containers::start(const containers::StartReque
 
 // With the turn held.
 Status Containers::begin(const Ptr& of, const std::vector<GivenFile>& files) {
+  of->copies.wait_until_idle();
   const Status begun = begin_task(of, files);
   if (!begun) {
     release_volumes(of);
@@ -91,6 +93,7 @@ Status Containers::begin(const Ptr& of, const std::vector<GivenFile>& files) {
   {
     const std::lock_guard lock(mutex_);
     containers::ContainerStatus& status = *of->record.mutable_status();
+    if (std::exchange(of->restart_event_due, false) && begun) emit_event(of->record, "restart");
     status.set_error(begun ? "" : begun.error().message);
     const RestartCondition condition = policy_of(of->spec().restart()).condition;
     const bool forever =
@@ -145,6 +148,7 @@ Status Containers::begin_task(const Ptr& of, const std::vector<GivenFile>& files
     const std::lock_guard lock(mutex_);
     of->note_start(pid, wall_now());
     number = ++of->run;
+    emit_start_events(of->record);
   }
   log::info(kLog, "started a container id={} name={} {}", of->id(), of->spec().name(), took.text());
   watch(of, number);
@@ -242,6 +246,7 @@ void Containers::ended(const Ptr& of, uint64_t run, int32_t exit_code) {
     const std::lock_guard lock(mutex_);
     containers::ContainerStatus& status = *of->record.mutable_status();
     restarting = std::exchange(of->restarting, false);
+    if (oom && *oom && !status.oom_killed()) emit_event(of->record, "oom");
     if (oom && *oom) status.set_oom_killed(true);
     status.set_exit_code(exit_code);
     status.set_finished_at(wall_now());
@@ -256,6 +261,8 @@ void Containers::ended(const Ptr& of, uint64_t run, int32_t exit_code) {
                            .last_delay = of->last_delay});
     status.set_state(delay ? containers::ContainerStatus::RESTARTING
                            : containers::ContainerStatus::EXITED);
+    emit_exit_events(of->record);
+    if (std::exchange(of->stop_event_due, false)) emit_event(of->record, "stop");
     changed_.notify_all();
   }
   tell(of);
@@ -330,13 +337,16 @@ Result<containers::StopResponse> Containers::stop(const containers::StopRequest&
     const std::lock_guard turn(of->turn);
     SHOAL_TRY(settle(of));
     std::unique_lock lock(mutex_);
+    of->restart_event_due = request.restarting();
     if (!of->is_active()) return containers::StopResponse();
+    of->stop_event_due = of->is_running() && !request.removing();
     of->restarting = request.restarting() && of->is_running();
     containers::ContainerStatus& status = *of->record.mutable_status();
     status.set_stopped(true);
     run = of->run;
     waits = status.state() == containers::ContainerStatus::RESTARTING;
     if (waits) status.set_state(containers::ContainerStatus::EXITED);
+    if (waits && !request.removing()) emit_event(of->record, "stop");
     changed_.notify_all();
     lock.unlock();
     // If this daemon is killed now, the next one must not apply the restart policy.
@@ -350,10 +360,13 @@ Result<containers::StopResponse> Containers::stop(const containers::StopRequest&
   const uint32_t seconds = request.has_timeout()           ? request.timeout()
                            : of->spec().has_stop_timeout() ? of->spec().stop_timeout()
                                                            : kStopSeconds;
+  emit_kill(of, run, signal);
   const Status sent = this->signal(of, "", signal, false);
   if (!sent && sent.error().code != ErrorClass::kNotFound) return sent.error();
-  if (!wait_for_end(of, run, std::chrono::seconds(seconds)))
+  if (!wait_for_end(of, run, std::chrono::seconds(seconds))) {
+    emit_kill(of, run, kKill);
     (void)this->signal(of, "", kKill, true);
+  }
   SHOAL_TRY(wait_for_kill(of, run));
   return containers::StopResponse();
 }
@@ -368,6 +381,7 @@ Result<containers::KillResponse> Containers::kill(const containers::KillRequest&
     if (signal == kKill) of->record.mutable_status()->set_stopped(true);
     run = of->run;
   }
+  emit_kill(of, run, signal);
   SHOAL_TRY(this->signal(of, "", signal, false));
   if (signal == kKill) SHOAL_TRY(wait_for_kill(of, run));
   return containers::KillResponse();

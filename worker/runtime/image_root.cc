@@ -71,7 +71,8 @@ Status mount_here(const containerd::Mount& each) {
 
 }  // namespace
 
-Result<UniqueFd> open_image_root(const std::vector<containerd::Mount>& rootfs) {
+Result<UniqueFd> open_image_root(const std::vector<containerd::Mount>& rootfs,
+                                 const std::function<Status(const UniqueFd&)>& while_attached) {
   if (rootfs.empty()) return internal_error("containerd returned no mounts for the image");
   const auto on_a_thread_of_its_own = [&]() -> Result<UniqueFd> {
     if (unshare(CLONE_NEWNS) != 0 || mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr)) {
@@ -80,8 +81,10 @@ Result<UniqueFd> open_image_root(const std::vector<containerd::Mount>& rootfs) {
     for (const containerd::Mount& each : rootfs) SHOAL_TRY(mount_here(each));
     UniqueFd root(open(kMountPoint, O_PATH | O_DIRECTORY | O_CLOEXEC));
     if (!root.valid()) return not_mounted();
+    const Status prepared = while_attached ? while_attached(root) : ok_status();
     // Not only at the thread's end, which nobody can wait for: the shim mounts the same next.
     umount2(kMountPoint, MNT_DETACH);
+    SHOAL_TRY(prepared);
     return root;
   };
   return std::async(std::launch::async, on_a_thread_of_its_own).get();

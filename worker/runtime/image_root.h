@@ -2,6 +2,7 @@
 // not mounted. Nothing of this is ever seen in the host's table of mounts. Any thread.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -12,7 +13,10 @@
 namespace shoal::worker {
 
 // Its root directory (O_PATH); it is mounted until that is closed. kInternal when it cannot be.
-Result<UniqueFd> open_image_root(const std::vector<containerd::Mount>& rootfs);
+// `while_attached` runs first, in a private mount namespace in which the root is still attached.
+Result<UniqueFd> open_image_root(
+    const std::vector<containerd::Mount>& rootfs,
+    const std::function<Status(const UniqueFd& root)>& while_attached = {});
 
 // A small file of it; empty when there is none. Links lead nowhere else, and only for them it is
 // mounted, as they may lead from one layer into another.

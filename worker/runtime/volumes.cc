@@ -11,6 +11,7 @@
 #include <cstring>
 #include <filesystem>
 
+#include "base/runtime/events.h"
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/unique_fd.h"
@@ -142,6 +143,7 @@ Result<containers::Volume> Volumes::make(const std::string& name,
   volume.mutable_options()->insert(options.begin(), options.end());
   volume.set_created_at(wall_now());
   SHOAL_TRY(write_file_atomic(directory + "/volume", volume.SerializeAsString()));
+  events::emit("volume", "create", name, {{"driver", "local"}});
   volume.set_path(path_of(name));
   return volume;
 }
@@ -190,6 +192,7 @@ Status Volumes::remove(const std::string& name) {
   // The record stays until the mount point is gone, so no later call can delete the device's files.
   if (!volume.options().empty()) SHOAL_TRY(unmount(name));
   SHOAL_TRY(remove_file(directory_ + "/" + name + "/volume"));
+  events::emit("volume", "destroy", name, {{"driver", "local"}});
   return clear_leftovers(name);
 }
 

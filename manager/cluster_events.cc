@@ -1,0 +1,110 @@
+#include "manager/cluster_events.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace shoal::manager {
+namespace {
+
+struct EventSubject {
+  const char* type;
+  std::string id;
+  std::string name;
+  events::Attributes watched;  // An update reports these values as KEY.old and KEY.new.
+};
+
+EventSubject subject_of(const Service& service) {
+  // In the order of UpdateState.
+  constexpr const char* kStates[] = {"",
+                                     "updating",
+                                     "paused",
+                                     "completed",
+                                     "rollback_started",
+                                     "rollback_paused",
+                                     "rollback_completed"};
+  EventSubject subject{"service", service.id.str(), service.spec.name, {}};
+  const TaskSpec& task = service.spec.task;
+  const bool shows_digest = !task.image_digest.empty() && task.image.find('@') == std::string::npos;
+  subject.watched["image"] = shows_digest ? task.image + "@" + task.image_digest : task.image;
+  if (service.spec.mode == ServiceMode::kReplicated) {
+    subject.watched["replicas"] = std::to_string(service.spec.replicas);
+  }
+  if (service.update.state != UpdateState::kNone) {
+    subject.watched["updatestate"] = kStates[static_cast<size_t>(service.update.state)];
+  }
+  return subject;
+}
+
+EventSubject subject_of(const Node& node) {
+  constexpr const char* kAvailabilities[] = {"active", "pause", "drain"};
+  constexpr const char* kStates[] = {"unknown", "ready", "down"};
+  return {"node",
+          node.id.str(),
+          node.description.hostname,
+          {{"availability", kAvailabilities[static_cast<size_t>(node.spec.availability)]},
+           {"role", node.spec.role == Role::kManager ? "manager" : "worker"},
+           {"state", kStates[static_cast<size_t>(node.status.state)]}}};
+}
+
+std::optional<EventSubject> event_subject(const Object& object) {
+  if (const auto* service = std::get_if<Service>(&object)) return subject_of(*service);
+  if (const auto* node = std::get_if<Node>(&object)) return subject_of(*node);
+  if (const auto* network = std::get_if<Network>(&object)) {
+    return EventSubject{"network", network->id.str(), network->spec.name, {}};
+  }
+  if (const auto* file = std::get_if<TaskFile>(&object)) {
+    const char* const type = file->kind == FileKind::kSecret ? "secret" : "config";
+    return EventSubject{type, file->id.str(), file->name, {}};
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+void ClusterEvents::rebuild(const Store& store) {
+  known_.clear();
+  const auto know = [this](EventSubject subject) {
+    known_[std::move(subject.id)] = std::move(subject.watched);
+  };
+  for (const Service* service : store.services()) know(subject_of(*service));
+  for (const Node* node : store.nodes()) know(subject_of(*node));
+  for (const Network* network : store.networks()) known_.try_emplace(network->id.str());
+  for (const FileKind kind : {FileKind::kSecret, FileKind::kConfig}) {
+    for (const TaskFile* file : store.files(kind)) known_.try_emplace(file->id.str());
+  }
+}
+
+void ClusterEvents::leader_has_committed(uint64_t index) {
+  if (!std::exchange(caught_up_, true)) last_old_index_ = std::max(last_old_index_, index);
+}
+
+void ClusterEvents::applied(uint64_t index, const std::vector<Change>& changes) {
+  for (const Change& change : changes) note(change.object, change.removed, index > last_old_index_);
+}
+
+void ClusterEvents::note(const Object& object, bool removed, bool is_news) {
+  std::optional<EventSubject> subject = event_subject(object);
+  if (!subject) return;
+  events::Attributes attributes{{"name", subject->name}};
+  const auto [known, created] = known_.try_emplace(subject->id);
+  if (!created && !removed) {
+    for (const auto& [key, value] : subject->watched) {
+      const auto old = known->second.find(key);
+      const bool had_value = old != known->second.end();
+      if (had_value && old->second == value) continue;
+      if (had_value) attributes[key + ".old"] = old->second;
+      attributes[key + ".new"] = value;
+    }
+  }
+  if (removed) {
+    known_.erase(known);
+  } else {
+    known->second = std::move(subject->watched);
+  }
+  if (!is_news) return;
+  const char* const action = removed ? "remove" : created ? "create" : "update";
+  events::emit(subject->type, action, std::move(subject->id), std::move(attributes),
+               events::Scope::kSwarm);
+}
+
+}  // namespace shoal::manager

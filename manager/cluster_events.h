@@ -1,0 +1,41 @@
+// ClusterEvents turns the changes that raft applies into Docker's events with the scope "swarm".
+//
+// A change holds only the new record, so this class remembers the few values of each object that an
+// update event reports as old. Changes of tasks and endpoints cost only a check of their type.
+//
+// Thread rule: strand.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "base/runtime/events.h"
+#include "manager/store/store.h"
+
+namespace shoal::manager {
+
+class ClusterEvents {
+ public:
+  // Takes the objects of `store` as known, without events.
+  void rebuild(const Store& store);
+
+  // A member that starts or joins applies entries again that are no news: those in its own log, and
+  // those that the leader committed without it. No event is emitted before started() is called.
+  void started(uint64_t last_log_index) { last_old_index_ = last_log_index; }
+  // Only the first call counts, and only if this member has not been the leader.
+  void leader_has_committed(uint64_t index);
+  void became_leader() { caught_up_ = true; }
+
+  void applied(uint64_t index, const std::vector<Change>& changes);
+
+ private:
+  void note(const Object& object, bool removed, bool is_news);
+
+  std::unordered_map<std::string, events::Attributes> known_;  // by object ID
+  uint64_t last_old_index_ = UINT64_MAX;
+  bool caught_up_ = false;
+};
+
+}  // namespace shoal::manager

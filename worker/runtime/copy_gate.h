@@ -1,0 +1,55 @@
+// CopyGate tracks the copies of one container's files that are in progress.
+//
+// They share one set of mounts, because overlayfs does not support two mounts of one upper
+// directory. For the same reason a start waits for them, and so does a removal. A copy whose client
+// keeps it waiting then gives up (ContainerFiles::check).
+//
+// Thread rule: any thread. The caller of enter() and wait_until_idle() holds the container's turn.
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <mutex>
+
+#include "base/runtime/unique_fd.h"
+
+namespace shoal::worker {
+
+// Mounts that belong to no namespace, and so exist until they are closed.
+struct ContainerMounts {
+  UniqueFd whole;  // with volumes and bind mounts
+  UniqueFd bare;   // only the root file system
+};
+
+class CopyGate {
+ public:
+  void enter() {
+    const std::lock_guard lock(mutex_);
+    ++copies_;
+  }
+  void leave() {
+    const std::lock_guard lock(mutex_);
+    if (--copies_ > 0) return;
+    mounts_ = {};
+    idle_.notify_all();
+  }
+  // Only for a caller that has entered. They are set under the turn, and stay until all have left.
+  ContainerMounts& mounts() { return mounts_; }
+
+  void wait_until_idle() {
+    std::unique_lock lock(mutex_);
+    awaited_ = true;
+    idle_.wait(lock, [this] { return copies_ == 0; });
+    awaited_ = false;
+  }
+  bool is_awaited() const { return awaited_; }
+
+ private:
+  std::mutex mutex_;  // guards copies_
+  std::condition_variable idle_;
+  size_t copies_ = 0;
+  std::atomic<bool> awaited_{false};
+  ContainerMounts mounts_;
+};
+
+}  // namespace shoal::worker
