@@ -156,6 +156,74 @@ TEST(Health, IsTheUsersElseTheImagesElseNothing) {
   EXPECT_TRUE(none.test().empty());
 }
 
+TEST(ContainerLimits, ConflictingValuesAreRefused) {
+  const auto error = [](const auto& change) {
+    containers::Resources limits;
+    change(limits);
+    const Status checked = check_resources(limits);
+    return checked ? "" : checked.error().message;
+  };
+  EXPECT_THAT(error([](auto& limits) { limits.set_memory_swap(1 << 30); }),
+              HasSubstr("always set"));
+  EXPECT_EQ(error([](auto& limits) { limits.set_memory_swap(-1); }), "");
+  EXPECT_THAT(error([](auto& limits) { limits.set_cpu_quota(999); }), HasSubstr("CPU quota"));
+  EXPECT_THAT(error([](auto& limits) {
+                limits.set_memory(8 << 20);
+                limits.set_memory_reservation(9 << 20);
+              }),
+              HasSubstr("reservation"));
+  EXPECT_THAT(error([](auto& limits) {
+                limits.set_nano_cpus(1'000'000'000);
+                limits.set_cpu_period(50'000);
+              }),
+              HasSubstr("CPU Period cannot"));
+}
+
+TEST(ContainerAccess, DeviceRulesAreCheckedAndRendered) {
+  const auto with_rule = [](const char* rule) {
+    return spec_of([&](auto& spec) { spec.add_device_cgroup_rules(rule); });
+  };
+  for (const char* rule : {"", "c 7 rwm", "x 7:1 r", "c 7:1 ", "c 7:-1 r", "c :1 r", "c 7:1 rx"}) {
+    EXPECT_FALSE(check_container_spec(with_rule(rule)).ok()) << rule;
+  }
+  EXPECT_THAT(render_oci_spec(container_of(with_rule("b 7:* rw"), {}, "/names")),
+              HasSubstr(R"({"allow":true,"access":"rw","type":"b","major":7})"));
+}
+
+TEST(ContainerAccess, TheControlGroupStaysInsideTheHierarchy) {
+  containers::Container container;
+  container.set_id("id");
+  EXPECT_EQ(cgroup_path_of(container, "shoal"), "/shoal/id");
+  container.mutable_spec()->set_cgroup_parent("../../web/");
+  EXPECT_EQ(cgroup_path_of(container, "shoal"), "/web/id");
+}
+
+TEST(ContainerPlatform, MustMatchTheImage) {
+  ImageConfig config;
+  config.platform = {"linux", "arm64", "v8"};
+  const auto check = [&](const char* platform) {
+    return check_platform(spec_of([&](auto& spec) { spec.set_platform(platform); }), config);
+  };
+  for (const char* same : {"", "linux/arm64", "Linux/aarch64/v8", "arm64"}) {
+    EXPECT_TRUE(check(same).ok()) << same;
+  }
+  for (const char* other : {"linux/amd64", "windows/arm64", "linux/arm64/v9"}) {
+    EXPECT_EQ(check(other).error().code, ErrorClass::kNotFound) << other;
+  }
+  EXPECT_EQ(check("linux//").error().code, ErrorClass::kInvalidArgument);
+}
+
+TEST(ContainerPorts, PublishAllSkipsAPortThatHasAMapping) {
+  ImageConfig config;
+  config.exposed = {"80/tcp", "80/udp"};
+  auto spec = spec_of([](auto& each) {
+    each.set_publish_all(true);
+    each.add_networks()->mutable_spec()->add_ports("8080:80");
+  });
+  inherit(config, spec);
+  EXPECT_THAT(spec.networks(0).spec().ports(), ElementsAre("8080:80", "80/udp"));
+}
+
 TEST(Signals, ByNameAndNumber) {
   EXPECT_EQ(*parse_signal("SIGRTMIN+3"), 37U);
   EXPECT_EQ(*parse_signal("rtmax"), 64U);

@@ -98,6 +98,9 @@ Value joined_network_document(const containers::Container& container,
     for (const std::string& alias : spec.aliases()) {
       if (alias != container.spec().name()) names.push(alias);
     }
+    const std::string& hostname = container.spec().hostname();
+    const bool listed = std::ranges::count(spec.aliases(), hostname) != 0;
+    if (!listed && hostname != container.spec().name()) names.push(hostname);
   }
   const std::string& id = network.endpoint->network_id();
   Value out = Value::object(
