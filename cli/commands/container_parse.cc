@@ -88,8 +88,8 @@ class Builder {
     list->add_flag("-a,--all", list_command->all,
                    "Show all containers (default: only running ones)");
     add_repeatable(list, "-f,--filter", list_command->filters,
-                   "Filter by KEY=VALUE (keys: exited, health, id, label, name, network, status, "
-                   "volume); repeatable");
+                   "Filter by KEY=VALUE (keys: ancestor, before, exited, expose, health, id, "
+                   "is-task, label, name, network, publish, since, status, volume); repeatable");
     list->add_option("-n,--last", list_command->last,
                      "Show only this many of the newest containers, in any state")
         ->excludes(list->add_flag("-l,--latest", list_command->latest,
