@@ -93,7 +93,6 @@ Result<containers::ContainerSpec> expand_task_spec(const manager::TaskSpec& task
   spec.clear_restart();
   spec.clear_auto_remove();
   spec.clear_interactive();
-  spec.clear_open_stdin();
   spec.clear_publish_all();
   spec.clear_networks();
   spec.clear_files();

@@ -96,7 +96,11 @@ Result<containers::ContainerSpec> container_of_task(const AssignedTask& task,
   const TaskContext context{task.task,      task.service_name, task.service_labels, place.node,
                             place.hostname, place.os,          place.architecture};
   containers::ContainerSpec spec = SHOAL_TRY(expand_task_spec(task.spec, context));
+  // The container has Docker's name. Its DNS name is shorter if that does not fit into one label.
+  const std::string slot = task.task.slot != 0 ? std::to_string(task.task.slot) : place.node.str();
+  spec.set_name(task.service_name + "." + slot + "." + task.task.id.str());
   auto& labels = *spec.mutable_labels();
+  labels["com.docker.swarm.task"] = "";
   labels[kTaskLabel] = task.task.id.str();
   labels["com.docker.swarm.task.name"] = spec.name();
   labels["com.docker.swarm.service.id"] = task.task.service_id.str();

@@ -144,6 +144,20 @@ TEST_F(TaskContainerTest, HasDockersLabelsAndWordsOfItsOwn) {
   EXPECT_THAT(make().error().message, HasSubstr("the fields are: ID, Hostname"));
 }
 
+TEST_F(TaskContainerTest, ItsNameIsNeverShortened) {
+  task_.service_name = std::string(63, 's');
+  task_.task.slot = 0;
+  spec_.set_open_stdin(true);
+  const auto made = make();
+  ASSERT_TRUE(made.ok()) << made.error().message;
+  const auto& labels = made->labels();
+  EXPECT_EQ(made->name(), task_.service_name + "." + labels.at("com.docker.swarm.node.id") + "." +
+                              id_text("task"));
+  EXPECT_EQ(labels.at("com.docker.swarm.task.name"), made->name());
+  EXPECT_EQ(labels.at("com.docker.swarm.task"), "");
+  EXPECT_TRUE(made->open_stdin());
+}
+
 TEST_F(TaskContainerTest, SaysWhyItIsNotHealthyYet) {
   Containers::News news{{}, false, 1};
   containers::ContainerSpec& spec = *news.container.mutable_spec();
