@@ -86,7 +86,7 @@ Status Containers::begin(const Ptr& of, const std::vector<GivenFile>& files) {
   const Status begun = begin_task(of, files);
   if (!begun) {
     release_volumes(of);
-    LoggerControl(io_of(of)).finish();
+    LoggerControl(io_of(of)).finish(kAbortCommand);
     hang_up_clients(of);
   }
   bool ended = !begun;
@@ -131,6 +131,7 @@ Status Containers::begin_task(const Ptr& of, const std::vector<GivenFile>& files
     if (spec.tty() && spec.console_height() > 0 && spec.console_width() > 0) {
       SHOAL_TRY(resize_terminal(of, "", spec.console_height(), spec.console_width()));
     }
+    LoggerControl(io_of(of)).send(kStartCommand);
     containerd::StartRequest start;
     start.set_container_id(of->id());
     if (const auto started = containerd_.call(kStartTask, start); !started) {
@@ -199,6 +200,7 @@ Status Containers::end_task(const Ptr& of, bool has_exited) {
   // A signal costs a run of runc. After an exit, deleting the task kills the other processes.
   if (!has_exited) (void)signal(of, "", kKill, true);
   LoggerControl logger(io_of(of));
+  logger.send(kDrainCommand);
   containerd::DeleteTaskRequest request;
   request.set_container_id(of->id());
   auto deleted = containerd_.call(kDeleteTask, request);
@@ -206,7 +208,7 @@ Status Containers::end_task(const Ptr& of, bool has_exited) {
     std::this_thread::sleep_for(kLookAgain);  // it is on its way out
     deleted = containerd_.call(kDeleteTask, request);
   }
-  if (deleted || deleted.error().code == ErrorClass::kNotFound) logger.finish();
+  if (deleted || deleted.error().code == ErrorClass::kNotFound) logger.finish(kQuitCommand);
   detach_all(of);
   if (deleted || deleted.error().code == ErrorClass::kNotFound) return ok_status();
   log::warn(kLog, "cannot delete a container's containerd task id={} name={} error={}", of->id(),

@@ -12,6 +12,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <chrono>
@@ -19,6 +20,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <optional>
+#include <utility>
 
 #include "base/runtime/unique_fd.h"
 #include "worker/runtime/log_clients.h"
@@ -29,6 +31,7 @@ namespace shoal::worker {
 namespace {
 
 constexpr size_t kReadBytes = 64U << 10;  // the default capacity of a pipe
+constexpr int kStartWaitMs = 1000;
 
 // Receives shoald's commands, and the SIGTERM with which the shim announces the container's end.
 class Commands {
@@ -45,16 +48,24 @@ class Commands {
 
   // Waits for one of `files` or for a command. After kQuitCommand it does not block.
   template <size_t N>
-  bool wait(std::array<pollfd, N>& files) {
+  bool wait(std::array<pollfd, N>& files, int timeout_ms = -1) {
     std::array<pollfd, N + 2> all{{{signals_.get(), POLLIN, 0}, {control_.get(), POLLIN, 0}}};
     std::copy(files.begin(), files.end(), all.begin() + 2);
-    const int count = poll(all.data(), all.size(), quitting_ ? 0 : -1);
+    const int count = poll(all.data(), all.size(), quitting_ ? 0 : timeout_ms);
     std::copy(all.begin() + 2, all.end(), files.begin());
     signalfd_siginfo signal{};
     if (all[0].revents != 0 && read(signals_.get(), &signal, sizeof signal) > 0) take(kQuitCommand);
     char command = 0;
     if (all[1].revents != 0 && read(control_.get(), &command, 1) > 0) take(command);
     return count != 0;
+  }
+
+  // Returns false if the output is only runc's report of a failed start. The shoald of 0.1.0 sends
+  // no commands.
+  bool wait_for_start() {
+    std::array<pollfd, 0> none{};
+    if (!std::exchange(decided_, true) && control_.valid()) wait(none, kStartWaitMs);
+    return !aborted_;
   }
 
   bool wait_for_room(int pipe) {
@@ -66,12 +77,16 @@ class Commands {
 
  private:
   void take(char command) {
-    quitting_ = quitting_ || command == kQuitCommand;
+    decided_ = true;
+    aborted_ = aborted_ || command == kAbortCommand;
+    quitting_ = quitting_ || aborted_ || command == kQuitCommand;
     draining_ = draining_ || quitting_ || command == kDrainCommand;
   }
 
   UniqueFd signals_;
   UniqueFd control_;
+  bool decided_ = false;
+  bool aborted_ = false;
   bool draining_ = false;
   bool quitting_ = false;
 };
@@ -144,7 +159,7 @@ int run(const std::string& directory, const char* bounds, bool is_hook) {
       if (ready[i].revents == 0) continue;
       const ssize_t size = read(ready[i].fd, chunk.data(), chunk.size());
       if (size == 0 || (size < 0 && errno != EINTR && errno != EAGAIN)) ready[i].fd = -1;
-      if (size <= 0) continue;
+      if (size <= 0 || !commands.wait_for_start()) continue;
       const std::string_view text(chunk.data(), static_cast<size_t>(size));
       if (log) {
         splitters[i].append(lines, now(), text);

@@ -30,12 +30,10 @@ void hang_up_pipe(const std::string& path) {
 }
 
 LoggerControl::LoggerControl(const std::string& io)
-    : pipe_(open_named_pipe(io + kControlPipe, O_WRONLY)) {
-  send(kDrainCommand);
-}
+    : pipe_(open_named_pipe(io + kControlPipe, O_WRONLY)) {}
 
-void LoggerControl::finish() {
-  send(kQuitCommand);
+void LoggerControl::finish(char command) {
+  send(command);
   // The write end of a pipe reports POLLERR when the last reader has closed it.
   pollfd closed{pipe_.get(), 0, 0};
   while (pipe_.valid() && poll(&closed, 1, kLoggerExitMs) < 0 && errno == EINTR) {

@@ -23,6 +23,10 @@ inline constexpr char kHookStderrPipe[] = "pipe.err";
 inline constexpr char kControlPipe[] = "../log-control";
 inline constexpr char kLoggerHookFlag[] = "--hook";
 
+// runc writes its own errors to the container's stderr. So shoal-log holds the first output back,
+// for at most a second, until shoald reports whether the container starts.
+inline constexpr char kStartCommand = 's';
+inline constexpr char kAbortCommand = 'a';
 // The container has exited, so shoal-log must stop waiting for slow clients.
 inline constexpr char kDrainCommand = 'd';
 // The shim has copied everything, so shoal-log must exit when it has nothing more to read.
@@ -40,14 +44,14 @@ void hang_up_pipe(const std::string& path);
 // shoald's end of the control pipe. It does nothing if no shoal-log listens.
 class LoggerControl {
  public:
-  // Sends kDrainCommand. `io` ends with a slash.
+  // `io` ends with a slash.
   explicit LoggerControl(const std::string& io);
-  // Sends kQuitCommand, and waits for at most two seconds until the log is complete.
-  void finish();
+
+  void send(char command);
+  // Sends kQuitCommand or kAbortCommand, and waits for at most two seconds until shoal-log exits.
+  void finish(char command);
 
  private:
-  void send(char command);
-
   UniqueFd pipe_;
 };
 
