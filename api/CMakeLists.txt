@@ -10,7 +10,7 @@ shoal_library(api_system_view SHELL SOURCES view/system_view.cc DEPS api_view pr
 shoal_library(api_resources SHELL
   SOURCES backend/task_search.cc
           backend/filters.cc backend/resource_routes.cc backend/system_routes.cc backend/default_driver.cc
-  DEPS api_view base_time_text proto_resources proto_rpc shoal_re2)
+  DEPS api_view base_runtime base_time_text proto_resources proto_rpc shoal_re2)
 shoal_library(api_image_filters SHELL SOURCES backend/image_filters.cc DEPS base_time_text proto_images)
 shoal_library(api_service_routes SHELL SOURCES backend/service_routes.cc
   DEPS model_container model_wire proto_containers_messages proto_control_messages proto_rpc)

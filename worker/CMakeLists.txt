@@ -145,7 +145,7 @@ shoal_library(worker_runtime SHELL
   SOURCES runtime/containers.cc runtime/containers_adopt.cc runtime/container_record.cc runtime/health_output.cc
           runtime/containerd.cc runtime/container_spec.cc runtime/host_files.cc
           runtime/apparmor.cc runtime/containers_host.cc runtime/host_devices.cc runtime/mount_namespace.cc
-          runtime/volume_device.cc runtime/containers_size.cc runtime/containers_shutdown.cc
+          runtime/volume_device.cc runtime/volume_size.cc runtime/containers_size.cc runtime/containers_shutdown.cc
           runtime/containers_logs.cc runtime/given_files.cc runtime/containers_run.cc runtime/containers_networks.cc
           runtime/containers_exec.cc runtime/containers_health.cc runtime/containers_volumes.cc runtime/volumes.cc
           runtime/docker_socket.cc runtime/image_names.cc runtime/image_root.cc
@@ -159,7 +159,7 @@ shoal_library(worker_runtime SHELL
   DEPS base_option_text model_spec worker_oci worker_log_files worker_naming base_rpc base_runtime proto_containerd proto_containers_messages
        proto_control_messages proto_streams worker_archive worker_registry base_tar proto_archives worker_link_variables worker_container_control)
 shoal_library(worker_image_transfers SHELL
-  SOURCES runtime/image_catalog.cc runtime/image_export.cc runtime/volume_size.cc
+  SOURCES runtime/image_catalog.cc runtime/image_export.cc
   DEPS worker_runtime base_time_text proto_images)
 shoal_test(worker_runtime_test
   SOURCES runtime/container_record_test.cc runtime/exec_table_test.cc

@@ -262,7 +262,8 @@ constexpr Key<control::ListedTask> kTaskKeys[] = {
 constexpr Key<services::File> kFileKeys[] = {
     {"id", Combine::kAny, [](auto& f, auto& term) { return f.id().starts_with(term.text); }},
     {"label", Combine::kAll, [](auto& f, auto& term) { return has_swarm_label(f.labels(), term); }},
-    {"name", Combine::kAny, [](auto& f, auto& term) { return f.name().starts_with(term.text); }}};
+    {"name", Combine::kAny, [](auto& f, auto& term) { return f.name().starts_with(term.text); }},
+    {"names", Combine::kAny, [](auto& f, auto& term) { return f.name() == term.text; }}};
 
 constexpr Key<containers::Container> kContainerKeys[] = {
     {"ancestor", Combine::kAny, [](auto& c, auto& term) { return c.image_digest() == term.text; }},

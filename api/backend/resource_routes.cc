@@ -9,6 +9,7 @@
 #include "api/backend/filters.h"
 #include "api/backend/routes.h"
 #include "api/backend/task_search.h"
+#include "base/runtime/events.h"
 
 namespace shoal::api {
 namespace {
@@ -89,10 +90,12 @@ void find_tasks(rpc::Handler& backend, const resources::FindTasksRequest& reques
 // itself checks that the object is unused, so an object that came into use meanwhile stays.
 class Prune : public std::enable_shared_from_this<Prune> {
  public:
-  using Removed = std::function<void(const Status&)>;
+  using Removed = std::function<void(const Result<uint64_t>& freed_bytes)>;
   using Remove = std::function<void(const std::string& id, const Removed& removed)>;
 
-  Prune(StreamPtr stream, Remove remove) : stream_(std::move(stream)), remove_(std::move(remove)) {}
+  // `type` is that of the event that ends the prune.
+  Prune(const char* type, StreamPtr stream, Remove remove)
+      : type_(type), stream_(std::move(stream)), remove_(std::move(remove)) {}
 
   void add(const std::string& id, const std::string& name) {
     resources::Pruned& candidate = candidates_.emplace_back();
@@ -103,20 +106,25 @@ class Prune : public std::enable_shared_from_this<Prune> {
   void next() {
     if (stream_->is_gone()) return;
     if (candidates_.empty()) {
+      events::emit(type_, "prune", "", {{"reclaimed", std::to_string(freed_bytes_)}});
       return stream_->finish(errors_.empty() ? ok_status() : Status(errors_.join()));
     }
     remove_(candidates_.front().id(),
-            [self = shared_from_this()](const Status& status) { self->removed(status); });
+            [self = shared_from_this()](const Result<uint64_t>& freed) { self->removed(freed); });
   }
 
  private:
-  void removed(const Status& status) {
-    const resources::Pruned candidate = std::move(candidates_.front());
+  void removed(const Result<uint64_t>& freed) {
+    resources::Pruned candidate = std::move(candidates_.front());
     candidates_.pop_front();
-    if (status) return stream_->write(candidate, [self = shared_from_this()] { self->next(); });
-    const ErrorClass code = status.error().code;
+    if (freed) {
+      freed_bytes_ += *freed;
+      candidate.set_bytes(*freed);
+      return stream_->write(candidate, [self = shared_from_this()] { self->next(); });
+    }
+    const ErrorClass code = freed.error().code;
     // An object that is in use, or that another client removed first, is not an error.
-    if (code != ErrorClass::kConflict && code != ErrorClass::kNotFound) errors_.add(status.error());
+    if (code != ErrorClass::kConflict && code != ErrorClass::kNotFound) errors_.add(freed.error());
     // Each further removal would wait just as long for the same missing leader.
     if (code == ErrorClass::kUnavailable || code == ErrorClass::kDeadlineExceeded) {
       candidates_.clear();
@@ -124,11 +132,18 @@ class Prune : public std::enable_shared_from_this<Prune> {
     next();
   }
 
+  const char* const type_;
   const StreamPtr stream_;
   const Remove remove_;
   std::deque<resources::Pruned> candidates_;
   ErrorList errors_;
+  uint64_t freed_bytes_ = 0;
 };
+
+uint64_t freed_bytes(const control::RemoveNetworkResponse&) { return 0; }
+uint64_t freed_bytes(const containers::RemoveVolumeResponse& response) {
+  return response.freed_bytes();
+}
 
 // Returns the Prune::Remove that calls `method` with a request that `name_object` filled.
 template <typename Request, typename Response, typename Name>
@@ -139,7 +154,7 @@ Prune::Remove remover(rpc::Handler& backend, const rpc::Method<Request, Response
     name_object(request, id);
     backend.call(method, std::move(request), rpc::kNoDeadline,
                  [removed](const Result<Response>& result, const auto&) {
-                   removed(result ? ok_status() : Status(result.error()));
+                   removed(result ? Result<uint64_t>(freed_bytes(*result)) : result.error());
                  });
   };
 }
@@ -156,8 +171,9 @@ std::set<bool> plain_name_matches(const Filters& filters, const std::string& nam
 
 void prune_networks(rpc::Handler& backend, const Filters& filters, const StreamPtr& stream) {
   const auto prune = std::make_shared<Prune>(
-      stream, remover(backend, rpc::kRemoveNetwork,
-                      [](auto& request, const std::string& id) { request.set_network(id); }));
+      "network", stream,
+      remover(backend, rpc::kRemoveNetwork,
+              [](auto& request, const std::string& id) { request.set_network(id); }));
   resources::FindNetworksRequest request;
   *request.mutable_filters() = filters;
   backend.call(
@@ -174,10 +190,33 @@ void prune_networks(rpc::Handler& backend, const Filters& filters, const StreamP
       });
 }
 
+// Replaces the filter "all" with the filter that selects anonymous volumes, unless it is true.
+Result<Filters> filters_keeping_named(Filters filters) {
+  std::set<std::string> all;
+  for (const resources::Filter& filter : filters) {
+    if (filter.key() == "all") all.insert(filter.value());
+  }
+  retain(filters, [](const resources::Filter& filter) { return filter.key() != "all"; });
+  const auto is_one_of = [&all](const std::set<std::string>& words) {
+    return std::ranges::includes(words, all);
+  };
+  if (is_one_of({"0", "f", "F", "false", "False", "FALSE"})) {
+    resources::Filter& anonymous = *filters.Add();
+    anonymous.set_key("label");
+    anonymous.set_value("com.docker.volume.anonymous");
+  } else if (!is_one_of({"1", "t", "T", "true", "True", "TRUE"})) {
+    return invalid_argument("invalid filter \"all\": expected either true or false");
+  }
+  return filters;
+}
+
 void prune_volumes(rpc::Handler& backend, const Filters& filters, const StreamPtr& stream) {
   const auto prune = std::make_shared<Prune>(
-      stream, remover(backend, rpc::kRemoveVolume,
-                      [](auto& request, const std::string& id) { request.set_name(id); }));
+      "volume", stream,
+      remover(backend, rpc::kRemoveVolume, [](auto& request, const std::string& id) {
+        request.set_name(id);
+        request.set_measure(true);
+      }));
   resources::FindVolumesRequest request;
   *request.mutable_filters() = filters;
   backend.call(
@@ -252,7 +291,10 @@ void add_resource_routes(Routes& routes, rpc::Handler& backend) {
     prune_networks(backend, request.filters(), stream);
   });
   routes.add_stream(rpc::kPruneVolumes, [&backend](const auto& request, const StreamPtr& stream) {
-    prune_volumes(backend, request.filters(), stream);
+    const Result<Filters> filters =
+        request.keep_named() ? filters_keeping_named(request.filters()) : request.filters();
+    if (!filters) return stream->finish(filters.error());
+    prune_volumes(backend, *filters, stream);
   });
   routes.add(rpc::kCreateScopedNetwork, [&backend](const auto& request, const auto& reply) {
     const Result<std::string> driver = driver_in_scope(request.create().spec(), request.scope());

@@ -16,6 +16,7 @@
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/host_files.h"
+#include "worker/runtime/volume_size.h"
 
 namespace shoal::worker {
 namespace {
@@ -152,14 +153,17 @@ void Containers::recover_volumes() {
 
 Result<containers::CreateVolumeResponse> Containers::create_volume(
     const containers::CreateVolumeRequest& request) {
-  const std::string name =
-      request.name().empty() ? "v" + std::to_string(wall_now()) : request.name();
+  std::string name = request.name().empty() ? "v" + std::to_string(wall_now()) : request.name();
+  std::map<std::string, std::string> labels(request.labels().begin(), request.labels().end());
+  if (request.anonymous()) {
+    name = new_volume_name();
+    labels[kAnonymousLabel] = "";
+  }
   SHOAL_TRY(check_volume_name(name));
   const std::lock_guard lock(volumes_turn_);
   containers::CreateVolumeResponse response;
   *response.mutable_volume() =
-      SHOAL_TRY(volumes_.make(name, {request.labels().begin(), request.labels().end()},
-                              {request.options().begin(), request.options().end()}));
+      SHOAL_TRY(volumes_.make(name, labels, {request.options().begin(), request.options().end()}));
   return response;
 }
 
@@ -200,6 +204,13 @@ Result<containers::ListVolumesResponse> Containers::list_volumes(
 Result<containers::RemoveVolumeResponse> Containers::remove_volume(
     const containers::RemoveVolumeRequest& request) {
   SHOAL_TRY(ready());
+  containers::RemoveVolumeResponse response;
+  // This may take long, so it comes before the lock. The files on a device are not deleted.
+  if (const auto volume = volumes_.find(request.name());
+      volume && request.measure() && volume->options().empty()) {
+    const Result<uint64_t> bytes = directory_bytes(volume->path(), stopping_.get_token());
+    if (bytes) response.set_freed_bytes(*bytes);
+  }
   const std::lock_guard lock(volumes_turn_);
   SHOAL_TRY(volumes_.find(request.name()));
   const std::vector<std::string> users = users_of(request.name());
@@ -210,7 +221,7 @@ Result<containers::RemoveVolumeResponse> Containers::remove_volume(
                     ": remove the container first with `shoal rm`");
   }
   SHOAL_TRY(volumes_.remove(request.name()));
-  return containers::RemoveVolumeResponse();
+  return response;
 }
 
 }  // namespace shoal::worker

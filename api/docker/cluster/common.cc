@@ -1,0 +1,47 @@
+#include "api/docker/cluster/common.h"
+
+#include <algorithm>
+
+#include "api/docker/cluster/on_manager.h"
+#include "base/types/ip.h"
+
+namespace shoal::api::docker {
+
+Handler swarm_handler(Handler handler) {
+  return [inner = on_manager(std::move(handler))](Exchange& exchange) -> Status {
+    Status result = inner(exchange);
+    if (result || result.error().code != ErrorClass::kConflict) return result;
+    return invalid_argument(result.error().message);
+  };
+}
+
+Status refuse_unread(const JsonInput& body) {
+  SHOAL_TRY(body.status());
+  const std::vector<std::string> unread = body.unread();
+  if (unread.empty()) return ok_status();
+  return invalid_argument(unread.front() + " is not supported: remove it from the request");
+}
+
+Status read_prune_filters(const Exchange& exchange, std::initializer_list<std::string_view> keys,
+                          resources::PruneRequest& out) {
+  SHOAL_TRY(exchange.filters(*out.mutable_filters()));
+  for (const resources::Filter& filter : out.filters()) {
+    if (std::ranges::find(keys, filter.key()) != keys.end()) continue;
+    std::string message = "invalid filter '" + filter.key() + "'; valid keys:";
+    for (const std::string_view key : keys) message.append(" ").append(key);
+    return invalid_argument(std::move(message));
+  }
+  return ok_status();
+}
+
+void read_string_map(const JsonInput& in, google::protobuf::Map<std::string, std::string>& out) {
+  out.clear();
+  for (const auto& [key, value] : in.string_map()) out[key] = value;
+}
+
+std::string address_without_port(const std::string& host_port) {
+  const Result<HostPort> parsed = HostPort::parse(host_port);
+  return parsed ? parsed->ip.str() : std::string();
+}
+
+}  // namespace shoal::api::docker

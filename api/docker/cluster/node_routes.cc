@@ -1,0 +1,140 @@
+// The routes under /nodes.
+#include <algorithm>
+
+#include "api/docker/cluster/common.h"
+#include "api/docker/cluster/documents.h"
+#include "api/docker/cluster/on_manager.h"
+#include "api/docker/cluster/swarm_input.h"
+#include "api/view/view.h"
+
+namespace shoal::api::docker {
+namespace {
+
+Value built_in_plugins() {
+  Value plugins = Value::array();
+  const auto add = [&plugins](const char* type, const char* name) {
+    plugins.push(Value::object({{"Type", type}, {"Name", name}}));
+  };
+  for (const char* driver : {"json-file", "local"}) add("Log", driver);
+  for (const char* driver : {"bridge", "host", "ipvlan", "macvlan", "null", "overlay"}) {
+    add("Network", driver);
+  }
+  add("Volume", "local");
+  return plugins;
+}
+
+// `docker swarm ca --rotate` waits until every node has the TLSInfo of the swarm.
+Value node_tls_info(const common::Node& node, const control::InspectClusterResponse& cluster) {
+  const bool pending = std::ranges::any_of(
+      cluster.ca().pending(), [&node](const auto& each) { return each.id() == node.id(); });
+  const bool rotating = !cluster.ca().next_root_certificate().empty();
+  if (rotating) {
+    if (pending) return tls_info_document(cluster);
+    return Value::object(
+        {{"TrustRoot", cluster.ca().root_certificate() + cluster.ca().next_root_certificate()}});
+  }
+  return pending ? Value::object({}) : tls_info_document(cluster);
+}
+
+Value docker_node_document(const common::Node& node,
+                           const control::InspectClusterResponse& cluster) {
+  const Value shown = cli::node_document(node);
+  const common::NodeDescription& description = node.description();
+  Value out = swarm_object(node.id(), node.version(), node.created_at(), node.created_at());
+  Value spec = *shown.find("Spec");
+  if (!node.spec().name().empty()) spec.set("Name", node.spec().name());
+  out.set("Spec", std::move(spec));
+  out.set("Description",
+          Value::object({{"Hostname", description.hostname()},
+                         {"Platform", *shown.find("Description")->find("Platform")},
+                         {"Resources", Value::object({{"NanoCPUs", description.nano_cpus()},
+                                                      {"MemoryBytes", description.memory()}})},
+                         {"Engine", Value::object({{"EngineVersion", description.version()},
+                                                   {"Plugins", built_in_plugins()}})},
+                         {"TLSInfo", node_tls_info(node, cluster)}}));
+  Value status = Value::object({{"State", *shown.find("Status")->find("State")}});
+  if (!node.status().message().empty()) status.set("Message", node.status().message());
+  // Gossip uses the advertised address, which workers have too.
+  const std::string address = address_without_port(node.addresses().gossip());
+  status.set("Addr", address.empty() ? node.addresses().data_path() : address);
+  out.set("Status", std::move(status));
+  if (const Value* manager = shown.find("ManagerStatus")) out.set("ManagerStatus", *manager);
+  return out;
+}
+
+// The root CA changes rarely, so this manager's own copy is recent enough.
+Result<control::InspectClusterResponse> local_cluster_view(Exchange& exchange) {
+  control::InspectClusterRequest request;
+  request.set_local(true);
+  return exchange.call(rpc::kInspectCluster, request);
+}
+
+Result<common::Node> find_node(Exchange& exchange) {
+  control::InspectNodeRequest request;
+  request.set_node(exchange.id());
+  const auto found = exchange.call(rpc::kInspectNode, request);
+  if (found) return found->node();
+  if (found.error().code != ErrorClass::kNotFound) return found.error();
+  return not_found("node " + exchange.id() + " not found");
+}
+
+Status list_nodes(Exchange& exchange) {
+  resources::FindNodesRequest request;
+  SHOAL_TRY(exchange.filters(*request.mutable_filters()));
+  const auto found = SHOAL_TRY(exchange.call(rpc::kFindNodes, request));
+  const auto cluster = SHOAL_TRY(local_cluster_view(exchange));
+  Value list = Value::array();
+  for (const common::Node& node : found.nodes()) list.push(docker_node_document(node, cluster));
+  return exchange.respond(200, list);
+}
+
+Status inspect_node(Exchange& exchange) {
+  const common::Node node = SHOAL_TRY(find_node(exchange));
+  const auto cluster = SHOAL_TRY(local_cluster_view(exchange));
+  return exchange.respond(200, docker_node_document(node, cluster));
+}
+
+Status update_node(Exchange& exchange) {
+  const JsonInput body = SHOAL_TRY(exchange.json_body());
+  control::UpdateNodeRequest request;
+  common::NodeSpec& spec = *request.mutable_spec();
+  spec.set_name(body["Name"].string());
+  read_string_map(body["Labels"], *spec.mutable_labels());
+  std::string role = body["Role"].string();
+  for (char& c : role) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  if (role != "manager" && role != "worker") body["Role"].reject("expected manager or worker");
+  spec.set_role(role == "manager" ? common::ROLE_MANAGER : common::ROLE_WORKER);
+  // The spec is replaced whole, so a missing value must not make a drained node active.
+  if (!body["Availability"].has_value()) body["Availability"].reject("a value is required");
+  spec.set_availability(read_availability(body["Availability"]));
+  SHOAL_TRY(refuse_unread(body));
+  request.set_version(SHOAL_TRY(version_in_query(exchange, "node")));
+
+  const common::Node node = SHOAL_TRY(find_node(exchange));
+  // An older leader does not check the version, and does not know names.
+  if (request.version() != node.version()) return out_of_sequence("node");
+  if (spec.name() != node.spec().name()) request.add_fields("name");
+  for (const char* field : {"role", "availability", "labels"}) request.add_fields(field);
+  request.set_node(node.id());
+  SHOAL_TRY(exchange.call(rpc::kUpdateNode, request));
+  return exchange.respond(200);
+}
+
+Status remove_node(Exchange& exchange) {
+  control::RemoveNodeRequest request;
+  request.set_node(SHOAL_TRY(find_node(exchange)).id());
+  request.set_force(exchange.query_bool("force"));
+  SHOAL_TRY(exchange.call(rpc::kRemoveNode, request));
+  return exchange.respond(200);
+}
+
+}  // namespace
+
+void add_node_routes(Router& router) {
+  router.add("GET", "/nodes", swarm_handler(list_nodes));
+  router.add("GET", "/nodes/{id}", swarm_handler(inspect_node));
+  router.add("POST", "/nodes/{id}/update", swarm_handler(update_node));
+  router.add("DELETE", "/nodes/{id}", swarm_handler(remove_node));
+}
+
+}  // namespace shoal::api::docker

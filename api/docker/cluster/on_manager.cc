@@ -1,0 +1,66 @@
+#include "api/docker/cluster/on_manager.h"
+
+#include <charconv>
+
+#include "proto/control.pb.h"
+
+namespace shoal::api::docker {
+namespace {
+
+constexpr std::string_view kOutOfSequence = "update out of sequence";
+
+Status manager_state(const control::StatusResponse& status) {
+  if (status.membership() == control::StatusResponse::LOCKED) {
+    return unavailable(
+        "Swarm is encrypted and needs to be unlocked before it can be used. Run \"docker swarm "
+        "unlock\" on this node.");
+  }
+  if (status.has_raft()) return ok_status();
+  const std::string start = "This node is not a swarm manager. ";
+  if (status.membership() == control::StatusResponse::INACTIVE) {
+    return unavailable(start + "Use \"docker swarm init\" or \"docker swarm join\" first.");
+  }
+  if (status.node().spec().role() == common::ROLE_MANAGER) {
+    return unavailable(start + "Its manager is still starting: try again.");
+  }
+  return unavailable(start +
+                     "Worker nodes can't be used to view or modify cluster state. Run this "
+                     "command on a manager, or promote this node.");
+}
+
+}  // namespace
+
+Status require_manager(Exchange& exchange) {
+  return manager_state(SHOAL_TRY(exchange.call(rpc::kStatus, {})));
+}
+
+Handler on_manager(Handler handler) {
+  return [handler = std::move(handler)](Exchange& exchange) -> Status {
+    Status result = handler(exchange);
+    if (result || exchange.has_responded() || result.error().code != ErrorClass::kConflict) {
+      return result;
+    }
+    if (result.error().message.starts_with(kOutOfSequence)) {
+      return internal_error(result.error().message);
+    }
+    SHOAL_TRY(require_manager(exchange));
+    return result;
+  };
+}
+
+Result<uint64_t> version_in_query(const Exchange& exchange, std::string_view noun) {
+  const std::string text = exchange.query("version");
+  const char* const end = text.data() + text.size();
+  uint64_t version = 0;
+  const auto [stop, error] = std::from_chars(text.data(), end, version);
+  if (error == std::errc() && stop == end) return version;
+  return invalid_argument("invalid " + std::string(noun) + " version '" + text.substr(0, 64) +
+                          "': expected the Version.Index that inspect returned");
+}
+
+Error out_of_sequence(std::string_view noun) {
+  return conflict(std::string(kOutOfSequence) + ": the " + std::string(noun) +
+                  " was changed by another request; inspect it and try again");
+}
+
+}  // namespace shoal::api::docker
