@@ -7,7 +7,7 @@ shoal_library(cli_commands SHELL
   SOURCES commands/parse.cc commands/completion.cc commands/cluster_flags.cc commands/docker_parse.cc
           commands/endpoint_flags.cc
           commands/container_parse.cc commands/service_parse.cc commands/volume_parse.cc commands/file_parse.cc
-          commands/registry_parse.cc commands/ca_parse.cc
+          commands/registry_parse.cc commands/container_control_parse.cc commands/ca_parse.cc
           commands/system_parse.cc commands/spellings.cc commands/suggestions.cc commands/flag_conflicts.cc
   ALONE commands/arguments.cc
   LOCAL_NAMES Builder
@@ -21,12 +21,12 @@ shoal_library(cli_client SHELL
           client/call.cc client/endpoint_spec.cc client/network_commands.cc client/filters.cc
           client/network_spec.cc client/raft_view.cc client/node_commands.cc client/system_commands.cc
           client/backup_file.cc client/execute.cc client/exit_code.cc
-          client/container_spec.cc client/container_commands.cc client/session.cc
+          client/container_spec.cc client/container_control.cc client/container_commands.cc client/session.cc
           client/service_spec.cc client/service_ports.cc client/service_progress.cc
           client/service_commands.cc client/service_log.cc client/volume_commands.cc client/file_commands.cc
           client/file_uses.cc client/image_pull.cc client/registry_commands.cc client/ca_command.cc
   LOCAL_NAMES Executor refusal write_all
-  DEPS model_port model_spec base_types base_codec base_prompt api_view api_system_view cli_commands cli_render proto_resources
+  DEPS model_port model_spec base_types base_codec base_prompt api_view api_system_view api_stats_view cli_commands cli_render proto_resources
        cli_credentials)
 shoal_executable(shoal SOURCES main.cc DEPS cli_client)
 # Half of what is left of its start would be the dynamic linker's.

@@ -52,7 +52,7 @@ shoal_test(manager_dispatcher_test SOURCES dispatcher/dispatcher_test.cc dispatc
   ALONE dispatcher/log_book_test.cc dispatcher/files_test.cc dispatcher/credentials_test.cc
   DEPS manager_dispatcher manager_control)
 shoal_test(manager_store_test
-  SOURCES allocator/vni_pool_test.cc store/network_test.cc store/endpoint_test.cc store/node_test.cc store/reads_test.cc
+  SOURCES allocator/vni_pool_test.cc store/network_test.cc store/endpoint_test.cc store/rename_test.cc store/node_test.cc store/reads_test.cc
           store/refound_test.cc store/requests_test.cc store/address_reuse_test.cc
   ALONE store/file_test.cc
   DEPS manager_store)

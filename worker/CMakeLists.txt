@@ -49,7 +49,7 @@ shoal_library(worker_adapters SHELL SOURCES overlay/adapters.cc
   DEPS worker_client worker_worker worker_attach worker_balancer worker_dns_server worker_name_files base_runtime)
 shoal_test(worker_worker_test
   SOURCES overlay/worker_test.cc overlay/worker_assigned_test.cc overlay/worker_successor_test.cc overlay/worker_peers_test.cc overlay/worker_services_test.cc
-          overlay/worker_ways_out_test.cc
+          overlay/worker_ways_out_test.cc overlay/worker_names_test.cc
   DEPS worker_worker)
 shoal_test(worker_reconcile_test SOURCES overlay/reconcile/reconcile_test.cc overlay/reconcile/path_search_test.cc DEPS worker_reconcile)
 
@@ -141,6 +141,7 @@ shoal_test(worker_images_test
 shoal_library(worker_container_control SHELL
   SOURCES runtime/process_table.cc runtime/resource_update.cc runtime/usage_reader.cc
   DEPS base_json model_spec proto_container_control)
+shoal_test(worker_container_control_test SOURCES runtime/container_control_test.cc DEPS worker_container_control)
 shoal_library(worker_runtime SHELL
   SOURCES runtime/containers.cc runtime/containers_adopt.cc runtime/container_record.cc runtime/health_output.cc
           runtime/containerd.cc runtime/container_spec.cc runtime/host_files.cc

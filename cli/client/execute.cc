@@ -11,6 +11,7 @@
 #include "cli/client/ca_command.h"
 #include "cli/client/columns.h"
 #include "cli/client/container_commands.h"
+#include "cli/client/container_control.h"
 #include "cli/client/docker_client.h"
 #include "cli/client/endpoint_spec.h"
 #include "cli/client/file_commands.h"
@@ -384,6 +385,10 @@ class Executor {
 
   Status operator()(const ContainerCommand& command) {
     return execute_container_command(client_, output_, command, out_, code_);
+  }
+
+  Status operator()(const ContainerControlCommand& command) {
+    return execute_container_control(client_, output_, command, out_);
   }
 
   Status operator()(const SystemCommand& command) {

@@ -11,6 +11,7 @@
 #include "base/types/result.h"
 #include "cli/commands/ca_commands.h"
 #include "cli/commands/container_commands.h"
+#include "cli/commands/container_control_commands.h"
 #include "cli/commands/docker_parse.h"
 #include "cli/commands/endpoint_kinds.h"
 #include "cli/commands/file_commands.h"
@@ -173,7 +174,7 @@ using Command =
                  NetworkInspectCommand, NetworkRemoveCommand, AttachCommand, DetachCommand,
                  EndpointListCommand, EndpointInspectCommand, RaftStatusCommand, BackupCommand,
                  RestoreCommand, DockerCommand, ContainerCommand, VolumeCommand, ServiceCommand,
-                 FileCommand, RegistryCommand, SystemCommand, CaCommand>;
+                 ContainerControlCommand, FileCommand, RegistryCommand, SystemCommand, CaCommand>;
 
 struct Invocation {
   std::string socket;

@@ -5,6 +5,7 @@
 #include "cli/commands/ca_parse.h"
 #include "cli/commands/cluster_flags.h"
 #include "cli/commands/completion.h"
+#include "cli/commands/container_control_parse.h"
 #include "cli/commands/container_parse.h"
 #include "cli/commands/endpoint_flags.h"
 #include "cli/commands/file_parse.h"
@@ -49,6 +50,7 @@ class Parser {
     add_container_commands(app_, invocation_.output, [this](ContainerCommand command) {
       invocation_.command = std::move(command);
     });
+    add_container_control_commands(app_, invocation_);
     add_volume_commands(app_, invocation_.output, [this](VolumeCommand command) {
       invocation_.command = std::move(command);
     });

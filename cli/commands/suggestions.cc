@@ -18,9 +18,9 @@ constexpr size_t kMinPrefixBytes = 3;
 // misleading suggestion for them.
 constexpr std::pair<std::string_view, const char*> kDockerOnly[] = {
     {"shoal",
-     "build builder buildx commit context cp diff events export history manifest pause "
-     "plugin push rename save search stats tag top trust unpause"},
-    {"container", "commit cp diff export pause prune rename stats top unpause update"},
+     "build builder buildx commit context cp diff events export history manifest plugin push save "
+     "search tag trust"},
+    {"container", "commit cp diff export prune update"},
     {"image", "build history prune push save tag"},
     {"ca", "--ca-cert --ca-key --external-ca"},
     {"system", "df events prune"},

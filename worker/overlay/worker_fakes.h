@@ -80,6 +80,7 @@ class FakeManagers final : public ManagerCalls {
     ++attach_calls;
     attach_deadline = deadline;
     std::optional<Error> error = attach_error;
+    if (refuses_long_names && spec.name.size() > 63) error = invalid_argument("invalid name");
     Result<Lease> answer = error ? Result<Lease>(*error) : Result<Lease>(lease(id, network, spec));
     loop_.post([done, answer] { done(answer); });
   }
@@ -108,6 +109,7 @@ class FakeManagers final : public ManagerCalls {
   std::map<std::string, manager::Network> networks;  // by name
   std::map<EndpointId, manager::Endpoint> leases;
   bool up = true;
+  bool refuses_long_names = false;  // as 0.1.0 does
   std::optional<Error> attach_error;
   std::optional<Error> detach_error;
   int attach_calls = 0;
