@@ -168,5 +168,16 @@ TEST_F(ServiceRoutes, OlderNodesAreNamed) {
   EXPECT_EQ(pin(), "");
 }
 
+TEST_F(ServiceRoutes, AClientsOwnPinIsKeptUnlessAManagerIsOlder) {
+  create("web");
+  when_ = control::RESOLVE_IMAGE_BY_CLIENT;
+  EXPECT_EQ(update("web:2"), "");
+  EXPECT_EQ(pin(), "one linux/amd64");
+  EXPECT_THAT(asked_, ElementsAre("web"));
+  add_node("m", 2, manager::kRegistryVersion - 1);
+  EXPECT_THAT(update("web:3"), HasSubstr("platforms are ignored, because manager m"));
+  EXPECT_EQ(pin(), "one");
+}
+
 }  // namespace
 }  // namespace shoal::api

@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <tuple>
 
 #include "api/view/container_settings.h"
 #include "api/view/container_view.h"
 #include "base/codec/unicode.h"
+#include "model/port.h"
 #include "model/registry.h"
 
 namespace shoal::cli {
@@ -245,6 +247,31 @@ Result<containers::ContainerSpec> container_of(const services::TaskSpec& task) {
   if (spec.ParseFromString(task.container())) return spec;
   return data_loss(
       "cannot decode the service's container spec: another version of Shoal may have written it");
+}
+
+std::vector<services::Port> host_ports_of(const containers::ContainerStatus& container) {
+  // A port has one entry for each address of the host.
+  std::set<std::tuple<uint32_t, uint32_t, PortProtocol>> unique;
+  for (const common::Endpoint& endpoint : container.endpoints()) {
+    for (const std::string& text : endpoint.ports()) {
+      const Result<PortSpec> parsed = parse_port_spec(text);
+      const PortSpec spec = parsed ? *parsed : PortSpec();
+      if (!spec.host) continue;
+      for (uint32_t i = 0; i < spec.port.size(); ++i) {
+        unique.emplace(spec.port.first + i, spec.host->first + i, spec.protocol);
+      }
+    }
+  }
+  std::vector<services::Port> out;
+  for (const auto& [target, published, protocol] : unique) {
+    services::Port& port = out.emplace_back();
+    port.set_target(target);
+    port.set_published(published);
+    if (protocol == PortProtocol::kUdp) port.set_protocol(services::UDP);
+    if (protocol == PortProtocol::kSctp) port.set_protocol(services::SCTP);
+    port.set_mode(services::HOST);
+  }
+  return out;
 }
 
 std::string ports_text(const google::protobuf::RepeatedPtrField<services::Port>& ports) {

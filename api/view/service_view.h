@@ -37,6 +37,9 @@ std::string task_name(const control::ListedTask& task);
 // "*:8080->80/tcp, *:9000-9010->9000-9010/udp"
 std::string ports_text(const google::protobuf::RepeatedPtrField<services::Port>& ports);
 
+// Returns the ports that a task's container publishes on its host, each one once.
+std::vector<services::Port> host_ports_of(const containers::ContainerStatus& container);
+
 // What a task's container is beside image and networks.
 Result<containers::ContainerSpec> container_of(const services::TaskSpec& task);
 

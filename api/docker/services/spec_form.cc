@@ -1,0 +1,216 @@
+#include "api/docker/services/spec_form.h"
+
+#include <algorithm>
+#include <charconv>
+#include <map>
+
+#include "api/docker/services/spec_schema.h"
+#include "api/view/service_view.h"
+#include "base/codec/text.h"
+
+namespace shoal::api::docker {
+namespace {
+
+using Override = services::DockerForm::Override;
+
+// A 0.1.0 manager keeps at most 16 KiB of fields that it does not know.
+constexpr size_t kMaxFormBytes = 14U << 10;
+
+Value privileges_of(const containers::ContainerSpec& container) {
+  constexpr std::string_view kProfile = "seccomp={";
+  Value out = Value::object({});
+  for (const std::string& option : container.security_options()) {
+    if (option == "no-new-privileges") {
+      out.set("NoNewPrivileges", true);
+    } else if (option == "apparmor=unconfined") {
+      out.set("AppArmor", Value::object({{"Mode", "disabled"}}));
+    } else if (option == "seccomp=unconfined") {
+      out.set("Seccomp", Value::object({{"Mode", "unconfined"}}));
+    } else if (option.starts_with(kProfile)) {
+      const std::string profile = to_base64(as_bytes(option.substr(kProfile.size() - 1)));
+      out.set("Seccomp", Value::object({{"Mode", "custom"}, {"Profile", profile}}));
+    }
+  }
+  return out;
+}
+
+// Adds what `shoal service inspect` omits, and replaces what it spells differently.
+void adapt_container_spec(const containers::ContainerSpec& container, Value* out) {
+  Value hosts = Value::array();
+  for (const std::string& host : container.names().hosts()) {
+    const size_t colon = std::min(host.find_first_of(":="), host.size());
+    hosts.push(host.substr(std::min(colon + 1, host.size())) + " " + host.substr(0, colon));
+  }
+  put_member(out, "Hosts", std::move(hosts));
+  put_member(out, "OpenStdin", container.open_stdin());
+  put_member(out, "OomScoreAdj", container.oom_score_adj());
+  if (container.no_entrypoint()) put_member(out, "Command", Value::array({Value("")}));
+  if (!container.security_options().empty())
+    put_member(out, "Privileges", privileges_of(container));
+  if (container.health().ByteSizeLong() == 0) take_member(out, "Healthcheck");
+}
+
+void adapt_log_driver(const containers::ContainerSpec& container, Value* task) {
+  Value* const driver = member_of(task, "LogDriver");
+  put_member(driver, "Name", container.log_driver().empty() ? "json-file" : container.log_driver());
+  const bool has_options = container.log_max_bytes() != 0 || container.log_max_files() != 0 ||
+                           !container.log_tag().empty();
+  if (container.log_driver().empty() && !has_options) take_member(task, "LogDriver");
+}
+
+Value generate_spec(const services::ServiceSpec& spec) {
+  Value out = cli::service_spec_value(spec);
+  Value* const task = member_of(&out, "TaskTemplate");
+  if (const auto container = cli::container_of(spec.task())) {
+    adapt_container_spec(*container, member_of(task, "ContainerSpec"));
+    adapt_log_driver(*container, task);
+  }
+  put_member(task, "ForceUpdate", spec.task().force() - spec.force_offset());
+  if (spec.most_concurrent() == 0) {
+    put_member(member_of(member_of(&out, "Mode"), "ReplicatedJob"), "MaxConcurrent",
+               spec.replicas());
+  }
+  return normalize_spec(out).spec;
+}
+
+// The hashes are stored, so this function (FNV-1a) must not change.
+uint64_t hash_of_json(const Value* value) {
+  if (value == nullptr) return 0;
+  uint64_t hash = 0xcbf29ce484222325;
+  for (const char c : value->json()) hash = (hash ^ static_cast<uint8_t>(c)) * 0x100000001b3;
+  return hash;
+}
+
+class OverrideFinder {
+ public:
+  std::vector<Override> take() { return std::move(found_); }
+
+  void compare(const Value* generated, const Value* sent) {
+    if (generated != nullptr && sent != nullptr) {
+      if (generated->json() == sent->json()) return;
+      if (generated->as_object() != nullptr && sent->as_object() != nullptr) {
+        return compare_members(*generated, *sent);
+      }
+      const Value::Array* const ours = generated->as_array();
+      const Value::Array* const theirs = sent->as_array();
+      if (ours != nullptr && theirs != nullptr && ours->size() == theirs->size()) {
+        return compare_items(hash_of_json(generated), *ours, *theirs);
+      }
+    }
+    add(hash_of_json(generated), sent);
+  }
+
+ private:
+  void compare_members(const Value& generated, const Value& sent) {
+    for (const auto& [key, value] : *generated.as_object()) {
+      path_.push_back(key);
+      compare(&value, sent.find(key));
+      path_.pop_back();
+    }
+    for (const auto& [key, value] : *sent.as_object()) {
+      path_.push_back(key);
+      if (generated.find(key) == nullptr) add(0, &value);
+      path_.pop_back();
+    }
+  }
+
+  // An item's override depends on the whole array, because it may have changed the order.
+  void compare_items(uint64_t hash, const Value::Array& generated, const Value::Array& sent) {
+    for (size_t i = 0; i < sent.size(); ++i) {
+      path_.push_back(std::to_string(i));
+      if (generated[i].json() != sent[i].json()) add(hash, &sent[i]);
+      path_.pop_back();
+    }
+  }
+
+  void add(uint64_t hash, const Value* sent) {
+    Override& added = found_.emplace_back();
+    added.mutable_path()->Assign(path_.begin(), path_.end());
+    added.set_generated_hash(hash);
+    if (sent != nullptr) added.set_sent_json(sent->json());
+  }
+
+  std::vector<std::string> path_;
+  std::vector<Override> found_;
+};
+
+Value* child_of(Value* parent, const std::string& step) {
+  Value::Array* const items = parent == nullptr ? nullptr : parent->mutable_array();
+  if (items == nullptr) return member_of(parent, step);
+  size_t index = items->size();
+  std::from_chars(step.data(), step.data() + step.size(), index);
+  return index < items->size() ? &(*items)[index] : nullptr;
+}
+
+// Returns the object or array that contains the override's value, if it exists.
+Value* parent_of(const Override& change, Value& spec) {
+  Value* parent = change.path().empty() ? nullptr : &spec;
+  for (int i = 0; i + 1 < change.path_size(); ++i) parent = child_of(parent, change.path(i));
+  return parent;
+}
+
+std::vector<const Override*> valid_overrides(const services::DockerForm& form, Value& generated) {
+  std::vector<const Override*> out;
+  std::map<const Value*, uint64_t> hashes;  // An array is hashed once for all of its items.
+  for (const Override& change : form.overrides()) {
+    Value* const parent = parent_of(change, generated);
+    if (parent == nullptr) continue;
+    const Value* const hashed =
+        parent->as_array() != nullptr ? parent : member_of(parent, *change.path().rbegin());
+    const auto [known, is_new] = hashes.try_emplace(hashed);
+    if (is_new) known->second = hash_of_json(hashed);
+    if (known->second == change.generated_hash()) out.push_back(&change);
+  }
+  return out;
+}
+
+void apply_override(const Override& change, Value& spec) {
+  Value* const parent = parent_of(change, spec);
+  const std::string& key = *change.path().rbegin();
+  if (change.sent_json().empty()) {
+    take_member(parent, key);
+  } else if (const Result<JsonInput> sent = JsonInput::parse(change.sent_json())) {
+    Value* const target = child_of(parent, key);
+    if (target == nullptr) return put_member(parent, key, sent->value());
+    *target = sent->value();
+  }
+}
+
+services::DockerForm form_of(const services::ServiceSpec& spec) {
+  services::DockerForm form;
+  if (!form.ParseFromString(spec.docker_form())) form.Clear();
+  return form;
+}
+
+}  // namespace
+
+Value restore_spec(const services::ServiceSpec& spec) {
+  Value out = generate_spec(spec);
+  const services::DockerForm form = form_of(spec);
+  if (form.overrides().empty()) return out;
+  for (const Override* change : valid_overrides(form, out)) apply_override(*change, out);
+  return normalize_spec(out).spec;
+}
+
+bool has_top_level_networks(const services::ServiceSpec& spec) {
+  return form_of(spec).top_level_networks();
+}
+
+bool remember_spec(const Value& sent, services::DockerForm form, services::ServiceSpec& spec) {
+  constexpr size_t kFramingBytes = 4;  // the tag and the length of one override
+  const Value generated = generate_spec(spec);
+  OverrideFinder finder;
+  finder.compare(&generated, &sent);
+  std::vector<Override> overrides = finder.take();
+  std::ranges::stable_sort(overrides, {}, [](const Override& each) { return each.ByteSizeLong(); });
+  size_t bytes = 0;
+  for (Override& each : overrides) {
+    bytes += each.ByteSizeLong() + kFramingBytes;
+    if (bytes > kMaxFormBytes) break;
+    *form.add_overrides() = std::move(each);
+  }
+  spec.set_docker_form(form.SerializeAsString());
+  return bytes <= kMaxFormBytes;
+}
+
+}  // namespace shoal::api::docker

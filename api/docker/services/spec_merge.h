@@ -1,0 +1,16 @@
+// Builds the spec to store from the spec that a client sent.
+//
+// An update is a three-way merge. A field that the client sent back as it read it keeps its stored
+// value. Settings that Docker's JSON cannot express, such as client affinity, therefore survive,
+// and an update that changes nothing in the task template replaces no task.
+#pragma once
+
+#include "api/docker/services/spec_reader.h"
+
+namespace shoal::api::docker {
+
+services::ServiceSpec spec_to_create(TranslatedSpec sent);
+Result<services::ServiceSpec> spec_to_update(const services::ServiceSpec& stored,
+                                             TranslatedSpec sent);
+
+}  // namespace shoal::api::docker
