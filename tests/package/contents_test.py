@@ -4,6 +4,7 @@ import hashlib
 import os
 import re
 import shutil
+import socket
 import tempfile
 import textwrap
 import tomllib
@@ -183,7 +184,7 @@ class Package(Case):
         self.assertFalse((self.scratch / "given").exists())
 
 
-class Script(Case):
+class FakeBuild(Case):
     """deploy/package in a repository of its own, on a build that installs almost nothing."""
 
     def setUp(self):
@@ -212,10 +213,60 @@ class Script(Case):
     def package(self, *arguments):
         return attempt(self.scratch / "deploy/package", "--build-dir", self.build, *arguments)
 
+
+class DockerPackage(FakeBuild):
+    def setUp(self):
+        super().setUp()
+        done = self.package()
+        self.assertEqual(done.returncode, 0, done.stdout)
+        [self.deb] = self.scratch.glob("build/package/shoal-docker_*_all.deb")
+        self.root = self.scratch / "root"
+        run("dpkg-deb", "--raw-extract", self.deb, self.root)
+        (self.root / "run").mkdir()
+        self.link = self.root / "run/docker.sock"
+
+    def script(self, name, action):
+        return run(self.root / "DEBIAN" / name, action, env={"DPKG_ROOT": str(self.root)})
+
+    def boot(self):
+        run("systemd-tmpfiles", "--create", f"--root={self.root}")
+
+    def test_it_can_be_installed_beside_any_docker_package(self):
+        run("lintian", "--allow-root", "--fail-on", "error", self.deb)
+        self.assertEqual(run("dpkg-deb", "--field", self.deb, "Conflicts", "Breaks", "Replaces",
+                             "Provides"), "")
+        self.assertRegex(run("dpkg-deb", "--field", self.deb, "Depends"), r"^shoal \(>= 0\.2\.0")
+
+    def test_the_link_comes_and_goes_with_the_package(self):
+        for _ in range(2):
+            self.assertEqual(self.script("postinst", "configure"), "")
+            self.script("postrm", "upgrade")
+            self.assertEqual(os.readlink(self.link), "/run/shoal/docker.sock")
+        self.script("postrm", "remove")
+        self.assertFalse(self.link.is_symlink())
+
+    def test_the_socket_of_docker_is_left_alone(self):
+        self.enterContext(socket.socket(socket.AF_UNIX)).bind(str(self.link))
+        self.assertIn("left alone", self.script("postinst", "configure"))
+        self.script("postrm", "remove")
+        self.assertTrue(self.link.is_socket())
+
+    @unittest.skipUnless(shutil.which("systemd-tmpfiles"), "systemd-tmpfiles is not installed")
+    def test_a_boot_creates_the_link_but_replaces_nothing(self):
+        self.boot()
+        self.assertEqual(os.readlink(self.link), "/run/shoal/docker.sock")
+        self.link.unlink()
+        self.enterContext(socket.socket(socket.AF_UNIX)).bind(str(self.link))
+        self.boot()
+        self.assertTrue(self.link.is_socket())
+
+
+class Script(FakeBuild):
     def version(self):
         done = self.package()
         self.assertEqual(done.returncode, 0, done.stdout)
-        [deb] = self.scratch.glob("build/package/*.deb")
+        [deb] = self.scratch.glob("build/package/shoal_*.deb")
+        self.assertEqual(len(list(self.scratch.glob("build/package/*.deb"))), 2)
         return run("dpkg-deb", "--field", deb, "Version").strip()
 
     def test_versions_sort_in_commit_order_and_below_the_release(self):
