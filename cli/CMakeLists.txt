@@ -17,7 +17,8 @@ shoal_library(cli_credentials SHELL
   DEPS base_codec base_json model)
 shoal_test(cli_credentials_test SOURCES client/credential_store_test.cc DEPS cli_credentials)
 shoal_library(cli_client SHELL
-  SOURCES client/client.cc client/docker_client.cc client/terminal.cc
+  SOURCES client/client.cc client/copy_command.cc client/events_command.cc
+          client/docker_client.cc client/terminal.cc
           client/call.cc client/endpoint_spec.cc client/network_commands.cc client/filters.cc
           client/network_spec.cc client/raft_view.cc client/node_commands.cc client/system_commands.cc
           client/backup_file.cc client/execute.cc client/exit_code.cc
@@ -26,7 +27,8 @@ shoal_library(cli_client SHELL
           client/service_commands.cc client/service_log.cc client/volume_commands.cc client/file_commands.cc
           client/file_uses.cc client/image_pull.cc client/registry_commands.cc client/ca_command.cc
   LOCAL_NAMES Executor refusal write_all
-  DEPS model_port model_spec base_types base_codec base_prompt api_view api_system_view api_stats_view cli_commands cli_render proto_resources
+  DEPS model_port model_spec base_types base_codec base_prompt api_view api_system_view api_event_view base_tar proto_archives
+       api_stats_view cli_commands cli_render proto_resources
        cli_credentials)
 shoal_executable(shoal SOURCES main.cc DEPS cli_client)
 # Half of what is left of its start would be the dynamic linker's.

@@ -34,6 +34,15 @@ class Client {
     return response;
   }
 
+  // Starts a call without a time limit, whose messages the caller receives itself.
+  template <typename Request, typename Response>
+  Result<Call> open_stream(const Method<Request, Response>& method, const Request& request) {
+    Call call = SHOAL_TRY(Call::open(socket_, method.name, kForEver));
+    call.send(request);
+    call.end();
+    return call;
+  }
+
   // Gives each message of the answer to `take`, as it comes.
   template <typename Request, typename Response, typename Take>
   Status each(const Method<Request, Response>& method, const Request& request,

@@ -6,6 +6,8 @@
 #include <tuple>
 
 #include "api/view/system_view.h"
+#include "cli/client/copy_command.h"
+#include "cli/client/events_command.h"
 #include "cli/commands/option_values.h"
 #include "cli/render/render.h"
 #include "model/port.h"
@@ -24,6 +26,11 @@ class Executor {
  public:
   Executor(Client& client, const Output& output, std::string& out)
       : client_(client), output_(output), out_(out) {}
+
+  Status operator()(const EventsCommand& command) {
+    return execute_events_command(client_, command, output_.format);
+  }
+  Status operator()(const CopyCommand& command) { return execute_copy_command(client_, command); }
 
   Status operator()(const InfoCommand&) {
     const auto system = SHOAL_TRY(client_.call(kDescribeSystem, {}));

@@ -98,7 +98,8 @@ class ArgumentWalk {
     // The remaining arguments belong to the container's program.
     if (app_->get_prefix_command()) options_ended_ = true;
     const auto is_file = [](const CLI::Option* option) {
-      return option->get_positional() && option->get_name(true).starts_with("FILE");
+      const std::string name = option->get_name(true);
+      return option->get_positional() && (name.starts_with("FILE") || name == "DESTINATION");
     };
     if (is_utf8(word) || !app_->get_options(is_file).empty()) return ok_status();
     return invalid_argument("invalid argument " + shown_argument(word) +

@@ -21,10 +21,11 @@ struct CommandGroup {
 constexpr CommandGroup kCommandGroups[] = {
     {"swarm", "Manage the cluster", "ca init join join-token leave unlock unlock-key update"},
     {"container", "Manage containers",
-     "attach create exec inspect kill logs ls=ps pause port rename restart rm run start stats stop "
+     "attach cp create exec inspect kill logs ls=ps pause port rename restart rm run start stats "
+     "stop "
      "top unpause wait"},
     {"image", "Manage images", "import load ls=images pull rm=rmi"},
-    {"system", "Show information about this host", "info"}};
+    {"system", "Show information about this host", "events info"}};
 
 // Returns the name and the target of each command in `group`.
 std::vector<std::pair<std::string, std::string>> placeholders_in(const CommandGroup& group) {

@@ -18,12 +18,12 @@ constexpr size_t kMinPrefixBytes = 3;
 // misleading suggestion for them.
 constexpr std::pair<std::string_view, const char*> kDockerOnly[] = {
     {"shoal",
-     "build builder buildx commit context cp diff events export history manifest plugin push save "
+     "build builder buildx commit context diff export history manifest plugin push save "
      "search tag trust"},
-    {"container", "commit cp diff export prune update"},
+    {"container", "commit diff export prune update"},
     {"image", "build history prune push save tag"},
     {"ca", "--ca-cert --ca-key --external-ca"},
-    {"system", "df events prune"},
+    {"system", "df prune"},
     {"init", "--external-ca --max-snapshots --snapshot-interval --task-history-limit"},
     {"update",
      "--cert-expiry --external-ca --max-snapshots --snapshot-interval --task-history-limit"}};

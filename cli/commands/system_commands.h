@@ -1,4 +1,5 @@
-// The commands that describe this host, an image or a container's ports, as plain structs.
+// The commands that describe this host, an image or a container's ports, and `events` and `cp`, as
+// plain structs.
 #pragma once
 
 #include <string>
@@ -19,7 +20,19 @@ struct PortCommand {
 struct ImageInspectCommand {
   std::vector<std::string> images;
 };
+struct EventsCommand {
+  std::string since;
+  std::string until;
+  std::vector<std::string> filters;
+};
+struct CopyCommand {
+  std::string source;
+  std::string destination;
+  bool archive = false;
+  bool follow_link = false;
+};
 
-using SystemCommand = std::variant<InfoCommand, VersionCommand, PortCommand, ImageInspectCommand>;
+using SystemCommand = std::variant<InfoCommand, VersionCommand, PortCommand, ImageInspectCommand,
+                                   EventsCommand, CopyCommand>;
 
 }  // namespace shoal::cli

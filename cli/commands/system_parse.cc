@@ -29,6 +29,29 @@ void add_system_commands(CLI::App& root, Invocation& invocation) {
   port->add_option("CONTAINER", ports->container, "Container name or ID")->required();
   port->add_option("PORT", ports->port, "Show only this container port: PORT[/tcp|udp|sctp]");
 
+  const auto watch = std::make_shared<EventsCommand>();
+  CLI::App* const events = add(root, "events", "Show the daemon's events as they happen", watch);
+  events->add_option(
+      "--since", watch->since,
+      "Also show past events since this time: a timestamp or a duration such as 10m");
+  events->add_option("--until", watch->until, "Stop at this time, which may be in the future");
+  events->add_option("-f,--filter", watch->filters, "Filter events: KEY=VALUE; repeatable")
+      ->allow_extra_args(false);
+  events->add_option("--format", invocation.output.format,
+                     "Output format: 'json' or a Go template such as '{{.Type}} {{.Action}}'");
+
+  const auto copy = std::make_shared<CopyCommand>();
+  CLI::App* const cp = add(root, "cp", "Copy files between a container and this host", copy);
+  cp->add_option("SOURCE", copy->source,
+                 "CONTAINER:PATH, a local path, or - for a tar archive on standard input")
+      ->required();
+  cp->add_option("DESTINATION", copy->destination,
+                 "CONTAINER:PATH, a local path, or - for a tar archive on standard output")
+      ->required();
+  cp->add_flag("-a,--archive", copy->archive,
+               "Keep the owners of files from a container; give files to the container's user");
+  cp->add_flag("-L,--follow-link", copy->follow_link, "Follow SOURCE if it is a symbolic link");
+
   const auto images = std::make_shared<ImageInspectCommand>();
   CLI::App* const inspect = add(*root.add_subcommand("image"), "inspect",
                                 "Display detailed information on one or more images", images);

@@ -68,10 +68,10 @@ Status ContainerFiles::check(Duration stalled) const {
   if (context_.stopping.stop_requested()) {
     return unavailable("shoald is stopping: try again when it runs");
   }
-  if (stalled < kMaxStall || !of_->copies.is_awaited()) return ok_status();
-  return conflict("the copy was cancelled because it made no progress for " +
-                  std::to_string(kMaxStall.count()) +
-                  " seconds while the container was waiting to start or to be removed");
+  const std::optional<Duration> delay = of_->copies.awaited_for();
+  if (!delay || (stalled < kMaxStall && *delay < kMaxDelay)) return ok_status();
+  return conflict("the copy was cancelled because container " + context_.reference +
+                  " is being started or removed: copy the files again");
 }
 
 Result<UniqueFd> ContainerFiles::open_path(const std::string& path, bool directory) const {
@@ -124,8 +124,8 @@ Status ContainerFiles::pack(const std::string& path,
   const archives::PathStat found = SHOAL_TRY(stat_of(file, path));
   SHOAL_TRY(begin(found));
   // A copy of "/" should not depend on whether the container runs and has its devices.
-  UniqueFd devices = tar::open_confined(root(), "dev", O_PATH | O_DIRECTORY, tar::Links::kNone);
-  if (is_same_mount(root(), devices.get())) devices = UniqueFd();
+  const UniqueFd devices =
+      tar::open_confined(root(), "dev", O_PATH | O_DIRECTORY, tar::Links::kNone);
   SHOAL_TRY(tar::pack(file.get(), found.name(), sink, devices.get()));
   context_.emit("archive-path");
   return ok_status();

@@ -24,8 +24,10 @@ struct Container;
 
 class ContainerFiles {
  public:
-  // A start or a removal waits this long for a copy whose client neither sends nor reads.
-  static constexpr std::chrono::seconds kMaxStall{10};
+  // While a start or a removal waits, a copy is cancelled if its client has neither sent nor read
+  // for kMaxStall, and after kMaxDelay in any case.
+  static constexpr std::chrono::seconds kMaxStall{3};
+  static constexpr std::chrono::seconds kMaxDelay{15};
 
   struct Context {
     std::string reference;  // how the caller named the container

@@ -1,15 +1,16 @@
 // CopyGate tracks the copies of one container's files that are in progress.
 //
 // They share one set of mounts, because overlayfs does not support two mounts of one upper
-// directory. For the same reason a start waits for them, and so does a removal. A copy whose client
-// keeps it waiting then gives up (ContainerFiles::check).
+// directory. For the same reason a start waits for them, and so does a removal. The copies then
+// have a limited time to finish (ContainerFiles::check).
 //
 // Thread rule: any thread. The caller of enter() and wait_until_idle() holds the container's turn.
 #pragma once
 
-#include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <mutex>
+#include <optional>
 
 #include "base/runtime/unique_fd.h"
 
@@ -38,17 +39,22 @@ class CopyGate {
 
   void wait_until_idle() {
     std::unique_lock lock(mutex_);
-    awaited_ = true;
+    awaited_since_ = std::chrono::steady_clock::now();
     idle_.wait(lock, [this] { return copies_ == 0; });
-    awaited_ = false;
+    awaited_since_.reset();
   }
-  bool is_awaited() const { return awaited_; }
+  // Returns how long wait_until_idle() has been waiting, if it is.
+  std::optional<std::chrono::nanoseconds> awaited_for() {
+    const std::lock_guard lock(mutex_);
+    if (!awaited_since_) return std::nullopt;
+    return std::chrono::steady_clock::now() - *awaited_since_;
+  }
 
  private:
-  std::mutex mutex_;  // guards copies_
+  std::mutex mutex_;  // guards copies_ and awaited_since_
   std::condition_variable idle_;
   size_t copies_ = 0;
-  std::atomic<bool> awaited_{false};
+  std::optional<std::chrono::steady_clock::time_point> awaited_since_;
   ContainerMounts mounts_;
 };
 
