@@ -317,7 +317,7 @@ bool Containers::wait_for_end(const Ptr& of, uint64_t run, Duration time) {
 // Returns when the run has ended and ended() has done all that follows from it.
 Status Containers::wait_for_kill(const Ptr& of, uint64_t run) {
   if (!wait_for_end(of, run, kKillTime)) {
-    return deadline_exceeded("container " + of->spec().name() +
+    return deadline_exceeded("container " + of->id().substr(0, 12) +
                              " did not exit after SIGKILL: one of its processes may be blocked on "
                              "a disk or another device");
   }
