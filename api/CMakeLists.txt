@@ -33,6 +33,7 @@ shoal_library(api_grpc SHELL SOURCES grpc/local_server.cc
   DEPS api_backend base_listener base_plain_calls proto_rpc_service)
 shoal_test(api_resources_test SOURCES backend/filters_test.cc backend/resource_routes_test.cc
   backend/default_driver_test.cc DEPS api_resources)
+shoal_test(api_image_filters_test SOURCES backend/image_filters_test.cc DEPS api_image_filters)
 shoal_test(api_service_routes_test SOURCES backend/service_routes_test.cc DEPS api_service_routes)
 shoal_test(api_router_test SOURCES backend/cluster_router_test.cc DEPS api_backend)
 add_subdirectory(docker)

@@ -9,6 +9,7 @@ shoal_library(cli_commands SHELL
           commands/container_parse.cc commands/service_parse.cc commands/volume_parse.cc commands/file_parse.cc
           commands/registry_parse.cc commands/container_control_parse.cc commands/ca_parse.cc
           commands/system_parse.cc commands/spellings.cc commands/suggestions.cc commands/flag_conflicts.cc
+          commands/storage_parse.cc
   ALONE commands/arguments.cc
   LOCAL_NAMES Builder
   DEPS cli_flags base_types base_codec base_version)
@@ -26,10 +27,11 @@ shoal_library(cli_client SHELL
           client/service_spec.cc client/service_ports.cc client/service_progress.cc
           client/service_commands.cc client/service_log.cc client/volume_commands.cc client/file_commands.cc
           client/file_uses.cc client/image_pull.cc client/registry_commands.cc client/ca_command.cc
+          client/disk_usage.cc client/storage_commands.cc
   LOCAL_NAMES Executor refusal write_all
   DEPS model_port model_spec base_types base_codec base_prompt api_view api_system_view api_event_view base_tar proto_archives
        api_stats_view cli_commands cli_render proto_resources
-       cli_credentials)
+       proto_images cli_credentials)
 shoal_executable(shoal SOURCES main.cc DEPS cli_client)
 # Half of what is left of its start would be the dynamic linker's.
 if(NOT SHOAL_SANITIZE)

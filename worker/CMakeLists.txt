@@ -136,7 +136,7 @@ shoal_library(worker_registry SHELL
 shoal_library(worker_archive SHELL SOURCES runtime/archive_files.cc runtime/archive_images.cc runtime/archive_writer.cc
   DEPS worker_oci base_runtime shoal_libarchive)
 shoal_test(worker_images_test
-  SOURCES runtime/archive_test.cc runtime/registry_test.cc
+  SOURCES runtime/archive_test.cc runtime/image_removal_test.cc runtime/registry_test.cc
   DEPS worker_archive worker_registry)
 shoal_library(worker_container_control SHELL
   SOURCES runtime/process_table.cc runtime/resource_update.cc runtime/usage_reader.cc

@@ -238,6 +238,7 @@ class Executor {
       const auto response = SHOAL_TRY(client_.call(kRemoveImage, request));
       for (const std::string& untagged : response.untagged())
         out_ += "Untagged: " + untagged + "\n";
+      for (const std::string& deleted : response.deleted()) out_ += "Deleted: " + deleted + "\n";
     }
     return ok_status();
   }

@@ -21,6 +21,7 @@
 #include "cli/client/raft_view.h"
 #include "cli/client/registry_commands.h"
 #include "cli/client/service_commands.h"
+#include "cli/client/storage_commands.h"
 #include "cli/client/system_commands.h"
 #include "cli/client/volume_commands.h"
 #include "cli/render/render.h"
@@ -391,6 +392,9 @@ class Executor {
     return execute_container_control(client_, output_, command, out_);
   }
 
+  Status operator()(const StorageCommand& command) {
+    return execute_storage_command(client_, output_, command, out_);
+  }
   Status operator()(const SystemCommand& command) {
     return execute_system_command(client_, output_, command, out_);
   }

@@ -123,11 +123,16 @@ Status execute_registry_command(Client& client, const RegistryCommand& command, 
                     command);
 }
 
+containers::RegistryAuth stored_registry_login(const std::string& image,
+                                               const std::string& action) {
+  const auto login = CredentialStore(docker_config_path()).find(manager::image_registry(image));
+  if (!login) warn_of_login(action + " without credentials: " + login.error().message);
+  return login && *login ? manager::wire::to_registry_auth(**login) : containers::RegistryAuth();
+}
+
 void add_registry_login(containers::PullImageRequest& request) {
-  const auto login =
-      CredentialStore(docker_config_path()).find(manager::image_registry(request.name()));
-  if (!login) return warn_of_login("pulling without credentials: " + login.error().message);
-  if (*login) *request.mutable_auth() = manager::wire::to_registry_auth(**login);
+  const containers::RegistryAuth auth = stored_registry_login(request.name(), "pulling");
+  if (auth.ByteSizeLong() != 0) *request.mutable_auth() = auth;
 }
 
 Result<std::optional<services::RegistryCredentials>> login_for_service(Client& client,

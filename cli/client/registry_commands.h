@@ -11,8 +11,10 @@ namespace shoal::cli {
 
 Status execute_registry_command(Client& client, const RegistryCommand& command, std::string& out);
 
-// Adds the user's login for the registry of the requested image, if there is one. A login that
-// cannot be read causes a warning, because the image may be public.
+// Returns the user's login for the registry of `image`, or empty credentials. A login that cannot
+// be read causes a warning that begins with `action`, because the registry may need none.
+containers::RegistryAuth stored_registry_login(const std::string& image, const std::string& action);
+// Adds that login to the request, if there is one.
 void add_registry_login(containers::PullImageRequest& request);
 
 // Returns the user's login for the registry of `image`, for --with-registry-auth. If there is none,

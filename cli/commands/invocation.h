@@ -17,6 +17,7 @@
 #include "cli/commands/file_commands.h"
 #include "cli/commands/registry_commands.h"
 #include "cli/commands/service_commands.h"
+#include "cli/commands/storage_commands.h"
 #include "cli/commands/system_commands.h"
 
 namespace shoal::cli {
@@ -174,7 +175,8 @@ using Command =
                  NetworkInspectCommand, NetworkRemoveCommand, AttachCommand, DetachCommand,
                  EndpointListCommand, EndpointInspectCommand, RaftStatusCommand, BackupCommand,
                  RestoreCommand, DockerCommand, ContainerCommand, VolumeCommand, ServiceCommand,
-                 ContainerControlCommand, FileCommand, RegistryCommand, SystemCommand, CaCommand>;
+                 ContainerControlCommand, FileCommand, RegistryCommand, StorageCommand,
+                 SystemCommand, CaCommand>;
 
 struct Invocation {
   std::string socket;

@@ -15,6 +15,7 @@
 #include "cli/commands/registry_parse.h"
 #include "cli/commands/service_parse.h"
 #include "cli/commands/spellings.h"
+#include "cli/commands/storage_parse.h"
 #include "cli/commands/system_parse.h"
 #include "cli/commands/volume_parse.h"
 
@@ -64,6 +65,7 @@ class Parser {
     add_completion();
     add_docker_commands(app_);
     add_system_commands(app_, invocation_);
+    add_storage_commands(app_, invocation_);
     add_spellings(app_);
   }
 

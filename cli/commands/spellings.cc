@@ -24,8 +24,8 @@ constexpr CommandGroup kCommandGroups[] = {
      "attach cp create exec inspect kill logs ls=ps pause port rename restart rm run start stats "
      "stop "
      "top unpause wait"},
-    {"image", "Manage images", "import load ls=images pull rm=rmi"},
-    {"system", "Show information about this host", "events info"}};
+    {"image", "Manage images", "import load ls=images pull push rm=rmi save tag"},
+    {"system", "Inspect and clean up this host", "events info"}};
 
 // Returns the name and the target of each command in `group`.
 std::vector<std::pair<std::string, std::string>> placeholders_in(const CommandGroup& group) {

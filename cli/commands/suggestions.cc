@@ -18,12 +18,11 @@ constexpr size_t kMinPrefixBytes = 3;
 // misleading suggestion for them.
 constexpr std::pair<std::string_view, const char*> kDockerOnly[] = {
     {"shoal",
-     "build builder buildx commit context diff export history manifest plugin push save "
-     "search tag trust"},
-    {"container", "commit diff export prune update"},
-    {"image", "build history prune push save tag"},
+     "build builder buildx commit context diff export history manifest plugin "
+     "search trust"},
+    {"container", "commit diff export update"},
+    {"image", "build history"},
     {"ca", "--ca-cert --ca-key --external-ca"},
-    {"system", "df prune"},
     {"init", "--external-ca --max-snapshots --snapshot-interval --task-history-limit"},
     {"update",
      "--cert-expiry --external-ca --max-snapshots --snapshot-interval --task-history-limit"}};
