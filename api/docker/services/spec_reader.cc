@@ -249,6 +249,9 @@ void read_task_template(const JsonInput& in, TranslatedSpec& out) {
   read_task_networks(in["Networks"], out);
   const JsonInput log = in["LogDriver"];
   read_log_config(log["Name"], log["Options"], out.container, out.warnings);
+  // `shoal service update` would not change this copy of the options' text.
+  out.container.clear_log_options();
+  if (out.container.log_driver() != "none") out.container.clear_log_driver();
   out.spec.mutable_task()->set_force(in["ForceUpdate"].uint64());
 }
 

@@ -104,6 +104,15 @@ TEST(SpecForm, AChangeByAnotherClientIsShown) {
   EXPECT_THAT(shown, Not(HasSubstr("RollbackConfig")));
 }
 
+TEST(SpecForm, LogOptionsHaveNoStaleCopy) {
+  const Value sent = with_container(
+      R"("Image":"i")", R"(,"LogDriver":{"Name":"local","Options":{"max-size":"1024k"}})");
+  services::ServiceSpec spec = created(sent);
+  EXPECT_EQ(restore_spec(spec).json(), sent.json());
+  edit_container(spec, [](auto& container) { container.set_log_max_bytes(2U << 20); });
+  EXPECT_THAT(restore_spec(spec).json(), HasSubstr(R"("local","Options":{"max-size":"2m"})"));
+}
+
 TEST(SpecForm, AReorderedListNeverShowsARemovedItem) {
   const services::ServiceSpec first = created(with_mounts(std::string(kMountA) + "," + kMountB));
   services::ServiceSpec spec = updated(first, with_mounts(std::string(kMountB) + "," + kMountA));
