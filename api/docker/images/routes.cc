@@ -1,5 +1,6 @@
 #include "api/docker/images/routes.h"
 
+#include "api/docker/images/disk_usage.h"
 #include "api/docker/images/documents.h"
 #include "api/docker/images/names.h"
 #include "api/docker/images/transfers.h"
@@ -144,6 +145,7 @@ void add_images_routes(Router& router) {
   router.add("DELETE", "/images/{name...}", handle_image_delete);
   router.add("POST", "/auth", handle_registry_login);
   router.add("GET", "/distribution/{name...}/json", handle_distribution);
+  router.add("GET", "/system/df", handle_disk_usage);
 }
 
 }  // namespace shoal::api::docker
