@@ -128,6 +128,22 @@ void read_files(const JsonInput& in, services::FileKind kind, TranslatedSpec& ou
   }
 }
 
+// In a stack file, `volumes: [NAME]` is an anonymous volume with the relative target NAME. Docker
+// accepts such a service.
+void read_task_mounts(const JsonInput& in, TranslatedSpec& out) {
+  read_mounts(in, out.container);
+  for (containers::Mount& mount : *out.container.mutable_mounts()) {
+    const std::string& target = mount.target();
+    if (mount.type() != "volume" || !mount.source().empty() || target.empty() ||
+        target.starts_with('/') || target.starts_with("{{")) {
+      continue;
+    }
+    mount.set_target("/" + target);
+    out.warnings.push_back("an anonymous volume has a relative target, and is mounted at " +
+                           mount.target().substr(0, 128));
+  }
+}
+
 void read_container_spec(const JsonInput& in, TranslatedSpec& out) {
   containers::ContainerSpec& container = out.container;
   out.spec.mutable_task()->set_image(in["Image"].string());
@@ -146,7 +162,7 @@ void read_container_spec(const JsonInput& in, TranslatedSpec& out) {
   container.set_tty(in["TTY"].boolean());
   container.set_open_stdin(in["OpenStdin"].boolean());
   container.set_read_only(in["ReadOnly"].boolean());
-  read_mounts(in["Mounts"], container);
+  read_task_mounts(in["Mounts"], out);
   read_stop_grace_period(in["StopGracePeriod"], container);
   read_health(in["Healthcheck"], *container.mutable_health());
   common::NameSettings& names = *container.mutable_names();

@@ -75,7 +75,8 @@ TEST(SpecSchema, WritesWhatDockerWrites) {
 
 TEST(SpecForm, ASpecComesBackAsItWasSent) {
   for (const Value& sent :
-       {with_container(R"("Image":"i")"), with_mounts(std::string(kMountB) + "," + kMountA),
+       {with_container(R"("Image":"i")"), with_mounts(R"({"Type":"volume","Target":"relative"})"),
+        with_mounts(std::string(kMountB) + "," + kMountA),
         with_container(
             R"("Image":"i","StopGracePeriod":100,"Hosts":["10.0.0.1  a b"],"Command":[""],
             "Privileges":{"NoNewPrivileges":true,"SELinuxContext":{"Disable":true}},
