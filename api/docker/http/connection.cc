@@ -29,6 +29,11 @@ bool Connection::is_stopping() const {
   return poll(&stopping, 1, 0) > 0;
 }
 
+bool Connection::is_closed() const {
+  pollfd client{socket(), 0, 0};
+  return poll(&client, 1, 0) > 0;
+}
+
 void Connection::shrink() {
   input_.erase(0, std::exchange(consumed_, 0));
   input_.shrink_to_fit();

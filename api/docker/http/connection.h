@@ -29,6 +29,7 @@ class Connection {
 
   int socket() const { return socket_.get(); }
   bool is_stopping() const;
+  bool is_closed() const;
 
   // The bytes that were received and not yet consumed.
   std::string_view input() const { return std::string_view(input_).substr(consumed_); }

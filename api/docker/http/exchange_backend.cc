@@ -53,6 +53,10 @@ Result<std::shared_ptr<PendingCall>> start_call(Exchange::State& state, rpc::Met
     return unavailable("too many requests are in progress: try again later");
   }
   if (state.connection.is_stopping()) return unavailable("the daemon is stopping");
+  // A change is made even if its client has left, but nobody would read the result of a GET.
+  if (state.parser.head().method == "GET" && state.connection.is_closed()) {
+    return unavailable("the client closed the connection");
+  }
   auto pending = std::make_shared<PendingCall>();
   pending->waker = SHOAL_TRY(state.connection.waker());
   pending->request = request;
@@ -60,7 +64,7 @@ Result<std::shared_ptr<PendingCall>> start_call(Exchange::State& state, rpc::Met
   pending->memory = state.memory;
   pending->upload = std::move(upload);
   // A wait for a container may last for months, and abandoned ones must not block other requests.
-  const auto count = deadline == rpc::kNoDeadline ? nullptr : state.server.pending_calls;
+  const auto count = method == rpc::MethodId::kWaitContainer ? nullptr : state.server.pending_calls;
   if (count) ++*count;
   auto call = std::make_shared<rpc::Call>();
   call->method = method;

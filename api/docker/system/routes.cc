@@ -1,5 +1,6 @@
 #include "api/docker/system/routes.h"
 
+#include "api/docker/cluster/documents.h"
 #include "api/docker/http/text.h"
 #include "api/docker/system/info.h"
 
@@ -52,7 +53,13 @@ Status describe_version(Exchange& exchange) {
 Status describe_engine(Exchange& exchange) {
   const auto system = SHOAL_TRY(exchange.call(rpc::kDescribeSystem, {}));
   Value cluster;
-  if (system.status().has_raft()) cluster = Value::object({{"ID", system.status().cluster_id()}});
+  if (system.status().has_raft()) {
+    // `docker info` must work without a quorum, and while the node leaves or is demoted.
+    control::InspectClusterRequest request;
+    request.set_local(true);
+    const auto inspected = exchange.call(rpc::kInspectCluster, request);
+    if (inspected) cluster = cluster_info_document(*inspected);
+  }
   return exchange.respond(200, engine_info_document(system, cluster, exchange.api_version()));
 }
 
