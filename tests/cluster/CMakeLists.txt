@@ -22,6 +22,9 @@ set(suites control_socket demotion dns_upstreams gossip_keys
     teardown snapshot encryption injection containers health adoption volumes services ingress secrets logs tasks parity source chaos
     backend input messages spellings many_ports port_ranges routing plugin_protocol load_images pull_images logins runtime completion links scheduling mounts
     host_access mtu no_ipv6 distance old_kernel newer_nft real_shop)
+set(docker_suites archives cluster containers events http images runtime services shop socket streams tools)
+list(TRANSFORM docker_suites PREPEND docker_)
+list(APPEND suites ${docker_suites})
 set(suites_alone transfer partition failover scale rounds gossip quickstart soak load)
 foreach(suite IN LISTS suites suites_alone)
   add_test(NAME cluster_${suite}
@@ -51,3 +54,15 @@ foreach(version IN ITEMS 1.7 2)
       ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
   endforeach()
 endforeach()
+# The Docker API again, with current clients and with streams of 1 GiB.
+foreach(suite IN LISTS docker_suites ITEMS docker_compose)
+  add_test(NAME clients_${suite}
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/with-new-clients
+            ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py -v)
+  set_tests_properties(clients_${suite} PROPERTIES LABELS clients TIMEOUT 900 SKIP_RETURN_CODE 77
+    ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin;SHOAL_STREAM_BYTES=1073741824")
+endforeach()
+add_test(NAME clients_differential
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/docker_differential_test.py -v)
+set_tests_properties(clients_differential PROPERTIES LABELS clients TIMEOUT 900 SKIP_RETURN_CODE 77
+  ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")

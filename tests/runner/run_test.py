@@ -11,7 +11,7 @@ from pathlib import Path
 SOURCE = Path(__file__).resolve().parents[2]
 DEFAULT = {"style", "unit", "netns", "package", "cluster", "vm-short"}
 LONG = {"mutants", "containerd", "vm", "upgrade", "systemd", "debian13", "install-packages",
-        "arm64", "faults", "soak", "chaos", "load"}
+        "clients", "arm64", "faults", "soak", "chaos", "load"}
 PROJECT = """cmake_minimum_required(VERSION 3.25)
 project(sample NONE)
 enable_testing()
