@@ -58,7 +58,7 @@ shoal_test(manager_store_test
   DEPS manager_store)
 shoal_test(manager_control_test
   SOURCES control/commands_test.cc control/gossip_keys_test.cc control/encryption_test.cc control/network_spec_test.cc
-  ALONE control/services_test.cc control/files_test.cc
+  ALONE control/services_test.cc control/files_test.cc control/version9_test.cc
   DEPS manager_control)
 shoal_library(manager_api SHELL
   SOURCES api/replica.cc api/leader_calls.cc api/cluster_service.cc api/cluster_api.cc

@@ -50,7 +50,8 @@ std::optional<EventSubject> event_subject(const Object& object) {
   if (const auto* service = std::get_if<Service>(&object)) return subject_of(*service);
   if (const auto* node = std::get_if<Node>(&object)) return subject_of(*node);
   if (const auto* network = std::get_if<Network>(&object)) {
-    return EventSubject{"network", network->id.str(), network->spec.name, {}};
+    const std::string& name = network->is_removed() ? network->removed_name : network->spec.name;
+    return EventSubject{"network", network->id.str(), name, {}};
   }
   if (const auto* file = std::get_if<TaskFile>(&object)) {
     const char* const type = file->kind == FileKind::kSecret ? "secret" : "config";
@@ -68,7 +69,9 @@ void ClusterEvents::rebuild(const Store& store) {
   };
   for (const Service* service : store.services()) know(subject_of(*service));
   for (const Node* node : store.nodes()) know(subject_of(*node));
-  for (const Network* network : store.networks()) known_.try_emplace(network->id.str());
+  for (const Network* network : store.networks()) {
+    if (!network->is_removed()) known_.try_emplace(network->id.str());
+  }
   for (const FileKind kind : {FileKind::kSecret, FileKind::kConfig}) {
     for (const TaskFile* file : store.files(kind)) known_.try_emplace(file->id.str());
   }
@@ -79,7 +82,13 @@ void ClusterEvents::leader_has_committed(uint64_t index) {
 }
 
 void ClusterEvents::applied(uint64_t index, const std::vector<Change>& changes) {
-  for (const Change& change : changes) note(change.object, change.removed, index > last_old_index_);
+  for (const Change& change : changes) {
+    // For clients, a network is gone when it is retired, and not when its record is erased.
+    const auto* network = std::get_if<Network>(&change.object);
+    const bool retired = network != nullptr && network->is_removed();
+    if (retired && change.removed) continue;
+    note(change.object, change.removed || retired, index > last_old_index_);
+  }
 }
 
 void ClusterEvents::note(const Object& object, bool removed, bool is_news) {

@@ -25,7 +25,8 @@ class PlanTasksTest : public testing::Test {
     for (const Task& task : tasks_) tasks.push_back(&task);
     const auto works = [this](const NodeId& node, uint64_t) { return nodes_.contains(node); };
     const auto answers = [this](const NodeId& node) { return !lost_.contains(node); };
-    const Surroundings around{works, answers, {nodes_.begin(), nodes_.end()}};
+    Surroundings around{works, answers, {nodes_.begin(), nodes_.end()}};
+    around.task_history = task_history_;
     return plan_tasks(service_, tasks, around, now_);
   }
 
@@ -120,7 +121,8 @@ class PlanTasksTest : public testing::Test {
   std::deque<Task> tasks_;
   std::set<NodeId> nodes_;
   std::set<NodeId> lost_;
-  std::set<uint64_t> broken_;            // revisions whose tasks end at once
+  std::set<uint64_t> broken_;  // revisions whose tasks end at once
+  size_t task_history_ = kTaskHistory;
   std::optional<uint32_t> broken_slot_;  // and of this slot
   WallTime now_{1'000'000'000'000'000'000};
   uint64_t made_ = 0;
@@ -191,6 +193,17 @@ TEST_F(PlanTasksTest, ShowsTheLastOnesOfASlot) {
   run(100);
   EXPECT_LE(tasks_.size(), kTaskHistory + 2);
   EXPECT_GE(tasks_.size(), kTaskHistory);
+}
+
+TEST_F(PlanTasksTest, AHistoryOfZeroStillKeepsTheTaskThatEndsTheRestarts) {
+  task_history_ = 0;
+  service_.spec.replicas = 1;
+  service_.spec.task.restart.delay = seconds(1);
+  service_.spec.task.restart.most_attempts = 3;
+  broken_ = {1};
+  run(100);
+  ASSERT_EQ(tasks_.size(), 1U);
+  EXPECT_EQ(tasks_[0].attempt, 3U);
 }
 
 TEST_F(PlanTasksTest, TasksOfLostAndDrainedNodesAreReplacedAtOnce) {

@@ -229,6 +229,10 @@ std::vector<Operation> operations() {
                       update_status()},
           ReportTasks{id<NodeId>('h'), {{id<TaskId>('t'), task_status()}}},
           CreateFile{file()},
+          RetireNetwork{id<NetworkId>('n')},
+          UpdateNode{.id = id<NodeId>('h'), .expected_version = 4},
+          SetFileLabels{id<TaskFileId>('f'), 3, {{"a", "b"}}},
+          SetClusterSettings{3, {{{"a", "b"}}, 0, 100, 50, 2, {7}}, Duration(5), Duration(6)},
           RemoveFile{id<TaskFileId>('f')}};
 }
 

@@ -54,6 +54,10 @@ Status Book::check_new(const manager::NetworkSpec& spec, const Driver& driver, M
   const bool users = !is_predefined(spec.name);
   manager::NetworkSpec named = spec;
   if (maker == Maker::kDaemon && spec.name == kGwbridgeName) named.name = "gwbridge";
+  // Docker allows spaces inside the name of a local network, and its clients' tests rely on that.
+  std::string joined = named.name;
+  std::ranges::replace(joined, ' ', '_');
+  if (!named.name.ends_with(' ') && manager::check_name("network", joined)) named.name = joined;
   if (users) SHOAL_TRY(manager::check_network_spec(named));
   SHOAL_TRY(driver.validate(spec));
   if (users && networks_.size() >= kMaxLocalNetworks) {

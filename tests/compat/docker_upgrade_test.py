@@ -1,0 +1,68 @@
+#!/usr/bin/env python3
+"""The Docker API's swarm routes on an upgraded manager whose leader runs the release."""
+import os
+import unittest.mock
+
+from releases import BIN, SOURCE
+from docker_api import Api
+from lab import ClusterTest, main, run, wait_until
+from upgrade_test import released_programs
+
+
+class DockerUpgrade(ClusterTest):
+    HOSTS = 3
+    MANAGERS = 3
+
+    @classmethod
+    def setUpClass(cls):
+        cls.enterClassContext(
+            unittest.mock.patch.dict(os.environ, SHOAL_BIN_DIR=str(released_programs())))
+        super().setUpClass()
+
+    def upgrade(self, host):
+        run(self.lab.PROGRAM, "restart", host, cwd=SOURCE,
+            env={**self.lab.environment, "SHOAL_BIN_DIR": str(BIN)})
+        wait_until(lambda: not self.lab.shoal(host, "node", "ls").stderr, "a quorum")
+
+    def test_only_new_kinds_of_changes_wait_for_all_managers(self):
+        follower = next(node["Hostname"] for node in self.lab.json("h1", "node", "ls", "--json")
+                        if node["ManagerStatus"] != "Leader")
+        self.upgrade(follower)
+        api = Api(self.lab.env(follower)["DOCKER_SOCKET"])
+        spec = {"Name": "key", "Data": "b25l"}
+        api("POST", "/secrets/create", spec)
+        version = api("GET", "/secrets/key")["Version"]["Index"]
+
+        def update_secret(**changes):
+            return api.request("POST", "/secrets/key/update", {**spec, **changes}, version=version)
+
+        def update_swarm(changes, **query):
+            swarm = api("GET", "/swarm")
+            return api.request("POST", "/swarm/update", {**swarm["Spec"], **changes},
+                               version=swarm["Version"]["Index"], **query)
+
+        self.assertEqual(update_secret().status, 200)
+        self.assertEqual(update_secret(Data="dHdv").status, 400)
+        self.assertIn(b"upgrade it first", update_secret(Labels={"a": "b"}).body)
+        self.assertIn(b"upgrade it first", update_swarm({"Labels": {"a": "b"}}).body)
+        token = api("GET", "/swarm")["JoinTokens"]["Worker"]
+        heartbeat = {"HeartbeatPeriod": 7 * 10**9}
+        self.assertEqual(update_swarm({"Dispatcher": heartbeat}, rotateWorkerToken=1).status, 200)
+        swarm = api("GET", "/swarm")
+        self.assertEqual(swarm["Spec"]["Dispatcher"], heartbeat)
+        self.assertNotEqual(swarm["JoinTokens"]["Worker"], token)
+
+        def label_node():
+            node = api("GET", "/nodes/h1")
+            return api.request("POST", "/nodes/h1/update", {**node["Spec"], "Labels": {"a": "b"}},
+                               version=node["Version"]["Index"]).status == 200
+        wait_until(label_node, "the released leader updates a node")
+
+        for host in set(self.hosts) - {follower}:
+            self.upgrade(host)
+        wait_until(lambda: update_secret(Labels={"a": "b"}).status == 200, "labels can change")
+        self.assertEqual(update_swarm({"Labels": {"a": "b"}}).status, 200)
+
+
+if __name__ == "__main__":
+    main()
