@@ -35,5 +35,8 @@ shoal_test(api_resources_test SOURCES backend/filters_test.cc backend/resource_r
   backend/default_driver_test.cc DEPS api_resources)
 shoal_test(api_image_filters_test SOURCES backend/image_filters_test.cc DEPS api_image_filters)
 shoal_test(api_service_routes_test SOURCES backend/service_routes_test.cc DEPS api_service_routes)
+shoal_test(api_events_test
+  SOURCES backend/event_streams_test.cc ../base/tar/tar_test.cc ../manager/cluster_events_test.cc
+  DEPS api_events base_tar manager_manager)
 shoal_test(api_router_test SOURCES backend/cluster_router_test.cc DEPS api_backend)
 add_subdirectory(docker)

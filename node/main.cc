@@ -26,7 +26,6 @@
 #include "node/limit_watch.h"
 #include "node/node.h"
 #include "node/options.h"
-#include "node/reload_event.h"
 #include "node/systemd_notifier.h"
 #include "worker/overlay/attach/probe.h"
 
@@ -112,7 +111,6 @@ void reload(const Options& options, Node& node) {
   for (const std::string& note : config->notes) log::warn(kLog, "{}", note);
   node.configure(*config);
   if (!options.log_level_given) log::set_level(log_level_of(*config));
-  emit_reload_event(file);
   log::info(kLog, "reloaded the configuration file={}", file);
 }
 

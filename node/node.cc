@@ -4,6 +4,8 @@
 #include <filesystem>
 #include <future>
 
+#include "api/backend/routes.h"
+#include "base/runtime/events.h"
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "manager/security/data_key.h"
@@ -13,6 +15,7 @@
 #include "node/certificate_keeper.h"
 #include "node/host.h"
 #include "node/host_watch.h"
+#include "proto/resources.pb.h"
 #include "worker/runtime/containers.h"
 #include "worker/tasks/task_runner.h"
 
@@ -129,6 +132,8 @@ void Node::configure(const Config& config) {
   strand_.call([&] {
     if (host_view_ != nullptr) host_view_->configure(config);
   });
+  events::emit("daemon", "reload", api::describe_runtime(*containers_).engine_id(),
+               {{"name", read_hostname()}});
 }
 
 Status Node::start() {

@@ -64,6 +64,7 @@ shoal_fuzz(tunnel_keys_fuzz CORPUS tunnel_keys SOURCES tunnel_keys_fuzz.cc DEPS 
 shoal_fuzz(tunnel_records_fuzz CORPUS tunnel_records SOURCES tunnel_records_fuzz.cc DEPS vxlan_records)
 shoal_fuzz(template_fuzz CORPUS template SOURCES template_fuzz.cc DEPS base_template ROUNDS 30000)
 shoal_fuzz(docker_request_fuzz CORPUS docker_request SOURCES docker_request_fuzz.cc DEPS api_docker_parsers ROUNDS 30000)
+shoal_fuzz(tar_extract_fuzz CORPUS tar_extract SOURCES tar_extract_fuzz.cc DEPS base_tar ROUNDS 1000)
 shoal_fuzz(text_fuzz CORPUS text SOURCES text_fuzz.cc DEPS manager_token model_x509)
 
 # Writes gossip's corpora: gossip_corpus tests/fuzz/corpus
