@@ -38,7 +38,7 @@ void read_config(const JsonInput& body, containers::ContainerSpec& spec) {
   append_strings(body["Env"], spec.mutable_env());
   for (const std::string& variable : spec.env()) {
     if (!variable.empty() && !variable.starts_with('=')) continue;
-    body["Env"].reject("invalid environment variable: " + variable.substr(0, 1) +
+    body["Env"].reject("invalid environment variable: " + variable.substr(0, 64) +
                        ": the name is missing");
   }
   insert_pairs(body["Labels"], spec.mutable_labels());
