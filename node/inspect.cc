@@ -123,6 +123,15 @@ struct CommandText {
            std::to_string(std::chrono::duration_cast<std::chrono::seconds>(op.period).count()) +
            " s";
   }
+  std::string operator()(const manager::RetireNetwork& op) const {
+    return "remove network " + op.id.str() + " after its last endpoint";
+  }
+  std::string operator()(const manager::SetFileLabels& op) const {
+    return "set the labels of secret or config " + op.id.str();
+  }
+  std::string operator()(const manager::SetClusterSettings&) const {
+    return "change the cluster's settings";
+  }
   std::string operator()(const manager::CreateService& op) const {
     return "create service " + op.id.str() + " \"" + op.spec.name + "\"";
   }
