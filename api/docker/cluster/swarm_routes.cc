@@ -52,6 +52,7 @@ void create_ingress_network(Exchange& exchange) {
   request.mutable_spec()->set_name("ingress");
   request.mutable_spec()->set_driver("overlay");
   request.mutable_spec()->set_ingress(true);
+  request.mutable_spec()->set_ipv6(true);  // Published ports answer on IPv6 addresses too.
   if (const auto created = exchange.call(rpc::kCreateNetwork, request); !created) {
     log::warn("docker", "cannot create the ingress network error={}", created.error().message);
   }
