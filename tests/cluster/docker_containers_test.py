@@ -170,14 +170,12 @@ class Containers(DockerTest):
     def test_settings_reach_the_kernel(self):
         script = """cat /proc/sys/kernel/domainname /proc/self/oom_score_adj; cd /sys/fs/cgroup
             cat cpu.max || cat cpu/cpu.cfs_quota_us cpu/cpu.cfs_period_us
-            cat memory.low || cat memory/memory.soft_limit_in_bytes
             wc -c </etc/passwd; grep -c ' /dev/shm ' /proc/mounts"""
         path = self.create("tuned", Cmd=["sh", "-c", script], Domainname="corp.example", host={
             "OomScoreAdj": 700, "CpuQuota": 40000, "CpuPeriod": 50000, "IpcMode": "none",
-            "MemoryReservation": 8 << 20, "MaskedPaths": ["/etc/passwd"]})
+            "MaskedPaths": ["/etc/passwd"]})
         output = self.docker("start", "-a", path[12:], check=False).stdout
-        self.assertEqual(output.split(),
-                         ["corp.example", "700", "40000", "50000", str(8 << 20), "0", "0"])
+        self.assertEqual(output.split(), ["corp.example", "700", "40000", "50000", "0", "0"])
         shared = self.docker("run", "--rm", "--uts=host", "--ipc=host", "busybox", "sh", "-c",
                              "readlink /proc/self/ns/uts; readlink /proc/self/ns/ipc").stdout
         # The containers' host is that of containerd, which runs next to this test.

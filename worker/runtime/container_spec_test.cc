@@ -179,6 +179,18 @@ TEST(ContainerLimits, ConflictingValuesAreRefused) {
               HasSubstr("CPU Period cannot"));
 }
 
+TEST(ContainerLimits, MemoryLimitsAreRendered) {
+  const auto spec = spec_of([](auto& each) {
+    each.mutable_resources()->set_memory(20);
+    each.mutable_resources()->set_memory_swap(30);
+    each.mutable_resources()->set_memory_reservation(10);
+  });
+  OciContainer container = container_of(spec, {}, "/names");
+  EXPECT_THAT(render_oci_spec(container), HasSubstr(R"({"reservation":10,"limit":20})"));
+  container.counts_swap = true;
+  EXPECT_THAT(render_oci_spec(container), HasSubstr(R"("limit":20,"swap":30})"));
+}
+
 TEST(ContainerAccess, DeviceRulesAreCheckedAndRendered) {
   const auto with_rule = [](const char* rule) {
     return spec_of([&](auto& spec) { spec.add_device_cgroup_rules(rule); });

@@ -120,22 +120,33 @@ Status get_container_details(Exchange& exchange) {
   return exchange.respond(200, document);
 }
 
+// Returns the first of these networks that does not exist, or an empty string.
+std::string missing_network(Exchange& exchange,
+                            const google::protobuf::RepeatedPtrField<containers::Attachment>& all) {
+  for (const containers::Attachment& attachment : all) {
+    control::InspectNetworkRequest request;
+    request.set_network(attachment.network());
+    if (!exchange.call(rpc::kInspectNetwork, std::move(request))) return attachment.network();
+  }
+  return "";
+}
+
 // Answers a start or restart that failed. The docker client derives its exit code from the words.
-Status fail_start(Exchange& exchange, const Error& error) {
-  constexpr std::string_view kNoNetwork = "this host has no network ";
+Status fail_start(Exchange& exchange, const containers::Container& container, const Error& error) {
   if (error.code == ErrorClass::kAlreadyExists && error.message.starts_with("port ")) {
     return exchange.fail(500, "port is already allocated: " + error.message);
   }
-  if (error.code == ErrorClass::kNotFound && error.message.starts_with(kNoNetwork)) {
-    std::string name = error.message.substr(kNoNetwork.size());
-    std::erase(name, '"');
-    return not_found("network " + name + " not found");
+  // The backend takes a network that this host lacks for an overlay network.
+  if (mentions(error, "not part of a cluster") ||
+      (error.code == ErrorClass::kNotFound && mentions(error, "network "))) {
+    const std::string name = missing_network(exchange, container.spec().networks());
+    if (!name.empty()) return not_found("network " + name + " not found");
   }
   if (mentions(error, "is a directory") && !mentions(error, "permission denied")) {
     return invalid_argument(error.message + ": permission denied");
   }
   // The missing container may also be one whose namespace this container joins.
-  if (!mentions(error, exchange.id())) return error;
+  if (!mentions(error, container.id())) return error;
   return container_error(error, exchange.id());
 }
 
@@ -157,7 +168,7 @@ Status post_container_start(Exchange& exchange) {
   containers::StartRequest request;
   request.set_container(container.id());
   const auto started = exchange.call(rpc::kStartContainer, std::move(request), rpc::kNoDeadline);
-  return started ? exchange.respond(204) : fail_start(exchange, started.error());
+  return started ? exchange.respond(204) : fail_start(exchange, container, started.error());
 }
 
 Result<containers::StopRequest> read_stop_request(const Exchange& exchange, const std::string& id) {
@@ -181,10 +192,11 @@ Status post_container_stop(Exchange& exchange) {
 }
 
 Status post_container_restart(Exchange& exchange) {
+  const containers::Container container = SHOAL_TRY(find_container(exchange));
   containers::RestartRequest request;
-  *request.mutable_stop() = SHOAL_TRY(read_stop_request(exchange, exchange.id()));
+  *request.mutable_stop() = SHOAL_TRY(read_stop_request(exchange, container.id()));
   const auto done = exchange.call(rpc::kRestartContainer, std::move(request), rpc::kNoDeadline);
-  return done ? exchange.respond(204) : fail_start(exchange, done.error());
+  return done ? exchange.respond(204) : fail_start(exchange, container, done.error());
 }
 
 Status post_container_kill(Exchange& exchange) {
