@@ -33,7 +33,8 @@ Result<std::vector<worker::ImageUser>> image_users(worker::Containers& runtime) 
     const auto state = container.status().state();
     users.push_back({container.id(), container.image_digest(),
                      state != containers::ContainerStatus::CREATED &&
-                         state != containers::ContainerStatus::EXITED});
+                         state != containers::ContainerStatus::EXITED,
+                     container.spec().image()});
   }
   return users;
 }

@@ -47,6 +47,16 @@ const ImageUser* find_image_user(const std::vector<ImageUser>& users, const std:
   return found;
 }
 
+// Returns null if no container of the image was created from this whole name.
+const ImageUser* find_name_user(const std::vector<ImageUser>& users, const std::string& id,
+                                const std::string& name) {
+  for (const ImageUser& user : users) {
+    const auto whole = whole_image_name(user.reference);
+    if (user.image_id == id && whole && *whole == name) return &user;
+  }
+  return nullptr;
+}
+
 Status check_removal_by_id(const ImageRemoval& request, const std::string& id,
                            const std::vector<std::string>& names, const ImageUser* user) {
   const std::string refusal = "conflict: unable to delete " + twelve_digits(id);
@@ -101,13 +111,15 @@ Result<RemovalPlan> plan_removal(const ImageRemoval& request, const std::string&
       name_remains = true;
     }
   }
-  if (name_remains) return plan;
-  if (user != nullptr && !request.force) {
+  const ImageUser* obstacle = user;
+  if (name_remains) obstacle = request.docker_rules ? nullptr : find_name_user(users, id, matched);
+  if (obstacle != nullptr && !request.force) {
     return conflict("conflict: unable to remove repository reference \"" + request.reference +
-                    "\" (must force) - container " + twelve_digits(user->container_id) +
+                    "\" (must force) - container " + twelve_digits(obstacle->container_id) +
                     " is using its referenced image " + twelve_digits(id) +
                     ": remove the container, or use --force");
   }
+  if (name_remains) return plan;
   plan.keep_dangling = request.docker_rules && user != nullptr && user->running;
   plan.deletes_image = !plan.keep_dangling;
   return plan;

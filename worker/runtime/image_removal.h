@@ -16,6 +16,7 @@ struct ImageUser {
   std::string container_id;
   std::string image_id;
   bool running = false;
+  std::string reference{};  // the image as the container's creator named it
 };
 
 struct ImageRemoval {
@@ -23,7 +24,8 @@ struct ImageRemoval {
   bool force = false;
   // With Docker's rules, an ID stands for all names of the image, the last tag of a repository
   // takes the repository's digests along, and the image of a running container is never deleted.
-  // Without them, exactly one name is removed.
+  // Without them, exactly one name is removed, and the name that a container was created from
+  // needs force even if the image has other names.
   bool docker_rules = false;
   bool only_untagged = false;  // An image that has a tag is a conflict.
 };

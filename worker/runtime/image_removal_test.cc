@@ -55,6 +55,13 @@ TEST_F(RemovalTest, TheReleasedCallRemovesExactlyOneName) {
   EXPECT_TRUE(plan_removal({id, true}, id, {one}, one, running)->deletes_image);
 }
 
+TEST_F(RemovalTest, TheReleasedCallProtectsTheNameThatAContainerUses) {
+  const std::vector<ImageUser> users = {{"c1", id, false, "app:1"}};
+  EXPECT_FALSE(plan_removal({"app:1"}, id, {one, two}, one, users).ok());
+  EXPECT_TRUE(plan_removal({"app:1", true}, id, {one, two}, one, users).ok());
+  EXPECT_TRUE(plan_removal({"app:2"}, id, {one, two}, two, users).ok());
+}
+
 TEST_F(RemovalTest, APruneSparesAnImageThatGotATag) {
   EXPECT_FALSE(plan_removal({id, true, true, true}, id, {one}, one, {}).ok());
   EXPECT_TRUE(plan_removal({id, true, true, true}, id, {pinned}, pinned, {})->deletes_image);
