@@ -184,6 +184,7 @@ void AddressTracker::follow_one(Ip& ip, AddressOrigin& origin, const HostNetwork
 void AddressTracker::check(const char* name, const char* key, const Ip& ip,
                            const AddressOrigin& origin, Instant now,
                            std::vector<HealthWarning>& warnings) {
+  if (ip.is_loopback()) return;  // HostNetwork never lists it.
   const auto missing = missing_since_.find(ip);
   if (missing == missing_since_.end() || now - missing->second < kSettle) return;
   const std::string subject = "the " + std::string(name) + " address " + ip.str();

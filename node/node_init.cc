@@ -92,6 +92,15 @@ Status set_expiry(const control::InitRequest& request, Duration shortest, Durati
   return ok_status();
 }
 
+// As in Docker, a cluster that will never have a second node may advertise a loopback address.
+std::optional<HostPort> loopback_address(const control::InitRequest& request) {
+  const Result<Ip> bare = Ip::parse(request.advertise_addr());
+  const Result<HostPort> address = bare ? Result<HostPort>(HostPort{*bare, kClusterPort})
+                                        : HostPort::parse(request.advertise_addr(), kClusterPort);
+  return address && address->ip.is_loopback() ? std::optional(*address) : std::nullopt;
+}
+std::optional<HostPort> loopback_address(const control::JoinRequest&) { return std::nullopt; }
+
 // Chooses the addresses of init, restore or join. `routed` is the address to advertise if neither
 // a flag nor a configuration key names one.
 template <typename Request>
@@ -104,7 +113,9 @@ Result<Identity> plan_addresses(const Request& request, const std::optional<Ip>&
   const std::string& data_path =
       request.data_path_addr().empty() ? settings.data_path : request.data_path_addr();
   Identity out;
-  if (advertise.empty() && routed && !routed->is_loopback()) {
+  if (const std::optional<HostPort> loopback = loopback_address(request)) {
+    out.advertise = *loopback;
+  } else if (advertise.empty() && routed && !routed->is_loopback()) {
     out.advertise = {*routed, kClusterPort};
   } else {
     out.advertise = SHOAL_TRY(choose_advertise(addresses, advertise, kClusterPort));
@@ -116,7 +127,7 @@ Result<Identity> plan_addresses(const Request& request, const std::optional<Ip>&
   if (!by_interface) return listen.error();
   out.listen = *by_interface;
   out.data_path = out.advertise.ip;
-  if (!data_path.empty()) {
+  if (!data_path.empty() && data_path != out.advertise.ip.str()) {
     out.data_path = SHOAL_TRY(choose_address(addresses, data_path, "--data-path-addr"));
   }
   out.gossip_port = SHOAL_TRY(port_or(request.gossip_port(), kGossipPort, 1, "--gossip-port"));

@@ -97,6 +97,22 @@ class OneHost(ClusterRoutesTest):
         self.docker("swarm", "unlock", input=key + "\n")
         self.assertEqual(self.api("GET", "/swarm")["Spec"], after["Spec"])
 
+    def test_a_swarm_of_one_node_works_on_loopback(self):
+        self.init(AdvertiseAddr="127.0.0.1", ListenAddr="0.0.0.0:5001")
+        self.assertEqual(self.api("GET", "/nodes/h1")["ManagerStatus"]["Addr"], "127.0.0.1:5001")
+        self.docker("network", "create", "-d", "overlay", "--attachable", "wide")
+        self.docker("service", "create", "-d", "--no-resolve-image", "--name", "web", "--network",
+                    "wide", "-p", "8080:80", "--stop-signal", "KILL", "busybox", "sh", "-c",
+                    "echo hello >/index.html; exec httpd -f -h /")
+        wait_until(lambda: self.lab.on("h1", "curl", "-sm2", "127.0.0.1:8080").stdout == "hello\n",
+                   "the published port answers")
+        wait_until(lambda: self.docker("run", "--rm", "--network", "wide", "busybox", "wget",
+                                       "-qO-", "http://web").stdout == "hello\n", "the VIP answers")
+        self.docker("network", "create", "near")
+        self.addCleanup(self.docker, "network", "rm", "near")
+        self.assert_fails(409, "already exists", "POST", "/networks/create",
+                          {"Name": "near", "Driver": "overlay"})
+
     def test_secrets_and_configs(self):
         self.init()
         for kind in ("/secrets", "/configs"):

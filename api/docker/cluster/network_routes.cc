@@ -114,13 +114,18 @@ void read_network_spec(const JsonInput& body, common::NetworkSpec& spec) {
   }
 }
 
+Error network_name_in_use(const std::string& name) {
+  return already_exists("network with name " + name + " already exists");
+}
+
 // Compose takes every 409 for a name that is in use, so other refusals must have another status.
 Error network_create_error(Exchange& exchange, const common::NetworkSpec& spec,
                            const Error& error) {
   const bool overlay = spec.driver() == "overlay";
   if (error.message.starts_with("network \"" + spec.name() + "\" already exists")) {
-    return already_exists("network with name " + spec.name() + " already exists");
+    return network_name_in_use(spec.name());
   }
+  if (error.message.starts_with("unknown driver ")) return not_found(error.message);
   if (error.code == ErrorClass::kUnimplemented) return invalid_argument(error.message);
   if (spec.driver() == "host" || spec.driver() == "null") return permission_denied(error.message);
   if (error.code != ErrorClass::kConflict && error.code != ErrorClass::kAlreadyExists) return error;
@@ -140,6 +145,13 @@ Status create_network(Exchange& exchange) {
   if (is_predefined_network(spec.name()) || spec.name() == "default") {
     return permission_denied("operation is not permitted on predefined " + spec.name() +
                              " network");
+  }
+  // The managers do not know this host's own networks, which would hide the new one.
+  if (spec.driver() == "overlay") {
+    const auto other = inspect_reference(exchange, spec.name());
+    if (other && other->network().spec().name() == spec.name()) {
+      return network_name_in_use(spec.name());
+    }
   }
   const auto created = exchange.call(rpc::kCreateScopedNetwork, request,
                                      std::chrono::system_clock::now() + kNetworkCreateTimeout);
