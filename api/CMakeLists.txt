@@ -3,7 +3,7 @@ shoal_library(api_view SHELL
   SOURCES view/container_ports.cc
           view/view.cc view/container_settings.cc view/container_view.cc view/service_view.cc
   LOCAL_NAMES kShortId id_text time_text capitalised
-  DEPS model_port api_value base_codec proto_control_messages proto_containers_messages)
+  DEPS model_container model_port api_value base_codec proto_control_messages proto_containers_messages)
 shoal_library(api_event_view SHELL SOURCES view/event_view.cc DEPS api_value proto_events)
 shoal_library(api_stats_view SHELL SOURCES view/stats_view.cc DEPS api_view proto_container_control)
 shoal_library(api_system_view SHELL SOURCES view/system_view.cc DEPS api_view proto_resources)

@@ -8,6 +8,7 @@
 #include "api/view/container_settings.h"
 #include "api/view/container_view.h"
 #include "base/codec/unicode.h"
+#include "model/container/image_name.h"
 #include "model/port.h"
 #include "model/registry.h"
 
@@ -247,6 +248,12 @@ Result<containers::ContainerSpec> container_of(const services::TaskSpec& task) {
   if (spec.ParseFromString(task.container())) return spec;
   return data_loss(
       "cannot decode the service's container spec: another version of Shoal may have written it");
+}
+
+bool is_same_image(const std::string& a, const std::string& b) {
+  const Result<std::string> first = whole_image_name(a);
+  const Result<std::string> second = whole_image_name(b);
+  return first && second ? *first == *second : a == b;
 }
 
 std::vector<services::Port> host_ports_of(const containers::ContainerStatus& container) {

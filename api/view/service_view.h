@@ -37,6 +37,9 @@ std::string task_name(const control::ListedTask& task);
 // "*:8080->80/tcp, *:9000-9010->9000-9010/udp"
 std::string ports_text(const google::protobuf::RepeatedPtrField<services::Port>& ports);
 
+// Returns whether two names are spellings of one reference, such as "busybox" and "busybox:latest".
+bool is_same_image(const std::string& a, const std::string& b);
+
 // Returns the ports that a task's container publishes on its host, each one once.
 std::vector<services::Port> host_ports_of(const containers::ContainerStatus& container);
 

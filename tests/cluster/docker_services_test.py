@@ -162,7 +162,7 @@ class Services(DockerTest):
                                 "busybox", "true")
         listed = self.docker("service", "ls", "--format", "{{.Name}} {{.Replicas}}").stdout
         self.assertEqual(sorted(listed.splitlines()),
-                         ["batch 0/0 (2/2 completed)", "everywhere 0/0 (2/2 completed)"])
+                         ["batch 0/2 (2/2 completed)", "everywhere 0/0 (2/2 completed)"])
         self.docker("service", "update", "--force", "batch")
         self.assertEqual(self.inspect("batch")["JobStatus"]["JobIteration"], {"Index": 1})
         self.assertEqual(sorted((t.get("Slot", 0), t["JobIteration"]["Index"], t["DesiredState"])

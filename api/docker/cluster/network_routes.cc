@@ -29,7 +29,9 @@ Result<control::InspectNetworkResponse> find_network(Exchange& exchange,
   const std::string& reference = exchange.id();
   const Error missing = not_found("network " + reference + " not found");
   const auto in_scope = [&scope](const common::Network& network) {
-    return scope.empty() || scope == cli::scope_of(network.spec());
+    // Services can use the predefined networks, so the client looks for these in the swarm too.
+    return scope.empty() || scope == cli::scope_of(network.spec()) ||
+           (scope == "swarm" && is_predefined_network(network.spec().name()));
   };
   auto found = inspect_reference(exchange, reference);
   if (!found) {

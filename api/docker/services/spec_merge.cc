@@ -92,6 +92,8 @@ void keep_stored_items(const RepeatedPtrField<T>& stored, RepeatedPtrField<T>& r
 // The digest and the platforms belong to the image.
 void merge_image(services::TaskSpec& read, services::TaskSpec& sent, services::TaskSpec& stored) {
   services::Placement& placement = *sent.mutable_placement();
+  // The docker client adds the tag "latest" in every update.
+  if (cli::is_same_image(sent.image(), read.image())) sent.set_image(read.image());
   if (sent.image() != read.image()) {
     stored.clear_image_digest();
     *stored.mutable_placement()->mutable_platforms() = placement.platforms();

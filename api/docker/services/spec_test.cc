@@ -163,6 +163,12 @@ TEST(SpecMerge, SettingsThatDockerLacksSurvive) {
   EXPECT_EQ(cli::container_of(other.task())->user(), "u");
 }
 
+TEST(SpecMerge, AnotherSpellingOfTheImageReplacesNoTask) {
+  const services::ServiceSpec spec = created(with_container(R"("Image":"docker.io/library/i")"));
+  EXPECT_TRUE(has_same_tasks(updated(spec, with_container(R"("Image":"i:latest")")), spec));
+  EXPECT_FALSE(has_same_tasks(updated(spec, with_container(R"("Image":"i:2")")), spec));
+}
+
 TEST(SpecMerge, ADigestKeepsItsPlatforms) {
   const std::string platforms = R"(,"Placement":{"Platforms":[{"OS":"linux"}]})";
   const services::ServiceSpec spec = created(with_container(R"("Image":"i@sha256:1")", platforms));
