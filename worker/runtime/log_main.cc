@@ -31,7 +31,7 @@ namespace shoal::worker {
 namespace {
 
 constexpr size_t kReadBytes = 64U << 10;  // the default capacity of a pipe
-constexpr int kStartWaitMs = 1000;
+constexpr int kStartWaitMs = 5000;        // The shim cleans up before it reports a failed start.
 
 // Receives shoald's commands, and the SIGTERM with which the shim announces the container's end.
 class Commands {

@@ -24,7 +24,7 @@ inline constexpr char kControlPipe[] = "../log-control";
 inline constexpr char kLoggerHookFlag[] = "--hook";
 
 // runc writes its own errors to the container's stderr. So shoal-log holds the first output back,
-// for at most a second, until shoald reports whether the container starts.
+// for at most five seconds, until shoald reports whether the container starts.
 inline constexpr char kStartCommand = 's';
 inline constexpr char kAbortCommand = 'a';
 // The container has exited, so shoal-log must stop waiting for slow clients.
