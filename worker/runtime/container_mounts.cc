@@ -62,7 +62,7 @@ struct BindSource {
 // Returns the mounts in the order in which they are attached, outer ones first.
 Status open_bind_sources(const OciContainer& container, std::vector<BindSource>& sources) {
   for (const OciMount& mount : container.mounts) {
-    // /dev/null holds the place of a secret, which exists only while the container runs.
+    // /dev/null holds the place of the Docker socket, which is mounted only while it runs.
     if (mount.type != "bind" || mount.source == "/dev/null") continue;
     const auto has = [&](const char* option) { return std::ranges::count(mount.options, option); };
     Result<UniqueFd> tree = copy_of_mount(AT_FDCWD, mount.source, has("rbind") != 0);

@@ -14,6 +14,7 @@
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/docker_socket.h"
+#include "worker/runtime/file_placeholder.h"
 #include "worker/runtime/host_devices.h"
 #include "worker/runtime/host_files.h"
 #include "worker/runtime/mount_namespace.h"
@@ -115,6 +116,7 @@ Status Containers::prepare_host(const containers::ContainerSpec& spec,
 Status Containers::prepare_start(const Ptr& of) {
   const containers::ContainerSpec& spec = of->spec();
   SHOAL_TRY(requested_devices(spec));
+  if (!spec.files().empty()) SHOAL_TRY(make_file_placeholder(places_.directory));
   const std::string peer = pid_peer_of(spec);
   if (!peer.empty()) {
     const Result<Ptr> other = running(peer);
@@ -156,6 +158,9 @@ void Containers::use_host(const containers::ContainerSpec& spec, OciContainer& c
     if (mount.type == "bind" && is_docker_socket(mount.source, places_.docker_socket)) {
       mount.source = kSocketPlaceholder;
       mount.options = {"bind", "rprivate", "ro"};
+    }
+    if (mount.source == "/dev/null" && std::ranges::count(spec.files(), mount.target) != 0) {
+      mount.source = places_.directory + kFilePlaceholder;
     }
     if (mount.type != "volume") continue;
     mount.type = "bind";
