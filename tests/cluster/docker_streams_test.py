@@ -363,7 +363,7 @@ class Streams(DockerTest):
     def test_an_exec_that_exits_before_its_client_reads_loses_nothing(self):
         container = self.start(self.create("sleep 600"))
         # One of these sizes fills all buffers without blocking the process.
-        sizes = range(200_000, 600_000, 40_000)
+        sizes = range(120_000, 560_000, 40_000)
         ids = [self.create_exec(container, f"head -c {size} /dev/zero") for size in sizes]
         sessions = [self.start_exec(exec_id) for exec_id in ids]
         wait_until(lambda: self.inspect_exec(ids[0])["ExitCode"] == 0, "the first has exited")
@@ -391,8 +391,9 @@ class Streams(DockerTest):
         command = self.lab.command("h1", "shoal", "run", "-i", "--name", "native", "--network",
                                    "none", "busybox", "sed", "p;p;p")
         lines = NUMBERS.splitlines(keepends=True)[:60000]
-        done = subprocess.run(command, input=b"".join(lines), capture_output=True, check=True,
-                              timeout=COMMAND_SECONDS)
+        done = subprocess.run(command, input=b"".join(lines), capture_output=True,
+                              env=self.lab.environment, timeout=COMMAND_SECONDS)
+        self.assertEqual((done.returncode, done.stderr), (0, b""))
         self.assertTrue(done.stdout == b"".join(line * 4 for line in lines))
         self.assertEqual(self.lab.shoal("h1", "logs", "--tail", "1", "native").stdout, "60000\n")
 

@@ -1,0 +1,73 @@
+#!/usr/bin/env python3
+"""Containers that the latest release created keep their input and output after an upgrade."""
+import os
+import subprocess
+from pathlib import Path
+
+from releases import BIN
+import upgrade_test
+from docker_api import DockerTest
+from lab import COMMAND_SECONDS, main, wait_until
+
+TICKS = "while echo tick; do sleep 0.1; done"
+
+
+class UpgradedStreams(DockerTest):
+    replace_daemon = upgrade_test.Upgrade.replace_daemon
+
+    @classmethod
+    def setUpClass(cls):
+        os.environ["SHOAL_BIN_DIR"] = str(upgrade_test.released_programs())
+        super().setUpClass()
+
+    def shoal(self, *arguments):
+        return self.lab.shoal("h1", *arguments).stdout
+
+    def run_with_input(self, name):
+        """Starts the released `shoal run -i`, and returns when its container answers."""
+        command = self.lab.command("h1", "shoal", "run", "-i", "--name", name, "--network", "none",
+                                   "busybox", "cat")
+        client = self.enterContext(subprocess.Popen(
+            command, env=self.lab.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        self.addCleanup(client.kill)
+        self.assert_echoes(client)
+        return client
+
+    def assert_echoes(self, client):
+        client.stdin.write(b"echo\n")
+        client.stdin.flush()
+        self.assertEqual(client.stdout.readline(), b"echo\n")
+
+    def test_running_and_stopped_containers(self):
+        self.shoal("run", "-d", "--name", "ticks", "--network", "none", "busybox",
+                   "sh", "-c", TICKS)
+        self.shoal("exec", "-d", "ticks", "sleep", "888")
+        self.shoal("create", "-i", "--name", "created", "--network", "none", "busybox", "cat")
+        direct = self.run_with_input("direct")
+        self.replace_daemon("h1", BIN)
+
+        # The released shoal-log serves this client.
+        attached = self.start_docker("attach", "--no-stdin", "ticks")
+        self.assertEqual(attached.stdout.readline(), b"tick\n")
+        self.docker("exec", "ticks", "sh", "-c", "kill $(ps | awk '/[s]leep 888/ {print $1}')")
+        io = Path(self.api("GET", "/containers/ticks/json")["HostsPath"]).parents[1] / "io"
+        wait_until(lambda: os.listdir(io) == ["attached"], "the old exec and the new are deleted")
+        self.docker("kill", "ticks")
+        attached.communicate(timeout=COMMAND_SECONDS)
+        self.assertIn("tick\n", self.docker("logs", "ticks").stdout)
+
+        # The released command line works with its old container, and with a new one.
+        for client in (direct, self.run_with_input("new")):
+            self.assert_echoes(client)
+            client.communicate(timeout=COMMAND_SECONDS)
+            self.assertEqual(client.returncode, 0)
+        self.assertEqual(self.shoal("logs", "new"), "echo\necho\n")
+
+        for name in ("created", "direct"):
+            self.assert_echoes(self.start_docker("start", "-ai", name))
+            self.assertEqual(self.shoal("logs", name), "echo\n")
+            self.docker("rm", "-f", name)
+
+
+if __name__ == "__main__":
+    main()
