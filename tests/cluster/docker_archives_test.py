@@ -184,6 +184,23 @@ class Archives(DockerTest):
         self.docker("kill", made)
         self.assertEqual(self.docker("diff", made).stdout.splitlines(), expected)
 
+    def test_changes_to_an_image_of_several_layers(self):
+        layers = [(self.files / "busybox.tar").read_bytes(),
+                  archive(("www/.wh.index.html", FILE, ""), ("www/second", FILE, ""))]
+        config = {"architecture": self.api("GET", "/version")["Arch"], "os": "linux", "rootfs": {
+            "type": "layers",
+            "diff_ids": ["sha256:" + hashlib.sha256(layer).hexdigest() for layer in layers]}}
+        manifest = [{"Config": "config", "RepoTags": ["layered:1"], "Layers": ["0", "1"]}]
+        for name, data in (("config", json.dumps(config).encode()), ("0", layers[0]),
+                           ("manifest.json", json.dumps(manifest).encode()), ("1", layers[1])):
+            (self.here / name).write_bytes(data)
+        run("tar", "-cf", self.files / "layered.tar", "-C", self.here, *os.listdir(self.here))
+        self.docker("load", "-i", self.files / "layered.tar")
+        made = self.created(command=("layered:1", "true"))
+        self.put(made, "/www", archive(("index.html", FILE, ""), ("second", FILE, "")))
+        self.assertEqual(self.docker("diff", made).stdout.splitlines(),
+                         ["C /www", "A /www/index.html", "C /www/second"])
+
     def test_a_stalled_copy_delays_a_start_or_a_removal_only_briefly(self):
         starting, leaving = self.created(), self.created()
         self.put(leaving, "/", archive(("big", FILE, "x" * (8 << 20))))

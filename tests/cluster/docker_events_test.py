@@ -74,8 +74,9 @@ class Local(DockerTest):
 
     def test_an_inspect_after_an_event_sees_the_new_state(self):
         stream = self.follow(label=["watched"], event=["start", "health_status", "die"])
+        # Checks fail between the kill and the event "die", so the retries outlast that time.
         self.start_docker("run", "-d", "--name", "watched", "-l", "watched", "--health-cmd", "true",
-                          "--health-interval", "100ms", *IDLE)
+                          "--health-interval", "100ms", "--health-retries", "1000", *IDLE)
         self.addCleanup(self.docker, "rm", "-f", "watched")
 
         def after(action):
