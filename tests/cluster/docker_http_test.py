@@ -100,15 +100,15 @@ class Server(DockerTest):
         self.assert_error(self.api.request("POST", "/build", bytes(16 * MIB)), 501, "not build")
 
     def test_one_connection_carries_many_kinds_of_requests(self):
-        client = self.connect(CREATE + b"Expect: 100-continue\r\nContent-Length: 12\r\n\r\n")
+        client = self.connect(CREATE + b"Expect: 100-continue\r\nContent-Length: 13\r\n\r\n")
         self.assertEqual(client.recv(100), b"HTTP/1.1 100 Continue\r\n\r\n")
-        client.sendall(b'{"name":"a"}')
-        self.assertEqual(self.response(client).json()["Name"], "a")
+        client.sendall(b'{"name":"aa"}')
+        self.assertEqual(self.response(client).json()["Name"], "aa")
         client.sendall(CREATE + b'Transfer-Encoding: chunked\r\n\r\n'
-                                b'8\r\n{"Name":\r\n4\r\n"b"}\r\n0\r\n\r\n')
-        self.assertEqual(self.response(client).json()["Name"], "b")
-        client.sendall(b"DELETE /volumes/a HTTP/1.1\r\nContent-Length: 2\r\n\r\n{}"
-                       b"HEAD /_ping HTTP/1.1\r\n\r\nDELETE /volumes/b HTTP/1.1\r\n\r\n")
+                                b'8\r\n{"Name":\r\n5\r\n"bb"}\r\n0\r\n\r\n')
+        self.assertEqual(self.response(client).json()["Name"], "bb")
+        client.sendall(b"DELETE /volumes/aa HTTP/1.1\r\nContent-Length: 2\r\n\r\n{}"
+                       b"HEAD /_ping HTTP/1.1\r\n\r\nDELETE /volumes/bb HTTP/1.1\r\n\r\n")
         client.shutdown(socket.SHUT_WR)
         with client.makefile("rb") as rest:
             self.assertEqual(re.findall(rb"^HTTP/1.1 (\d+)", rest.read(), re.M),

@@ -16,15 +16,28 @@
 #include "base/rpc/listener.h"
 #include "base/runtime/files.h"
 
+// jemalloc's control function. It is null in a program that uses another allocator.
+extern "C" __attribute__((weak)) int mallctl(const char* name, void* old_value, size_t* old_size,
+                                             void* new_value, size_t new_size);
+
 namespace shoal::api::docker {
 namespace {
 
 // The thread of an evicted connection needs a moment to end.
 constexpr size_t kMaxConnectionThreads = Server::kMaxConnections + 256;
+constexpr std::chrono::seconds kThreadTimeout{1};
 // Only the pages that a handler touches take memory.
 constexpr size_t kConnectionStackBytes = 1U << 20;
 // The control socket keeps most spare descriptors, because the operator repairs the daemon there.
 constexpr size_t kSpareDescriptors = ConnectionBudget::kSparesPerConnection;
+// A thread's allocation cache makes long lists faster, but it is most of a waiting thread's memory.
+constexpr size_t kMaxThreadsWithCache = 32;
+
+void disable_allocation_cache() {
+  bool enabled = false;
+  if (mallctl != nullptr)
+    mallctl("thread.tcache.enabled", nullptr, nullptr, &enabled, sizeof enabled);
+}
 
 }  // namespace
 
@@ -79,20 +92,29 @@ class Server::Impl {
     UniqueFd socket;
   };
 
+  // A burst of connections waits in the kernel's queue while the threads catch up.
+  bool reserve_thread() {
+    std::unique_lock lock(mutex_);
+    const auto has_room = [this] { return threads_ < kMaxConnectionThreads; };
+    if (!ended_.wait_for(lock, kThreadTimeout, has_room)) return false;
+    ++threads_;
+    return true;
+  }
+
   // std::thread cannot choose the size of its stack.
   void start_thread(UniqueFd socket) {
+    if (!reserve_thread()) return refuse_connection(socket);
     auto job = std::make_unique<Job>(Job{this, std::move(socket)});
     pthread_attr_t attributes;
     pthread_attr_init(&attributes);
     pthread_attr_setstacksize(&attributes, kConnectionStackBytes);
     pthread_t thread{};
-    const std::lock_guard lock(mutex_);
-    if (threads_ < kMaxConnectionThreads &&
-        pthread_create(&thread, &attributes, run_thread, job.get()) == 0) {
-      ++threads_;
+    if (pthread_create(&thread, &attributes, run_thread, job.get()) == 0) {
       [[maybe_unused]] const Job* const owned_by_thread = job.release();
     } else {
       refuse_connection(job->socket);
+      const std::lock_guard lock(mutex_);
+      --threads_;
     }
     pthread_attr_destroy(&attributes);
   }
@@ -100,12 +122,18 @@ class Server::Impl {
   static void* run_thread(void* argument) {
     const std::unique_ptr<Job> job(static_cast<Job*>(argument));
     pthread_setname_np(pthread_self(), "shoal-docker");
+    if (job->server->is_crowded()) disable_allocation_cache();
     serve_connection(job->server->context_, job->server->router_, std::move(job->socket));
     // Each thread joins the one that ended before it, and the destructor joins the last.
     if (const std::optional<pthread_t> previous = job->server->note_end_of_thread()) {
       pthread_join(*previous, nullptr);
     }
     return nullptr;
+  }
+
+  bool is_crowded() {
+    const std::lock_guard lock(mutex_);
+    return threads_ > kMaxThreadsWithCache;
   }
 
   std::optional<pthread_t> note_end_of_thread() {
