@@ -174,6 +174,15 @@ class Runtime(DockerTest):
         self.docker("pause", "frozen")
         self.docker("rm", "-f", "frozen")
 
+    def test_a_pause_waits_for_an_exec_that_is_starting(self):
+        self.container("checked", "--network", "none", "--health-cmd", "true", "--health-interval",
+                       "1ms", *IDLE)
+        for _ in range(5):
+            wait_until(lambda: self.state("checked")["Health"]["Status"] == "healthy",
+                       "the checks run")
+            self.api("POST", "/containers/checked/pause")
+            self.api("POST", "/containers/checked/unpause")
+
     def test_update(self):
         tuned = self.docker("create", "--name", "tuned", "--network", "none", "-m", "32m",
                             *IDLE).stdout.strip()
@@ -195,7 +204,7 @@ class Runtime(DockerTest):
         self.assertEqual(limits(), lifted)
         self.refused(409, "memoryswap", "POST", "tuned/update", {"Memory": 400 * MIB})
         self.refused(400, "6MB", "POST", "tuned/update", {"Memory": 1})
-        self.refused(400, "sometimes", "POST", "tuned/update",
+        self.refused(400, "invalid restart policy", "POST", "tuned/update",
                      {"RestartPolicy": {"Name": "sometimes"}})
         self.assertEqual(len(self.events(tuned, "update")), 2)
 

@@ -6,6 +6,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <shared_mutex>
 #include <string>
 #include <vector>
 
@@ -69,9 +70,11 @@ struct Exec {
 };
 
 struct Container {
-  std::mutex turn;          // of who changes its state
-  std::mutex rename_lock;   // taken before the turn of any container
-  std::mutex freezer_lock;  // held while it is paused or unpaused; taken after the turn
+  std::mutex turn;         // of who changes its state
+  std::mutex rename_lock;  // taken before the turn of any container
+  // Held exclusively to pause or unpause it, and shared to start an exec or to deliver a signal. It
+  // is taken after the turn.
+  std::shared_mutex freezer_lock;
   CopyGate copies;
 
   // Guarded by `turn`. It is open if a client ended the input before the start, and keeps what that

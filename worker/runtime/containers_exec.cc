@@ -10,6 +10,7 @@
 #include "worker/runtime/containers.h"
 #include "worker/runtime/emit_event.h"
 #include "worker/runtime/host_files.h"
+#include "worker/runtime/paused.h"
 
 namespace shoal::worker {
 namespace {
@@ -118,7 +119,15 @@ Result<containers::StartExecResponse> Containers::start_exec(
   containerd::StartRequest start;
   start.set_container_id(of->id());
   start.set_exec_id(request.exec());
-  const auto started = containerd_.call(kStartTask, start);
+  // If `runc exec` is frozen halfway, the shim stops answering, and cannot even unpause.
+  const auto started = [&]() -> Result<containerd::StartResponse> {
+    const std::shared_lock freezer(of->freezer_lock);
+    {
+      const std::lock_guard lock(mutex_);
+      SHOAL_TRY(require_unpaused(of->record, "exec"));
+    }
+    return containerd_.call(kStartTask, start);
+  }();
   if (!started) {
     forget_exec(of, request.exec());
     return not_started(start_error(started.error()));

@@ -88,7 +88,7 @@ Status Containers::thaw(const Ptr& of) {
 
 // A frozen process receives no signal, and with cgroup v1 not even SIGKILL.
 void Containers::thaw_for_signal(const Ptr& of, uint32_t signal) {
-  const std::lock_guard freezer(of->freezer_lock);
+  const std::shared_lock freezer(of->freezer_lock);
   {
     const std::lock_guard lock(mutex_);
     if (!of->record.status().paused() || !ends_pause(of->spec(), signal)) return;
