@@ -106,9 +106,9 @@ def containers(send):
            "NetworkingConfig": {"EndpointsConfig": {"net": {"Aliases": ["www"]}}},
            "HostConfig": {"NetworkMode": "net", "Binds": ["data:/data"], "Memory": 64 << 20,
                           "PortBindings": {"80/tcp": [{"HostPort": "8080"}]}}}
-    for name, body in (("web", web), ("web", web), ("no good", web), ("x", {"Image": "none"}),
-                       ("x", {}), ("x", {**web, "HostConfig": {"Memory": 1}}),
-                       ("x", {**web, "Cmd": 7}), ("rival", web),
+    for name, body in (("web", web), ("web", web), ("no good", web), ("other", {"Image": "none"}),
+                       ("other", {}), ("other", {**web, "HostConfig": {"Memory": 1}}),
+                       ("other", {**web, "Cmd": 7}), ("rival", web),
                        ("bad", {"Image": "busybox", "Cmd": ["none"]})):
         send("POST", "/containers/create", body, name=name)
     send("GET", "/containers/ID/json", at="web")
