@@ -5,6 +5,12 @@
 #include "base/codec/unicode.h"
 
 namespace shoal::tar {
+namespace {
+
+// libarchive keeps all metadata of an entry in memory, including the map of a sparse file.
+constexpr size_t kMaxMetadataBytes = 8U << 20;
+
+}  // namespace
 
 Error damaged_archive(std::string_view reason) {
   constexpr size_t kMaxReasonBytes = 256;
@@ -19,11 +25,15 @@ Status Reader::open() {
   archive_read_support_format_empty(handle());
   const auto read = [](archive*, void* self, const void** data) -> la_ssize_t {
     auto& reader = *static_cast<Reader*>(self);
-    const Result<std::string_view> chunk = reader.source_();
+    const Result<std::string_view> chunk =
+        reader.metadata_bytes_.value_or(0) > kMaxMetadataBytes
+            ? damaged_archive("an entry has over 8 MiB of metadata")
+            : reader.source_();
     if (!chunk) {
       reader.source_status_ = chunk.error();
       return -1;
     }
+    if (reader.metadata_bytes_) *reader.metadata_bytes_ += chunk->size();
     *data = chunk->data();
     return static_cast<la_ssize_t>(chunk->size());
   };
@@ -34,7 +44,9 @@ Status Reader::open() {
 // libarchive warns about a name that the locale cannot express, and then keeps its bytes.
 Result<archive_entry*> Reader::next_entry() {
   archive_entry* entry = nullptr;
+  metadata_bytes_ = 0;
   const int result = archive_read_next_header(handle(), &entry);
+  metadata_bytes_.reset();
   if (result < ARCHIVE_WARN || result == ARCHIVE_RETRY || !source_status_) return failure();
   return result == ARCHIVE_EOF ? nullptr : entry;
 }

@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string_view>
 
 #include "base/types/result.h"
@@ -40,6 +41,7 @@ class Reader {
 
   const Source source_;
   Status source_status_;
+  std::optional<size_t> metadata_bytes_;  // read so far, while next_entry() runs
   const std::unique_ptr<archive, int (*)(archive*)> handle_;
 };
 

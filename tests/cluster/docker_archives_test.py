@@ -173,6 +173,19 @@ class Archives(DockerTest):
             self.assertNotIn(b"host", self.request("GET", made, "/tmp/x/secret").body)
         self.assertEqual(os.listdir(self.here), ["secret"])
 
+    def test_the_map_of_a_sparse_file_is_bounded(self):
+        container = self.running()
+        for blocks, status in ((10, 200), (3_000_000, 400)):
+            data = f"{blocks}\n".encode() + b"0\n0\n" * blocks
+            data += bytes(-len(data) % tarfile.BLOCKSIZE)
+            entry = tarfile.TarInfo("sparse")
+            entry.size = len(data)
+            entry.pax_headers = {"GNU.sparse.major": "1", "GNU.sparse.minor": "0",
+                                 "GNU.sparse.realsize": "0"}
+            response = self.request("PUT", container, "/tmp", entry.tobuf() + data + bytes(1024))
+            self.assertEqual(response.status, status, response.body)
+        self.assertIn(b"metadata", response.body)
+
     def test_changes(self):
         made = self.running()
         self.assertEqual(self.api("GET", f"/containers/{made}/changes"), [])
