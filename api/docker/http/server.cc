@@ -78,7 +78,7 @@ class Server::Impl {
     // The handlers get a moment to tell their clients why they end.
     if (!ended_.wait_for(lock, std::chrono::seconds(1), all_ended)) listener_->disconnect_all();
     ended_.wait(lock, all_ended);
-    if (last_ended_) pthread_join(*last_ended_, nullptr);
+    for (const pthread_t thread : unjoined_) pthread_join(thread, nullptr);
   }
 
   void start(rpc::Handler& backend) {
@@ -124,10 +124,7 @@ class Server::Impl {
     pthread_setname_np(pthread_self(), "shoal-docker");
     if (job->server->is_crowded()) disable_allocation_cache();
     serve_connection(job->server->context_, job->server->router_, std::move(job->socket));
-    // Each thread joins the one that ended before it, and the destructor joins the last.
-    if (const std::optional<pthread_t> previous = job->server->note_end_of_thread()) {
-      pthread_join(*previous, nullptr);
-    }
+    job->server->end_thread();
     return nullptr;
   }
 
@@ -136,11 +133,17 @@ class Server::Impl {
     return threads_ > kMaxThreadsWithCache;
   }
 
-  std::optional<pthread_t> note_end_of_thread() {
-    const std::lock_guard lock(mutex_);
+  // Each thread joins those that ended before it, and the destructor joins the last ones. A thread
+  // is listed only when it has nothing left to wait for, so no chain of waiting threads forms.
+  void end_thread() {
+    std::unique_lock lock(mutex_);
+    const std::vector<pthread_t> earlier = std::exchange(unjoined_, {});
+    lock.unlock();
+    for (const pthread_t thread : earlier) pthread_join(thread, nullptr);
+    lock.lock();
+    unjoined_.push_back(pthread_self());
     --threads_;
     ended_.notify_all();
-    return std::exchange(last_ended_, pthread_self());
   }
 
   const std::string path_;
@@ -150,7 +153,7 @@ class Server::Impl {
   std::mutex mutex_;  // guards the members below
   std::condition_variable ended_;
   size_t threads_ = 0;
-  std::optional<pthread_t> last_ended_;
+  std::vector<pthread_t> unjoined_;
 };
 
 Server::Server(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
