@@ -7,6 +7,7 @@ import struct
 from containers import main
 from docker_api import DockerTest
 from lab import wait_until
+from registry import PASSWORD, USER, Registry
 
 SECOND = 10 ** 9
 SCRIPT = "echo out; echo err >&2; trap exit TERM; sleep 999 & wait"
@@ -154,6 +155,32 @@ class Services(DockerTest):
         failed = self.docker("service", "update", "--entrypoint", "/missing", "waited", check=False)
         self.assertIn("service update paused", failed.stderr)
         self.assertIn("/missing", self.docker("service", "ps", "--no-trunc", "waited").stdout)
+
+    def test_a_stack_from_a_private_registry_is_redeployed_without_new_tasks(self):
+        registry = Registry(self.lab, "h1", self.addCleanup, password=True)
+        image = f"{registry.address}/app:1"
+        self.docker("login", "-u", USER, "--password-stdin", registry.address, input=PASSWORD)
+        self.docker("tag", "busybox", image)
+        self.docker("push", image)
+        self.docker("rmi", image)
+        stack = json.dumps({"version": "3.8", "services": {"app": {
+            "image": image, "command": ["sh", "-c", SCRIPT],
+            "deploy": {"placement": {"constraints": ["node.hostname==h1"]},
+                       "update_config": {"monitor": "300ms"}}}}})
+        # Only newer clients can wait for a stack.
+        wait = ["--detach=false"] * ("--detach" in self.docker("stack", "deploy", "--help").stdout)
+
+        def deploy(*flags):
+            self.docker("stack", "deploy", "-c", "-", *wait, *flags, "pinned", input=stack)
+        self.addCleanup(self.docker, "stack", "rm", "pinned")
+        deploy("--with-registry-auth")
+        tasks = self.running("pinned_app")
+        self.assertIn(f"{image}@sha256:", tasks[0]["Spec"]["ContainerSpec"]["Image"])
+        self.assertEqual(tasks[0]["Spec"]["Placement"]["Platforms"][0]["OS"], "linux")
+        self.assertNotIn(PASSWORD, json.dumps([tasks, self.inspect("pinned_app")]))
+        for when in ("changed", "always", "never"):
+            deploy("--with-registry-auth", "--resolve-image", when)
+            self.assert_up_to_date("pinned_app", tasks)
 
     def test_jobs(self):
         self.create_with_client("batch", "--no-resolve-image", "--mode", "replicated-job",
