@@ -24,7 +24,7 @@ def check(tree):
         text = tree.text(path)
         if path.startswith("tests/") or path.endswith("_test.cc"):
             continue
-        if not re.search(r"Health|health[_.:]|warning_\.|Code\[\]", text):
+        if not re.search(r"Health(?!check)|health[_.:]|warning_\.|Code\[\]", text):
             continue
         for found in RAISED.finditer(text):
             raised.add(found[1])

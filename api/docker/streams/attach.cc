@@ -67,8 +67,7 @@ Status attach_to_container(Exchange& exchange) {
 
   // The pipes must be open before the response, after which the client starts the container.
   Relay relay;
-  const Status connected =
-      relay.open({has_input ? pipes.stdin() : "", pipes.stdout(), pipes.stderr()});
+  Status connected = relay.open({has_input ? pipes.stdin() : "", pipes.stdout(), pipes.stderr()});
   if (!connected && connected.error().code != ErrorClass::kNotFound) return connected;
   const Duration now = std::chrono::system_clock::now().time_since_epoch();
   options.raw = pipes.tty();

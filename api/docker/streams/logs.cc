@@ -29,20 +29,19 @@ Status send_container_logs(Exchange& exchange) {
   const LogFormat format{.tty = container.spec().tty(),
                          .timestamps = exchange.query_bool("timestamps"),
                          .details = exchange.query_bool("details")};
-  const Status sent =
-      exchange.stream(rpc::kLogs, request, [&](const containers::LogsResponse& response) {
-        if (!exchange.has_responded()) {
-          return exchange.begin_stream(output_content_type(format.tty, exchange.api_version()));
-        }
-        std::string details;
-        if (!response.tag().empty()) append_log_detail(details, "tag", response.tag());
-        std::string out;
-        for (const auto& line : response.lines()) {
-          if (!(line.from_stderr() ? send_errors : send_output)) continue;
-          format.append(out, line.from_stderr(), WallTime{line.time()}, details, line.text());
-        }
-        return out.empty() ? ok_status() : exchange.write(out);
-      });
+  Status sent = exchange.stream(rpc::kLogs, request, [&](const containers::LogsResponse& response) {
+    if (!exchange.has_responded()) {
+      return exchange.begin_stream(output_content_type(format.tty, exchange.api_version()));
+    }
+    std::string details;
+    if (!response.tag().empty()) append_log_detail(details, "tag", response.tag());
+    std::string out;
+    for (const auto& line : response.lines()) {
+      if (!(line.from_stderr() ? send_errors : send_output)) continue;
+      format.append(out, line.from_stderr(), WallTime{line.time()}, details, line.text());
+    }
+    return out.empty() ? ok_status() : exchange.write(out);
+  });
   if (sent) return sent;
   if (!exchange.has_responded()) return container_error(sent.error(), exchange.id());
   std::string out;

@@ -21,7 +21,7 @@ Status wait_for_container(Exchange& exchange) {
   // The backend also knows the exit codes of containers that were removed automatically.
   const auto container = find_container(exchange);
   request.set_container(container ? container->id() : exchange.id());
-  const Status waited =
+  Status waited =
       exchange.stream(rpc::kWaitFor, request, [&](const streams::WaitForResponse& response) {
         // `docker run` starts the container when it has received these headers.
         if (!response.done()) return exchange.begin_stream("application/json");
