@@ -147,8 +147,8 @@ Status upload_archive(Client& client, archives::PutArchiveRequest request,
     return client.call(kPutArchive, request, kForEver);
   });
   bool refused = false;
-  const Status produced = produce([&](std::string_view data) {
-    const Status written = write_fully(writer.get(), data, "the daemon");
+  Status produced = produce([&](std::string_view data) {
+    Status written = write_fully(writer.get(), data, "the daemon");
     refused = !written;
     return written;
   });
