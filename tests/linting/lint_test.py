@@ -112,6 +112,16 @@ class Linters(Repository):
         self.write("base/new.cc", "#ifdef PLANTED\n" + BAD_CPP.format(name="f") + "#endif\n")
         self.assertIn("modernize-use-nullptr", self.lint(1))
 
+    def test_sources_that_are_checked_together_keep_their_findings_and_their_local_names(self):
+        for name in ("new", "other"):
+            self.write(f"base/{name}.cc", BAD_CPP.format(name="f"))
+        self.write("build/release/Unity/unity_0_cxx.cxx", "".join(
+            f'#undef f\n#define f f_{name}\n#include "{self.root}/base/{name}.cc"\n'
+            for name in ("new", "unchosen", "other")))
+        output = self.lint(1)
+        for name in ("new", "other"):
+            self.assertRegex(output, rf"(?m)^base/{name}.cc:1:.*modernize-use-nullptr")
+
     def test_valid_code_that_clang_rejects_passes_and_hides_no_finding(self):
         code = "struct P { int a; };\nint f() { auto [a] = P{}; return [a] { return a; }(); }\n"
         self.write("base/new.cc", code)

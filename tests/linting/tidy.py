@@ -1,12 +1,13 @@
-"""Runs clang-tidy on single files of a GCC unity build, and caches the results.
+"""Runs clang-tidy on chosen files of a GCC unity build, and caches the results.
 
 compile_commands.json names unity files, and its commands hold GCC's warning options and
 precompiled headers. A source therefore gets only the definitions, include paths and language
 standard of the unity file that includes it. A header is checked as part of a linted source that
-includes it, or else alone.
+includes it, or else alone. The chosen sources of one unity file are checked together, because
+clang-tidy spends most of its time in the system headers that they share.
 
 A result is cached under a hash of clang-tidy's version, its configuration, the flags, and the
-content of the file and of every project header that it includes. No absolute path enters the hash,
+content of the files and of every project header they include. No absolute path enters the hash,
 so all checkouts share the cache.
 """
 import hashlib
@@ -41,7 +42,7 @@ def portable_flags(command):
     return flags
 
 
-def flags_by_source(build):
+def entries_by_source(build):
     database = build / "compile_commands.json"
     if not database.exists():
         raise LintError(f"{database} does not exist: configure and build first "
@@ -51,14 +52,14 @@ def flags_by_source(build):
         file = Path(entry["file"])
         files = INCLUDE.findall(file.read_text()) if file.parent.name == "Unity" else [file]
         for source in files:
-            found.setdefault(Path(source).resolve(), entry["command"])
+            found.setdefault(Path(source).resolve(), entry)
     return found
 
 
 class Tidy:
     def __init__(self, root, build, cache):
         self.root, self.build, self.cache = root, build, cache
-        self.commands = flags_by_source(build)
+        self.entries = entries_by_source(build)
         self.direct_includes = {}
         version = subprocess.run(["clang-tidy", "--version"], capture_output=True, text=True,
                                  check=True).stdout
@@ -70,11 +71,13 @@ class Tidy:
         files = [self.root / path for path in paths]
         sources = [file for file in files if file.suffix not in HEADER_SUFFIXES]
         covered = set().union(*map(self.closure, sources))
-        units = sources + [file for file in files if file not in covered]
+        groups = {}
+        for file in sorted(sources) + [file for file in files if file not in covered]:
+            groups.setdefault(self.entries.get(file, {"file": file})["file"], []).append(file)
         self.cache.mkdir(parents=True, exist_ok=True)
         seen = set()
         with ThreadPoolExecutor(jobs) as pool:
-            for diagnostics in pool.map(self.diagnostics, units):
+            for diagnostics in pool.map(self.diagnostics, groups.values()):
                 for path, text in diagnostics:
                     if path in paths and text not in seen:
                         seen.add(text)
@@ -106,40 +109,50 @@ class Tidy:
         def closeness(source):
             shared = len(Path(os.path.commonpath([source, file])).parts)
             return source.is_file() and file in self.closure(source), shared
-        source = file if file in self.commands else max(sorted(self.commands), key=closeness)
-        return portable_flags(self.commands[source])
+        source = file if file in self.entries else max(sorted(self.entries), key=closeness)
+        return portable_flags(self.entries[source]["command"])
 
     def relative(self, text):
         return str(text).replace(str(self.build), "<build>").replace(str(self.root), "<root>")
 
-    def diagnostics(self, file):
-        """Returns (path, text) of the findings in the file and in its headers."""
-        flags = self.flags(file)
+    def diagnostics(self, files):
+        """Returns (path, text) of the findings in the files and in their headers."""
+        flags = self.flags(files[0])
         contents = sorted((self.relative(path), hashlib.sha256(path.read_bytes()).hexdigest())
-                          for path in self.closure(file))
-        key = json.dumps([self.tool, self.relative(file), self.relative(flags), contents])
+                          for path in set().union(*map(self.closure, files)))
+        key = json.dumps([self.tool, self.relative(files), self.relative(flags), contents])
         entry = self.cache / f"{hashlib.sha256(key.encode()).hexdigest()}.json"
         if entry.exists():
             entry.touch()
             return json.loads(entry.read_text())
-        found = self.analyze(file, flags)
+        with tempfile.NamedTemporaryFile("w", suffix=".cc") as unit:
+            unit.write(self.unit_text(files))
+            unit.flush()
+            found = self.analyze(unit.name, files, flags)
         with tempfile.NamedTemporaryFile("w", dir=self.cache, delete=False) as new:
             json.dump(found, new)
         os.replace(new.name, entry)
         return found
 
-    def analyze(self, file, flags):
+    def unit_text(self, files):
+        """Returns their unity file, whose macros keep local names apart, without other sources."""
+        if len(files) == 1:
+            return f'#include "{files[0]}"\n'
+        unity = Path(self.entries[files[0]]["file"]).read_text()
+        return INCLUDE.sub(lambda line: line[0] if Path(line[1]).resolve() in files else "", unity)
+
+    def analyze(self, unit, files, flags):
         # With "-x c++-header", clang-tidy 14 drops all flags and reports nothing.
         done = subprocess.run(
             ["nice", "clang-tidy", "--quiet", "--header-filter=.*",
-             f"--config-file={self.root / '.clang-tidy'}", file, "--", "-x", "c++", "-w",
+             f"--config-file={self.root / '.clang-tidy'}", unit, "--", "-x", "c++", "-w",
              "-ferror-limit=0", *flags, f"-I{self.root}", f"-isystem{self.build}"],
             cwd=self.root, stdin=subprocess.DEVNULL, capture_output=True, text=True,
             errors="replace", check=False)
         output = done.stdout.replace(f"{self.root}/", "")
         matches = list(DIAGNOSTIC.finditer(output))
         errors = [match[0] for match in matches if match["check"] == COMPILE_ERROR]
-        name = file.relative_to(self.root)
+        name = ", ".join(str(file.relative_to(self.root)) for file in files)
         if missing := [error for error in errors if "file not found" in error]:
             raise LintError(f"cannot lint {name}: {missing[0]}\n"
                             f"If the header is generated, build {self.build} first.")
