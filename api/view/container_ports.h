@@ -16,7 +16,7 @@ struct ContainerPort {
   std::string host_ip;     // empty if the port is only exposed
   uint16_t host_port = 0;  // 0 if the port is only exposed
 
-  friend auto operator<=>(const ContainerPort&, const ContainerPort&) = default;
+  friend auto operator<=>(const ContainerPort&, const ContainerPort&) = default;  // NOLINT
 };
 
 // Returns each binding of a published port, and each exposed port that has no binding, in ascending

@@ -42,7 +42,7 @@ class Prometheus(ToolTest):
     PORT = 9090
 
     def targets(self, job):
-        active = json.loads(self.get("/api/v1/targets"))["data"]["activeTargets"]
+        active = json.loads(self.get("/api/v1/targets", "--fail"))["data"]["activeTargets"]
         return [target for target in active if target["scrapePool"] == job]
 
     def test_dockerswarm_sd_discovers_and_scrapes_tasks(self):

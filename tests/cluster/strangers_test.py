@@ -18,7 +18,9 @@ ROOT, ISSUE, RENEW, RECOVER = (f"/shoal.ca.Ca/{name}" for name in (
     "GetRootCertificate", "IssueCertificate", "RenewCertificate", "RecoverCertificate"))
 DISPATCH = "/shoal.dispatch.Dispatcher/"
 # These services are only on the unix socket.
-LOCAL = ("/shoal.control.Local/", "/shoal.containers.Containers/", "/shoal.resources.Resources/")
+LOCAL = ("/shoal.control.Local/", "/shoal.containers.Containers/", "/shoal.resources.Resources/",
+         "/shoal.archives.Archives/", "/shoal.containers.ContainerControl/",
+         "/shoal.events.Events/", "/shoal.images.Images/", "/shoal.streams.Streams/")
 WRONG_TOKEN = "SWMTKN-1-" + "0" * 50 + "-" + "0" * 25
 ANNOYED = 2  # seconds that a good join may take beside a flood, over what it takes alone
 
