@@ -13,13 +13,14 @@ SERVE = "echo $${WORD:-} >/www/word; trap 'exit 0' TERM; httpd -f -h /www & wait
 
 def project(word):
     common = {"image": "busybox", "pull_policy": "never", "command": ["sh", "-c", SERVE]}
-    return {"services": {
+    services = {
         "store": {**common, "networks": ["back"], "volumes": ["data:/data"], "healthcheck": {
             "test": ["CMD", "wget", "-qO-", "http://127.0.0.1/"], "interval": "200ms",
             "retries": 100}},
         "web": {**common, "networks": ["front", "back"], "environment": {"WORD": word},
-                "ports": ["8080:80"], "depends_on": {"store": {"condition": "service_healthy"}}}},
-        "networks": {"front": {}, "back": {"internal": True}}, "volumes": {"data": {}}}
+                "ports": ["8080:80"], "depends_on": {"store": {"condition": "service_healthy"}}}}
+    return {"services": services, "networks": {"front": {}, "back": {"internal": True}},
+            "volumes": {"data": {}}}
 
 
 @unittest.skipUnless(NEW_CLIENTS, "tests/run clients runs this")
