@@ -44,7 +44,8 @@ find_library(SHOAL_LIBARCHIVE libarchive.a REQUIRED)
 add_library(shoal_libarchive INTERFACE)
 target_link_libraries(shoal_libarchive INTERFACE ${SHOAL_LIBARCHIVE} bz2 lz4 lzma z PkgConfig::ZSTD)
 # The tar writer shares an object file with an unused table of all formats, which need more libraries.
-target_link_options(shoal_libarchive INTERFACE -Wl,--gc-sections)
+# Even as dead code, their archive_random() would import a symbol of glibc 2.36.
+target_link_options(shoal_libarchive INTERFACE -Wl,--gc-sections -Wl,--wrap=archive_random)
 # Debian's CMake files for RocksDB name absolute paths, which are wrong in a cross build.
 find_library(SHOAL_ROCKSDB librocksdb.a REQUIRED)
 add_library(shoal_rocksdb INTERFACE)
