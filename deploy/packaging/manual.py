@@ -11,7 +11,7 @@ import subprocess
 import sys
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 SECTIONS = {"shoal": 1, "shoald": 8, "shoal-state": 8}
@@ -206,8 +206,23 @@ def shared_options(commands: list[Command]) -> dict[Option, Command]:
     return owners
 
 
+def title(command: Command) -> str:
+    return command.name.removeprefix("shoal ")
+
+
 def link(command: Command) -> str:
-    return f"[{command.name.partition(' ')[2]}](#{page_name(command)})"
+    return f"[{title(command)}](#{title(command).replace(' ', '-')})"
+
+
+def condensed(option: Option) -> Option:
+    """Leaves out what the synopsis shows, and the example that differs for each `--format`."""
+    synopsis, text = option.synopsis, re.sub(r" such as '\{\{.*?'", "", option.text)
+    if "; repeatable" in text:
+        synopsis, text = synopsis + "...", text.replace("; repeatable", "")
+    *first, last = synopsis.partition("=")[2].split("|")
+    if first:
+        text = text.replace(f": {', '.join(first)} or {last}", "")
+    return Option(synopsis, text)
 
 
 def reference_section(command: Command, owners: dict[Option, Command],
@@ -217,8 +232,9 @@ def reference_section(command: Command, owners: dict[Option, Command],
     syntax = command.usage.removeprefix("[OPTIONS]").strip()
     usage = f"`{syntax}`: " if syntax else ""
     aliases = ", ".join(f"`{alias.partition(' ')[2]}`" for alias in command.aliases)
-    blocks = [f"{heading} {command.name}",
-              f"{usage}{markdown(command.summary)}." + (f" Also {aliases}." if aliases else "")]
+    summary = markdown(command.summary.replace("one or more ", ""))
+    blocks = [f"{heading} {title(command)}",
+              f"{usage}{summary}." + (f" Also {aliases}." if aliases else "")]
     own, borrowed = [], dict[str, list[str]]()
     for option in command.options:
         owner = owners.get(option, command)
@@ -231,7 +247,8 @@ def reference_section(command: Command, owners: dict[Option, Command],
             flag = re.sub(r"^-\w, |(, --|=).*", "", option.synopsis)
             borrowed.setdefault(link(owner), []).append(flag)
     lines = [option_list(own)] if own else []
-    lines += [f"- As in {owner}: `{'`, `'.join(flags)}`" for owner, flags in borrowed.items()]
+    shared = [f"`{'`, `'.join(flags)}` ({owner})" for owner, flags in borrowed.items()]
+    lines += ["- " + ", ".join(shared)] if shared else []
     return blocks + (["\n".join(lines)] if lines else [])
 
 
@@ -239,12 +256,14 @@ def reference(roots: list[Command]) -> str:
     blocks = ["# Command reference",
               "This page is generated from `--help` by `deploy/packaging/manual.py`. Each entry "
               "starts with the command's arguments. An argument without a description has the "
-              "same meaning as in the entries above. A flag that several commands share is "
-              "described once. Every command takes `--help`."]
+              "same meaning as in the entries above. A shared flag links to the command that "
+              "describes it, and `...` means that a flag may be repeated. Every command takes "
+              "`--help`."]
     arguments: dict[str, str] = {}
     for root in roots:
         # A group of commands needs no entry, because each of its commands has one.
         commands = [each for each in root.walk() if each is root or "SUBCOMMAND" not in each.usage]
+        commands = [replace(each, options=list(map(condensed, each.options))) for each in commands]
         owners = shared_options(commands)
         for command in commands:
             blocks += reference_section(command, owners, arguments)
