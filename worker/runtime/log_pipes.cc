@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <csignal>
 
 namespace shoal::worker {
 namespace {
@@ -40,8 +41,20 @@ void LoggerControl::finish(char command) {
   }
 }
 
+// The logger may have exited. That must not kill a program that does not ignore SIGPIPE.
 void LoggerControl::send(char command) {
-  if (pipe_.valid() && write(pipe_.get(), &command, 1) != 1) pipe_ = UniqueFd();
+  if (!pipe_.valid()) return;
+  sigset_t broken_pipe;
+  sigset_t before;
+  sigemptyset(&broken_pipe);
+  sigaddset(&broken_pipe, SIGPIPE);
+  pthread_sigmask(SIG_BLOCK, &broken_pipe, &before);
+  if (write(pipe_.get(), &command, 1) != 1) {
+    const timespec no_wait{};
+    sigtimedwait(&broken_pipe, nullptr, &no_wait);
+    pipe_ = UniqueFd();
+  }
+  pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
 
 }  // namespace shoal::worker
