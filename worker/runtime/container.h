@@ -59,6 +59,7 @@ struct Watcher {
 };
 
 struct Exec {
+  std::chrono::steady_clock::time_point created = std::chrono::steady_clock::now();
   bool detached = false;    // The process is deleted as soon as it exits.
   bool discarding = false;  // Its client has left.
   bool started = false;

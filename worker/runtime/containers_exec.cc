@@ -36,9 +36,11 @@ Result<std::string> Containers::prepare_exec(const Ptr& of, const containers::Ex
   {
     const std::lock_guard lock(mutex_);
     if (of->execs.size() >= kMostExecs) {
-      const auto idle =
-          std::ranges::find_if(of->execs, [](const auto& each) { return each.second.is_idle(); });
-      if (idle == of->execs.end()) {
+      // The client of the oldest idle exec is the most likely to be gone.
+      const auto idle = std::ranges::min_element(of->execs, {}, [](const auto& each) {
+        return std::pair(!each.second.is_idle(), each.second.created);
+      });
+      if (!idle->second.is_idle()) {
         return resource_exhausted("too many exec processes in container " + of->spec().name() +
                                   ": wait for one to exit");
       }
