@@ -7,6 +7,8 @@
 #include <future>
 
 #include "base/runtime/log.h"
+#include "model/container/long_names.h"
+#include "model/container/name_rules.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
@@ -139,6 +141,12 @@ Status Containers::link_names(const Ptr& of, uint32_t pid) const {
 
 Result<control::AttachResponse> Containers::attach_one(
     control::AttachRequest request, std::chrono::system_clock::time_point deadline) {
+  // Compose repeats a container's name as an alias, even if no DNS query could carry it.
+  auto& aliases = *request.mutable_spec()->mutable_aliases();
+  const auto is_too_long = [](const std::string& alias) {
+    return is_long_name(alias) && !is_host_name(alias);
+  };
+  aliases.erase(std::remove_if(aliases.begin(), aliases.end(), is_too_long), aliases.end());
   Answer<control::AttachResponse> answer;
   networks_.attach(std::move(request), deadline, answer.taker());
   return answer.wait(stopping_.get_token());
