@@ -1,5 +1,6 @@
 #include "base/template/value.h"
 
+#include <algorithm>
 #include <cstdio>
 
 #include "base/template/characters.h"
@@ -10,6 +11,10 @@ namespace {
 
 void write_string(std::string& out, std::string_view text) {
   out += '"';
+  const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
+  const auto plain = static_cast<size_t>(std::ranges::find_if_not(text, is_plain) - text.begin());
+  out.append(text.substr(0, plain));
+  text.remove_prefix(plain);
   while (!text.empty()) {
     const char c = text[0];
     size_t length = 1;
