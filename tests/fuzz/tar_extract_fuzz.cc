@@ -55,7 +55,7 @@ UniqueFd make_root() {
   fs::create_symlink("../../outside", "root/dest/relative");
   fs::create_symlink("/proc/self/cwd/outside", "root/dest/absolute");
   fs::create_symlink("../../../outside/file", "root/dest/dir/file");
-  SHOAL_CHECK(mkfifo("root/dest/fifo", 0600) == 0, "a pipe that would block whoever opens it");
+  SHOAL_CHECK(mkfifo("root/dest/fifo", 0600) == 0, "cannot create the FIFO");
   return UniqueFd(open("root", O_PATH | O_DIRECTORY | O_CLOEXEC));
 }
 
