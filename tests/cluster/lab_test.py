@@ -151,7 +151,7 @@ class LabTest(unittest.TestCase):
 
     def test_misuse(self):
         self.lab.up(1)
-        for code, command in ((2, ("up",)), (2, ("up", "0")), (2, ("up", "26")), (2, ("up", "x")),
+        for code, command in ((2, ("up",)), (2, ("up", "0")), (2, ("up", "201")), (2, ("up", "x")),
                               (2, ("up", "2", "--managers", "3")), (2, ("nonsense",)),
                               (2, ("exec", "h1", "true")), (2, ("env", "x1")), (1, ("env", "h2")),
                               (2, ("kill",)), (1, ("start", "h9")), (1, ("cut", "h1", "h7"))):
