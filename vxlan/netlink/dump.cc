@@ -175,11 +175,16 @@ std::optional<Neigh> parse_neigh(const nlmsghdr* message, const Names& names) {
 
 template <typename Value, typename Parse>
 Result<std::vector<Value>> dump_neighbour_table(NetlinkSocket& socket, uint8_t family,
-                                                const std::string& action, Parse parse) {
+                                                const std::string& action, Parse parse,
+                                                int only_link = 0) {
   std::vector<Value> values;
   ndmsg header{};
   header.ndm_family = family;
+  if (family == AF_BRIDGE) header.ndm_ifindex = only_link;
   Message message(RTM_GETNEIGH, 0, header);
+  if (family != AF_BRIDGE && only_link != 0) {
+    message.put_u32(NDA_IFINDEX, static_cast<uint32_t>(only_link));
+  }
   SHOAL_TRY(socket.dump(
       message, action,
       [&](const nlmsghdr* part) {
@@ -376,16 +381,43 @@ Result<Link> ask_link(NetlinkSocket& socket, const std::string& name, int index,
   return link;
 }
 
-}  // namespace
-
-Result<Link> get_link(NetlinkSocket& socket, const std::string& name) {
+Result<Link> ask_link_and_master(NetlinkSocket& socket, const std::string& name, int index) {
   Relatives relatives;
-  Link link = SHOAL_TRY(ask_link(socket, name, 0, relatives));
+  Link link = SHOAL_TRY(ask_link(socket, name, index, relatives));
   if (!link.port) return link;
   Relatives ignored;
   const Result<Link> bridge = ask_link(socket, "master of " + name, relatives.master, ignored);
   if (bridge.ok()) link.port->bridge = bridge->name;
   return link;
+}
+
+}  // namespace
+
+Result<Link> get_link(NetlinkSocket& socket, const std::string& name) {
+  return ask_link_and_master(socket, name, 0);
+}
+
+Result<Link> get_link(NetlinkSocket& socket, int index) {
+  return ask_link_and_master(socket, "with index " + std::to_string(index), index);
+}
+
+Result<NamespaceState> dump_one_link(NetlinkSocket& socket, const std::string& name) {
+  NamespaceState state;
+  Result<Link> found = get_link(socket, name);
+  if (!found.ok() && found.error().code == ErrorClass::kNotFound) return state;
+  const Link& link = state.links.emplace_back(SHOAL_TRY(std::move(found)));
+  const Names names = index_links(state.links);
+  if (link.port || link.kind == LinkKind::kVxlan) {
+    state.fdb = SHOAL_TRY(dump_neighbour_table<Fdb>(
+        socket, AF_BRIDGE, "list FDB entries",
+        [&](const nlmsghdr* part) { return parse_fdb(part, names); }, link.index));
+  }
+  if (link.kind == LinkKind::kVxlan || link.kind == LinkKind::kBridge) {
+    state.neighs = SHOAL_TRY(dump_neighbour_table<Neigh>(
+        socket, AF_UNSPEC, "list neighbours",
+        [&](const nlmsghdr* part) { return parse_neigh(part, names); }, link.index));
+  }
+  return state;
 }
 
 }  // namespace shoal::vxlan

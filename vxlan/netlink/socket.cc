@@ -1,6 +1,8 @@
 #include "vxlan/netlink/socket.h"
 
+#include <linux/neighbour.h>
 #include <linux/netfilter/nfnetlink.h>
+#include <linux/rtnetlink.h>
 #include <netlink/errno.h>
 #include <netlink/netlink.h>
 #include <netlink/socket.h>
@@ -52,6 +54,47 @@ std::string extended_ack(const nlmsghdr* header) {
   const auto* const start = static_cast<const uint8_t*>(nlmsg_data(header)) + offset;
   return Attributes(reinterpret_cast<const nlattr*>(start), static_cast<int>(size - offset))
       .string(NLMSGERR_ATTR_MSG);
+}
+
+template <typename Header>
+const Header* fixed_header(const nlmsghdr* message) {
+  if (nlmsg_datalen(message) < static_cast<int>(sizeof(Header))) return nullptr;
+  return static_cast<const Header*>(nlmsg_data(message));
+}
+
+Notification parse_notification(const nlmsghdr* message) {
+  using Kind = Notification::Kind;
+  const uint16_t type = message->nlmsg_type;
+  Notification out;
+  out.removed =
+      type == RTM_DELLINK || type == RTM_DELADDR || type == RTM_DELROUTE || type == RTM_DELNEIGH;
+  if (type == RTM_NEWLINK || type == RTM_DELLINK) {
+    const auto* const link = fixed_header<ifinfomsg>(message);
+    if (link == nullptr) return out;
+    out.kind = Kind::kLink;
+    out.index = link->ifi_index;
+    out.name = Attributes::of<ifinfomsg>(message).string(IFLA_IFNAME);
+  } else if (type == RTM_NEWADDR || type == RTM_DELADDR) {
+    const auto* const address = fixed_header<ifaddrmsg>(message);
+    if (address == nullptr) return out;
+    out.kind = Kind::kAddress;
+    out.index = static_cast<int>(address->ifa_index);
+  } else if (type == RTM_NEWROUTE || type == RTM_DELROUTE) {
+    if (fixed_header<rtmsg>(message) == nullptr) return out;
+    out.kind = Kind::kRoute;
+    out.index = Attributes::of<rtmsg>(message).number<int32_t>(RTA_OIF).value_or(0);
+  } else if (type == RTM_NEWNEIGH || type == RTM_DELNEIGH) {
+    const auto* const entry = fixed_header<ndmsg>(message);
+    if (entry == nullptr) return out;
+    const auto attributes = Attributes::of<ndmsg>(message);
+    out.kind = entry->ndm_family == AF_BRIDGE ? Kind::kFdb : Kind::kNeighbor;
+    out.index = entry->ndm_ifindex;
+    out.mac = attributes.mac(NDA_LLADDR);
+    out.ip = attributes.ip(NDA_DST);
+    out.state = entry->ndm_state;
+    out.flags = entry->ndm_flags;
+  }
+  return out;
 }
 
 }  // namespace
@@ -255,18 +298,36 @@ int NetlinkMonitor::fd() const { return nl_socket_get_fd(socket_.get()); }
 bool NetlinkMonitor::drain() { return drain_naming(""); }
 
 bool NetlinkMonitor::drain_naming(std::string_view name) {
-  std::array<char, 32768> scratch;  // more than the kernel puts into one notification
-  bool anything = false;
+  bool named = false;
+  const bool whole = read_each([&](const nlmsghdr* message) {
+    const std::string_view bytes(reinterpret_cast<const char*>(message), message->nlmsg_len);
+    named = named || bytes.find(name) != bytes.npos;
+  });
+  return named || !whole;
+}
+
+Notifications NetlinkMonitor::read() {
+  Notifications out;
+  out.lost = !read_each([&](const nlmsghdr* each) { out.all.push_back(parse_notification(each)); });
+  return out;
+}
+
+bool NetlinkMonitor::read_each(const std::function<void(const nlmsghdr*)>& each) {
+  // This is more than the kernel puts into one notification.
+  alignas(nlmsghdr) std::array<char, 32768> scratch;
+  bool whole = true;
   while (true) {
     const ssize_t size = ::recv(fd(), scratch.data(), scratch.size(), MSG_DONTWAIT | MSG_TRUNC);
-    if (size >= 0) {
-      const auto whole = static_cast<size_t>(size);
-      const std::string_view told(scratch.data(), std::min(whole, scratch.size()));
-      anything = anything || whole > told.size() || told.find(name) != told.npos;
-    } else if (errno == ENOBUFS) {
-      anything = true;
-    } else if (errno != EINTR) {
-      return anything;
+    if (size < 0 && errno == EINTR) continue;
+    if (size < 0 && errno != ENOBUFS) return whole;
+    if (size < 0 || static_cast<size_t>(size) > scratch.size()) {
+      whole = false;
+      continue;
+    }
+    int left = static_cast<int>(size);
+    for (auto* part = reinterpret_cast<nlmsghdr*>(scratch.data()); nlmsg_ok(part, left);
+         part = nlmsg_next(part, &left)) {
+      each(part);
     }
   }
 }

@@ -10,6 +10,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -61,6 +62,26 @@ class NetlinkSocket {
   uint32_t sequence_ = 0;
 };
 
+// One rtnetlink notification. The kernel notifies a process of its own changes too, and mostly does
+// not say who made a change, so compare what is notified with what is desired.
+struct Notification {
+  enum class Kind { kLink, kAddress, kRoute, kNeighbor, kFdb, kOther };
+  Kind kind = Kind::kOther;
+  // RTM_DEL*. For kLink it is also set when a port leaves its bridge.
+  bool removed = false;
+  int index = 0;           // The link, or a route's output link. It is 0 if there is none.
+  std::string name;        // kLink: the link's name, which is the new one after a rename.
+  std::optional<Mac> mac;  // kNeighbor and kFdb.
+  std::optional<Ip> ip;    // kNeighbor: the address. kFdb: the VTEP.
+  uint16_t state = 0;      // kNeighbor and kFdb: NUD_*.
+  uint8_t flags = 0;       // kNeighbor and kFdb: NTF_*.
+};
+
+struct Notifications {
+  std::vector<Notification> all;  // Oldest first.
+  bool lost = false;  // The kernel dropped some (ENOBUFS), so anything may have changed.
+};
+
 class NetlinkMonitor {
  public:
   // `groups`: RTNLGRP_....
@@ -75,6 +96,10 @@ class NetlinkMonitor {
   bool drain();
   // The same, but true only when something that came has `name` in it, or was dropped.
   bool drain_naming(std::string_view name);
+  // Reads and parses all waiting rtnetlink notifications.
+  Notifications read();
+  // Calls `each` for every waiting message. Returns false if the kernel dropped some.
+  bool read_each(const std::function<void(const nlmsghdr*)>& each);
 
  private:
   explicit NetlinkMonitor(NlSockPtr socket) : socket_(std::move(socket)) {}

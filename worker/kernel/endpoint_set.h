@@ -36,8 +36,15 @@ class EndpointSet {
   // Where notifications came from, until settle().
   const std::set<EndpointId>& stirred() const { return stirred_; }
   void settle() { stirred_.clear(); }
+  // For a pass that may be interrupted: stir() marks an endpoint, such as one of a ScanRound slice,
+  // and settle(id) clears the mark once the endpoint has been checked.
+  void stir(const EndpointId& id) {
+    if (handles_.contains(id)) stirred_.insert(id);
+  }
+  void settle(const EndpointId& id) { stirred_.erase(id); }
 
   // Endpoints whose namespace or process is over, and why: of all, or of those said to have ended.
+  // With `everywhere` it costs about one stat() per endpoint, so every periodic pass may call it.
   std::map<EndpointId, std::string> take_ended(bool everywhere);
 
   // The handle goes, which would keep the namespace alive; false when it was known.
