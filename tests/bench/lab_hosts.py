@@ -1,0 +1,69 @@
+"""The hosts of the default lab, and bare namespaces on them."""
+
+import contextlib
+import json
+import os
+import re
+
+from measure import LAB, REPO, Place, run
+
+
+def host(number, *command, **options):
+    return run(LAB, "exec", f"h{number}", "--", *command, **options)
+
+
+def endpoint(number, name, network="shop"):
+    """A namespace on a lab host, attached; its place, with the IPv4 address it was given."""
+    host(number, "ip", "netns", "add", name)
+    made = json.loads(
+        host(
+            number,
+            "shoal",
+            "attach",
+            network,
+            "--netns",
+            f"/run/netns/{name}",
+            "--name",
+            name,
+            "--json",
+        )
+    )
+    address = next(a for a in made["Addresses"] if ":" not in a).split("/")[0]
+    return Place([LAB, "exec", f"h{number}", "--", "nsenter", f"--net=/run/netns/{name}"], address)
+
+
+@contextlib.contextmanager
+def lab(hosts, *flags):
+    run(LAB, "down", check=False)
+    try:
+        run(LAB, "up", hosts, *flags)
+        if not flags:
+            host(1, "shoal", "network", "create", "-d", "overlay", "--attachable", "shop")
+        yield
+    finally:
+        run(LAB, "down", check=False)
+
+
+def entry(number):
+    """As `lab exec`, without the time that takes."""
+    environment = read_env(number)
+    return [
+        "nsenter",
+        f"--mount=/proc/{environment['PID']}/ns/mnt",
+        f"--net={environment['NETNS']}",
+    ]
+
+
+def read_env(number):
+    return dict(re.findall(r"^(\w+)=(.*)$", run(LAB, "env", f"h{number}"), re.M))
+
+
+def shoal_binary():
+    for candidate in (
+        os.environ.get("SHOAL_BIN_DIR", ""),
+        REPO / "build/release/bin",
+        REPO / "build/dev/bin",
+    ):
+        if candidate and os.access(os.path.join(candidate, "shoal"), os.X_OK):
+            return os.path.join(candidate, "shoal")
+    raise SystemExit("no shoal binary: build first")
