@@ -123,7 +123,7 @@ TEST(TeardownTest, TheDepartedOfAnEarlierRunAreTakenOutBeforeTheStateIsComplete)
     const worker::LocalEndpoint& gone = topology.endpoint(id);
     state.departed.push_back({id, gone.network, gone.space});
   }
-  std::erase_if(state.local, [&](const auto& endpoint) { return endpoint.id != e3; });
+  state.local.erase_if([&](const auto& endpoint) { return endpoint.id != e3; });
   const worker::PassResult result = set_state(lab.start(1), state);
   EXPECT_EQ(result.departed, (std::set{e1, e2}));
   for (const std::string space : {"e1", "e2"}) {

@@ -152,7 +152,7 @@ TEST(AdoptionTest, NothingIsRemovedBeforeACompleteState) {
   worker::DataPlane& fresh = pair.lab.start(1);
   state.complete = false;
   state.remote.clear();
-  std::erase_if(state.local, [&](const auto& endpoint) { return endpoint.id != pair.e3; });
+  state.local.erase_if([&](const auto& endpoint) { return endpoint.id != pair.e3; });
   EXPECT_EQ(set_state(fresh, state).ops, 0U);
   EXPECT_TRUE(pair.all_reachable());
   state.networks.clear();

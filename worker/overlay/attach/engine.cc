@@ -182,7 +182,7 @@ Reconciled Engine::reconcile_present(uint32_t link_mtu) const {
   const auto& gone = endpoints_.gone();
   if (gone.empty()) return reconcile(*state_, link_mtu, path_mtu_.known());
   WorkerState state = *state_;
-  std::erase_if(state.local, [&](const auto& endpoint) { return gone.contains(endpoint.id); });
+  state.local.erase_if([&](const auto& endpoint) { return gone.contains(endpoint.id); });
   return reconcile(state, link_mtu, path_mtu_.known());
 }
 

@@ -262,7 +262,7 @@ TEST(Reconcile, SeveralMayHaveTheSameLinkLocalAddress) {
   const Ip shared = Ip::v4({169, 254, 7, 7});
   const Ip other = Ip::v4({169, 254, 7, 8});
   WorkerState state = state_with({local(kFirst, 1), local(kSecond, 2)});
-  for (LocalEndpoint& endpoint : state.local) endpoint.link_local = {{shared, 16}};
+  for (size_t i = 0; i < state.local.size(); ++i) state.local[i].link_local = {{shared, 16}};
   state.remote = {{kNetwork, {v4(8), shared, other}, mac(8), vtep(2)},
                   {kNetwork, {v4(9), other}, mac(9), vtep(2)}};
   const Reconciled result = reconcile(state, 1500);

@@ -14,6 +14,7 @@
 #include "model/lan_options.h"
 #include "vxlan/model/model.h"
 #include "worker/overlay/lan/reports.h"
+#include "worker/overlay/reconcile/shared_list.h"
 
 namespace shoal::worker {
 
@@ -98,7 +99,7 @@ struct RemoteEndpoint {
   Ip vtep;
   NodeId node;
 
-  friend bool operator==(const RemoteEndpoint&, const RemoteEndpoint&) = default;
+  friend auto operator<=>(const RemoteEndpoint&, const RemoteEndpoint&) = default;  // NOLINT
 };
 
 // Another node, as tunnels know it.
@@ -116,8 +117,10 @@ struct WorkerState {
   uint16_t data_path_port = 4789;
   uint32_t underlay_mtu = 0;  // 0: read from the link that holds data_path_address
   std::vector<OverlayNetwork> networks;
-  std::vector<LocalEndpoint> local;
-  std::vector<RemoteEndpoint> remote;
+  // The data plane reads only the chunks that these lists do not share with the previous state's.
+  // The order of the endpoints does not matter to it.
+  SharedList<LocalEndpoint> local;
+  SharedList<RemoteEndpoint> remote;
   std::vector<RemoteGroups> groups;
   std::vector<FloatingAddress> floating;
   std::vector<TunnelHost> tunnel_hosts;  // all other nodes that have a key; who is missing has none
