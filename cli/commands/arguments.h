@@ -18,4 +18,7 @@ namespace shoal::cli {
 Result<std::vector<std::string>> checked_arguments(const CLI::App& app,
                                                    const std::vector<std::string>& arguments);
 
+// Returns the first argument after the global flags --socket and --timeout, or an empty string.
+std::string leading_command(const std::vector<std::string>& arguments);
+
 }  // namespace shoal::cli

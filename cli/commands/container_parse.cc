@@ -1,5 +1,6 @@
 #include "cli/commands/container_parse.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -14,7 +15,7 @@ class Builder {
   Builder(CLI::App& app, Output& output, std::function<void(ContainerCommand)> take)
       : app_(app), output_(output), take_(std::move(take)) {}
 
-  void add_running() {
+  void add_run() {
     auto [run, run_command] = leaf<RunCommand>("run", "Create and run a new container");
     run->add_flag("-d,--detach", run_command->detach,
                   "Run the container in the background and print its ID");
@@ -23,12 +24,18 @@ class Builder {
       take_program(*run, command->flags.image, command->flags.command, "an image");
       take(*command);
     });
+  }
+
+  void add_create() {
     auto [create, create_command] = leaf<CreateCommand>("create", "Create a new container");
     add_run_flags(create, create_command->flags);
     create->callback([take = take_, create = create, command = create_command] {
       take_program(*create, command->flags.image, command->flags.command, "an image");
       take(*command);
     });
+  }
+
+  void add_exec() {
     auto [exec, command] = leaf<ExecCommand>("exec", "Execute a command in a running container");
     begin_with_program(exec, "CONTAINER COMMAND [ARG...]");
     exec->add_flag("-d,--detach", command->detach, "Run the command in the background");
@@ -197,6 +204,19 @@ class Builder {
   const std::function<void(ContainerCommand)> take_;
 };
 
+// The sections of container commands, in the order of the help text.
+struct ContainerSection {
+  const char* names;
+  void (Builder::*add)();
+};
+constexpr ContainerSection kContainerSections[] = {
+    {"run", &Builder::add_run},
+    {"create", &Builder::add_create},
+    {"exec", &Builder::add_exec},
+    {"start stop restart kill rm wait", &Builder::add_states},
+    {"ps inspect logs", &Builder::add_views},
+    {"images load import pull rmi", &Builder::add_images}};
+
 void add_container_list(CLI::App* app, const ContainerFlag& flag, ContainerFlags& flags) {
   const std::string key = flag.long_name(flags.scope);
   const auto add = [&](const std::string& names, std::vector<std::string> ListFlag::*list,
@@ -272,10 +292,18 @@ void add_container_flags(CLI::App* app, FlagScope scope, ContainerFlags& flags) 
 void add_container_commands(CLI::App& app, Output& output,
                             const std::function<void(ContainerCommand)>& take) {
   Builder builder(app, output, take);
-  builder.add_running();
-  builder.add_states();
-  builder.add_views();
-  builder.add_images();
+  for (const ContainerSection& section : kContainerSections) (builder.*section.add)();
+}
+
+bool add_container_command(CLI::App& app, const std::string& name, Output& output,
+                           const std::function<void(ContainerCommand)>& take) {
+  for (const ContainerSection& section : kContainerSections) {
+    const std::vector<std::string> names = split_at(section.names, ' ');
+    if (std::ranges::find(names, name) == names.end()) continue;
+    (Builder(app, output, take).*section.add)();
+    return true;
+  }
+  return false;
 }
 
 }  // namespace shoal::cli

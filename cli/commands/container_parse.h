@@ -13,6 +13,11 @@ namespace shoal::cli {
 void add_container_commands(CLI::App& app, Output& output,
                             const std::function<void(ContainerCommand)>& take);
 
+// Adds the command `name`, and possibly a few related ones. If `name` is not a command of
+// containers or images, it adds nothing and returns false.
+bool add_container_command(CLI::App& app, const std::string& name, Output& output,
+                           const std::function<void(ContainerCommand)>& take);
+
 // Adds the flags of container_flags.h to a command. `flags` must live as long as `app`.
 void add_container_flags(CLI::App* app, FlagScope scope, ContainerFlags& flags);
 

@@ -29,7 +29,8 @@ constexpr uint32_t kDefaultTimeoutSeconds = 30;
 // Builds the command tree; each leaf's callback writes the command it stands for.
 class Parser {
  public:
-  Parser()
+  // `command` is the top-level command that will be parsed, or empty if it is not known.
+  explicit Parser(const std::string& command)
       : app_("Run containers and services on overlay networks that span a cluster of hosts",
              "shoal") {
     invocation_.socket = kDefaultSocket;
@@ -44,31 +45,8 @@ class Parser {
         ->check(CLI::Range(1, 3600))
         ->capture_default_str();
     app_.footer("Run 'shoal COMMAND --help' for more information on a command.");
-    add_cluster_commands();
-    add_state_commands();
-    add_node_commands();
-    add_network_commands();
-    add_endpoint_commands();
-    add_container_commands(app_, invocation_.output, [this](ContainerCommand command) {
-      invocation_.command = std::move(command);
-    });
-    add_container_control_commands(app_, invocation_);
-    add_volume_commands(app_, invocation_.output, [this](VolumeCommand command) {
-      invocation_.command = std::move(command);
-    });
-    add_service_commands(
-        app_, *app_.get_subcommand("node"), invocation_.output,
-        [this](ServiceCommand command) { invocation_.command = std::move(command); });
-    add_registry_commands(
-        app_, [this](RegistryCommand typed) { invocation_.command = std::move(typed); });
-    add_file_commands(app_, invocation_.output,
-                      [this](FileCommand command) { invocation_.command = std::move(command); });
-    add_completion();
-    add_docker_commands(app_);
-    add_system_commands(app_, invocation_);
-    add_storage_commands(app_, invocation_);
-    add_diagnose_commands(app_, invocation_);
-    add_spellings(app_);
+    // Building the whole tree takes longer than most calls to the daemon.
+    if (!add_frequent_command(command)) add_all_commands();
   }
 
   std::variant<Invocation, Message> run(std::vector<std::string> arguments, DockerCommand docker) {
@@ -86,7 +64,8 @@ class Parser {
       return usage_error(unknown_.empty() ? sentence_of(error) : unknown_);
     }
     if (!text_.empty()) return Message{text_, 0};
-    if (app_.got_subcommand("stack") || app_.got_subcommand("compose")) {
+    const std::string& typed = app_.get_subcommands().front()->get_name();
+    if (typed == "stack" || typed == "compose") {
       if (docker.name.empty() || app_.count("--timeout") != 0) {
         return usage_error("only --socket may precede `stack` or `compose`");
       }
@@ -107,6 +86,40 @@ class Parser {
   }
 
  private:
+  bool add_frequent_command(const std::string& name) {
+    if (name != "attach" && name != "detach") {
+      return add_container_command(app_, name, invocation_.output, take_container_);
+    }
+    add_endpoint_commands();
+    return true;
+  }
+
+  void add_all_commands() {
+    add_cluster_commands();
+    add_state_commands();
+    add_node_commands();
+    add_network_commands();
+    add_endpoint_commands();
+    add_container_commands(app_, invocation_.output, take_container_);
+    add_container_control_commands(app_, invocation_);
+    add_volume_commands(app_, invocation_.output, [this](VolumeCommand command) {
+      invocation_.command = std::move(command);
+    });
+    add_service_commands(
+        app_, *app_.get_subcommand("node"), invocation_.output,
+        [this](ServiceCommand command) { invocation_.command = std::move(command); });
+    add_registry_commands(
+        app_, [this](RegistryCommand typed) { invocation_.command = std::move(typed); });
+    add_file_commands(app_, invocation_.output,
+                      [this](FileCommand command) { invocation_.command = std::move(command); });
+    add_completion();
+    add_docker_commands(app_);
+    add_system_commands(app_, invocation_);
+    add_storage_commands(app_, invocation_);
+    add_diagnose_commands(app_, invocation_);
+    add_spellings(app_);
+  }
+
   static Message usage_error(const std::string& message) {
     return {"shoal: " + message + "\nRun 'shoal --help' for usage.\n", 2};
   }
@@ -454,6 +467,9 @@ class Parser {
 
   CLI::App app_;
   Invocation invocation_;
+  const std::function<void(ContainerCommand)> take_container_ = [this](ContainerCommand command) {
+    invocation_.command = std::move(command);
+  };
   std::string text_;
   std::string unknown_;  // the error for an unknown command or flag, if there is one
 };
@@ -461,7 +477,7 @@ class Parser {
 }  // namespace
 
 std::variant<Invocation, Message> parse(const std::vector<std::string>& arguments) {
-  Parser parser;
+  Parser parser(leading_command(arguments));
   std::vector<std::string> own = arguments;
   DockerCommand docker = split_docker_command(own);
   return parser.run(parser.respelled(own), std::move(docker));

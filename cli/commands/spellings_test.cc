@@ -45,6 +45,24 @@ std::string error_of(const std::string& line) {
   return first.substr(first.find(' ') + 1);
 }
 
+// `shoal COMMAND` builds only a part of the command tree, and the other spellings build all of it.
+TEST(Spellings, APartOfTheCommandTreeParsesLikeTheWhole) {
+  for (const std::string& name :
+       split_at("run create exec start stop restart kill rm wait ps inspect logs images load "
+                "import pull rmi attach detach",
+                ' ')) {
+    const Message whole = message_of("help " + name);
+    EXPECT_THAT(whole.text, HasSubstr("Usage: shoal " + name));
+    EXPECT_EQ(message_of(name + " --help").text, whole.text);
+    EXPECT_EQ(message_of("--socket ps --timeout=5 " + name + " --help").text, whole.text);
+  }
+  for (const char* line : {"exec", "exec web", "exec --usr x web sh", "exec --socket x web sh",
+                           "ps network", "ps -- network", "rm network", "logs web service ls"}) {
+    EXPECT_EQ(message_of(line).text, message_of(std::string("container ") + line).text) << line;
+  }
+  EXPECT_EQ(invocation_of("--socket exec node ls").socket, "exec");
+}
+
 TEST(Spellings, AGroupedCommandIsTheTopLevelCommand) {
   for (const auto& [grouped, plain] : {std::pair("swarm init", "init"),
                                        {"swarm join-token", "join-token"},
