@@ -10,55 +10,54 @@ namespace {
 
 namespace json = boost::json;
 
-// Names that the kernel or libseccomp does not know are passed over by runc.
+// runc ignores names that the kernel or libseccomp does not know. The order is that of the x86-64
+// system call table, which affects only how fast the profile compiles (see rule()).
 constexpr std::string_view kForAll =
-    "_llseek _newselect accept accept4 access adjtimex alarm bind brk capget capset chdir "
-    "chmod chown chown32 clock_adjtime clock_adjtime64 clock_getres clock_getres_time64 "
-    "clock_gettime clock_gettime64 clock_nanosleep clock_nanosleep_time64 close close_range "
-    "connect copy_file_range creat dup dup2 dup3 epoll_create epoll_create1 epoll_ctl "
-    "epoll_ctl_old epoll_pwait epoll_pwait2 epoll_wait epoll_wait_old eventfd eventfd2 execve "
-    "execveat exit exit_group faccessat faccessat2 fadvise64 fadvise64_64 fallocate "
-    "fanotify_mark fchdir fchmod fchmodat fchown fchown32 fchownat fcntl fcntl64 fdatasync "
-    "fgetxattr flistxattr flock fork fremovexattr fsetxattr fstat fstat64 fstatat64 fstatfs "
-    "fstatfs64 fsync ftruncate ftruncate64 futex futex_time64 futex_waitv futimesat "
-    "get_robust_list get_thread_area getcpu getcwd getdents getdents64 getegid getegid32 "
-    "geteuid geteuid32 getgid getgid32 getgroups getgroups32 getitimer getpeername getpgid "
-    "getpgrp getpid getppid getpriority getrandom getresgid getresgid32 getresuid getresuid32 "
-    "getrlimit getrusage getsid getsockname getsockopt gettid gettimeofday getuid getuid32 "
-    "getxattr inotify_add_watch inotify_init inotify_init1 inotify_rm_watch io_cancel "
-    "io_destroy io_getevents io_pgetevents io_pgetevents_time64 io_setup io_submit "
-    "ioctl ioprio_get ioprio_set ipc kill "
-    "landlock_add_rule landlock_create_ruleset landlock_restrict_self lchown lchown32 "
-    "lgetxattr link linkat listen listxattr llistxattr lremovexattr lseek lsetxattr lstat "
-    "lstat64 madvise membarrier memfd_create memfd_secret mincore mkdir mkdirat mknod mknodat "
-    "mlock mlock2 mlockall mmap mmap2 mprotect mq_getsetattr mq_notify mq_open "
-    "mq_timedreceive mq_timedreceive_time64 mq_timedsend mq_timedsend_time64 mq_unlink mremap "
-    "msgctl msgget msgrcv msgsnd msync munlock munlockall munmap nanosleep newfstatat open "
-    "openat openat2 pause pidfd_open pidfd_send_signal pipe pipe2 pkey_alloc pkey_free "
-    "pkey_mprotect poll ppoll ppoll_time64 prctl pread64 preadv preadv2 prlimit64 "
-    "process_mrelease pselect6 pselect6_time64 ptrace pwrite64 pwritev pwritev2 read "
-    "readahead readlink readlinkat readv recv recvfrom recvmmsg recvmmsg_time64 recvmsg "
-    "remap_file_pages removexattr rename renameat renameat2 restart_syscall rmdir rseq "
-    "rt_sigaction rt_sigpending rt_sigprocmask rt_sigqueueinfo rt_sigreturn rt_sigsuspend "
-    "rt_sigtimedwait rt_sigtimedwait_time64 rt_tgsigqueueinfo sched_get_priority_max "
-    "sched_get_priority_min sched_getaffinity sched_getattr sched_getparam sched_getscheduler "
-    "sched_rr_get_interval sched_rr_get_interval_time64 sched_setaffinity sched_setattr "
-    "sched_setparam sched_setscheduler sched_yield seccomp select semctl semget semop "
-    "semtimedop semtimedop_time64 send sendfile sendfile64 sendmmsg sendmsg sendto "
-    "set_robust_list set_thread_area set_tid_address setfsgid setfsgid32 setfsuid setfsuid32 "
-    "setgid setgid32 setgroups setgroups32 setitimer setpgid setpriority setregid setregid32 "
-    "setresgid setresgid32 setresuid setresuid32 setreuid setreuid32 setrlimit setsid "
-    "setsockopt setuid setuid32 setxattr shmat shmctl shmdt shmget shutdown sigaltstack "
-    "signalfd signalfd4 sigprocmask sigreturn socketcall socketpair splice stat stat64 "
-    "statfs statfs64 statx symlink symlinkat sync sync_file_range syncfs sysinfo tee tgkill "
-    "time timer_create timer_delete timer_getoverrun timer_gettime timer_gettime64 "
-    "timer_settime timer_settime64 timerfd_create timerfd_gettime timerfd_gettime64 "
-    "timerfd_settime timerfd_settime64 times tkill truncate truncate64 ugetrlimit umask uname "
-    "unlink unlinkat utime utimensat utimensat_time64 utimes vfork vmsplice wait4 waitid "
-    "waitpid write writev "
-    "cachestat fchmodat2 futex_requeue futex_wait futex_wake getxattrat listmount listxattrat "
-    "map_shadow_stack mseal name_to_handle_at process_vm_readv process_vm_writev removexattrat "
-    "setxattrat statmount uretprobe";
+    "read write open close stat fstat lstat poll lseek mmap mprotect munmap brk rt_sigaction "
+    "rt_sigprocmask rt_sigreturn ioctl pread64 pwrite64 readv writev access pipe select "
+    "sched_yield mremap msync mincore madvise shmget shmat shmctl dup dup2 pause nanosleep "
+    "getitimer alarm setitimer getpid sendfile connect accept sendto recvfrom sendmsg recvmsg "
+    "shutdown bind listen getsockname getpeername socketpair setsockopt getsockopt fork vfork "
+    "execve exit wait4 kill uname semget semop semctl shmdt msgget msgsnd msgrcv msgctl fcntl "
+    "flock fsync fdatasync truncate ftruncate getdents getcwd chdir fchdir rename mkdir rmdir "
+    "creat link unlink symlink readlink chmod fchmod chown fchown lchown umask gettimeofday "
+    "getrlimit getrusage sysinfo times ptrace getuid getgid setuid setgid geteuid getegid setpgid "
+    "getppid getpgrp setsid setreuid setregid getgroups setgroups setresuid getresuid setresgid "
+    "getresgid getpgid setfsuid setfsgid getsid capget capset rt_sigpending rt_sigtimedwait "
+    "rt_sigqueueinfo rt_sigsuspend sigaltstack utime mknod statfs fstatfs getpriority setpriority "
+    "sched_setparam sched_getparam sched_setscheduler sched_getscheduler sched_get_priority_max "
+    "sched_get_priority_min sched_rr_get_interval mlock munlock mlockall munlockall prctl "
+    "adjtimex setrlimit sync gettid readahead setxattr lsetxattr fsetxattr getxattr lgetxattr "
+    "fgetxattr listxattr llistxattr flistxattr removexattr lremovexattr fremovexattr tkill time "
+    "futex sched_setaffinity sched_getaffinity set_thread_area io_setup io_destroy io_getevents "
+    "io_submit io_cancel get_thread_area epoll_create epoll_ctl_old epoll_wait_old "
+    "remap_file_pages getdents64 set_tid_address restart_syscall semtimedop fadvise64 "
+    "timer_create timer_settime timer_gettime timer_getoverrun timer_delete clock_gettime "
+    "clock_getres clock_nanosleep exit_group epoll_wait epoll_ctl tgkill utimes mq_open mq_unlink "
+    "mq_timedsend mq_timedreceive mq_notify mq_getsetattr waitid ioprio_set ioprio_get "
+    "inotify_init inotify_add_watch inotify_rm_watch openat mkdirat mknodat fchownat futimesat "
+    "newfstatat unlinkat renameat linkat symlinkat readlinkat fchmodat faccessat pselect6 ppoll "
+    "set_robust_list get_robust_list splice tee sync_file_range vmsplice utimensat epoll_pwait "
+    "signalfd timerfd_create eventfd fallocate timerfd_settime timerfd_gettime accept4 signalfd4 "
+    "eventfd2 epoll_create1 dup3 pipe2 inotify_init1 preadv pwritev rt_tgsigqueueinfo recvmmsg "
+    "fanotify_mark prlimit64 name_to_handle_at clock_adjtime syncfs sendmmsg getcpu "
+    "process_vm_readv process_vm_writev sched_setattr sched_getattr renameat2 seccomp getrandom "
+    "memfd_create execveat membarrier mlock2 copy_file_range preadv2 pwritev2 pkey_mprotect "
+    "pkey_alloc pkey_free statx io_pgetevents rseq uretprobe pidfd_send_signal pidfd_open "
+    "close_range openat2 faccessat2 epoll_pwait2 landlock_create_ruleset landlock_add_rule "
+    "landlock_restrict_self memfd_secret process_mrelease futex_waitv cachestat fchmodat2 "
+    "map_shadow_stack futex_wake futex_wait futex_requeue statmount listmount mseal setxattrat "
+    "getxattrat listxattrat removexattrat "
+    // x86-64 does not have the remaining calls.
+    "waitpid socketcall ipc sigreturn sigprocmask _llseek _newselect ugetrlimit mmap2 truncate64 "
+    "ftruncate64 stat64 lstat64 fstat64 lchown32 getuid32 getgid32 geteuid32 getegid32 setreuid32 "
+    "setregid32 getgroups32 setgroups32 fchown32 setresuid32 getresuid32 setresgid32 getresgid32 "
+    "chown32 setuid32 setgid32 setfsuid32 setfsgid32 fcntl64 sendfile64 statfs64 fstatfs64 "
+    "fadvise64_64 fstatat64 clock_gettime64 clock_adjtime64 clock_getres_time64 "
+    "clock_nanosleep_time64 timer_gettime64 timer_settime64 timerfd_gettime64 timerfd_settime64 "
+    "utimensat_time64 pselect6_time64 ppoll_time64 io_pgetevents_time64 recvmmsg_time64 "
+    "mq_timedsend_time64 mq_timedreceive_time64 semtimedop_time64 rt_sigtimedwait_time64 "
+    "futex_time64 sched_rr_get_interval_time64 recv send";
 
 #if defined(__x86_64__)
 constexpr std::array kArchitectures = {"SCMP_ARCH_X86_64", "SCMP_ARCH_X86", "SCMP_ARCH_X32"};
@@ -113,6 +112,9 @@ json::object rule(std::string_view names, const char* action) {
     list.emplace_back(json::string_view(names.data(), end));
     names.remove_prefix(std::min(end + 1, names.size()));
   }
+  // runc compiles the profile for every exec and health check. libseccomp inserts each call into a
+  // list that is sorted by number, searching from the lowest, so descending order is the fastest.
+  std::reverse(list.begin(), list.end());
   return {{"names", std::move(list)}, {"action", action}};
 }
 
