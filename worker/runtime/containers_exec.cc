@@ -187,7 +187,6 @@ void Containers::wait_for_exec(const Ptr& of, std::string exec, const Done<int32
 
 void Containers::exec_ended(const Ptr& of, const std::string& exec, int32_t exit_code) {
   std::vector<Done<int32_t>> waiters;
-  bool detached = false;
   const std::string id = exec_id_of(exec);
   if (!id.empty()) make_room_for_exec_output(of, exec);
   {
@@ -197,16 +196,17 @@ void Containers::exec_ended(const Ptr& of, const std::string& exec, int32_t exit
     }
     const auto found = of->execs.find(exec);
     if (found == of->execs.end()) return;
-    detached = found->second.detached;
     found->second.exit_code = exit_code;
     std::swap(waiters, found->second.waiters);
     // Who reads what it said asks for its end afterwards: until then that must not be cut off.
-    if (waiters.empty() && !detached) return;
+    if (waiters.empty() && !found->second.detached) return;
   }
   // Deleting the process waits until the shim has copied its output, which a health check reports.
-  if (detached) forget_exec(of, exec);
+  // A user's client reads the pipes to their end, so it need not wait for the deletion.
+  const bool health_check = exec.starts_with(kHealthExec);
+  if (health_check) forget_exec(of, exec);
   for (const auto& waiter : waiters) waiter(exit_code);
-  if (!detached) forget_exec(of, exec);
+  if (!health_check) forget_exec(of, exec);
 }
 
 void Containers::forget_exec(const Ptr& of, const std::string& exec) {
