@@ -10,7 +10,7 @@ shoal_library(manager_allocator PURE SOURCES allocator/vni_pool.cc DEPS model_ip
 shoal_library(manager_store PURE
   SOURCES store/store.cc store/commit.cc store/reads.cc store/plan_network.cc store/plan_endpoint.cc
           store/plan_node.cc store/plan_cluster.cc store/refound.cc store/requests.cc store/plan_service.cc
-          store/task_changes.cc store/plan_file.cc store/address_reuse.cc
+          store/task_changes.cc store/plan_file.cc store/address_reuse.cc store/load.cc store/text_order.cc
   DEPS model_rules manager_allocator model base_ports base_types)
 shoal_library(manager_scheduler PURE
   SOURCES scheduler/constraint.cc scheduler/platform.cc scheduler/scheduler.cc
@@ -42,8 +42,9 @@ shoal_library(manager_dispatcher PURE
           dispatcher/claims.cc dispatcher/liveness.cc dispatcher/health_board.cc dispatcher/relayed_calls.cc
   DEPS manager_store model base_ports base_types)
 shoal_library(manager_tables SHELL SOURCES tables/tables.cc tables/tables_writer.cc tables/state_machine.cc
+          tables/parallel_load.cc
   DEPS manager_wire manager_store raft_driver raft_rocksdb_options base_types base_crypto base_runtime)
-shoal_test(manager_tables_test SOURCES tables/tables_test.cc
+shoal_test(manager_tables_test SOURCES tables/tables_test.cc tables/parallel_load_test.cc
   ALONE tables/damage_test.cc
   DEPS manager_tables manager_control base_runtime)
 shoal_test(manager_dispatcher_test SOURCES dispatcher/dispatcher_test.cc dispatcher/deadlines_test.cc
@@ -53,7 +54,7 @@ shoal_test(manager_dispatcher_test SOURCES dispatcher/dispatcher_test.cc dispatc
   DEPS manager_dispatcher manager_control)
 shoal_test(manager_store_test
   SOURCES allocator/vni_pool_test.cc store/network_test.cc store/endpoint_test.cc store/rename_test.cc store/node_test.cc store/reads_test.cc
-          store/refound_test.cc store/requests_test.cc store/address_reuse_test.cc
+          store/refound_test.cc store/requests_test.cc store/address_reuse_test.cc store/load_test.cc
   ALONE store/file_test.cc
   DEPS manager_store)
 shoal_test(manager_control_test

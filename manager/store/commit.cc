@@ -9,20 +9,25 @@
 namespace shoal::manager {
 namespace {
 
-Error does_not_fit(const std::string& what) {
-  return data_loss("the stored state is damaged: " + what +
-                   "; restore this manager's state, or remove the node and join it again");
-}
-
 // From an index that has no empty entries.
-template <typename Index, typename Key, typename Id>
-void take_out(Index& index, const Key& key, const Id& id) {
+template <typename Index, typename Key, typename T>
+void take_out(Index& index, const Key& key, const T& object) {
   const auto it = index.find(key);
-  it->second.erase(id);
+  it->second.erase(&object);
   if (it->second.empty()) index.erase(it);
 }
 
+template <typename Set, typename T>
+void add_near_end(Set& set, const T& object) {
+  set.insert(set.end(), &object);
+}
+
 }  // namespace
+
+Error Store::does_not_fit(const std::string& what) {
+  return data_loss("the stored state is damaged: " + what +
+                   "; restore this manager's state, or remove the node and join it again");
+}
 
 void Store::commit(const Change& change) {
   std::visit([&](const auto& object) { change.removed ? erase(object) : put(object); },
@@ -87,33 +92,47 @@ void Store::put(const Endpoint& endpoint) {
   SHOAL_CHECK(added, "an endpoint is made once");
   NetworkState& state = state_of(endpoint.network_id);
   for (const Prefix& address : endpoint.addresses) state.addresses.take(address.ip, &it->second);
-  state.endpoints.emplace(endpoint.spec.name, &it->second);
-  state.folded_names.emplace(folded(endpoint.spec.name), &it->second);
   state.macs.insert(endpoint.mac);
-  endpoint_names_.emplace(endpoint.spec.name, endpoint.id);
-  if (endpoint.is_vip()) {
-    vips_by_service_[endpoint.service_id].insert(endpoint.id);
-  } else {
-    endpoints_by_node_[endpoint.node_id].insert(endpoint.id);
+  index_name(state, it->second);
+  index_owners(it->second);
+}
+
+bool Store::index_name(NetworkState& state, const Endpoint& endpoint) {
+  const std::string& name = endpoint.spec.name;
+  const auto named = state.endpoints.emplace_hint(state.endpoints.end(), name, &endpoint);
+  if (named->second != &endpoint) return false;
+  if (std::string lower = folded(name); lower != name) {
+    state.capitalized.emplace(std::move(lower), &endpoint);
   }
-  if (!endpoint.task_id.empty()) endpoints_by_task_[endpoint.task_id].insert(endpoint.id);
+  add_near_end(endpoint_names_, endpoint);
+  return true;
+}
+
+void Store::index_owners(const Endpoint& endpoint) {
+  if (endpoint.is_vip()) {
+    add_near_end(vips_by_service_[endpoint.service_id], endpoint);
+  } else {
+    add_near_end(endpoints_by_node_[endpoint.node_id], endpoint);
+  }
+  if (!endpoint.task_id.empty()) add_near_end(endpoints_by_task_[endpoint.task_id], endpoint);
 }
 
 void Store::erase(const Endpoint& endpoint) {
   NetworkState& state = state_of(endpoint.network_id);
   for (const Prefix& address : endpoint.addresses) state.addresses.release(address.ip);
   state.endpoints.erase(endpoint.spec.name);
-  const auto [first, last] = state.folded_names.equal_range(folded(endpoint.spec.name));
-  state.folded_names.erase(
-      std::find_if(first, last, [&](const auto& item) { return item.second->id == endpoint.id; }));
+  const auto [first, last] = state.capitalized.equal_range(folded(endpoint.spec.name));
+  const auto own =
+      std::find_if(first, last, [&](const auto& item) { return item.second->id == endpoint.id; });
+  if (own != last) state.capitalized.erase(own);
   state.macs.erase(endpoint.mac);
-  endpoint_names_.erase({endpoint.spec.name, endpoint.id});
+  endpoint_names_.erase(&endpoint);
   if (endpoint.is_vip()) {
-    take_out(vips_by_service_, endpoint.service_id, endpoint.id);
+    take_out(vips_by_service_, endpoint.service_id, endpoint);
   } else {
-    take_out(endpoints_by_node_, endpoint.node_id, endpoint.id);
+    take_out(endpoints_by_node_, endpoint.node_id, endpoint);
   }
-  if (!endpoint.task_id.empty()) take_out(endpoints_by_task_, endpoint.task_id, endpoint.id);
+  if (!endpoint.task_id.empty()) take_out(endpoints_by_task_, endpoint.task_id, endpoint);
   endpoints_.erase(endpoint.id);
 }
 
@@ -162,14 +181,17 @@ void Store::put(const Task& task) {
     }
     erase(Task(known));
   }
-  tasks_.emplace(task.id, task);
-  tasks_by_service_[task.service_id].insert(task.id);
-  if (!task.node_id.empty()) tasks_by_node_[task.node_id].insert(task.id);
+  index_owners(tasks_.emplace(task.id, task).first->second);
+}
+
+void Store::index_owners(const Task& task) {
+  add_near_end(tasks_by_service_[task.service_id], task);
+  if (!task.node_id.empty()) add_near_end(tasks_by_node_[task.node_id], task);
 }
 
 void Store::erase(const Task& task) {
-  take_out(tasks_by_service_, task.service_id, task.id);
-  if (!task.node_id.empty()) take_out(tasks_by_node_, task.node_id, task.id);
+  take_out(tasks_by_service_, task.service_id, task);
+  if (!task.node_id.empty()) take_out(tasks_by_node_, task.node_id, task);
   tasks_.erase(task.id);
 }
 
@@ -233,24 +255,9 @@ Status Store::check_loaded(const Object& object) const {
                   : Status(does_not_fit("network " + network.id.str() +
                                         " is inconsistent or conflicts with another network"));
     }
-    Status operator()(const Endpoint& endpoint) const {
-      const std::string name = "endpoint " + endpoint.id.str();
-      const auto it = store.networks_.find(endpoint.network_id);
-      if (it == store.networks_.end()) return does_not_fit(name + " has no network");
-      const NetworkState& state = it->second;
-      bool fits = !store.endpoints_.contains(endpoint.id) &&
-                  !state.endpoints.contains(endpoint.spec.name) &&
-                  !state.macs.contains(endpoint.mac) && endpoint.addresses.size() <= 2;
-      for (const Prefix& address : endpoint.addresses) {
-        fits = fits && state.addresses.can_be_given(address.ip) &&
-               state.addresses.holder(address.ip) == nullptr &&
-               !state.addresses.quarantined_until(address.ip);
-      }
-      if (endpoint.addresses.size() == 2) {
-        fits = fits && endpoint.addresses[0].ip != endpoint.addresses[1].ip;
-      }
-      return fits ? ok_status() : Status(does_not_fit(name + " conflicts with another endpoint"));
-    }
+    // Endpoints and tasks are checked while they are indexed (load.cc).
+    Status operator()(const Endpoint&) const { return ok_status(); }
+    Status operator()(const Task&) const { return ok_status(); }
     Status operator()(const Quarantined& quarantined) const {
       const std::string name = "quarantined address " + quarantined.address.str();
       const auto it = store.networks_.find(quarantined.network_id);
@@ -289,11 +296,6 @@ Status Store::check_loaded(const Object& object) const {
       return fits ? ok_status()
                   : Status(does_not_fit("service " + service.id.str() +
                                         " conflicts with another service"));
-    }
-    Status operator()(const Task& task) const {
-      return store.tasks_.contains(task.id)
-                 ? Status(does_not_fit("task " + task.id.str() + " is stored twice"))
-                 : ok_status();
     }
     Status operator()(const TaskFile& file) const {
       const bool fits =

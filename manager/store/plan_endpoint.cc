@@ -26,7 +26,7 @@ Status Store::check_attach(const AttachEndpoint& op, const NetworkState*& state)
   SHOAL_TRY(check_endpoint_spec(op.spec));
   SHOAL_TRY(check_name_is_free(*state, op.spec.name, op.id));
   if (!op.spec.mac || !state->macs.contains(*op.spec.mac)) return ok_status();
-  for (const auto& [name, other] : state->folded_names) {
+  for (const auto& [name, other] : state->endpoints) {
     if (other->mac != *op.spec.mac) continue;
     return already_exists("MAC address " + other->mac.str() + " is already used by endpoint \"" +
                           other->spec.name + "\" on network \"" + network_name + "\" (" +
@@ -39,11 +39,18 @@ Status Store::check_attach(const AttachEndpoint& op, const NetworkState*& state)
 Status Store::check_name_is_free(const NetworkState& state, const std::string& name,
                                  const EndpointId& self) const {
   for (const std::string& form : {name, short_form_of(name)}) {
-    const auto named = state.folded_names.find(folded(form));
-    if (named == state.folded_names.end() || named->second->id == self) continue;
-    return already_exists("endpoint \"" + named->second->spec.name +
-                          "\" already exists on network \"" + state.network.spec.name + "\" (" +
-                          place_of(*named->second) +
+    const std::string lower = folded(form);
+    const auto other_in = [&](const auto& index) -> const Endpoint* {
+      for (auto it = index.lower_bound(lower); it != index.end() && it->first == lower; ++it) {
+        if (it->second->id != self) return it->second;
+      }
+      return nullptr;
+    };
+    const Endpoint* other = other_in(state.endpoints);
+    if (other == nullptr) other = other_in(state.capitalized);
+    if (other == nullptr) continue;
+    return already_exists("endpoint \"" + other->spec.name + "\" already exists on network \"" +
+                          state.network.spec.name + "\" (" + place_of(*other) +
                           "): choose another name, or detach that endpoint first");
   }
   return ok_status();

@@ -33,13 +33,13 @@ Error ambiguous_prefix(const std::string& noun, std::string_view text, const Ite
 }
 
 // What an index says of `key`, by id.
-template <typename Objects, typename Index, typename Key>
-std::vector<const typename Objects::mapped_type*> listed(const Objects& objects, const Index& index,
-                                                         const Key& key) {
-  std::vector<const typename Objects::mapped_type*> result;
+template <typename T, typename Index, typename Key>
+std::vector<const T*> listed(const Index& index, const Key& key) {
   const auto it = index.find(key);
-  if (it == index.end()) return result;
-  for (const auto& id : it->second) result.push_back(&objects.at(id));
+  if (it == index.end()) return {};
+  std::vector<const T*> result;
+  result.reserve(it->second.size());
+  for (const T* object : it->second) result.push_back(object);
   return result;
 }
 
@@ -96,10 +96,10 @@ Result<const Endpoint*> Store::find_endpoint(const NetworkId& network_id,
     const auto it = state->second.endpoints.find(name);
     if (it != state->second.endpoints.end()) return it->second;
   } else {
-    for (auto it = endpoint_names_.lower_bound({name, EndpointId()});
-         it != endpoint_names_.end() && it->first == name && named.size() <= kNamedInRefusal;
+    for (auto it = endpoint_names_.lower_bound(text);
+         it != endpoint_names_.end() && (*it)->spec.name == name && named.size() <= kNamedInRefusal;
          ++it) {
-      named.push_back(endpoint(it->second));
+      named.push_back(*it);
     }
   }
   if (named.size() == 1) return named.front();
@@ -139,11 +139,7 @@ std::vector<const Endpoint*> Store::endpoints_of(const NetworkId& id) const {
 }
 
 std::vector<const Endpoint*> Store::endpoints_of_node(const NodeId& id) const {
-  std::vector<const Endpoint*> result;
-  const auto it = endpoints_by_node_.find(id);
-  if (it == endpoints_by_node_.end()) return result;
-  for (const EndpointId& endpoint_id : it->second) result.push_back(endpoint(endpoint_id));
-  return result;
+  return listed<Endpoint>(endpoints_by_node_, id);
 }
 
 const Service* Store::service(const ServiceId& id) const {
@@ -168,7 +164,7 @@ std::vector<const Service*> Store::services() const {
 }
 
 std::vector<const Endpoint*> Store::vips_of(const ServiceId& id) const {
-  return listed(endpoints_, vips_by_service_, id);
+  return listed<Endpoint>(vips_by_service_, id);
 }
 
 const Task* Store::task(const TaskId& id) const {
@@ -185,15 +181,15 @@ Result<const Task*> Store::find_task(std::string_view text) const {
 }
 
 std::vector<const Task*> Store::tasks_of(const ServiceId& id) const {
-  return listed(tasks_, tasks_by_service_, id);
+  return listed<Task>(tasks_by_service_, id);
 }
 
 std::vector<const Task*> Store::tasks_of_node(const NodeId& id) const {
-  return listed(tasks_, tasks_by_node_, id);
+  return listed<Task>(tasks_by_node_, id);
 }
 
 std::vector<const Endpoint*> Store::endpoints_of_task(const TaskId& id) const {
-  return listed(endpoints_, endpoints_by_task_, id);
+  return listed<Endpoint>(endpoints_by_task_, id);
 }
 
 const Node* Store::node(const NodeId& id) const {

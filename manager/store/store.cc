@@ -74,50 +74,6 @@ std::optional<Cluster> Store::without_expired_nodes(WallTime now) const {
   return after;
 }
 
-void Store::load(Object object) {
-  if (auto* endpoint = std::get_if<Endpoint>(&object)) {
-    loading_endpoints_.push_back(std::move(*endpoint));
-  } else {
-    loading_.push_back(std::move(object));
-  }
-}
-
-Status Store::finish_load(uint64_t applied_index) {
-  SHOAL_CHECK(!cluster_ && nodes_.empty() && networks_.empty(), "only an empty store is filled");
-  // What refers to others comes after them.
-  const auto rank = [](const Object& object) {
-    struct Rank {
-      int operator()(const Cluster&) { return 0; }
-      int operator()(const Node&) { return 1; }
-      int operator()(const Network&) { return 2; }
-      int operator()(const AddressCursor&) { return 3; }
-      int operator()(const Endpoint&) { return 3; }
-      int operator()(const Quarantined&) { return 3; }
-      int operator()(const HandledRequest&) { return 3; }
-      int operator()(const Service&) { return 3; }
-      int operator()(const Task&) { return 3; }
-      int operator()(const TaskFile&) { return 3; }
-    };
-    return std::visit(Rank{}, object);
-  };
-  for (int stage = 0; stage <= 3; ++stage) {
-    for (Object& object : loading_) {
-      if (rank(object) != stage) continue;
-      SHOAL_TRY(check_loaded(object));
-      commit({std::move(object), false});
-    }
-  }
-  loading_ = {};
-  // What is taken in is let go of, so that no endpoint is there twice for long.
-  for (; !loading_endpoints_.empty(); loading_endpoints_.pop_front()) {
-    const Change change{std::move(loading_endpoints_.front()), false};
-    SHOAL_TRY(check_loaded(change.object));
-    commit(change);
-  }
-  applied_index_ = applied_index;
-  return ok_status();
-}
-
 void Store::for_each(const std::function<void(const Object&)>& visit) const {
   if (cluster_) visit(*cluster_);
   for (const auto& [id, node] : nodes_) visit(node);

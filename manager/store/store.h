@@ -11,7 +11,6 @@
 // assignment. One thread owns a store.
 #pragma once
 
-#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -63,8 +62,11 @@ class Store {
 
   // Fills an empty store from tables or a snapshot: load() in any order, then finish_load() once.
   void load(Object object);
+  // Runs each job once, in any order or concurrently, and returns when all have ended.
+  using RunJobs = std::function<void(const std::vector<std::function<void()>>&)>;
   // kDataLoss naming the first object that does not fit the others; the store is then unusable.
-  Status finish_load(uint64_t applied_index);
+  // Without `run_jobs`, the calling thread builds all indexes.
+  Status finish_load(uint64_t applied_index, const RunJobs& run_jobs = {});
   // Every object, in an order that depends on nothing but them.
   void for_each(const std::function<void(const Object&)>& visit) const;
   std::vector<Object> objects() const;
@@ -142,8 +144,9 @@ class Store {
     Network network;
     AddressSpace addresses;
     std::map<std::string, const Endpoint*> endpoints;  // by name
-    // By name as DNS compares it. Several under one only when an earlier version let them in.
-    std::multimap<std::string, const Endpoint*> folded_names;
+    // The endpoints whose names have capitals, by the name in lower case, as DNS compares it.
+    // Several share a key only if an earlier version accepted them.
+    std::multimap<std::string, const Endpoint*> capitalized;
     std::unordered_set<Mac> macs;
     std::set<ServiceId> services;  // whose tasks are to be on it
   };
@@ -152,6 +155,22 @@ class Store {
     std::set<ServiceId> host;  // have it where their tasks are
     bool empty() const { return ingress.empty() && host.empty(); }
   };
+  struct IdOrder {
+    bool operator()(const auto* a, const auto* b) const { return a->id < b->id; }
+  };
+  template <typename T>
+  using ById = std::set<const T*, IdOrder>;
+  // Orders by name and then by id. A name alone finds all endpoints that have it.
+  struct NameOrder {
+    using is_transparent = void;
+    bool operator()(const Endpoint* a, const Endpoint* b) const {
+      const int order = a->spec.name.compare(b->spec.name);
+      return order != 0 ? order < 0 : a->id < b->id;
+    }
+    bool operator()(const Endpoint* a, std::string_view b) const { return a->spec.name < b; }
+    bool operator()(std::string_view a, const Endpoint* b) const { return a < b->spec.name; }
+  };
+  class EndpointLoader;  // load.cc
   using Rest = std::tuple<WallTime, NetworkId, Ip>;
 
   struct Context {
@@ -241,6 +260,10 @@ class Store {
   void put(const Service& service);
   void put(const Task& task);
   void put(const TaskFile& file);
+  // These take the object that the store holds, and are fastest if it sorts after all others.
+  void index_owners(const Endpoint& endpoint);
+  void index_owners(const Task& task);
+  bool index_name(NetworkState& state, const Endpoint& endpoint);  // false: the name is taken
   void unindex(const Network& network);
   void erase(const Cluster& cluster);
   void erase(const Network& network);
@@ -253,6 +276,7 @@ class Store {
   void erase(const Task& task);
   void erase(const TaskFile& file);
 
+  static Error does_not_fit(const std::string& what);
   Status check_loaded(const Object& object) const;
   NetworkState& state_of(const NetworkId& id);
   const NetworkState* find_state(const NetworkId& id) const;
@@ -266,8 +290,9 @@ class Store {
   std::map<ServiceId, Service> services_;
   std::map<TaskId, Task> tasks_;
   std::map<TaskFileId, TaskFile> files_;
-  // Endpoints are most of what there is, and far smaller than the largest kind of object.
-  std::deque<Endpoint> loading_endpoints_;
+  // Endpoints and tasks are most of a state. They wait in the map nodes in which they will stay.
+  std::vector<std::map<EndpointId, Endpoint>::node_type> loading_endpoints_;
+  std::vector<std::map<TaskId, Task>::node_type> loading_tasks_;
   std::vector<Object> loading_;  // the others
 
   std::map<std::string, NetworkId> network_names_;
@@ -277,15 +302,15 @@ class Store {
   // cluster_->next_vni follows from the network that drew last and from the cluster's record,
   // whichever is newer: its version. So drawing a VNI writes no cluster record.
   uint64_t vni_drawn_at_ = 0;
-  std::set<std::pair<std::string, EndpointId>> endpoint_names_;
-  std::unordered_map<NodeId, std::set<EndpointId>> endpoints_by_node_;
+  std::set<const Endpoint*, NameOrder> endpoint_names_;
+  std::unordered_map<NodeId, ById<Endpoint>> endpoints_by_node_;
   std::map<std::string, ServiceId> service_names_;
   std::map<std::pair<FileKind, std::string>, TaskFileId> file_names_;
   size_t file_bytes_ = 0;
-  std::unordered_map<ServiceId, std::set<TaskId>> tasks_by_service_;
-  std::unordered_map<NodeId, std::set<TaskId>> tasks_by_node_;
-  std::unordered_map<TaskId, std::set<EndpointId>> endpoints_by_task_;
-  std::unordered_map<ServiceId, std::set<EndpointId>> vips_by_service_;
+  std::unordered_map<ServiceId, ById<Task>> tasks_by_service_;
+  std::unordered_map<NodeId, ById<Task>> tasks_by_node_;
+  std::unordered_map<TaskId, ById<Endpoint>> endpoints_by_task_;
+  std::unordered_map<ServiceId, ById<Endpoint>> vips_by_service_;
   std::map<std::pair<Protocol, uint16_t>, Publishers> published_;
   std::set<std::pair<std::string, NodeId>> hostnames_;
   std::unordered_map<uint64_t, NodeId> raft_ids_;

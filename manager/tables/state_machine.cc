@@ -1,14 +1,23 @@
 #include "manager/tables/state_machine.h"
 
+#include "manager/tables/parallel_load.h"
 #include "manager/wire/store_wire.h"
 
 namespace shoal::manager {
+namespace {
+
+Status build_indexes(Store& store, uint64_t applied_index) {
+  const size_t threads = load_threads();
+  return store.finish_load(applied_index, [threads](const auto& jobs) { run_jobs(jobs, threads); });
+}
+
+}  // namespace
 
 Result<std::unique_ptr<StateMachine>> StateMachine::open(std::unique_ptr<Tables> tables) {
   Store store;
   const uint64_t applied_index =
       SHOAL_TRY(tables->load([&store](Object object) { store.load(std::move(object)); }));
-  SHOAL_TRY(store.finish_load(applied_index));
+  SHOAL_TRY(build_indexes(store, applied_index));
   std::unique_ptr<StateMachine> machine(new StateMachine(std::move(tables)));
   machine->store_ = std::move(store);
   machine->applied_index_ = applied_index;
@@ -80,14 +89,19 @@ class Source final : public raft::SnapshotSource {
 };
 
 // The objects of a snapshot, from its beginning at every call.
-Status visit_objects(const raft::SnapshotData& data, const Tables::Visit& visit) {
+Status visit_objects(const raft::SnapshotData& data, const Tables::Visit& visit, size_t threads) {
   uint64_t offset = 0;
   const auto next = [&]() -> Result<std::string> {
     auto piece = data.read(offset, kRestorePiece);
     if (piece) offset += piece->size();
     return piece;
   };
-  return wire::decode_snapshot(next, visit);
+  const wire::NextRecord next_record = wire::snapshot_records(next);
+  const auto read = [&](StoredRecord& record) { return next_record(record.value); };
+  const auto decode = [](const StoredRecord& record) {
+    return wire::decode_snapshot_record(record.value);
+  };
+  return load_records({read, decode, std::cref(visit)}, threads);
 }
 
 }  // namespace
@@ -113,10 +127,11 @@ void StateMachine::write_whole() {
 Status StateMachine::restore(raft::Index index,
                              const std::shared_ptr<const raft::SnapshotData>& data) {
   Store store;
-  SHOAL_TRY(visit_objects(*data, [&store](Object object) { store.load(std::move(object)); }));
-  SHOAL_TRY(store.finish_load(index));
-  // Decoded once more, a piece at a time.
-  writer_->replace([data](const Tables::Visit& visit) { return visit_objects(*data, visit); },
+  const auto load = [&store](Object object) { store.load(std::move(object)); };
+  SHOAL_TRY(visit_objects(*data, load, load_threads()));
+  SHOAL_TRY(build_indexes(store, index));
+  // Decoded once more, a piece at a time. One thread does it, since the manager serves meanwhile.
+  writer_->replace([data](const Tables::Visit& visit) { return visit_objects(*data, visit, 1); },
                    index, false);
   store_ = std::move(store);
   applied_index_ = index;

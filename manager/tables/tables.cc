@@ -11,6 +11,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/system_ports.h"
+#include "manager/tables/parallel_load.h"
 #include "manager/wire/store_wire.h"
 #include "raft/storage/rocksdb_options.h"
 #include "raft/storage/table_sums.h"
@@ -146,16 +147,25 @@ Result<uint64_t> Tables::load(const Visit& visit) const {
   rocksdb::ReadOptions options;
   options.fill_cache = false;  // read once
   const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator(options));
-  for (it->Seek(kObjects); it->Valid() && it->key().compare(kAfterObjects) < 0; it->Next()) {
-    const auto record = sealer_.open(it->key().ToStringView(), it->value().ToStringView());
+  it->Seek(kObjects);
+  const auto read = [&](StoredRecord& record) -> Result<bool> {
+    if (!it->status().ok()) return disk_error(path_, it->status());
+    if (!it->Valid() || it->key().compare(kAfterObjects) >= 0) return false;
+    record.key = it->key().ToStringView();
+    record.value = it->value().ToStringView();
+    it->Next();
+    empty = false;
+    return true;
+  };
+  const auto decode = [this](const StoredRecord& sealed) -> Result<Object> {
+    const auto record = sealer_.open(sealed.key, sealed.value);
     if (!record) return damaged(record.error().message);
     auto object = wire::decode_object(*record);
     if (!object) return damaged(object.error().message);
-    if (it->key() != row_of(*object)) return damaged("a record is stored under the wrong key");
-    visit(std::move(*object));
-    empty = false;
-  }
-  if (!it->status().ok()) return disk_error(path_, it->status());
+    if (sealed.key != row_of(*object)) return damaged("a record is stored under the wrong key");
+    return object;
+  };
+  SHOAL_TRY(load_records({read, decode, std::cref(visit)}, load_threads()));
   if (applied_index == 0 && !empty) return damaged("the applied index is missing");
   return applied_index;
 }

@@ -51,7 +51,8 @@ class Tables {
   using Objects = std::function<Status(const Visit&)>;
 
   Result<Content> load() const;
-  // The same, object by object. The applied index.
+  // The same, object by object. Returns the applied index. `visit` may be called on other threads,
+  // but one call at a time.
   Result<uint64_t> load(const Visit& visit) const;
   // Refused by the disk (kResourceExhausted, kInternal, kDataLoss): the tables are as before.
   Status write(const std::vector<Change>& changes, uint64_t applied_index);

@@ -7,6 +7,7 @@
 #include <future>
 
 #include "manager/control/commands.h"
+#include "manager/tables/parallel_load.h"
 #include "manager/tables/state_machine.h"
 #include "manager/wire/store_wire.h"
 #include "raft/storage/rocksdb_options.h"
@@ -113,6 +114,52 @@ TEST_F(TablesTest, ASnapshotReplacesEverything) {
   EXPECT_EQ(machine->applied_index(), 1000U);
   EXPECT_TRUE(machine->store().objects() == objects);
   path_ = std::filesystem::path(path_).parent_path();
+}
+
+TEST_F(TablesTest, AStateOfManyBatchesIsLoadedAndRestoredWhole) {
+  auto machine = open();
+  fill(*machine, 0);
+  const control::Draw draw{WallTime{5}, rng_};
+  NetworkSpec spec;
+  spec.name = "large";
+  spec.attachable = true;
+  spec.subnets.resize(1);
+  spec.subnets[0].subnet = *Prefix::parse("172.20.0.0/16");
+  apply(*machine, control::create_network(machine->store(), spec, {}, draw));
+  const NodeId node(std::string(kIdLength, 'm'));
+  for (size_t i = 0; i < 6 * kLoadBatchRecords; ++i) {
+    apply(*machine, control::attach_endpoint(machine->store(), {}, "large", node, {}, draw));
+  }
+  const auto objects = machine->store().objects();
+  machine.reset();
+  machine = open();
+  EXPECT_TRUE(machine->store().objects() == objects);
+
+  fill(*machine, 3);
+  const std::string snapshot = wire::encode_snapshot(objects);
+  const Status cut =
+      machine->restore(10'000, raft::snapshot_text(snapshot.substr(0, snapshot.size() - 1)));
+  ASSERT_FALSE(cut.ok());
+  EXPECT_EQ(cut.error(), data_loss("a snapshot is truncated"));
+  ASSERT_TRUE(machine->restore(10'000, raft::snapshot_text(snapshot)).ok());
+  EXPECT_TRUE(machine->store().objects() == objects);
+  machine.reset();
+  EXPECT_TRUE(open()->store().objects() == objects);
+}
+
+TEST_F(TablesTest, ARecordUnderAnotherObjectsKeyIsDamage) {
+  fill(*open(), 3);
+  crypto::Sealer sealer(kKey, {});
+  const std::string row = "o/" + sealer.hide("cluster");
+  const HandledRequest other{std::string(kIdLength, 'r'), NetworkId(std::string(kIdLength, 'n')),
+                             1};
+  rocksdb::DB* db = nullptr;
+  ASSERT_TRUE(rocksdb::DB::Open(raft::small_rocksdb_options(), path_ + "/tables", &db).ok());
+  ASSERT_TRUE(db->Put({}, row, sealer.seal(row, wire::encode_object(other))).ok());
+  delete db;
+  const auto content = (*Tables::open(path_ + "/tables", kKey))->load();
+  ASSERT_FALSE(content.ok());
+  EXPECT_THAT(content.error().message, HasSubstr("a record is stored under the wrong key"));
 }
 
 TEST_F(TablesTest, WhatWasMadeDurableCountsWhereItWas) {

@@ -1,11 +1,14 @@
 #include "manager/wire/store_wire.h"
 
+#include <google/protobuf/arena.h>
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 #include <google/protobuf/wire_format_lite.h>
 
 #include <algorithm>
+#include <cstddef>
 #include <cstring>
+#include <memory>
 
 #include "manager/wire/store_messages.h"
 #include "model/ipam/address_space.h"
@@ -55,6 +58,18 @@ Status known_version(uint32_t version, uint32_t newest, const char* what) {
                        ": upgrade it to the version of the other managers");
 }
 
+// `record` and `whole` name the bytes in errors.
+Result<Object> read_object(std::string_view bytes, const char* record, const char* whole) {
+  // The messages of an endpoint or a task fit this block, which saves an allocation for each field.
+  alignas(std::max_align_t) char block[4096];
+  google::protobuf::Arena arena(block, sizeof block);
+  auto& message = *google::protobuf::Arena::CreateMessage<store::Object>(&arena);
+  SHOAL_TRY(read(message, bytes, record));
+  auto object = from_wire(message);
+  if (!object) return damaged(whole, object.error());
+  return object;
+}
+
 }  // namespace
 
 std::string encode_command(const Command& command) {
@@ -89,11 +104,11 @@ Result<Command> decode_command(std::string_view bytes) {
 std::string encode_object(const Object& object) { return serialize(to_wire(object)); }
 
 Result<Object> decode_object(std::string_view bytes) {
-  store::Object message;
-  SHOAL_TRY(read(message, bytes, "a record"));
-  auto object = from_wire(message);
-  if (!object) return damaged("a record", object.error());
-  return object;
+  return read_object(bytes, "a record", "a record");
+}
+
+Result<Object> decode_snapshot_record(std::string_view bytes) {
+  return read_object(bytes, "a record of a snapshot", "a snapshot");
 }
 
 std::string encode_snapshot(const std::vector<Object>& objects) {
@@ -128,7 +143,7 @@ namespace {
 // The pieces as protobuf reads them.
 class Pieces final : public google::protobuf::io::CopyingInputStream {
  public:
-  explicit Pieces(const std::function<Result<std::string>()>& next) : next_(next) {}
+  explicit Pieces(std::function<Result<std::string>()> next) : next_(std::move(next)) {}
   int Read(void* buffer, int size) override {
     if (at_ == piece_.size()) {
       auto piece = next_();
@@ -145,58 +160,75 @@ class Pieces final : public google::protobuf::io::CopyingInputStream {
   const std::optional<Error>& error() const { return error_; }
 
  private:
-  const std::function<Result<std::string>()>& next_;
+  const std::function<Result<std::string>()> next_;
   std::string piece_;
   size_t at_ = 0;
   std::optional<Error> error_;
 };
 
-// One field of a snapshot. False at the end of the stream.
-Result<bool> read_field(google::protobuf::io::ZeroCopyInputStream& stream, uint32_t& version,
-                        const std::function<void(Object)>& visit) {
-  using google::protobuf::internal::WireFormatLite;
-  // One for each field, or its bound on all bytes would be one on the snapshot.
-  google::protobuf::io::CodedInputStream in(&stream);
-  const uint32_t tag = in.ReadTag();
-  if (tag == 0 && in.ConsumedEntireMessage()) return false;
-  if (tag == kVersionTag) {
-    if (!in.ReadVarint32(&version)) return data_loss("a snapshot is truncated");
-    SHOAL_TRY(known_version(version, kSnapshotVersion, "a snapshot"));
-    return true;
+class SnapshotReader {
+ public:
+  explicit SnapshotReader(std::function<Result<std::string>()> next) : pieces_(std::move(next)) {}
+
+  Result<bool> next(std::string& record) {
+    while (true) {
+      const Result<Field> field = read_field(record);
+      if (const auto& error = pieces_.error()) return *error;
+      if (!field) return field.error();
+      if (*field == Field::kOther) continue;
+      if (version_ == 0) return no_version();
+      return *field == Field::kObject;
+    }
   }
-  if (tag != kObjectsTag) {
-    if (WireFormatLite::SkipField(&in, tag)) return true;
-    return data_loss("a snapshot cannot be read: it is damaged");
+
+ private:
+  enum class Field { kObject, kOther, kEnd };
+
+  static Error no_version() { return data_loss("a snapshot has no version: it is damaged"); }
+
+  Result<Field> read_field(std::string& record) {
+    using google::protobuf::internal::WireFormatLite;
+    // One for each field, or its bound on all bytes would be one on the snapshot.
+    google::protobuf::io::CodedInputStream in(&stream_);
+    const uint32_t tag = in.ReadTag();
+    if (tag == 0 && in.ConsumedEntireMessage()) return Field::kEnd;
+    if (tag == kVersionTag) {
+      if (!in.ReadVarint32(&version_)) return data_loss("a snapshot is truncated");
+      SHOAL_TRY(known_version(version_, kSnapshotVersion, "a snapshot"));
+      return Field::kOther;
+    }
+    if (tag != kObjectsTag) {
+      if (WireFormatLite::SkipField(&in, tag)) return Field::kOther;
+      return data_loss("a snapshot cannot be read: it is damaged");
+    }
+    if (version_ == 0) return no_version();
+    uint32_t size = 0;
+    if (!in.ReadVarint32(&size) || size > kMaxObject ||
+        !in.ReadString(&record, static_cast<int>(size))) {
+      return data_loss("a snapshot is truncated");
+    }
+    return Field::kObject;
   }
-  if (version == 0) return data_loss("a snapshot has no version: it is damaged");
-  uint32_t size = 0;
-  std::string bytes;
-  if (!in.ReadVarint32(&size) || size > kMaxObject ||
-      !in.ReadString(&bytes, static_cast<int>(size))) {
-    return data_loss("a snapshot is truncated");
-  }
-  store::Object message;
-  SHOAL_TRY(read(message, bytes, "a record of a snapshot"));
-  auto object = from_wire(message);
-  if (!object) return damaged("a snapshot", object.error());
-  visit(std::move(*object));
-  return true;
-}
+
+  Pieces pieces_;
+  google::protobuf::io::CopyingInputStreamAdaptor stream_{&pieces_};
+  uint32_t version_ = 0;
+};
 
 }  // namespace
 
+NextRecord snapshot_records(std::function<Result<std::string>()> next) {
+  return [reader = std::make_shared<SnapshotReader>(std::move(next))](std::string& record) {
+    return reader->next(record);
+  };
+}
+
 Status decode_snapshot(const std::function<Result<std::string>()>& next,
                        const std::function<void(Object)>& visit) {
-  Pieces pieces(next);
-  google::protobuf::io::CopyingInputStreamAdaptor stream(&pieces);
-  uint32_t version = 0;
-  while (true) {
-    const auto more = read_field(stream, version, visit);
-    if (pieces.error()) return *pieces.error();
-    if (!more) return more.error();
-    if (!*more) break;
-  }
-  return version == 0 ? Status(data_loss("a snapshot has no version: it is damaged")) : ok_status();
+  SnapshotReader reader(next);
+  std::string record;
+  while (SHOAL_TRY(reader.next(record))) visit(SHOAL_TRY(decode_snapshot_record(record)));
+  return ok_status();
 }
 
 }  // namespace shoal::manager::wire

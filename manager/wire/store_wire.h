@@ -42,5 +42,10 @@ Result<std::vector<Object>> decode_snapshot(std::string_view bytes);
 // Calls `visit` with each object. `next` gives the bytes piece by piece, empty at their end.
 Status decode_snapshot(const std::function<Result<std::string>()>& next,
                        const std::function<void(Object)>& visit);
+// The same in two steps, so that several threads can decode. A NextRecord overwrites its argument
+// with the next record, or returns false at the end. Only one thread at a time may call it.
+using NextRecord = std::function<Result<bool>(std::string&)>;
+NextRecord snapshot_records(std::function<Result<std::string>()> next);
+Result<Object> decode_snapshot_record(std::string_view bytes);
 
 }  // namespace shoal::manager::wire

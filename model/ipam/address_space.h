@@ -49,6 +49,8 @@ class AddressSpace {
   // Returns true if each family can allocate `count` addresses without touching the quarantine.
   bool has_free(uint64_t count) const;
 
+  // Prepares for `count` holders, so that the index does not grow step by step.
+  void reserve(size_t count) { holders_.reserve(count); }
   // `holder` must outlive its holding. All of these want what choose() would have answered.
   void take(const Ip& ip, const Endpoint* holder);
   void release(const Ip& ip);
