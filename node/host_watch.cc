@@ -14,44 +14,61 @@
 namespace shoal::node {
 namespace {
 
-using LinksByIndex = std::map<int, vxlan::Link>;
+// An address, before its link is known.
+struct ListedAddress {
+  int link = 0;
+  Prefix prefix;
+  std::string label;
+  bool stable = false;  // It is neither temporary nor deprecated.
+};
 
-std::optional<AssignedAddress> parse_assigned(const nlmsghdr* message, const LinksByIndex& links) {
+std::optional<ListedAddress> parse_listed(const nlmsghdr* message) {
   if (message->nlmsg_type != RTM_NEWADDR) return std::nullopt;
   const auto& header = *static_cast<const ifaddrmsg*>(nlmsg_data(message));
   const auto attributes = vxlan::Attributes::of<ifaddrmsg>(message);
   // On a point-to-point link IFA_ADDRESS is the peer's address.
   std::optional<Ip> ip = attributes.ip(IFA_LOCAL);
   if (!ip) ip = attributes.ip(IFA_ADDRESS);
-  const auto link = links.find(static_cast<int>(header.ifa_index));
-  if (!ip || ip->is_link_local() || ip->is_loopback() || link == links.end() || !link->second.up) {
-    return std::nullopt;
-  }
+  if (!ip || ip->is_link_local() || ip->is_loopback()) return std::nullopt;
   // A socket cannot bind an address before duplicate address detection has succeeded.
   if ((header.ifa_flags & (IFA_F_TENTATIVE | IFA_F_DADFAILED)) != 0) return std::nullopt;
   // For IPv4 the same bit marks a secondary address.
   const bool temporary = ip->is_v6() && (header.ifa_flags & IFA_F_TEMPORARY) != 0;
   const bool deprecated = (header.ifa_flags & IFA_F_DEPRECATED) != 0;
-  const std::string label = attributes.string(IFA_LABEL);
-  const bool alias = !label.empty() && label != link->second.name;
-  const bool eligible = !temporary && !deprecated && !alias && !vxlan::carries_mark(link->second);
-  return AssignedAddress{
-      link->second.name, {*ip, header.ifa_prefixlen}, link->second.mtu, eligible};
+  return ListedAddress{static_cast<int>(header.ifa_index),
+                       {*ip, header.ifa_prefixlen},
+                       attributes.string(IFA_LABEL),
+                       !temporary && !deprecated};
 }
 
-Result<std::vector<AssignedAddress>> dump_assigned(vxlan::NetlinkSocket& socket) {
-  LinksByIndex links;
-  for (const vxlan::Link& link : SHOAL_TRY(vxlan::dump_links(socket))) {
-    links.emplace(link.index, link);
-  }
-  std::vector<AssignedAddress> out;
+// The host has a link for each endpoint, so this reads only the links that have an address, and
+// puts their indexes into `indexes`.
+Result<std::vector<AssignedAddress>> dump_assigned(vxlan::NetlinkSocket& socket,
+                                                   std::set<int>& indexes) {
+  std::vector<ListedAddress> listed;
   vxlan::Message request(RTM_GETADDR, 0, ifaddrmsg{});
   SHOAL_TRY(socket.dump(
       request, "list addresses",
       [&](const nlmsghdr* message) {
-        if (auto address = parse_assigned(message, links)) out.push_back(*std::move(address));
+        if (auto address = parse_listed(message)) listed.push_back(*std::move(address));
       },
-      [&] { out.clear(); }));
+      [&] { listed.clear(); }));
+  indexes.clear();
+  std::map<int, vxlan::Link> links;
+  std::vector<AssignedAddress> out;
+  for (const ListedAddress& address : listed) {
+    if (indexes.insert(address.link).second) {
+      Result<vxlan::Link> link = vxlan::get_link(socket, address.link);
+      if (!link && link.error().code != ErrorClass::kNotFound) return link.error();
+      if (link && link->up) links.emplace(address.link, *std::move(link));
+    }
+    const auto found = links.find(address.link);
+    if (found == links.end()) continue;
+    const vxlan::Link& link = found->second;
+    const bool alias = !address.label.empty() && address.label != link.name;
+    out.push_back({link.name, address.prefix, link.mtu,
+                   address.stable && !alias && !vxlan::carries_mark(link)});
+  }
   return out;
 }
 
@@ -62,13 +79,26 @@ Result<std::unique_ptr<HostWatch>> HostWatch::open() {
   auto monitor = SHOAL_TRY(
       vxlan::NetlinkMonitor::open_here({RTNLGRP_LINK, RTNLGRP_IPV4_IFADDR, RTNLGRP_IPV6_IFADDR}));
   std::unique_ptr<HostWatch> watch(new HostWatch(std::move(socket), std::move(monitor)));
-  watch->network_.addresses = SHOAL_TRY(dump_assigned(watch->socket_));
+  watch->network_.addresses = SHOAL_TRY(dump_assigned(watch->socket_, watch->links_));
   return watch;
 }
 
+bool HostWatch::read_notifications() {
+  bool relevant = false;
+  const bool complete = monitor_.read_each([&](const nlmsghdr* message) {
+    if (message->nlmsg_type == RTM_NEWLINK || message->nlmsg_type == RTM_DELLINK) {
+      relevant |= links_.contains(static_cast<const ifinfomsg*>(nlmsg_data(message))->ifi_index);
+    } else {
+      const auto& address = *static_cast<const ifaddrmsg*>(nlmsg_data(message));
+      relevant |= address.ifa_family != AF_INET6 || address.ifa_scope != RT_SCOPE_LINK;
+    }
+  });
+  return relevant || !complete;
+}
+
 const HostNetwork& HostWatch::network(const Identity& identity) {
-  if (monitor_.drain() || stale_) {
-    auto addresses = dump_assigned(socket_);
+  if (read_notifications() || stale_) {
+    auto addresses = dump_assigned(socket_, links_);
     const bool was_stale = std::exchange(stale_, !addresses.ok());
     if (addresses) {
       network_.addresses = *std::move(addresses);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <memory>
+#include <set>
 
 #include "base/runtime/health.h"
 #include "node/addressing.h"
@@ -36,9 +37,13 @@ class HostWatch {
   HostWatch(vxlan::NetlinkSocket socket, vxlan::NetlinkMonitor monitor)
       : socket_(std::move(socket)), monitor_(std::move(monitor)) {}
 
+  // Returns whether the waiting notifications may have changed the addresses.
+  bool read_notifications();
+
   vxlan::NetlinkSocket socket_;
   vxlan::NetlinkMonitor monitor_;
   HostNetwork network_;
+  std::set<int> links_;  // The indexes of the links that have an address, up or down.
   std::vector<AssignedAddress> siblings_;  // as of the last take_lost_sibling()
   bool stale_ = false;                     // The last dump failed.
   AddressSettings settings_;

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -77,6 +78,11 @@ Result<std::map<Family, NeighborTable>> read_neighbor_tables() {
 std::optional<HealthWarning> check_daemon_files() {
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return std::nullopt;
+  // Since Linux 6.2, the size of this directory is the number of open descriptors.
+  if (struct stat status{}; stat("/proc/self/fd", &status) == 0 && status.st_size > 0) {
+    return check_usage(KernelResource::kDaemonFiles, static_cast<uint64_t>(status.st_size),
+                       limit.rlim_cur);
+  }
   // The size of the descriptor table is an upper bound that costs less than counting.
   const uint64_t slots = read_proc_number("self/status", "FDSize:").value_or(limit.rlim_cur);
   if (!check_usage(KernelResource::kDaemonFiles, slots, limit.rlim_cur)) return std::nullopt;
