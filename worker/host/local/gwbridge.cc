@@ -19,6 +19,10 @@ void tell_disk(const Status& saved) {
     log::error(kLog, "cannot persist the gateway bridge's state error={}", saved.error().message);
 }
 
+const EndpointId& id_of_wanted(const std::shared_ptr<const HostEndpoint>& endpoint) {
+  return endpoint->desired.id;
+}
+
 // Docker's of its docker_gwbridge; the interface has a name of its own, so that the overlays'
 // are eth0, eth1 and so on, whoever is first.
 manager::NetworkSpec spec_of(const Gwbridge::Settings& settings) {
@@ -63,7 +67,8 @@ bool Gwbridge::adopt(const Attachment& attachment) {
   }
   space.ref = attachment.space;
   space.priority = attachment.endpoint.spec.gateway_priority;
-  space.leg = Leg{attachment, wanted_of(attachment)};
+  space.leg = Leg{attachment};
+  put_wanted(attachment);
   return true;
 }
 
@@ -97,14 +102,22 @@ std::vector<manager::Endpoint> Gwbridge::endpoints() const {
   return out;
 }
 
-void Gwbridge::add_wanted(HostEndpoints& endpoints) const {
-  const auto by_id = [](const auto& a, const auto& b) { return a->desired.id < b->desired.id; };
-  const auto others = static_cast<std::ptrdiff_t>(endpoints.size());
-  for (const auto& [key, space] : spaces_) {
-    if (space.leg) endpoints.push_back(space.leg->wanted);
+HostEndpoints::iterator Gwbridge::find_wanted(const EndpointId& id) {
+  return std::ranges::lower_bound(wanted_, id, {}, id_of_wanted);
+}
+
+void Gwbridge::put_wanted(const Attachment& record) {
+  const auto at = find_wanted(record.endpoint.id);
+  if (at != wanted_.end() && id_of_wanted(*at) == record.endpoint.id) {
+    *at = wanted_of(record);
+  } else {
+    wanted_.insert(at, wanted_of(record));
   }
-  std::sort(endpoints.begin() + others, endpoints.end(), by_id);
-  std::inplace_merge(endpoints.begin(), endpoints.begin() + others, endpoints.end(), by_id);
+}
+
+void Gwbridge::add_wanted(HostEndpoints& endpoints) const {
+  const auto middle = endpoints.insert(endpoints.end(), wanted_.begin(), wanted_.end());
+  std::ranges::inplace_merge(endpoints, middle, {}, id_of_wanted);
 }
 
 void Gwbridge::lead(const NamespaceRef& space, bool wanted, const std::vector<Prefix>& overlays,
@@ -158,10 +171,9 @@ void Gwbridge::close(std::function<void()> done) {
 }
 
 bool Gwbridge::on_gone(const EndpointId& id) {
-  const auto found = std::find_if(spaces_.begin(), spaces_.end(), [&](const auto& item) {
-    return item.second.leg && item.second.leg->record.endpoint.id == id;
-  });
-  if (found == spaces_.end()) return false;
+  const auto wanted = find_wanted(id);
+  if (wanted == wanted_.end() || id_of_wanted(*wanted) != id) return false;
+  const auto found = spaces_.find(space_key((*wanted)->space));
   found->second.wanted = false;
   found->second.for_plugin.reset();
   take_leg(found->first, found->second);
@@ -230,8 +242,8 @@ void Gwbridge::put_leg(const std::string& key, Space& space) {
   record.network_name = kGwbridgeName;
   record.endpoint.ports = ports_of(key);
   record.space = space.ref;
-  auto wanted = wanted_of(record);
-  space.leg = Leg{std::move(record), std::move(wanted)};
+  put_wanted(record);
+  space.leg = Leg{std::move(record)};
   save_leg(*space.leg);
   home_.egress_changed(space.ref);
   pass_soon(key);
@@ -245,6 +257,7 @@ void Gwbridge::save_leg(const Leg& leg) {
 void Gwbridge::take_leg(const std::string& key, Space& space) {
   home_.depart(space.leg->record);
   next_.taken.push_back(space.leg->record.endpoint.id);
+  wanted_.erase(find_wanted(space.leg->record.endpoint.id));
   space.leg.reset();
   space.last = ok_status();
   home_.egress_changed(space.ref);

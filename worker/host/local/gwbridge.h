@@ -17,6 +17,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -100,7 +101,6 @@ class Gwbridge final : public WaysOut {
  private:
   struct Leg {
     Attachment record;
-    std::shared_ptr<const HostEndpoint> wanted;
   };
   // Of an endpoint of an overlay.
   struct Publication {
@@ -125,6 +125,10 @@ class Gwbridge final : public WaysOut {
   };
 
   std::shared_ptr<const HostEndpoint> wanted_of(const Attachment& record) const;
+  HostEndpoints::iterator find_wanted(const EndpointId& id);
+  // Adds the desired kernel state of a gateway endpoint, or replaces it.
+  void put_wanted(const Attachment& record);
+  Publication& add_publication(const EndpointId& id, Publication publication);
   const manager::Endpoint* way_out(const std::string& key) const;
   void take_ports(const EndpointId& id, const NamespaceRef& space, const std::string& owner,
                   const std::vector<std::string>& ports,
@@ -177,9 +181,11 @@ class Gwbridge final : public WaysOut {
   bool moving_ = false;    // it goes as soon as no leg is left, to be made elsewhere
   bool settled_ = false;
   std::map<std::string, Space> spaces_;
+  HostEndpoints wanted_;  // of every gateway endpoint, by ascending ID
   // For the next pass, which is asked for when this turn of the strand is over.
   Turn next_;
   std::map<EndpointId, Publication> published_;
+  std::map<std::string, std::set<EndpointId>> publishers_;  // of published_, by space_key()
   std::vector<std::function<void()>> closing_;
   std::string problem_;
   std::unique_ptr<Timer> timer_;  // to try again, or to remove the bridge

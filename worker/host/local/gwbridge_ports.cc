@@ -35,6 +35,11 @@ const Gwbridge::Publication* Gwbridge::find_twin(const EndpointId& id,
   return nullptr;
 }
 
+Gwbridge::Publication& Gwbridge::add_publication(const EndpointId& id, Publication publication) {
+  publishers_[space_key(publication.space)].insert(id);
+  return published_.insert_or_assign(id, std::move(publication)).first->second;
+}
+
 void Gwbridge::publish(const EndpointId& id, const NamespaceRef& space, std::string owner,
                        std::vector<std::string> ports,
                        std::function<void(Result<std::vector<std::string>>)> done) {
@@ -54,7 +59,7 @@ void Gwbridge::take_ports(const EndpointId& id, const NamespaceRef& space, const
     return done(
         conflict("cannot publish ports: the network namespace has no external connectivity"));
   if (const Publication* const twin = find_twin(id, key)) {
-    return done(published_.insert_or_assign(id, *twin).first->second.bindings);
+    return done(add_publication(id, *twin).bindings);
   }
   const manager::Network& network = *home_.book().network(out->network_id);
   const auto requests = plan_ports(ports, ground_of(network, Ip(), *out));
@@ -65,8 +70,7 @@ void Gwbridge::take_ports(const EndpointId& id, const NamespaceRef& space, const
       guarded([this, id, space, to = relayed_to(*out),
                done = std::move(done)](const Result<std::vector<PortBinding>>& taken) {
         if (!taken) return done(taken.error());
-        Publication& publication = published_[id];
-        publication = {space, {}, to, id};
+        Publication& publication = add_publication(id, {space, {}, to, id});
         for (const PortBinding& binding : *taken) publication.bindings.push_back(binding.str());
         ports_changed(space);
         when_led(space, [bindings = publication.bindings, done](const Status& led) {
@@ -78,12 +82,13 @@ void Gwbridge::take_ports(const EndpointId& id, const NamespaceRef& space, const
 
 void Gwbridge::publish_again(const EndpointId& id, const NamespaceRef& space, std::string owner,
                              const std::vector<std::string>& bindings) {
+  if (published_.contains(id)) return;
   const std::string key = space_key(space);
   if (const Publication* const twin = find_twin(id, key)) {
-    published_.emplace(id, *twin);
+    add_publication(id, *twin);
     return;
   }
-  if (!published_.emplace(id, Publication{space, bindings, {}, id}).second) return;
+  add_publication(id, {space, bindings, {}, id});
   if (is_external(id)) ports_.host_ports.leave_unbound(id);
   std::vector<PortBinding> held;
   for (const std::string& text : bindings) {
@@ -106,17 +111,24 @@ void Gwbridge::withdraw(const EndpointId& id) {
   const NamespaceRef space = found->second.space;
   const EndpointId reservation = found->second.reservation;
   published_.erase(found);
-  const auto shares = [&](const auto& item) { return item.second.reservation == reservation; };
-  if (std::ranges::any_of(published_, shares)) return;
+  const auto others = publishers_.find(space_key(space));
+  others->second.erase(id);
+  const auto shares = [&](const EndpointId& other) {
+    return published_.at(other).reservation == reservation;
+  };
+  if (std::ranges::any_of(others->second, shares)) return;
+  if (others->second.empty()) publishers_.erase(others);
   next_.withdrawn.push_back(reservation);
   ports_changed(space);
 }
 
 std::vector<std::string> Gwbridge::ports_of(const std::string& key) const {
   std::vector<std::string> out;
+  const auto publishers = publishers_.find(key);
+  if (publishers == publishers_.end()) return out;
   std::set<EndpointId> reservations;
-  for (const auto& [id, publication] : published_) {
-    if (space_key(publication.space) != key) continue;
+  for (const EndpointId& id : publishers->second) {
+    const Publication& publication = published_.at(id);
     if (!reservations.insert(publication.reservation).second) continue;
     out.insert(out.end(), publication.bindings.begin(), publication.bindings.end());
   }
@@ -129,7 +141,7 @@ void Gwbridge::ports_changed(const NamespaceRef& space) {
   led.ref = space;
   if (led.leg) {
     led.leg->record.endpoint.ports = ports_of(key);
-    led.leg->wanted = wanted_of(led.leg->record);
+    put_wanted(led.leg->record);
     save_leg(*led.leg);
   } else {
     home_.egress_changed(space);
@@ -140,12 +152,14 @@ void Gwbridge::ports_changed(const NamespaceRef& space) {
 
 // [::1] is led by nobody's rules: who relays it is told where to.
 void Gwbridge::relay_ports(const std::string& key) {
-  if (published_.empty()) return;
+  const auto publishers = publishers_.find(key);
+  if (publishers == publishers_.end()) return;
   const manager::Endpoint* const out = way_out(key);
   if (out == nullptr) return;
-  for (auto& [id, publication] : published_) {
-    const Ip to = relayed_to(*out);
-    if (space_key(publication.space) != key || publication.relayed == to) continue;
+  const Ip to = relayed_to(*out);
+  for (const EndpointId& id : publishers->second) {
+    Publication& publication = published_.at(id);
+    if (publication.relayed == to) continue;
     publication.relayed = to;
     ports_.host_ports.relay(id, to);
   }
