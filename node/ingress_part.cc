@@ -54,6 +54,21 @@ std::vector<std::string> IngressPart::problems() const {
   return ingress_ ? ingress_->problems() : std::vector<std::string>();
 }
 
+const worker::Attachment* IngressPart::attachment(const std::string& name) const {
+  for (const worker::SandboxEndpoint* each : worker_->endpoint_table().named(name)) {
+    if (each->scope == worker::Scope::kOverlay && each->attached()) return &each->record;
+  }
+  return nullptr;
+}
+
+std::vector<const worker::Attachment*> IngressPart::attachments(const NetworkId& network) const {
+  std::vector<const worker::Attachment*> out;
+  for (const auto& [id, each] : worker_->endpoint_table().on_network(network)) {
+    if (each->attached()) out.push_back(&each->record);
+  }
+  return out;
+}
+
 void IngressPart::set_state(worker::IngressState state,
                             std::function<void(worker::IngressPass)> done) {
   plane_->set_state(std::move(state), [this, done = std::move(done)](worker::IngressPass pass) {

@@ -40,11 +40,16 @@ class IngressPart final : private worker::IngressPorts {
   void set_state(worker::IngressState state,
                  std::function<void(worker::IngressPass)> done) override;
   const worker::Catalogue& catalogue() const override { return worker_->catalogue(); }
-  std::vector<worker::Attachment> attachments() const override { return worker_->attachments(); }
+  const worker::Attachment* attachment(const std::string& name) const override;
+  std::vector<const worker::Attachment*> attachments(const NetworkId& network) const override;
+  Revision revision(const NetworkId& network) const override {
+    return {worker_->endpoint_table().revision(network),
+            worker_->remote_endpoints().revision(network)};
+  }
   bool knows_peers() const override { return worker_->knows_peers(); }
   const std::set<NodeId>& missing() const override { return worker_->missing(); }
-  std::vector<worker::EndpointRecord> peers(const NetworkId& network) const override {
-    return worker_->peers(network);
+  std::vector<const worker::EndpointRecord*> peers(const NetworkId& network) const override {
+    return worker_->remote_endpoints().view(network);
   }
   void attach(worker::AttachRequest request,
               std::function<void(Result<worker::Attached>)> done) override {

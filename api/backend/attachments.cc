@@ -122,10 +122,13 @@ Result<common::Endpoint> Attachments::find_endpoint(const std::string& network,
                                                     const std::string& endpoint) const {
   const manager::Network found = SHOAL_TRY(find_network(network));
   const bool local = parts_.local != nullptr && is_local(network);
-  for (const auto& each : local ? parts_.local->attachments() : parts_.worker->attachments()) {
-    const manager::Endpoint& own = each.endpoint;
-    const bool meant = own.spec.name == endpoint || own.id.view() == endpoint;
-    if (meant && own.network_id == found.id) return manager::wire::to_wire(own);
+  const worker::EndpointTable& table =
+      local ? parts_.local->sandboxes().table() : parts_.worker->endpoint_table();
+  worker::EndpointTable::List meant = table.named(endpoint);
+  if (const auto* const by_id = table.find(EndpointId(endpoint))) meant.push_back(by_id);
+  for (const worker::SandboxEndpoint* each : meant) {
+    const manager::Endpoint& own = each->record.endpoint;
+    if (each->attached() && own.network_id == found.id) return manager::wire::to_wire(own);
   }
   return not_found("this host has no endpoint " + quote_input(endpoint) + " on network " +
                    found.spec.name);

@@ -92,10 +92,10 @@ void add_own_details(const worker::Worker& worker, ClusterCall& call) {
   if (!list && !network && call.method != ClusterMethod::kInspectEndpoint) return;
   // The call ends on any thread: what is added is copied here.
   std::map<std::string, worker::Attachment> records;
-  for (worker::Attachment& record : worker.attachments()) {
-    if (record.endpoint.ports.empty() && record.owner.empty()) continue;
-    const std::string id = record.endpoint.id.str();
-    records.emplace(id, std::move(record));
+  for (const auto& [id, each] : worker.endpoint_table().all(worker::Scope::kOverlay)) {
+    const worker::Attachment& record = each.record;
+    if (!each.attached() || (record.endpoint.ports.empty() && record.owner.empty())) continue;
+    records.emplace(id.str(), record);
   }
   call.done = [&call, list, network, records = std::move(records),
                done = std::move(call.done)](const Status& status) {

@@ -138,7 +138,7 @@ void StateDirectory::save_epoch(uint64_t epoch, std::function<void(Status)> done
 }
 
 void StateDirectory::save_cluster(ClusterInfo cluster, Catalogue::Content content,
-                                  std::function<void()> done) {
+                                  std::function<void(Status)> done) {
   cache_thread_.post([this, done = std::move(done), path = cache_file(directory_),
                       cluster = std::move(cluster),
                       content = std::make_shared<const Catalogue::Content>(std::move(content))] {
@@ -146,7 +146,7 @@ void StateDirectory::save_cluster(ClusterInfo cluster, Catalogue::Content conten
     const Bytes file = encode_cache(cluster, *content, [&pace] { pace.rest_when_due(); });
     const Status written = write_file_atomic(path, as_text(file));
     if (!written) log::warn("state", "cannot write a state file error={}", written.error().message);
-    strand_.post(done);
+    strand_.post([done, written] { done(written); });
   });
 }
 

@@ -101,7 +101,7 @@ class StateDirectory final : public Disk {
   }
   void save_epoch(uint64_t epoch, std::function<void(Status)> done) override;
   void save_cluster(ClusterInfo cluster, Catalogue::Content content,
-                    std::function<void()> done) override;
+                    std::function<void(Status)> done) override;
 
  private:
   const std::string directory_;

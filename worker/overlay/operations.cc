@@ -28,6 +28,26 @@ EndpointRecord record_of(const Attachment& attachment, const Ip& vtep) {
   return out;
 }
 
+LocalEndpoint local_endpoint_of(const Attachment& attachment, uint16_t dns_port) {
+  const manager::Endpoint& endpoint = attachment.endpoint;
+  LocalEndpoint out{.id = endpoint.id,
+                    .network = endpoint.network_id,
+                    .name = endpoint.spec.name,
+                    .ifname = attachment.ifname,
+                    .addresses = endpoint.addresses,
+                    .mac = endpoint.mac,
+                    .space = attachment.space,
+                    .dns_port = dns_port,
+                    .link_local = link_local_of(endpoint.spec),
+                    .gate = attachment.is_gate(),
+                    .established = attachment.phase == Attachment::Phase::kAttached,
+                    .handed_over = attachment.handed_over};
+  // The attach has checked the options.
+  auto options = parse_endpoint_options(endpoint.spec.driver_options);
+  if (options) out.sysctls = std::move(options->sysctls);
+  return out;
+}
+
 OverlayNetwork overlay_of(const manager::Network& network) {
   OverlayNetwork out;
   out.id = network.id;

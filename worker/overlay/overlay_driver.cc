@@ -21,6 +21,23 @@ bool changes_service_names(const Catalogue& before, const Assignments& update) {
   return !update.removed_services.empty() || std::ranges::any_of(update.services, is_renamed);
 }
 
+// The endpoints of this node reach the data plane by their attach, and not by an assignment.
+bool changes_shared_objects(const Assignments& update) {
+  return update.complete || !update.networks.empty() || !update.removed_networks.empty() ||
+         !update.nodes.empty() || !update.removed_nodes.empty() || !update.services.empty() ||
+         !update.removed_services.empty();
+}
+
+bool changes_task_endpoints(const Catalogue& before, const Assignments& update) {
+  const auto has_task = [](const manager::Endpoint& endpoint) { return !endpoint.task_id.empty(); };
+  const auto had_task = [&](const EndpointId& id) {
+    const auto known = before.endpoints().find(id);
+    return known != before.endpoints().end() && has_task(known->second);
+  };
+  return std::ranges::any_of(update.endpoints, has_task) ||
+         std::ranges::any_of(update.removed_endpoints, had_task);
+}
+
 }  // namespace
 
 Result<NetworkId> Worker::resolve(const std::string& network) const {
@@ -89,6 +106,7 @@ void Worker::allocate(AllocateRequest request, Done<manager::Endpoint> done) {
           Assignments update;
           update.networks.push_back(lease->network);
           catalogue_.apply(update);
+          desired_networks_stale_ = true;
           uncached_networks_.insert(lease->network.id);
         }
         done(lease->endpoint);
@@ -158,7 +176,7 @@ void Worker::settle(const NamespaceRef& space, const std::function<void()>& done
 void Worker::announce(const Attachment& record, std::function<void()> done) {
   advertise(record);
   if (ports_.on_change) ports_.on_change();
-  cache_soon();
+  if (cache_failed_) cache_soon();
   // The data plane must learn that the endpoint is established, and so may lose IPv6.
   const auto is_v6 = [](const Prefix& address) { return address.ip.is_v6(); };
   if (std::ranges::any_of(record.endpoint.addresses, is_v6)) kernel_dirty();
@@ -210,7 +228,10 @@ void Worker::release(const manager::Endpoint& endpoint, bool awaited, std::funct
 
 void Worker::on_assignments(const Assignments& assignments, Instant opened) {
   const bool names_changed = assignments.complete || changes_service_names(catalogue_, assignments);
+  const bool shared_changed = changes_shared_objects(assignments);
+  const bool cache_stale = shared_changed || changes_task_endpoints(catalogue_, assignments);
   catalogue_.apply(assignments);
+  desired_networks_stale_ = desired_networks_stale_ || shared_changed;
   for (const manager::Network& network : assignments.networks) {
     uncached_networks_.insert(network.id);
   }
@@ -236,8 +257,8 @@ void Worker::on_assignments(const Assignments& assignments, Instant opened) {
   if (assignments.complete) note_tasks();
   if (names_changed) ports_.sandboxes.review_names();
   leases_.on_assignments(assignments.complete);
-  kernel_dirty();
-  cache_soon();
+  if (shared_changed) kernel_dirty();
+  if (cache_stale || cache_failed_) cache_soon();
 }
 
 void Worker::remove_unassigned(const EndpointId& id) {

@@ -13,6 +13,11 @@ std::vector<Ip> leased(std::vector<Ip> ips) {
   return ips;
 }
 
+RemoteEndpoint remote_of(const NetworkId& network, const NodeId& owner,
+                         const EndpointRecord& record) {
+  return {network, record.ips, record.mac, record.vtep, owner};
+}
+
 }  // namespace
 
 dns::NameEntry name_entry(const NetworkId& network, const std::string& network_name,
@@ -42,49 +47,62 @@ bool Peers::upsert(const NetworkId& network, const std::string& network_name,
     return false;
   }
   ignored_.erase({network, key});
-  auto& table = networks_[network];
-  const auto known = table.find(key);
-  const bool same =
-      known != table.end() && known->second.owner == owner && known->second.record == record;
-  if (same && !known->second.hidden) return false;
+  const EndpointRecord* const known = find(network, key, owner);
+  const bool same = known != nullptr && *known == record;
+  const bool was_hidden = hidden_.erase({network, key}) != 0;
+  if (same && !was_hidden) return false;
   names_.upsert(name_entry(network, network_name, key, record));
-  drop_taken(network, key, leased(record.ips), record.mac);
-  table.insert_or_assign(key, Known{owner, std::move(record)});
-  return !same;
+  const bool dropped = drop_taken(network, key, leased(record.ips), record.mac);
+  if (same) return dropped;
+  erase(network, key);
+  RemoteEndpoint remote = remote_of(network, owner, record);
+  const auto position = remotes_.lower_bound(remote);
+  remotes_.insert(position, std::move(remote));
+  Table& table = networks_[network];
+  table.endpoints.emplace(key, Known{owner, std::move(record)});
+  table.revision = ++last_revision_;
+  return true;
+}
+
+// The caller removes the DNS records. An unknown endpoint is ignored.
+void Peers::erase(const NetworkId& network, const std::string& key) {
+  const auto table = networks_.find(network);
+  if (table == networks_.end()) return;
+  const auto known = table->second.endpoints.extract(key);
+  if (known.empty()) return;
+  hidden_.erase({network, key});
+  remotes_.erase(
+      remotes_.lower_bound(remote_of(network, known.mapped().owner, known.mapped().record)));
+  table->second.revision = ++last_revision_;
 }
 
 bool Peers::remove(const NetworkId& network, const std::string& key, const NodeId& owner) {
   const auto ignored = ignored_.find({network, key});
   if (ignored != ignored_.end() && ignored->second.owner == owner) ignored_.erase(ignored);
-  const auto table = networks_.find(network);
-  if (table == networks_.end()) return false;
-  const auto known = table->second.find(key);
-  if (known == table->second.end() || known->second.owner != owner) return false;
+  if (find(network, key, owner) == nullptr) return false;
   names_.remove(network, key);
-  known->second.hidden = failed_.contains(owner);
-  if (known->second.hidden) return false;
-  table->second.erase(known);
+  if (failed_.contains(owner)) {
+    hidden_.emplace(Place(network, key), &networks_.at(network).endpoints.at(key));
+    return false;
+  }
+  erase(network, key);
   return true;
 }
 
 bool Peers::set_alive(const NodeId& owner) {
   failed_.erase(owner);
-  return std::any_of(networks_.begin(), networks_.end(), [&](const auto& network) {
-    return std::any_of(network.second.begin(), network.second.end(), [&](const auto& item) {
-      return item.second.hidden && item.second.owner == owner;
-    });
-  });
+  return std::ranges::any_of(hidden_,
+                             [&](const auto& item) { return item.second->owner == owner; });
 }
 
 template <typename Condition>
 bool Peers::drop_if(Condition condition) {
-  size_t dropped = 0;
-  for (auto& [network, table] : networks_) {
-    dropped += std::erase_if(table, [&, id = network](const auto& item) {
-      return item.second.hidden && condition(id, item.first, item.second);
-    });
+  std::vector<Place> dropped;
+  for (const auto& [place, known] : hidden_) {
+    if (condition(place.first, place.second, *known)) dropped.push_back(place);
   }
-  return dropped != 0;
+  for (const auto& [network, key] : dropped) erase(network, key);
+  return !dropped.empty();
 }
 
 bool Peers::drop_node(const NodeId& owner) {
@@ -110,26 +128,34 @@ bool Peers::drop_taken(const NetworkId& network, const std::string& by, const st
 }
 
 void Peers::remove_network(const NetworkId& network) {
-  networks_.erase(network);
-  std::erase_if(ignored_, [&](const auto& item) { return item.first.first == network; });
+  const auto is_on_it = [&](const auto& item) { return item.first.first == network; };
+  std::erase_if(hidden_, is_on_it);
+  std::erase_if(ignored_, is_on_it);
+  const auto table = networks_.extract(network);
+  if (!table.empty()) {
+    for (const auto& [key, known] : table.mapped().endpoints) {
+      remotes_.erase(remotes_.lower_bound(remote_of(network, known.owner, known.record)));
+    }
+  }
   names_.remove_network(network);
 }
 
-std::vector<RemoteEndpoint> Peers::remotes() const {
-  std::vector<RemoteEndpoint> out;
-  for (const auto& [network, table] : networks_) {
-    for (const auto& [key, known] : table) {
-      out.push_back({network, known.record.ips, known.record.mac, known.record.vtep, known.owner});
-    }
-  }
+uint64_t Peers::revision(const NetworkId& network) const {
+  const auto found = networks_.find(network);
+  return found == networks_.end() ? 0 : found->second.revision;
+}
+
+std::vector<const EndpointRecord*> Peers::view(const NetworkId& network) const {
+  std::vector<const EndpointRecord*> out;
+  const auto found = networks_.find(network);
+  if (found == networks_.end()) return out;
+  for (const auto& [key, known] : found->second.endpoints) out.push_back(&known.record);
   return out;
 }
 
 std::vector<EndpointRecord> Peers::records(const NetworkId& network) const {
   std::vector<EndpointRecord> out;
-  const auto found = networks_.find(network);
-  if (found == networks_.end()) return out;
-  for (const auto& [key, known] : found->second) out.push_back(known.record);
+  for (const EndpointRecord* record : view(network)) out.push_back(*record);
   return out;
 }
 
@@ -137,18 +163,9 @@ const EndpointRecord* Peers::find(const NetworkId& network, const std::string& k
                                   const NodeId& owner) const {
   const auto table = networks_.find(network);
   if (table == networks_.end()) return nullptr;
-  const auto known = table->second.find(key);
-  if (known == table->second.end() || known->second.owner != owner) return nullptr;
+  const auto known = table->second.endpoints.find(key);
+  if (known == table->second.endpoints.end() || known->second.owner != owner) return nullptr;
   return &known->second.record;
-}
-
-size_t Peers::size() const {
-  size_t out = 0;
-  for (const auto& [network, table] : networks_) {
-    out += static_cast<size_t>(std::count_if(table.begin(), table.end(),
-                                             [](const auto& item) { return !item.second.hidden; }));
-  }
-  return out;
 }
 
 }  // namespace shoal::worker

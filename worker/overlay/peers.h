@@ -43,33 +43,46 @@ class Peers {
   bool drop_taken(const NetworkId& network, const std::string& by, const std::vector<Ip>& ips,
                   const Mac& mac);
 
-  std::vector<RemoteEndpoint> remotes() const;
+  const SharedList<RemoteEndpoint>& remotes() const { return remotes_; }
+  // Returns a number that changes whenever records() of that network does.
+  uint64_t revision(const NetworkId& network) const;
   // Of one network; hidden ones too, as what they said goes on.
   std::vector<EndpointRecord> records(const NetworkId& network) const;
+  // The same without copies. Any change invalidates the pointers.
+  std::vector<const EndpointRecord*> view(const NetworkId& network) const;
   // Null unless that node has the endpoint. It may be hidden.
   const EndpointRecord* find(const NetworkId& network, const std::string& key,
                              const NodeId& owner) const;
-  size_t size() const;  // those that are not hidden
+  size_t size() const { return remotes_.size() - hidden_.size(); }  // those that are not hidden
 
  private:
   struct Known {
     NodeId owner;
     EndpointRecord record;
-    bool hidden = false;
   };
   struct Ignored {
     std::string network_name;
     NodeId owner;
     EndpointRecord record;
   };
+  struct Table {
+    std::map<std::string, Known> endpoints;  // by key
+    uint64_t revision = 0;
+  };
+  using Place = std::pair<NetworkId, std::string>;
+
+  void erase(const NetworkId& network, const std::string& key);
   template <typename Condition>
   bool drop_if(Condition condition);
 
   dns::NameTable& names_;
   Ip self_;
-  std::map<NetworkId, std::map<std::string, Known>> networks_;
+  std::map<NetworkId, Table> networks_;
+  SharedList<RemoteEndpoint> remotes_;  // one for each Known, sorted
+  std::map<Place, const Known*> hidden_;
+  uint64_t last_revision_ = 0;
   std::set<NodeId> failed_;
-  std::map<std::pair<NetworkId, std::string>, Ignored> ignored_;  // entries that name self_
+  std::map<Place, Ignored> ignored_;  // entries that name self_
 };
 
 // The name table's entry of an endpoint whose gossip key is `key`.

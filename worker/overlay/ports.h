@@ -103,7 +103,7 @@ class Disk : public EndpointStore {
   // What the managers said last, to start from while they are away. Written in the order of the
   // calls; `done` when that is over. What cannot be written is logged.
   virtual void save_cluster(ClusterInfo cluster, Catalogue::Content content,
-                            std::function<void()> done) = 0;
+                            std::function<void(Status)> done) = 0;
 };
 
 struct Ports {

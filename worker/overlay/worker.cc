@@ -4,7 +4,6 @@
 
 #include "base/runtime/log.h"
 #include "vxlan/netlink/ipv6_support.h"
-#include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/publish/publish.h"
 #include "worker/overlay/operations.h"
 
@@ -125,51 +124,58 @@ void Worker::stop() {
   gossip_.reset();
 }
 
+void Worker::update_desired_endpoints() {
+  for (const EndpointId& id : ports_.sandboxes.take_changed_overlays()) {
+    const auto local = locals().find(id);
+    std::optional<LocalEndpoint> wanted;
+    if (local != locals().end() && local->second.plumbed) {
+      const Attachment& record = local->second.record;
+      wanted = local_endpoint_of(record, ports_.sandboxes.resolvers().port(record.space));
+    }
+    const auto held = desired_.local.lower_bound(id, &LocalEndpoint::id);
+    const bool known = held != desired_.local.end() && held->id == id;
+    if (known && wanted == *held) continue;
+    if (wanted && ++endpoints_on_[wanted->network] == 1) desired_networks_stale_ = true;
+    if (known) {
+      if (--endpoints_on_[held->network] == 0) {
+        endpoints_on_.erase(held->network);
+        desired_networks_stale_ = true;
+      }
+      desired_.local.erase(held);
+    }
+    if (!wanted) continue;
+    desired_.local.insert(desired_.local.lower_bound(id, &LocalEndpoint::id), std::move(*wanted));
+  }
+}
+
+void Worker::update_desired_networks() {
+  if (!std::exchange(desired_networks_stale_, false)) return;
+  std::vector<OverlayNetwork>& networks = desired_.networks;
+  networks.clear();
+  for (const auto& [id, endpoints] : endpoints_on_) {
+    if (const manager::Network* const known = network(id)) networks.push_back(overlay_of(*known));
+  }
+  for (const auto& [id, service] : catalogue_.services()) {
+    for (const auto& joined : service->networks) {
+      const auto overlay = std::ranges::lower_bound(networks, joined.id, {}, &OverlayNetwork::id);
+      if (overlay == networks.end() || overlay->id != joined.id) continue;
+      overlay->vips.insert(overlay->vips.end(), joined.vips.begin(), joined.vips.end());
+    }
+  }
+  desired_.tunnel_hosts = tunnel_hosts_of(catalogue_.nodes(), config_.self);
+}
+
 // What the kernel should hold.
-WorkerState Worker::desired() const {
-  WorkerState state;
+WorkerState Worker::desired() {
+  update_desired_endpoints();
+  update_desired_networks();
+  WorkerState state = desired_;
   state.self = config_.self;
   state.data_path_address = config_.local.value_or(config_.data_path);
   state.behind_nat = state.data_path_address != config_.data_path;
   if (cluster_ && cluster_->data_path_port != 0) state.data_path_port = cluster_->data_path_port;
-  std::set<NetworkId> networks;
-  for (const auto& [id, local] : locals()) {
-    if (!local.plumbed) continue;
-    const manager::Endpoint& endpoint = local.record.endpoint;
-    networks.insert(endpoint.network_id);
-    state.local.push_back({id,
-                           endpoint.network_id,
-                           endpoint.spec.name,
-                           local.record.ifname,
-                           endpoint.addresses,
-                           endpoint.mac,
-                           local.record.space,
-                           ports_.sandboxes.resolvers().port(local.record.space),
-                           {},
-                           {}});
-    // It was read when the attach was asked for.
-    auto options = parse_endpoint_options(endpoint.spec.driver_options);
-    if (options) state.local.back().sysctls = std::move(options->sysctls);
-    state.local.back().link_local = link_local_of(endpoint.spec);
-    state.local.back().gate = local.record.is_gate();
-    state.local.back().handed_over = local.record.handed_over;
-    state.local.back().established = local.record.phase == Attachment::Phase::kAttached;
-  }
-  for (const NetworkId& id : networks) {
-    const auto known = catalogue_.networks().find(id);
-    if (known == catalogue_.networks().end()) continue;
-    state.networks.push_back(overlay_of(*known->second));
-  }
-  for (const auto& [id, service] : catalogue_.services()) {
-    for (const auto& joined : service->networks) {
-      const auto network =
-          std::ranges::lower_bound(state.networks, joined.id, {}, &OverlayNetwork::id);
-      if (network == state.networks.end() || network->id != joined.id) continue;
-      network->vips.insert(network->vips.end(), joined.vips.begin(), joined.vips.end());
-    }
-  }
   state.remote = peers_.remotes();
-  if (gossip_allowed_) state.tunnel_hosts = tunnel_hosts_of(catalogue_.nodes(), config_.self);
+  if (!gossip_allowed_) state.tunnel_hosts.clear();
   for (const auto& [id, removal] : ports_.sandboxes.removals(Scope::kOverlay)) {
     if (!removal.in_kernel) continue;
     state.departed.push_back({id, removal.record.endpoint.network_id, removal.record.space});
@@ -232,9 +238,8 @@ std::string Worker::network_name(const NetworkId& network) const {
 }
 
 bool Worker::network_in_use(const NetworkId& network) const {
-  return std::any_of(locals().begin(), locals().end(), [&](const auto& item) {
-    return item.second.plumbed && item.second.record.endpoint.network_id == network;
-  });
+  return std::ranges::any_of(ports_.sandboxes.table().on_network(network),
+                             [](const auto& item) { return item.second->plumbed; });
 }
 
 // The managers hear of it when all parts of this node follow; each calls what begin() gives.
@@ -413,7 +418,9 @@ void Worker::doubt(const NodeId& node) {
 
 std::vector<manager::Endpoint> Worker::endpoints() const {
   std::vector<manager::Endpoint> out;
-  for (const Attachment& each : attachments()) out.push_back(each.endpoint);
+  for (const auto& [id, local] : locals()) {
+    if (local.attached()) out.push_back(local.record.endpoint);
+  }
   return out;
 }
 

@@ -148,6 +148,8 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   std::vector<Attachment> attachments() const {
     return ports_.sandboxes.table().attached(Scope::kOverlay);
   }
+  const EndpointTable& endpoint_table() const { return ports_.sandboxes.table(); }
+  const Peers& remote_endpoints() const { return peers_; }
   // Nodes that gossip misses.
   const std::set<NodeId>& missing() const { return services_.missing(); }
   // What others have not told by now is not there any more.
@@ -162,6 +164,9 @@ class Worker final : private gossip::Observer, private NetworkDriver {
     const std::vector<FloatingAddress>* const holders = lan_.holders(network);
     return holders != nullptr ? *holders : std::vector<FloatingAddress>();
   }
+  // These two are also part of snapshot().
+  std::vector<std::string> warnings() const;
+  size_t pending_releases() const { return leases_.pending_releases(); }
   WorkerSnapshot snapshot() const;
 
  private:
@@ -207,7 +212,9 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   void note_tasks();
 
   // Desired state and what follows from it (worker.cc).
-  WorkerState desired() const;
+  void update_desired_endpoints();
+  void update_desired_networks();
+  WorkerState desired();
   void kernel_dirty();
   void adopt_later();
   void refresh_kernel(std::function<void(PassResult)> done);
@@ -253,7 +260,11 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   OverlayLeases leases_;
   Peers peers_;
   LanChannel lan_;
-  uint64_t states_sent_ = 0;  // to the data plane
+  // The local endpoints, their networks and the tunnel hosts. desired() adds the rest to a copy.
+  WorkerState desired_;
+  std::map<NetworkId, size_t> endpoints_on_;  // in desired_
+  bool desired_networks_stale_ = true;        // The catalogue or the keys above have changed.
+  uint64_t states_sent_ = 0;                  // to the data plane
   Services services_;
   InPlace in_place_;
   std::map<uint64_t, std::function<void()>> ports_awaited_;  // by round
@@ -265,6 +276,7 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   bool ways_known_ = false;  // of every attached network: whether it is internal
   bool kernel_dirty_ = false;
   bool cache_pending_ = false;
+  bool cache_failed_ = false;  // The last write failed, so the next attach or assignment retries.
   std::vector<std::string> kernel_problems_;
   std::vector<std::string> balance_problems_;
   std::map<std::string, uint64_t> drops_;

@@ -23,10 +23,12 @@ void Worker::cache_now() {
   ClusterInfo cluster = *cluster_;
   cluster.gossip_seeds = seeds();
   ++cache_writes_;
-  auto written = guarded([this, awaiting = std::exchange(awaiting_cache_, {})] {
-    for (const auto& done : awaiting) done();
-    if (--cache_writes_ == 0 && !awaiting_cache_.empty()) cache_now();
-  });
+  auto written =
+      guarded([this, awaiting = std::exchange(awaiting_cache_, {})](const Status& saved) {
+        cache_failed_ = !saved;
+        for (const auto& done : awaiting) done();
+        if (--cache_writes_ == 0 && !awaiting_cache_.empty()) cache_now();
+      });
   ports_.disk.save_cluster(std::move(cluster), catalogue_.content(), std::move(written));
 }
 

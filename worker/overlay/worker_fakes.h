@@ -365,12 +365,15 @@ class FakeDisk final : public Disk {
     }));
   }
   void save_cluster(ClusterInfo info, Catalogue::Content content,
-                    std::function<void()> done) override {
+                    std::function<void(Status)> done) override {
     if (hold_cluster) {
       held.push_back([=, this] { save_cluster(info, content, done); });
       return;
     }
-    loop_.post(std::move(done));
+    ++cluster_writes;
+    loop_.post(
+        [done, status = cluster_error ? Status(*cluster_error) : ok_status()] { done(status); });
+    if (cluster_error) return;
     cluster = std::move(info);
     assignments = {};
     for (const auto& network : content.networks) assignments.networks.push_back(*network);
@@ -384,6 +387,8 @@ class FakeDisk final : public Disk {
   std::optional<ClusterInfo> cluster;
   Assignments assignments;
   std::optional<Error> error;
+  std::optional<Error> cluster_error;
+  int cluster_writes = 0;
   bool hold = false;          // a slow disk: answers wait in `held`
   bool hold_cluster = false;  // writes of the cache wait there
   std::vector<std::function<void()>> held;

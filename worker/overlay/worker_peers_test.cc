@@ -31,6 +31,69 @@ TEST(Worker, PeersComeAndGoWithGossip) {
   EXPECT_EQ(host.resolvers.names().size(), 1U);
 }
 
+void add_peer(Host& host, uint32_t number) {
+  const std::string name = "peer" + std::to_string(number);
+  const EndpointRecord record{
+      name, {}, {Ip::v4(0x0a010000 + number)}, Mac::from_random(100'000 + number), kOtherVtep};
+  host.gossip.observer->on_entry(network("front").id, id_text(name), kOther, encode_record(record));
+}
+
+TEST(Worker, AChangeCopiesOnlyAFewEndpoints) {
+  constexpr uint32_t kLocal = 200;
+  constexpr uint32_t kRemote = 5000;
+  constexpr size_t kFew = 64;  // the largest chunk of a SharedList
+  Host host;
+  for (uint32_t i = 0; i < kLocal; ++i) {
+    const std::string name = "local" + std::to_string(i);
+    host.kernel.spaces["/ns/" + name] = 1000 + i;
+    ASSERT_TRUE(host.attach("front", "/ns/" + name, name).ok());
+    host.disk.history.clear();
+  }
+  for (uint32_t i = 0; i < kRemote; ++i) add_peer(host, i);
+  host.loop.run();
+  WorkerState before = host.kernel.state;
+  const WorkerState& after = host.kernel.state;
+
+  ASSERT_TRUE(host.attach("front", "/ns/a", "web").ok());
+  ASSERT_TRUE(host.detach("web").ok());
+  EXPECT_EQ(after.local, before.local);
+  EXPECT_LE(after.local.unshared(before.local).size(), kFew);
+  EXPECT_TRUE(after.remote.unshared(before.remote).empty());
+
+  before = after;
+  add_peer(host, kRemote);
+  host.loop.run();
+  EXPECT_EQ(after.remote.size(), kRemote + 1);
+  EXPECT_LE(after.remote.unshared(before.remote).size(), kFew);
+  EXPECT_TRUE(after.local.unshared(before.local).empty());
+}
+
+TEST(Worker, AnAttachCostsOnePassAndNoWriteOfTheCache) {
+  Host host;
+  ASSERT_TRUE(host.attach("front", "/ns/a", "first").ok());
+  host.loop.advance(2 * Worker::kCacheDelay);
+  const int passes = host.kernel.passes;
+  const int writes = host.disk.cluster_writes;
+  const Result<Attached> attached = host.attach("front", "/ns/b", "second");
+  ASSERT_TRUE(attached.ok());
+  host.worker->on_assignments({.endpoints = {attached->endpoint}}, host.loop.now());
+  host.loop.advance(2 * Worker::kCacheDelay);
+  EXPECT_EQ(host.kernel.passes, passes + 1);
+  EXPECT_EQ(host.disk.cluster_writes, writes);
+}
+
+TEST(Worker, AnAttachRepeatsAFailedWriteOfTheCache) {
+  Host host;
+  host.disk.cluster_error = resource_exhausted("the disk is full");
+  ASSERT_TRUE(host.attach("front", "/ns/a", "first").ok());
+  host.loop.advance(2 * Worker::kCacheDelay);
+  ASSERT_TRUE(host.disk.assignments.networks.empty());
+  host.disk.cluster_error.reset();
+  ASSERT_TRUE(host.attach("front", "/ns/b", "second").ok());
+  host.loop.advance(2 * Worker::kCacheDelay);
+  EXPECT_FALSE(host.disk.assignments.networks.empty());
+}
+
 TEST(Worker, AManagerThatGossipMissesIsDoubted) {
   Host host;
   const HostPort control{kOtherVtep, 2377};

@@ -1,20 +1,29 @@
 // What `status` and the metrics say of a worker; see worker.h.
+#include <algorithm>
+
 #include "worker/overlay/worker.h"
 
 namespace shoal::worker {
+
+std::vector<std::string> Worker::warnings() const {
+  std::vector<std::string> out;
+  if (!gossip_error_.empty()) out.push_back("cannot start gossip: " + gossip_error_);
+  for (const auto* problems : {&kernel_problems_, &balance_problems_}) {
+    out.insert(out.end(), problems->begin(), problems->end());
+  }
+  return out;
+}
 
 WorkerSnapshot Worker::snapshot() const {
   WorkerSnapshot out;
   out.cluster = cluster_;
   if (gossip_) out.members = gossip_->members();
   out.networks = catalogue_.networks().size();
-  out.endpoints = endpoints().size();
+  out.endpoints = static_cast<size_t>(
+      std::ranges::count_if(locals(), [](const auto& item) { return item.second.attached(); }));
   out.peers = peers_.size();
   out.releases = leases_.pending_releases();
-  if (!gossip_error_.empty()) out.warnings.push_back("cannot start gossip: " + gossip_error_);
-  for (const auto* problems : {&kernel_problems_, &balance_problems_}) {
-    out.warnings.insert(out.warnings.end(), problems->begin(), problems->end());
-  }
+  out.warnings = warnings();
   const Sandboxes::Counters& operations = ports_.sandboxes.counters(Scope::kOverlay);
   out.counters = {{"worker_attaches_total", operations.attaches},
                   {"worker_attach_failures_total", operations.attach_failures},

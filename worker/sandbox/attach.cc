@@ -205,6 +205,7 @@ class Sandboxes::Attach : public std::enable_shared_from_this<Attach> {
     record.endpoint.ports = plumbed->ports;
     if (!plumbed->mac.is_zero()) record.endpoint.mac = plumbed->mac;
     record.phase = Attachment::Phase::kAttached;
+    owner_.table_.touch(endpoint());
     operation_->may_have_happened = true;
     store_.save_endpoint(record, then(&Attach::announce));
   }

@@ -19,13 +19,35 @@ SandboxEndpoint& EndpointTable::insert(Scope scope, Attachment record) {
   endpoint.scope = scope;
   by_name_.emplace(endpoint.record.endpoint.spec.name, &endpoint);
   if (!endpoint.record.owner.empty()) by_owner_.emplace(endpoint.record.owner, &endpoint);
+  by_network_[endpoint.record.endpoint.network_id].endpoints.emplace(id, &endpoint);
+  touch(endpoint);
   return endpoint;
+}
+
+void EndpointTable::touch(const SandboxEndpoint& endpoint) {
+  by_network_.at(endpoint.record.endpoint.network_id).revision = ++last_revision_;
+  if (endpoint.scope == Scope::kOverlay) changed_overlays_.insert(endpoint.record.endpoint.id);
+}
+
+uint64_t EndpointTable::revision(const NetworkId& network) const {
+  const auto found = by_network_.find(network);
+  return found == by_network_.end() ? 0 : found->second.revision;
+}
+
+const EndpointTable::ById& EndpointTable::on_network(const NetworkId& network) const {
+  static const ById kNone;
+  const auto found = by_network_.find(network);
+  return found == by_network_.end() ? kNone : found->second.endpoints;
 }
 
 void EndpointTable::erase(const EndpointId& id) {
   SandboxEndpoint* const endpoint = find(id);
   if (endpoint == nullptr) return;
   set_plumbed(*endpoint, false);
+  touch(*endpoint);
+  const auto network = by_network_.find(endpoint->record.endpoint.network_id);
+  network->second.endpoints.erase(id);
+  if (network->second.endpoints.empty()) by_network_.erase(network);
   unindex_name(*endpoint);
   if (!endpoint->record.owner.empty()) {
     const auto [first, last] = by_owner_.equal_range(endpoint->record.owner);
@@ -46,10 +68,12 @@ void EndpointTable::rename(SandboxEndpoint& endpoint, const std::string& name) {
   unindex_name(endpoint);
   endpoint.record.endpoint.spec.name = name;
   by_name_.emplace(name, &endpoint);
+  touch(endpoint);
 }
 
 void EndpointTable::set_plumbed(SandboxEndpoint& endpoint, bool plumbed) {
   if (std::exchange(endpoint.plumbed, plumbed) == plumbed) return;
+  touch(endpoint);
   if (endpoint.record.handed_over && endpoint.record.space.is_host()) return;  // in no namespace
   const std::string key = space_key(endpoint.record.space);
   List& here = by_namespace_[key];
@@ -68,6 +92,7 @@ void EndpointTable::move(SandboxEndpoint& endpoint, const NamespaceRef& space) {
   const bool plumbed = endpoint.plumbed;
   set_plumbed(endpoint, false);
   endpoint.record.space = space;
+  touch(endpoint);
   set_plumbed(endpoint, plumbed);
 }
 

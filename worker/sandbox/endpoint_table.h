@@ -1,11 +1,13 @@
-// EndpointTable holds the endpoints of this host in memory, indexed by ID, name, owner and
-// namespace. It is pure and belongs to one thread.
+// EndpointTable holds the endpoints of this host in memory, indexed by ID, name, owner, network
+// and namespace. It is pure and belongs to one thread.
 #pragma once
 
 #include <array>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/types/result.h"
@@ -34,14 +36,21 @@ class EndpointTable {
  public:
   using Endpoints = std::map<EndpointId, SandboxEndpoint>;
   using List = std::vector<const SandboxEndpoint*>;
+  using ById = std::map<EndpointId, const SandboxEndpoint*>;
 
-  // The ID must not be in the table. The name, the owner, the namespace and `plumbed` are indexed,
-  // so only the methods below may change them.
+  // The ID must not be in the table. The name, the owner, the network, the namespace and `plumbed`
+  // are indexed, so only the methods below may change them.
   SandboxEndpoint& insert(Scope scope, Attachment record);
   void erase(const EndpointId& id);
   void rename(SandboxEndpoint& endpoint, const std::string& name);
   void set_plumbed(SandboxEndpoint& endpoint, bool plumbed);
   void move(SandboxEndpoint& endpoint, const NamespaceRef& space);
+  // Reports another change that concerns the kernel: of the phase, the interface or the resolver.
+  void touch(const SandboxEndpoint& endpoint);
+  // Returns the overlay endpoints that were inserted, changed or erased since the last call.
+  std::set<EndpointId> take_changed_overlays() { return std::exchange(changed_overlays_, {}); }
+  // Returns a number that changes whenever an endpoint on that network does.
+  uint64_t revision(const NetworkId& network) const;
 
   SandboxEndpoint* find(const EndpointId& id);
   const SandboxEndpoint* find(const EndpointId& id) const;
@@ -52,6 +61,8 @@ class EndpointTable {
   // The records of the endpoints whose attach has succeeded.
   std::vector<Attachment> attached(Scope scope) const;
   List named(const std::string& name) const;
+  // The endpoints of a network in any phase, by ID.
+  const ById& on_network(const NetworkId& network) const;
   // The plumbed endpoints of a namespace, oldest first.
   List in_namespace(const std::string& key, std::optional<Scope> scope = {}) const;
 
@@ -63,12 +74,20 @@ class EndpointTable {
                                         const std::string& reference) const;
 
  private:
+  struct OnNetwork {
+    ById endpoints;
+    uint64_t revision = 0;
+  };
+
   void unindex_name(const SandboxEndpoint& endpoint);
 
   std::array<Endpoints, kScopes> endpoints_;
   std::multimap<std::string, const SandboxEndpoint*> by_name_;
   std::multimap<EndpointOwner, const SandboxEndpoint*> by_owner_;
   std::map<std::string, List> by_namespace_;
+  std::map<NetworkId, OnNetwork> by_network_;
+  uint64_t last_revision_ = 0;
+  std::set<EndpointId> changed_overlays_;
 };
 
 }  // namespace shoal::worker

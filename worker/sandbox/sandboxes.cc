@@ -65,7 +65,7 @@ void Sandboxes::remove_driver(Scope scope) {
   }
   for (const auto& [key, space] : spaces) {
     if (!resolvers_.serves(scope, space)) continue;
-    const Status synced = resolvers_.sync(space, members(space));
+    const Status synced = sync_resolver(space);
     if (!synced) log::warn("sandbox", "cannot update a resolver error={}", synced.error().message);
   }
   for (const OperationPtr& operation : std::set(operations_)) {
@@ -99,11 +99,20 @@ std::vector<SandboxResolvers::Member> Sandboxes::members(const NamespaceRef& spa
   return out;
 }
 
+Status Sandboxes::sync_resolver(const NamespaceRef& space) {
+  const uint16_t port = resolvers_.port(space);
+  Status served = resolvers_.sync(space, members(space));
+  if (resolvers_.port(space) != port) {
+    for (const SandboxEndpoint* each : table_.in_namespace(space_key(space))) table_.touch(*each);
+  }
+  return served;
+}
+
 Status Sandboxes::sync(Scope scope, const NamespaceRef& space) {
   // The ingress endpoint is in the host's namespace, which has its own resolver and routes. A
   // handed-over endpoint may have no namespace yet.
   if (space.is_host()) return ok_status();
-  Status served = resolvers_.sync(space, members(space));
+  Status served = sync_resolver(space);
   slot(scope).driver->update(space);
   return served;
 }

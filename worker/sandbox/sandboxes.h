@@ -110,6 +110,7 @@ class Sandboxes {
 
   ExternalEndpoints& external() { return *external_; }
   const EndpointTable& table() const { return table_; }
+  std::set<EndpointId> take_changed_overlays() { return table_.take_changed_overlays(); }
   const std::map<EndpointId, Removal>& removals(Scope scope) const { return slot(scope).removals; }
   const Counters& counters(Scope scope) const { return slot(scope).counters; }
   const SandboxResolvers& resolvers() const { return resolvers_; }
@@ -138,6 +139,7 @@ class Sandboxes {
   Slot& slot(Scope scope) { return slots_.at(static_cast<size_t>(scope)); }
   const Slot& slot(Scope scope) const { return slots_.at(static_cast<size_t>(scope)); }
   std::vector<SandboxResolvers::Member> members(const NamespaceRef& space) const;
+  Status sync_resolver(const NamespaceRef& space);
   // Runs work on the strand later, unless this object is destroyed first.
   void post(std::function<void()> work);
   // Returns null for an endpoint that is leaving, whose record must not become an attachment again.

@@ -79,7 +79,11 @@ Result<manager::Network> Catalogue::find_network(std::string_view reference) con
 }
 
 Catalogue::Content Catalogue::content() const {
-  return {values(networks_), values(endpoints_), values(nodes_), values(services_)};
+  Content out{values(networks_), {}, values(nodes_), values(services_)};
+  for (const auto& [id, endpoint] : endpoints_) {
+    if (!endpoint.task_id.empty()) out.endpoints.push_back(endpoint);
+  }
+  return out;
 }
 
 }  // namespace shoal::worker

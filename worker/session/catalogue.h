@@ -43,6 +43,7 @@ class Catalogue {
   // their files are not among it: they go on as they are.
   struct Content {
     std::vector<NetworkPtr> networks;
+    // Only those of tasks. Every other endpoint of this node is restored from its own record.
     std::vector<manager::Endpoint> endpoints;
     std::vector<manager::Node> nodes;
     std::vector<ServicePtr> services;

@@ -89,7 +89,7 @@ void copy_cluster(WorkerPart& part, const Identity& identity, Snapshot& out) {
     if (id == identity.node || !gossip) continue;
     view.peers.push_back({gossip->ip, node.addresses.data_path.value_or(gossip->ip)});
   }
-  view.holds_vxlan = !catalogue.endpoints().empty() &&
+  view.holds_vxlan = !part.worker().endpoint_table().all(worker::Scope::kOverlay).empty() &&
                      std::ranges::count(out.warnings, "overlay-network", &HealthWarning::code) == 0;
   if (!out.has_session) return copy_known_managers(part, identity, out);
   // The leader's warnings are current only while the session lasts.

@@ -57,9 +57,9 @@ Ingress::Ingress(NodeId self, IngressPorts& ports, Clock& clock, std::unique_ptr
 
 Ingress::~Ingress() { timer_->cancel(); }
 
-const manager::Network* Ingress::network() const {
+NetworkPtr Ingress::network() const {
   for (const auto& [id, network] : ports_.catalogue().networks()) {
-    if (network->spec.ingress) return network.get();
+    if (network->spec.ingress) return network;
   }
   return nullptr;
 }
@@ -75,11 +75,10 @@ void Ingress::review() {
   if (round == 0 && clock_.now() < begun_ + kPatience) {
     return timer_->wake_at(begun_ + kPatience, guarded([this] { review(); }));
   }
-  const manager::Network* const wanted = is_published() ? network() : nullptr;
-  const std::vector<Attachment> attachments = ports_.attachments();
-  keep_gate(wanted, attachments);
-  IngressState state = wanted == nullptr ? IngressState() : state_of(*wanted, attachments);
-  const bool changed = !state_ || !same(*state_, state);
+  const NetworkPtr wanted = is_published() ? network() : nullptr;
+  keep_gate(wanted.get());
+  const bool changed = update_state(wanted);
+  const IngressState& state = *state_;
   const bool well = !changed && (tries_ == 0 || changing_gate_);
   if (well && round == round_) return;
   // Nothing of it is this plane's; but what came before may not be in place yet.
@@ -89,10 +88,25 @@ void Ingress::review() {
     return;
   }
   round_ = round;
-  state_ = state;
   ++passing_;
-  ports_.set_state(std::move(state),
-                   guarded([this, round](const IngressPass& pass) { passed(round, pass); }));
+  ports_.set_state(state, guarded([this, round](const IngressPass& pass) { passed(round, pass); }));
+}
+
+bool Ingress::update_state(const NetworkPtr& wanted) {
+  const auto revision = wanted ? ports_.revision(wanted->id) : IngressPorts::Revision();
+  if (state_ && wanted && wanted == state_network_ && revision == state_revision_) {
+    follow_services(wanted->id, ipv4_only_);
+    const bool changed = state_->services != published_ || state_->complete != ports_.knows_peers();
+    state_->services = published_;
+    state_->complete = ports_.knows_peers();
+    return changed;
+  }
+  state_network_ = wanted;
+  state_revision_ = revision;
+  IngressState state = wanted ? state_of(*wanted) : IngressState();
+  const bool changed = !state_ || !same(*state_, state);
+  state_ = std::move(state);
+  return changed;
 }
 
 void Ingress::passed(uint64_t round, const IngressPass& pass) {
@@ -120,13 +134,10 @@ void Ingress::retry() {
 }
 
 // Attached while a service publishes, to the network that is the ingress' now.
-void Ingress::keep_gate(const manager::Network* wanted,
-                        const std::vector<Attachment>& attachments) {
+void Ingress::keep_gate(const manager::Network* wanted) {
   if (changing_gate_) return;
-  const std::string name = manager::ingress_endpoint_name(self_);
-  const auto gate = std::find_if(attachments.begin(), attachments.end(),
-                                 [&](const auto& each) { return each.endpoint.spec.name == name; });
-  if (gate == attachments.end()) {
+  const Attachment* const gate = ports_.attachment(manager::ingress_endpoint_name(self_));
+  if (gate == nullptr) {
     if (wanted == nullptr) return gate_problem_.clear();
     if (clock_.now() >= next_attach_) return attach_gate(wanted->id);
     return timer_->wake_at(next_attach_, guarded([this] { review(); }));
@@ -137,7 +148,7 @@ void Ingress::keep_gate(const manager::Network* wanted,
     return;
   }
   changing_gate_ = true;
-  ports_.detach(gate->endpoint.id, guarded([this](const Status& detached) {
+  ports_.detach(EndpointId(gate->endpoint.id), guarded([this](const Status& detached) {
                   changing_gate_ = false;
                   if (!detached.ok()) {
                     log::warn(kLog, "cannot detach the ingress endpoint error={}",
@@ -171,16 +182,15 @@ void Ingress::attach_gate(const NetworkId& network) {
                 }));
 }
 
-IngressState Ingress::state_of(const manager::Network& network,
-                               const std::vector<Attachment>& attachments) {
+IngressState Ingress::state_of(const manager::Network& network) {
   IngressState out;
   out.network = network.id;
   for (const manager::Subnet& subnet : network.subnets) out.subnets.push_back(subnet.prefix);
   const std::string own = manager::ingress_endpoint_name(self_);
   const bool has_tunnel = manager::is_encrypted(network.spec) && !manager::is_by_esp(network.spec);
-  for (const Attachment& each : attachments) {
-    const manager::Endpoint& endpoint = each.endpoint;
-    if (endpoint.network_id != network.id || endpoint.addresses.empty()) continue;
+  for (const Attachment* each : ports_.attachments(network.id)) {
+    const manager::Endpoint& endpoint = each->endpoint;
+    if (endpoint.addresses.empty()) continue;
     if (endpoint.spec.name == own) {
       out.own_gate = OwnGate{endpoint.mac, has_tunnel};
       std::vector<Ip> ips;
@@ -192,12 +202,13 @@ IngressState Ingress::state_of(const manager::Network& network,
       out.neighbours.emplace_back(address.ip, endpoint.mac);
     }
     out.tasks.push_back({endpoint.id,
-                         each.space,
-                         {each.ifname, address_of(endpoint.addresses, Family::kV4),
+                         each->space,
+                         {each->ifname, address_of(endpoint.addresses, Family::kV4),
                           address_of(endpoint.addresses, Family::kV6)}});
   }
   std::set<NodeId> ipv4_only;
-  for (const EndpointRecord& peer : ports_.peers(network.id)) {
+  for (const EndpointRecord* record : ports_.peers(network.id)) {
+    const EndpointRecord& peer = *record;
     if (peer.name.starts_with(manager::kIngressEndpointPrefix) && !peer.ips.empty()) {
       out.gates.push_back(gate_of(peer.ips, peer.mac));
       const std::string node = peer.name.substr(manager::kIngressEndpointPrefix.size());

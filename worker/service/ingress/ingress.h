@@ -13,6 +13,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/ports/ports.h"
@@ -28,18 +29,25 @@ namespace shoal::worker {
 // What it asks of the world; everything calls back on the strand, later.
 class IngressPorts {
  public:
+  using Revision = std::pair<uint64_t, uint64_t>;
+
   virtual ~IngressPorts() = default;
   // The plane (ingress_plane.h).
   virtual void set_state(IngressState state, std::function<void(IngressPass)> done) = 0;
   // The worker.
   virtual const Catalogue& catalogue() const = 0;
-  virtual std::vector<Attachment> attachments() const = 0;
+  // These return attached endpoints of this node. All pointers are valid during this turn of the
+  // strand. attachment() returns null if no endpoint has that name.
+  virtual const Attachment* attachment(const std::string& name) const = 0;
+  virtual std::vector<const Attachment*> attachments(const NetworkId& network) const = 0;
+  // Changes whenever attachments() or peers() of that network do.
+  virtual Revision revision(const NetworkId& network) const = 0;
   // Whether this process has heard by now of the other nodes' endpoints.
   virtual bool knows_peers() const = 0;
   // Nodes that gossip misses.
   virtual const std::set<NodeId>& missing() const = 0;
   // Endpoints of other nodes on that network.
-  virtual std::vector<EndpointRecord> peers(const NetworkId& network) const = 0;
+  virtual std::vector<const EndpointRecord*> peers(const NetworkId& network) const = 0;
   virtual void attach(AttachRequest request, std::function<void(Result<Attached>)> done) = 0;
   virtual void detach(const EndpointId& id, std::function<void(Status)> done) = 0;
 };
@@ -69,12 +77,13 @@ class Ingress {
   std::vector<std::string> problems() const;
 
  private:
-  const manager::Network* network() const;
+  NetworkPtr network() const;
   bool is_published() const;
-  void keep_gate(const manager::Network* wanted, const std::vector<Attachment>& attachments);
+  void keep_gate(const manager::Network* wanted);
   void attach_gate(const NetworkId& network);
-  IngressState state_of(const manager::Network& network,
-                        const std::vector<Attachment>& attachments);
+  // Brings state_ up to date, and returns whether it changed. `wanted` may be null.
+  bool update_state(const NetworkPtr& wanted);
+  IngressState state_of(const manager::Network& network);
   // Makes published_ follow the catalogue.
   void follow_services(const NetworkId& network, std::set<NodeId> ipv4_only);
   void publish(const ServiceView& told, const NetworkId& network);
@@ -104,8 +113,10 @@ class Ingress {
   std::set<NodeId> missing_;
   std::set<NodeId> ipv4_only_;         // nodes whose kernels have no IPv6
   std::optional<IngressState> state_;  // as set last
-  uint64_t round_ = 0;                 // as told last
-  int passing_ = 0;                    // states that the plane was given and did not answer yet
+  NetworkPtr state_network_;  // state_ has the endpoints of this network, as of state_revision_.
+  IngressPorts::Revision state_revision_;
+  uint64_t round_ = 0;  // as told last
+  int passing_ = 0;     // states that the plane was given and did not answer yet
   bool changing_gate_ = false;
   // Each attach takes an address, which is quarantined after a failure.
   Backoff attach_backoff_{kRetry, kMaxRetry};

@@ -41,10 +41,32 @@ struct World final : IngressPorts {
     passed = std::move(done);
   }
   const Catalogue& catalogue() const override { return known; }
-  std::vector<Attachment> attachments() const override { return attached; }
+  const Attachment* attachment(const std::string& name) const override {
+    const auto found = std::ranges::find_if(
+        attached, [&](const Attachment& each) { return each.endpoint.spec.name == name; });
+    return found == attached.end() ? nullptr : &*found;
+  }
+  std::vector<const Attachment*> attachments(const NetworkId& network) const override {
+    ++listings;
+    std::vector<const Attachment*> out;
+    for (const Attachment& each : attached) {
+      if (each.endpoint.network_id == network) out.push_back(&each);
+    }
+    return out;
+  }
+  Revision revision(const NetworkId&) const override {
+    if (seen != std::pair(attached, records)) ++changes;
+    seen = {attached, records};
+    return {changes, 0};
+  }
   bool knows_peers() const override { return knowing; }
   const std::set<NodeId>& missing() const override { return missed; }
-  std::vector<EndpointRecord> peers(const NetworkId&) const override { return records; }
+  std::vector<const EndpointRecord*> peers(const NetworkId&) const override {
+    std::vector<const EndpointRecord*> out;
+    out.reserve(records.size());
+    for (const EndpointRecord& each : records) out.push_back(&each);
+    return out;
+  }
   void attach(AttachRequest request, std::function<void(Result<Attached>)> done) override {
     requests.push_back(std::move(request));
     attach_done = std::move(done);
@@ -59,6 +81,9 @@ struct World final : IngressPorts {
   bool knowing = true;
   std::set<NodeId> missed;
   std::vector<EndpointRecord> records;
+  mutable std::pair<std::vector<Attachment>, std::vector<EndpointRecord>> seen;  // by revision()
+  mutable uint64_t changes = 0;
+  mutable int listings = 0;
   std::vector<IngressState> states;
   std::function<void(IngressPass)> passed;
   std::vector<AttachRequest> requests;
@@ -187,6 +212,20 @@ TEST_F(IngressTest, TasksHereAndGatesElsewhereAreTold) {
                                           {ip("10.0.0.9"), Mac({2, 0, 0, 0, 0, 9})}}));
   ASSERT_EQ(state.tasks.size(), 1U);
   EXPECT_EQ(state.tasks[0].tables, (vxlan::ReturnTables{"eth0", ip("10.0.0.9"), {}}));
+}
+
+TEST_F(IngressTest, EndpointsAreReadOnlyAfterTheyChanged) {
+  tell(1, "web", {"10.0.0.9"});
+  attach_gate();
+  world_.passed({});
+  const int listings = world_.listings;
+  ingress_.review();
+  tell(2, "web", {"10.0.0.8"});
+  EXPECT_EQ(world_.states.back().services.find("web")->backends, std::vector<Ip>{ip("10.0.0.8")});
+  EXPECT_EQ(world_.listings, listings);
+  world_.attached.push_back(attachment("web.1.x", "10.0.0.8"));
+  ingress_.review();
+  EXPECT_EQ(world_.states.back().tasks.size(), 1U);
 }
 
 TEST_F(IngressTest, WhoHasJustBegunSaysThatMoreGatesMayCome) {
