@@ -77,6 +77,7 @@ shoal_test(worker_reconcile_test
 shoal_library(worker_services PURE SOURCES service/balance/service_map.cc DEPS worker_session worker_dns_names)
 shoal_library(worker_balancer SHELL
   SOURCES service/balance/balancer.cc service/balance/engine.cc service/balance/space_table.cc
+          service/balance/ruleset_watch.cc
   LOCAL_NAMES kComponent
   DEPS worker_services worker_attach vxlan_filter vxlan_netlink base_runtime)
 shoal_test(worker_balance_test SOURCES service/balance/service_map_test.cc DEPS worker_services)

@@ -13,6 +13,7 @@
 #include "tests/netns/probe.h"
 #include "tests/netns/vip_sockets.h"
 #include "worker/service/balance/balancer.h"
+#include "worker/service/balance/engine.h"
 
 namespace shoal::testing {
 namespace {
@@ -407,6 +408,28 @@ TEST_F(Vips, WhatSomebodyElseChangesIsPutBack) {
         << damage << "\n"
         << lab_.in("e1", "nft list ruleset");
   }
+}
+
+TEST_F(Vips, APassChecksChangedNamespacesAndOneSlice) {
+  constexpr size_t kNamespaces = 40;
+  const auto engine = std::move(*worker::BalanceEngine::open());
+  const VipChange served{network_, vip4_, std::make_shared<const std::vector<Ip>>(1, address(2))};
+  engine->change(std::span(&served, 1));
+  for (size_t i = 0; i < kNamespaces; ++i) {
+    const std::string name = "many" + std::to_string(i);
+    const std::string path = lab_.add_namespace(name);
+    const auto identity = lab_.space(name).identity();
+    ASSERT_TRUE(engine->lead({path, 0, 0, identity.device, identity.inode}, {network_}).ok());
+  }
+  EXPECT_EQ(engine->pass(worker::Look::kEverywhere, true).checked, kNamespaces);
+  EXPECT_EQ(engine->pass(worker::Look::kEverywhere, true).checked,
+            worker::scan_slice_size(kNamespaces));
+  const std::string before = lab_.in("many7", "nft list ruleset");
+  lab_.in("many7", "nft flush ruleset");
+  const auto pass = engine->pass(worker::Look::kStirred, true);
+  EXPECT_EQ(pass.checked, 1U);
+  EXPECT_EQ(pass.ops, 1U);
+  EXPECT_EQ(lab_.in("many7", "nft list ruleset"), before);
 }
 
 TEST_F(Vips, NamespacesWithoutServicesAreLeftAlone) {

@@ -10,6 +10,7 @@
 #include "worker/kernel/background_closer.h"
 #include "worker/kernel/handles.h"
 #include "worker/kernel/plane_loop.h"
+#include "worker/service/balance/ruleset_watch.h"
 
 namespace shoal::worker {
 
@@ -32,6 +33,8 @@ class SharedDnsRules::Tables {
     remove(sandbox);
     Space& space = spaces_.emplace(sandbox, Space{std::move(opened), port}).first->second;
     const Status written = write(space);
+    rulesets_.add(sandbox, space.opened.fd);
+    pending_.insert(sandbox);
     if (written) return;
     log::warn("dns", "cannot redirect DNS queries, will retry netns={} error={}",
               space.opened.ref.path, written.error().message);
@@ -40,6 +43,8 @@ class SharedDnsRules::Tables {
   void remove(const std::string& sandbox) {
     auto removed = spaces_.extract(sandbox);
     if (removed.empty()) return;
+    rulesets_.remove(sandbox);
+    pending_.erase(sandbox);
     Space& space = removed.mapped();
     const Status done = commit(space, vxlan::nft::Transaction::removing(vxlan::kSharedDnsTableId));
     if (!done) {
@@ -49,12 +54,18 @@ class SharedDnsRules::Tables {
     closer_.close(std::move(space));
   }
 
-  Pass pass(Look, bool) {
+  Pass pass(Look look, bool) {
     Pass out;
-    for (auto& [sandbox, space] : spaces_) {
+    pending_.merge(rulesets_.take_changed());
+    if (look == Look::kEverywhere) {
+      for (std::string& sandbox : round_.next(spaces_).keys) pending_.insert(std::move(sandbox));
+    }
+    for (const std::string& sandbox : std::set(pending_)) {
       out.interrupted = hurried_();
       if (out.interrupted) break;
+      Space& space = spaces_.at(sandbox);
       const Result<bool> repaired = repair(space);
+      if (repaired && !*repaired) pending_.erase(sandbox);
       if (!repaired) {
         out.problems.insert("cannot redirect DNS queries in " + space.opened.ref.path + ": " +
                             repaired.error().message);
@@ -124,6 +135,9 @@ class SharedDnsRules::Tables {
   BackgroundCloser closer_;
   std::function<bool()> hurried_;
   std::map<std::string, Space> spaces_;  // by sandbox
+  RulesetWatch rulesets_;
+  ScanRound<std::string> round_;
+  std::set<std::string> pending_;  // The next pass checks these sandboxes.
   bool lacks_tproxy_ = false;
 };
 

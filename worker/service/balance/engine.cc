@@ -37,24 +37,39 @@ Backends BalanceEngine::backends_for(const Space& space, const Vip& vip) const {
 }
 
 Status BalanceEngine::lead(const NamespaceRef& space, std::vector<NetworkId> networks) {
-  const std::pair key(space.device, space.inode);
+  const std::string key = std::to_string(space.device) + ":" + std::to_string(space.inode);
   if (networks.empty()) {
-    Space left{space, {}, {}, false, false};
-    const auto known = spaces_.find(key);
-    if (known != spaces_.end()) {
-      left = std::move(known->second);
-      spaces_.erase(known);
-    }
+    auto known = spaces_.extract(key);
+    Space left = known.empty() ? Space{.key = key, .ref = space} : std::move(known.mapped());
     Status removed = unless_gone(take_away(left));
-    if (left.table) closer_.close(std::move(*left.table));
+    close_table(left);
+    pending_.erase(key);
     return removed;
   }
   Space& known = spaces_[key];
+  known.key = key;
   known.ref = space;
   if (known.networks == networks) return ok_status();
   known.networks = std::move(networks);
+  pending_.insert(key);
   const Result<size_t> made = make(known);
   return made ? ok_status() : unless_gone(made.error());
+}
+
+Status BalanceEngine::open_table(Space& space) {
+  const OpenedNamespace opened = SHOAL_TRY(open_namespace(space.ref));
+  space.table.emplace(SHOAL_TRY(SpaceTable::open(space.ref, opened.fd)));
+  space.looked = true;
+  rulesets_.add(space.key, opened.fd);
+  return ok_status();
+}
+
+void BalanceEngine::close_table(Space& space) {
+  rulesets_.remove(space.key);
+  draining_.erase(space.key);
+  expiring_.erase(space.key);
+  if (space.table) closer_.close(std::move(*space.table));
+  space.table.reset();
 }
 
 SpaceTable::Vips BalanceEngine::wanted(const Space& space) const {
@@ -71,22 +86,17 @@ Result<size_t> BalanceEngine::make(Space& space) {
   const SpaceTable::Vips vips = wanted(space);
   if (!space.table && vips.empty()) return size_t{0};
   space.due = true;
-  if (!space.table) {
-    OpenedNamespace opened = SHOAL_TRY(open_namespace(space.ref));
-    space.table.emplace(SHOAL_TRY(SpaceTable::open(std::move(opened.fd))));
-    space.looked = true;
-  }
+  pending_.insert(space.key);
+  if (!space.table) SHOAL_TRY(open_table(space));
   const size_t changed = SHOAL_TRY(space.table->make(vips));
   space.due = false;
+  if (space.table->is_draining()) draining_.insert(space.key);
   return changed;
 }
 
 // An earlier process may have left a table where this one never needed any.
 Status BalanceEngine::take_away(Space& space) {
-  if (!space.table && !space.looked) {
-    OpenedNamespace opened = SHOAL_TRY(open_namespace(space.ref));
-    space.table.emplace(SHOAL_TRY(SpaceTable::open(std::move(opened.fd))));
-  }
+  if (!space.table && !space.looked) SHOAL_TRY(open_table(space));
   if (!space.table || !space.table->is_there()) return ok_status();
   return space.table->remove();
 }
@@ -119,7 +129,9 @@ void BalanceEngine::change(Space& space, std::span<const VipChange> changes) {
       const Vip vip{change.backends, change.client_affinity};
       here.push_back({change.vip, backends_for(space, vip), change.missing});
     }
-    if (space.table->change(here).ok()) return;
+    const Status changed = space.table->change(here);
+    if (space.table->is_draining()) draining_.insert(space.key);
+    if (changed) return;
   }
   const Result<size_t> made = make(space);
   if (made) return;
@@ -128,43 +140,53 @@ void BalanceEngine::change(Space& space, std::span<const VipChange> changes) {
              name_of(space.ref), made.error().message);
 }
 
-BalanceEngine::Pass BalanceEngine::pass(Look, bool) {
+Result<size_t> BalanceEngine::check(Space& space) {
+  if (!space.looked) {
+    SHOAL_TRY(open_table(space));
+    if (space.table && !space.table->is_there()) close_table(space);
+    return make(space);
+  }
+  // If the table could not be opened, make() tries again.
+  if (!space.table) return space.due ? make(space) : size_t{0};
+  if (!SHOAL_TRY(space.table->look()) && !space.due) return size_t{0};
+  const size_t changed = SHOAL_TRY(make(space));
+  if (changed > 0) {
+    log::info(kComponent,
+              "restored nftables table changed by another process table=shoal-vip netns={}",
+              name_of(space.ref));
+  }
+  return changed;
+}
+
+BalanceEngine::Pass BalanceEngine::pass(Look look, bool) {
   Pass out;
-  for (auto& [key, space] : spaces_) {
-    if (hurried_ && hurried_()) {
-      out.interrupted = true;
-      return out;
+  pending_.merge(rulesets_.take_changed());
+  // The loop repeats an interrupted pass at once, which must not count as another period.
+  if (look == Look::kEverywhere && !interrupted_) {
+    for (std::string& key : round_.next(spaces_).keys) pending_.insert(std::move(key));
+    expiring_ = std::exchange(draining_, {});
+    pending_.insert(expiring_.begin(), expiring_.end());
+  }
+  for (const std::string& key : std::set(pending_)) {
+    out.interrupted = hurried_ && hurried_();
+    if (out.interrupted) break;
+    Space& space = spaces_.at(key);
+    if (expiring_.erase(key) != 0 && space.table) {
+      space.table->expire_flows();
+      if (space.table->is_draining()) draining_.insert(key);
     }
-    const auto look = [&]() -> Result<size_t> {
-      if (!space.looked) {
-        OpenedNamespace opened = SHOAL_TRY(open_namespace(space.ref));
-        SpaceTable table = SHOAL_TRY(SpaceTable::open(std::move(opened.fd)));
-        space.looked = true;
-        if (table.is_there()) {
-          space.table.emplace(std::move(table));
-        } else {
-          closer_.close(std::move(table));
-        }
-        return make(space);
-      }
-      if (!space.table) return size_t{0};
-      if (!SHOAL_TRY(space.table->look()) && !space.due) return size_t{0};
-      const size_t changed = SHOAL_TRY(make(space));
-      if (changed > 0) {
-        log::info(kComponent,
-                  "restored nftables table changed by another process table=shoal-vip netns={}",
-                  name_of(space.ref));
-      }
-      return changed;
-    };
-    const Result<size_t> changed = look();
+    ++out.checked;
+    pending_.erase(key);
+    const Result<size_t> changed = check(space);
     if (changed) {
       out.ops += *changed;
     } else if (changed.error().code != ErrorClass::kNotFound) {
+      pending_.insert(key);
       out.problems.insert("cannot configure service load balancing in " + name_of(space.ref) +
                           ": " + changed.error().message);
     }
   }
+  interrupted_ = out.interrupted;
   return out;
 }
 

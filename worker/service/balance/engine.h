@@ -1,6 +1,7 @@
 // BalanceEngine: the tables of all namespaces of this host that are on networks with services.
 // Owned by the balancer's thread (worker/kernel/plane_loop.h), which tells it by calls what is new
-// and has it look at everything now and then.
+// and calls pass() periodically. A pass checks the namespaces whose ruleset changed, those with
+// unfinished work, and one ScanRound slice of the others.
 #pragma once
 
 #include <functional>
@@ -16,6 +17,7 @@
 #include "worker/kernel/background_closer.h"
 #include "worker/kernel/handles.h"
 #include "worker/kernel/look.h"
+#include "worker/service/balance/ruleset_watch.h"
 #include "worker/service/balance/space_table.h"
 
 namespace shoal::worker {
@@ -25,6 +27,7 @@ class BalanceEngine {
   struct State {};  // all is told by calls
   struct Pass {
     size_t ops = 0;
+    size_t checked = 0;  // namespaces
     bool interrupted = false;
     std::set<std::string> problems;
 
@@ -49,6 +52,7 @@ class BalanceEngine {
 
  private:
   struct Space {
+    std::string key;
     NamespaceRef ref;
     std::vector<NetworkId> networks;
     std::optional<SpaceTable> table;  // once there was something to lead to
@@ -64,7 +68,10 @@ class BalanceEngine {
   BalanceEngine(WatchSet watches, uint64_t salt) : watches_(std::move(watches)), salt_(salt) {}
   Backends backends_for(const Space& space, const Vip& vip) const;
   SpaceTable::Vips wanted(const Space& space) const;
+  Status open_table(Space& space);
+  void close_table(Space& space);
   Result<size_t> make(Space& space);
+  Result<size_t> check(Space& space);
   Status take_away(Space& space);
   void change(Space& space, std::span<const VipChange> changes);
 
@@ -73,7 +80,13 @@ class BalanceEngine {
   std::function<bool()> hurried_;
   const uint64_t salt_;  // of this host's clients: a namespace's inode is another's elsewhere
   std::map<NetworkId, std::map<Ip, Vip>> networks_;
-  std::map<std::pair<uint64_t, uint64_t>, Space> spaces_;  // by device and inode
+  std::map<std::string, Space> spaces_;  // by device and inode
+  RulesetWatch rulesets_;
+  ScanRound<std::string> round_;
+  std::set<std::string> pending_;   // The next pass checks these namespaces.
+  std::set<std::string> draining_;  // See SpaceTable::is_draining().
+  std::set<std::string> expiring_;  // These were draining when the current period began.
+  bool interrupted_ = false;        // The last pass gave way to a change.
 };
 
 }  // namespace shoal::worker

@@ -6,6 +6,7 @@
 
 #include "base/runtime/log.h"
 #include "vxlan/filter/nft_encode.h"
+#include "worker/kernel/namespace_check.h"
 
 namespace shoal::worker {
 namespace {
@@ -25,9 +26,9 @@ bool is_same_set(std::vector<Ip> a, std::vector<Ip> b) {
 
 }  // namespace
 
-Result<SpaceTable> SpaceTable::open(vxlan::NamespaceFd space) {
+Result<SpaceTable> SpaceTable::open(const NamespaceRef& ref, const vxlan::NamespaceFd& space) {
   vxlan::NetfilterSocket socket = SHOAL_TRY(vxlan::NetfilterSocket::open(space));
-  SpaceTable table(std::move(space), std::move(socket));
+  SpaceTable table(ref, std::move(socket));
   SHOAL_TRY(table.read());
   return table;
 }
@@ -91,7 +92,8 @@ Status SpaceTable::write(const Vips& wanted) {
   there_ = true;
   known_ = true;
   most_chains_ = chains_.size() + kSpareChains;
-  return vxlan::run_in_namespace(space_, [] { return vxlan::write_sysctl(kLiberal, "1", true); });
+  const OpenedNamespace space = SHOAL_TRY(open_namespace(space_));
+  return vxlan::run_in_namespace(space.fd, [] { return vxlan::write_sysctl(kLiberal, "1", true); });
 }
 
 Status SpaceTable::change(std::span<const Change> changes) {
@@ -182,9 +184,12 @@ void SpaceTable::forget(const Left& left,
   }
 }
 
-Result<bool> SpaceTable::look() {
+void SpaceTable::expire_flows() {
   forget(left_, [](const vxlan::LedFlow& flow) { return !flow.settled; });
   left_ = std::exchange(leaving_, {});
+}
+
+Result<bool> SpaceTable::look() {
   if (known_ && SHOAL_TRY(socket_.generation()) == generation_) return false;
   if (!known_ && !there_) return false;
   const bool was_known = known_;

@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "vxlan/filter/elements.h"
+#include "worker/overlay/reconcile/state.h"
 #include "worker/service/balance/service_map.h"
 
 namespace shoal::worker {
@@ -29,8 +30,8 @@ class SpaceTable {
  public:
   using Vips = std::map<Ip, Backends>;
 
-  // Looks whether there is a table, and what is in it.
-  static Result<SpaceTable> open(vxlan::NamespaceFd space);
+  // Looks whether there is a table, and what is in it. `space` is the namespace of `ref`.
+  static Result<SpaceTable> open(const NamespaceRef& ref, const vxlan::NamespaceFd& space);
 
   // Makes it lead to `wanted`, nothing else; returns the number of VIPs changed. Without VIPs no
   // table is made; one that is there stays, for the connections that it leads.
@@ -44,11 +45,15 @@ class SpaceTable {
   Status change(std::span<const Change> changes);
   // Whether somebody else changed it since it was made or looked at; then make() is due.
   Result<bool> look();
+  // Deletes the unanswered flows of the backends that left before the previous call. Call it once
+  // per period for as long as is_draining().
+  void expire_flows();
+  bool is_draining() const { return !left_.empty() || !leaving_.empty(); }
   Status remove();
   bool is_there() const { return there_; }
 
  private:
-  SpaceTable(vxlan::NamespaceFd space, vxlan::NetfilterSocket socket)
+  SpaceTable(NamespaceRef space, vxlan::NetfilterSocket socket)
       : space_(std::move(space)), socket_(std::move(socket)) {}
 
   Status read();
@@ -59,7 +64,7 @@ class SpaceTable {
   void forget(std::span<const Change> changes, std::span<const Backends> before);
   void forget(const Left& left, const std::function<bool(const vxlan::LedFlow&)>& condition);
 
-  vxlan::NamespaceFd space_;
+  NamespaceRef space_;
   vxlan::NetfilterSocket socket_;
   bool there_ = false;
   bool known_ = false;  // it is as the four below say
@@ -67,7 +72,7 @@ class SpaceTable {
   std::set<vxlan::VipChain> chains_;
   size_t most_chains_ = 0;   // before it is written anew, without those that nobody needs
   uint32_t generation_ = 0;  // of all rules there
-  // Backends that left and may still owe an answer, before the last look and since.
+  // Backends that left and may still owe an answer, before the last expire_flows() and since.
   Left left_;
   Left leaving_;
 };
