@@ -82,7 +82,17 @@ void ConnectionBudget::forget_closed(Instant now) {
 
 size_t ConnectionBudget::open_descriptors(Instant now) {
   if (descriptors_ == nullptr) return 0;
-  if (now < next_count_) return open_descriptors_;
+  // Since Linux 6.2, the size of this directory is the number of open descriptors.
+  if (struct stat status{}; fstat(dirfd(descriptors_.get()), &status) == 0 && status.st_size > 0) {
+    return static_cast<size_t>(status.st_size);
+  }
+  // A large table is slow to count, and an old count is good enough far below the limit.
+  constexpr size_t kLargeTable = 512;
+  constexpr Duration kMaxAge = std::chrono::seconds(10);
+  rlimit files{};
+  getrlimit(RLIMIT_NOFILE, &files);
+  const bool ample = open_descriptors_ > kLargeTable && open_descriptors_ < files.rlim_cur / 4;
+  if (now < (ample ? next_count_ + kMaxAge : next_count_)) return open_descriptors_;
   open_descriptors_ = 0;
   rewinddir(descriptors_.get());
   while (const dirent* entry = readdir(descriptors_.get())) {
