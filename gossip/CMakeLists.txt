@@ -30,7 +30,7 @@ shoal_test(gossip_swim_test SOURCES swim/swim_test.cc swim/accusation_test.cc sw
   DEPS gossip_swim)
 shoal_test(gossip_table_test SOURCES table/table_test.cc DEPS gossip_table)
 shoal_test(gossip_node_test SOURCES node/core_test.cc node/path_probe_test.cc node/recent_events_test.cc
-    node/spread_test.cc
+    node/send_queue_test.cc node/spread_test.cc
   DEPS gossip_node)
 shoal_test(gossip_hostile_test OPTIMIZED SOURCES node/hostile_test.cc DEPS gossip_node)
 shoal_test(gossip_driver_test SOURCES driver/gossip_test.cc driver/datagrams_test.cc driver/streams_test.cc

@@ -38,8 +38,18 @@ void Core::receive_packet(const HostPort& from, ByteView plain, Instant now) {
   const DropReason drop = swim_.hear(packet->head, from, now);
   if (drop != DropReason::kNone) return count_drop(drop);
   heard_[from] = {packet->head.sender, epoch_of(packet->head.incarnation)};
+  NetworkId broadcast_in;
   for (const Message& message : packet->messages) {
-    receive_message(packet->head, from, message, now);
+    if (const auto* broadcast = std::get_if<Broadcast>(&message)) {
+      broadcast_in = broadcast->network;
+    } else if (const auto* event = std::get_if<EntryEvent>(&message)) {
+      // Members first: an entry may be of one this packet introduced.
+      settle(now);
+      const bool own = event->owner == packet->head.sender;
+      receive_entry(*event, own && event->network == broadcast_in, now);
+    } else {
+      receive_message(packet->head, from, message, now);
+    }
   }
   settle(now);
 }
@@ -108,10 +118,6 @@ void Core::receive_message(const Head& head, const HostPort& from, const Message
     swim_.receive_testimony(head.sender, *testimony);
   } else if (const auto* claim = std::get_if<Claim>(&message)) {
     swim_.receive_claim(*claim, from, true, now);
-  } else if (const auto* event = std::get_if<EntryEvent>(&message)) {
-    // Members first: an entry may be of one this packet introduced.
-    settle(now);
-    receive_entry(*event, now);
   } else if (const auto* digest = std::get_if<Digest>(&message)) {
     settle(now);
     receive_digest(head.sender, *digest, now);
@@ -131,10 +137,10 @@ void Core::receive_message(const Head& head, const HostPort& from, const Message
   // What belongs to exchanges says nothing outside of one.
 }
 
-void Core::receive_entry(const EntryEvent& event, Instant now) {
+void Core::receive_entry(const EntryEvent& event, bool broadcast, Instant now) {
   if (swim_.is_forgotten(event.owner)) return;
   if (!tables_.receive(event, now)) return spread_.note(event, now);
-  tell(event, Spread::News::kHeard);
+  tell(event, broadcast ? Spread::News::kBroadcast : Spread::News::kHeard);
 }
 
 void Core::tell(const EntryEvent& event, Spread::News news) {
@@ -282,15 +288,21 @@ std::optional<Bytes> Core::preface(const NetworkId& network) const {
 
 void Core::spread(Instant now) {
   spread_.tick(now);
+  // Messages for one node share packets, such as a join and the first entry in that network.
+  std::map<HostPort, Packer> packers;
   for (const Spread::Outgoing& out : spread_.take_outgoing()) {
+    const size_t size = size_of(out.messages);
     for (const NodeId& node : out.to) {
       const auto address = swim_.address_of(node);
       if (!address) continue;
-      Packer packer(swim_.head(), plain_budget());
+      const auto [it, added] = packers.try_emplace(*address, swim_.head(), plain_budget());
+      Packer& packer = it->second;
+      // A Broadcast must stay in one packet with its events.
+      if (!added && size > packer.room()) emit(*address, packer, false, false);
       for (const SharedBytes& message : out.messages) packer.add(*message);
-      emit(*address, packer, false, false);
     }
   }
+  for (auto& [address, packer] : packers) emit(address, packer, false, false);
 }
 
 void Core::send(const HostPort& to, const std::vector<Message>& messages) {

@@ -182,7 +182,7 @@ class Core : private Spread::Audience {
 
   // Packets (core.cc).
   void receive_message(const Head& head, const HostPort& from, const Message& message, Instant now);
-  void receive_entry(const EntryEvent& event, Instant now);
+  void receive_entry(const EntryEvent& event, bool broadcast, Instant now);
   void receive_note(const NodeId& sender, const Note& note);  // notes.cc
   void settle(Instant now);
   void restored();

@@ -30,6 +30,7 @@ class RecentEvents {
   // `encoded` may be null. Of what is known, only bytes that were not here are news.
   void add(uint32_t tag, SharedBytes encoded, Instant now);
   void expire(Instant now);
+  size_t size() const { return tags_.size(); }
   size_t bytes() const { return bytes_; }
 
  private:

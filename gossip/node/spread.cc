@@ -31,6 +31,12 @@ SharedBytes share(Bytes bytes) { return std::make_shared<const Bytes>(std::move(
 
 }  // namespace
 
+size_t size_of(const std::vector<SharedBytes>& messages) {
+  size_t size = 0;
+  for (const SharedBytes& message : messages) size += message->size();
+  return size;
+}
+
 size_t spread_fanout(size_t peers) {
   const double wanted = std::ceil(0.75 * std::log(static_cast<double>(peers + 1)));
   return std::max(kMinFanout, static_cast<size_t>(wanted));
@@ -43,6 +49,7 @@ Spread::Spread(const SpreadConfig& config, Audience& audience, size_t packet_roo
       queue_(config.max_queue),
       packets_(config.packet_rate, config.packet_burst),
       bytes_(config.byte_rate, config.byte_burst),
+      broadcasts_(config.broadcast_rate, config.broadcast_rate),
       recent_({kMaxKnown, kMaxKept, config.keep_event, config.keep_tag}) {}
 
 bool Spread::tell(const EntryEvent& event, News news, Instant now) {
@@ -54,9 +61,10 @@ bool Spread::tell(const EntryEvent& event, News news, Instant now) {
   const bool small = peers <= config_.direct_peers;
   if (echoes_.size() >= kMaxEchoes) echoes_.pop_front();
   echoes_.push_back({event.network, tag, kEchoes, now});
-  if (small && news == News::kHeard) return true;
+  if (small && (news == News::kHeard || news == News::kBroadcast)) return true;
   const bool own = news == News::kOwn;
   announce_later(event.network, small && own ? &Announcing::own : &Announcing::fresh, tag, now);
+  if (news == News::kBroadcast) return true;
   const auto kind = own ? SendQueue::Kind::kOwn : SendQueue::Kind::kRelayed;
   if (queue_.push({event.network, encoded, kind, now})) return true;
   ++counts_.overflowed;
@@ -115,6 +123,7 @@ void Spread::receive(const NodeId& from, const Pull& pull, Instant now) {
 void Spread::tick(Instant now) {
   packets_.refill(now);
   bytes_.refill(now);
+  broadcasts_.refill(now);
   recent_.expire(now);
   flush(now);
   announce(now);
@@ -170,8 +179,27 @@ void Spread::flush_network(const NetworkId& network, std::vector<SharedBytes> ow
     send(audience_.sample(network, fanout), std::move(relayed));
     return;
   }
+  if (broadcast(network, own)) own.clear();
   own.insert(own.end(), relayed.begin(), relayed.end());
-  send(audience_.sample(network, fanout), std::move(own));
+  if (!own.empty()) send(audience_.sample(network, fanout), std::move(own));
+}
+
+// Returns false if the events have to be relayed instead.
+bool Spread::broadcast(const NetworkId& network, const std::vector<SharedBytes>& own) {
+  const size_t peers = audience_.audience(network);
+  if (own.empty() || peers > config_.broadcast_peers || broadcasts_.empty() ||
+      recent_.size() > config_.broadcast_max_events) {
+    return false;
+  }
+  std::vector<SharedBytes> messages{share(encode_message(Broadcast{network}))};
+  messages.insert(messages.end(), own.begin(), own.end());
+  // The first message applies only to its own packet.
+  const size_t size = size_of(messages);
+  if (size > packet_room_) return false;
+  broadcasts_.take(static_cast<double>(peers));
+  bytes_.take(static_cast<double>((size + kPacketOverhead) * peers));
+  outgoing_.push_back({audience_.sample(network, peers), std::move(messages)});
+  return true;
 }
 
 void Spread::announce(Instant now) {
@@ -253,8 +281,7 @@ void Spread::piggyback(Packer& packer, Instant now) {
 
 void Spread::send(std::vector<NodeId> to, std::vector<SharedBytes> messages) {
   if (to.empty() || messages.empty()) return;
-  size_t size = 0;
-  for (const SharedBytes& message : messages) size += message->size();
+  const size_t size = size_of(messages);
   const size_t packets = (size + packet_room_ - 1) / packet_room_;
   packets_.take(static_cast<double>(packets * to.size()));
   bytes_.take(static_cast<double>((size + packets * kPacketOverhead) * to.size()));

@@ -7,9 +7,12 @@
 //                   all but a few in a thousand, the tags, of 4 bytes, find these. Under load F is
 //                   4, and tags, which share packets then, are told a third time: whom all Haves of
 //                   a moment missed would lack each event of it with no copy.
+//   broadcast       In a large network of up to `broadcast_peers`, the owner sends the event to all
+//                   peers while events are few. They tell its tag as above, but send no copies.
+//                   That takes a quarter of the packets, and no peer waits for a tag.
 //
-// In both, whoever got it adds the tag to the next few packets it sends anyway (its probes). Who
-// lacks what a tag stands for asks its sender for it (Pull). What even this misses is found by
+// In all cases, whoever got it adds the tag to the next few packets it sends anyway (its probes).
+// Who lacks what a tag stands for asks its sender for it (Pull). What even this misses is found by
 // holes in sequences and by digests, elsewhere.
 //
 // Events wait for company (SendQueue): none when little happens, then a flush interval, and when
@@ -36,6 +39,13 @@ struct SpreadConfig {
   // Networks up to this size are small: what an event costs its owner is still less than what
   // relays would cost together.
   size_t direct_peers = 32;
+  // A broadcast to this many peers takes the owner a few milliseconds.
+  size_t broadcast_peers = 256;
+  // Packets of broadcasts per second, and after a pause. Further events are relayed instead.
+  double broadcast_rate = 2000;
+  // With this many events within `keep_tag`, relays cost less, because their packets carry the
+  // events of many owners.
+  size_t broadcast_max_events = 300;
   // An event waits this long for company: a joining, for what is in the network.
   Duration company = std::chrono::milliseconds(1);
   // Between two flushes, so that what comes in bursts shares packets.
@@ -63,6 +73,7 @@ struct SpreadConfig {
   Duration keep_tag = std::chrono::milliseconds(3000);
 };
 
+size_t size_of(const std::vector<SharedBytes>& messages);
 // F and L for a network of this many peers.
 size_t spread_fanout(size_t peers);
 
@@ -81,9 +92,10 @@ class Spread : public Seen {
     ~Audience() = default;
   };
   enum class News : uint8_t {
-    kOwn,     // of this node
-    kHeard,   // came as a packet: in a small network, from its owner to all
-    kLearnt,  // came out of an exchange: perhaps nobody else has heard of it
+    kOwn,        // of this node
+    kHeard,      // came as a packet: in a small network, from its owner to all
+    kBroadcast,  // came as a packet that its owner sent to all
+    kLearnt,     // came out of an exchange: perhaps nobody else has heard of it
   };
   struct Outgoing {
     std::vector<NodeId> to;
@@ -156,6 +168,7 @@ class Spread : public Seen {
   void flush(Instant now);
   void flush_network(const NetworkId& network, std::vector<SharedBytes> own,
                      std::vector<SharedBytes> relayed, bool loaded);
+  bool broadcast(const NetworkId& network, const std::vector<SharedBytes>& own);
   void announce(Instant now);
   void pull(Instant now);
   void send(std::vector<NodeId> to, std::vector<SharedBytes> messages);
@@ -167,6 +180,7 @@ class Spread : public Seen {
   SendQueue queue_;
   TokenBucket packets_;
   TokenBucket bytes_;
+  TokenBucket broadcasts_;
   Instant last_flush_{INT64_MIN / 2};
 
   RecentEvents recent_;

@@ -1,4 +1,4 @@
-// Spread and its queue alone: a few of them on a wire that may lose, and one among made-up peers.
+// Spread alone: a few of them on a wire that may lose, and one among made-up peers.
 #include "gossip/node/spread.h"
 
 #include <gmock/gmock.h>
@@ -14,7 +14,6 @@ namespace {
 
 using std::chrono::milliseconds;
 using std::chrono::seconds;
-using Kind = SendQueue::Kind;
 using News = Spread::News;
 
 template <typename Id>
@@ -30,68 +29,6 @@ NodeId node_number(size_t number) { return named<NodeId>("n" + std::to_string(nu
 
 EntryEvent event_of(const NodeId& owner, uint64_t sequence, size_t size = 20) {
   return {kNet, owner, 1, sequence, false, "key" + std::to_string(sequence), Bytes(size)};
-}
-
-SendQueue::Item item(Kind kind, uint8_t first, size_t size, Instant since = kBegin) {
-  Bytes bytes(size);
-  bytes[0] = first;
-  return {kNet, std::make_shared<const Bytes>(std::move(bytes)), kind, since};
-}
-
-TEST(SendQueue, KeepsEachKindsOrderAndBound) {
-  SendQueue queue(1000);
-  for (uint8_t i = 0; i < 10; ++i) EXPECT_TRUE(queue.push(item(Kind::kOwn, i, 100)));
-  for (uint8_t i = 0; i < 5; ++i) EXPECT_TRUE(queue.push(item(Kind::kRelayed, i, 100)));
-  EXPECT_FALSE(queue.push(item(Kind::kOwn, 10, 250)));
-  EXPECT_EQ(queue.bytes(), 950 + 500U) << "three of the oldest own ones made room";
-  std::vector<uint8_t> own;
-  std::vector<uint8_t> relayed;
-  while (!queue.empty()) {
-    for (const SendQueue::Item& taken : queue.take(150)) {
-      (taken.kind == Kind::kOwn ? own : relayed).push_back(taken.encoded->front());
-    }
-  }
-  EXPECT_EQ(own, (std::vector<uint8_t>{3, 4, 5, 6, 7, 8, 9, 10}));
-  EXPECT_EQ(relayed, (std::vector<uint8_t>{0, 1, 2, 3, 4}));
-  EXPECT_EQ(queue.bytes(), 0U);
-  EXPECT_TRUE(queue.push(item(Kind::kOwn, 1, 5000))) << "one may be larger than the bound";
-  EXPECT_EQ(queue.take(10).size(), 1U) << "and than a round";
-}
-
-// Rounds that hold a single event share just as well.
-TEST(SendQueue, NeitherKindStarvesTheOther) {
-  for (const size_t round : {100, 1000, 5000}) {
-    SendQueue queue(2U << 20);
-    for (int i = 0; i < 1000; ++i) queue.push(item(Kind::kOwn, 1, 900));
-    for (int i = 0; i < 6000; ++i) queue.push(item(Kind::kRelayed, 2, 150));
-    size_t own = 0;
-    size_t relayed = 0;
-    while (own + relayed < 400'000) {
-      for (const SendQueue::Item& taken : queue.take(round)) {
-        (taken.kind == Kind::kOwn ? own : relayed) += taken.encoded->size();
-      }
-    }
-    EXPECT_NEAR(static_cast<double>(own) / static_cast<double>(relayed), 3, 0.1) << round;
-  }
-}
-
-TEST(SendQueue, WhoHadNothingToSayHasNoClaimOnThePast) {
-  SendQueue queue(1U << 20);
-  for (int i = 0; i < 1000; ++i) queue.push(item(Kind::kOwn, 1, 100));
-  queue.take(90'000);
-  for (int i = 0; i < 1000; ++i) queue.push(item(Kind::kRelayed, 2, 100));
-  const auto taken = queue.take(4000);
-  EXPECT_EQ(std::count_if(taken.begin(), taken.end(),
-                          [](const auto& one) { return one.kind == Kind::kRelayed; }),
-            10);
-}
-
-TEST(SendQueue, KnowsWhoWaitsTheLongest) {
-  SendQueue queue(1000);
-  EXPECT_EQ(queue.oldest(), Instant::max());
-  queue.push(item(Kind::kRelayed, 1, 10, kBegin + seconds(1)));
-  queue.push(item(Kind::kOwn, 1, 10, kBegin + seconds(2)));
-  EXPECT_EQ(queue.oldest(), kBegin + seconds(1));
 }
 
 TEST(TokenBucket, GivesTheRateAndTheBurstAndIsReadyWhenItSays) {
@@ -223,6 +160,59 @@ TEST(Spread, InALargeNetworkEveryoneTellsAFewOnceAndTagsTwice) {
   }
   EXPECT_EQ(spread_fanout(1), 4U);
   EXPECT_EQ(spread_fanout(10'000), 7U);
+}
+
+TEST(Spread, AnOwnEventIsBroadcastInAMediumNetwork) {
+  Crowd crowd(199);
+  Spread spread(SpreadConfig(), crowd, kRoom);
+  Instant now = kBegin;
+  spread.tell(event_of(node_number(999), 1), News::kOwn, now);
+  const Told told = run(spread, now, now + milliseconds(5));
+  EXPECT_EQ(told.by_node.size(), 199U);
+  for (const auto& [node, messages] : told.by_node) {
+    ASSERT_EQ(messages.size(), 2U);
+    EXPECT_EQ(std::get<Broadcast>(messages[0]).network, kNet);
+  }
+}
+
+TEST(Spread, TheReceiverOfABroadcastSendsOnlyTagsAndServesPulls) {
+  Crowd crowd(199);
+  Spread spread(SpreadConfig(), crowd, kRoom);
+  Instant now = kBegin;
+  const EntryEvent event = event_of(node_number(1), 1);
+  spread.tell(event, News::kBroadcast, now);
+  const Told told = run(spread, now, now + milliseconds(400));
+  EXPECT_EQ(told.copies, 0U);
+  EXPECT_EQ(told.bytes, 4 * encode_message(Have{kNet, {tag_of(event)}}).size());
+  spread.receive(node_number(2), Pull{{tag_of(event)}}, now);
+  EXPECT_EQ(run(spread, now, now).copies, 1U);
+}
+
+TEST(Spread, EventsAreRelayedWhenBroadcastsWouldCostMore) {
+  const SpreadConfig config;
+  Crowd crowd(200);
+  Spread spread(config, crowd, kRoom);
+  Instant now = kBegin;
+  uint64_t sequence = 0;
+  const auto copies = [&](int events, size_t size) {
+    for (int i = 0; i < events; ++i) {
+      spread.tell(event_of(node_number(999), ++sequence, size), News::kOwn, now);
+    }
+    return run(spread, now, now + milliseconds(10)).copies;
+  };
+  EXPECT_EQ(copies(2, 900), 2 * spread_fanout(200)) << "they do not fit one packet";
+
+  size_t broadcasts = 0;
+  for (int i = 0; i < 100; ++i) broadcasts += copies(1, 20) == 200 ? 1 : 0;
+  EXPECT_NEAR(static_cast<double>(broadcasts), 20, 1) << "the burst and one second's rate";
+
+  run(spread, now, now + seconds(5));
+  for (uint64_t i = 1; i <= config.broadcast_max_events; ++i) {
+    spread.note(event_of(node_number(1), i), now);
+  }
+  EXPECT_EQ(copies(1, 20), spread_fanout(200)) << "the cluster is busy";
+  run(spread, now, now + seconds(5));
+  EXPECT_EQ(copies(1, 20), 200U);
 }
 
 // A third time costs bytes alone then.
@@ -419,7 +409,9 @@ class Cloud {
     for (const Spread::Outgoing& out : node.spread.take_outgoing()) {
       for (const NodeId& to : out.to) {
         if (rng_.below(100) < loss_percent_) continue;
-        for (const SharedBytes& encoded : out.messages) deliver(i, to, decoded(*encoded));
+        const bool broadcast = std::holds_alternative<Broadcast>(decoded(*out.messages.front()));
+        for (const SharedBytes& encoded : out.messages)
+          deliver(i, to, decoded(*encoded), broadcast);
       }
     }
     if (rng_.below(250) != 0) return;  // a probe or an answer to one
@@ -428,14 +420,14 @@ class Cloud {
       if (rng_.below(100) >= loss_percent_) deliver(i, to, message);
     }
   }
-  void deliver(size_t from, const NodeId& to, const Message& message) {
+  void deliver(size_t from, const NodeId& to, const Message& message, bool broadcast = false) {
     Node& node = **std::find_if(nodes_.begin(), nodes_.end(),
                                 [&](const auto& one) { return node_number(one->self) == to; });
     if (const auto* event = std::get_if<EntryEvent>(&message)) {
       ++copies_;
       if (node.spread.is_copy(tag_of(*event))) return;
       node.got.insert(tag_of(*event));
-      node.spread.tell(*event, News::kHeard, now_);
+      node.spread.tell(*event, broadcast ? News::kBroadcast : News::kHeard, now_);
     } else if (const auto* have = std::get_if<Have>(&message)) {
       node.spread.receive(node_number(from), *have, now_);
     } else if (const auto* pull = std::get_if<Pull>(&message)) {

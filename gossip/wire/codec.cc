@@ -38,6 +38,7 @@ enum class Type : uint8_t {
   kHave,
   kPull,
   kNote,
+  kBroadcast,
   kEnd
 };
 static_assert(std::variant_size_v<Message> == static_cast<size_t>(Type::kEnd) - 1);
@@ -197,6 +198,7 @@ struct Writer {
     write_id(out, note.target);
     out.bytes(note.body);
   }
+  void operator()(const Broadcast& broadcast) const { write_id(out, broadcast.network); }
 };
 
 Claim read_claim(ByteReader& in) {
@@ -351,6 +353,8 @@ Message read_body(Type type, ByteReader& in) {
       return Pull{read_tags(in)};
     case Type::kNote:
       return read_note(in);
+    case Type::kBroadcast:
+      return Broadcast{read_id<NetworkId>(in)};
     case Type::kEnd:
       break;
   }

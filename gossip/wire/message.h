@@ -183,7 +183,14 @@ struct Note {
   Bytes body;
 };
 
-using Message = std::variant<Ping, PingRequest, Ack, Testimony, Claim, EntryEvent, Digest,
-                             MemberDigests, MemberDifference, Sync, SharedDigest, Have, Pull, Note>;
+// The sender has sent its own events of this network, which follow in the same packet, to all its
+// peers there, so the receiver need not relay them. 0.1.0 skips this message and relays them.
+struct Broadcast {
+  NetworkId network;
+};
+
+using Message =
+    std::variant<Ping, PingRequest, Ack, Testimony, Claim, EntryEvent, Digest, MemberDigests,
+                 MemberDifference, Sync, SharedDigest, Have, Pull, Note, Broadcast>;
 
 }  // namespace shoal::gossip

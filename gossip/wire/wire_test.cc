@@ -56,7 +56,8 @@ std::vector<Message> one_of_each() {
           SharedDigest{9, std::vector<uint64_t>(kSharedParts, 3)},
           Have{kNet, {1, 0xffffffff}},
           Pull{std::vector<uint32_t>(kMaxTags, 7)},
-          Note{kNode, kOther, Bytes(kMaxNoteSize, 7)}};
+          Note{kNode, kOther, Bytes(kMaxNoteSize, 7)},
+          Broadcast{kNet}};
 }
 
 Bytes packet_of(const std::vector<Message>& messages) {
