@@ -134,6 +134,7 @@ class Driver : public std::enable_shared_from_this<Driver> {
   void probe(Effects::TcpProbe probe);
   void send(const Effects::Datagram& datagram);
   void run();
+  void step(bool drained);
   void tell(const Effects& effects);
 
   Strand& strand_;
@@ -150,7 +151,9 @@ class Driver : public std::enable_shared_from_this<Driver> {
   Streams streams_;
   std::unique_ptr<Timer> timer_;
   std::function<void()> left_;
-  bool waking_ = false;
+  bool waking_ = false;     // A run is posted.
+  bool has_input_ = false;  // The core has received a datagram since its last tick.
+  Instant timer_at_ = Instant::max();
   std::optional<Instant> put_off_;  // since when the tick waits for the socket to be empty
   bool stopped_ = false;
   uint64_t packets_received_ = 0;
@@ -169,21 +172,26 @@ void Driver::wake_soon() {
   if (waking_ || stopped_) return;
   waking_ = true;
   strand_.post([weak = weak_from_this()] {
-    if (const auto self = weak.lock()) self->run();
+    const auto self = weak.lock();
+    if (!self) return;
+    self->waking_ = false;
+    self->run();
   });
 }
 
 void Driver::run() {
-  if (stopped_) return;
-  waking_ = true;  // this is the run for what is received now
-  const bool drained = receive_datagrams();
-  waking_ = false;
+  if (!stopped_) step(receive_datagrams());
+}
+
+// `drained`: the socket is empty.
+void Driver::step(bool drained) {
   const Instant now = clock_.now();
   if (!drained && now - put_off_.value_or(now) < kMaxPutOff) {
     put_off_ = put_off_.value_or(now);
     return wake_soon();
   }
   put_off_.reset();
+  has_input_ = false;
   core_.tick(now);
   Effects effects = core_.take_effects(now);
   for (const Effects::Datagram& datagram : effects.datagrams) send(datagram);
@@ -193,8 +201,14 @@ void Driver::run() {
   for (Effects::TcpProbe& asked : effects.tcp_probes) probe(std::move(asked));
   tell(effects);
   if (stopped_) return;
-  timer_->wake_at(std::max(core_.next_deadline(), now + kMinWait), [weak = weak_from_this()] {
-    if (const auto self = weak.lock()) self->run();
+  // Most packets leave the deadline as it is.
+  const Instant next = std::max(core_.next_deadline(), now + kMinWait);
+  if (std::exchange(timer_at_, next) == next) return;
+  timer_->wake_at(next, [weak = weak_from_this()] {
+    const auto self = weak.lock();
+    if (!self) return;
+    self->timer_at_ = Instant::max();
+    self->run();
   });
 }
 
@@ -247,8 +261,10 @@ void Driver::wait_datagrams() {
                                  [weak = weak_from_this()](const ErrorCode& error) {
                                    const auto self = weak.lock();
                                    if (!self || self->stopped_ || error) return;
-                                   self->receive_datagrams();
+                                   const bool drained = self->receive_datagrams();
                                    self->wait_datagrams();
+                                   // A run that is posted takes the input along.
+                                   if (self->has_input_ && !self->waking_) self->step(drained);
                                  });
 }
 
@@ -272,7 +288,7 @@ void Driver::receive(const Datagrams::Received& received, Instant now) {
   DropReason drop = guard_.check_header(PacketKind::kDatagram, received.packet);
   if (drop == DropReason::kOtherReceiver) {
     core_.call(received.from, now);
-    wake_soon();
+    has_input_ = true;
   }
   if (drop == DropReason::kNone && !rate_limit_.admit(received.from.ip, now)) {
     drop = DropReason::kRateLimited;
@@ -287,7 +303,7 @@ void Driver::receive(const Datagrams::Received& received, Instant now) {
     core_.receive_packet(received.from, opened.plain, now);
   }
   guard_.set_epoch(core_.epoch());
-  wake_soon();
+  has_input_ = true;
 }
 
 // Sealed where it is sent from.
