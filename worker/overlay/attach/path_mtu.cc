@@ -11,6 +11,7 @@
 #include <cerrno>
 #include <cstddef>
 #include <cstring>
+#include <utility>
 
 #include "base/runtime/log.h"
 #include "base/runtime/system_ports.h"
@@ -24,6 +25,8 @@ constexpr size_t kLargest = 65'535;
 constexpr size_t kHeaderV4 = 20;
 constexpr size_t kHeaderV6 = 40;
 constexpr uint16_t kDiscard = 9;  // for a route any port will do
+// Routes that one look reads again, at two system calls each.
+constexpr size_t kRoutesPerLook = 32;
 
 // An echo request or answer, without what follows.
 struct EchoHeader {
@@ -89,6 +92,7 @@ Status PathMtu::open(const Ip& local) {
   SHOAL_TRY(ready);
   room_.resize(kLargest);
   search_ = PathSearch();
+  reported_.clear();
   local_ = local;
   return ok_status();
 }
@@ -140,14 +144,32 @@ void PathMtu::send(const PathSearch::Echo& echo) {
   }
 }
 
+// Reads the routes to new hosts and to a slice of the others. Hosts usually share their routes, so
+// one that changed is a reason to read them all.
+void PathMtu::update_reported(const std::set<Ip>& hosts) {
+  std::erase_if(reported_, [&](const auto& path) { return !hosts.contains(path.first); });
+  const auto changed = [this](const Ip& host) {
+    const uint32_t mtu = host.family() == local_.family() ? ask_kernel(host) : 0;
+    if (mtu == 0) return reported_.erase(host) != 0;
+    return std::exchange(reported_.try_emplace(host, mtu).first->second, mtu) != mtu;
+  };
+  const size_t first = next_route_ < hosts.size() ? next_route_ : 0;
+  next_route_ = first + kRoutesPerLook;
+  bool read_all = false;
+  size_t position = 0;
+  for (const Ip& host : hosts) {
+    const bool due = position >= first && position < next_route_;
+    ++position;
+    if ((due || !reported_.contains(host)) && changed(host)) read_all = true;
+  }
+  if (!read_all) return;
+  for (const Ip& host : hosts) changed(host);
+}
+
 Status PathMtu::look(const Ip& local, const std::set<Ip>& hosts) {
   SHOAL_TRY(open(local));
-  std::map<Ip, uint32_t> said;
-  for (const Ip& host : hosts) {
-    const uint32_t mtu = host.family() == local.family() ? ask_kernel(host) : 0;
-    if (mtu != 0) said.emplace(host, mtu);
-  }
-  reported_ = said;
+  update_reported(hosts);
+  std::map<Ip, uint32_t> said = reported_;
   take_answers();
   for (const PathSearch::Echo& echo : search_.round(said)) send(echo);
   for (const auto& [host, mtu] : search_.found()) said[host] = std::min(said[host], mtu);

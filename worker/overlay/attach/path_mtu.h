@@ -31,6 +31,7 @@ class PathMtu {
  private:
   Status open(const Ip& local);
   uint32_t ask_kernel(const Ip& host) const;
+  void update_reported(const std::set<Ip>& hosts);
   void take_answers();
   void send(const PathSearch::Echo& echo);
 
@@ -43,6 +44,7 @@ class PathMtu {
   PathSearch search_;
   std::map<Ip, uint32_t> known_;
   std::map<Ip, uint32_t> reported_;
+  size_t next_route_ = 0;  // the position among the hosts at which the next look begins
 };
 
 }  // namespace shoal::worker

@@ -21,40 +21,57 @@ std::vector<PathSearch::Echo> PathSearch::round(const std::map<Ip, uint32_t>& sa
   const auto forgotten = [&](const auto& path) { return !said.contains(path.first); };
   std::erase_if(paths_, forgotten);
   std::erase_if(found_, forgotten);
-  const uint64_t period = std::max(kPeriod, said.size() / kMostAsked + 1);
-  std::vector<Echo> echoes;
-  uint64_t asked = 0;
+  std::vector<std::pair<const Ip, Path>*> due;
   for (const auto& [host, size] : said) {
-    Path& path = paths_[host];
-    const bool every = judge(host, path);
+    auto& entry = *paths_.try_emplace(host).first;
+    Path& path = entry.second;
+    if (path.asked != Asked::kNothing) path.searching = judge(host, path);
     // The kernel forgets after ten minutes what a router said, which may be as true as before.
     if (path.speaks && size > path.said) found_.try_emplace(host, path.said);
-    path.said = size;
-    if ((!every && path.due > round_) || asked == kMostAsked || size <= kSmall) continue;
-    ++asked;
-    path.due = round_ + period;
-    path.asked = every ? Asked::kEverySize : Asked::kWhole;
-    path.size = size;
-    path.answer = 0;
-    echoes.push_back({host, size});
-    if (every) {
-      for (const uint32_t usual : kUsualSizes) {
-        if (usual < size) echoes.push_back({host, usual});
-      }
-      continue;
-    }
-    const auto found = found_.find(host);
-    if (found != found_.end()) echoes.push_back({host, found->second});
-    echoes.push_back({host, kSmall});
+    if (std::exchange(path.said, size) != size || path.searching) path.due = 0;
+    if (path.due <= round_ && size > kSmall) due.push_back(&entry);
+  }
+  // A search in progress goes first, because its result needs two answers in a row.
+  const auto last = due.begin() + static_cast<ptrdiff_t>(std::min<size_t>(due.size(), kMostAsked));
+  std::ranges::partial_sort(due, last, {}, [](const auto* entry) {
+    return std::pair(!entry->second.searching, entry->second.due);
+  });
+  std::vector<Echo> echoes;
+  uint64_t routine = 0;
+  for (auto it = due.begin(); it != last; ++it) {
+    auto& [host, path] = **it;
+    if (path.due != 0 && ++routine > kMaxRoutine) break;
+    ask(host, path, echoes);
   }
   return echoes;
+}
+
+void PathSearch::ask(const Ip& host, Path& path, std::vector<Echo>& echoes) {
+  path.due = round_ + kPeriod;
+  path.asked = path.searching ? Asked::kEverySize : Asked::kWhole;
+  path.size = path.said;
+  path.answer = 0;
+  echoes.push_back({host, path.size});
+  const auto found = found_.find(host);
+  if (path.searching) {
+    for (const uint32_t usual : kUsualSizes) {
+      if (usual < path.size) echoes.push_back({host, usual});
+    }
+  } else if (found != found_.end()) {
+    echoes.push_back({host, found->second});
+    echoes.push_back({host, kSmall});
+  } else if (!path.whole) {
+    echoes.push_back({host, kSmall});
+  }
 }
 
 bool PathSearch::judge(const Ip& host, Path& path) {
   const Asked asked = std::exchange(path.asked, Asked::kNothing);
   const uint32_t before = std::exchange(path.before, 0);
-  if (asked == Asked::kNothing || path.answer == 0) return false;
-  if (path.answer == path.size) {
+  const bool was_whole = std::exchange(path.whole, path.answer == path.size);
+  // Without the small request, silence may mean a narrower path as well as a host that is down.
+  if (path.answer == 0) return was_whole;
+  if (path.whole) {
     found_.erase(host);
     return false;
   }

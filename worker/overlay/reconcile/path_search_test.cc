@@ -81,20 +81,60 @@ TEST_F(PathSearchTest, ALostAnswerIsNoNarrowPath) {
   }
 }
 
-TEST_F(PathSearchTest, ManyHostsAreAskedInTurn) {
+std::map<Ip, uint32_t> many_hosts() {
   std::map<Ip, uint32_t> said;
   for (uint8_t host = 1; host <= 200; ++host) said[Ip::v4({192, 0, 2, host})] = 1500;
-  std::map<Ip, int> asked;
-  for (int round = 0; round < 60; ++round) {
+  return said;
+}
+
+TEST_F(PathSearchTest, ManyHostsAreAskedInTurn) {
+  const std::map<Ip, uint32_t> said = many_hosts();
+  const size_t first_rounds = said.size() / PathSearch::kMostAsked;
+  const size_t cycle = said.size() / PathSearch::kMaxRoutine + 1;
+  std::map<Ip, size_t> asked;
+  for (size_t round = 1; round <= first_rounds + 2 * cycle; ++round) {
     const auto echoes = search_.round(said);
-    EXPECT_LE(echoes.size(), 2 * PathSearch::kMostAsked);
+    EXPECT_LE(echoes.size(),
+              round <= first_rounds ? 2 * PathSearch::kMostAsked : PathSearch::kMaxRoutine);
     for (const PathSearch::Echo& echo : echoes) {
       asked[echo.host] += echo.size == 1500 ? 1 : 0;
       search_.answered(echo.host, echo.size);
     }
+    if (round == first_rounds) {
+      ASSERT_EQ(asked.size(), said.size());
+    }
   }
-  ASSERT_EQ(asked.size(), said.size());
-  for (const auto& [host, times] : asked) EXPECT_GE(times, 2) << host.str();
+  for (const auto& [host, times] : asked) EXPECT_GE(times, 3U) << host.str();
+}
+
+TEST_F(PathSearchTest, OneNarrowPathAmongManyIsFoundWithinOneCycle) {
+  const std::map<Ip, uint32_t> said = many_hosts();
+  const auto run = [&](size_t count, uint32_t carries) {
+    for (size_t round = 0; round < count; ++round) {
+      for (const PathSearch::Echo& echo : search_.round(said)) {
+        if (echo.host != kHost || echo.size <= carries) search_.answered(echo.host, echo.size);
+      }
+    }
+  };
+  const size_t cycle = said.size() / PathSearch::kMaxRoutine + 1;
+  run(cycle, 1500);
+  run(cycle + 4, 1400);
+  EXPECT_EQ(search_.found(), (std::map<Ip, uint32_t>{{kHost, 1400}}));
+  run(cycle + 2, 1500);
+  EXPECT_TRUE(search_.found().empty());
+}
+
+TEST_F(PathSearchTest, AHealthyPathThatNarrowsIsFoundInFourRounds) {
+  rounds(4, 1500);
+  rounds(4, 1400);
+  EXPECT_EQ(found(), 1400U);
+}
+
+TEST_F(PathSearchTest, AHostThatGoesDownIsSearchedOnce) {
+  rounds(4, 1500);
+  rounds(3, 0);
+  EXPECT_LE(rounds(10, 0), 10U);
+  EXPECT_EQ(found(), 0U);
 }
 
 TEST_F(PathSearchTest, HostsThatAreGoneAreForgotten) {
