@@ -11,6 +11,9 @@ namespace {
 // all in one moment.
 constexpr int kSpread = 12;
 constexpr int kResponderWaits = 6;
+// Peers that are down hold their turns for a second each. The queue therefore has a limit, as a
+// fraction of the same time, that leaves both nodes time to rekey before the keys expire.
+constexpr int kLongestQueued = 6;
 // A peer that answers, and has not said for so long that there is a NAT, sees none any more.
 constexpr Duration kHiddenFor = 3 * KeyExchange::kBehindNat;
 
@@ -48,6 +51,7 @@ void KeyExchange::remove_peer(const PublicKey& key) {
   while (!it->second.sessions.empty()) revoke(it->second, it->second.sessions.back().index);
   end_attempt(it->second);
   deadlines_.erase(key);
+  starting_.erase(key);
   peers_.erase(it);
 }
 
@@ -58,10 +62,15 @@ void KeyExchange::want(const PublicKey& key, Instant now) {
   arm(it->second);
 }
 
+void KeyExchange::prepare(const PublicKey& key, Instant now) {
+  const auto it = peers_.find(key);
+  if (it != peers_.end() && it->second.current == 0) renew(key, now);
+}
+
 void KeyExchange::renew(const PublicKey& key, Instant now) {
   const auto it = peers_.find(key);
   if (it == peers_.end()) return;
-  start(it->second, now);
+  start_in_turn(it->second, now);
   arm(it->second);
 }
 
@@ -72,6 +81,7 @@ void KeyExchange::note_traffic(uint32_t index, const Traffic& traffic, Instant n
   const bool sent = traffic.sent > session->traffic.sent;
   const bool received = traffic.received > session->traffic.received;
   session->traffic = traffic;
+  if (!sent && !received && traffic.sent < kRekeyPackets) return;
   // When it was time for new keys, these had not been used.
   const bool overdue = !session->used && (sent || received) && session->rekey_at == Instant::max();
   session->used = session->used || sent || received;
@@ -81,7 +91,9 @@ void KeyExchange::note_traffic(uint32_t index, const Traffic& traffic, Instant n
     session->silent_since = std::min(session->silent_since, now);
     if (now - session->silent_since >= kSilence) ping(*peer, *session, now);
   }
-  if ((overdue || traffic.sent >= kRekeyPackets) && index == peer->current) start(*peer, now);
+  if ((overdue || traffic.sent >= kRekeyPackets) && index == peer->current) {
+    start_in_turn(*peer, now);
+  }
   arm(*peer);
 }
 
@@ -91,6 +103,12 @@ void KeyExchange::tick(Instant now) {
     advance(peer, now);
     arm(peer);
   }
+  start_queued(now);
+}
+
+Instant KeyExchange::next_deadline() const {
+  if (!queued_.empty() && starting_.size() < kMaxStarting) return started_;
+  return std::min(deadlines_.next(), queued_.next());
 }
 
 void KeyExchange::advance(Peer& peer, Instant now) {
@@ -117,7 +135,7 @@ void KeyExchange::advance(Peer& peer, Instant now) {
     if (current != nullptr) {
       send_control(peer, *current, Control::kPong);
     } else {
-      start(peer, now);
+      start_in_turn(peer, now);
     }
   }
 }
@@ -135,7 +153,7 @@ void KeyExchange::keep_nat_open(Peer& peer, Session* current, Instant now) {
 void KeyExchange::advance_current(Peer& peer, Session& session, Instant now) {
   if (session.rekey_at <= now) {
     session.rekey_at = Instant::max();
-    if (session.used || peer.is_kept_alive()) start(peer, now);
+    if (session.used || peer.is_kept_alive()) start_in_turn(peer, now);
   }
   if (session.ping_at <= now) {
     if (session.pings < kPings) {
@@ -148,6 +166,7 @@ void KeyExchange::advance_current(Peer& peer, Session& session, Instant now) {
 }
 
 void KeyExchange::arm(const Peer& peer) {
+  if (!peer.attempt || peer.attempt->tries > 1) starting_.erase(peer.known.key);
   Instant next = peer.keep_alive_at;
   if (peer.attempt) next = std::min(next, peer.attempt->next_try);
   for (const Session& session : peer.sessions) {
@@ -169,9 +188,30 @@ std::optional<Instant> KeyExchange::unanswered_since(const PublicKey& key) const
 void KeyExchange::start(Peer& peer, Instant now) {
   if (peer.attempt || !peer.address) return;
   if (!peer.unanswered_since) peer.unanswered_since = now;
+  queued_.erase(peer.known.key);
+  starting_.insert(peer.known.key);
   peer.attempt.emplace();
   peer.attempt->give_up = now + kGiveUp;
   send_initiation(peer, now);
+}
+
+// The order is random, so that the nodes of a cluster do not all call the same peer first.
+void KeyExchange::start_in_turn(Peer& peer, Instant now) {
+  if (peer.attempt || !peer.address || queued_.contains(peer.known.key)) return;
+  if (starting_.size() < kMaxStarting) return start(peer, now);
+  const Duration longest = rekey_ / kLongestQueued;
+  const Duration sooner(rng_.below(static_cast<uint64_t>(longest.count() / 2)));
+  queued_.set(peer.known.key, now + longest - sooner);
+}
+
+void KeyExchange::start_queued(Instant now) {
+  while (!queued_.empty() && (starting_.size() < kMaxStarting || queued_.next() <= now)) {
+    for (const PublicKey& key : queued_.take_due(queued_.next())) {
+      Peer& peer = peers_.at(key);
+      start(peer, now);
+      arm(peer);
+    }
+  }
 }
 
 void KeyExchange::send_initiation(Peer& peer, Instant now) {
@@ -206,6 +246,7 @@ void KeyExchange::send_initiation(Peer& peer, Instant now) {
 void KeyExchange::end_attempt(Peer& peer) {
   if (peer.attempt) indexes_.erase(peer.attempt->index);
   peer.attempt.reset();
+  queued_.erase(peer.known.key);
 }
 
 KeyExchange::Session& KeyExchange::install(Peer& peer, uint32_t index, uint32_t remote_index,

@@ -11,6 +11,9 @@
 // kRekeyPackets, if the old ones were used; no keys live half as long again. Whoever asks
 // repeats: initiator and pinger have timers, the other side only forgets.
 //
+// A handshake that no frame waits for starts only while fewer than kMaxStarting initiations await
+// their first response. Slow responses therefore slow the handshakes down, and cause no retries.
+//
 // docs/protocol/tunnel.md has the bytes, the key schedule, and what a stranger can attempt. Nothing
 // is answered but to who knows this node's public key, and nothing is remembered of who is no peer.
 //
@@ -20,6 +23,7 @@
 #include <array>
 #include <map>
 #include <optional>
+#include <set>
 #include <unordered_map>
 #include <utility>
 #include <variant>
@@ -86,6 +90,8 @@ class KeyExchange {
   static constexpr Duration kRetry = std::chrono::seconds(1);
   static constexpr Duration kLongestRetry = std::chrono::seconds(8);
   static constexpr Duration kGiveUp = std::chrono::seconds(90);
+  // Enough for 80 handshakes per second at a round trip of 100 ms.
+  static constexpr size_t kMaxStarting = 8;
   // When both called at once and ours goes first, but nothing comes: the peer may not have known us
   // yet when ours came.
   static constexpr Duration kCrossed = std::chrono::milliseconds(100);
@@ -113,9 +119,11 @@ class KeyExchange {
   void set_peer(const TunnelPeer& peer, Instant now);
   // Its keys are revoked at once, and it is a stranger from now on.
   void remove_peer(const PublicKey& key);
-  // There is, or will be, something to send to this peer. Costs nothing when there are keys.
+  // A frame waits for this peer. Costs nothing when there are keys.
   void want(const PublicKey& key, Instant now);
-  // New keys, whatever there is. Until they come the old ones are used.
+  // There will be something to send to this peer. Like want(), but the handshake waits its turn.
+  void prepare(const PublicKey& key, Instant now);
+  // New keys, whatever there is, in their turn. Until they come the old ones are used.
   void renew(const PublicKey& key, Instant now);
   // Since when it was called for keys and has not been heard; nothing when it was not, or has.
   std::optional<Instant> unanswered_since(const PublicKey& key) const;
@@ -126,7 +134,7 @@ class KeyExchange {
   void note_traffic(uint32_t index, const Traffic& traffic, Instant now);
 
   void tick(Instant now);
-  Instant next_deadline() const { return deadlines_.next(); }
+  Instant next_deadline() const;
   std::vector<KeyEffect> take_effects() { return std::exchange(effects_, {}); }
 
   uint64_t dropped(TunnelDrop drop) const { return dropped_[static_cast<size_t>(drop)]; }
@@ -199,6 +207,8 @@ class KeyExchange {
   uint64_t timestamp(Instant now);
 
   void start(Peer& peer, Instant now);
+  void start_in_turn(Peer& peer, Instant now);
+  void start_queued(Instant now);
   void send_initiation(Peer& peer, Instant now);
   void end_attempt(Peer& peer);
   // Adds a session; its keys are installed.
@@ -230,6 +240,8 @@ class KeyExchange {
   std::map<PublicKey, Peer> peers_;
   std::unordered_map<uint32_t, PublicKey> indexes_;  // of sessions and attempts
   Deadlines<PublicKey> deadlines_;
+  std::set<PublicKey> starting_;  // whose first initiation is unanswered
+  Deadlines<PublicKey> queued_;   // when each handshake starts at the latest
   std::vector<KeyEffect> effects_;
   std::array<uint64_t, static_cast<size_t>(TunnelDrop::kCount)> dropped_{};
 };

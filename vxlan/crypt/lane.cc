@@ -91,15 +91,38 @@ void Lane::run(const std::function<void()>& change) {
   std::unique_lock lock(guard_);
   changed_.wait(lock, [this] { return change_ == nullptr; });
   change_ = &change;
+  wake();
+  changed_.wait(lock, [&] { return change_ != &change; });
+}
+
+void Lane::post(std::function<void(Lane&)> change) {
+  const std::lock_guard lock(posted_guard_);
+  posted_.push_back(std::move(change));
+  has_posted_ = true;
+}
+
+void Lane::wake() {
   const uint64_t one = 1;
   (void)!write(wake_.get(), &one, sizeof one);
-  changed_.wait(lock, [&] { return change_ != &change; });
+}
+
+void Lane::run_posted() {
+  if (!has_posted_) return;
+  std::vector<std::function<void(Lane&)>> changes;
+  {
+    const std::lock_guard lock(posted_guard_);
+    changes.swap(posted_);
+    has_posted_ = false;
+  }
+  outgoing_.send();  // It refers to the addresses of sessions that a change may remove.
+  for (const auto& change : changes) change(*this);
 }
 
 void Lane::run_changes() {
   uint64_t count = 0;
   (void)!read(wake_.get(), &count, sizeof count);
   const std::lock_guard lock(guard_);
+  run_posted();
   if (change_ != nullptr) (*change_)();
   change_ = nullptr;
   changed_.notify_all();
@@ -173,6 +196,7 @@ bool Lane::transmit(Network& network) {
       }
       break;
     }
+    run_posted();
     transmitted_ += static_cast<size_t>(size);
     VnetHeader vnet;
     if (static_cast<size_t>(size) < sizeof vnet + kEthernetHeader) continue;
@@ -255,7 +279,7 @@ void Lane::hold(const Network& network, PeerNumber peer, const VnetHeader& vnet,
     ++counters_.held;
     queue.push_back({peer, network.vni, vnet, Bytes(frame.begin(), frame.end()), now});
   }
-  if (waiting == 0 && events_.on_wanted) events_.on_wanted(peer);
+  if (waiting == 0 && events_.on_wanted) events_.on_wanted(peer, group);
 }
 
 void Lane::release(PeerNumber peer, std::deque<Held>& queue) {
@@ -284,6 +308,7 @@ bool Lane::receive() {
   received_ = 0;
   for (int i = 0; i < batches; ++i) {
     const auto datagrams = incoming_.receive(socket_.get(), most);
+    run_posted();
     for (const ReceiveBatch::Datagram& datagram : datagrams) {
       open(datagram);
       received_ += datagram.bytes.size();

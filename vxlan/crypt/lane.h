@@ -1,10 +1,10 @@
 // Lane: one thread of a tunnel, with a socket and a queue of each TAP device of its own.
 //
 // It reads a frame, seals it and sends it; it takes records, opens them and writes the packets.
-// Nothing of a lane is touched by another thread: changes are handed to it by run(). Frames go out
-// as soon as the queue is empty or a super-frame's worth is there, so nothing waits for company.
-// Under traffic a lane stays awake for some microseconds; without, it sleeps.
-// The first few frames for a peer without keys wait until there are some.
+// Nothing of a lane is touched by another thread: changes are handed to it by run() or post().
+// Frames go out as soon as the queue is empty or a super-frame's worth is there, so nothing waits
+// for company. Under traffic a lane stays awake for some microseconds; without, it sleeps. The
+// first few frames for a peer without keys wait until there are some.
 #pragma once
 
 #include <array>
@@ -27,7 +27,8 @@ struct LaneEvents {
   // A datagram that is no record: a message of a handshake.
   std::function<void(const HostPort& from, ByteView message)> on_message;
   // There are frames for a peer without keys. Said again every kHoldFor at most.
-  std::function<void(PeerNumber peer)> on_wanted;
+  // `copy`: the frame is a copy of a broadcast or multicast frame.
+  std::function<void(PeerNumber peer, bool copy)> on_wanted;
 };
 
 class Lane {
@@ -47,9 +48,13 @@ class Lane {
 
   // Runs a change on the lane's thread and waits for its end. Not from a lane's thread.
   void run(const std::function<void()>& change);
+  // Like run(), but does not wait. The lane applies the change before it handles any packet that it
+  // reads after this call, and when it is woken. The change must not add or remove a network.
+  void post(std::function<void(Lane&)> change);
+  void wake();
   int socket() const { return socket_.get(); }
 
-  // Only within run(), as all that follows.
+  // Only within a change, as all that follows.
   void add_session(const TunnelSession& session, std::shared_ptr<SharedSession> shared);
   // The session that records to its peer are sealed with from now on.
   void seal_with(uint32_t receive_id);
@@ -99,6 +104,7 @@ class Lane {
 
   void work();
   void run_changes();
+  void run_posted();
   void watch(int fd, void* what);
 
   // Until there are events, which it counts; serves meanwhile what it guesses to come next.
@@ -147,6 +153,10 @@ class Lane {
   ReceiveBatch incoming_;
   Coalescer coalescer_;
   TunnelCounters counters_;
+
+  std::mutex posted_guard_;  // of `posted_`
+  std::vector<std::function<void(Lane&)>> posted_;
+  std::atomic<bool> has_posted_ = false;
 
   std::mutex guard_;  // of the change that waits, and of the end
   std::condition_variable changed_;

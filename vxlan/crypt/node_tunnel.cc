@@ -1,5 +1,7 @@
 #include "vxlan/crypt/node_tunnel.h"
 
+#include <pthread.h>
+
 #include <algorithm>
 
 namespace shoal::vxlan {
@@ -45,9 +47,9 @@ Result<std::unique_ptr<NodeTunnel>> NodeTunnel::start(const NamespaceFd& underla
     self->messages_.push_back({from, Bytes(message.begin(), message.end())});
     self->came_.notify_one();
   };
-  told.events.on_wanted = [self](PeerNumber peer) {
+  told.events.on_wanted = [self](PeerNumber peer, bool copy) {
     const std::lock_guard lock(self->inbox_guard_);
-    self->wanted_.insert(peer);
+    self->wanted_[peer] |= !copy;
     self->came_.notify_one();
   };
   node->tunnel_ = SHOAL_TRY(Tunnel::start(underlay, std::move(told)));
@@ -72,9 +74,10 @@ NodeTunnel::~NodeTunnel() {
 }
 
 void NodeTunnel::work() {
+  pthread_setname_np(pthread_self(), "shoal-keys");
   for (;;) {
     std::vector<Message> messages;
-    std::set<PeerNumber> wanted;
+    Wanted wanted;
     {
       std::unique_lock lock(inbox_guard_);
       const Instant now = clock_.now();
@@ -89,16 +92,17 @@ void NodeTunnel::work() {
   }
 }
 
-void NodeTunnel::take(const std::vector<Message>& messages, const std::set<PeerNumber>& wanted) {
+void NodeTunnel::take(const std::vector<Message>& messages, const Wanted& wanted) {
   const std::lock_guard lock(guard_);
   const Instant now = clock_.now();
   for (const Message& message : messages) core_.receive(message.from, message.bytes, now);
-  for (const PeerNumber number : wanted) {
+  for (const auto& [number, unicast] : wanted) {
     const auto peer = numbers_.find(number);
     if (peer == numbers_.end()) continue;
     // A frame of the peer may have come before the packet that confirms its keys: as good as that.
     report(peers_.at(peer->second), now);
-    core_.want(peer->second, now);
+    // One broadcast frame needs keys for all peers.
+    unicast ? core_.want(peer->second, now) : core_.prepare(peer->second, now);
   }
   if (report_at_ <= now) {
     report_at_ = Instant::max();
@@ -194,6 +198,7 @@ void NodeTunnel::set_peers(std::vector<TunnelPeer> peers) {
     if (!named.contains(key)) core_.remove_peer(key);
   }
   settle();
+  if (peers_.size() > named.size()) tunnel_->flush();
   for (auto it = peers_.begin(); it != peers_.end();) {
     if (named.contains(it->first)) {
       ++it;
@@ -246,7 +251,7 @@ void NodeTunnel::forward(Vni vni) {
     const auto peer = peers_.find(key);
     if (peer == peers_.end()) continue;
     told.peers.push_back(peer->second.number);
-    core_.want(key, now);
+    core_.prepare(key, now);
   }
   for (const auto& [mac, key] : wanted.hosts) {
     const auto peer = peers_.find(key);
@@ -306,6 +311,16 @@ TunnelStatus NodeTunnel::status() {
   status.dropped["too_large"] = counters.too_large;
   status.dropped["not_taken"] = counters.not_taken;
   return status;
+}
+
+std::map<PublicKey, HostPort> NodeTunnel::unanswered(Instant since) {
+  const std::lock_guard lock(guard_);
+  std::map<PublicKey, HostPort> silent;
+  for (const auto& [key, peer] : peers_) {
+    if (core_.unanswered_since(key).value_or(Instant::max()) > since) continue;
+    silent.emplace(key, peer.current != 0 ? peer.address : peer.known.address.value_or(HostPort()));
+  }
+  return silent;
 }
 
 uint16_t NodeTunnel::port() const { return tunnel_->port(); }

@@ -123,11 +123,13 @@ class NodeTunnel {
   Status add_network(Vni vni, const NamespaceFd& space, const std::string& ifname, size_t mtu);
   // The device goes too.
   void remove_network(Vni vni);
-  // Calls the peers now, before a frame needs them. Peers that set_peers() has not named yet count
-  // from when it does.
+  // Calls the peers in turn, before a frame needs them. Peers that set_peers() has not named yet
+  // count from when it does.
   void set_forwarding(Vni vni, Forwarding forwarding);
 
   TunnelStatus status();
+  // Returns the addresses of the peers that have not answered a handshake since before `since`.
+  std::map<PublicKey, HostPort> unanswered(Instant since);
   uint16_t port() const;
 
   // The largest IP packet that an overlay carries over a path of this MTU.
@@ -150,11 +152,14 @@ class NodeTunnel {
     Bytes bytes;
   };
 
+  // Peers without keys, and whether a unicast frame waits for each.
+  using Wanted = std::map<PeerNumber, bool>;
+
   explicit NodeTunnel(const Options& options, uint8_t lanes);
 
   // The thread.
   void work();
-  void take(const std::vector<Message>& messages, const std::set<PeerNumber>& wanted);
+  void take(const std::vector<Message>& messages, const Wanted& wanted);
 
   // With `guard_` held, as all that follows. What went through the peer's sessions.
   void report(const Peer& peer, Instant now);
@@ -183,7 +188,7 @@ class NodeTunnel {
   std::mutex inbox_guard_;  // of what follows, held for moments only
   std::condition_variable came_;
   std::vector<Message> messages_;
-  std::set<PeerNumber> wanted_;
+  Wanted wanted_;
   Instant wake_at_ = Instant::max();
   bool stopping_ = false;
   std::atomic<uint64_t> not_heard_ = 0;  // messages that found the inbox full

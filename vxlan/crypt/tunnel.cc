@@ -27,6 +27,18 @@ void Tunnel::on_lanes(const std::function<void(Lane&)>& change) {
   }
 }
 
+void Tunnel::post_to_lanes(const std::function<void(Lane&)>& change) {
+  for (const auto& lane : lanes_) {
+    lane->post(change);
+    lane->wake();
+  }
+}
+
+void Tunnel::flush() {
+  const std::lock_guard lock(guard_);
+  on_lanes([](Lane&) {});
+}
+
 Status Tunnel::add_network(Vni vni, const NamespaceFd& space, const std::string& ifname,
                            size_t mtu) {
   const std::lock_guard lock(guard_);
@@ -68,7 +80,7 @@ void Tunnel::drop_network(Vni vni) {
 void Tunnel::set_forwarding(Vni vni, TunnelForwarding forwarding) {
   const std::lock_guard lock(guard_);
   const auto shared = std::make_shared<const TunnelForwarding>(std::move(forwarding));
-  on_lanes([&](Lane& lane) { lane.set_forwarding(vni, shared); });
+  post_to_lanes([vni, shared](Lane& lane) { lane.set_forwarding(vni, shared); });
 }
 
 Status Tunnel::add_session(const TunnelSession& session) {
@@ -84,7 +96,10 @@ Status Tunnel::add_session(const TunnelSession& session) {
   }
   const auto shared = std::make_shared<SharedSession>(session.lanes, lanes_.size());
   sessions_[session.receive_id] = shared;
-  on_lanes([&](Lane& lane) { lane.add_session(session, shared); });
+  // A lane needs the session only for its next packet, so it may sleep on.
+  for (const auto& lane : lanes_) {
+    lane->post([session, shared](Lane& own) { own.add_session(session, shared); });
+  }
   return ok_status();
 }
 
@@ -93,12 +108,12 @@ void Tunnel::seal_with(uint32_t receive_id, const HostPort& to) {
   const auto found = sessions_.find(receive_id);
   if (found == sessions_.end()) return;
   found->second->move(SocketAddress::of(to));
-  on_lanes([&](Lane& lane) { lane.seal_with(receive_id); });
+  post_to_lanes([receive_id](Lane& lane) { lane.seal_with(receive_id); });
 }
 
 void Tunnel::remove_session(uint32_t receive_id) {
   const std::lock_guard lock(guard_);
-  on_lanes([&](Lane& lane) { lane.remove_session(receive_id); });
+  post_to_lanes([receive_id](Lane& lane) { lane.remove_session(receive_id); });
   sessions_.erase(receive_id);
 }
 

@@ -4,8 +4,10 @@
 //     TAP device of an overlay  ⇄  lanes, a thread each  ⇄  one UDP port of the node
 //
 // Fails closed: a frame for a peer without keys waits or is dropped, and there is no way for it to
-// leave but sealed. Any thread may call; calls wait until all lanes have done as told. No call from
-// within LaneEvents, but send().
+// leave but sealed. Any thread may call. Changes of sessions and forwarding apply to every packet
+// that a lane reads after the call, and do not wait for the lanes, which may get no CPU for a
+// while. The other calls wait until all lanes have done as told. No call from within LaneEvents,
+// but send().
 #pragma once
 
 #include <map>
@@ -37,6 +39,8 @@ class Tunnel {
   // Records to its peer are sealed with it from now on.
   void seal_with(uint32_t receive_id, const HostPort& to);
   void remove_session(uint32_t receive_id);
+  // Waits until all lanes have applied the changes so far.
+  void flush();
   // Nothing went through a session that is not there.
   SessionTraffic traffic(uint32_t receive_id);
 
@@ -49,6 +53,7 @@ class Tunnel {
   Tunnel() = default;
   void drop_network(Vni vni);
   void on_lanes(const std::function<void(Lane&)>& change);
+  void post_to_lanes(const std::function<void(Lane&)>& change);
 
   struct Device {
     NamespaceIdentity space;

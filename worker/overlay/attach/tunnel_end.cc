@@ -126,16 +126,16 @@ std::map<std::string, uint64_t> TunnelEnd::drops() {
 std::vector<Error> TunnelEnd::find_silent() {
   std::vector<Error> silent;
   if (tunnel_ == nullptr) return silent;
+  const auto unanswered = tunnel_->unanswered(SystemClock().now() - kPatience);
+  if (unanswered.empty()) return silent;
   std::set<TunnelKey> needed = esp_hosts_;
   for (const auto& [vni, carried] : carried_) {
     if (!carried.forwarding) continue;
     needed.insert(carried.forwarding->peers.begin(), carried.forwarding->peers.end());
   }
-  const Instant now = SystemClock().now();
-  for (const vxlan::TunnelPeerStatus& peer : tunnel_->status().peers) {
-    if (needed.contains(peer.key) && now - peer.unanswered_since.value_or(now) >= kPatience) {
-      const std::string at = peer.address ? peer.address->str() : "an unknown address";
-      silent.push_back(unavailable("the node at " + at +
+  for (const auto& [key, address] : unanswered) {
+    if (needed.contains(key)) {
+      silent.push_back(unavailable("the node at " + address.str() +
                                    " does not answer handshakes for encrypted networks: check that "
                                    "its shoald runs and that no firewall drops UDP to that port"));
     }
