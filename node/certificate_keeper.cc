@@ -105,7 +105,7 @@ void CertificateKeeper::step(const View& view) {
   }
   // The next step sees the new certificate.
   if (renew_if_needed(view)) return wake();
-  auto own = diagnose_own_dates(identity.certificate, identity.root_certificate, clock_.wall());
+  auto own = own_dates_.diagnose(identity.certificate, identity.root_certificate, clock_.wall());
   if (!own || !own_warning_ || own->code != own_warning_->code) own_warning_ = std::move(own);
   publish();
   probe_managers(view);
@@ -143,7 +143,7 @@ void CertificateKeeper::plan_renewal(const std::string& certificate) {
 bool CertificateKeeper::renew_if_needed(const View& view) {
   const Identity& identity = view.identity;
   const WallTime wall = clock_.wall();
-  const bool valid = !diagnose_own_dates(identity.certificate, identity.root_certificate, wall);
+  const bool valid = !own_dates_.diagnose(identity.certificate, identity.root_certificate, wall);
   const bool due = wall >= renewal_.due && clock_.now() >= renewal_.not_before;
   const bool rotated =
       !view.cluster_roots.empty() && view.cluster_roots != identity.root_certificate;

@@ -19,6 +19,7 @@
 #include "base/runtime/health.h"
 #include "base/types/backoff.h"
 #include "node/certificates.h"
+#include "node/clock_diagnosis.h"
 #include "node/identity.h"
 
 namespace shoal::node {
@@ -81,6 +82,7 @@ class CertificateKeeper {
 
   // These belong to the thread.
   Renewal renewal_;
+  OwnDates own_dates_;
   std::optional<Duration> clock_offset_;  // between the wall clock and the monotonic clock
   bool ran_manager_ = false;
   bool probe_all_ = false;

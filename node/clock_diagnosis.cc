@@ -32,6 +32,23 @@ std::optional<HealthWarning> diagnose_own_dates(const std::string& certificate,
   return std::nullopt;
 }
 
+std::optional<HealthWarning> OwnDates::diagnose(const std::string& certificate,
+                                                const std::string& roots, WallTime now) {
+  if (now >= valid_from_ && now < valid_until_ && certificate == certificate_ && roots == roots_) {
+    return std::nullopt;
+  }
+  std::optional<HealthWarning> warning = diagnose_own_dates(certificate, roots, now);
+  // A certificate that is valid at two times is valid between them.
+  const WallTime later = now + std::chrono::minutes(10);
+  if (!warning && !diagnose_own_dates(certificate, roots, later)) {
+    certificate_ = certificate;
+    roots_ = roots;
+    valid_from_ = now;
+    valid_until_ = later;
+  }
+  return warning;
+}
+
 std::optional<HealthWarning> diagnose_manager(const ManagerProbe& probe,
                                               const std::string& certificate, WallTime now) {
   const std::string peer = "the manager at " + probe.address.str();

@@ -27,6 +27,20 @@ struct ManagerProbe {
 std::optional<HealthWarning> diagnose_own_dates(const std::string& certificate,
                                                 const std::string& roots, WallTime now);
 
+// Repeats diagnose_own_dates() for a caller that asks every second. Parsing the certificates takes
+// about a millisecond, so this remembers a period in which they are valid.
+class OwnDates {
+ public:
+  std::optional<HealthWarning> diagnose(const std::string& certificate, const std::string& roots,
+                                        WallTime now);
+
+ private:
+  std::string certificate_;
+  std::string roots_;
+  WallTime valid_from_;
+  WallTime valid_until_;
+};
+
 // Returns a warning if the clocks differ by more than certificates allow, or if either side would
 // refuse the other's certificate because of its dates. `certificate` may be empty.
 std::optional<HealthWarning> diagnose_manager(const ManagerProbe& probe,

@@ -33,6 +33,18 @@ class ClockDiagnosisTest : public ::testing::Test {
   const manager::KeyPair root_ = manager::make_root_ca(now_).value();
 };
 
+TEST_F(ClockDiagnosisTest, RememberedDatesGiveTheSameAnswers) {
+  OwnDates dates;
+  const std::string current = issued(now_);
+  const auto expect_same = [&](const std::string& certificate, Duration later) {
+    EXPECT_EQ(text(dates.diagnose(certificate, root_.certificate, now_ + later)),
+              text(diagnose_own_dates(certificate, root_.certificate, now_ + later)));
+  };
+  for (int minute = -15; minute < 15; ++minute) expect_same(current, hours(24) + minutes(minute));
+  for (const int hour : {1, -24, 1}) expect_same(current, hours(hour));
+  expect_same(issued(now_ + hours(48)), hours(1));
+}
+
 TEST_F(ClockDiagnosisTest, NamesThisNodesCertificateOrTheRoot) {
   const auto at = [&](Duration later) {
     return text(diagnose_own_dates(issued(now_), root_.certificate, now_ + later));

@@ -100,9 +100,11 @@ void Node::follow_manager_move(const Identity& identity) {
     move.unlock_key.reset();
     strand_.call([this] { worker_part_->session().hurry(); });
   }
-  const std::optional<HostPort> configured = strand_.call([this] {
+  const auto read_configured = [this] {
     return manager_view_ == nullptr ? std::nullopt : raft_address_of(manager_view_->status());
-  });
+  };
+  const std::optional<HostPort> configured =
+      manager_part_ ? strand_.call(read_configured) : std::nullopt;
   if (!configured || *configured == identity.advertise) {
     move.stale_since.reset();
     return move.health.clear();
