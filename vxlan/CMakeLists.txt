@@ -58,7 +58,8 @@ shoal_test(vxlan_test
 # What two nodes say, computed anew from the protocol page by a program that shares nothing with this one.
 set(transcript ${CMAKE_CURRENT_SOURCE_DIR}/crypt/transcript)
 shoal_test(vxlan_handshake_test EMULATED
-  SOURCES crypt/attacks_test.cc crypt/ciphers_test.cc crypt/key_exchange_test.cc crypt/noise_test.cc crypt/transcript_test.cc
+  SOURCES crypt/attacks_test.cc crypt/ciphers_test.cc crypt/key_exchange_test.cc crypt/noise_test.cc
+    crypt/pacing_test.cc crypt/transcript_test.cc
   DEPS vxlan_handshake vxlan_tunnel)
 target_compile_definitions(vxlan_handshake_test PRIVATE SHOAL_TRANSCRIPT="${transcript}.txt")
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

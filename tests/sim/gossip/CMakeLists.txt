@@ -12,5 +12,5 @@ add_test(NAME gossip_sim_figures_250
 set_tests_properties(gossip_sim gossip_sim_large gossip_sim_figures gossip_sim_figures_250
   PROPERTIES LABELS unit TIMEOUT ${SHOAL_TEST_TIMEOUT})
 shoal_test(gossip_sim_test OPTIMIZED SOURCES observers_test.cc partition_test.cc repeat_test.cc
-  truth_test.cc DEPS gossip_sim_world)
+  broadcast_test.cc truth_test.cc DEPS gossip_sim_world)
 shoal_test(gossip_hung_test OPTIMIZED SOURCES hung_test.cc DEPS gossip_sim_world)
