@@ -41,7 +41,7 @@ shoal_test(base_test EMULATED
 shoal_test(base_unicode_test EMULATED SOURCES codec/unicode_test.cc DEPS base_codec)
 shoal_test(base_plain_calls_test SOURCES rpc/plain_calls_test.cc DEPS base_plain_calls)
 shoal_test(base_rpc_test SOURCES rpc/callback_threads_test.cc rpc/status_test.cc
-  rpc/connection_budget_test.cc DEPS base_rpc base_listener)
+  rpc/connection_budget_test.cc rpc/listener_test.cc DEPS base_rpc base_listener)
 shoal_test(base_time_text_test SOURCES runtime/duration_test.cc runtime/until_test.cc DEPS base_time_text)
 shoal_test(base_template_test SOURCES template/template_test.cc DEPS base_template)
 

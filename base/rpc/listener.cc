@@ -25,6 +25,14 @@ constexpr mode_t kSocketMode = 0660;
 constexpr int kPauseMs = 20;
 // While spare descriptors are missing, tries to take them back after this.
 constexpr int kRefillMs = 250;
+// Accepting and sorting a connection takes microseconds. This bounds what a flood of them costs.
+constexpr double kSortedPerSecond = 4000;
+constexpr size_t kFewSilent = 64;
+
+bool peer_has_closed(const UniqueFd& connection) {
+  pollfd state{connection.get(), POLLRDHUP, 0};
+  return poll(&state, 1, 0) > 0;
+}
 
 Instant now() {
   return Instant{} +
@@ -120,6 +128,7 @@ void Listener::start(std::unique_ptr<Acceptor> acceptor, GuestProtocol guest) {
   acceptor_ = std::move(acceptor);
   guest_ = std::move(guest);
   guest_rate_ = RateLimit(guest_.per_second, guest_.per_second);
+  if (acceptor_) accept_rate_ = RateLimit(kSortedPerSecond, kMaxWaitingConnections);
   thread_ = std::thread([this] {
     pthread_setname_np(pthread_self(), "shoal-accept");
     run();
@@ -132,6 +141,7 @@ void Listener::stop() {
   thread_.join();
   socket_ = UniqueFd();
   silent_.clear();
+  queue_.clear();
 }
 
 Result<HostPort> Listener::address() const {
@@ -163,18 +173,32 @@ bool Listener::wait(bool for_connections) {
     timeout = static_cast<int>(std::clamp<int64_t>(left, 0, kFirstByteMs));
   }
   if (!budget_.refill_spares(now()) && (timeout < 0 || timeout > kRefillMs)) timeout = kRefillMs;
+  if (!queue_.empty() && (timeout < 0 || timeout > kPauseMs)) timeout = kPauseMs;
   poll(poll_.data(), poll_.size(), timeout);
   return poll_[0].revents == 0;
 }
 
 void Listener::run() {
-  RateLimit rate(kAcceptsPerSecond, kAcceptBurst);
   bool for_connections = true;
   while (wait(for_connections)) {
     const bool waiting = poll_[1].revents != 0;
     look_at_silent();
-    for_connections = !waiting || ((budget_.is_local() || rate.allow(now())) && accept_one());
+    for_connections = !waiting || accept_waiting();
+    serve_queue();
   }
+}
+
+// Empties the kernel's queue. Returns false if a limit or a lack of descriptors calls for a pause.
+bool Listener::accept_waiting() {
+  pollfd more{socket_.get(), POLLIN, 0};
+  for (size_t count = 0; count < kMaxWaitingConnections; ++count) {
+    if (silent_.size() + queue_.size() >= kMaxWaitingConnections) return false;
+    if (!budget_.is_local() && !accept_rate_.allow(now())) return false;
+    if (!accept_one()) return false;
+    if (budget_.is_local() || poll(&more, 1, 0) <= 0) break;
+  }
+  // Each wait polls all silent connections, so many of them must not be polled for each new one.
+  return budget_.is_local() || silent_.size() < kFewSilent;
 }
 
 // False when there is no descriptor for it now.
@@ -218,11 +242,19 @@ bool Listener::give(UniqueFd& connection) {
   return true;
 }
 
-void Listener::give_to_grpc(UniqueFd connection) {
-  Acceptor::NewConnectionParameters parameters;
-  parameters.listener_fd = socket_.get();
-  parameters.fd = connection.release();
-  acceptor_->HandleNewConnection(&parameters);
+void Listener::give_to_grpc(UniqueFd connection) { queue_.push_back(std::move(connection)); }
+
+void Listener::serve_queue() {
+  for (; !queue_.empty(); queue_.pop_front()) {
+    if (!budget_.is_local()) {
+      if (peer_has_closed(queue_.front())) continue;
+      if (!grpc_rate_.allow(now())) return;
+    }
+    Acceptor::NewConnectionParameters parameters;
+    parameters.listener_fd = socket_.get();
+    parameters.fd = queue_.front().release();
+    acceptor_->HandleNewConnection(&parameters);
+  }
 }
 
 void Listener::look_at_silent() {

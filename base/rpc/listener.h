@@ -3,13 +3,15 @@
 // gRPC's own listener ends for good when the process runs out of descriptors, which anyone who
 // reaches the port could bring about, and takes connections as fast as they come, each with the
 // memory of a TLS handshake. This one never ends, leaves descriptors for the rest of the daemon,
-// and takes so many connections a second; the others wait in the kernel's queue.
+// and gives gRPC so many connections a second. The others wait in a queue, and one whose client has
+// given up meanwhile is dropped without using up the rate.
 // ConnectionBudget bounds the open ones. The local socket has no rate limits, because the operator
 // would have to queue behind a client that floods it.
 //
 // A second protocol can share the port when its connections begin with a byte that gRPC's never
 // begin with (TLS: 0x16). A connection is given away when its first byte is there, which is left in
-// it; who says nothing is dropped after kFirstByteMs.
+// it; who says nothing is dropped after kFirstByteMs. The second protocol bypasses gRPC's queue, so
+// managers can elect a leader while every worker reconnects.
 //
 // Thread rule: a thread of its own accepts and calls the takers; refused() from any thread.
 #pragma once
@@ -38,6 +40,8 @@ namespace shoal {
 // take (node/manager_part.cc) a bound on how many are unproved.
 inline constexpr double kAcceptsPerSecond = 250;
 inline constexpr double kAcceptBurst = 500;
+// So many accepted connections may be silent or wait for gRPC. Further ones wait in the kernel.
+inline constexpr size_t kMaxWaitingConnections = 4096;
 inline constexpr int kFirstByteMs = 5'000;
 
 // Of the connections that begin with `first_byte`, so many a second; the others are closed.
@@ -91,11 +95,13 @@ class Listener {
         budget_(socket_.get(), max_connections, spares) {}
   void run();
   bool wait(bool for_connections);
+  bool accept_waiting();
   bool accept_one();
   void sort(UniqueFd connection);
   bool give(UniqueFd& connection);
   void give_to_grpc(UniqueFd connection);
   void look_at_silent();
+  void serve_queue();
 
   UniqueFd socket_;
   UniqueFd wake_;  // readable when it is time to end
@@ -103,8 +109,11 @@ class Listener {
   std::unique_ptr<Acceptor> acceptor_;
   GuestProtocol guest_;
   RateLimit guest_rate_{0, 0};
-  std::deque<Silent> silent_;  // in the order of their ends
-  std::vector<pollfd> poll_;   // the wake-up, the listening socket, the silent ones
+  RateLimit accept_rate_{kAcceptsPerSecond, kAcceptBurst};
+  RateLimit grpc_rate_{kAcceptsPerSecond, kAcceptBurst};
+  std::deque<UniqueFd> queue_;  // for gRPC
+  std::deque<Silent> silent_;   // in the order of their ends
+  std::vector<pollfd> poll_;    // the wake-up, the listening socket, the silent ones
   std::atomic<uint64_t> refused_{0};
   std::thread thread_;
 };
