@@ -48,7 +48,7 @@ shoal_test(manager_tables_test SOURCES tables/tables_test.cc tables/parallel_loa
   ALONE tables/damage_test.cc
   DEPS manager_tables manager_control base_runtime)
 shoal_test(manager_dispatcher_test SOURCES dispatcher/dispatcher_test.cc dispatcher/deadlines_test.cc
-          dispatcher/claims_test.cc dispatcher/liveness_test.cc
+          dispatcher/claims_test.cc dispatcher/liveness_test.cc dispatcher/broadcast_pace_test.cc
           dispatcher/services_test.cc dispatcher/stop_gate_test.cc dispatcher/relayed_calls_test.cc
   ALONE dispatcher/log_book_test.cc dispatcher/files_test.cc dispatcher/credentials_test.cc
   DEPS manager_dispatcher manager_control)

@@ -141,7 +141,8 @@ void Dispatcher::note_node(const Node& node, bool removed, Instant now) {
     public_[node.id] = public_part(node);
   }
   common_stale_ = true;
-  changed_.nodes.insert(node.id);
+  everything_.clear();
+  (removed ? changed_.nodes : held_nodes_).insert(node.id);
 }
 
 // Everyone gets ClusterInfo again when the part that is the same for all changed.
@@ -194,8 +195,12 @@ ClusterInfo Dispatcher::info_for(const NodeId& id) const {
 
 // What changed goes to every session: those that take a message now share it, the others add it to
 // what they missed.
-void Dispatcher::begin_round() {
-  if (changed_.empty()) return;
+void Dispatcher::begin_round(Instant now) {
+  if (changed_.empty() && (held_nodes_.empty() || now < broadcasts_.next())) return;
+  changed_.nodes.merge(held_nodes_);
+  held_nodes_.clear();
+  broadcasts_.sent(by_node_.size(), now);
+  views_.hold_until(broadcasts_.next());
   everything_.clear();
   for (auto& [stream, session] : sessions_) {
     if (!session.registered || session.greet) continue;

@@ -36,6 +36,8 @@ void Dispatcher::step_down(const Error& reason) {
   to_ask_.clear();
   public_.clear();
   changed_ = {};
+  held_nodes_.clear();
+  broadcasts_ = {};
   everything_.clear();
   views_.clear();
   large_views_.clear();
@@ -202,7 +204,7 @@ void Dispatcher::written(StreamId stream, Instant now) {
   const auto it = sessions_.find(stream);
   if (it == sessions_.end()) return;
   it->second.writing = false;
-  writing_.erase(stream);
+  writing_.erase({it->second.write_started, stream});
   if (it->second.due()) dirty_.insert(stream);
 }
 
@@ -232,10 +234,10 @@ void Dispatcher::forget_stream(StreamId stream) {
     }
   }
   unregistered_.erase({it->second.register_by, stream});
+  writing_.erase({it->second.write_started, stream});
   sessions_.erase(it);
   claims_.erase(stream);
   dirty_.erase(stream);
-  writing_.erase(stream);
 }
 
 void Dispatcher::tick(Instant now) {
@@ -251,14 +253,9 @@ void Dispatcher::tick(Instant now) {
     close(unregistered_.begin()->second,
           deadline_exceeded("timed out waiting for the session's Register message"));
   }
-  std::vector<StreamId> stuck;
-  for (const StreamId stream : writing_) {
-    if (sessions_.at(stream).write_started + period() * kSlowStreamPeriods <= now) {
-      stuck.push_back(stream);
-    }
-  }
-  for (const StreamId stream : stuck) {
-    close(stream, resource_exhausted("the worker has stopped reading from its session"), true);
+  while (!writing_.empty() && writing_.begin()->first + period() * kSlowStreamPeriods <= now) {
+    close(writing_.begin()->second,
+          resource_exhausted("the worker has stopped reading from its session"), true);
   }
 }
 
@@ -268,9 +265,10 @@ Instant Dispatcher::next_deadline() const {
   if (!by_node_.empty()) next = std::min(next, next_round_);
   if (!to_ask_.empty()) next = std::min(next, next_ask_);
   if (!unregistered_.empty()) next = std::min(next, unregistered_.begin()->first);
-  for (const StreamId stream : writing_) {
-    next = std::min(next, sessions_.at(stream).write_started + period() * kSlowStreamPeriods);
+  if (!writing_.empty()) {
+    next = std::min(next, writing_.begin()->first + period() * kSlowStreamPeriods);
   }
+  if (!held_nodes_.empty()) next = std::min(next, broadcasts_.next());
   for (const NodeId& id : wishes_) {
     const Health& health = health_.at(id);
     next = std::min(next, health.proposed ? health.propose_after : Instant{});
@@ -338,12 +336,13 @@ Dispatcher::Effects Dispatcher::take_effects(Instant now) {
     if (common_stale_) refresh_common();
     share_health(now);
     renew_services(now);
-    begin_round();
+    begin_round(now);
     for (const StreamId stream : dirty_) {
       Session& session = sessions_.at(stream);
+      writing_.erase({session.write_started, stream});
       session.writing = true;
       session.write_started = now;
-      writing_.insert(stream);
+      writing_.insert({now, stream});
       effects.send.push_back({stream, batch(session, now)});
     }
     dirty_.clear();

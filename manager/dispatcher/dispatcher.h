@@ -23,7 +23,8 @@
 // A registration is a claim until it is clear that no other host runs the same node (claims.cc).
 //
 // What all sessions are told alike is collected once and shared; a session that was busy then
-// remembers for itself what it missed. Lists come in messages of kMaxListed objects.
+// remembers for itself what it missed. Lists come in messages of kMaxListed objects. In a large
+// cluster, changes to nodes and to existing services are collected for longer (broadcast_pace.h).
 //
 // Of services all nodes have the same view (service_views.h). A node gets its own tasks with their
 // endpoints, never before these; one that is not wanted any more is told to it at once, and that it
@@ -49,6 +50,7 @@
 
 #include "base/ports/ports.h"
 #include "base/types/result.h"
+#include "manager/dispatcher/broadcast_pace.h"
 #include "manager/dispatcher/health_board.h"
 #include "manager/dispatcher/service_views.h"
 #include "manager/dispatcher/stop_gate.h"
@@ -277,7 +279,7 @@ class Dispatcher {
   void forget_stream(StreamId stream);
   std::optional<Operation> wish(const Node& node, const Health& health) const;
   void propose_wishes(Instant now);
-  void begin_round();
+  void begin_round(Instant now);
   std::vector<Told> batch(Session& session, Instant now);
   std::vector<Told> assignments_for(Session& session, Instant now);
   std::vector<SharedNews> news_of(const Common& changed);
@@ -325,14 +327,16 @@ class Dispatcher {
   Instant next_round_;                              // of asking; while there are sessions
   std::vector<NodeId> to_ask_;                      // in this round
   Instant next_ask_;
-  std::set<NodeId> wishes_;   // nodes to compare with the store
-  std::set<StreamId> dirty_;  // sessions with something due and not writing
-  std::set<StreamId> writing_;
+  std::set<NodeId> wishes_;                         // nodes to compare with the store
+  std::set<StreamId> dirty_;                        // sessions with something due and not writing
+  std::set<std::pair<Instant, StreamId>> writing_;  // by when the write started
   std::set<std::pair<Instant, StreamId>> unregistered_;  // by when they have to
   std::map<NodeId, PublicNode> public_;
   ClusterInfo common_;  // without `node`
   bool common_stale_ = false;
-  Common changed_;                 // since the last round
+  Common changed_;               // since the last round
+  std::set<NodeId> held_nodes_;  // They have changed too, but they do not force a round.
+  BroadcastPace broadcasts_;
   std::vector<SharedNews> round_;  // what changed, while batches are made
   std::vector<SharedNews> everything_;
   Instant everything_until_;

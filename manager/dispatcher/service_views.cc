@@ -49,6 +49,7 @@ void ServiceViews::begin(Instant now) {
 void ServiceViews::clear() {
   told_.clear();
   changed_.clear();
+  held_until_ = {};
 }
 
 void ServiceViews::note(const Change& change) {
@@ -160,8 +161,8 @@ Instant ServiceViews::due(const ServiceId& id) const {
   const auto told = told_.find(id);
   if (told == told_.end()) return Instant{};
   const size_t backends = told->second.view.backends.size();
-  if (backends <= kSmallView) return Instant{};
-  return told->second.at + kViewSpacing * static_cast<int64_t>(backends);
+  if (backends <= kSmallView) return held_until_;
+  return std::max(held_until_, told->second.at + kViewSpacing * static_cast<int64_t>(backends));
 }
 
 Instant ServiceViews::next_deadline() const {

@@ -39,6 +39,8 @@ class ServiceViews {
     std::vector<TaskId> tasks;     // whose nodes are told other labels or ports of their service
   };
   News renew(Instant now);
+  // Before `time`, renew() reports only new services.
+  void hold_until(Instant time) { held_until_ = time; }
   // When renew() has something that was held back.
   Instant next_deadline() const;
 
@@ -72,6 +74,7 @@ class ServiceViews {
   const Store& store_;
   std::map<ServiceId, Told> told_;
   std::map<ServiceId, Changed> changed_;
+  Instant held_until_;
 };
 
 // Those of a service that are published in this way, with what was drawn.
