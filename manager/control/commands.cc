@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <set>
 
 #include "base/crypto/crypto.h"
@@ -71,6 +72,30 @@ Status wait_for_retired(const Store& store, const NetworkSpec& spec) {
   return ok_status();
 }
 
+// Every node has an address on the ingress network, and so has every task that publishes a port. A
+// /24 would not hold a global service on 127 nodes. This chooses a larger subnet where the cluster
+// needs one and a pool has room. The command names it, so managers of any version apply it alike.
+void size_ingress_subnet(const Store& store, const Cluster& cluster, CreateNetwork& op) {
+  // These are the node's own, and those of a few global services while they are being updated.
+  constexpr size_t kAddressesPerNode = 8;
+  if (!op.spec.ingress || !op.spec.subnets.empty()) return;
+  const auto host_bits = std::bit_width(store.nodes().size() * kAddressesPerNode);
+  SubnetIndex taken;
+  for (const Network* network : store.networks()) {
+    for (const Subnet& subnet : network->subnets) taken.add(subnet.prefix, network->spec.name);
+  }
+  for (auto length = static_cast<uint8_t>(32 - host_bits);
+       length < std::min(cluster.mask_length_v4, kDefaultMaskLengthV4); ++length) {
+    for (const Prefix& pool : cluster.address_pools) {
+      if (!pool.ip.is_v4() || pool.length >= length) continue;
+      if (const auto subnet = taken.first_free(pool, length, op.avoid)) {
+        op.spec.subnets.emplace_back().subnet = subnet;
+        return;
+      }
+    }
+  }
+}
+
 }  // namespace
 
 Result<Command> propose(const Store& store, Operation operation, Draw draw) {
@@ -108,6 +133,7 @@ Result<Command> create_network(const Store& store, NetworkSpec spec,
   choose_back_end(op.spec, store.nodes());
   if (cluster != nullptr && draws_subnets(op.spec)) {
     op.avoid = SHOAL_TRY(routes_to_avoid(host_routes, cluster->address_pools));
+    size_ingress_subnet(store, *cluster, op);
   }
   SHOAL_TRY(wait_for_retired(store, op.spec));
   Command command = SHOAL_TRY(propose(store, op, draw));

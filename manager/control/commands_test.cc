@@ -43,6 +43,27 @@ TEST_F(ControlTest, InitFillsWhatIsEmpty) {
   EXPECT_EQ(init_cluster(store_, {}, node, draw()).error().code, ErrorClass::kAlreadyExists);
 }
 
+TEST_F(ControlTest, TheIngressSubnetGrowsWithTheCluster) {
+  accept(create_network(store_, spec("first"), {}, draw()));
+  NetworkSpec ingress;
+  ingress.name = "ingress";
+  ingress.ingress = ingress.ipv6 = true;
+  const auto chosen = [&](std::span<const HostRoute> routes) {
+    const Result<Command> command = create_network(store_, ingress, routes, draw());
+    return std::get<CreateNetwork>(command->operation).spec.subnets;
+  };
+  EXPECT_TRUE(chosen({}).empty()) << "a small cluster gets the pool's usual size";
+  while (store_.nodes().size() < 200) {
+    const std::string name = "n" + std::to_string(store_.nodes().size()) + "x";
+    ASSERT_TRUE(accept(create_node(store_, test_node(name, Role::kWorker), draw())).answer.ok());
+  }
+  const std::vector<HostRoute> routes{{prefix("10.0.9.0/24"), "h1"}};
+  EXPECT_EQ(chosen(routes).at(0).subnet, prefix("10.0.16.0/21"));
+  ASSERT_TRUE(accept(create_network(store_, ingress, {}, draw())).answer.ok());
+  ASSERT_EQ(store_.ingress()->subnets.size(), 2U);
+  EXPECT_EQ(store_.ingress()->subnets[0].prefix.str(), "10.0.8.0/21");
+}
+
 TEST_F(ControlTest, InitKeepsWhatIsGiven) {
   store_ = Store();
   Cluster cluster = test_cluster();
