@@ -6,6 +6,7 @@
 #include <mutex>
 
 #include "base/codec/unicode.h"
+#include "base/runtime/system_ports.h"
 #include "base/types/backoff.h"
 #include "manager/security/token.h"
 #include "model/wire/common_wire.h"
@@ -16,6 +17,7 @@ namespace shoal::node {
 namespace {
 
 constexpr Backoff kCaRetry(std::chrono::milliseconds(200), std::chrono::seconds(2));
+constexpr Backoff kBusyRetry(std::chrono::milliseconds(500), std::chrono::seconds(2));
 // For the first connection of a join. The rest of the join must fit into the client's timeout.
 constexpr Duration kFirstContactTimeout = std::chrono::seconds(12);
 constexpr int kMaxManagers = 64;
@@ -38,6 +40,12 @@ void pause(Duration delay, const std::stop_token& stop) {
 
 bool worth_repeating(const Error& error) {
   return error.code == ErrorClass::kUnavailable || error.code == ErrorClass::kDeadlineExceeded;
+}
+
+// Hosts that were started together must not retry together.
+Duration with_jitter(Duration delay) {
+  return delay / 2 + Duration(static_cast<int64_t>(
+                         SystemRng().below(static_cast<uint64_t>(delay.count()) / 2 + 1)));
 }
 
 // Makes one call with a deadline. `call(context)` returns gRPC's status.
@@ -67,7 +75,7 @@ Status ask_managers(const std::vector<HostPort>& managers, Duration timeout, Clo
     if (tries >= managers.size() && clock.now() >= deadline) {
       return unavailable("cannot reach a manager at " + next.str() + ": " + status.error().message);
     }
-    if (tries % managers.size() == 0) pause(backoff.next(), stop);
+    if (tries % managers.size() == 0) pause(with_jitter(backoff.next()), stop);
   }
 }
 
@@ -175,12 +183,18 @@ Result<Issued> request_certificate(const std::string& token, const std::vector<H
   ca::IssueCertificateResponse response;
   std::vector<HostPort> order = remotes;
   std::ranges::rotate(order, std::ranges::find(order, probe.address));
+  const Instant deadline = clock.now() + kCertificateDeadline;
   SHOAL_TRY(ask_managers(order, kCertificateDeadline, clock, stop, [&](const HostPort& address) {
     const auto stub =
         ca::Ca::NewStub(manager::joining_channel(probe.root_certificate, address.str()));
-    return call_once(stop, [&](grpc::ClientContext& context) {
-      return stub->IssueCertificate(&context, request, &response);
-    });
+    // A manager limits the rate of joins. Waiting on this connection spares it another handshake.
+    for (Backoff backoff = kBusyRetry;; pause(with_jitter(backoff.next()), stop)) {
+      Status status = call_once(stop, [&](grpc::ClientContext& context) {
+        return stub->IssueCertificate(&context, request, &response);
+      });
+      const bool busy = !status && status.error().code == ErrorClass::kResourceExhausted;
+      if (!busy || clock.now() >= deadline || stop.stop_requested()) return status;
+    }
   }));
   out.certificate = response.certificate();
   out.root_certificate = response.root_certificate();

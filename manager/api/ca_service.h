@@ -25,8 +25,9 @@ namespace shoal::manager {
 
 inline constexpr size_t kMaxCsrBytes = 16U << 10;  // an RSA 8192 request has 3 KiB
 inline constexpr size_t kMaxTokenBytes = 256;      // a token has 85
-// With a good token: a thousand hosts may join within a minute.
-inline constexpr double kIssuesPerSecond = 20;
+// With a good token: a thousand hosts that join concurrently are served before their retries end
+// (kCertificateDeadline in node/certificates.h).
+inline constexpr double kIssuesPerSecond = 50;
 inline constexpr double kIssueBurst = 200;
 // With another, which costs the leader a read: people mistype now and then, and guessing 128 bits
 // gains nothing.
