@@ -49,6 +49,9 @@ ErrorClass class_of(int error_number) {
 Error errno_error(int error_number, const std::string& action, const std::string& detail) {
   std::string message = "cannot " + action + ": " + std::generic_category().message(error_number);
   if (!detail.empty()) message += " (" + detail + ")";
+  if (error_number == EMFILE) {
+    message += "; raise shoald's limit of open files (LimitNOFILE in its systemd unit)";
+  }
   return {class_of(error_number), std::move(message)};
 }
 

@@ -1,9 +1,14 @@
 #include "worker/kernel/namespace_check.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
 #include <charconv>
 
-#include "base/runtime/files.h"
 #include "vxlan/netlink/dump.h"
+#include "vxlan/netlink/errno_error.h"
 #include "vxlan/netlink/socket.h"
 
 namespace shoal::worker {
@@ -13,25 +18,35 @@ namespace {
 constexpr size_t kMaxIfname = 15;
 // Of /proc/<pid>/stat, counted after the command's closing parenthesis: state is field 3.
 constexpr int kStartTimeAfterCommand = 22 - 3;
+// This many bytes hold the command and the 21 numbers up to the start time.
+constexpr size_t kMaxStatSize = 1024;
 
-// 0 when there is no such process (any more). Asked of each endpoint in every full pass.
-uint64_t start_time_of(int32_t pid) {
-  const auto stat = read_file("/proc/" + std::to_string(pid) + "/stat");
-  if (!stat.ok()) return 0;
+// Returns 0 if there is no such process. A lack of descriptors must not pass for an exit, because
+// the process's endpoints would be removed.
+Result<uint64_t> start_time_of(int32_t pid) {
+  const std::string path = "/proc/" + std::to_string(pid) + "/stat";
+  const UniqueFd file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file.valid() && (errno == EMFILE || errno == ENFILE || errno == ENOMEM)) {
+    return vxlan::errno_error(errno, "open " + path);
+  }
+  std::array<char, kMaxStatSize> buffer;
+  const ssize_t size = read(file.get(), buffer.data(), buffer.size());
+  if (size <= 0) return uint64_t{0};
+  const std::string_view stat(buffer.data(), static_cast<size_t>(size));
   // The command may hold spaces and parentheses; it ends at the last one.
-  size_t at = stat->rfind(')');
-  if (at == std::string::npos) return 0;
+  size_t at = stat.rfind(')');
+  if (at == std::string::npos) return uint64_t{0};
   for (int field = 0; field <= kStartTimeAfterCommand; ++field) {
-    at = stat->find(' ', at + 1);
-    if (at == std::string::npos) return 0;
+    at = stat.find(' ', at + 1);
+    if (at == std::string::npos) return uint64_t{0};
   }
   uint64_t ticks = 0;
-  std::from_chars(stat->data() + at + 1, stat->data() + stat->size(), ticks);
+  std::from_chars(stat.data() + at + 1, stat.data() + stat.size(), ticks);
   return ticks;
 }
 
 Status check_process(const NamespaceRef& ref) {
-  const uint64_t started = start_time_of(ref.pid);
+  const uint64_t started = SHOAL_TRY(start_time_of(ref.pid));
   if (started == 0) {
     const std::string number = std::to_string(ref.pid);
     return not_found(ref.pid_start_time == 0 ? "no process " + number
@@ -83,7 +98,7 @@ Result<OpenedNamespace> open_namespace(const NamespaceRef& ref) {
   } else if (ref.pid > 0) {
     SHOAL_TRY(check_process(ref));
     opened.fd = SHOAL_TRY(vxlan::NamespaceFd::open_pid(ref.pid));
-    opened.ref.pid_start_time = start_time_of(ref.pid);
+    opened.ref.pid_start_time = SHOAL_TRY(start_time_of(ref.pid));
     // Asked again after opening: the process may have ended and its number been reused meanwhile.
     SHOAL_TRY(check_process(opened.ref));
   } else {
