@@ -16,7 +16,7 @@ shoal_library(worker_lan PURE
   DEPS vxlan_model vxlan_plan base_codec base_types)
 shoal_library(worker_attach SHELL
   SOURCES overlay/attach/barrier.cc overlay/attach/data_path_port.cc overlay/attach/data_plane.cc
-          kernel/endpoint_set.cc overlay/attach/engine.cc kernel/handles.cc overlay/attach/host_route_watch.cc
+          kernel/endpoint_set.cc kernel/namespace_watch.cc overlay/attach/engine.cc kernel/handles.cc overlay/attach/host_route_watch.cc
           kernel/look.cc kernel/rule_plan.cc kernel/removals.cc kernel/namespace_check.cc overlay/attach/path_mtu.cc kernel/plumb.cc
           overlay/attach/probe.cc overlay/attach/tunnel_end.cc overlay/attach/untracked.cc
           overlay/attach/engine_apply.cc kernel/firewall_watch.cc kernel/docker_forward.cc kernel/guard.cc overlay/attach/overlay_guards.cc
@@ -117,7 +117,7 @@ shoal_library(worker_hostnet SHELL
   SOURCES host/hostnet/forwarding.cc host/hostnet/host_engine.cc host/hostnet/host_engine_foreign.cc
           host/hostnet/host_plane.cc host/hostnet/host_state.cc host/hostnet/lent_link.cc host/hostnet/port_rules.cc
           host/hostnet/host_engine_gone.cc host/hostnet/policy_routing.cc host/hostnet/forwarding_claim.cc
-          host/hostnet/bridge_guard.cc host/hostnet/host_engine_guard.cc
+          host/hostnet/bridge_guard.cc host/hostnet/host_links.cc host/hostnet/host_engine_guard.cc
   LOCAL_NAMES kComponent
   DEPS worker_attach vxlan_netlink vxlan_filter vxlan_plan vxlan_model base_types base_runtime Threads::Threads)
 shoal_test(worker_hostnet_test SOURCES host/hostnet/forwarding_claim_test.cc DEPS worker_hostnet)

@@ -40,6 +40,13 @@ Result<NetfilterSocket> NetfilterSocket::open(const NamespaceFd& space) {
   return NetfilterSocket(std::move(fd));
 }
 
+uint32_t NetfilterSocket::port_id() const {
+  sockaddr_nl address{};
+  socklen_t size = sizeof address;
+  getsockname(fd_.get(), reinterpret_cast<sockaddr*>(&address), &size);
+  return address.nl_pid;
+}
+
 Status NetfilterSocket::send(const Bytes& message, const std::string& action) {
   // A transaction is one datagram, which must fit into the send buffer. The kernel doubles the
   // size.

@@ -25,6 +25,9 @@ class NetfilterSocket {
  public:
   static Result<NetfilterSocket> open(const NamespaceFd& space);
 
+  // The kernel names this number as nlmsg_pid in the notifications of this socket's changes.
+  uint32_t port_id() const;
+
   // All or nothing. kNotFound (an element to remove, the table), kAlreadyExists (one to add).
   Status change(std::string_view table, std::span<const ElementChange> changes,
                 TableFamily family = TableFamily::kInet);

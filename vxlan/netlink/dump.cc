@@ -195,11 +195,10 @@ Result<std::vector<Value>> dump_neighbour_table(NetlinkSocket& socket, uint8_t f
   return values;
 }
 
-}  // namespace
-
-Result<std::vector<std::pair<int, Prefix>>> dump_addresses(NetlinkSocket& socket) {
+Result<std::vector<std::pair<int, Prefix>>> dump_family_addresses(NetlinkSocket& socket,
+                                                                  uint8_t family) {
   std::vector<std::pair<int, Prefix>> values;
-  Message message(RTM_GETADDR, 0, ifaddrmsg{});
+  Message message(RTM_GETADDR, 0, ifaddrmsg{.ifa_family = family});
   SHOAL_TRY(socket.dump(
       message, "list addresses",
       [&](const nlmsghdr* part) {
@@ -216,8 +215,6 @@ Result<std::vector<std::pair<int, Prefix>>> dump_addresses(NetlinkSocket& socket
       [&] { values.clear(); }));
   return values;
 }
-
-namespace {
 
 // Asked for the routes of a family that it lacks, the kernel lists those of all other families.
 std::vector<uint8_t> route_families() {
@@ -261,6 +258,16 @@ Status dump_routes(NetlinkSocket& socket, const Link& link, std::vector<Route>& 
 }
 
 }  // namespace
+
+Result<std::vector<std::pair<int, Prefix>>> dump_addresses(NetlinkSocket& socket) {
+  return dump_family_addresses(socket, AF_UNSPEC);
+}
+
+Result<std::vector<Route>> dump_link_routes(NetlinkSocket& socket, const Link& link) {
+  std::vector<Route> routes;
+  SHOAL_TRY(dump_routes(socket, link, routes));
+  return routes;
+}
 
 Result<std::vector<Link>> dump_links(NetlinkSocket& socket) {
   std::vector<Link> links;
@@ -330,11 +337,11 @@ Result<NamespaceState> dump_marked(NetlinkSocket& socket) {
 }
 
 Result<Link> find_link_with_address(NetlinkSocket& socket, const Ip& ip) {
-  for (const auto& [index, prefix] : SHOAL_TRY(dump_addresses(socket))) {
+  const uint8_t family = ip.is_v4() ? AF_INET : AF_INET6;
+  for (const auto& [index, prefix] : SHOAL_TRY(dump_family_addresses(socket, family))) {
     if (prefix.ip != ip) continue;
-    for (Link& link : SHOAL_TRY(dump_links(socket))) {
-      if (link.index == index) return std::move(link);
-    }
+    Result<Link> link = get_link(socket, index);
+    if (link.ok() || link.error().code != ErrorClass::kNotFound) return link;
   }
   return not_found("no interface on this host has the address " + ip.str());
 }
@@ -381,24 +388,29 @@ Result<Link> ask_link(NetlinkSocket& socket, const std::string& name, int index,
   return link;
 }
 
-Result<Link> ask_link_and_master(NetlinkSocket& socket, const std::string& name, int index) {
+Result<Link> ask_link_and_relatives(NetlinkSocket& socket, const std::string& name, int index) {
   Relatives relatives;
   Link link = SHOAL_TRY(ask_link(socket, name, index, relatives));
-  if (!link.port) return link;
   Relatives ignored;
-  const Result<Link> bridge = ask_link(socket, "master of " + name, relatives.master, ignored);
-  if (bridge.ok()) link.port->bridge = bridge->name;
+  if (link.port) {
+    const Result<Link> bridge = ask_link(socket, "master of " + name, relatives.master, ignored);
+    if (bridge.ok()) link.port->bridge = bridge->name;
+  }
+  if (link.parent && relatives.parent != 0) {
+    const Result<Link> parent = ask_link(socket, "parent of " + name, relatives.parent, ignored);
+    if (parent.ok()) link.parent->name = parent->name;
+  }
   return link;
 }
 
 }  // namespace
 
 Result<Link> get_link(NetlinkSocket& socket, const std::string& name) {
-  return ask_link_and_master(socket, name, 0);
+  return ask_link_and_relatives(socket, name, 0);
 }
 
 Result<Link> get_link(NetlinkSocket& socket, int index) {
-  return ask_link_and_master(socket, "with index " + std::to_string(index), index);
+  return ask_link_and_relatives(socket, "with index " + std::to_string(index), index);
 }
 
 Result<NamespaceState> dump_one_link(NetlinkSocket& socket, const std::string& name) {

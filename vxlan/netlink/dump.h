@@ -11,6 +11,8 @@ namespace shoal::vxlan {
 Result<std::vector<Link>> dump_links(NetlinkSocket& socket);
 // Returns every address with the index of its link.
 Result<std::vector<std::pair<int, Prefix>>> dump_addresses(NetlinkSocket& socket);
+// Returns the routes of the main table through `link` that are on-link or Shoal's.
+Result<std::vector<Route>> dump_link_routes(NetlinkSocket& socket, const Link& link);
 // Links, forwarding entries and neighbours: an overlay namespace.
 Result<NamespaceState> dump_overlay(NetlinkSocket& socket);
 // All links; addresses and routes of the links that carry `alias` only.

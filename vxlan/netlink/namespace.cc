@@ -127,9 +127,13 @@ bool is_in_namespace(const NamespaceFd& space) {
 }
 
 Status run_in_namespace(const NamespaceFd& space, const std::function<Status()>& work) {
+  return run_in_namespace(space.get(), work);
+}
+
+Status run_in_namespace(int space_fd, const std::function<Status()>& work) {
   Status result;
   std::thread thread([&] {
-    if (setns(space.get(), CLONE_NEWNET) != 0) {
+    if (setns(space_fd, CLONE_NEWNET) != 0) {
       result = errno_error(errno, "enter a network namespace");
       return;
     }

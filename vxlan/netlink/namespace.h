@@ -61,6 +61,7 @@ bool is_in_namespace(const NamespaceFd& space);
 
 // Runs `work` on a fresh thread inside the namespace and waits for it.
 Status run_in_namespace(const NamespaceFd& space, const std::function<Status()>& work);
+Status run_in_namespace(int space_fd, const std::function<Status()>& work);
 
 // Writes one value below /proc/sys, as seen from inside the namespace ("net/ipv4/ip_forward").
 // Success when the key does not exist and `optional` is set. Call inside run_in_namespace().

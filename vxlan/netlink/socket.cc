@@ -1,6 +1,8 @@
 #include "vxlan/netlink/socket.h"
 
 #include <linux/neighbour.h>
+#include <linux/net_namespace.h>
+#include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <linux/rtnetlink.h>
 #include <netlink/errno.h>
@@ -11,6 +13,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
 
 #include "vxlan/netlink/errno_error.h"
@@ -28,11 +31,22 @@ constexpr int kDumpAttempts = 8;
 constexpr timeval kAnswerTimeout{10, 0};
 // Room for a burst of notifications; beyond it ENOBUFS tells us to look at everything.
 constexpr int kMonitorBuffer = 1 << 20;
+// A monitor of many namespaces gets the bursts of all of them. The kernel allocates only what
+// waits.
+constexpr int kSharedMonitorBuffer = 16 << 20;
+
+std::atomic<uint64_t> netlink_requests = 0;
+std::atomic<uint64_t> netlink_answers = 0;
 
 Result<NlSockPtr> connect(int protocol) {
   NlSockPtr socket(nl_socket_alloc());
   if (socket == nullptr) return resource_exhausted("out of memory for a netlink socket");
+  errno = 0;
   const int error = nl_connect(socket.get(), protocol);
+  // libnl has no error code for a lack of descriptors.
+  if (error < 0 && (errno == EMFILE || errno == ENFILE)) {
+    return errno_error(errno, "open a netlink socket");
+  }
   if (error < 0) {
     return internal_error(std::string("cannot open a netlink socket: ") + nl_geterror(error));
   }
@@ -127,7 +141,27 @@ Result<NetlinkSocket> NetlinkSocket::open(const NamespaceFd& space, int protocol
   return result;
 }
 
+NetlinkSocket NetlinkSocket::on_demand(const NamespaceFd& space) {
+  NetlinkSocket result{NlSockPtr()};
+  result.on_demand_space_ = space.get();
+  return result;
+}
+
+void NetlinkSocket::rest() {
+  if (on_demand_space_ >= 0) socket_.reset();
+}
+
+NetlinkUsage NetlinkUsage::now() { return {netlink_requests, netlink_answers}; }
+
 Status NetlinkSocket::send(const void* data, size_t size) {
+  if (socket_ == nullptr) {
+    SHOAL_TRY(run_in_namespace(on_demand_space_, [this]() -> Status {
+      NetlinkSocket opened = SHOAL_TRY(open_here());
+      socket_ = std::move(opened.socket_);
+      return ok_status();
+    }));
+  }
+  netlink_requests.fetch_add(1, std::memory_order_relaxed);
   ssize_t sent;
   do {
     sent = ::send(nl_socket_get_fd(socket_.get()), data, size, 0);
@@ -242,6 +276,7 @@ Result<NetlinkSocket::DumpEnd> NetlinkSocket::read_dump(
         if (error != 0) return errno_error(-error, action);
         return interrupted ? DumpEnd::kInterrupted : DumpEnd::kDone;
       }
+      netlink_answers.fetch_add(1, std::memory_order_relaxed);
       each(part);
     }
   }
@@ -313,23 +348,71 @@ Notifications NetlinkMonitor::read() {
 }
 
 bool NetlinkMonitor::read_each(const std::function<void(const nlmsghdr*)>& each) {
+  return read_each_with_id([&](const nlmsghdr* message, int) { each(message); });
+}
+
+Status NetlinkMonitor::listen_to_all_namespaces() {
+  const int on = 1;
+  if (setsockopt(fd(), SOL_NETLINK, NETLINK_LISTEN_ALL_NSID, &on, sizeof on) != 0) {
+    return errno_error(errno, "subscribe to the netlink events of other namespaces");
+  }
+  setsockopt(fd(), SOL_SOCKET, SO_RCVBUFFORCE, &kSharedMonitorBuffer, sizeof kSharedMonitorBuffer);
+  return ok_status();
+}
+
+bool NetlinkMonitor::read_each_with_id(const std::function<void(const nlmsghdr*, int)>& each) {
   // This is more than the kernel puts into one notification.
   alignas(nlmsghdr) std::array<char, 32768> scratch;
+  alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(int))> control;
   bool whole = true;
   while (true) {
-    const ssize_t size = ::recv(fd(), scratch.data(), scratch.size(), MSG_DONTWAIT | MSG_TRUNC);
+    iovec data{scratch.data(), scratch.size()};
+    msghdr header{.msg_iov = &data,
+                  .msg_iovlen = 1,
+                  .msg_control = control.data(),
+                  .msg_controllen = control.size()};
+    const ssize_t size = ::recvmsg(fd(), &header, MSG_DONTWAIT | MSG_TRUNC);
     if (size < 0 && errno == EINTR) continue;
     if (size < 0 && errno != ENOBUFS) return whole;
     if (size < 0 || static_cast<size_t>(size) > scratch.size()) {
       whole = false;
       continue;
     }
+    int id = kOwnNamespace;
+    const cmsghdr* const origin = CMSG_FIRSTHDR(&header);
+    if (origin != nullptr && origin->cmsg_type == NETLINK_LISTEN_ALL_NSID) {
+      std::memcpy(&id, CMSG_DATA(origin), sizeof id);
+    }
     int left = static_cast<int>(size);
     for (auto* part = reinterpret_cast<nlmsghdr*>(scratch.data()); nlmsg_ok(part, left);
          part = nlmsg_next(part, &left)) {
-      each(part);
+      each(part, id);
     }
   }
+}
+
+Result<int> assign_namespace_id(NetlinkSocket& socket, const NamespaceFd& space) {
+  const std::string action = "assign an ID to a network namespace";
+  Message assign(RTM_NEWNSID, 0, rtgenmsg{});
+  assign.put_u32(NETNSA_FD, static_cast<uint32_t>(space.get()));
+  // The kernel then picks the ID.
+  assign.put_u32(NETNSA_NSID, static_cast<uint32_t>(NETNSA_NSID_NOT_ASSIGNED));
+  const Status assigned = socket.request(assign, action);
+  if (!assigned && assigned.error().code != ErrorClass::kAlreadyExists) return assigned.error();
+  Message ask(RTM_GETNSID, 0, rtgenmsg{});
+  ask.put_u32(NETNSA_FD, static_cast<uint32_t>(space.get()));
+  int id = NETNSA_NSID_NOT_ASSIGNED;
+  SHOAL_TRY(socket.get(ask, action, [&](const nlmsghdr* answer) {
+    id = Attributes::of<rtgenmsg>(answer).number<int32_t>(NETNSA_NSID).value_or(id);
+  }));
+  if (id < 0) return internal_error("cannot " + action + ": the kernel returned none");
+  return id;
+}
+
+std::string notified_table(const nlmsghdr* message) {
+  if (NFNL_MSG_TYPE(message->nlmsg_type) == NFT_MSG_NEWGEN) return {};
+  // Chains, rules, sets, elements, objects and flowtables name their table in the same attribute.
+  return Attributes::of<nfgenmsg>(message).string(NFTA_TABLE_NAME);
 }
 
 }  // namespace shoal::vxlan

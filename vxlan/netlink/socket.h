@@ -33,6 +33,11 @@ class NetlinkSocket {
   static Result<NetlinkSocket> open(const NamespaceFd& space, int protocol = NETLINK_ROUTE);
   // In the calling thread's namespace.
   static Result<NetlinkSocket> open_here(int protocol = NETLINK_ROUTE);
+  // Returns an rtnetlink socket that holds no descriptor until its first request, and none after
+  // rest() until the next one. The descriptor of `space` must stay open for as long as it is used.
+  static NetlinkSocket on_demand(const NamespaceFd& space);
+  // Does nothing unless the socket came from on_demand().
+  void rest();
 
   // Sends one request and waits for its acknowledgement. `action` completes "cannot ...".
   Status request(Message& message, const std::string& action);
@@ -60,6 +65,15 @@ class NetlinkSocket {
 
   NlSockPtr socket_;
   uint32_t sequence_ = 0;
+  int on_demand_space_ = -1;  // not owned
+};
+
+// Counts this process's requests through any NetlinkSocket.
+struct NetlinkUsage {
+  uint64_t requests = 0;  // A batch counts once for each system call.
+  uint64_t answers = 0;   // the messages that dumps returned
+
+  static NetlinkUsage now();
 };
 
 // One rtnetlink notification. The kernel notifies a process of its own changes too, and mostly does
@@ -101,10 +115,26 @@ class NetlinkMonitor {
   // Calls `each` for every waiting message. Returns false if the kernel dropped some.
   bool read_each(const std::function<void(const nlmsghdr*)>& each);
 
+  // Also receives the notifications of every namespace that has an ID in the monitor's own
+  // (assign_namespace_id()). This needs CAP_NET_BROADCAST.
+  Status listen_to_all_namespaces();
+  // The ID of the monitor's own namespace.
+  static constexpr int kOwnNamespace = -1;
+  // As read_each(), and passes the ID of the namespace that each message came from.
+  bool read_each_with_id(const std::function<void(const nlmsghdr*, int)>& each);
+
  private:
   explicit NetlinkMonitor(NlSockPtr socket) : socket_(std::move(socket)) {}
   static Result<NetlinkMonitor> watch(NlSockPtr socket, const std::vector<int>& groups);
   NlSockPtr socket_;
 };
+
+// Returns the ID of `space` in the socket's namespace, and assigns one first if necessary. The ID
+// lasts as long as both namespaces do.
+Result<int> assign_namespace_id(NetlinkSocket& socket, const NamespaceFd& space);
+
+// Returns the name of the table that an nftables notification is about. The name is empty for the
+// message that ends a transaction.
+std::string notified_table(const nlmsghdr* message);
 
 }  // namespace shoal::vxlan

@@ -1,26 +1,60 @@
 #include "worker/kernel/endpoint_set.h"
 
-#include "vxlan/filter/dns_table.h"
+#include <fcntl.h>
+#include <poll.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "worker/kernel/look.h"
 
 namespace shoal::worker {
+namespace {
+
+// A host that checks all endpoints in every period keeps all their sockets open. A larger one keeps
+// this many, which cover an attach and the check that its notifications cause.
+constexpr size_t kOpenHandles = 4;
+// Where the kernel notifies the usual end of a namespace, its name is checked once in this many
+// periods. That finds a process that moved to another namespace, or a directory that was renamed.
+constexpr size_t kNameCheckPeriods = 8;
+
+bool is_small_host(size_t endpoints) { return scan_slice_size(endpoints) == endpoints; }
+
+}  // namespace
 
 Result<EndpointHandle*> EndpointSet::ensure(const EndpointId& id, const NamespaceRef& space) {
   if (EndpointHandle* const held = find(id)) return held;
   EndpointHandle handle = SHOAL_TRY(EndpointHandle::open(space));
-  handle.token = SHOAL_TRY(watches_.add(handle.monitor.fd()));
-  if (handle.rules) handle.rules_token = SHOAL_TRY(watches_.add(handle.rules->fd()));
   if (handle.process.valid()) {
     handle.process_token = SHOAL_TRY(watches_.add(handle.process.get(), WatchSet::Tell::kOnce));
   }
-  for (const uint64_t token : {handle.token, handle.rules_token, handle.process_token}) {
-    if (token != 0) tokens_.emplace(token, id);
-  }
-  return &handles_.emplace(id, std::move(handle)).first->second;
+  handle.rules_watched = SHOAL_TRY(namespaces_.add(id, handle.opened.fd));
+  if (handle.process_token != 0) processes_.emplace(handle.process_token, id);
+  handles_.emplace(id, std::move(handle));
+  return find(id);
 }
 
 EndpointHandle* EndpointSet::find(const EndpointId& id) {
   const auto found = handles_.find(id);
-  return found == handles_.end() ? nullptr : &found->second;
+  if (found == handles_.end()) return nullptr;
+  use(id);
+  return &found->second;
+}
+
+void EndpointSet::use(const EndpointId& id) {
+  if (!in_use_.empty() && in_use_.front() == id) return;
+  std::erase(in_use_, id);
+  in_use_.push_front(id);
+  while (in_use_.size() > kOpenHandles && !is_small_host(handles_.size())) {
+    close_sockets(handles_.at(in_use_.back()));
+    in_use_.pop_back();
+  }
+}
+
+void EndpointSet::close_sockets(EndpointHandle& handle) {
+  handle.socket.rest();
+  // Closing a packet socket waits for an RCU grace period.
+  if (handle.announcer.valid()) closer_.close(std::exchange(handle.announcer, UniqueFd()));
 }
 
 const EndpointHandle* EndpointSet::find(const EndpointId& id) const {
@@ -33,10 +67,12 @@ void EndpointSet::erase(const EndpointId& id) { take(id); }
 std::shared_ptr<EndpointHandle> EndpointSet::take(const EndpointId& id) {
   const auto found = handles_.find(id);
   if (found == handles_.end()) return nullptr;
+  close_sockets(found->second);
   auto handle = std::make_shared<EndpointHandle>(std::move(found->second));
-  for (const uint64_t token : {handle->token, handle->rules_token, handle->process_token}) {
-    tokens_.erase(token);
-  }
+  namespaces_.remove(id);
+  processes_.erase(handle->process_token);
+  std::erase(in_use_, id);
+  deferred_.erase(id);
   stirred_.erase(id);
   ended_.erase(id);
   handles_.erase(found);
@@ -44,22 +80,31 @@ std::shared_ptr<EndpointHandle> EndpointSet::take(const EndpointId& id) {
 }
 
 bool EndpointSet::handle_event(uint64_t token) {
-  const auto found = tokens_.find(token);
-  if (found == tokens_.end()) return false;
-  EndpointHandle& handle = handles_.at(found->second);
-  if (token == handle.process_token) {
-    ended_.insert(found->second);
+  if (const auto process = processes_.find(token); process != processes_.end()) {
+    ended_.insert(process->second);
     return true;
   }
-  if (token == handle.rules_token) {
-    // Tables of services change often, and are not this thread's.
-    if (!handle.rules->drain_naming(vxlan::kDnsTable)) return false;
-    handle.rules_changed = true;
-  } else {
-    handle.monitor.drain();
+  bool stirred = false;
+  namespaces_.read(token, [&](const EndpointId& id, NamespaceWatch::Change change) {
+    using enum NamespaceWatch::Change;
+    if (change == kDnsRules || change == kLost) handles_.at(id).rules_changed = true;
+    // A workload replaces a route in several steps, and a routing daemon changes routes all the
+    // time. Neither it nor a flood of notifications may cause more than one check in each period.
+    const bool urgent = change == kInterface || change == kDnsRules;
+    (urgent ? stirred_ : deferred_).insert(id);
+    stirred = stirred || urgent;
+  });
+  return stirred;
+}
+
+bool EndpointSet::mounts_changed() {
+  if (!mounts_.valid()) {
+    mounts_ = UniqueFd(open("/proc/self/mounts", O_RDONLY | O_CLOEXEC));
+    return true;
   }
-  stirred_.insert(found->second);
-  return true;
+  // The kernel reports a change to one poll() only (proc_pid_mounts(5)).
+  pollfd watched{mounts_.get(), POLLPRI, 0};
+  return poll(&watched, 1, 0) != 0;
 }
 
 std::map<EndpointId, std::string> EndpointSet::take_ended(bool everywhere) {
@@ -67,15 +112,22 @@ std::map<EndpointId, std::string> EndpointSet::take_ended(bool everywhere) {
   const auto look = [&](const EndpointId& id, const EndpointHandle& handle) {
     const Status there = still_there(handle.opened.ref);
     const bool ended = ended_.contains(id);
-    if (there.ok() && !ended) return;
-    if (!there.ok() && there.error().code != ErrorClass::kNotFound) return;
-    out[id] = there.ok() ? "process " + std::to_string(handle.opened.ref.pid) + " exited"
-                         : there.error().message;
+    const bool missing = !there.ok() && there.error().code == ErrorClass::kNotFound;
+    if (!missing && !ended) return;
+    out[id] = missing ? there.error().message
+                      : "process " + std::to_string(handle.opened.ref.pid) + " exited";
   };
+  for (const EndpointId& id : ended_) look(id, handles_.at(id));
   if (everywhere) {
-    for (const auto& [id, handle] : handles_) look(id, handle);
-  } else {
-    for (const EndpointId& id : ended_) look(id, handles_.at(id));
+    const bool unmounted = mounts_changed();
+    const bool all = is_small_host(handles_.size());
+    size_t turn = ++periods_;
+    for (const auto& [id, handle] : handles_) {
+      const bool notified = handle.process.valid() || (handle.bind_mounted && !unmounted);
+      if (++turn % kNameCheckPeriods == 0 || all || !notified) look(id, handle);
+    }
+    stirred_.merge(deferred_);
+    deferred_.clear();
   }
   ended_.clear();
   return out;

@@ -1,7 +1,11 @@
 // EndpointSet: the endpoints whose namespaces a plane holds open, which of them something happened
 // to, and which are gone. Owned by the plane's thread.
+//
+// An endpoint costs one descriptor for its namespace, and one more for its process if it has one.
+// Only the handles that were used last keep their sockets open.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -9,6 +13,7 @@
 #include <string>
 
 #include "worker/kernel/handles.h"
+#include "worker/kernel/namespace_watch.h"
 
 namespace shoal::worker {
 
@@ -19,15 +24,14 @@ class EndpointSet {
     std::string reason;
   };
 
-  explicit EndpointSet(WatchSet& watches) : watches_(watches) {}
+  explicit EndpointSet(WatchSet& watches) : watches_(watches), namespaces_(watches, closer_) {}
 
   // Opens the namespace when it is not held yet. Errors as open_namespace()'s.
   Result<EndpointHandle*> ensure(const EndpointId& id, const NamespaceRef& space);
   EndpointHandle* find(const EndpointId& id);
   const EndpointHandle* find(const EndpointId& id) const;
   void erase(const EndpointId& id);
-  // Out of the set, for its owner to end: closing its sockets waits for the kernel. Null when it is
-  // not held.
+  // Removes the handle from the set and returns it. Returns null if it is not held.
   std::shared_ptr<EndpointHandle> take(const EndpointId& id);
   const std::map<EndpointId, EndpointHandle>& all() const { return handles_; }
 
@@ -44,7 +48,8 @@ class EndpointSet {
   void settle(const EndpointId& id) { stirred_.erase(id); }
 
   // Endpoints whose namespace or process is over, and why: of all, or of those said to have ended.
-  // With `everywhere` it costs about one stat() per endpoint, so every periodic pass may call it.
+  // Every periodic pass begins with this call, with `everywhere`. It then also stirs the endpoints
+  // whose routes have changed, or whose notifications were lost.
   std::map<EndpointId, std::string> take_ended(bool everywhere);
 
   // The handle goes, which would keep the namespace alive; false when it was known.
@@ -61,9 +66,20 @@ class EndpointSet {
   std::set<EndpointId> gone_ids() const;
 
  private:
+  void use(const EndpointId& id);
+  void close_sockets(EndpointHandle& handle);
+  // Returns whether anything was mounted or unmounted since the last call.
+  bool mounts_changed();
+
   WatchSet& watches_;
+  BackgroundCloser closer_;
+  NamespaceWatch namespaces_;
   std::map<EndpointId, EndpointHandle> handles_;
-  std::map<uint64_t, EndpointId> tokens_;
+  std::map<uint64_t, EndpointId> processes_;  // by token
+  std::deque<EndpointId> in_use_;             // most recently used first
+  std::set<EndpointId> deferred_;             // to be stirred by the next periodic pass
+  UniqueFd mounts_;
+  size_t periods_ = 0;
   std::map<EndpointId, Gone> gone_;
   std::set<EndpointId> stirred_;
   std::set<EndpointId> ended_;

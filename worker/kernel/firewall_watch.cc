@@ -11,9 +11,9 @@
 #include "base/runtime/health.h"
 #include "base/runtime/log.h"
 #include "base/types/backoff.h"
-#include "vxlan/filter/elements.h"
 #include "vxlan/filter/foreign_check.h"
 #include "vxlan/netlink/errno_error.h"
+#include "vxlan/netlink/socket.h"
 #include "worker/kernel/docker_forward.h"
 
 namespace shoal::worker {
@@ -33,6 +33,16 @@ HealthWarning check_failed(const Error& error) {
           "cannot check whether the host firewall drops Shoal's traffic (" + error.message + ")",
           "if containers lack connectivity, follow the section on firewalls in the installation "
           "guide"};
+}
+
+// Every attach changes Shoal's own tables, which the check ignores.
+bool foreign_rules_changed(vxlan::NetlinkMonitor& rules) {
+  bool changed = false;
+  const bool whole = rules.read_each([&](const nlmsghdr* message) {
+    const std::string table = vxlan::notified_table(message);
+    changed = changed || !(table.empty() || table == "shoal" || table.starts_with("shoal-"));
+  });
+  return changed || !whole;
 }
 
 }  // namespace
@@ -94,8 +104,7 @@ void FirewallWatch::run(UniqueFd fd) {
   if (setns(host->get(), CLONE_NEWNET) != 0) {
     return warning.raise(check_failed(vxlan::errno_error(errno, "enter the host's namespace")));
   }
-  Result<vxlan::NetfilterSocket> rules = vxlan::NetfilterSocket::open(*host);
-  uint32_t checked = 0;  // the generation of the rules
+  Result<vxlan::NetlinkMonitor> rules = vxlan::NetlinkMonitor::open_rules_here();
   int ticks = 0;
   int failures = 0;
   std::string exempt_error;
@@ -104,8 +113,7 @@ void FirewallWatch::run(UniqueFd fd) {
   while (!stop_.wait_for(lock, kFirewallTick, [this] { return stopping_; })) {
     ++ticks;
     if (failures > 0 && ticks * kFirewallTick < pause) continue;
-    const Result<uint32_t> generation = rules ? rules->generation() : Result<uint32_t>(checked);
-    const bool moved = generation && std::exchange(checked, *generation) != *generation;
+    const bool moved = rules && foreign_rules_changed(*rules);
     const bool due = failures > 0 || ticks >= kFullCheckTicks ||
                      (ticks % kLegacyCheckTicks == 0 && vxlan::has_legacy_firewall());
     if (!std::exchange(changed_, false) && !moved && !due) continue;

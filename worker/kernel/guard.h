@@ -48,6 +48,11 @@ class Guard {
   // Removes the table, also that of an earlier process.
   Status withdraw(const vxlan::NamespaceFd& space);
 
+  // A Guard that has failed tries again only in calls of extend() with `look`.
+  bool is_failing() const { return failures_ > 0; }
+  // The sender in the notifications of this Guard's own changes, or 0 before the first change.
+  uint32_t port_id() const { return socket_ ? socket_->port_id() : 0; }
+
  private:
   void hold(const std::vector<vxlan::MapElement>& elements);
   void release(const std::vector<vxlan::MapElement>& elements);

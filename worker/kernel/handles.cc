@@ -2,6 +2,7 @@
 
 #include <linux/rtnetlink.h>
 #include <sys/epoll.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -17,25 +18,12 @@ namespace {
 // One wake-up handles this many; the rest is ready again at once.
 constexpr int kEventsPerWait = 64;
 
-struct Sockets {
-  vxlan::UniqueFd announcer;
-  std::optional<vxlan::NetlinkSocket> requests;
-  std::optional<vxlan::NetlinkMonitor> monitor;
-};
-
-Result<Sockets> open_sockets(const vxlan::NamespaceFd& space, const std::vector<int>& groups,
-                             const std::function<Status()>& first) {
-  Sockets sockets;
-  SHOAL_TRY(vxlan::run_in_namespace(space, [&]() -> Status {
-    SHOAL_TRY(first());
-    // A kernel without packet sockets announces nothing; the rest works.
-    Result<vxlan::UniqueFd> announcer = vxlan::open_announcer_here();
-    if (announcer.ok()) sockets.announcer = std::move(*announcer);
-    sockets.requests.emplace(SHOAL_TRY(vxlan::NetlinkSocket::open_here()));
-    sockets.monitor.emplace(SHOAL_TRY(vxlan::NetlinkMonitor::open_here(groups)));
-    return ok_status();
-  }));
-  return sockets;
+// A path below /proc, or a symbolic link, can stop naming a namespace while no mount changes.
+bool is_bind_mount(const NamespaceRef& ref) {
+  struct stat info {};
+  return !ref.path.empty() && !ref.path.starts_with("/proc/") &&
+         lstat(ref.path.c_str(), &info) == 0 && info.st_ino == ref.inode &&
+         info.st_dev == ref.device;
 }
 
 // The overlay namespace only bridges: no addresses are made, no router is listened to, nothing is
@@ -55,21 +43,28 @@ Status quieten() {
 
 Result<OverlayHandle> OverlayHandle::open(const std::string& path) {
   Result<vxlan::NamespaceFd> space = vxlan::NamespaceFd::open(path);
-  if (!space) {
+  // A lack of descriptors says nothing about the namespace, which may be carrying traffic.
+  if (!space && space.error().code != ErrorClass::kResourceExhausted) {
     // A file that is no namespace: its mount was taken away, or we died between two steps.
     SHOAL_TRY(vxlan::delete_namespace(path));
     space = vxlan::create_namespace(path);
   }
   if (!space) return space.error();
   vxlan::UniqueFd announcer;
-  Sockets sockets = SHOAL_TRY(open_sockets(*space, {RTNLGRP_LINK, RTNLGRP_NEIGH}, [&]() -> Status {
+  std::optional<vxlan::NetlinkSocket> socket;
+  std::optional<vxlan::NetlinkMonitor> monitor;
+  SHOAL_TRY(vxlan::run_in_namespace(*space, [&]() -> Status {
     announcer = SHOAL_TRY(vxlan::open_announcer_here());
-    return quieten();
+    SHOAL_TRY(quieten());
+    socket.emplace(SHOAL_TRY(vxlan::NetlinkSocket::open_here()));
+    monitor.emplace(SHOAL_TRY(vxlan::NetlinkMonitor::open_here({RTNLGRP_LINK, RTNLGRP_NEIGH})));
+    return ok_status();
   }));
+  if (!socket || !monitor) return internal_error("cannot open sockets in " + path);
   return OverlayHandle{.space = std::move(*space),
-                       .socket = std::move(*sockets.requests),
-                       .monitor = std::move(*sockets.monitor),
-                       .announcer = std::move(sockets.announcer)};
+                       .socket = std::move(*socket),
+                       .monitor = std::move(*monitor),
+                       .announcer = std::move(announcer)};
 }
 
 Result<EndpointHandle> EndpointHandle::open(const NamespaceRef& ref) {
@@ -82,20 +77,13 @@ Result<EndpointHandle> EndpointHandle::open(const NamespaceRef& ref) {
       return not_found("process " + std::to_string(ref.pid) + " exited");
     }
   }
-  std::optional<vxlan::NetlinkMonitor> rules;
-  Sockets sockets = SHOAL_TRY(open_sockets(
-      opened.fd, {RTNLGRP_LINK, RTNLGRP_IPV4_IFADDR, RTNLGRP_IPV6_IFADDR}, [&]() -> Status {
-        Result<vxlan::NetlinkMonitor> monitor = vxlan::NetlinkMonitor::open_rules_here();
-        if (monitor.ok()) rules.emplace(std::move(*monitor));
-        return ok_status();
-      }));
+  vxlan::NetlinkSocket socket = vxlan::NetlinkSocket::on_demand(opened.fd);
+  const bool bind_mounted = is_bind_mount(opened.ref);
   return EndpointHandle{.requested = ref,
                         .opened = std::move(opened),
-                        .socket = std::move(*sockets.requests),
-                        .monitor = std::move(*sockets.monitor),
-                        .rules = std::move(rules),
-                        .announcer = std::move(sockets.announcer),
-                        .process = std::move(process)};
+                        .socket = std::move(socket),
+                        .process = std::move(process),
+                        .bind_mounted = bind_mounted};
 }
 
 Result<WatchSet> WatchSet::make() {
@@ -114,6 +102,8 @@ Result<uint64_t> WatchSet::add(int fd, Tell tell) {
   }
   return next_++;
 }
+
+void WatchSet::remove(int fd) { epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, fd, nullptr); }
 
 std::vector<uint64_t> WatchSet::wait(int timeout_ms) {
   std::array<epoll_event, kEventsPerWait> events;

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "vxlan/model/model.h"
-#include "vxlan/netlink/generation.h"
 #include "vxlan/netlink/namespace.h"
 #include "vxlan/netlink/socket.h"
 #include "worker/kernel/namespace_check.h"
@@ -45,7 +44,8 @@ class OverlayHandle {
   std::map<EndpointId, Handover> handovers;
 };
 
-// An endpoint's namespace with the sockets that live in it.
+// An endpoint's namespace with the sockets that live in it. The sockets are opened on demand, and
+// the EndpointSet closes them again.
 class EndpointHandle {
  public:
   static Result<EndpointHandle> open(const NamespaceRef& ref);
@@ -53,21 +53,17 @@ class EndpointHandle {
   NamespaceRef requested;  // as the state has it; `opened` has the completed one
   OpenedNamespace opened;
   vxlan::NetlinkSocket socket;
-  vxlan::NetlinkMonitor monitor;
-  std::optional<vxlan::NetlinkMonitor> rules;     // of nftables, where the kernel has it
   vxlan::UniqueFd announcer;                      // sends from the endpoint's interface
   vxlan::UniqueFd process;                        // a pidfd, when the namespace is named by process
   std::optional<vxlan::DesiredEndpoint> applied;  // as in OverlayHandle
   // Its side of the overlay namespace, when that was last looked at and nothing was to be done.
   std::optional<vxlan::NamespaceState> port;
-  std::string ifname;     // as attached
-  uint32_t mtu = 0;       // the network's, as last applied; 0: unknown
-  uint16_t dns_port = 0;  // led to since this handle was opened
-  int dns_unchecked = 0;  // looks since the DNS rules were looked at
-  vxlan::RulesGeneration generation;
+  std::string ifname;          // as attached
+  uint32_t mtu = 0;            // the network's, as last applied; 0: unknown
+  uint16_t dns_port = 0;       // led to since this handle was opened
+  bool rules_watched = false;  // The kernel notifies changes of the nftables rules.
   bool rules_changed = false;  // by whomever, since they were looked at
-  uint64_t token = 0;
-  uint64_t rules_token = 0;
+  bool bind_mounted = false;   // The path is a mount point in the daemon's mount namespace.
   uint64_t process_token = 0;
 };
 
@@ -79,6 +75,8 @@ class WatchSet {
   // and never again (an ended process stays readable).
   enum class Tell { kAlways, kOnce };
   Result<uint64_t> add(int fd, Tell tell = Tell::kAlways);
+  // For a descriptor that stays open although nobody will read it.
+  void remove(int fd);
   // Waits at most `timeout_ms` and returns the tokens that are ready.
   std::vector<uint64_t> wait(int timeout_ms);
 

@@ -18,17 +18,6 @@
 namespace shoal::worker {
 namespace {
 
-// Looking at nftables rules enters the namespace, on a new thread. Notifications tell when
-// to; as one may be lost, the kernel is asked in every so many full passes whether there were
-// changes.
-constexpr int kDnsCheckEvery = 3;
-
-bool may_have_changed(EndpointHandle& handle) {
-  if (++handle.dns_unchecked < kDnsCheckEvery) return false;
-  handle.dns_unchecked = 0;
-  return !handle.rules || handle.generation.moved(*handle.rules);
-}
-
 // What the endpoint's interface is called once the plan is done.
 std::string interface_name(const vxlan::Plan& plan, const vxlan::ObservedEndpoint& observed,
                            const std::string& alias) {
@@ -48,6 +37,16 @@ std::string interface_name(const vxlan::Plan& plan, const vxlan::ObservedEndpoin
 void announce_own(const vxlan::DesiredEndpoint& endpoint, EndpointHandle& handle) {
   const auto inside = vxlan::get_link(handle.socket, handle.ifname);
   if (!inside.ok()) return;
+  if (!handle.announcer.valid()) {
+    const Status opened = vxlan::run_in_namespace(handle.opened.fd, [&]() -> Status {
+      handle.announcer = SHOAL_TRY(vxlan::open_announcer_here());
+      return ok_status();
+    });
+    if (!opened.ok()) {
+      return log::debug("data_plane", "cannot announce an address error={}",
+                        opened.error().message);
+    }
+  }
   for (const Prefix& address : endpoint.addresses) {
     const Status sent = vxlan::announce(handle.announcer, inside->index, address.ip, inside->mac);
     if (!sent.ok())
@@ -245,12 +244,10 @@ Result<bool> lead_dns(uint16_t port, bool look, EndpointHandle& handle) {
     handle.dns_port = 0;
     return true;
   }
-  const bool due = handle.rules_changed || (look && may_have_changed(handle));
+  const bool due = handle.rules_changed || (look && !handle.rules_watched);
   if (handle.dns_port == port && !due) return false;
-  handle.rules_changed = false;
   const bool changed = SHOAL_TRY(vxlan::apply_dns_redirect(handle.opened.fd, port));
-  // Our own change is no reason to look again.
-  if (changed && handle.rules) handle.rules->drain();
+  handle.rules_changed = false;
   handle.dns_port = port;
   return changed;
 }

@@ -42,7 +42,8 @@ Result<size_t> remove_port(const std::string& path, const EndpointId& endpoint);
 Result<bool> raise_loopback(const Plumbing& plumbing, EndpointHandle& handle);
 
 // Leads DNS to `port` of the namespace's 127.0.0.11; 0: no longer. The rules are looked at when
-// they may have changed: on a notification and, with `look`, every third time. True when they were.
+// they may have changed: on a notification, or with `look` if they are not watched. True when they
+// were.
 Result<bool> lead_dns(uint16_t port, bool look, EndpointHandle& handle);
 
 }  // namespace shoal::worker

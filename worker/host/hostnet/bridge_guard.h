@@ -18,6 +18,7 @@ class BridgeGuard {
   // As Guard's, but extend() also removes a table that no bridge needs.
   Result<Guard::Change> extend(const vxlan::NamespaceFd& host, bool look);
   Guard::Change prune() { return guard_.prune(); }
+  const Guard& guard() const { return guard_; }
 
  private:
   struct Port {

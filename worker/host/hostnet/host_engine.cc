@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <utility>
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
@@ -24,9 +25,6 @@ namespace shoal::worker {
 namespace {
 
 constexpr const char* kComponent = "host_plane";
-// Notifications tell where to look; as one may be lost, full passes look into this many namespaces
-// each besides: all of a small host's, those of one with 500 endpoints within half a minute.
-constexpr size_t kLooksPerPass = 32;
 
 bool needs_forwarding(const vxlan::DesiredHostNetwork& network, Family family) {
   return !network.rules.internal &&
@@ -98,6 +96,7 @@ void HostEngine::set_state(HostState state) {
   }
   state_ = std::move(state);
   bridge_guard_.set_state(*state_, touched_);
+  host_links_.set_state(*state_, touched_);
   port_rules_.stand_by(
       std::ranges::any_of(*state_->networks, [](const auto& network) { return !network.parent; }));
   for (const EndpointId& id : touched_) {
@@ -105,6 +104,8 @@ void HostEngine::set_state(HostState state) {
     port_rules_.want(id, endpoint == nullptr
                              ? PublishedPorts()
                              : PublishedPorts{endpoint->desired.port.bridge, endpoint->ports});
+    open_ports_.erase(id);
+    if (endpoint != nullptr && !endpoint->open.empty()) open_ports_.emplace(id, endpoint->open);
   }
   endpoints_.review_gone([this](const EndpointId& id) -> const NamespaceRef* {
     const HostEndpoint* const endpoint = state_->endpoint(id);
@@ -150,67 +151,70 @@ HostPass HostEngine::pass(Look how, bool repairing) {
   // What keeps networks apart stands before they do.
   const bool changed =
       applied_ == nullptr || (applied_ != state_->networks && *applied_ != *state_->networks);
-  if (everywhere || changed || stirred_) {
+  const HostLinks::Changes changes = take_changes(how);
+  if (everywhere || changed || changes.routing) {
     decide_forwarding(result);
     const Status routed = policy_routing_.review(host_, socket_, *state_->networks);
     if (!routed.ok()) result.problems.push_back(routed.error());
   }
-  extend_spoof_check(everywhere || (how == Look::kStirred && rules_changed_), result);
-  pass_rules(everywhere, result);
+  extend_spoof_check(how, result);
+  pass_rules(result);
   watch_firewalls(how);
-  const bool look = everywhere || changed || (how == Look::kStirred && stirred_);
-  const std::optional<HostSight> sight = pass_networks(look, result);
-  const HostSight* const seen = sight ? &*sight : nullptr;
-  pass_ports(seen != nullptr, result);
-  const std::set<EndpointId> work = work_of(how, seen);
-  for (const EndpointId& id : work) {
-    const HostEndpoint& wanted = *state_->endpoint(id);
-    if (is_settled(wanted, how, seen)) {
-      result.attached[id] = {endpoints_.find(id)->ifname, mtu_of(wanted.desired)};
-      touched_.erase(id);
-      continue;
-    }
-    if (repairing && hurried_ && hurried_()) {
-      result.interrupted = true;
-      return result;
-    }
-    touched_.insert(id);
-    turn_.erase(id);
-    const Status attached = pass_endpoint(wanted, seen, result);
-    if (attached.ok()) {
-      touched_.erase(id);
-    } else {
-      result.endpoint_errors.emplace(id, attached.error());
-    }
-  }
-  review_other_subnets(work, result);
-  prune_spoof_check();
-  if (everywhere) turn_.clear();
+  const std::optional<HostSight> sight = pass_networks(changed || changes.networks, result);
+  pass_ports(everywhere || sight.has_value(), result);
+  pass_endpoints(how, sight ? &*sight : nullptr, result);
+  if (result.interrupted) return result;
+  bridge_guard_.prune();
   if (repairing) endpoints_.remove_gone_from(result.endpoint_errors);
   result.gone = endpoints_.gone_ids();
-  // Our own changes are no reason to look at every link; somebody's that were made meanwhile are
-  // found by the next full pass.
-  if (!repairing && result.ops > 0) monitor_.drain();
-  if (how != Look::kBelieve) {
-    stirred_ = false;
-    endpoints_.settle();
-  }
   result.elapsed = SystemClock().now() - start;
   return result;
 }
 
-// A look into a namespace costs a millisecond and more.
-void HostEngine::take_turn() {
-  const auto& all = state_->endpoints;
-  if (!turn_.empty() || all.empty()) return;
-  auto at = std::upper_bound(
-      all.begin(), all.end(), turn_end_,
-      [](const EndpointId& end, const auto& endpoint) { return end < endpoint->desired.id; });
-  for (size_t i = 0; i < std::min(kLooksPerPass, all.size()); ++i, ++at) {
-    if (at == all.end()) at = all.begin();
-    turn_end_ = (*at)->desired.id;
-    turn_.insert(turn_end_);
+HostLinks::Changes HostEngine::take_changes(Look how) {
+  if (how == Look::kBelieve) return {};
+  bool starts_round = false;
+  if (how == Look::kEverywhere) {
+    const auto slice = scan_.next(endpoints_.all());
+    for (const EndpointId& id : slice.keys) endpoints_.stir(id);
+    starts_round = slice.starts_round;
+    if (starts_round) {
+      check_generation();
+    } else {
+      host_links_.note_period();
+    }
   }
+  HostLinks::Changes changes = host_links_.take_changes(socket_);
+  for (const EndpointId& id : changes.ports) endpoints_.stir(id);
+  changes.networks = changes.networks || starts_round;
+  return changes;
+}
+
+void HostEngine::pass_endpoints(Look how, const HostSight* seen, HostPass& result) {
+  bool subnets_changed = false;
+  for (const EndpointId& id : work_of(how, seen)) {
+    const HostEndpoint& wanted = *state_->endpoint(id);
+    if (is_settled(wanted, how, seen)) {
+      result.attached[id] = {endpoints_.find(id)->ifname, mtu_of(wanted.desired)};
+      touched_.erase(id);
+    } else if (log_.repairing() && hurried_ && hurried_()) {
+      result.interrupted = true;
+      break;
+    } else {
+      endpoints_.settle(id);
+      touched_.insert(id);
+      const Status attached = pass_endpoint(wanted, seen, result);
+      if (attached.ok()) {
+        touched_.erase(id);
+      } else {
+        result.endpoint_errors.emplace(id, attached.error());
+      }
+    }
+    if (EndpointHandle* const handle = endpoints_.find(id)) {
+      subnets_changed |= policy_routing_.review_endpoint(wanted, handle->socket);
+    }
+  }
+  if (subnets_changed) pass_rules(result);
 }
 
 std::set<EndpointId> HostEngine::work_of(Look how, const HostSight* seen) {
@@ -222,17 +226,17 @@ std::set<EndpointId> HostEngine::work_of(Look how, const HostSight* seen) {
   if (how != Look::kBelieve) {
     for (const EndpointId& id : endpoints_.stirred()) add(id);
   }
-  if (how == Look::kEverywhere) {
-    take_turn();
-    for (const EndpointId& id : turn_) add(id);
-  }
   if (seen == nullptr) return work;
   for (const auto& endpoint : state_->endpoints) {
     const EndpointId& id = endpoint->desired.id;
     // Its own namespace tells by itself; here is the other side.
-    const EndpointHandle* const handle = endpoints_.find(id);
-    const std::string outer = vxlan::outer_link(endpoint->desired);
-    if (handle == nullptr || handle->port != seen->port(outer)) add(id);
+    const EndpointHandle* const handle = std::as_const(endpoints_).find(id);
+    if (handle != nullptr && handle->port == seen->port(vxlan::outer_link(endpoint->desired))) {
+      continue;
+    }
+    add(id);
+    // If this pass is interrupted, the next one has no dump that would show the difference.
+    endpoints_.stir(id);
   }
   return work;
 }
@@ -240,8 +244,8 @@ std::set<EndpointId> HostEngine::work_of(Look how, const HostSight* seen) {
 bool HostEngine::is_settled(const HostEndpoint& wanted, Look how, const HostSight* seen) const {
   const EndpointId& id = wanted.desired.id;
   const EndpointHandle* const handle = endpoints_.find(id);
-  if (how == Look::kEverywhere || handle == nullptr) return false;
-  if (how == Look::kStirred && endpoints_.stirred().contains(id)) return false;
+  if (handle == nullptr) return false;
+  if (how != Look::kBelieve && endpoints_.stirred().contains(id)) return false;
   return handle->applied == wanted.desired && handle->dns_port == wanted.dns_port &&
          (seen == nullptr || handle->port == seen->port(vxlan::outer_link(wanted.desired)));
 }
@@ -291,12 +295,12 @@ void HostEngine::decide_forwarding(HostPass& result) {
   }
 }
 
-void HostEngine::pass_rules(bool look, HostPass& result) {
+void HostEngine::pass_rules(HostPass& result) {
   const auto apply = [&]() -> Status {
     for (auto* forwarding : {&forwarding_v4_, &forwarding_v6_}) {
       SHOAL_TRY(forwarding->turn_off(host_));
     }
-    SHOAL_TRY(ensure_table(look, result));
+    SHOAL_TRY(ensure_table(result));
     for (auto* forwarding : {&forwarding_v4_, &forwarding_v6_}) {
       SHOAL_TRY(forwarding->turn_on(host_));
     }
@@ -306,13 +310,13 @@ void HostEngine::pass_rules(bool look, HostPass& result) {
   if (!done.ok()) result.problems.push_back(done.error());
 }
 
-Status HostEngine::ensure_table(bool look, HostPass& result) {
+Status HostEngine::ensure_table(HostPass& result) {
   vxlan::HostTable wanted;
   for (const auto& network : *state_->networks) {
     if (!network.parent) wanted.bridges.push_back(network.rules);
   }
-  for (const auto& endpoint : state_->endpoints) {
-    wanted.open.insert(wanted.open.end(), endpoint->open.begin(), endpoint->open.end());
+  for (const auto& [id, open] : open_ports_) {
+    wanted.open.insert(wanted.open.end(), open.begin(), open.end());
   }
   wanted.accepted = options_.accepted;
   wanted.replies = policy_routing_.table(*state_);
@@ -325,15 +329,13 @@ Status HostEngine::ensure_table(bool look, HostPass& result) {
     wanted.runtime_bridges.insert(each->dependants().begin(), each->dependants().end());
   }
   const bool same = table_ == wanted;
-  const bool due = rules_changed_ || (look && rules_moved());
-  if (same && !due) return ok_status();
-  rules_changed_ = false;
-  ports_due_ = ports_due_ || due;
+  if (same && !table_due_) return ok_status();
   // A host that never had a bridge of ours is left alone.
   if (same || (!table_ && !vxlan::is_needed(wanted))) {
     const std::string listed = SHOAL_TRY(vxlan::list_host_table(host_));
     if (listed == (same ? listing_ : "")) {
       table_ = wanted;
+      table_due_ = false;
       return ok_status();
     }
     if (same) log::info(kComponent, "restoring a modified nftables table table=shoal");
@@ -343,20 +345,9 @@ Status HostEngine::ensure_table(bool look, HostPass& result) {
   listing_ = SHOAL_TRY(vxlan::replace_host_table(host_, wanted));
   // To follow the ingress or others' bridges is no repair, and nothing to warn of.
   if (same || !log_.repairing()) ++result.ops;
-  // Our own change is no reason to look again.
-  if (rules_) rules_->drain();
+  table_due_ = false;
   table_ = wanted;
   return ok_status();
-}
-
-void HostEngine::review_other_subnets(const std::set<EndpointId>& work, HostPass& result) {
-  bool changed = false;
-  for (const EndpointId& id : work) {
-    EndpointHandle* const handle = endpoints_.find(id);
-    if (handle != nullptr)
-      changed |= policy_routing_.review_endpoint(*state_->endpoint(id), handle->socket);
-  }
-  if (changed) pass_rules(false, result);
 }
 
 void HostEngine::pass_ports(bool bridges_too, HostPass& result) {
@@ -364,8 +355,6 @@ void HostEngine::pass_ports(bool bridges_too, HostPass& result) {
   if (applied.ok()) {
     result.ops += *applied;
     ports_due_ = false;
-    // As in ensure_table().
-    if (*applied > 0 && rules_) rules_->drain();
     return;
   }
   result.problems.push_back(applied.error());
@@ -384,7 +373,7 @@ std::optional<HostSight> HostEngine::pass_networks(bool look, HostPass& result) 
   }
   if (note_foreign_bridges(*seen)) {
     decide_forwarding(result);
-    pass_rules(false, result);
+    pass_rules(result);
   }
   std::set<std::string> kept;
   for (const auto& network : *state_->networks) {
@@ -408,6 +397,7 @@ std::optional<HostSight> HostEngine::pass_networks(bool look, HostPass& result) 
     if (Result<vxlan::NamespaceState> now = vxlan::dump_marked(socket_)) seen = std::move(now);
   }
   new_networks_.clear();
+  host_links_.remember(*seen);
   if (result.network_errors.empty()) applied_ = state_->networks;
   return HostSight(std::move(*seen));
 }
@@ -441,12 +431,6 @@ uint32_t HostEngine::mtu_of(const vxlan::DesiredEndpoint& wanted) {
 Status HostEngine::pass_endpoint(const HostEndpoint& wanted, const HostSight* seen,
                                  HostPass& result) {
   const EndpointId& id = wanted.desired.id;
-  // The kernel lowers a link's MTU with its parent's, which is no change by the workload.
-  if (EndpointHandle* const held = endpoints_.find(id); held && seen && wanted.desired.parent) {
-    for (const vxlan::Link& parent : seen->port(wanted.desired.parent->name).links) {
-      held->mtu = std::min(held->mtu, parent.mtu);
-    }
-  }
   const auto broken = result.network_errors.find(wanted.desired.network);
   if (broken != result.network_errors.end()) return broken->second;
   Result<EndpointHandle*> ensured = endpoints_.ensure(id, wanted.space);
@@ -464,6 +448,10 @@ Status HostEngine::pass_endpoint(const HostEndpoint& wanted, const HostSight* se
   handle.port.reset();
   if (!wanted.desired.lent.empty()) SHOAL_TRY(bring_lent(wanted.desired, socket_, handle));
   vxlan::NamespaceState port = SHOAL_TRY(outer(vxlan::outer_link(wanted.desired), seen));
+  // The kernel lowers a link's MTU with its parent's, which is no change by the workload.
+  if (wanted.desired.parent && !port.links.empty()) {
+    handle.mtu = std::min(handle.mtu, port.links.front().mtu);
+  }
   const std::string where = "endpoint " + id.str();
   const Plumbing plumbing{places(), [&](const vxlan::Plan& plan, const vxlan::Places& all) {
                             return run(plan, all, where, result);
@@ -471,13 +459,12 @@ Status HostEngine::pass_endpoint(const HostEndpoint& wanted, const HostSight* se
   const bool changed = bare ? SHOAL_TRY(raise_loopback(plumbing, handle))
                             : SHOAL_TRY(plumb(wanted.desired, port, plumbing, handle));
   if (wanted.dns_port != 0) dns_.settle(handle.opened.fd.identity());
-  if (SHOAL_TRY(lead_dns(wanted.dns_port, seen != nullptr, handle))) {
+  if (SHOAL_TRY(lead_dns(wanted.dns_port, log_.repairing(), handle))) {
     ++result.ops;
     log_.add(where, "redirect DNS");
   }
-  if (!log_.repairing()) handle.monitor.drain();
   handle.applied = wanted.desired;
-  if (seen != nullptr && !changed) handle.port = std::move(port);
+  if (!changed) handle.port = std::move(port);
   result.attached[id] = {handle.ifname, mtu_of(wanted.desired)};
   if (!wanted.desired.lent.empty()) result.plugin_macs[id] = lent_mac(handle);
   return ok_status();

@@ -1,6 +1,10 @@
 // HostEngine: one pass after another, each making the host's namespace as the state says.
 // Single-threaded; the HostPlane's thread owns it. As Engine it looks where it must and trusts what
 // it applied last elsewhere, so that an attachment costs what the attachment costs.
+//
+// A notification causes a check of only the endpoint or the table that it names. A periodic pass
+// checks one slice of the endpoints. All of the host's links are dumped only when a round of slices
+// starts, when the networks or their links change, and when notifications were lost.
 #pragma once
 
 #include <map>
@@ -15,6 +19,7 @@
 #include "vxlan/netlink/generation.h"
 #include "worker/host/hostnet/bridge_guard.h"
 #include "worker/host/hostnet/forwarding.h"
+#include "worker/host/hostnet/host_links.h"
 #include "worker/host/hostnet/host_plane.h"
 #include "worker/host/hostnet/policy_routing.h"
 #include "worker/host/hostnet/port_rules.h"
@@ -69,6 +74,8 @@ class HostEngine {
 
   void note_changes(const HostEndpoints& before, const HostEndpoints& after);
   void note_new_networks(const HostNetworks& before, const HostNetworks& after);
+  // Stirs the endpoints that are due, and returns what else must be checked.
+  HostLinks::Changes take_changes(Look how);
   void notice_gone(bool everywhere);
   void report_gone(const EndpointId& id, const std::string& reason);
   void take_out_departed(HostPass& result);
@@ -85,22 +92,21 @@ class HostEngine {
   void forget_undesired();
   bool leads_ingress() const;
   void decide_forwarding(HostPass& result);
-  void pass_rules(bool look, HostPass& result);
+  void pass_rules(HostPass& result);
   // Whether they are others than before.
   bool note_foreign_bridges(const vxlan::NamespaceState& seen);
-  Status ensure_table(bool look, HostPass& result);
-  // Whether somebody changed rules without our being told. Every so many looks, else false.
-  bool rules_moved();
-  void extend_spoof_check(bool look, HostPass& result);
-  void prune_spoof_check();
+  Status ensure_table(HostPass& result);
+  void note_rule_changes();
+  // Finds changes of rules that were not notified.
+  void check_generation();
+  void extend_spoof_check(Look how, HostPass& result);
   void watch_firewalls(Look how);
-  void review_other_subnets(const std::set<EndpointId>& work, HostPass& result);
+  void pass_endpoints(Look how, const HostSight* seen, HostPass& result);
   void pass_ports(bool bridges_too, HostPass& result);
   // The dump that a look needs, with the networks made right and what is left over removed.
   std::optional<HostSight> pass_networks(bool look, HostPass& result);
   // Whom this pass is about; the rest is as it was left.
   std::set<EndpointId> work_of(Look how, const HostSight* seen);
-  void take_turn();
   bool is_settled(const HostEndpoint& wanted, Look how, const HostSight* seen) const;
   Status pass_endpoint(const HostEndpoint& wanted, const HostSight* seen, HostPass& result);
   Result<vxlan::Plan> plan_network(const vxlan::DesiredHostNetwork& network,
@@ -136,10 +142,13 @@ class HostEngine {
   std::shared_ptr<const HostNetworks> applied_;
   std::optional<vxlan::HostTable> table_;
   std::string listing_;      // of the table, as the kernel told it then
-  int rules_unchecked_ = 0;  // looks since rules_moved() asked
+  int rules_unchecked_ = 0;  // rounds since check_generation() asked
   vxlan::RulesGeneration generation_;
-  bool rules_changed_ = false;
-  bool ports_due_ = false;  // Another program may have changed the ports table.
+  // Another program may have changed these tables.
+  bool table_due_ = false;
+  bool ports_due_ = false;
+  bool guard_due_ = false;
+  std::map<EndpointId, std::vector<vxlan::OpenPorts>> open_ports_;  // none is empty
   std::shared_ptr<FirewallWatch> firewall_ = FirewallWatch::of(host_);
   GuardWatch guard_watch_;
   PortRules port_rules_;
@@ -149,10 +158,8 @@ class HostEngine {
   Forwarding forwarding_v6_;
   std::optional<std::set<std::string>> foreign_bridges_;  // at the last look
   EndpointSet endpoints_{watches_};
-  bool stirred_ = false;  // a notification came from the host's namespace
-  // Full passes look into some namespaces each, in turns: those left of this turn.
-  std::set<EndpointId> turn_;
-  EndpointId turn_end_;
+  HostLinks host_links_;
+  ScanRound<EndpointId> scan_;
   Removals dns_{"shoal-undns"};
   Removals links_{"shoal-unlink"};  // last: its callbacks use dns_
 };

@@ -6,8 +6,8 @@
 namespace shoal::worker {
 namespace {
 
-// Notifications tell of changes. As one may be lost, the kernel is asked in every so many full
-// passes whether there were any.
+// Notifications tell of changes. As one may be lost, the kernel is asked in every so many rounds
+// whether there were any.
 constexpr int kRulesCheckEvery = 3;
 
 vxlan::ForwardedLink::Kind forwarded_kind(const vxlan::BridgeRules& rules) {
@@ -21,10 +21,28 @@ vxlan::ForwardedLink::Kind forwarded_kind(const vxlan::BridgeRules& rules) {
 
 }  // namespace
 
-bool HostEngine::rules_moved() {
-  if (++rules_unchecked_ < kRulesCheckEvery) return false;
+void HostEngine::note_rule_changes() {
+  if (!rules_) return;
+  // These sockets add and remove single elements, which is no reason to list whole tables.
+  const uint32_t guard = bridge_guard_.guard().port_id();
+  const uint32_t ports = port_rules_.port_id();
+  const bool whole = rules_->read_each([&](const nlmsghdr* message) {
+    const uint32_t sender = message->nlmsg_pid;
+    if (sender != 0 && (sender == guard || sender == ports)) return;
+    const std::string table = vxlan::notified_table(message);
+    table_due_ = table_due_ || table == vxlan::kHostTable;
+    ports_due_ = ports_due_ || table == vxlan::kPortsTable;
+    guard_due_ = guard_due_ || table == vxlan::kGuardTable.name;
+  });
+  if (!whole) table_due_ = ports_due_ = guard_due_ = true;
+}
+
+void HostEngine::check_generation() {
+  // The guard compares generations by itself.
+  guard_due_ = true;
+  if (++rules_unchecked_ < kRulesCheckEvery) return;
   rules_unchecked_ = 0;
-  return !rules_ || generation_.moved(*rules_);
+  if (!rules_ || generation_.moved(*rules_)) table_due_ = ports_due_ = true;
 }
 
 void HostEngine::watch_firewalls(Look how) {

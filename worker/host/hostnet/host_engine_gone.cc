@@ -188,6 +188,8 @@ void HostEngine::forget_undesired() {
     const EndpointHandle* const held = endpoints_.find(id);
     if (held == nullptr || (wanted != nullptr && wanted->space == held->requested)) continue;
     const std::shared_ptr<EndpointHandle> handle = endpoints_.take(id);
+    // The endpoint was not listed as departed, so only a dump finds its port.
+    if (wanted == nullptr) applied_.reset();
     if (handle->dns_port == 0 || dns_shared(id, handle->opened.ref)) continue;
     dns_.add(dns_removal(id, {handle, &handle->opened}, [](const Status& removed) {
       if (!removed.ok())
@@ -199,14 +201,12 @@ void HostEngine::forget_undesired() {
 
 bool HostEngine::handle_event(uint64_t token) {
   if (token == token_) {
-    monitor_.drain();
-    stirred_ = true;
+    host_links_.note(monitor_.read());
     return true;
   }
   if (rules_ && token == rules_token_) {
-    rules_->drain();
-    rules_changed_ = true;
-    return true;
+    note_rule_changes();
+    return table_due_ || ports_due_ || guard_due_;
   }
   return endpoints_.handle_event(token);
 }

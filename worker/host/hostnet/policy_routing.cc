@@ -53,11 +53,13 @@ Result<HostAddressing> read_addressing(vxlan::NetlinkSocket& socket, const HostN
     own.insert(network.rules.bridge);
     std::ranges::copy(network.rules.subnets, std::back_inserter(out.facts.own_bridges));
   }
-  const vxlan::NamespaceState host{.links = SHOAL_TRY(vxlan::dump_links(socket))};
-  out.facts.has_mesh = host.find(vxlan::kIngressLink) != nullptr;
+  out.facts.has_mesh = vxlan::get_link(socket, std::string(vxlan::kIngressLink)).ok();
   for (const auto& [index, address] : SHOAL_TRY(vxlan::dump_addresses(socket))) {
-    const vxlan::Link* const link = host.find_index(index);
-    if (link == nullptr || !is_routable(address.ip)) continue;
+    if (!is_routable(address.ip)) continue;
+    // A dump of all links would grow with the number of endpoints.
+    const Result<vxlan::Link> link = vxlan::get_link(socket, index);
+    if (!link && link.error().code == ErrorClass::kNotFound) continue;
+    if (!link) return link.error();
     if (own.contains(link->name)) {
       out.own_bridges.insert(link->name);
       continue;

@@ -42,6 +42,8 @@ class PortRules {
   Result<size_t> apply(const vxlan::NamespaceFd& host, bool check, bool bridges_too);
   // Whose ports are not as wanted yet, after an apply() that failed.
   const std::map<EndpointId, PublishedPorts>& pending() const { return before_; }
+  // The sender in the notifications of changes of single ports, or 0 before the first change.
+  uint32_t port_id() const { return socket_ ? socket_->port_id() : 0; }
 
  private:
   bool is_needed() const { return standing_by_ || !wanted_.empty(); }
