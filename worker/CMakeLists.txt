@@ -27,7 +27,7 @@ shoal_library(worker_attach SHELL
   DEPS worker_lan worker_paths worker_session worker_reconcile vxlan_tunnel vxlan_netlink vxlan_filter vxlan_plan vxlan_model base_types
        base_program base_runtime Threads::Threads)
 
-shoal_test(worker_attach_test SOURCES kernel/docker_forward_test.cc kernel/removals_test.cc kernel/rule_plan_test.cc DEPS worker_attach)
+shoal_test(worker_attach_test SOURCES kernel/docker_forward_test.cc kernel/look_test.cc kernel/removals_test.cc kernel/rule_plan_test.cc DEPS worker_attach)
 
 shoal_library(worker_session PURE
   SOURCES session/session.cc session/catalogue.cc session/host_routes.cc session/record.cc
@@ -117,7 +117,7 @@ shoal_library(worker_hostnet SHELL
   SOURCES host/hostnet/forwarding.cc host/hostnet/host_engine.cc host/hostnet/host_engine_foreign.cc
           host/hostnet/host_plane.cc host/hostnet/host_state.cc host/hostnet/lent_link.cc host/hostnet/port_rules.cc
           host/hostnet/host_engine_gone.cc host/hostnet/policy_routing.cc host/hostnet/forwarding_claim.cc
-          host/hostnet/bridge_guard.cc host/hostnet/host_links.cc host/hostnet/host_engine_guard.cc
+          host/hostnet/bridge_guard.cc host/hostnet/host_links.cc host/hostnet/table_keeper.cc host/hostnet/host_engine_guard.cc
   LOCAL_NAMES kComponent
   DEPS worker_attach vxlan_netlink vxlan_filter vxlan_plan vxlan_model base_types base_runtime Threads::Threads)
 shoal_test(worker_hostnet_test SOURCES host/hostnet/forwarding_claim_test.cc DEPS worker_hostnet)

@@ -6,7 +6,7 @@ shoal_test(netns_repair_test SOURCES repair_test.cc handover_test.cc DEPS netns_
 shoal_test(netns_lifecycle_test SOURCES lifecycle_test.cc DEPS netns_lab LABELS netns ROOT)
 shoal_test(netns_path_mtu_test SOURCES path_mtu_test.cc DEPS netns_lab LABELS netns ROOT)
 shoal_test(gossip_mtu_test SOURCES gossip_mtu_test.cc DEPS netns_lab gossip_driver LABELS netns ROOT)
-shoal_test(netns_bridge_test SOURCES bridge_test.cc DEPS netns_lab worker_hostnet worker_drivers LABELS netns ROOT)
+shoal_test(netns_bridge_test SOURCES bridge_test.cc crowded_host_test.cc allocated_bytes.cc DEPS netns_lab worker_hostnet worker_drivers LABELS netns ROOT)
 shoal_test(netns_endpoint_test SOURCES endpoint_test.cc DEPS netns_lab worker_hostnet worker_drivers LABELS netns ROOT)
 shoal_test(netns_gateway_test SOURCES gateway_test.cc DEPS netns_lab worker_hostnet worker_drivers LABELS netns ROOT)
 shoal_test(netns_publish_test SOURCES publish_test.cc allocated_bytes.cc DEPS netns_lab worker_hostnet worker_drivers LABELS netns ROOT)

@@ -3,9 +3,7 @@
 #include <algorithm>
 
 namespace shoal::vxlan {
-namespace {
 
-// Without overlaps, which the kernel refuses: a port may be published twice.
 std::vector<OpenPorts> merged_ports(std::vector<OpenPorts> all) {
   std::sort(all.begin(), all.end());
   std::vector<OpenPorts> merged;
@@ -21,6 +19,8 @@ std::vector<OpenPorts> merged_ports(std::vector<OpenPorts> all) {
   }
   return merged;
 }
+
+namespace {
 
 // The sets of one family.
 struct Side {

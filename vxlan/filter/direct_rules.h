@@ -16,6 +16,10 @@
 
 namespace shoal::vxlan {
 
+// Sorts the ranges and joins those that overlap, which the kernel would refuse. A port may be
+// published twice.
+std::vector<OpenPorts> merged_ports(std::vector<OpenPorts> all);
+
 void add_direct_sets(const HostTable& table, std::vector<nft::Set>& out);
 // In chain forward, before what keeps bridges apart.
 void add_direct_rules(const HostTable& table, std::vector<nft::Rule>& out);

@@ -1,6 +1,8 @@
 #include "vxlan/filter/host_table.h"
 
 #include <algorithm>
+#include <array>
+#include <iterator>
 
 #include "vxlan/filter/direct_rules.h"
 #include "vxlan/filter/ingress_table.h"
@@ -152,7 +154,60 @@ void add_postrouting_chains(const HostTable& table, std::vector<nft::Chain>& out
   out.push_back({"postrouting", Hook{kNat, kPostrouting, kSrcnat}, rules});
 }
 
+// Keeps one entry of each family in the endpoints' sets. The rules depend only on whether a set is
+// empty, so two tables with equal outlines have the same rules.
+HostTable outline_of(const HostTable& table) {
+  HostTable out{.bridges = table.bridges,
+                .accepted = table.accepted,
+                .replies = {table.replies.marks, table.replies.uplinks, {}},
+                .guard_v4 = table.guard_v4,
+                .guard_v6 = table.guard_v6,
+                .routing_mesh = table.routing_mesh,
+                .foreign_bridges = table.foreign_bridges,
+                .runtime_bridges = table.runtime_bridges};
+  for (const Family family : {Family::kV4, Family::kV6}) {
+    const Ip any = Ip::from_number(family, 0);
+    const auto in_family = [&](const Ip& ip) { return ip.family() == family; };
+    if (std::ranges::any_of(table.open, in_family, &OpenPorts::ip)) out.open.push_back({any});
+    if (std::ranges::any_of(table.replies.other_subnets, in_family,
+                            &std::pair<Ip, Prefix>::first)) {
+      out.replies.other_subnets.emplace(any, Prefix{any, 0});
+    }
+  }
+  return out;
+}
+
+// Returns the elements of the endpoints' sets that `table` has and `other` lacks.
+std::vector<MapElement> elements_only_in(const HostTable& table, const HostTable& other) {
+  static constexpr std::array<std::string_view, 4> kSets = {"open4", "open6", "other_subnets4",
+                                                            "other_subnets6"};
+  HostTable rest = outline_of(table);
+  rest.open.clear();
+  std::ranges::set_difference(merged_ports(table.open), merged_ports(other.open),
+                              std::back_inserter(rest.open));
+  auto& subnets = rest.replies.other_subnets;
+  subnets.clear();
+  std::ranges::set_difference(table.replies.other_subnets, other.replies.other_subnets,
+                              std::inserter(subnets, subnets.end()));
+  std::vector<MapElement> out;
+  if (rest.open.empty() && subnets.empty()) return out;
+  nft::Transaction transaction = render_host_table(rest);
+  for (nft::Table& rendered : transaction.added) {
+    for (nft::Set& set : rendered.sets) {
+      const auto name = std::ranges::find(kSets, set.name);
+      if (name == kSets.end()) continue;
+      for (MapElement& element : set.elements) out.emplace_back(std::move(element)).map = *name;
+    }
+  }
+  return out;
+}
+
 }  // namespace
+
+std::optional<HostTableChange> diff_host_tables(const HostTable& before, const HostTable& after) {
+  if (outline_of(before) != outline_of(after)) return std::nullopt;
+  return HostTableChange{elements_only_in(before, after), elements_only_in(after, before)};
+}
 
 bool is_needed(const HostTable& table) {
   return !table.bridges.empty() || table.replies.marks || table.guard_v4 || table.guard_v6 ||

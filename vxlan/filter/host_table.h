@@ -80,6 +80,14 @@ bool is_needed(const HostTable& table);
 // Replaces the table, or removes it when it is not needed.
 nft::Transaction render_host_table(const HostTable& table);
 
+struct HostTableChange {
+  std::vector<MapElement> removed;
+  std::vector<MapElement> added;
+};
+// Returns the set elements that turn one table into the other, if the tables differ only in the
+// entries of single endpoints (`open` and `other_subnets`) and need the same rules.
+std::optional<HostTableChange> diff_host_tables(const HostTable& before, const HostTable& after);
+
 // "table inet shoal-user" is the user's: made with an empty chain when it is absent, never written
 // again. Its chain is before ours, so that what it drops is dropped, published or not.
 inline constexpr std::string_view kUserTable = "shoal-user";

@@ -104,5 +104,33 @@ TEST(HostTable, WhatIsReachedDirectlyIsWrittenOnlyWhereItIsAskedFor) {
                                    address("192.0.2.1"))));
 }
 
+TEST(HostTable, AnEndpointChangesOnlyItsOwnElements) {
+  const auto ip = [](const char* text) { return *Ip::parse(text); };
+  HostTable before{.bridges = {bridge("br-a", {"172.18.0.0/16"})}};
+  before.open = {{ip("172.18.0.2"), 6, 80, 80}, {ip("172.18.0.3"), 6, 80, 80}};
+  before.replies.other_subnets = {{ip("172.18.0.2"), *Prefix::parse("10.0.0.0/24")}};
+  HostTable after = before;
+  after.open.push_back({ip("172.18.0.3"), 6, 81, 81});
+  after.replies.other_subnets.emplace(ip("172.18.0.3"), *Prefix::parse("10.0.0.0/24"));
+  const auto port = [](uint16_t number) {
+    return address("172.18.0.3").protocol(6).port(number).bytes();
+  };
+  const HostTableChange change = diff_host_tables(before, after).value_or(HostTableChange());
+  EXPECT_THAT(change.removed, ElementsAre(MapElement{"open4", port(80), port(80), {}}));
+  EXPECT_THAT(change.added,
+              ElementsAre(MapElement{"open4", port(80), port(81), {}},
+                          MapElement{"other_subnets4",
+                                     address("10.0.0.0", address("172.18.0.3")).bytes(),
+                                     address("10.0.0.255", address("172.18.0.3")).bytes(),
+                                     {}}));
+
+  // The first element of a set needs a rule, and so does a bridge.
+  after.open.push_back({ip("fd00::3"), 6, 80, 80});
+  EXPECT_FALSE(diff_host_tables(before, after));
+  after = before;
+  after.bridges.push_back(bridge("br-b"));
+  EXPECT_FALSE(diff_host_tables(before, after));
+}
+
 }  // namespace
 }  // namespace shoal::vxlan

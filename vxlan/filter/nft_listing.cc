@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <initializer_list>
 
+#include "vxlan/filter/element_batch.h"
 #include "vxlan/filter/netfilter_writer.h"
 #include "vxlan/filter/nft_encode.h"
 
@@ -104,6 +105,21 @@ void Listing::add(ByteView message) {
     }
     default:
       break;
+  }
+}
+
+void Listing::change_element(const MapElement& element, bool added) {
+  const ElementChange addition{true, element};
+  Listing single;
+  for_each_message(encode_element_batch("any", {&addition, 1}, 0),
+                   [&](const nlmsghdr&, ByteView message) { single.add(message); });
+  const std::string name(element.map);
+  for (const Attributes& listed : single.sets_[name].elements) {
+    if (added) {
+      sets_[name].elements.insert(listed);
+    } else {
+      sets_[name].elements.erase(listed);
+    }
   }
 }
 

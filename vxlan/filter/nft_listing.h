@@ -26,6 +26,9 @@ class Listing {
   // ignored.
   void add(ByteView message);
 
+  // Records that an element of a named set was added or removed.
+  void change_element(const MapElement& element, bool added);
+
   bool exists() const { return exists_; }
   // Whether the table or one of its chains has a comment.
   bool has_comment() const { return has_comment_; }

@@ -24,8 +24,6 @@
 namespace shoal::worker {
 namespace {
 
-constexpr const char* kComponent = "host_plane";
-
 bool needs_forwarding(const vxlan::DesiredHostNetwork& network, Family family) {
   return !network.rules.internal &&
          std::any_of(network.addresses.begin(), network.addresses.end(),
@@ -328,25 +326,11 @@ Status HostEngine::ensure_table(HostPass& result) {
     wanted.foreign_bridges = *foreign_bridges_;
     wanted.runtime_bridges.insert(each->dependants().begin(), each->dependants().end());
   }
-  const bool same = table_ == wanted;
-  if (same && !table_due_) return ok_status();
-  // A host that never had a bridge of ours is left alone.
-  if (same || (!table_ && !vxlan::is_needed(wanted))) {
-    const std::string listed = SHOAL_TRY(vxlan::list_host_table(host_));
-    if (listed == (same ? listing_ : "")) {
-      table_ = wanted;
-      table_due_ = false;
-      return ok_status();
-    }
-    if (same) log::info(kComponent, "restoring a modified nftables table table=shoal");
-  }
-  table_.reset();
-  SHOAL_TRY(vxlan::keep_user_table(host_, !wanted.bridges.empty()));
-  listing_ = SHOAL_TRY(vxlan::replace_host_table(host_, wanted));
-  // To follow the ingress or others' bridges is no repair, and nothing to warn of.
-  if (same || !log_.repairing()) ++result.ops;
+  using enum TableKeeper::Change;
+  const TableKeeper::Change change = SHOAL_TRY(table_.apply(host_, std::move(wanted), table_due_));
   table_due_ = false;
-  table_ = wanted;
+  // To follow the ingress or others' bridges is no repair, and nothing to warn of.
+  if (change == kRepaired || (change == kWritten && !log_.repairing())) ++result.ops;
   return ok_status();
 }
 

@@ -23,6 +23,7 @@
 #include "worker/host/hostnet/host_plane.h"
 #include "worker/host/hostnet/policy_routing.h"
 #include "worker/host/hostnet/port_rules.h"
+#include "worker/host/hostnet/table_keeper.h"
 #include "worker/kernel/endpoint_set.h"
 #include "worker/kernel/firewall_watch.h"
 #include "worker/kernel/look.h"
@@ -140,8 +141,7 @@ class HostEngine {
   std::function<bool()> hurried_;
   // What the kernel is believed to hold. Not set: look.
   std::shared_ptr<const HostNetworks> applied_;
-  std::optional<vxlan::HostTable> table_;
-  std::string listing_;      // of the table, as the kernel told it then
+  TableKeeper table_;
   int rules_unchecked_ = 0;  // rounds since check_generation() asked
   vxlan::RulesGeneration generation_;
   // Another program may have changed these tables.

@@ -24,11 +24,10 @@ vxlan::ForwardedLink::Kind forwarded_kind(const vxlan::BridgeRules& rules) {
 void HostEngine::note_rule_changes() {
   if (!rules_) return;
   // These sockets add and remove single elements, which is no reason to list whole tables.
-  const uint32_t guard = bridge_guard_.guard().port_id();
-  const uint32_t ports = port_rules_.port_id();
+  const std::set<uint32_t> own = {bridge_guard_.guard().port_id(), port_rules_.port_id(),
+                                  table_.port_id()};
   const bool whole = rules_->read_each([&](const nlmsghdr* message) {
-    const uint32_t sender = message->nlmsg_pid;
-    if (sender != 0 && (sender == guard || sender == ports)) return;
+    if (message->nlmsg_pid != 0 && own.contains(message->nlmsg_pid)) return;
     const std::string table = vxlan::notified_table(message);
     table_due_ = table_due_ || table == vxlan::kHostTable;
     ports_due_ = ports_due_ || table == vxlan::kPortsTable;
