@@ -239,7 +239,8 @@ void ReturnPaths::apply(const IngressState& state, bool look, IngressPass& pass)
   }
   if (!look) return;
   auto next = tasks_.upper_bound(looked_);
-  for (size_t i = 0; i < std::min(kLooksPerPass, tasks_.size()); ++i, ++next) {
+  const size_t looks = std::max(kLooksPerPass, tasks_.size() / kMaxPassesPerRound);
+  for (size_t i = 0; i < std::min(looks, tasks_.size()); ++i, ++next) {
     if (next == tasks_.end()) next = tasks_.begin();
     looked_ = next->first;
     judge(next->second.wanted, look_at(next->second, pass));

@@ -33,6 +33,8 @@ class ReturnPaths {
  private:
   // Of full passes; entering one takes some milliseconds.
   static constexpr size_t kLooksPerPass = 4;
+  // A host with many tasks checks more of them, so that a round takes a few minutes at most.
+  static constexpr size_t kMaxPassesPerRound = 100;
 
   struct Task {
     IngressTask wanted;
