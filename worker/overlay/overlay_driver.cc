@@ -11,6 +11,9 @@
 namespace shoal::worker {
 namespace {
 
+// A Linux bridge has 1,023 ports, and one of them leads to the other hosts.
+constexpr size_t kMaxLocalEndpoints = 1022;
+
 // Most updates of a service change only its tasks.
 bool changes_service_names(const Catalogue& before, const Assignments& update) {
   const auto is_renamed = [&before](const ServiceView& service) {
@@ -111,6 +114,24 @@ void Worker::allocate(AllocateRequest request, Done<manager::Endpoint> done) {
         }
         done(lease->endpoint);
       });
+}
+
+// The endpoint counts as plumbed as soon as this returns, so concurrent attaches cannot overshoot.
+void Worker::join(const Attachment& record, const Done<void>& done) {
+  if (record.is_gate()) return done(ok_status());
+  const NetworkId& id = record.endpoint.network_id;
+  const auto& endpoints = ports_.sandboxes.table().on_network(id);
+  const auto is_plumbed = [](const auto& item) { return item.second->plumbed; };
+  if (endpoints.size() > kMaxLocalEndpoints &&
+      static_cast<size_t>(std::ranges::count_if(endpoints, is_plumbed)) >= kMaxLocalEndpoints) {
+    return done(resource_exhausted("this host has reached its limit of " +
+                                   std::to_string(kMaxLocalEndpoints) + " endpoints on network " +
+                                   record.network_name +
+                                   ": detach one, or use another host or network"));
+  }
+  const manager::Network* const overlay = network(id);
+  const bool needs_gateway = overlay != nullptr && !overlay->spec.internal && !record.handed_over;
+  done(needs_gateway ? ports_.ways_out.check_room(record.space) : ok_status());
 }
 
 void Worker::update(const NamespaceRef& space) {

@@ -70,6 +70,8 @@ class WaysOut {
                     int32_t priority) = 0;
   // Called at once, or when the namespace is as it was asked to be; else why it is not.
   virtual void when_led(const NamespaceRef& space, std::function<void(Status)> done) = 0;
+  // Fails if the namespace would need a port of the gateway bridge, and none is free.
+  virtual Status check_room(const NamespaceRef& space) const = 0;
   // All that want one have said so: what others had goes.
   virtual void settle() = 0;
   // Ports of this host that lead to that namespace by its way out, as `-p` says them, until the

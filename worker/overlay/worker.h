@@ -196,6 +196,7 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   void when_releasable(const Done<void>& done) override { leases_.when_reachable(done); }
   void release(const manager::Endpoint& endpoint, bool awaited,
                std::function<void()> done) override;
+  void join(const Attachment& record, const Done<void>& done) override;
   void update(const NamespaceRef& space) override;
   void plumb(const Attachment& record, Done<PlumbedInterface> done) override;
   void settle(const NamespaceRef& space, const std::function<void()>& done) override;

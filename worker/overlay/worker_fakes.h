@@ -272,6 +272,7 @@ class FakeWaysOut final : public WaysOut {
   void when_led(const NamespaceRef&, std::function<void(Status)> done) override {
     loop_.post([done, status = error ? Status(*error) : ok_status()] { done(status); });
   }
+  Status check_room(const NamespaceRef&) const override { return room; }
   void settle() override { settled = true; }
   void publish(const EndpointId& id, const NamespaceRef&, std::string,
                std::vector<std::string> ports,
@@ -293,6 +294,7 @@ class FakeWaysOut final : public WaysOut {
   std::map<EndpointId, std::vector<std::string>> published;
 
   std::set<std::string> led;  // paths
+  Status room = ok_status();
   std::optional<Error> error;
   bool settled = false;
 

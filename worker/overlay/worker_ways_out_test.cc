@@ -27,6 +27,16 @@ TEST(Worker, WithoutAWayOutTheOverlayServes) {
   EXPECT_TRUE(host.attach("front", "/ns/a", "web").ok());
 }
 
+TEST(Worker, AFullGatewayBridgeRefusesAllButInternalNetworks) {
+  Host host;
+  host.ways_out.room = resource_exhausted("the bridge is full");
+  const auto refused = host.attach("front", "/ns/a", "web");
+  ASSERT_FALSE(refused.ok());
+  EXPECT_EQ(refused.error().message, "the bridge is full");
+  EXPECT_EQ(host.ways_out.led, Paths());
+  EXPECT_TRUE(host.attach("back", "/ns/a", "web").ok());
+}
+
 TEST(Worker, PortsOfAnOverlaysEndpointArePublishedByItsWayOut) {
   Host host;
   const auto web = host.attach("front", "/ns/a", "web", {"8080:80"});

@@ -152,6 +152,17 @@ void Gwbridge::when_led(const NamespaceRef& space, std::function<void(Status)> d
   tell(key);
 }
 
+Status Gwbridge::check_room(const NamespaceRef& space) const {
+  if (network_.empty()) return ok_status();
+  const size_t limit = home_.book().driver(network_).most_endpoints();
+  const std::string key = space_key(space);
+  if (wanted_.size() < limit || has_leg(key) || home_.way_out(key) != nullptr) return ok_status();
+  return resource_exhausted("this host has reached its limit of " + std::to_string(limit) +
+                            " workloads on " + std::string(kGwbridgeName) +
+                            ", which connects overlays to the outside: detach one, or use "
+                            "another host or an internal network");
+}
+
 void Gwbridge::settle() {
   settled_ = true;
   review_all();

@@ -61,6 +61,7 @@ class Gwbridge final : public WaysOut {
   void lead(const NamespaceRef& space, bool wanted, const std::vector<Prefix>& overlays,
             int32_t priority) override;
   void when_led(const NamespaceRef& space, std::function<void(Status)> done) override;
+  Status check_room(const NamespaceRef& space) const override;
   void settle() override;
   void publish(const EndpointId& id, const NamespaceRef& space, std::string owner,
                std::vector<std::string> ports,
