@@ -11,7 +11,7 @@ from pathlib import Path
 SOURCE = Path(__file__).resolve().parents[2]
 DEFAULT = {"style", "unit", "netns", "package", "cluster", "vm-short", "lint"}
 LONG = {"mutants", "containerd", "vm", "upgrade", "systemd", "debian13", "install-packages",
-        "clients", "lan", "arm64", "faults", "calm", "soak", "chaos", "load"}
+        "clients", "lan", "density", "arm64", "faults", "calm", "soak", "chaos", "load"}
 PROJECT = """cmake_minimum_required(VERSION 3.25)
 project(sample NONE)
 enable_testing()
@@ -112,7 +112,7 @@ class Run(unittest.TestCase):
         self.assertEqual(self.ran(), (DEFAULT | LONG) - {"vm-short"})
         self.assertEqual(self.built(), {"release/programs", "release/mutants", "release/benchmarks",
                                         "asan/programs", "tsan/programs"})
-        self.assertEqual(self.last_line, "25 passed, 0 failed")  # unit and netns run three times
+        self.assertEqual(self.last_line, "26 passed, 0 failed")  # unit and netns run three times
         slowest = output.split("Slowest tests")[1].split("\n\n")[0].splitlines()[1:]
         self.assertEqual([line.split()[2] for line in slowest], [r[3] for r in self.times()[:10]])
 
