@@ -101,6 +101,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   worker::DataPlaneOptions options;
   options.tunnel_secret = tunnel_secret;
   options.cluster_id = identity.cluster.str();
+  options.fast_path = config.overlay_fast_path.value_or(false);
   if (config.encryption_rekey) {
     options.tunnel_rekey = std::chrono::seconds(*config.encryption_rekey);
   }

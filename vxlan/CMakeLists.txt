@@ -9,6 +9,7 @@ shoal_library(vxlan_netlink SHELL
           netlink/generation.cc netlink/marked_route.cc netlink/message.cc netlink/move.cc
           netlink/namespace.cc netlink/socket.cc netlink/wait.cc netlink/xfrm.cc
   DEPS vxlan_plan vxlan_model vxlan_esp base_types PkgConfig::NL Threads::Threads)
+add_subdirectory(fastpath)
 shoal_library(vxlan_filter_render PURE
   SOURCES filter/dns_table.cc filter/host_table.cc filter/direct_rules.cc filter/ports_table.cc
           filter/foreign_advice.cc filter/source_table.cc filter/guard_table.cc

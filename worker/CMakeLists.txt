@@ -23,8 +23,9 @@ shoal_library(worker_attach SHELL
           overlay/attach/source_filter.cc overlay/attach/floating_end.cc
           overlay/attach/esp_end.cc overlay/groups/listener_watch.cc
           overlay/attach/probe_ports.cc overlay/paths/probe_sockets.cc
+          overlay/fastpath/fast_overlay.cc overlay/fastpath/fast_path.cc
   LOCAL_NAMES kComponent kPatience
-  DEPS worker_lan worker_paths worker_session worker_reconcile vxlan_tunnel vxlan_netlink vxlan_filter vxlan_plan vxlan_model base_types
+  DEPS worker_lan worker_paths worker_session worker_reconcile vxlan_fastpath vxlan_tunnel vxlan_netlink vxlan_filter vxlan_plan vxlan_model base_types
        base_program base_runtime Threads::Threads)
 
 shoal_test(worker_attach_test SOURCES kernel/docker_forward_test.cc kernel/look_test.cc kernel/removals_test.cc kernel/rule_plan_test.cc DEPS worker_attach)

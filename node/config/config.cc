@@ -323,6 +323,7 @@ const std::vector<Key>& keys() {
           seconds_of<kLeastRekey, kMostRekey>),
       key("detection-time", false, &Config::detection_time,
           seconds_of<kLeastDetection, kMostDetection>),
+      key("overlay-fast-path", false, &Config::overlay_fast_path, flag_of),
       key("bridge", true, &Config::bridge, bridge_of),
       key("bip", true, &Config::bip, prefix_of<Family::kV4>),
       key("bip6", true, &Config::bip6, prefix_of<Family::kV6>),
@@ -434,6 +435,7 @@ std::vector<std::string> fixed_differences(const Config& running, const Config& 
   }
   if (running.encryption_rekey != wanted.encryption_rekey) out.emplace_back("encryption-rekey");
   if (running.detection_time != wanted.detection_time) out.emplace_back("detection-time");
+  if (running.overlay_fast_path != wanted.overlay_fast_path) out.emplace_back("overlay-fast-path");
   if (running.bridge != wanted.bridge) out.emplace_back("bridge");
   if (running.bip != wanted.bip) out.emplace_back("bip");
   if (running.bip6 != wanted.bip6) out.emplace_back("bip6");

@@ -48,6 +48,7 @@ struct Config {
   std::optional<uint32_t> encryption_rekey;
   // Seconds in which this host misses another that is lost, about.
   std::optional<uint32_t> detection_time;
+  std::optional<bool> overlay_fast_path;  // Established TCP connections on overlays use eBPF.
   // The default bridge's (default_bridge.h).
   std::optional<std::string> bridge;  // "none": there is none
   std::optional<Prefix> bip, bip6;

@@ -275,6 +275,14 @@ TEST(Config, WhatNeedsARestartIsNamed) {
               ElementsAre("state-dir", "ip-forward", "encryption-rekey", "detection-time"));
 }
 
+TEST(Config, TheFastPathIsOptionalAndNeedsARestart) {
+  const Config enabled = *toml("overlay-fast-path = true");
+  EXPECT_EQ(enabled.overlay_fast_path, true);
+  EXPECT_EQ(toml("")->overlay_fast_path, std::nullopt);
+  EXPECT_THAT(refusal(toml("overlay-fast-path = 1")), HasSubstr("overlay-fast-path: must be"));
+  EXPECT_THAT(fixed_differences(*toml(""), enabled), ElementsAre("overlay-fast-path"));
+}
+
 TEST(Config, WhatDockerTakesStopsNoDaemon) {
   const auto config = json(R"({"log-level": "fatal", "bridge": "none", "mtu": 1400, "icc": false,
     "dns": null, "log-opts": {"tag": null}, "default-network-opts": {"bridge": null,

@@ -62,6 +62,7 @@ struct DataPlaneOptions {
   std::string cluster_id;
   // From one change of tunnels' keys to the next; without: KeyExchange::kRekey.
   std::optional<std::chrono::seconds> tunnel_rekey;
+  bool fast_path = false;  // See worker/overlay/fastpath/fast_path.h.
   // Overlay namespaces are bind-mounted at <run_dir>/netns/shoal-<network id>.
   std::string run_dir = "/run/shoal";
   // A namespace file that plays the host (labs and tests). Empty: the process's own namespace.

@@ -106,6 +106,7 @@ PassResult Engine::pass(Look look, bool repairing) {
   floating_.ensure(*state_, overlays_, repairing, result);
   if (complete_ && !result.interrupted) guards_.prune();
   keep_untracked(wanted, everywhere, result);
+  fast_path_.ensure(*state_, overlays_, result.problems);
   watch_port(everywhere, result);
   if (repairing) endpoints_.remove_gone_from(result.endpoint_errors);
   result.gone = endpoints_.gone_ids();

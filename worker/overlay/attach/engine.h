@@ -30,6 +30,7 @@
 #include "worker/overlay/attach/source_filter.h"
 #include "worker/overlay/attach/tunnel_end.h"
 #include "worker/overlay/attach/untracked.h"
+#include "worker/overlay/fastpath/fast_path.h"
 #include "worker/overlay/groups/listener_watch.h"
 #include "worker/overlay/reconcile/reconcile.h"
 
@@ -130,6 +131,7 @@ class Engine {
   EspEnd esp_end_{host_};
   TunnelEnd tunnel_end_{options_, host_, esp_end_};
   Untracked untracked_{host_};
+  FastPath fast_path_{options_, host_};
   SourceFilter source_filter_{host_};
   OverlayGuards guards_;
   std::vector<Error> silent_;  // hosts, found by the last full pass
