@@ -2,6 +2,7 @@ add_subdirectory(diagnose)
 add_subdirectory(dns)
 shoal_library(worker_reconcile PURE
   SOURCES overlay/reconcile/guarded.cc overlay/reconcile/reconcile.cc overlay/reconcile/path_search.cc
+          overlay/reconcile/overlay_model.cc overlay/reconcile/overlay_models.cc overlay/reconcile/placement.cc
           overlay/reconcile/replication.cc overlay/groups/group_wire.cc overlay/groups/listeners.cc
   DEPS vxlan_filter_render vxlan_model vxlan_esp vxlan_records base_codec base_types)
 shoal_library(worker_paths PURE
@@ -20,6 +21,7 @@ shoal_library(worker_attach SHELL
           kernel/look.cc kernel/rule_plan.cc kernel/removals.cc kernel/namespace_check.cc overlay/attach/path_mtu.cc kernel/plumb.cc
           overlay/attach/probe.cc overlay/attach/tunnel_end.cc overlay/attach/untracked.cc
           overlay/attach/engine_apply.cc kernel/firewall_watch.cc kernel/docker_forward.cc kernel/guard.cc overlay/attach/overlay_guards.cc
+          overlay/attach/link_removal.cc overlay/attach/overlay_work.cc overlay/attach/underlay_link.cc
           overlay/attach/source_filter.cc overlay/attach/floating_end.cc
           overlay/attach/esp_end.cc overlay/groups/listener_watch.cc
           overlay/attach/probe_ports.cc overlay/paths/probe_sockets.cc
@@ -72,7 +74,7 @@ shoal_test(worker_worker_test
           overlay/worker_ways_out_test.cc overlay/worker_names_test.cc overlay/lan/lan_test.cc
   DEPS worker_worker worker_reconcile vxlan_netlink)
 shoal_test(worker_reconcile_test
-  SOURCES overlay/groups/groups_test.cc
+  SOURCES overlay/groups/groups_test.cc overlay/reconcile/overlay_models_test.cc
           overlay/reconcile/reconcile_test.cc overlay/reconcile/guarded_test.cc overlay/reconcile/path_search_test.cc DEPS worker_reconcile)
 
 shoal_library(worker_services PURE SOURCES service/balance/service_map.cc DEPS worker_session worker_dns_names)

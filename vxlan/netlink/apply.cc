@@ -446,17 +446,6 @@ Status delete_link(NetlinkSocket& socket, const Link& link) {
 
 }  // namespace
 
-Status delete_marked_links(NetlinkSocket& overlay) {
-  ErrorList errors;
-  for (const Link& link : SHOAL_TRY(dump_links(overlay))) {
-    if (!carries_mark(link)) continue;
-    const Status done = delete_link(overlay, link);
-    if (!done.ok()) errors.add(done.error());
-  }
-  if (!errors.empty()) return errors.join();
-  return ok_status();
-}
-
 Result<bool> delete_link_with_alias(NetlinkSocket& socket, const std::string& alias) {
   for (const Link& link : SHOAL_TRY(dump_links(socket))) {
     if (link.alias != alias) continue;

@@ -27,10 +27,6 @@ struct Places {
 // pass tries again what is missing.
 Status apply(const Plan& plan, const Places& places);
 
-// Deletes every link of ours in an overlay namespace at once, so that the VNI is free when it
-// returns.
-Status delete_marked_links(NetlinkSocket& overlay);
-
 // Deletes the link with that alias, if there is one. True when there was.
 Result<bool> delete_link_with_alias(NetlinkSocket& socket, const std::string& alias);
 

@@ -144,10 +144,12 @@ class OverlayPlanner {
     for (const DesiredEndpoint& endpoint : desired_.endpoints) {
       wanted.emplace(port_name(endpoint.id), endpoint.mac, std::nullopt);
     }
+    std::set<std::string_view> ours;
+    for (const Link& link : observed_.links) {
+      if (carries_mark(link) && counts(link.name)) ours.insert(link.name);
+    }
     for (const Fdb& fdb : observed_.fdb) {
-      const Link* const link = observed_.find(fdb.link);
-      const bool on_ours = link != nullptr && carries_mark(*link) && counts(fdb.link);
-      if (!on_ours || wanted.contains(fdb_key(fdb))) continue;
+      if (!ours.contains(fdb.link) || wanted.contains(fdb_key(fdb))) continue;
       (is_default_destination(fdb) ? plan_ : forget_).push_back(overlay_op(DeleteFdb{fdb}));
     }
   }

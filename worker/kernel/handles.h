@@ -20,7 +20,6 @@ namespace shoal::worker {
 // Such an endpoint has an EndpointHandle only while its namespace is known.
 struct Handover {
   std::optional<vxlan::DesiredEndpoint> applied;  // as in EndpointHandle
-  std::optional<vxlan::NamespaceState> port;      // as in EndpointHandle
   uint32_t mtu = 0;                               // as in EndpointHandle
   NamespaceRef space;                             // for which `applied` holds
   // The interface was seen up in the container. Changes before that complete the attach, and are no
@@ -38,7 +37,7 @@ class OverlayHandle {
   vxlan::NetlinkSocket socket;
   vxlan::NetlinkMonitor monitor;
   vxlan::UniqueFd announcer;  // sends from br0
-  // What the kernel is believed to hold: the last state applied without an error. Not set: look.
+  // The devices, without entries or endpoints, as last applied without an error. Not set: look.
   std::optional<vxlan::DesiredOverlay> applied;
   uint64_t token = 0;  // in the WatchSet
   std::map<EndpointId, Handover> handovers;

@@ -134,16 +134,6 @@ Result<bool> observe_handed_over(const vxlan::DesiredEndpoint& wanted, vxlan::Ne
 
 }  // namespace
 
-vxlan::NamespaceState of_port(const vxlan::NamespaceState& space, const std::string& port) {
-  vxlan::NamespaceState part;
-  const vxlan::Link* const link = space.find(port);
-  if (link != nullptr) part.links.push_back(*link);
-  for (const vxlan::Fdb& fdb : space.fdb) {
-    if (fdb.link == port) part.fdb.push_back(fdb);
-  }
-  return part;
-}
-
 Result<bool> plumb(const vxlan::DesiredEndpoint& wanted, const vxlan::NamespaceState& seen,
                    const Plumbing& plumbing, EndpointHandle& handle) {
   const std::string alias = vxlan::endpoint_alias(wanted.id);
@@ -174,7 +164,7 @@ Result<bool> plumb(const vxlan::DesiredEndpoint& wanted, const vxlan::NamespaceS
     const auto* const put = std::get_if<vxlan::PutAddress>(&op.action);
     if (put != nullptr) SHOAL_TRY(vxlan::wait_local(handle.socket, put->address.prefix.ip));
   }
-  announce_own(wanted, handle);
+  if (plumbing.announce) announce_own(wanted, handle);
   return true;
 }
 
@@ -209,20 +199,9 @@ Result<bool> plumb_handed_over(const vxlan::DesiredEndpoint& wanted,
   handover.applied = wanted;
   if (configured && (arriving || !plan.empty())) {
     handle->ifname = end->name;
-    announce_own(wanted, *handle);
+    if (plumbing.announce) announce_own(wanted, *handle);
   }
   return !plan.empty();
-}
-
-Result<size_t> remove_port(const std::string& path, const EndpointId& endpoint) {
-  const Result<vxlan::NamespaceFd> space = vxlan::NamespaceFd::open(path);
-  // Without the overlay's namespace there is no port.
-  if (!space) return size_t{0};
-  vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open(*space));
-  const vxlan::NamespaceState seen{.links = SHOAL_TRY(vxlan::dump_links(socket))};
-  const vxlan::Plan plan = vxlan::plan_remove_endpoint(endpoint, seen);
-  SHOAL_TRY(vxlan::apply(plan, {.overlay = &socket}));
-  return plan.size();
 }
 
 Result<bool> raise_loopback(const Plumbing& plumbing, EndpointHandle& handle) {

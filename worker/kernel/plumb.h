@@ -11,17 +11,16 @@
 
 namespace shoal::worker {
 
-// The part of `space` that one endpoint's plan looks at.
-vxlan::NamespaceState of_port(const vxlan::NamespaceState& space, const std::string& port);
-
 // Where its port is: an overlay's namespace or the host's. `endpoint*` are filled in.
 struct Plumbing {
   vxlan::Places places;
   // Applies a plan, and counts and logs it.
   std::function<Status(const vxlan::Plan&, const vxlan::Places&)> run;
+  // Whether to announce the addresses of an interface that was changed.
+  bool announce = true;
 };
 
-// `seen`: of_port() of what was seen or is believed. Sets `handle.ifname`. True when anything was
+// `seen`: the port and its entries, seen or believed. Sets `handle.ifname`. True when anything was
 // changed; frames pass then.
 Result<bool> plumb(const vxlan::DesiredEndpoint& wanted, const vxlan::NamespaceState& seen,
                    const Plumbing& plumbing, EndpointHandle& handle);
@@ -33,10 +32,6 @@ Result<bool> plumb_handed_over(const vxlan::DesiredEndpoint& wanted,
                                const vxlan::NamespaceState& seen, const Plumbing& plumbing,
                                const vxlan::NamespaceFd& host, EndpointHandle* handle,
                                Handover& handover);
-
-// Removes the endpoint's port from the overlay namespace at `path`, and with it the other end,
-// wherever that is. Returns the number of changes.
-Result<size_t> remove_port(const std::string& path, const EndpointId& endpoint);
 
 // As plumb(), for an endpoint that has its loopback alone.
 Result<bool> raise_loopback(const Plumbing& plumbing, EndpointHandle& handle);

@@ -79,7 +79,8 @@ Status Barrier::watch() {
 
 bool Barrier::handle_event(uint64_t token) {
   if (token_ == 0 || token != token_) return false;
-  rules_->drain();
+  // The host's other tables change with every attach.
+  if (!rules_->drain_naming(vxlan::kBarrierTable)) return false;
   changed_ = true;
   return true;
 }

@@ -2,7 +2,7 @@
 //
 // One thread of its own does all netlink; no call here blocks on the kernel. set_state() wakes a
 // pass at once; so does a kernel notification (somebody changed a link, entry or address of ours);
-// a full pass (dump everything, repair, log each repair) runs every `full_pass_interval`. Nothing
+// a periodic pass (check a slice, repair, log each repair) runs every `full_pass_interval`. Nothing
 // in the kernel depends on this object: destroying it, or the process dying at any moment, leaves
 // traffic flowing, and a new one finds by mark what is there and changes only what differs. What is
 // ours and not desired is removed only once a state with `complete` was set.
@@ -43,6 +43,7 @@ struct AttachedInterface {
 struct PassResult {
   size_t ops = 0;  // changes made to the kernel
   Duration elapsed{};
+  // It has only the endpoints that are not established yet, and those that this pass checked.
   std::map<EndpointId, AttachedInterface> attached;
   std::map<EndpointId, Error> endpoint_errors;  // local endpoints that are not as they should be
   std::vector<Error> problems;                  // the rest: remote endpoints, other networks

@@ -1,10 +1,11 @@
 #include "worker/overlay/attach/engine.h"
 
 #include <linux/rtnetlink.h>
+#include <sys/eventfd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <filesystem>
-#include <tuple>
 #include <utility>
 
 #include "base/runtime/files.h"
@@ -14,7 +15,8 @@
 #include "vxlan/filter/filter.h"
 #include "vxlan/netlink/apply.h"
 #include "vxlan/netlink/dump.h"
-#include "worker/overlay/lan/floating_plan.h"
+#include "vxlan/netlink/errno_error.h"
+#include "worker/overlay/attach/link_removal.h"
 
 namespace shoal::worker {
 namespace {
@@ -23,6 +25,10 @@ constexpr const char* kComponent = "data_plane";
 constexpr const char* kNamespacePrefix = "shoal-";
 // Taken while the data-path address is on no interface: Ethernet's.
 constexpr uint32_t kUsualMtu = 1500;
+// The dumps of the overlays' FDB and neighbor entries are spaced so that they read this many in a
+// period on average, which takes about a millisecond. They are never more periods apart than this.
+constexpr size_t kEntriesPerPeriod = 256;
+constexpr size_t kMaxPeriodsBetweenScans = 128;
 
 }  // namespace
 
@@ -46,19 +52,24 @@ Result<std::unique_ptr<Engine>> Engine::open(const DataPlaneOptions& options) {
   std::unique_ptr<Engine> engine(new Engine(options, std::move(host), std::move(socket),
                                             std::move(monitor), std::move(watches)));
   engine->host_token_ = SHOAL_TRY(engine->watches_.add(engine->host_monitor_.fd()));
+  engine->wake_ = UniqueFd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+  if (!engine->wake_.valid()) return vxlan::errno_error(errno, "create an eventfd");
+  engine->wake_token_ = SHOAL_TRY(engine->watches_.add(engine->wake_.get()));
   return engine;
 }
 
-void Engine::set_state(WorkerState state) {
-  if (state_ && state_->data_path_address != state.data_path_address) link_mtu_.reset();
-  complete_ = complete_ || state.complete;
-  state_ = std::move(state);
-  guards_.set_state(*state_);
-  local_.clear();
-  for (const LocalEndpoint& endpoint : state_->local) local_.emplace(endpoint.id, endpoint);
+void Engine::set_state(WorkerState next) {
+  if (state().data_path_address != next.data_path_address) underlay_.forget();
+  if (next.complete && !std::exchange(complete_, true)) {
+    // Only a dump shows what an earlier process left, and what this one could not remove yet.
+    for (auto& [network, overlay] : overlays_) overlay.applied.reset();
+  }
+  has_state_ = true;
+  departed_ = std::exchange(next.departed, {});
+  touched_.merge(models_.set_state(std::move(next)));
   endpoints_.review_gone([this](const EndpointId& id) -> const NamespaceRef* {
-    const auto found = local_.find(id);
-    return found == local_.end() ? nullptr : &found->second.space;
+    const LocalEndpoint* const local = models_.local(id);
+    return local == nullptr ? nullptr : &local->space;
   });
 }
 
@@ -66,68 +77,63 @@ PassResult Engine::pass(Look look, bool repairing) {
   const Instant start = SystemClock().now();
   const bool everywhere = look == Look::kEverywhere;
   PassResult result;
-  if (!state_) return result;
-  notice_gone(everywhere);
+  if (!has_state_) return result;
+  report_gone(endpoints_.take_ended(everywhere));
   // A workload's exit changes the desired state: its overlay may go, and path probes may move to
   // another one. That is no repair, so it is applied first. This pass retries what fails there.
-  if (std::exchange(lost_endpoint_, false) && repairing) pass(Look::kBelieve, false);
+  if (!newly_gone_.empty() && repairing) pass(Look::kBelieve, false);
   log_.begin(repairing);
+  for (const EndpointId& id : std::exchange(newly_gone_, {})) {
+    if (endpoints_.gone().contains(id)) models_.exclude(id);
+  }
   if (everywhere) look_at_paths();
-  Reconciled wanted = reconcile_present(read_link_mtu(everywhere, result));
-  add_floating(*state_, wanted);
-  result.endpoint_errors = wanted.endpoint_errors;
-  result.problems.insert(result.problems.end(), wanted.problems.begin(), wanted.problems.end());
+  models_.update(read_link_mtu(everywhere, result), path_mtu_.known());
+  models_.report(result.endpoint_errors, result.problems);
   if (!repairing) endpoints_.add_gone_to(result.endpoint_errors);
   take_out_departed(result);
-  forget_undesired(wanted, result, everywhere);
-  filter_sources(wanted, everywhere, result);
-  const Prepared encrypted = prepare_encrypted(wanted, everywhere, result);
-  for (const vxlan::DesiredOverlay& overlay : wanted.overlays) {
-    if (result.interrupted) break;
-    const auto tunnel = wanted.tunnels.find(overlay.network);
-    const bool tunnelled = tunnel != wanted.tunnels.end();
-    const bool by_esp = wanted.esp.networks.contains(overlay.network);
-    const Status able = tunnelled ? encrypted.tunnel : by_esp ? encrypted.esp : ok_status();
-    const Status done =
-        able.ok() ? pass_overlay(overlay, tunnelled ? &tunnel->second : nullptr, look, result)
-                  : refuse_overlay(overlay, able.error(), result);
-    tell_gates(wanted, overlay.network, done, result);
-    if (done.ok()) continue;
-    result.problems.push_back(done.error());
-    for (const auto& endpoint : overlay.endpoints) {
-      result.attached.erase(endpoint.id);
-      result.endpoint_errors.emplace(endpoint.id, done.error());
-    }
-  }
-  if (!result.interrupted) prepare_probes(wanted.probes, look);
-  listeners_.ensure(*state_, overlays_, [&](const NetworkId& network) {
-    return everywhere || stirred_overlays_.contains(network);
-  });
-  floating_.ensure(*state_, overlays_, repairing, result);
+  forget_endpoints(result);
+  forget_overlays(result, everywhere);
+  if (look != Look::kBelieve) stir_endpoints(everywhere);
+  filter_sources(everywhere, result);
+  pass_overlays(look, prepare_encrypted(everywhere, result), result);
+  tell_attaching(result);
+  prepare_probes();
+  listeners_.ensure(state(), overlays_,
+                    [this](const NetworkId& network) { return checked_.contains(network); });
+  checked_.clear();
+  floating_.ensure(models_, overlays_, std::exchange(touched_, {}), result);
   if (complete_ && !result.interrupted) guards_.prune();
-  keep_untracked(wanted, everywhere, result);
-  fast_path_.ensure(*state_, overlays_, result.problems);
+  keep_untracked(everywhere, result);
+  fast_path_.ensure(state(), overlays_, result.problems);
   watch_port(everywhere, result);
   if (repairing) endpoints_.remove_gone_from(result.endpoint_errors);
   result.gone = endpoints_.gone_ids();
-  if (look != Look::kBelieve && !result.interrupted) {
-    stirred_overlays_.clear();
-    endpoints_.settle();
-  }
+  const auto is_stirred = [](const auto& work) { return work.second.is_stirred(); };
+  if (!newly_gone_.empty() || std::ranges::any_of(work_, is_stirred)) eventfd_write(wake_.get(), 1);
   result.elapsed = SystemClock().now() - start;
   return result;
 }
 
-void Engine::tell_gates(const Reconciled& wanted, const NetworkId& network, const Status& stands,
-                        PassResult& result) const {
-  for (const auto& [id, gate] : wanted.gates) {
-    if (gate.network != network) continue;
-    if (stands.ok()) {
-      result.attached[id] = {local_.at(id).ifname, gate.mtu};
-    } else {
-      result.endpoint_errors.emplace(id, stands.error());
+void Engine::stir_endpoints(bool everywhere) {
+  std::set<EndpointId> stirred = endpoints_.stirred();
+  endpoints_.settle();
+  if (everywhere) {
+    const auto slice = round_.next(models_.locals());
+    stirred.insert(slice.keys.begin(), slice.keys.end());
+    size_t entries = 0;
+    for (const auto& [network, model] : models_.all()) entries += model.entries();
+    const size_t periods = std::min(entries / kEntriesPerPeriod, kMaxPeriodsBetweenScans);
+    if (++periods_since_scan_ >= periods && slice.starts_round) {
+      periods_since_scan_ = 0;
+      for (auto& [network, work] : work_) work.rescan = true;
     }
   }
+  for (const EndpointId& id : stirred) {
+    const LocalEndpoint* const local = models_.local(id);
+    const auto work = local == nullptr ? work_.end() : work_.find(local->network);
+    if (work != work_.end()) work->second.stirred.insert(id);
+  }
+  touched_.merge(stirred);
 }
 
 std::string Engine::path_of(const NetworkId& network) const {
@@ -135,31 +141,28 @@ std::string Engine::path_of(const NetworkId& network) const {
 }
 
 uint32_t Engine::read_link_mtu(bool everywhere, PassResult& result) {
-  // Nothing follows the link's MTU while the host has no endpoints.
-  if (state_->local.empty()) link_mtu_.reset();
-  if (state_->underlay_mtu != 0 || state_->local.empty()) return state_->underlay_mtu;
-  if (everywhere || !link_mtu_) {
-    const auto link = vxlan::find_link_with_address(host_socket_, state_->data_path_address);
-    if (link.ok()) {
-      link_mtu_ = link->mtu;
-    } else {
-      result.problems.push_back(link.error().wrap("data path address"));
-    }
+  // Nothing follows the link's MTU while the host has no endpoints, or a configured MTU.
+  if (state().underlay_mtu != 0 || state().local.empty()) {
+    underlay_.forget();
+    return state().underlay_mtu;
   }
-  return link_mtu_.value_or(kUsualMtu);
+  if (everywhere || !underlay_.mtu()) {
+    const Status read = underlay_.read(state().data_path_address);
+    if (!read.ok()) result.problems.push_back(read.error().wrap("data path address"));
+  }
+  return underlay_.mtu().value_or(kUsualMtu);
 }
 
 void Engine::look_at_paths() {
-  std::set<Ip> hosts;
-  for (const RemoteEndpoint& remote : state_->remote) hosts.insert(remote.vtep);
-  if (state_->underlay_mtu != 0 || hosts.empty()) return;
-  const Status looked = path_mtu_.look(state_->data_path_address, hosts);
+  if (state().underlay_mtu != 0 || models_.vteps().empty()) return;
+  const Status looked = path_mtu_.look(state().data_path_address, models_.vteps());
   // The link's MTU is taken then, which is told of where it cannot be read either.
   if (!looked.ok())
     log::debug(kComponent, "cannot probe the path MTU error={}", looked.error().message);
 }
 
-void Engine::prepare_probes(std::vector<ProbeTarget> targets, Look look) {
+void Engine::prepare_probes() {
+  std::vector<ProbeTarget> targets = models_.wanted().probes;
   for (ProbeTarget& target : targets) {
     if (target.transport != PathTransport::kVxlan) target.port = vxlan::kTunnelPort;
     const auto known = path_mtu_.known().find(target.address);
@@ -168,78 +171,146 @@ void Engine::prepare_probes(std::vector<ProbeTarget> targets, Look look) {
     const auto reported = path_mtu_.reported().find(target.address);
     if (reported == path_mtu_.reported().end()) continue;
     target.mtu = std::min(
-        target.mtu, transport_mtu(target.transport, reported->second, state_->data_path_address));
-    if (target.fixed_mtu || known->second >= link_mtu_.value_or(0)) continue;
+        target.mtu, transport_mtu(target.transport, reported->second, state().data_path_address));
+    if (target.fixed_mtu || known->second >= underlay_.mtu().value_or(0)) continue;
     target.lowered_underlay_mtu = known->second;
-    target.interface_mtu = link_mtu_.value_or(0);
+    target.interface_mtu = underlay_.mtu().value_or(0);
     target.lowered_by_black_hole = known->second < reported->second;
   }
-  probe_ports_.ensure(state_->self, std::move(targets), overlays_, [&](const NetworkId& network) {
-    return look == Look::kEverywhere || stirred_overlays_.contains(network);
-  });
+  probe_ports_.ensure(state().self, std::move(targets), overlays_,
+                      [&](const NetworkId& network) { return checked_.contains(network); });
 }
 
-Reconciled Engine::reconcile_present(uint32_t link_mtu) const {
-  const auto& gone = endpoints_.gone();
-  if (gone.empty()) return reconcile(*state_, link_mtu, path_mtu_.known());
-  WorkerState state = *state_;
-  state.local.erase_if([&](const auto& endpoint) { return gone.contains(endpoint.id); });
-  return reconcile(state, link_mtu, path_mtu_.known());
+Status Engine::prepare_esp(bool everywhere, PassResult& result) {
+  const bool needed = !models_.wanted().esp.networks.empty();
+  if (!needed && !complete_) return ok_status();
+  const auto changes =
+      needed ? esp_end_.stand(state(), complete_, everywhere) : esp_end_.take_away();
+  if (!changes && !needed) {
+    result.problems.push_back(
+        changes.error().wrap("cannot remove the IPsec state of encrypted networks"));
+    return ok_status();
+  }
+  if (!changes) return changes.error().wrap("networks encrypted with ESP do not work on this host");
+  result.ops += *changes;
+  if (*changes > 0)
+    log_.add("host", needed ? "install the ESP policies" : "remove the ESP policies");
+  return ok_status();
+}
+
+Engine::Prepared Engine::prepare_encrypted(bool everywhere, PassResult& result) {
+  const Reconciled& wanted = models_.wanted();
+  const auto barrier = barrier_.ensure(state(), complete_, everywhere);
+  if (barrier.ok() && *barrier > 0) {
+    ++result.ops;
+    log_.add("host", "install the cleartext drop rules");
+  }
+  if (everywhere) barrier_.test(state());
+  const auto& found = barrier_.problems();
+  result.problems.insert(result.problems.end(), found.begin(), found.end());
+  Status esp = prepare_esp(everywhere, result);
+  Status tunnel = tunnel_end_.ensure(state(), wanted);
+  if (everywhere) {
+    silent_ = tunnel_end_.find_silent();
+    const std::vector<Error> unheard = esp_end_.find_problems();
+    silent_.insert(silent_.end(), unheard.begin(), unheard.end());
+  }
+  if (everywhere && !(wanted.tunnels.empty() && wanted.esp.networks.empty())) tell_drops();
+  result.problems.insert(result.problems.end(), silent_.begin(), silent_.end());
+  if (!barrier.ok()) tunnel = barrier.error().wrap("encrypted networks do not work on this host");
+  if (esp.ok()) esp = tunnel;
+  return {std::move(tunnel), std::move(esp)};
+}
+
+void Engine::tell_drops() {
+  if (!options_.on_drops) return;
+  std::map<std::string, uint64_t> drops;
+  for (const auto& [reason, count] : tunnel_end_.drops()) drops["tunnel_" + reason] = count;
+  for (const auto& [reason, count] : esp_end_.drops()) drops["esp_" + reason] = count;
+  drops["in_clear"] = barrier_.intruders();
+  options_.on_drops(std::move(drops));
+}
+
+void Engine::filter_sources(bool everywhere, PassResult& result) {
+  const Result<bool> repaired = source_filter_.ensure(models_, complete_, everywhere);
+  if (!repaired) {
+    result.problems.push_back(
+        repaired.error().wrap("cannot restrict VXLAN to the cluster's nodes"));
+  } else if (*repaired) {
+    ++result.ops;
+    log_.add("host", "restrict VXLAN to the cluster's nodes");
+  }
+}
+
+void Engine::keep_untracked(bool everywhere, PassResult& result) {
+  std::set<uint16_t> ports;
+  for (const auto& [id, model] : models_.all()) {
+    if (!model.used()) continue;
+    for (const vxlan::Link& link : model.devices().space.links) {
+      if (link.vxlan) ports.insert(link.vxlan->port);
+    }
+  }
+  if (ports.empty() && !complete_) return;
+  const Result<bool> repaired = untracked_.ensure(ports, everywhere);
+  if (!repaired) {
+    result.problems.push_back(
+        repaired.error().wrap("cannot exempt VXLAN packets from connection tracking"));
+  } else if (*repaired) {
+    ++result.ops;
+    log_.add("host", "exempt VXLAN packets from connection tracking");
+  }
 }
 
 // While no overlay holds the port something else may take it, and the next attach would fail.
 void Engine::watch_port(bool everywhere, PassResult& result) {
   if (everywhere) {
     port_taken_.reset();
-    if (overlays_.empty() && !state_->data_path_address.is_unspecified()) {
+    if (overlays_.empty() && !state().data_path_address.is_unspecified()) {
       const Status ours =
-          port_.check(host_, host_socket_, state_->data_path_address, state_->data_path_port);
+          port_.check(host_, host_socket_, state().data_path_address, state().data_path_port);
       if (!ours.ok()) port_taken_ = ours.error();
     }
   }
   if (port_taken_) result.problems.push_back(*port_taken_);
 }
 
-// Looks at every endpoint in a full pass; else at those whose process is said to have ended.
-void Engine::notice_gone(bool everywhere) {
-  for (const auto& [id, reason] : endpoints_.take_ended(everywhere)) report_gone(id, reason);
-}
-
-// Its port goes at once.
-void Engine::report_gone(const EndpointId& endpoint, const std::string& reason) {
-  const auto local = local_.find(endpoint);
-  if (local == local_.end()) return endpoints_.erase(endpoint);
-  if (!endpoints_.mark_gone(endpoint, local->second.space, reason)) return;
-  lost_endpoint_ = true;
-  const auto overlay = overlays_.find(local->second.network);
-  if (overlay != overlays_.end()) {
-    const auto links = vxlan::dump_links(overlay->second.socket);
-    if (links.ok()) {
-      const vxlan::NamespaceState seen{.links = *links};
-      const Status removed = vxlan::apply(vxlan::plan_remove_endpoint(endpoint, seen),
-                                          {.overlay = &overlay->second.socket});
-      if (!removed.ok())
-        log::warn(kComponent, "cannot remove an endpoint's interface error={}",
-                  removed.error().message);
+void Engine::report_gone(const std::map<EndpointId, std::string>& ended) {
+  std::map<NetworkId, std::vector<EndpointId>> gone;
+  for (const auto& [id, reason] : ended) {
+    const LocalEndpoint* const local = models_.local(id);
+    if (local == nullptr) {
+      endpoints_.erase(id);
+    } else if (endpoints_.mark_gone(id, local->space, reason)) {
+      gone[local->network].push_back(id);
+      newly_gone_.push_back(id);
     }
-    overlay->second.applied.reset();
   }
-  log::info(kComponent, "endpoint's network namespace is gone endpoint={} name={} reason={}",
-            endpoint.str(), local->second.name, reason);
-  if (options_.on_endpoint_gone) options_.on_endpoint_gone(endpoint, reason);
+  for (const auto& [network, ids] : gone) {
+    const auto overlay = overlays_.find(network);
+    const Result<size_t> removed =
+        overlay == overlays_.end() ? size_t{0} : remove_ports(overlay->second.socket, ids);
+    if (!removed.ok())
+      log::warn(kComponent, "cannot remove an endpoint's interface error={}",
+                removed.error().message);
+    for (const EndpointId& id : ids) {
+      log::info(kComponent, "endpoint's network namespace is gone endpoint={} name={} reason={}",
+                id.str(), models_.locals().at(id).name, ended.at(id));
+      if (options_.on_endpoint_gone) options_.on_endpoint_gone(id, ended.at(id));
+    }
+  }
 }
 
 void Engine::take_out_departed(PassResult& result) {
   const auto used = [&](const NetworkId& network) {
-    return std::any_of(local_.begin(), local_.end(),
-                       [&](const auto& local) { return local.second.network == network; });
+    return std::ranges::find(state().local, network, &LocalEndpoint::network) !=
+           state().local.end();
   };
-  std::erase_if(state_->departed, [&](const DepartedEndpoint& departed) {
-    if (local_.contains(departed.id)) return true;
+  std::erase_if(departed_, [&](const DepartedEndpoint& departed) {
+    if (models_.local(departed.id) != nullptr) return true;
     Status done = take_out(departed, result);
     // A namespace that is gone took everything along.
     if (!done.ok() && done.error().code == ErrorClass::kNotFound) done = ok_status();
-    // Once the state is complete that is forget_undesired()'s.
+    // Once the state is complete that is forget_overlays()'s.
     if (done.ok() && !complete_ && !departed.network.empty() && !used(departed.network)) {
       ++result.ops;
       done = remove_overlay(path_of(departed.network));
@@ -258,7 +329,11 @@ void Engine::take_out_departed(PassResult& result) {
 Status Engine::take_out(const DepartedEndpoint& departed, PassResult& result) {
   // The other end of a handed-over endpoint may be in any namespace.
   if (!complete_ && !departed.network.empty()) {
-    result.ops += SHOAL_TRY(remove_port(path_of(departed.network), departed.id));
+    // Without the overlay's namespace there is no port.
+    if (const auto space = vxlan::NamespaceFd::open(path_of(departed.network)); space.ok()) {
+      vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open(*space));
+      result.ops += SHOAL_TRY(remove_ports(socket, {departed.id}));
+    }
   }
   const std::string alias = vxlan::endpoint_alias(departed.id);
   if (EndpointHandle* const handle = endpoints_.find(departed.id)) {
@@ -270,8 +345,8 @@ Status Engine::take_out(const DepartedEndpoint& departed, PassResult& result) {
   if (opened.fd.identity() == host_.identity()) return ok_status();
   vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open(opened.fd));
   result.ops += SHOAL_TRY(vxlan::delete_link_with_alias(socket, alias));
-  const bool shared = std::any_of(local_.begin(), local_.end(), [&](const auto& local) {
-    const NamespaceRef& space = local.second.space;
+  const bool shared = std::ranges::any_of(state().local, [&](const LocalEndpoint& local) {
+    const NamespaceRef& space = local.space;
     return space.device == opened.ref.device && space.inode == opened.ref.inode;
   });
   if (shared || dns_needed_elsewhere(opened.ref)) return ok_status();
@@ -283,14 +358,15 @@ bool Engine::dns_needed_elsewhere(const NamespaceRef& space) const {
   return options_.dns_needed_elsewhere && options_.dns_needed_elsewhere(space);
 }
 
-void Engine::forget_undesired(const Reconciled& wanted, PassResult& result, bool everywhere) {
-  std::vector<EndpointId> undesired;
-  for (const auto& [id, handle] : endpoints_.all()) {
-    const auto local = local_.find(id);
-    if (local == local_.end() || local->second.space != handle.requested) undesired.push_back(id);
-  }
-  for (const EndpointId& id : undesired) {
-    const EndpointHandle& handle = *endpoints_.find(id);
+void Engine::forget_endpoints(PassResult& result) {
+  for (const EndpointId& id : touched_) {
+    const EndpointHandle* const held = std::as_const(endpoints_).find(id);
+    const LocalEndpoint* const local = models_.local(id);
+    if (local == nullptr) {
+      for (auto& [network, overlay] : overlays_) overlay.handovers.erase(id);
+    }
+    if (held == nullptr || (local != nullptr && local->space == held->requested)) continue;
+    const EndpointHandle& handle = *held;
     const auto identity = handle.opened.fd.identity();
     const auto& all = endpoints_.all();
     const bool shared = std::any_of(all.begin(), all.end(), [&](const auto& other) {
@@ -302,14 +378,24 @@ void Engine::forget_undesired(const Reconciled& wanted, PassResult& result, bool
     }
     endpoints_.erase(id);
   }
+}
+
+void Engine::forget_overlays(PassResult& result, bool everywhere) {
+  std::erase_if(work_, [this](const auto& work) {
+    if (models_.find_used(work.first) != nullptr) return false;
+    if (!overlays_.contains(work.first)) guards_.release(work.first);
+    return true;
+  });
   if (!complete_) return;
-  std::set<std::string> kept;
-  for (const auto& overlay : wanted.overlays) kept.insert(path_of(overlay.network));
   std::set<std::string> removed;
   for (const auto& [network, handle] : overlays_) {
-    if (!kept.contains(path_of(network))) removed.insert(path_of(network));
+    if (models_.find_used(network) == nullptr) removed.insert(path_of(network));
   }
   if (everywhere || !found_leftovers_) {
+    std::set<std::string> kept;
+    for (const auto& [network, model] : models_.all()) {
+      if (model.used()) kept.insert(path_of(network));
+    }
     std::error_code ignored;
     for (const auto& entry :
          std::filesystem::directory_iterator(options_.run_dir + "/netns", ignored)) {
@@ -342,8 +428,7 @@ Status Engine::remove_overlay(const std::string& path) {
   if (space.ok()) {
     tunnel_end_.release(space->identity());
     auto socket = vxlan::NetlinkSocket::open(*space);
-    const Status cleared =
-        socket.ok() ? vxlan::delete_marked_links(*socket) : Status(socket.error());
+    const Status cleared = socket.ok() ? remove_marked_links(*socket) : Status(socket.error());
     if (!cleared.ok()) errors.add(cleared.error());
   }
   const Status deleted = vxlan::delete_namespace(path);
@@ -365,20 +450,27 @@ Status Engine::remove_all() {
 
 bool Engine::handle_event(uint64_t token) {
   if (token == host_token_) {
-    host_monitor_.drain();
-    if (!state_ || state_->local.empty() || state_->underlay_mtu != 0) return false;
-    const auto link = vxlan::find_link_with_address(host_socket_, state_->data_path_address);
-    if (!link.ok() || link_mtu_ == link->mtu) return false;
-    link_mtu_ = link->mtu;
+    const std::optional<uint32_t> before = underlay_.mtu();
+    if (!underlay_.note(host_monitor_.read())) return false;
+    if (state().local.empty() || state().underlay_mtu != 0) return false;
+    return underlay_.read(state().data_path_address).ok() && underlay_.mtu() != before;
+  }
+  if (token == wake_token_) {
+    eventfd_t count = 0;
+    eventfd_read(wake_.get(), &count);
     return true;
   }
   if (barrier_.handle_event(token)) return true;
   if (floating_.handle_event(token)) return false;
-  const auto overlay = overlay_tokens_.find(token);
-  if (overlay == overlay_tokens_.end()) return endpoints_.handle_event(token);
-  overlays_.at(overlay->second).monitor.drain();
-  stirred_overlays_.insert(overlay->second);
-  return true;
+  const auto network = overlay_tokens_.find(token);
+  if (network == overlay_tokens_.end()) return endpoints_.handle_event(token);
+  OverlayHandle& overlay = overlays_.at(network->second);
+  const vxlan::Notifications notifications = overlay.monitor.read();
+  const OverlayModel* const model = models_.find_used(network->second);
+  const auto work = work_.find(network->second);
+  if (model == nullptr || work == work_.end()) return false;
+  work->second.note(notifications, *model);
+  return work->second.is_stirred() || !overlay.applied;
 }
 
 bool Engine::is_overlay(const vxlan::NamespaceIdentity& identity) const {

@@ -1,10 +1,10 @@
 // Engine: one pass after another, each making the kernel as the state says. Single-threaded; the
 // DataPlane's thread owns it.
 //
-// A pass looks (dumps) where it must: everywhere when it is a full one, where a notification came
-// from when it follows that, and where the last pass failed. Elsewhere it trusts what it applied
-// last and changes only the difference to the new state, so an attachment costs what the attachment
-// costs. A wrong belief lasts until the notification or the next full pass.
+// A pass costs what changed. It applies the changes of the desired state (OverlayModels), and
+// trusts what it applied before. A repair also checks the objects that the kernel notified
+// (OverlayWork). A periodic pass checks the host's rules and a slice of the endpoints, and dumps
+// the overlays' namespaces once in a round of slices.
 #pragma once
 
 #include <functional>
@@ -12,6 +12,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "vxlan/netlink/apply.h"
 #include "vxlan/plan/plan.h"
@@ -25,14 +26,16 @@
 #include "worker/overlay/attach/esp_end.h"
 #include "worker/overlay/attach/floating_end.h"
 #include "worker/overlay/attach/overlay_guards.h"
+#include "worker/overlay/attach/overlay_work.h"
 #include "worker/overlay/attach/path_mtu.h"
 #include "worker/overlay/attach/probe_ports.h"
 #include "worker/overlay/attach/source_filter.h"
 #include "worker/overlay/attach/tunnel_end.h"
+#include "worker/overlay/attach/underlay_link.h"
 #include "worker/overlay/attach/untracked.h"
 #include "worker/overlay/fastpath/fast_path.h"
 #include "worker/overlay/groups/listener_watch.h"
-#include "worker/overlay/reconcile/reconcile.h"
+#include "worker/overlay/reconcile/overlay_models.h"
 
 namespace shoal::worker {
 
@@ -44,7 +47,7 @@ class Engine {
   static Result<std::unique_ptr<Engine>> open(const DataPlaneOptions& options);
 
   void set_state(WorkerState state);
-  bool has_state() const { return state_.has_value(); }
+  bool has_state() const { return has_state_; }
   // `repairing`: no new state since the last pass, so every op is a repair and is logged.
   PassResult pass(Look look, bool repairing);
   // Asked between two endpoints of a repair: true makes it give way (PassResult::interrupted).
@@ -61,56 +64,71 @@ class Engine {
   Engine(const DataPlaneOptions& options, vxlan::NamespaceFd host, vxlan::NetlinkSocket socket,
          vxlan::NetlinkMonitor monitor, WatchSet watches);
 
-  // Gates have what they need here once their overlay stands.
-  void tell_gates(const Reconciled& wanted, const NetworkId& network, const Status& stands,
-                  PassResult& result) const;
+  // One overlay during a pass.
+  struct Visit {
+    const OverlayModel& model;
+    OverlayWork& work;
+    OverlayHandle& overlay;
+    Look look;
+    PassResult& result;
+
+    const NetworkId& network() const { return model.devices().network; }
+    std::string where() const { return "network " + network().str(); }
+  };
+
+  const WorkerState& state() const { return models_.state(); }
   std::string path_of(const NetworkId& network) const;
   uint32_t read_link_mtu(bool everywhere, PassResult& result);
   // Of the hosts that have endpoints on the state's networks.
   void look_at_paths();
-  Reconciled reconcile_present(uint32_t link_mtu) const;
-  void prepare_probes(std::vector<ProbeTarget> targets, Look look);
+  void prepare_probes();
   void watch_port(bool everywhere, PassResult& result);
-  void notice_gone(bool everywhere);
-  void report_gone(const EndpointId& endpoint, const std::string& reason);
+  // Removes the ports of endpoints whose namespaces are gone, and reports each with its reason.
+  void report_gone(const std::map<EndpointId, std::string>& ended);
   void take_out_departed(PassResult& result);
   Status take_out(const DepartedEndpoint& departed, PassResult& result);
   bool dns_needed_elsewhere(const NamespaceRef& space) const;
-  void forget_undesired(const Reconciled& wanted, PassResult& result, bool everywhere);
+  void forget_endpoints(PassResult& result);
+  void forget_overlays(PassResult& result, bool everywhere);
+  // Adds what the kernel notified in the endpoints' namespaces, and a periodic pass's slice.
+  void stir_endpoints(bool everywhere);
+  void tell_attaching(PassResult& result) const;
 
   // Puts up what no encrypted overlay is without. By back end: why there can be none.
   struct Prepared {
     Status tunnel = ok_status();
     Status esp = ok_status();
   };
-  Prepared prepare_encrypted(const Reconciled& wanted, bool everywhere, PassResult& result);
-  Status prepare_esp(const Reconciled& wanted, bool everywhere, PassResult& result);
+  Prepared prepare_encrypted(bool everywhere, PassResult& result);
+  Status prepare_esp(bool everywhere, PassResult& result);
   void tell_drops();
-  void filter_sources(const Reconciled& wanted, bool everywhere, PassResult& result);
-  void keep_untracked(const Reconciled& wanted, bool everywhere, PassResult& result);
+  void filter_sources(bool everywhere, PassResult& result);
+  void keep_untracked(bool everywhere, PassResult& result);
+
+  void pass_overlays(Look look, const Prepared& encrypted, PassResult& result);
+  // Moves the model's changes of endpoints and guards into `work`, and returns all changes.
+  OverlayModel::Changes take_changes(OverlayModel& model, OverlayWork& work);
   // Leaves an overlay as it is, but for what would carry it in clear.
-  Status refuse_overlay(const vxlan::DesiredOverlay& wanted, const Error& why, PassResult& result);
-  // `tunnel`: of an encrypted one.
-  Status pass_overlay(const vxlan::DesiredOverlay& wanted, const TunnelNetwork* tunnel, Look look,
-                      PassResult& result);
-  bool is_settled(const vxlan::DesiredEndpoint& wanted) const;
-  vxlan::Plan plan_space(const vxlan::DesiredOverlay& wanted, const OverlayHandle& overlay,
-                         const vxlan::NamespaceState& seen, bool look) const;
+  Status refuse_overlay(const NetworkId& network, const Error& why, PassResult& result);
+  Status pass_overlay(const OverlayModel& model, OverlayWork& work,
+                      const OverlayModel::Changes& changes, Look look, PassResult& result);
   Result<OverlayHandle*> ensure_overlay(const NetworkId& network);
-  // What is known without dumping tables: the links are dumped. With `space` also its entries.
-  Result<vxlan::NamespaceState> believe(OverlayHandle& overlay, bool space) const;
+  Status pass_devices(const Visit& visit, const OverlayModel::Changes& changes);
+  // Returns whether the notified links need a change.
+  Result<bool> check_links(const Visit& visit);
+  Result<vxlan::Plan> plan_changes(const Visit& visit, const OverlayModel::Changes& changes) const;
+  void pass_endpoints(const Visit& visit);
+  bool is_settled(const vxlan::DesiredEndpoint& wanted) const;
   // Reports the endpoint as gone if its namespace is.
-  Result<EndpointHandle*> open_endpoint(const EndpointId& id);
-  Plumbing plumbing_of(const EndpointId& id, OverlayHandle& overlay, PassResult& result);
-  Status pass_handed_over(const vxlan::DesiredEndpoint& wanted, OverlayHandle& overlay,
-                          const vxlan::NamespaceState& seen, bool look, PassResult& result);
-  Status pass_endpoint(const vxlan::DesiredEndpoint& wanted, OverlayHandle& overlay,
-                       const vxlan::NamespaceState& seen, bool look, PassResult& result);
-  Status pass_dns(const LocalEndpoint& endpoint, EndpointHandle& handle, bool look,
+  Result<EndpointHandle*> open_endpoint(const LocalEndpoint& local);
+  Plumbing plumbing_of(const Visit& visit, const vxlan::DesiredEndpoint& wanted);
+  Status pass_handed_over(const Visit& visit, const vxlan::DesiredEndpoint& wanted);
+  Status pass_endpoint(const Visit& visit, const vxlan::DesiredEndpoint& wanted);
+  Status pass_dns(const LocalEndpoint& endpoint, EndpointHandle& handle, Look look,
                   PassResult& result);
   Status run(const vxlan::Plan& plan, const vxlan::Places& places, const std::string& where,
              PassResult& result);
-  static void announce_remote(const vxlan::Plan& plan, OverlayHandle& overlay);
+  static void announce_remote(const vxlan::Plan& plan, const Visit& visit);
   Status remove_overlay(const std::string& path);
 
   const DataPlaneOptions options_;
@@ -120,13 +138,22 @@ class Engine {
   uint64_t host_token_ = 0;
   WatchSet watches_;
 
-  std::optional<WorkerState> state_;
-  std::map<EndpointId, LocalEndpoint> local_;  // of state_
-  bool complete_ = false;  // a complete state was seen: what is not desired may go
+  // A pass writes to it if it leaves work for a repair, after reading the notifications itself.
+  UniqueFd wake_;
+  uint64_t wake_token_ = 0;
+
+  OverlayModels models_;
+  bool has_state_ = false;
+  std::vector<DepartedEndpoint> departed_;  // of the newest state, until they are taken out
+  bool complete_ = false;                   // a complete state was seen: what is not desired may go
   PassLog log_{"data_plane"};
   std::function<bool()> hurried_;
-  bool found_leftovers_ = false;  // namespaces of an earlier run were looked for
-  bool lost_endpoint_ = false;    // a namespace has gone since the last pass began
+  bool found_leftovers_ = false;        // namespaces of an earlier run were looked for
+  std::vector<EndpointId> newly_gone_;  // still in the models
+  std::set<EndpointId> touched_;        // changed, notified or checked since the last pass ended
+  std::set<NetworkId> checked_;         // This pass has seen or made changes to their devices.
+  ScanRound<EndpointId> round_;
+  size_t periods_since_scan_ = 0;
   Barrier barrier_{host_, watches_};
   EspEnd esp_end_{host_};
   TunnelEnd tunnel_end_{options_, host_, esp_end_};
@@ -136,16 +163,16 @@ class Engine {
   OverlayGuards guards_;
   std::vector<Error> silent_;  // hosts, found by the last full pass
   DataPathPort port_;
-  std::optional<Error> port_taken_;   // found by the last full pass
-  std::optional<uint32_t> link_mtu_;  // of the link that holds the data-path address
+  std::optional<Error> port_taken_;  // found by the last full pass
+  UnderlayLink underlay_{host_socket_};
   PathMtu path_mtu_{host_};
   ProbePorts probe_ports_{options_};
   ListenerWatch listeners_{options_};
   std::map<NetworkId, OverlayHandle> overlays_;
+  std::map<NetworkId, OverlayWork> work_;  // of the overlays that should exist
   std::map<uint64_t, NetworkId> overlay_tokens_;
   EndpointSet endpoints_{watches_};
   FloatingEnd floating_{options_, watches_, endpoints_};
-  std::set<NetworkId> stirred_overlays_;  // where a notification came from
 };
 
 }  // namespace shoal::worker

@@ -1,11 +1,13 @@
 // Engine: one overlay and one endpoint at a time.
 #include <algorithm>
+#include <utility>
 
 #include "base/runtime/log.h"
 #include "vxlan/netlink/announce.h"
 #include "vxlan/netlink/dump.h"
 #include "worker/kernel/plumb.h"
 #include "worker/overlay/attach/engine.h"
+#include "worker/overlay/attach/link_removal.h"
 
 namespace shoal::worker {
 namespace {
@@ -15,17 +17,23 @@ constexpr const char* kComponent = "data_plane";
 // would be a burst of broadcasts at every port.
 constexpr size_t kMostAnnounced = 256;
 
-bool has_endpoint(const vxlan::DesiredOverlay& overlay, const EndpointId& id) {
-  return std::any_of(overlay.endpoints.begin(), overlay.endpoints.end(),
-                     [&](const auto& endpoint) { return endpoint.id == id; });
+// Adds the link to `seen` if it exists.
+Status see_link(vxlan::NetlinkSocket& socket, const std::string& name,
+                vxlan::NamespaceState& seen) {
+  Result<vxlan::Link> link = vxlan::get_link(socket, name);
+  if (!link) return link.error().code == ErrorClass::kNotFound ? ok_status() : Status(link.error());
+  seen.links.push_back(*std::move(link));
+  return ok_status();
 }
 
-// The endpoint's side of the overlay namespace, when a pass last found nothing to do there.
-const std::optional<vxlan::NamespaceState>& known_port(const OverlayHandle& overlay,
-                                                       const EndpointSet& endpoints,
-                                                       const EndpointId& id) {
-  const auto handover = overlay.handovers.find(id);
-  return handover != overlay.handovers.end() ? handover->second.port : endpoints.find(id)->port;
+// Returns the endpoint's port, and the entry that the port is believed to have.
+Result<vxlan::NamespaceState> see_port(vxlan::NetlinkSocket& socket, const OverlayWork& work,
+                                       const EndpointId& id) {
+  vxlan::NamespaceState seen;
+  SHOAL_TRY(see_link(socket, vxlan::port_name(id), seen));
+  const auto entry = work.entries.find(id);
+  if (entry != work.entries.end()) seen.fdb.push_back({vxlan::port_name(id), entry->second, {}});
+  return seen;
 }
 
 // A handed-over interface is reported under its name in the host's namespace.
@@ -47,6 +55,7 @@ Status Engine::run(const vxlan::Plan& plan, const vxlan::Places& places, const s
   if (plan.empty()) return ok_status();
   result.ops += plan.size();
   log_.add(where, plan);
+  if (places.overlay != nullptr) remove_links_together(*places.overlay, plan);
   return vxlan::apply(plan, places);
 }
 
@@ -70,220 +79,233 @@ Result<OverlayHandle*> Engine::ensure_overlay(const NetworkId& network) {
   return &found->second;
 }
 
-Result<vxlan::NamespaceState> Engine::believe(OverlayHandle& overlay, bool space) const {
-  vxlan::NamespaceState seen;
-  if (space) seen = overlay.applied->space;
-  seen.links = SHOAL_TRY(vxlan::dump_links(overlay.socket));
-  for (const vxlan::DesiredEndpoint& endpoint : overlay.applied->endpoints) {
-    // One that failed half-way may lack its entry; it is put again.
-    const EndpointHandle* const handle = endpoints_.find(endpoint.id);
-    const auto handover = overlay.handovers.find(endpoint.id);
-    const bool applied = handover != overlay.handovers.end() ? handover->second.applied.has_value()
-                                                             : handle != nullptr && handle->applied;
-    if (!applied) continue;
-    std::string port = vxlan::port_name(endpoint.id);
-    const vxlan::Link* const link = seen.find(port);
-    if (link != nullptr && link->port) seen.fdb.push_back({std::move(port), endpoint.mac, {}});
-  }
-  return seen;
-}
-
 bool Engine::is_settled(const vxlan::DesiredEndpoint& wanted) const {
   const EndpointHandle* const handle = endpoints_.find(wanted.id);
-  const LocalEndpoint& local = local_.at(wanted.id);
+  const LocalEndpoint& local = models_.locals().at(wanted.id);
   const bool served = handle != nullptr && handle->dns_port == local.dns_port;
   if (!local.handed_over) return served && handle->applied == wanted;
-  const auto& handovers = overlays_.at(wanted.network).handovers;
+  const auto overlay = overlays_.find(wanted.network);
+  if (overlay == overlays_.end()) return false;
+  const auto& handovers = overlay->second.handovers;
   const auto handover = handovers.find(wanted.id);
   return handover != handovers.end() && handover->second.applied == wanted &&
          handover->second.space == local.space && (served || local.space.is_host());
 }
 
-vxlan::Plan Engine::plan_space(const vxlan::DesiredOverlay& wanted, const OverlayHandle& overlay,
-                               const vxlan::NamespaceState& seen, bool look) const {
-  if (look || overlay.applied->space != wanted.space) {
-    return vxlan::plan_overlay(wanted, seen, complete_ ? vxlan::Prune::kYes : vxlan::Prune::kNo);
-  }
-  vxlan::Plan plan;
-  if (!complete_) return plan;
-  for (const vxlan::DesiredEndpoint& old : overlay.applied->endpoints) {
-    if (has_endpoint(wanted, old.id)) continue;
-    vxlan::Plan removal = vxlan::plan_remove_endpoint(old.id, seen);
-    std::move(removal.begin(), removal.end(), std::back_inserter(plan));
-  }
-  return plan;
-}
-
-Status Engine::prepare_esp(const Reconciled& wanted, bool everywhere, PassResult& result) {
-  const bool needed = !wanted.esp.networks.empty();
-  if (!needed && !complete_) return ok_status();
-  const auto changes =
-      needed ? esp_end_.stand(*state_, complete_, everywhere) : esp_end_.take_away();
-  if (!changes && !needed) {
-    result.problems.push_back(
-        changes.error().wrap("cannot remove the IPsec state of encrypted networks"));
-    return ok_status();
-  }
-  if (!changes) return changes.error().wrap("networks encrypted with ESP do not work on this host");
-  result.ops += *changes;
-  if (*changes > 0)
-    log_.add("host", needed ? "install the ESP policies" : "remove the ESP policies");
-  return ok_status();
-}
-
-Engine::Prepared Engine::prepare_encrypted(const Reconciled& wanted, bool everywhere,
-                                           PassResult& result) {
-  const auto barrier = barrier_.ensure(*state_, complete_, everywhere);
-  if (barrier.ok() && *barrier > 0) {
-    ++result.ops;
-    log_.add("host", "install the cleartext drop rules");
-  }
-  if (everywhere) barrier_.test(*state_);
-  const auto& found = barrier_.problems();
-  result.problems.insert(result.problems.end(), found.begin(), found.end());
-  Status esp = prepare_esp(wanted, everywhere, result);
-  Status tunnel = tunnel_end_.ensure(*state_, wanted);
-  if (everywhere) {
-    silent_ = tunnel_end_.find_silent();
-    const std::vector<Error> unheard = esp_end_.find_problems();
-    silent_.insert(silent_.end(), unheard.begin(), unheard.end());
-  }
-  if (everywhere && !(wanted.tunnels.empty() && wanted.esp.networks.empty())) tell_drops();
-  result.problems.insert(result.problems.end(), silent_.begin(), silent_.end());
-  if (!barrier.ok()) tunnel = barrier.error().wrap("encrypted networks do not work on this host");
-  if (esp.ok()) esp = tunnel;
-  return {std::move(tunnel), std::move(esp)};
-}
-
-void Engine::tell_drops() {
-  if (!options_.on_drops) return;
-  std::map<std::string, uint64_t> drops;
-  for (const auto& [reason, count] : tunnel_end_.drops()) drops["tunnel_" + reason] = count;
-  for (const auto& [reason, count] : esp_end_.drops()) drops["esp_" + reason] = count;
-  drops["in_clear"] = barrier_.intruders();
-  options_.on_drops(std::move(drops));
-}
-
-void Engine::filter_sources(const Reconciled& wanted, bool everywhere, PassResult& result) {
-  const Result<bool> repaired = source_filter_.ensure(*state_, wanted, complete_, everywhere);
-  if (!repaired) {
-    result.problems.push_back(
-        repaired.error().wrap("cannot restrict VXLAN to the cluster's nodes"));
-  } else if (*repaired) {
-    ++result.ops;
-    log_.add("host", "restrict VXLAN to the cluster's nodes");
-  }
-}
-
-void Engine::keep_untracked(const Reconciled& wanted, bool everywhere, PassResult& result) {
-  std::set<uint16_t> ports;
-  for (const vxlan::DesiredOverlay& overlay : wanted.overlays) {
-    for (const vxlan::Link& link : overlay.space.links) {
-      if (link.vxlan) ports.insert(link.vxlan->port);
+void Engine::tell_attaching(PassResult& result) const {
+  for (const EndpointId& id : models_.attaching()) {
+    const LocalEndpoint& local = models_.locals().at(id);
+    const OverlayModel* const model = models_.find_used(local.network);
+    const auto overlay = overlays_.find(local.network);
+    if (model == nullptr || overlay == overlays_.end() || result.endpoint_errors.contains(id)) {
+      continue;
+    }
+    const vxlan::DesiredEndpoint* const wanted = model->endpoint(id);
+    if (local.gate) {
+      // The ingress plane creates its interface, and needs only the overlay.
+      result.attached[id] = {local.ifname, model->settings().mtu};
+    } else if (wanted != nullptr && is_settled(*wanted)) {
+      result.attached[id] = settled_interface(overlay->second, endpoints_, *wanted);
     }
   }
-  if (ports.empty() && !complete_) return;
-  const Result<bool> repaired = untracked_.ensure(ports, everywhere);
-  if (!repaired) {
-    result.problems.push_back(
-        repaired.error().wrap("cannot exempt VXLAN packets from connection tracking"));
-  } else if (*repaired) {
-    ++result.ops;
-    log_.add("host", "exempt VXLAN packets from connection tracking");
+}
+
+void Engine::pass_overlays(Look look, const Prepared& encrypted, PassResult& result) {
+  for (auto& [network, model] : models_.all()) {
+    if (!model.used()) {
+      model.take_changes();
+      continue;
+    }
+    const auto [entry, added] = work_.try_emplace(network);
+    OverlayWork& work = entry->second;
+    const auto held = overlays_.find(network);
+    if (added) {
+      guards_.set_members(model);
+      for (const auto& [id, local] : model.locals()) work.due.insert(id);
+      if (held != overlays_.end()) held->second.applied.reset();
+    }
+    const OverlayModel::Changes changes = take_changes(model, work);
+    const PathTransport transport = transport_of(model.settings().network);
+    const Status able = transport == PathTransport::kTunnel ? encrypted.tunnel
+                        : transport == PathTransport::kEsp  ? encrypted.esp
+                                                            : ok_status();
+    const Status done = able.ok() ? pass_overlay(model, work, changes, look, result)
+                                  : refuse_overlay(network, able.error(), result);
+    if (done.ok()) continue;
+    // The next attempt dumps the namespace, and so needs neither the changes nor the notifications.
+    if (const auto failed = overlays_.find(network); failed != overlays_.end()) {
+      failed->second.applied.reset();
+    }
+    work.rescan = false;
+    work.links.clear();
+    work.leaving.clear();
+    work.due.merge(std::exchange(work.stirred, {}));
+    result.problems.push_back(done.error());
+    for (const auto& [id, local] : model.locals()) result.endpoint_errors.emplace(id, done.error());
   }
 }
 
-Status Engine::refuse_overlay(const vxlan::DesiredOverlay& wanted, const Error& why,
-                              PassResult& result) {
-  const auto held = overlays_.find(wanted.network);
-  if (held != overlays_.end()) held->second.applied.reset();
-  const auto space = vxlan::NamespaceFd::open(path_of(wanted.network));
+OverlayModel::Changes Engine::take_changes(OverlayModel& model, OverlayWork& work) {
+  const NetworkId& network = model.devices().network;
+  OverlayModel::Changes changes = model.take_changes();
+  guards_.change_members(network, changes.guarded);
+  for (const EndpointId& id : changes.endpoints) {
+    if (const vxlan::DesiredEndpoint* const wanted = model.endpoint(id)) {
+      if (!is_settled(*wanted) || !work.entries.contains(id)) work.due.insert(id);
+      continue;
+    }
+    const LocalEndpoint* const local = models_.local(id);
+    work.due.erase(id);
+    work.entries.erase(id);
+    if (local == nullptr || !local->gate) {
+      work.leaving.insert(id);
+      continue;
+    }
+    for (const Prefix& address : local->addresses) work.needs_announcement(address.ip, model);
+  }
+  return changes;
+}
+
+Status Engine::refuse_overlay(const NetworkId& network, const Error& why, PassResult& result) {
+  const auto space = vxlan::NamespaceFd::open(path_of(network));
   if (!space) return why;
   vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open(*space));
   const vxlan::NamespaceState seen{.links = SHOAL_TRY(vxlan::dump_links(socket))};
-  SHOAL_TRY(run(vxlan::plan_remove_clear(seen), {.overlay = &socket},
-                "network " + wanted.network.str(), result));
+  SHOAL_TRY(run(vxlan::plan_remove_clear(seen), {.overlay = &socket}, "network " + network.str(),
+                result));
   return why;
 }
 
-Status Engine::pass_overlay(const vxlan::DesiredOverlay& wanted, const TunnelNetwork* tunnel,
-                            Look how, PassResult& result) {
-  const auto context = [&](const Error& error) {
-    return error.wrap("network " + wanted.network.str());
-  };
-  Result<OverlayHandle*> ensured = ensure_overlay(wanted.network);
-  if (!ensured) return context(ensured.error());
-  OverlayHandle& overlay = **ensured;
-  if (guards_.extend(wanted, overlay.space, how == Look::kEverywhere)) {
+Status Engine::pass_overlay(const OverlayModel& model, OverlayWork& work,
+                            const OverlayModel::Changes& changes, Look look, PassResult& result) {
+  const NetworkId& network = model.devices().network;
+  const auto held = overlays_.find(network);
+  const bool unchanged = held != overlays_.end() && held->second.applied == model.devices() &&
+                         changes.fdb.empty() && changes.neighs.empty() && changes.guarded.empty() &&
+                         !changes.tunnel && work.due.empty() && work.leaving.empty();
+  if (unchanged && (look == Look::kBelieve || (look == Look::kStirred && !work.is_stirred()))) {
+    return ok_status();
+  }
+  const std::string where = "network " + network.str();
+  const Result<OverlayHandle*> ensured = ensure_overlay(network);
+  if (!ensured) return ensured.error().wrap(where);
+  const Visit visit{model, work, **ensured, look, result};
+  if (guards_.extend(model, visit.overlay.space, look == Look::kEverywhere)) {
     ++result.ops;
-    log_.add("network " + wanted.network.str(), "restore the spoof check and the rate limit");
+    log_.add(where, "restore the spoof check and the rate limit");
   }
-  // It may have been encrypted.
-  if (tunnel == nullptr) tunnel_end_.release(overlay.space.identity());
-  std::erase_if(overlay.handovers, [&](const auto& each) { return !local_.contains(each.first); });
-  const bool stirred = how == Look::kStirred && stirred_overlays_.contains(wanted.network);
-  const bool all = how == Look::kEverywhere || !overlay.applied;
-  const bool look = all || stirred;
-  std::vector<const vxlan::DesiredEndpoint*> work;
-  std::vector<const vxlan::DesiredEndpoint*> settled;
-  for (const vxlan::DesiredEndpoint& endpoint : wanted.endpoints) {
-    const bool woken = how == Look::kStirred && endpoints_.stirred().contains(endpoint.id);
-    (all || woken || !is_settled(endpoint) ? work : settled).push_back(&endpoint);
-  }
-  if (!look && work.empty() && *overlay.applied == wanted) {
-    for (const vxlan::DesiredEndpoint* endpoint : settled) {
-      result.attached[endpoint->id] = settled_interface(overlay, endpoints_, *endpoint);
-    }
-    return tunnel == nullptr ? ok_status() : tunnel_end_.carry(*tunnel, overlay.space);
-  }
+  const Status done = pass_devices(visit, changes);
+  if (!done.ok()) return done.error().wrap(where);
+  pass_endpoints(visit);
+  // After the next change of the model, these notifications would look like drift.
+  work.note(visit.overlay.monitor.read(), model);
+  return ok_status();
+}
 
-  Result<vxlan::NamespaceState> dumped =
-      look ? vxlan::dump_overlay(overlay.socket)
-           : believe(overlay, overlay.applied->space != wanted.space);
-  if (!dumped) return context(dumped.error());
-  const vxlan::NamespaceState& seen = *dumped;
-  const vxlan::Plan plan = plan_space(wanted, overlay, seen, look);
-  overlay.applied.reset();
+Status Engine::pass_devices(const Visit& visit, const OverlayModel::Changes& changes) {
+  const OverlayModel& model = visit.model;
+  OverlayHandle& overlay = visit.overlay;
+  const bool tunnel = transport_of(model.settings().network) == PathTransport::kTunnel;
+  bool scan = overlay.applied != model.devices();
+  if (!scan && visit.look != Look::kBelieve) {
+    scan = visit.work.rescan || (!visit.work.links.empty() && SHOAL_TRY(check_links(visit)));
+  }
+  vxlan::Plan plan;
+  if (scan) {
+    // It may have been encrypted.
+    if (!tunnel) tunnel_end_.release(overlay.space.identity());
+    checked_.insert(visit.network());
+    const vxlan::NamespaceState seen = SHOAL_TRY(vxlan::dump_overlay(overlay.socket));
+    visit.work.note(seen, model);
+    plan = vxlan::plan_overlay(model.whole(), seen, vxlan::Prune{complete_});
+  } else {
+    plan = SHOAL_TRY(plan_changes(visit, changes));
+  }
+  visit.work.leaving.clear();
   const vxlan::Places places{.host = &host_socket_,
                              .overlay = &overlay.socket,
                              .overlay_space = &overlay.space,
                              .make_tunnel = [&](const vxlan::Link&) {
-                               return tunnel_end_.make_device(*tunnel, overlay.space);
+                               return tunnel_end_.make_device(model.tunnel(), overlay.space);
                              }};
-  Status done = run(plan, places, "network " + wanted.network.str(), result);
-  if (done.ok() && tunnel != nullptr) done = tunnel_end_.carry(*tunnel, overlay.space);
-  if (!done.ok()) return context(done.error());
-  overlay.applied = wanted;
-  announce_remote(plan, overlay);
-  for (const vxlan::DesiredEndpoint* endpoint : settled) {
-    // Its own namespace tells by itself; here is the other side.
-    if (stirred && known_port(overlay, endpoints_, endpoint->id) !=
-                       of_port(seen, vxlan::port_name(endpoint->id))) {
-      work.push_back(endpoint);
-    } else {
-      result.attached[endpoint->id] = settled_interface(overlay, endpoints_, *endpoint);
-    }
+  SHOAL_TRY(run(plan, places, visit.where(), visit.result));
+  if (tunnel && (scan || changes.tunnel || visit.look == Look::kEverywhere)) {
+    SHOAL_TRY(tunnel_end_.carry(model.tunnel(), overlay.space));
   }
-  for (const vxlan::DesiredEndpoint* endpoint : work) {
-    if (log_.repairing() && hurried_ && hurried_()) {
-      result.interrupted = true;
-      return ok_status();
-    }
-    const Status attached = local_.at(endpoint->id).handed_over
-                                ? pass_handed_over(*endpoint, overlay, seen, look, result)
-                                : pass_endpoint(*endpoint, overlay, seen, look, result);
-    if (!attached.ok()) result.endpoint_errors.emplace(endpoint->id, attached.error());
-  }
+  if (scan) overlay.applied = model.devices();
+  announce_remote(plan, visit);
   return ok_status();
+}
+
+Result<bool> Engine::check_links(const Visit& visit) {
+  checked_.insert(visit.network());
+  std::set<std::string> names = std::exchange(visit.work.links, {});
+  for (const vxlan::Link& link : visit.model.devices().space.links) names.insert(link.name);
+  vxlan::NamespaceState seen;
+  for (const std::string& name : names) SHOAL_TRY(see_link(visit.overlay.socket, name, seen));
+  return !vxlan::plan_overlay(visit.model.devices(), seen, vxlan::Prune{complete_}).empty();
+}
+
+// The planner sees only the devices, and the entries and ports that changed.
+Result<vxlan::Plan> Engine::plan_changes(const Visit& visit,
+                                         const OverlayModel::Changes& changes) const {
+  vxlan::DesiredOverlay wanted = visit.model.devices();
+  vxlan::NamespaceState believed = wanted.space;
+  wanted.space.fdb = changes.fdb.added;
+  wanted.space.neighs = changes.neighs.added;
+  believed.fdb = changes.fdb.removed;
+  believed.neighs = changes.neighs.removed;
+  std::set<std::string> ports;
+  for (const EndpointId& id : visit.work.leaving) ports.insert(vxlan::port_name(id));
+  for (const auto* entries : {&changes.fdb.added, &changes.fdb.removed}) {
+    for (const vxlan::Fdb& fdb : *entries) {
+      if (fdb.link.starts_with(vxlan::kPortPrefix)) ports.insert(fdb.link);
+    }
+  }
+  for (const std::string& port : ports) {
+    SHOAL_TRY(see_link(visit.overlay.socket, port, believed));
+    const vxlan::DesiredEndpoint* const endpoint = visit.model.endpoint_at(port);
+    if (endpoint != nullptr) wanted.endpoints.push_back(*endpoint);
+  }
+  return vxlan::plan_overlay(wanted, believed, vxlan::Prune{complete_});
+}
+
+void Engine::pass_endpoints(const Visit& visit) {
+  OverlayWork& work = visit.work;
+  std::set<EndpointId> ids = work.due;
+  if (visit.look != Look::kBelieve) ids.insert(work.stirred.begin(), work.stirred.end());
+  for (const EndpointId& id : ids) {
+    if (log_.repairing() && hurried_ && hurried_()) {
+      visit.result.interrupted = true;
+      return;
+    }
+    work.due.erase(id);
+    work.stirred.erase(id);
+    const vxlan::DesiredEndpoint* const wanted = visit.model.endpoint(id);
+    if (wanted == nullptr) continue;
+    touched_.insert(id);
+    const Status attached = models_.locals().at(id).handed_over ? pass_handed_over(visit, *wanted)
+                                                                : pass_endpoint(visit, *wanted);
+    if (!attached.ok()) visit.result.endpoint_errors.emplace(id, attached.error());
+    if (!attached.ok() || !is_settled(*wanted)) {
+      work.due.insert(id);
+      continue;
+    }
+    // The entry of an earlier MAC must go.
+    Mac& entry = work.entries.try_emplace(id, wanted->mac).first->second;
+    if (std::exchange(entry, wanted->mac) != wanted->mac) work.rescan = true;
+  }
 }
 
 // An IP may have been another endpoint's a moment ago. Nothing depends on an announcement: one that
 // is not sent costs the time until neighbour entries age.
-void Engine::announce_remote(const vxlan::Plan& plan, OverlayHandle& overlay) {
+void Engine::announce_remote(const vxlan::Plan& plan, const Visit& visit) {
+  OverlayHandle& overlay = visit.overlay;
   std::vector<const vxlan::Neigh*> fresh;
   for (const vxlan::Op& op : plan) {
     const auto* const put = std::get_if<vxlan::PutNeigh>(&op.action);
-    if (put != nullptr) fresh.push_back(&put->neigh);
+    if (put == nullptr || !visit.work.needs_announcement(put->neigh.ip, visit.model)) continue;
+    fresh.push_back(&put->neigh);
   }
   if (fresh.empty() || fresh.size() > kMostAnnounced) return;
   const auto bridge = vxlan::get_link(overlay.socket, std::string(vxlan::kBridgeName));
@@ -293,10 +315,12 @@ void Engine::announce_remote(const vxlan::Plan& plan, OverlayHandle& overlay) {
   }
 }
 
-Result<EndpointHandle*> Engine::open_endpoint(const EndpointId& id) {
-  Result<EndpointHandle*> ensured = endpoints_.ensure(id, local_.at(id).space);
+Result<EndpointHandle*> Engine::open_endpoint(const LocalEndpoint& local) {
+  Result<EndpointHandle*> ensured = endpoints_.ensure(local.id, local.space);
   if (!ensured) {
-    if (ensured.error().code == ErrorClass::kNotFound) report_gone(id, ensured.error().message);
+    if (ensured.error().code == ErrorClass::kNotFound) {
+      report_gone({{local.id, ensured.error().message}});
+    }
     return ensured.error();
   }
   if ((*ensured)->opened.fd.identity() == host_.identity()) {
@@ -306,62 +330,63 @@ Result<EndpointHandle*> Engine::open_endpoint(const EndpointId& id) {
   return ensured;
 }
 
-Plumbing Engine::plumbing_of(const EndpointId& id, OverlayHandle& overlay, PassResult& result) {
+Plumbing Engine::plumbing_of(const Visit& visit, const vxlan::DesiredEndpoint& wanted) {
+  OverlayHandle& overlay = visit.overlay;
+  bool announce = false;
+  for (const Prefix& address : wanted.addresses) {
+    announce |= visit.work.needs_announcement(address.ip, visit.model);
+  }
   return {{.host = &host_socket_, .overlay = &overlay.socket, .overlay_space = &overlay.space},
-          [this, &id, &result](const vxlan::Plan& plan, const vxlan::Places& places) {
-            return run(plan, places, "endpoint " + id.str(), result);
-          }};
+          [this, &wanted, &visit](const vxlan::Plan& plan, const vxlan::Places& places) {
+            return run(plan, places, "endpoint " + wanted.id.str(), visit.result);
+          },
+          announce};
 }
 
-Status Engine::pass_handed_over(const vxlan::DesiredEndpoint& wanted, OverlayHandle& overlay,
-                                const vxlan::NamespaceState& seen, bool look, PassResult& result) {
-  const LocalEndpoint& local = local_.at(wanted.id);
-  vxlan::NamespaceState port = of_port(seen, vxlan::port_name(wanted.id));
+Status Engine::pass_handed_over(const Visit& visit, const vxlan::DesiredEndpoint& wanted) {
+  const LocalEndpoint& local = models_.locals().at(wanted.id);
+  OverlayHandle& overlay = visit.overlay;
+  const vxlan::NamespaceState port = SHOAL_TRY(see_port(overlay.socket, visit.work, wanted.id));
   const bool known = overlay.handovers.contains(wanted.id);
   // The runtime would never move a second pair into the container.
   if (port.links.empty() && (known || local.established)) {
     const std::string reason = "the interface that was handed to the runtime no longer exists";
-    report_gone(wanted.id, reason);
+    report_gone({{wanted.id, reason}});
     return not_found(reason);
   }
   // The container's process may start at any moment, so its DNS rules come first.
   EndpointHandle* handle = nullptr;
   Status served = ok_status();
   if (!local.space.is_host()) {
-    handle = SHOAL_TRY(open_endpoint(wanted.id));
-    served = pass_dns(local, *handle, look, result);
+    handle = SHOAL_TRY(open_endpoint(local));
+    served = pass_dns(local, *handle, visit.look, visit.result);
   }
   Handover created;
   Handover& handover = known ? overlay.handovers.at(wanted.id) : created;
-  handover.port.reset();
-  const bool changed = SHOAL_TRY(plumb_handed_over(
-      wanted, port, plumbing_of(wanted.id, overlay, result), host_, handle, handover));
+  SHOAL_TRY(plumb_handed_over(wanted, port, plumbing_of(visit, wanted), host_, handle, handover));
   handover.space = local.space;
-  if (look && !changed) handover.port = std::move(port);
   if (!known) overlay.handovers.emplace(wanted.id, std::move(created));
   SHOAL_TRY(served);
-  result.attached[wanted.id] = settled_interface(overlay, endpoints_, wanted);
+  visit.result.attached[wanted.id] = settled_interface(overlay, endpoints_, wanted);
   return ok_status();
 }
 
-Status Engine::pass_endpoint(const vxlan::DesiredEndpoint& wanted, OverlayHandle& overlay,
-                             const vxlan::NamespaceState& seen, bool look, PassResult& result) {
-  EndpointHandle& handle = *SHOAL_TRY(open_endpoint(wanted.id));
+Status Engine::pass_endpoint(const Visit& visit, const vxlan::DesiredEndpoint& wanted) {
+  const LocalEndpoint& local = models_.locals().at(wanted.id);
+  EndpointHandle& handle = *SHOAL_TRY(open_endpoint(local));
   handle.applied.reset();
-  handle.port.reset();
-  vxlan::NamespaceState port = of_port(seen, vxlan::port_name(wanted.id));
-  const Plumbing plumbing = plumbing_of(wanted.id, overlay, result);
-  const bool changed = SHOAL_TRY(plumb(wanted, port, plumbing, handle));
-  SHOAL_TRY(pass_dns(local_.at(wanted.id), handle, look, result));
+  const vxlan::NamespaceState port =
+      SHOAL_TRY(see_port(visit.overlay.socket, visit.work, wanted.id));
+  SHOAL_TRY(plumb(wanted, port, plumbing_of(visit, wanted), handle));
+  SHOAL_TRY(pass_dns(local, handle, visit.look, visit.result));
   handle.applied = wanted;
-  if (look && !changed) handle.port = std::move(port);
-  result.attached[wanted.id] = {handle.ifname, wanted.mtu};
+  visit.result.attached[wanted.id] = {handle.ifname, wanted.mtu};
   return ok_status();
 }
 
-Status Engine::pass_dns(const LocalEndpoint& endpoint, EndpointHandle& handle, bool look,
+Status Engine::pass_dns(const LocalEndpoint& endpoint, EndpointHandle& handle, Look look,
                         PassResult& result) {
-  if (!SHOAL_TRY(lead_dns(endpoint.dns_port, look, handle))) return ok_status();
+  if (!SHOAL_TRY(lead_dns(endpoint.dns_port, look != Look::kBelieve, handle))) return ok_status();
   ++result.ops;
   if (endpoint.dns_port != 0) {
     log_.add("endpoint " + endpoint.id.str(),

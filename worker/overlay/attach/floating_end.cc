@@ -168,57 +168,71 @@ void FloatingEnd::arm(const Port& port) const {
   if (port.socket.valid()) epoll_ctl(epoll_.get(), EPOLL_CTL_MOD, port.socket.get(), &event);
 }
 
-void FloatingEnd::ensure(const WorkerState& state, std::map<NetworkId, OverlayHandle>& overlays,
-                         bool repairing, PassResult& result) {
+// The endpoints of a network that comes or goes count as touched.
+void FloatingEnd::find_networks(const OverlayModels& models,
+                                const std::map<NetworkId, OverlayHandle>& overlays,
+                                std::set<EndpointId>& touched) {
   std::set<NetworkId> networks;
-  for (const OverlayNetwork& network : state.networks) {
+  for (const OverlayNetwork& network : models.state().networks) {
     if (network.floating.empty() || !overlays.contains(network.id)) continue;
     networks.insert(network.id);
     if (networks_.contains(network.id)) continue;
     networks_[network.id] = {network.name, {network.floating.begin(), network.floating.end()}, {}};
+    for (const auto& [id, endpoint] : models.locals()) {
+      if (endpoint.network == network.id) touched.insert(id);
+    }
   }
-  std::erase_if(networks_, [&](const auto& item) { return !networks.contains(item.first); });
+  const auto unwanted = [&](const auto& item) { return !networks.contains(item.first); };
+  if (std::erase_if(networks_, unwanted) == 0) return;
+  for (const auto& [id, port] : ports_) {
+    if (!networks.contains(port.network)) touched.insert(id);
+  }
+}
 
-  std::set<EndpointId> wanted;
-  for (const LocalEndpoint& endpoint : state.local) {
-    if (endpoint.gate || !networks.contains(endpoint.network)) continue;
-    wanted.insert(endpoint.id);
-    const auto [found, added] = ports_.try_emplace(endpoint.id);
-    Port& port = found->second;
-    port.network = endpoint.network;
-    port.mac = endpoint.mac;
-    if (added) port.adopted = endpoint.established;
-    if (repairing && !is_still_bound(port.socket)) close(port);
-    const bool deaf = !port.socket.valid();
-    const Status listening =
-        deaf ? listen(endpoint.id, port, overlays.at(port.network)) : ok_status();
-    if (!listening) {
-      result.problems.push_back(listening.error().wrap(
-          "cannot listen for floating addresses on network " + networks_.at(port.network).name));
-    }
-    if (deaf || !port.configured || endpoints_.stirred().contains(endpoint.id)) {
-      inspect(endpoint.id, port, {});
-    }
+void FloatingEnd::watch(const LocalEndpoint& endpoint, OverlayHandle& overlay, PassResult& result) {
+  const auto [found, added] = ports_.try_emplace(endpoint.id);
+  Port& port = found->second;
+  port.network = endpoint.network;
+  port.mac = endpoint.mac;
+  if (added) port.adopted = endpoint.established;
+  if (!is_still_bound(port.socket)) close(port);
+  const Status listening = port.socket.valid() ? ok_status() : listen(endpoint.id, port, overlay);
+  if (!listening) {
+    result.problems.push_back(listening.error().wrap(
+        "cannot listen for floating addresses on network " + networks_.at(port.network).name));
   }
-  for (auto port = ports_.begin(); port != ports_.end();) {
-    if (wanted.contains(port->first)) {
-      ++port;
-      continue;
+  inspect(endpoint.id, port, {});
+  // A handed-over endpoint is touched again when its namespace becomes known.
+  const bool waits = endpoint.space.is_host();
+  if (!port.socket.valid() || (!port.configured && !waits)) unready_.insert(endpoint.id);
+}
+
+void FloatingEnd::ensure(const OverlayModels& models, std::map<NetworkId, OverlayHandle>& overlays,
+                         std::set<EndpointId> touched, PassResult& result) {
+  find_networks(models, overlays, touched);
+  touched.merge(std::exchange(unready_, {}));
+  for (const EndpointId& id : touched) {
+    const LocalEndpoint* const endpoint = models.local(id);
+    if (endpoint != nullptr && !endpoint->gate && networks_.contains(endpoint->network)) {
+      watch(*endpoint, overlays.at(endpoint->network), result);
+    } else if (const auto port = ports_.find(id); port != ports_.end()) {
+      close(port->second);
+      paused_.erase(id);
+      ports_.erase(port);
     }
-    close(port->second);
-    paused_.erase(port->first);
-    port = ports_.erase(port);
   }
   report();
   for (auto& [id, network] : networks_) {
-    const Status followed = follow(id, network, state, overlays.at(id));
+    const Status followed = follow(id, network, models, overlays.at(id));
     if (!followed) result.problems.push_back(followed.error().wrap("network " + network.name));
   }
 }
 
-Status FloatingEnd::follow(const NetworkId& id, Network& network, const WorkerState& state,
+Status FloatingEnd::follow(const NetworkId& id, Network& network, const OverlayModels& models,
                            OverlayHandle& overlay) {
-  if (!overlay.applied) return ok_status();
+  const OverlayModel* const model = models.find_used(id);
+  if (!overlay.applied || model == nullptr) return ok_status();
+  const WorkerState& state = models.state();
   std::vector<FloatingAddress> moved;
   std::set<Ip> held;
   for (const FloatingAddress& holder : state.floating) {
@@ -232,7 +246,7 @@ Status FloatingEnd::follow(const NetworkId& id, Network& network, const WorkerSt
   if (!moved.empty() && !state.complete) {
     const vxlan::NamespaceState seen = SHOAL_TRY(vxlan::dump_overlay(overlay.socket));
     SHOAL_TRY(
-        vxlan::apply(plan_displaced(moved, *overlay.applied, seen), {.overlay = &overlay.socket}));
+        vxlan::apply(plan_displaced(moved, model->whole(), seen), {.overlay = &overlay.socket}));
   }
   // An earlier process has announced the first holders, and they may be out of date.
   const bool restored = !std::exchange(network.followed, true);

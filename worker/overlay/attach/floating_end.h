@@ -17,6 +17,7 @@
 #include "worker/kernel/removals.h"
 #include "worker/overlay/attach/data_plane.h"
 #include "worker/overlay/lan/pace.h"
+#include "worker/overlay/reconcile/overlay_models.h"
 
 namespace shoal::worker {
 
@@ -25,10 +26,10 @@ class FloatingEnd {
   FloatingEnd(const DataPlaneOptions& options, WatchSet& watches, EndpointSet& endpoints)
       : options_(options), watches_(watches), endpoints_(endpoints) {}
 
-  // Call it at the end of a pass, before the endpoints' notifications are cleared. `repairing`
-  // also finds the ports that were recreated.
-  void ensure(const WorkerState& state, std::map<NetworkId, OverlayHandle>& overlays,
-              bool repairing, PassResult& result);
+  // Call it at the end of a pass. `touched` are the endpoints that changed, that the kernel
+  // notified, or that the pass checked.
+  void ensure(const OverlayModels& models, std::map<NetworkId, OverlayHandle>& overlays,
+              std::set<EndpointId> touched, PassResult& result);
   // Returns whether the token was this object's.
   bool handle_event(uint64_t token);
 
@@ -62,13 +63,17 @@ class FloatingEnd {
   };
 
   Status start();
+  void find_networks(const OverlayModels& models,
+                     const std::map<NetworkId, OverlayHandle>& overlays,
+                     std::set<EndpointId>& touched);
+  void watch(const LocalEndpoint& endpoint, OverlayHandle& overlay, PassResult& result);
   Status listen(const EndpointId& id, Port& port, OverlayHandle& overlay);
   void close(Port& port);
   void arm(const Port& port) const;
   void read(const EndpointId& id, Port& port);
   void inspect(const EndpointId& id, Port& port, std::map<Ip, Mac> announced);
   void report();
-  Status follow(const NetworkId& id, Network& network, const WorkerState& state,
+  Status follow(const NetworkId& id, Network& network, const OverlayModels& models,
                 OverlayHandle& overlay);
 
   const DataPlaneOptions& options_;
@@ -82,6 +87,7 @@ class FloatingEnd {
   std::map<EndpointId, Port> ports_;
   std::map<int, EndpointId> by_socket_;
   std::set<EndpointId> paused_;
+  std::set<EndpointId> unready_;  // Each pass tries again to listen to these, or to inspect them.
   std::vector<Sighting> sightings_;
   std::optional<Removals> closer_;  // Closing a packet socket waits for an RCU grace period.
 };

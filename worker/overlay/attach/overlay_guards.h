@@ -4,19 +4,22 @@
 
 #include <map>
 #include <memory>
-#include <vector>
+#include <set>
 
 #include "worker/kernel/guard.h"
-#include "worker/overlay/reconcile/guarded.h"
+#include "worker/overlay/reconcile/overlay_model.h"
 
 namespace shoal::worker {
 
 class OverlayGuards {
  public:
-  void set_state(const WorkerState& state);
+  // Takes all members of the model. Call it first, and again after release().
+  void set_members(const OverlayModel& model);
+  void change_members(const NetworkId& network,
+                      const TrackedSet<vxlan::GuardMember>::Changes& changes);
   // Call this before creating the overlay's ports. `look` checks for changes by other processes.
   // Returns true if it repaired one.
-  bool extend(const vxlan::DesiredOverlay& overlay, const vxlan::NamespaceFd& space, bool look);
+  bool extend(const OverlayModel& model, const vxlan::NamespaceFd& space, bool look);
   // Call this after deleting ports, and only once the state is complete. Until then, the addresses
   // that an earlier process knew stay protected.
   void prune();
@@ -26,11 +29,9 @@ class OverlayGuards {
  private:
   struct Guarded {
     std::unique_ptr<Guard> guard;
-    manager::LanOptions lan;
-    std::vector<vxlan::GuardMember> members;  // sorted; the guard has these
+    std::set<vxlan::GuardMember> members;  // The guard has these.
   };
 
-  std::map<NetworkId, GuardedOverlay> pending_;  // from the newest state, until extend() takes it
   std::map<NetworkId, Guarded> guards_;
 };
 

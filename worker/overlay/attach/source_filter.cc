@@ -11,19 +11,20 @@ namespace {
 
 // The managers announce a node before it gets an endpoint. Gossip announces a node's new address
 // even while no manager is reachable.
-std::set<Ip> other_members(const WorkerState& state) {
-  std::set<Ip> out;
+std::set<Ip> other_members(const OverlayModels& models) {
+  const WorkerState& state = models.state();
+  std::set<Ip> out = models.vteps();
   for (const TunnelHost& host : state.tunnel_hosts) out.insert(host.vtep);
-  for (const RemoteEndpoint& remote : state.remote) out.insert(remote.vtep);
   const Ip& local = state.data_path_address;
   std::erase_if(out, [&](const Ip& ip) { return ip == local || ip.family() != local.family(); });
   return out;
 }
 
-std::set<Vni> clear_vnis(const Reconciled& wanted, uint16_t port) {
+std::set<Vni> clear_vnis(const OverlayModels& models, uint16_t port) {
   std::set<Vni> out;
-  for (const vxlan::DesiredOverlay& overlay : wanted.overlays) {
-    for (const vxlan::Link& link : overlay.space.links) {
+  for (const auto& [id, model] : models.all()) {
+    if (!model.used()) continue;
+    for (const vxlan::Link& link : model.devices().space.links) {
       if (link.vxlan && link.vxlan->port == port) out.insert(link.vxlan->vni);
     }
   }
@@ -67,12 +68,17 @@ Status SourceFilter::write(vxlan::NetfilterSocket& socket, const Installed& befo
   return ok_status();
 }
 
-Result<bool> SourceFilter::ensure(const WorkerState& state, const Reconciled& wanted, bool complete,
-                                  bool look) {
+Result<bool> SourceFilter::ensure(const OverlayModels& models, bool complete, bool look) {
+  const WorkerState& state = models.state();
   const HostPort local{state.data_path_address, state.data_path_port};
-  const std::set<Ip> members = other_members(state);
+  const std::set<Ip> members = other_members(models);
   firewall_->set_cluster({local.ip, members, state.gossip_port, local.port, state.control_port});
-  Installed next{local, vxlan::source_elements(members, clear_vnis(wanted, local.port)), true};
+  const std::set<Vni> vnis = clear_vnis(models, local.port);
+  if (!look && installed_ && installed_->local == local && members == members_ && vnis == vnis_ &&
+      complete == complete_) {
+    return false;
+  }
+  Installed next{local, vxlan::source_elements(members, vnis), true};
   if (next.elements.empty()) {
     if (!complete || removed_) return false;
     installed_.reset();
@@ -101,6 +107,9 @@ Result<bool> SourceFilter::ensure(const WorkerState& state, const Reconciled& wa
   }
   if (found != next) SHOAL_TRY(write(socket, found, next));
   installed_ = std::move(next);
+  members_ = members;
+  vnis_ = vnis;
+  complete_ = complete;
   return believed && *believed != found;
 }
 

@@ -12,7 +12,7 @@
 #include "vxlan/filter/elements.h"
 #include "vxlan/netlink/namespace.h"
 #include "worker/kernel/firewall_watch.h"
-#include "worker/overlay/reconcile/reconcile.h"
+#include "worker/overlay/reconcile/overlay_models.h"
 
 namespace shoal::worker {
 
@@ -25,7 +25,7 @@ class SourceFilter {
   // Call this before creating VXLAN devices. Until the state is `complete`, the members and VNIs of
   // an earlier process stay. `look` checks for changes by other processes. Returns true if it
   // repaired one.
-  Result<bool> ensure(const WorkerState& state, const Reconciled& wanted, bool complete, bool look);
+  Result<bool> ensure(const OverlayModels& models, bool complete, bool look);
 
  private:
   struct Installed {
@@ -44,6 +44,9 @@ class SourceFilter {
   std::shared_ptr<FirewallWatch> firewall_;
   std::optional<vxlan::NetfilterSocket> socket_;
   std::optional<Installed> installed_;  // none: unknown
+  std::set<Ip> members_;                // from which `installed_` was rendered
+  std::set<Vni> vnis_;                  // likewise
+  bool complete_ = false;               // likewise
   uint32_t generation_ = 0;             // of the host's rules, when they were last read
   bool removed_ = false;                // The table is known to be absent.
 };

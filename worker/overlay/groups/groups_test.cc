@@ -6,8 +6,8 @@
 #include <algorithm>
 
 #include "worker/overlay/groups/listeners.h"
-#include "worker/overlay/reconcile/reconcile.h"
 #include "worker/overlay/reconcile/replication.h"
+#include "worker/overlay/reconcile/snapshot.h"
 
 namespace shoal::worker {
 namespace groups_test {
@@ -136,7 +136,7 @@ TEST_F(ListenersTest, AGroupEndsWithItsLastListener) {
   listeners_.receive(leave(2), now_);
   run(seconds(1), {join(2)});
   EXPECT_EQ(groups(), joined_) << "another host behind that MAC still listens";
-  listeners_.set_endpoints({host(1)}, now_);
+  listeners_.remove_endpoint(host(2), now_);
   EXPECT_EQ(groups(), GroupSet{});
 }
 
@@ -162,7 +162,7 @@ TEST_F(ListenersTest, OldVersionsMayLeaveSilently) {
 TEST_F(ListenersTest, AnUnknownMacIsCheckedWhenAnEndpointGoes) {
   run(seconds(1), {join(9)});
   EXPECT_EQ(groups(), joined_);
-  listeners_.set_endpoints({host(1)}, now_);
+  listeners_.remove_endpoint(host(2), now_);
   run(seconds(1));
   EXPECT_EQ(groups(), GroupSet{});
 }
@@ -230,7 +230,7 @@ class ReplicationTest : public testing::Test {
     return hosts;
   }
   static Hosts by_vxlan(const WorkerState& state, const Mac& mac) {
-    const Reconciled wanted = reconcile(state, 1500);
+    const ModelSnapshot wanted = reconcile(state, 1500);
     std::map<Mac, Hosts> table;
     for (const vxlan::Fdb& fdb : wanted.overlays.at(0).space.fdb) {
       if (fdb.vtep) table[fdb.mac].insert(fdb.vtep->bytes()[3]);

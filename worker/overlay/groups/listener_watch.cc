@@ -16,6 +16,7 @@
 #include <mutex>
 #include <optional>
 #include <thread>
+#include <tuple>
 #include <utility>
 
 #include "base/runtime/files.h"
@@ -26,6 +27,7 @@
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/errno_error.h"
 #include "worker/overlay/groups/listeners.h"
+#include "worker/overlay/reconcile/list_changes.h"
 #include "worker/overlay/reconcile/replication.h"
 
 namespace shoal::worker {
@@ -119,7 +121,7 @@ class ListenerWatch::Thread {
     thread_.join();
   }
 
-  void set_targets(std::map<NetworkId, Target> targets) {
+  void set_targets(Targets targets) {
     const std::lock_guard lock(mutex_);
     pending_ = std::move(targets);
     eventfd_write(wake_.get(), 1);
@@ -127,7 +129,7 @@ class ListenerWatch::Thread {
 
  private:
   struct Watched {
-    Target target;
+    std::shared_ptr<const Socket> socket;
     Listeners listeners;
     std::optional<Instant> paused_until;
     bool readable = false;
@@ -145,7 +147,7 @@ class ListenerWatch::Thread {
   }
 
   void take_targets() {
-    std::optional<std::map<NetworkId, Target>> targets;
+    std::optional<Targets> targets;
     {
       const std::lock_guard lock(mutex_);
       targets.swap(pending_);
@@ -153,24 +155,55 @@ class ListenerWatch::Thread {
     if (!targets) return;
     const Instant now = clock_.now();
     std::erase_if(watched_, [&](const auto& item) {
-      const auto target = targets->find(item.first);
-      return target == targets->end() || target->second.socket != item.second.target.socket;
+      const auto socket = targets->sockets.find(item.first);
+      return socket == targets->sockets.end() || socket->second != item.second.socket;
     });
-    for (auto& [network, target] : *targets) {
-      std::set<Mac> macs;
-      for (const auto& [mac, space] : target.endpoints) macs.insert(mac);
-      const auto found = watched_.find(network);
-      if (!target.socket) {
+    change_endpoints(std::move(targets->endpoints), now);
+    for (auto& [network, socket] : targets->sockets) {
+      if (!socket) {
         options_.on_groups(network, {.all = true});
-      } else if (found == watched_.end()) {
-        watched_.emplace(network, Watched{std::move(target), Listeners(macs, now)});
-      } else {
-        // The last reports of a removed endpoint must not count as those of an unknown MAC.
-        read_reports(found->second, now);
-        found->second.target = std::move(target);
-        found->second.listeners.set_endpoints(macs, now);
+      } else if (!watched_.contains(network)) {
+        std::set<Mac> macs;
+        for (const LocalEndpoint& endpoint : endpoints_) {
+          if (endpoint.network == network) macs.insert(endpoint.mac);
+        }
+        watched_.emplace(network, Watched{std::move(socket), Listeners(macs, now)});
       }
     }
+  }
+
+  void change_endpoints(SharedList<LocalEndpoint> next, Instant now) {
+    const auto [removed, added] = list_changes(endpoints_, next, &LocalEndpoint::id);
+    std::map<NetworkId, std::set<Mac>> changed;
+    for (const LocalEndpoint* const endpoint : removed) {
+      spaces_.erase({endpoint->network, endpoint->mac, endpoint->id});
+      changed[endpoint->network].insert(endpoint->mac);
+    }
+    for (const LocalEndpoint* const endpoint : added) {
+      spaces_[{endpoint->network, endpoint->mac, endpoint->id}] = endpoint->space;
+      changed[endpoint->network].insert(endpoint->mac);
+    }
+    endpoints_ = std::move(next);
+    for (const auto& [network, macs] : changed) {
+      const auto watched = watched_.find(network);
+      if (watched == watched_.end()) continue;
+      // The last reports of a removed endpoint must not count as those of an unknown MAC.
+      read_reports(watched->second, now);
+      for (const Mac& mac : macs) {
+        if (find_space(network, mac) != nullptr) {
+          watched->second.listeners.add_endpoint(mac, now);
+        } else {
+          watched->second.listeners.remove_endpoint(mac, now);
+        }
+      }
+    }
+  }
+
+  const NamespaceRef* find_space(const NetworkId& network, const Mac& mac) const {
+    const auto found = spaces_.lower_bound({network, mac, EndpointId()});
+    if (found == spaces_.end()) return nullptr;
+    const auto& [its_network, its_mac, id] = found->first;
+    return its_network == network && its_mac == mac ? &found->second : nullptr;
   }
 
   void serve(const NetworkId& network, Watched& watched) {
@@ -192,7 +225,7 @@ class ListenerWatch::Thread {
 
   // Returns false if reports may still be waiting.
   bool read_reports(Watched& watched, Instant now) {
-    const int fd = watched.target.socket->fd.get();
+    const int fd = watched.socket->fd.get();
     int count = 0;
     for (; count < kMaxReportsPerTurn; ++count) {
       const ssize_t size = recv(fd, frame_.data(), frame_.size(), 0);
@@ -213,12 +246,12 @@ class ListenerWatch::Thread {
           query.to_everybody ? vxlan::group_mac(vxlan::all_hosts(family)) : query.endpoint;
       const Bytes frame = render_group_query(family, vxlan::bridge_mac(network), to);
       // A bridge that is down causes another check, and one that was deleted a new socket.
-      (void)send(watched.target.socket->fd.get(), frame.data(), frame.size(), 0);
+      (void)send(watched.socket->fd.get(), frame.data(), frame.size(), 0);
     }
-    const auto endpoint = watched.target.endpoints.find(query.endpoint);
-    if (!query.first || endpoint == watched.target.endpoints.end()) return;
+    const NamespaceRef* const space = find_space(network, query.endpoint);
+    if (!query.first || space == nullptr) return;
     watched.listeners.receive(
-        {.sender = query.endpoint, .joined = read_joined_groups(endpoint->second, query.endpoint)},
+        {.sender = query.endpoint, .joined = read_joined_groups(*space, query.endpoint)},
         clock_.now());
   }
 
@@ -228,7 +261,7 @@ class ListenerWatch::Thread {
     Instant until = Instant::max();
     for (const auto& [network, watched] : watched_) {
       // poll() ignores a negative descriptor.
-      fds.push_back({watched.paused_until ? -1 : watched.target.socket->fd.get(), POLLIN, 0});
+      fds.push_back({watched.paused_until ? -1 : watched.socket->fd.get(), POLLIN, 0});
       until = std::min(until, watched.deadline());
     }
     fds.push_back({wake_.get(), POLLIN, 0});
@@ -248,10 +281,12 @@ class ListenerWatch::Thread {
   const SystemClock clock_;
   const UniqueFd wake_;
   std::map<NetworkId, Watched> watched_;
+  SharedList<LocalEndpoint> endpoints_;
+  std::map<std::tuple<NetworkId, Mac, EndpointId>, NamespaceRef> spaces_;  // of `endpoints_`
   Bytes frame_ = Bytes(ETH_HLEN + UINT16_MAX);
 
   std::mutex mutex_;  // guards `pending_`
-  std::optional<std::map<NetworkId, Target>> pending_;
+  std::optional<Targets> pending_;
   std::atomic<bool> stopping_ = false;
   std::thread thread_;  // It uses all the members above, so it must be the last.
 };
@@ -274,16 +309,16 @@ Result<std::shared_ptr<const ListenerWatch::Socket>> ListenerWatch::open(
 void ListenerWatch::ensure(const WorkerState& state, std::map<NetworkId, OverlayHandle>& overlays,
                            const std::function<bool(const NetworkId&)>& changed) {
   if (!options_.on_groups) return;
-  std::map<NetworkId, Target> targets;
+  Targets targets;
   for (const OverlayNetwork& network : state.networks) {
     const auto overlay = overlays.find(network.id);
     if (!replicates(network) || overlay == overlays.end()) continue;
-    const auto old = targets_.find(network.id);
-    const bool known = old != targets_.end();
+    const auto old = targets_.sockets.find(network.id);
+    const bool known = old != targets_.sockets.end();
     const bool applied = overlay->second.applied.has_value();
     if (!known && !applied) continue;
-    std::shared_ptr<const Socket>& socket = targets[network.id].socket;
-    if (known) socket = old->second.socket;
+    std::shared_ptr<const Socket>& socket = targets.sockets[network.id];
+    if (known) socket = old->second;
     if (!applied || (known && !changed(network.id))) continue;
     auto opened = open(overlay->second, socket);
     if (!opened && (!known || socket)) {
@@ -294,11 +329,12 @@ void ListenerWatch::ensure(const WorkerState& state, std::map<NetworkId, Overlay
     }
     socket = opened.ok() ? *std::move(opened) : nullptr;
   }
-  for (const LocalEndpoint& endpoint : state.local) {
-    const auto target = targets.find(endpoint.network);
-    if (target != targets.end()) target->second.endpoints.emplace(endpoint.mac, endpoint.space);
+  if (!targets.sockets.empty()) targets.endpoints = state.local;
+  if (targets.sockets == targets_.sockets &&
+      targets.endpoints.size() == targets_.endpoints.size() &&
+      list_changes(targets_.endpoints, targets.endpoints, &LocalEndpoint::id).added.empty()) {
+    return;
   }
-  if (targets == targets_) return;
   if (!thread_) {
     UniqueFd wake(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
     if (!wake.valid()) return;  // The next pass tries again.

@@ -32,11 +32,9 @@ class ListenerWatch {
 
  private:
   struct Socket;
-  struct Target {
-    std::shared_ptr<const Socket> socket;  // null: it cannot be opened
-    std::map<Mac, NamespaceRef> endpoints;
-
-    friend bool operator==(const Target&, const Target&) = default;
+  struct Targets {
+    std::map<NetworkId, std::shared_ptr<const Socket>> sockets;  // null: it cannot be opened
+    SharedList<LocalEndpoint> endpoints;                         // of all networks
   };
   class Thread;
 
@@ -44,7 +42,7 @@ class ListenerWatch {
                                                     const std::shared_ptr<const Socket>& old);
 
   const DataPlaneOptions& options_;
-  std::map<NetworkId, Target> targets_;
+  Targets targets_;
   std::unique_ptr<Thread> thread_;
 };
 

@@ -27,25 +27,23 @@ void Listeners::check(Host& host, Instant at) {
   }
 }
 
-void Listeners::set_endpoints(const std::set<Mac>& endpoints, Instant now) {
+void Listeners::add_endpoint(const Mac& mac, Instant now) {
   Host& others = hosts_.at(Mac());
-  bool check_others = false;
-  std::erase_if(hosts_, [&](const auto& item) {
-    const auto& [mac, host] = item;
-    if (mac.is_zero() || endpoints.contains(mac)) return false;
-    // The endpoint may have used other MACs too, or have suppressed the reports of others.
-    check_others |= !others.groups.empty() || host.signal != LeaveSignal::kAlways;
-    changed_ = true;
-    return true;
-  });
-  for (const Mac& mac : endpoints) {
-    const auto [host, added] = hosts_.try_emplace(mac);
-    // The endpoint's first reports may have arrived before its MAC was known.
-    if (!added || others.groups.empty()) continue;
-    check(host->second, now);
-    check_others = true;
-  }
-  if (check_others) check(others, now);
+  const auto [host, added] = hosts_.try_emplace(mac);
+  // The endpoint's first reports may have arrived before its MAC was known.
+  if (!added || others.groups.empty()) return;
+  check(host->second, now);
+  check(others, now);
+}
+
+void Listeners::remove_endpoint(const Mac& mac, Instant now) {
+  const auto host = hosts_.find(mac);
+  if (mac.is_zero() || host == hosts_.end()) return;
+  Host& others = hosts_.at(Mac());
+  // The endpoint may have used other MACs too, or have suppressed the reports of others.
+  if (!others.groups.empty() || host->second.signal != LeaveSignal::kAlways) check(others, now);
+  changed_ |= !host->second.groups.empty() || host->second.lost_reports;
+  hosts_.erase(host);
 }
 
 void Listeners::receive(const GroupReport& report, Instant now) {

@@ -42,7 +42,8 @@ class Listeners {
 
   Listeners(const std::set<Mac>& endpoints, Instant now);
 
-  void set_endpoints(const std::set<Mac>& endpoints, Instant now);
+  void add_endpoint(const Mac& mac, Instant now);
+  void remove_endpoint(const Mac& mac, Instant now);
   void receive(const GroupReport& report, Instant now);
   // Checks every endpoint, because reports could not be received for a while.
   void check_all(Instant now);

@@ -3,6 +3,7 @@
 #include "vxlan/netlink/announce.h"
 #include "worker/overlay/lan/claims.h"
 #include "worker/overlay/lan/floating_plan.h"
+#include "worker/overlay/reconcile/snapshot.h"
 #include "worker/overlay/worker_test_host.h"
 
 namespace shoal::worker {
@@ -364,8 +365,7 @@ TEST_F(LanOfWorker, AClaimCannotTakeAnotherMac) {
 
 TEST_F(LanOfWorker, AVirtualMacIsForwardedLikeItsHolder) {
   claim_remotely(kVirtualMac);
-  Reconciled wanted = reconcile(state(), 1500);
-  add_floating(state(), wanted);
+  const ModelSnapshot wanted = reconcile(state(), 1500);
   const vxlan::DesiredOverlay& overlay = wanted.overlays.at(0);
   const vxlan::Fdb remote{"vxlan0", kVirtualMac, kOtherVtep};
   EXPECT_EQ(std::ranges::count(overlay.space.fdb, remote), 1);

@@ -1,47 +1,30 @@
 #include "worker/overlay/reconcile/guarded.h"
 
 #include <algorithm>
-#include <set>
 
 #include "worker/overlay/paths/probe_target.h"
 
 namespace shoal::worker {
 
-std::map<NetworkId, GuardedOverlay> guarded_overlays(const WorkerState& state) {
-  std::map<NetworkId, GuardedOverlay> out;
-  for (const OverlayNetwork& network : state.networks) {
-    GuardedOverlay& overlay = out[network.id];
-    overlay.lan = network.lan;
-    if (!network.lan.spoof_check) continue;
-    for (const Ip& vip : network.vips) overlay.members.push_back({.ips = {vip}});
-    if (!state.self.empty()) overlay.members.push_back({.mac = probe_mac(state.self)});
+vxlan::GuardMember guard_member(const LocalEndpoint& endpoint) {
+  // The node's ingress endpoint sends from the bridge itself, and has no port.
+  vxlan::GuardMember member{endpoint.gate ? "" : vxlan::port_name(endpoint.id), endpoint.mac};
+  for (const auto* prefixes : {&endpoint.addresses, &endpoint.link_local}) {
+    for (const Prefix& prefix : *prefixes) member.ips.push_back(prefix.ip);
   }
-  for (const LocalEndpoint& endpoint : state.local) {
-    const auto overlay = out.find(endpoint.network);
-    if (overlay == out.end()) continue;
-    // The node's ingress endpoint sends from the bridge itself, and has no port.
-    vxlan::GuardMember member{endpoint.gate ? "" : vxlan::port_name(endpoint.id), endpoint.mac};
-    for (const auto* prefixes : {&endpoint.addresses, &endpoint.link_local}) {
-      for (const Prefix& prefix : *prefixes) member.ips.push_back(prefix.ip);
-    }
-    overlay->second.members.push_back(std::move(member));
-  }
-  std::set<std::pair<NetworkId, NodeId>> nodes;
-  for (const RemoteEndpoint& remote : state.remote) {
-    const auto overlay = out.find(remote.network);
-    if (overlay == out.end() || !overlay->second.lan.spoof_check) continue;
-    std::vector<vxlan::GuardMember>& members = overlay->second.members;
-    members.push_back({"", remote.mac, remote.ips});
-    if (nodes.emplace(remote.network, remote.node).second) {
-      members.push_back({.mac = probe_mac(remote.node)});
-    }
-  }
-  for (auto& [id, overlay] : out) {
-    std::vector<vxlan::GuardMember>& members = overlay.members;
-    std::sort(members.begin(), members.end());
-    members.erase(std::unique(members.begin(), members.end()), members.end());
-  }
-  return out;
+  return member;
+}
+
+std::vector<vxlan::GuardMember> guard_members(const RemoteEndpoint& remote) {
+  return {{"", remote.mac, remote.ips}, {.mac = probe_mac(remote.node)}};
+}
+
+std::vector<vxlan::GuardMember> guard_members(const std::vector<Ip>& vips, const NodeId& self) {
+  std::vector<vxlan::GuardMember> members;
+  members.reserve(vips.size() + 1);
+  for (const Ip& vip : vips) members.push_back({.ips = {vip}});
+  if (!self.empty()) members.push_back({.mac = probe_mac(self)});
+  return members;
 }
 
 vxlan::GuardRules guard_rules(const manager::LanOptions& lan,

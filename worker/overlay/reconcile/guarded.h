@@ -1,8 +1,7 @@
-// Decides which addresses the spoof check protects on each overlay, and which rules apply
+// Decides which addresses the spoof check protects on an overlay, and which rules apply
 // (vxlan/filter/guard_table.h). Pure.
 #pragma once
 
-#include <map>
 #include <vector>
 
 #include "vxlan/filter/guard_table.h"
@@ -10,12 +9,11 @@
 
 namespace shoal::worker {
 
-struct GuardedOverlay {
-  manager::LanOptions lan;
-  std::vector<vxlan::GuardMember> members;  // sorted and unique
-};
-
-std::map<NetworkId, GuardedOverlay> guarded_overlays(const WorkerState& state);
+vxlan::GuardMember guard_member(const LocalEndpoint& endpoint);
+// Returns the endpoint and the probe MAC of its node.
+std::vector<vxlan::GuardMember> guard_members(const RemoteEndpoint& remote);
+// Returns the VIPs of the network's services, and this node's probe MAC.
+std::vector<vxlan::GuardMember> guard_members(const std::vector<Ip>& vips, const NodeId& self);
 
 vxlan::GuardRules guard_rules(const manager::LanOptions& lan, const vxlan::DesiredOverlay& overlay);
 

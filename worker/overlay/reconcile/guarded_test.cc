@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "worker/overlay/reconcile/reconcile.h"
+#include "worker/overlay/reconcile/snapshot.h"
 
 namespace shoal::worker {
 namespace {
@@ -31,7 +31,7 @@ class Guarded : public ::testing::Test {
 
   static Ip address(const char* text) { return *Ip::parse(text); }
   static Mac mac(uint8_t last) { return Mac({2, 0, 0, 0, 0, last}); }
-  std::vector<GuardMember> members() const { return guarded_overlays(state_).at(network_).members; }
+  std::vector<GuardMember> members() const { return reconcile(state_, 1500).guarded.at(network_); }
   vxlan::GuardRules rules(uint32_t link_mtu) const {
     return guard_rules(state_.networks[0].lan, reconcile(state_, link_mtu).overlays.at(0));
   }

@@ -1,12 +1,11 @@
-// reconcile(): WorkerState -> what the kernel should hold. A pure function.
-//
-// An overlay is materialised only where this host has an endpoint on it. What cannot be is left out
-// and told as a problem; the rest is not held up by it.
+// What follows for an overlay from its network and from this host, whatever its endpoints are: the
+// MTU and the devices. OverlayModel adds the endpoints. Pure.
 #pragma once
 
 #include <array>
 #include <map>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "base/types/error.h"
@@ -21,6 +20,8 @@ inline constexpr uint32_t kMinMtuV6 = 1280;
 inline constexpr uint32_t kMinMtuV4 = 576;
 
 using TunnelKey = std::array<uint8_t, 32>;
+// Not by VTEP alone: a host that has left and joined again is two nodes, until one is removed.
+using TunnelKeys = std::map<std::pair<NodeId, Ip>, TunnelKey>;
 
 // What the tunnel is told of an encrypted overlay.
 struct TunnelNetwork {
@@ -43,30 +44,41 @@ struct EspNetworks {
   friend bool operator==(const EspNetworks&, const EspNetworks&) = default;
 };
 
-// The gate of published ports, on its overlay.
-struct ReconciledGate {
-  NetworkId network;
-  uint32_t mtu = 0;
-
-  friend bool operator==(const ReconciledGate&, const ReconciledGate&) = default;
-};
-
+// What the host needs for all of its overlays together.
 struct Reconciled {
-  std::vector<vxlan::DesiredOverlay> overlays;  // in the order of network ids
-  std::map<NetworkId, TunnelNetwork> tunnels;   // of those among them that the tunnel carries
+  std::set<NetworkId> tunnels;  // the overlays that the tunnel carries
   EspNetworks esp;
-  std::map<EndpointId, ReconciledGate> gates;   // which have no endpoint in `overlays`
-  std::map<EndpointId, Error> endpoint_errors;  // these endpoints are not in `overlays`
-  std::vector<Error> problems;                  // remote endpoints that were left out, and why
-  std::vector<ProbeTarget> probes;              // one for each peer and transport
+  std::vector<ProbeTarget> probes;  // one for each peer and transport
 };
 
-// Used where neither state nor network give an MTU: `link_mtu`, of the link that holds the
-// data-path address, and `path_mtus`, of the paths to other hosts. A network's is the least of
-// those that its packets take, but never less than what its addresses need: that is told as a
-// problem.
-Reconciled reconcile(const WorkerState& state, uint32_t link_mtu,
-                     const std::map<Ip, uint32_t>& path_mtus = {});
+// Every entry of an overlay depends on these.
+struct OverlaySettings {
+  OverlayNetwork network;  // without `vips`, which change often
+  Ip local;                // the data-path address
+  uint16_t port = 0;       // the data-path port
+  uint32_t mtu = 0;        // of the overlay's interfaces
+  std::string no_ipv6;     // why it cannot carry IPv6 on this host; empty: it can
+
+  friend bool operator==(const OverlaySettings&, const OverlaySettings&) = default;
+};
+
+// The path with the smallest MTU among those that an overlay's packets take.
+struct NarrowestPath {
+  uint32_t mtu = UINT32_MAX;
+  Ip host;
+};
+
+// Where neither the state nor the network gives an MTU, the overlay follows the smaller of
+// `link_mtu` (of the link that holds the data-path address) and `narrowest`. It never goes below
+// what its addresses need, and adds that case to `problems`.
+OverlaySettings overlay_settings(const WorkerState& state, const OverlayNetwork& network,
+                                 uint32_t link_mtu, const NarrowestPath& narrowest,
+                                 std::vector<Error>& problems);
+
+// Returns br0, and vxlan0 or tunnel0.
+std::vector<vxlan::Link> overlay_devices(const OverlaySettings& settings);
+
+PathTransport transport_of(const OverlayNetwork& network);
 
 // The MTU of an overlay's interfaces, given the underlay's; 0 when that is too small for any.
 uint32_t overlay_mtu(uint32_t underlay_mtu, const Ip& data_path_address, bool encrypted);

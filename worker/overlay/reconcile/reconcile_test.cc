@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "worker/overlay/reconcile/snapshot.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -55,11 +57,11 @@ TEST(Reconcile, AGateHasItsOverlayAndNoPort) {
   gate.gate = true;
   WorkerState state = state_with({gate});
   state.remote = {{kNetwork, {v4(9)}, mac(9), vtep(2)}};
-  const Reconciled result = reconcile(state, 1500);
+  const ModelSnapshot result = reconcile(state, 1500);
   ASSERT_EQ(result.overlays.size(), 1U);
   EXPECT_TRUE(result.overlays[0].endpoints.empty());
   EXPECT_EQ(result.overlays[0].space.fdb.size(), 1U) << "others are reached";
-  EXPECT_EQ(result.gates, (std::map<EndpointId, ReconciledGate>{{kFirst, {kNetwork, 1450}}}));
+  EXPECT_TRUE(result.endpoint_errors.empty());
   EXPECT_TRUE(result.problems.empty());
 }
 
@@ -91,7 +93,7 @@ TEST(Reconcile, AnEncryptedOverlayHasATunnelInPlaceOfVxlan) {
                   {kNetwork, {v4(10)}, mac(10), vtep(3)}};
   const TunnelKey key{7};
   state.tunnel_hosts = {{vtep(2), key}, {vtep(4), {8}}};
-  const Reconciled result = reconcile(state, 1500);
+  const ModelSnapshot result = reconcile(state, 1500);
   const auto& overlay = result.overlays.at(0);
   EXPECT_TRUE(is_encrypted(overlay));
   EXPECT_EQ(overlay.space.find("vxlan0"), nullptr);
@@ -123,7 +125,7 @@ TEST(Reconcile, AnOverlayThatEspSealsIsVxlanToAPortOfItsOwn) {
   state.networks[0].encrypted = state.networks[0].esp = true;
   state.remote = {{kNetwork, {v4(8)}, mac(8), vtep(2)}, {kNetwork, {v4(9)}, mac(9), vtep(3)}};
   state.tunnel_hosts = {{vtep(2), {7}}, {vtep(4), {8}}};
-  const Reconciled result = reconcile(state, 1500);
+  const ModelSnapshot result = reconcile(state, 1500);
   const auto& overlay = result.overlays.at(0);
   EXPECT_TRUE(is_encrypted(overlay));
   const vxlan::Link* const vxlan = overlay.space.find("vxlan0");
@@ -143,7 +145,7 @@ TEST(Reconcile, AnOverlayIsMadeOnlyWhereAnEndpointIs) {
   state.remote = {{kNetwork, {v4(9)}, mac(9), vtep(2)}};
   EXPECT_TRUE(reconcile(state, 1500).overlays.empty());
   state.local = {local(kFirst, 1)};
-  const Reconciled result = reconcile(state, 1500);
+  const ModelSnapshot result = reconcile(state, 1500);
   ASSERT_EQ(result.overlays.size(), 1U);
   const auto& overlay = result.overlays[0];
   EXPECT_EQ(overlay.space.fdb, (std::vector<vxlan::Fdb>{{"vxlan0", mac(9), vtep(2)}}));
@@ -172,7 +174,7 @@ TEST(Reconcile, TheNarrowestPathOfANetworkIsItsMtu) {
   state.remote = {{kNetwork, {v4(8)}, mac(8), vtep(2)}, {kNetwork, {v4(9)}, mac(9), vtep(3)}};
   std::map<Ip, uint32_t> paths = {{vtep(2), 9000}, {vtep(3), 1400}, {vtep(4), 600}};
   const auto mtu = [&](uint32_t link) {
-    const Reconciled result = reconcile(state, link, paths);
+    const ModelSnapshot result = reconcile(state, link, paths);
     EXPECT_TRUE(result.problems.empty());
     return result.overlays.at(0).endpoints.at(0).mtu;
   };
@@ -189,7 +191,7 @@ TEST(Reconcile, TheNarrowestPathOfANetworkIsItsMtu) {
 TEST(Reconcile, NoPathIsSoNarrowThatAnEndpointIsLost) {
   WorkerState state = state_with({local(kFirst, 1)});
   state.remote = {{kNetwork, {v4(8)}, mac(8), vtep(2)}};
-  Reconciled result = reconcile(state, 1500, {{vtep(2), 552}});
+  ModelSnapshot result = reconcile(state, 1500, {{vtep(2), 552}});
   EXPECT_EQ(result.overlays.at(0).endpoints.at(0).mtu, kMinMtuV4);
   ASSERT_EQ(result.problems.size(), 1U);
   EXPECT_NE(result.problems[0].message.find("192.0.2.2 is 552 bytes"), std::string::npos);
@@ -205,7 +207,7 @@ TEST(Reconcile, ALocalEndpointWinsOverAStaleRemoteOne) {
                   {kNetwork, {v4(1)}, mac(5), vtep(2)},  // the same address
                   {kNetwork, {v4(7)}, mac(7), vtep(1)},  // at this very host
                   {kNetwork, {v4(8)}, mac(8), vtep(2)}};
-  const Reconciled result = reconcile(state, 1500);
+  const ModelSnapshot result = reconcile(state, 1500);
   const auto& space = result.overlays[0].space;
   EXPECT_EQ(space.neighs, (std::vector<vxlan::Neigh>{{"vxlan0", v4(8), mac(8)}}));
   EXPECT_EQ(space.fdb,
@@ -221,7 +223,7 @@ TEST(Reconcile, HostileRemoteEndpointsAreLeftOutWithReasons) {
                   {kNetwork, {v4(5)}, mac(5), Ip()},
                   {kNetwork, {v4(6)}, mac(6), Ip::v4({239, 0, 0, 1})},
                   {kOther, {v4(7)}, mac(7), vtep(2)}};
-  const Reconciled result = reconcile(state, 1500);
+  const ModelSnapshot result = reconcile(state, 1500);
   EXPECT_TRUE(result.overlays[0].space.fdb.empty());
   EXPECT_TRUE(result.overlays[0].space.neighs.empty());
   EXPECT_EQ(result.problems.size(), 5U);
@@ -230,7 +232,7 @@ TEST(Reconcile, HostileRemoteEndpointsAreLeftOutWithReasons) {
 TEST(Reconcile, OneWrongEndpointDoesNotHoldUpTheOther) {
   WorkerState state = state_with({local(kFirst, 1), local(kSecond, 2)});
   state.local[1].mac = mac(1);
-  Reconciled result = reconcile(state, 1500);
+  ModelSnapshot result = reconcile(state, 1500);
   EXPECT_EQ(result.overlays[0].endpoints.size(), 1U);
   ASSERT_TRUE(result.endpoint_errors.contains(kSecond));
   EXPECT_NE(result.endpoint_errors.at(kSecond).message.find("used by two endpoints"),
@@ -244,7 +246,7 @@ TEST(Reconcile, OneWrongEndpointDoesNotHoldUpTheOther) {
 TEST(Reconcile, ATooSmallUnderlayIsRefusedInWords) {
   WorkerState state = state_with({local(kFirst, 1), local(kSecond, 2)});
   state.local[1].addresses.push_back({*Ip::parse("fd01::2"), 64});
-  const Reconciled result = reconcile(state, 1300);
+  const ModelSnapshot result = reconcile(state, 1300);
   EXPECT_FALSE(result.endpoint_errors.contains(kFirst));
   ASSERT_TRUE(result.endpoint_errors.contains(kSecond));
   EXPECT_NE(result.endpoint_errors.at(kSecond).message.find("1280"), std::string::npos);
@@ -253,7 +255,7 @@ TEST(Reconcile, ATooSmallUnderlayIsRefusedInWords) {
 TEST(Reconcile, OtherDriversAreNotTheDataPlanes) {
   WorkerState state = state_with({local(kFirst, 1)});
   state.networks[0].driver = "bridge";
-  const Reconciled result = reconcile(state, 1500);
+  const ModelSnapshot result = reconcile(state, 1500);
   EXPECT_TRUE(result.overlays.empty());
   EXPECT_TRUE(result.endpoint_errors.contains(kFirst));
 }
@@ -265,14 +267,14 @@ TEST(Reconcile, SeveralMayHaveTheSameLinkLocalAddress) {
   for (size_t i = 0; i < state.local.size(); ++i) state.local[i].link_local = {{shared, 16}};
   state.remote = {{kNetwork, {v4(8), shared, other}, mac(8), vtep(2)},
                   {kNetwork, {v4(9), other}, mac(9), vtep(2)}};
-  const Reconciled result = reconcile(state, 1500);
+  const ModelSnapshot result = reconcile(state, 1500);
   EXPECT_TRUE(result.problems.empty());
   ASSERT_TRUE(result.endpoint_errors.empty());
   const auto& overlay = result.overlays.at(0);
   EXPECT_EQ(overlay.endpoints.at(1).addresses, (std::vector<Prefix>{{v4(2), 24}, {shared, 16}}));
   EXPECT_EQ(overlay.space.neighs,
             (std::vector<vxlan::Neigh>{
-                {"vxlan0", v4(8), mac(8)}, {"vxlan0", other, mac(8)}, {"vxlan0", v4(9), mac(9)}}));
+                {"vxlan0", v4(8), mac(8)}, {"vxlan0", v4(9), mac(9)}, {"vxlan0", other, mac(8)}}));
 }
 
 TEST(Reconcile, OneSharedNetworkCarriesThePeersProbes) {
@@ -284,7 +286,7 @@ TEST(Reconcile, OneSharedNetworkCarriesThePeersProbes) {
   state.networks[1].id = state.local[1].network = kOther;
   state.remote = {{kNetwork, {v4(8)}, mac(8), vtep(2), peer},
                   {kOther, {v4(9)}, mac(9), vtep(2), peer}};
-  const Reconciled result = reconcile(state, 1500);
+  const ModelSnapshot result = reconcile(state, 1500);
   ASSERT_EQ(result.probes.size(), 1U);
   EXPECT_EQ(result.probes[0].network, kOther) << "the ingress network is the last choice";
   EXPECT_EQ(result.probes[0].mtu, 1450U);

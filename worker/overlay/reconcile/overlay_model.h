@@ -1,0 +1,154 @@
+// OverlayModel is the desired state of one overlay on this host, kept up to date change by change.
+// It is a pure core.
+//
+// Adding or removing an endpoint places only that endpoint and those that it conflicts with
+// (placement.h). Local endpoints win in the order of their IDs, and then remote ones in the order
+// of their values, so the result does not depend on the order of the changes. The entries for other
+// nodes (replication and probes) are recomputed when the set of nodes or their groups change.
+//
+// After any changes, call settle() and then finish(). The accessors are valid after finish().
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "worker/overlay/reconcile/placement.h"
+#include "worker/overlay/reconcile/tracked_set.h"
+
+namespace shoal::worker {
+
+class OverlayModel {
+ public:
+  struct Local {
+    LocalEndpoint spec;
+    Placement placement;
+    std::optional<vxlan::DesiredEndpoint> desired;  // Unset for a refused or an ingress endpoint.
+  };
+  // What the network's other nodes and services contribute.
+  struct Extras {
+    std::vector<const RemoteGroups*> groups;
+    std::vector<FloatingAddress> floating;
+    std::vector<vxlan::GuardMember> guarded;
+  };
+  struct Changes {
+    std::set<EndpointId> endpoints;  // local ones that were added, removed or changed
+    TrackedSet<vxlan::Fdb>::Changes fdb;
+    TrackedSet<vxlan::Neigh>::Changes neighs;
+    TrackedSet<vxlan::GuardMember>::Changes guarded;
+    bool tunnel = false;
+  };
+
+  explicit OverlayModel(const NetworkId& network) { devices_.network = network; }
+  // The claims point into the maps of endpoints.
+  OverlayModel(const OverlayModel&) = delete;
+  OverlayModel& operator=(const OverlayModel&) = delete;
+
+  void add(const LocalEndpoint& endpoint);
+  void remove(const EndpointId& id);
+  void add(const RemoteEndpoint& remote);
+  void remove(const RemoteEndpoint& remote);
+  // Returns whether vteps() changed since the last call.
+  bool take_vteps_changed() { return !vteps_.take_changes().empty(); }
+  // Without settings the network is unknown, and refuses its endpoints.
+  void configure(std::optional<OverlaySettings> settings);
+  // The tunnel key of a node at this address came, went or changed.
+  void rekey(const Ip& vtep);
+  // Places the endpoints. Returns true if the choice of probes may have to change.
+  bool settle(const TunnelKeys& keys);
+  // These nodes, which are among nodes(), get their probes over this overlay.
+  void set_probed(std::vector<NodeId> nodes);
+  void finish(Extras extras, const TunnelKeys& keys);
+  Changes take_changes();
+
+  bool empty() const { return locals_.empty() && remotes_.empty(); }
+  // The overlay exists on this host only while it has an accepted local endpoint.
+  bool used() const { return accepted_locals_ > 0; }
+  // These need used().
+  const OverlaySettings& settings() const { return settings_; }
+  const vxlan::DesiredOverlay& devices() const { return devices_; }  // It has only links.
+  const TunnelNetwork& tunnel() const { return tunnel_; }
+  vxlan::DesiredOverlay whole() const;
+
+  const std::map<EndpointId, Local>& locals() const { return locals_; }
+  const vxlan::DesiredEndpoint* endpoint(const EndpointId& id) const;
+  const vxlan::DesiredEndpoint* endpoint_at(std::string_view port) const;
+  const TrackedSet<vxlan::Fdb>& fdb() const { return fdb_; }
+  // Whether a virtual MAC is forwarded to this port.
+  bool has_entries_at(const std::string& port) const;
+  const vxlan::Neigh* neigh(const std::string& link, const Ip& ip) const;
+  size_t entries() const { return fdb_.all().size() + neighs_.all().size(); }
+  const TrackedSet<vxlan::GuardMember>& guarded() const { return guarded_; }
+  const TrackedSet<Ip>& vteps() const { return vteps_; }        // of all remote endpoints
+  const std::map<NodeId, Ip>& nodes() const { return nodes_; }  // the others that it reaches
+  bool has_mac(const Mac& mac) const;
+  void report(std::map<EndpointId, Error>& endpoint_errors, std::vector<Error>& problems) const;
+
+ private:
+  struct Remote {
+    int copies = 0;
+    Placement placement;
+  };
+  // One of the two is set.
+  struct Claimant {
+    Local* local = nullptr;
+    std::pair<const RemoteEndpoint, Remote>* remote = nullptr;
+
+    friend bool operator==(const Claimant&, const Claimant&) = default;
+  };
+
+  static std::vector<ClaimKey> keys_of(const Claimant& claimant);
+  void claim(const Claimant& claimant);
+  void unclaim(const Claimant& claimant);
+  void touch_all();
+  void place_touched(const TunnelKeys& keys);
+  void set_placement(Local& local, Placement placement);
+  void set_placement(const RemoteEndpoint& spec, Remote& remote, Placement placement);
+  void count(const OverlayEntries& entries, int references);
+  void count_bridged(const Placement& placement, int references);
+  void replace(OverlayEntries& held, OverlayEntries next);
+  void find_nodes(const TunnelKeys& keys);
+  void plan_nodes(const TunnelKeys& keys);
+  void plan_floating();
+  void add_holder(const FloatingAddress& holder, OverlayEntries& out) const;
+  std::vector<vxlan::Fdb> uplink_entries(const Mac& mac) const;
+
+  bool known_ = false;  // `settings_` is valid.
+  OverlaySettings settings_;
+  std::map<EndpointId, Local> locals_;
+  std::map<RemoteEndpoint, Remote> remotes_;
+  std::multimap<ClaimKey, Claimant> claims_;
+  std::set<ClaimKey> touched_;  // Their claimants must be placed again.
+  size_t accepted_locals_ = 0;
+  std::set<EndpointId> refused_locals_;
+  std::set<RemoteEndpoint> refused_remotes_;  // also those that lost only an address
+  TrackedSet<Ip> vteps_;
+  TrackedSet<Ip> keyless_;
+  TrackedSet<std::pair<NodeId, Ip>> reached_;
+  std::map<NodeId, Ip> nodes_;
+
+  std::vector<NodeId> probed_;
+  std::vector<RemoteGroups> groups_;
+  std::vector<FloatingAddress> floating_;
+  OverlayEntries node_entries_;
+  OverlayEntries floating_entries_;
+  OverlayEntries guarded_entries_;
+  bool bridge_knows_remotes_ = false;  // See add_vxlan_replication().
+  bool nodes_outdated_ = false;
+  bool node_entries_outdated_ = false;
+  bool floating_outdated_ = false;
+
+  vxlan::DesiredOverlay devices_;
+  TrackedSet<vxlan::Fdb> fdb_;
+  TrackedSet<vxlan::Neigh> neighs_;
+  TrackedSet<std::pair<Mac, TunnelKey>> tunnel_hosts_;
+  TrackedSet<vxlan::GuardMember> guarded_;
+  TunnelNetwork tunnel_;
+  std::set<EndpointId> changed_endpoints_;
+  bool tunnel_changed_ = false;
+};
+
+}  // namespace shoal::worker

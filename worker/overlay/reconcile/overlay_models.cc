@@ -1,0 +1,214 @@
+#include "worker/overlay/reconcile/overlay_models.h"
+
+#include <algorithm>
+#include <iterator>
+#include <tuple>
+#include <utility>
+
+#include "worker/overlay/reconcile/guarded.h"
+#include "worker/overlay/reconcile/list_changes.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr std::string_view kOverlayDriver = "overlay";
+
+// Both ends of a path must choose the same network, so the order uses only the networks' specs. The
+// largest MTU comes first, because it reveals the most black holes.
+auto probe_order(const OverlayModel* model) {
+  constexpr int64_t kEthernetMtu = 1500;
+  const OverlayNetwork& network = model->settings().network;
+  const int64_t mtu = network.underlay_mtu != 0 ? network.underlay_mtu : kEthernetMtu;
+  return std::tuple(-mtu, network.ingress, network.id);
+}
+
+}  // namespace
+
+OverlayModel& OverlayModels::model_of(const NetworkId& network) {
+  return models_.try_emplace(network, network).first->second;
+}
+
+std::set<EndpointId> OverlayModels::set_state(WorkerState state) {
+  std::set<EndpointId> changed = change_locals(state);
+  change_remotes(state);
+  if (state.tunnel_hosts != state_.tunnel_hosts) change_keys(state);
+  if (state.self != state_.self || state.behind_nat != state_.behind_nat) wanted_outdated_ = true;
+  state_ = std::move(state);
+  return changed;
+}
+
+std::set<EndpointId> OverlayModels::change_locals(const WorkerState& next) {
+  const auto [removed, added] = list_changes(state_.local, next.local, &LocalEndpoint::id);
+  std::set<EndpointId> changed;
+  std::map<EndpointId, NamespaceRef> excluded;
+  for (const LocalEndpoint* const endpoint : removed) {
+    changed.insert(endpoint->id);
+    if (excluded_.erase(endpoint->id) > 0) excluded.emplace(endpoint->id, endpoint->space);
+    const auto model = models_.find(endpoint->network);
+    if (model != models_.end()) model->second.remove(endpoint->id);
+    locals_.erase(endpoint->id);
+    attaching_.erase(endpoint->id);
+  }
+  for (const LocalEndpoint* const endpoint : added) {
+    changed.insert(endpoint->id);
+    locals_.insert_or_assign(endpoint->id, *endpoint);
+    if (!endpoint->established) attaching_.insert(endpoint->id);
+    const auto gone = excluded.find(endpoint->id);
+    if (gone != excluded.end() && gone->second == endpoint->space) {
+      excluded_.insert(endpoint->id);
+    } else {
+      model_of(endpoint->network).add(*endpoint);
+    }
+  }
+  return changed;
+}
+
+void OverlayModels::change_remotes(const WorkerState& next) {
+  const auto [removed, added] = list_changes(state_.remote, next.remote);
+  for (const RemoteEndpoint* const remote : added) model_of(remote->network).add(*remote);
+  for (const RemoteEndpoint* const remote : removed) model_of(remote->network).remove(*remote);
+  bool changed = false;
+  for (auto& [id, model] : models_) {
+    if (!model.take_vteps_changed()) continue;
+    changed = true;
+    narrowest_.erase(id);
+  }
+  if (!changed) return;
+  vteps_.clear();
+  for (const auto& [id, model] : models_) {
+    for (const auto& [vtep, endpoints] : model.vteps().all()) vteps_.insert(vtep);
+  }
+}
+
+void OverlayModels::change_keys(const WorkerState& next) {
+  TunnelKeys keys;
+  for (const TunnelHost& host : next.tunnel_hosts) keys[{host.node, host.vtep}] = host.key;
+  std::vector<std::pair<TunnelKeys::key_type, TunnelKey>> changed;
+  std::ranges::set_symmetric_difference(keys, keys_, std::back_inserter(changed));
+  keys_ = std::move(keys);
+  for (const auto& [host, key] : changed) {
+    for (auto& [id, model] : models_) model.rekey(host.second);
+  }
+}
+
+void OverlayModels::exclude(const EndpointId& id) {
+  const LocalEndpoint* const endpoint = local(id);
+  if (endpoint != nullptr && excluded_.insert(id).second) model_of(endpoint->network).remove(id);
+}
+
+const NarrowestPath& OverlayModels::narrowest_path(const NetworkId& network) {
+  const auto [entry, added] = narrowest_.try_emplace(network);
+  NarrowestPath& narrowest = entry->second;
+  if (!added) return narrowest;
+  for (const auto& [vtep, endpoints] : model_of(network).vteps().all()) {
+    const auto path = path_mtus_.find(vtep);
+    if (path != path_mtus_.end() && path->second < narrowest.mtu) narrowest = {path->second, vtep};
+  }
+  return narrowest;
+}
+
+void OverlayModels::update(uint32_t link_mtu, const std::map<Ip, uint32_t>& path_mtus) {
+  if (path_mtus != path_mtus_) {
+    path_mtus_ = path_mtus;
+    narrowest_.clear();
+  }
+  path_problems_.clear();
+  std::map<NetworkId, OverlayModel::Extras> extras;  // of the known networks
+  for (const OverlayNetwork& network : state_.networks) {
+    if (network.driver != kOverlayDriver) continue;
+    const NarrowestPath& narrowest = narrowest_path(network.id);
+    model_of(network.id)
+        .configure(overlay_settings(state_, network, link_mtu, narrowest, path_problems_));
+    OverlayModel::Extras& own = extras[network.id];
+    if (network.lan.spoof_check) own.guarded = guard_members(network.vips, state_.self);
+  }
+  for (const RemoteGroups& report : state_.groups) {
+    const auto own = extras.find(report.network);
+    if (own != extras.end()) own->second.groups.push_back(&report);
+  }
+  for (const FloatingAddress& holder : state_.floating) {
+    const auto own = extras.find(holder.network);
+    if (own != extras.end()) own->second.floating.push_back(holder);
+  }
+  for (auto& [id, model] : models_) {
+    if (!extras.contains(id)) model.configure(std::nullopt);
+    if (model.settle(keys_)) wanted_outdated_ = true;
+  }
+  std::erase_if(models_, [&](const auto& item) {
+    if (!item.second.empty() || extras.contains(item.first)) return false;
+    narrowest_.erase(item.first);
+    return true;
+  });
+  if (std::exchange(wanted_outdated_, false)) {
+    choose_probes();
+    find_encrypted();
+  }
+  for (auto& [id, model] : models_) model.finish(std::move(extras[id]), keys_);
+}
+
+// Chooses one network for each peer and transport.
+void OverlayModels::choose_probes() {
+  std::vector<OverlayModel*> ordered;
+  for (auto& [id, model] : models_) {
+    // ESP behind NAT has its own warning.
+    const bool works =
+        !state_.behind_nat || transport_of(model.settings().network) != PathTransport::kEsp;
+    if (works && model.used() && !state_.self.empty() && !model.has_mac(probe_mac(state_.self))) {
+      ordered.push_back(&model);
+    } else {
+      model.set_probed({});
+    }
+  }
+  std::ranges::sort(ordered, {}, probe_order);
+  wanted_.probes.clear();
+  std::set<std::pair<NodeId, PathTransport>> chosen;
+  for (OverlayModel* const model : ordered) {
+    const OverlayNetwork& network = model->settings().network;
+    const PathTransport transport = transport_of(network);
+    std::vector<NodeId> probed;
+    std::set<Mac> macs;
+    for (const auto& [node, vtep] : model->nodes()) {
+      if (chosen.contains({node, transport})) continue;
+      const Mac mac = probe_mac(node);
+      if (model->has_mac(mac) || !macs.insert(mac).second) continue;
+      chosen.insert({node, transport});
+      probed.push_back(node);
+      const TunnelKey key = network.encrypted ? keys_.at({node, vtep}) : TunnelKey{};
+      wanted_.probes.push_back({node, transport, network.id, network.name, network.ingress,
+                                network.underlay_mtu != 0, vtep, state_.data_path_port, key,
+                                model->settings().mtu});
+    }
+    model->set_probed(std::move(probed));
+  }
+}
+
+void OverlayModels::find_encrypted() {
+  wanted_.tunnels.clear();
+  wanted_.esp = {};
+  for (const auto& [id, model] : models_) {
+    if (!model.used()) continue;
+    const PathTransport transport = transport_of(model.settings().network);
+    if (transport == PathTransport::kTunnel) wanted_.tunnels.insert(id);
+    if (transport != PathTransport::kEsp) continue;
+    wanted_.esp.networks.insert(id);
+    wanted_.esp.hosts.insert(model.tunnel().peers.begin(), model.tunnel().peers.end());
+  }
+}
+
+const LocalEndpoint* OverlayModels::local(const EndpointId& id) const {
+  const auto found = locals_.find(id);
+  return found == locals_.end() ? nullptr : &found->second;
+}
+
+const OverlayModel* OverlayModels::find_used(const NetworkId& network) const {
+  const auto found = models_.find(network);
+  return found != models_.end() && found->second.used() ? &found->second : nullptr;
+}
+
+void OverlayModels::report(std::map<EndpointId, Error>& endpoint_errors,
+                           std::vector<Error>& problems) const {
+  problems.insert(problems.end(), path_problems_.begin(), path_problems_.end());
+  for (const auto& [id, model] : models_) model.report(endpoint_errors, problems);
+}
+
+}  // namespace shoal::worker

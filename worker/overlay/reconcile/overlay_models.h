@@ -1,0 +1,62 @@
+// OverlayModels turns each WorkerState into changes of one OverlayModel per network. It is a pure
+// core. An update costs what changed, plus a little for each network and node.
+//
+// An endpoint or a network that cannot work is left out and reported. It does not hold up the rest.
+#pragma once
+
+#include <map>
+#include <set>
+#include <vector>
+
+#include "worker/overlay/reconcile/overlay_model.h"
+
+namespace shoal::worker {
+
+class OverlayModels {
+ public:
+  // Returns the local endpoints that were added, removed or changed. Call update() next.
+  std::set<EndpointId> set_state(WorkerState state);
+  // Leaves out an endpoint whose namespace is gone, until a state gives it another namespace.
+  void exclude(const EndpointId& id);
+  // `link_mtu` is that of the link with the data-path address, and `path_mtus` are by VTEP.
+  void update(uint32_t link_mtu, const std::map<Ip, uint32_t>& path_mtus);
+
+  const WorkerState& state() const { return state_; }
+  // All local endpoints of the state, also the excluded ones.
+  const std::map<EndpointId, LocalEndpoint>& locals() const { return locals_; }
+  const LocalEndpoint* local(const EndpointId& id) const;
+  // The local endpoints that are not established yet.
+  const std::set<EndpointId>& attaching() const { return attaching_; }
+  const std::set<Ip>& vteps() const { return vteps_; }  // of all remote endpoints
+
+  std::map<NetworkId, OverlayModel>& all() { return models_; }
+  const std::map<NetworkId, OverlayModel>& all() const { return models_; }
+  // Returns null unless the overlay should exist on this host.
+  const OverlayModel* find_used(const NetworkId& network) const;
+  const Reconciled& wanted() const { return wanted_; }
+  void report(std::map<EndpointId, Error>& endpoint_errors, std::vector<Error>& problems) const;
+
+ private:
+  OverlayModel& model_of(const NetworkId& network);
+  std::set<EndpointId> change_locals(const WorkerState& next);
+  void change_remotes(const WorkerState& next);
+  void change_keys(const WorkerState& next);
+  const NarrowestPath& narrowest_path(const NetworkId& network);
+  void choose_probes();
+  void find_encrypted();
+
+  WorkerState state_;
+  std::map<NetworkId, OverlayModel> models_;
+  std::map<EndpointId, LocalEndpoint> locals_;
+  std::set<EndpointId> attaching_;
+  std::set<EndpointId> excluded_;
+  std::set<Ip> vteps_;
+  TunnelKeys keys_;
+  std::map<Ip, uint32_t> path_mtus_;
+  std::map<NetworkId, NarrowestPath> narrowest_;  // a cache
+  std::vector<Error> path_problems_;
+  Reconciled wanted_;
+  bool wanted_outdated_ = false;
+};
+
+}  // namespace shoal::worker

@@ -1,0 +1,252 @@
+#include "worker/overlay/reconcile/overlay_models.h"
+
+#include <gtest/gtest.h>
+
+#include <random>
+
+#include "worker/overlay/reconcile/list_changes.h"
+#include "worker/overlay/reconcile/replication.h"
+#include "worker/overlay/reconcile/snapshot.h"
+
+namespace shoal::worker {
+namespace models_test {
+
+NetworkId network(unsigned number) { return NetworkId("network" + std::to_string(number)); }
+NodeId node(unsigned number) { return NodeId("node" + std::to_string(number)); }
+Ip vtep(unsigned number) { return Ip::v4({192, 0, 2, 1}).plus(number); }
+Ip v4(unsigned number) { return Ip::v4({10, 0, 0, 1}).plus(number); }
+Ip v6(unsigned number) { return Ip::parse("fd00::1")->plus(number); }
+Mac mac(unsigned number) {
+  return Mac({2, 0, 0, 0, static_cast<uint8_t>(number >> 8), static_cast<uint8_t>(number)});
+}
+EndpointId endpoint(unsigned number) {
+  return EndpointId(std::to_string(100'000 + number) + "abcd");
+}
+
+WorkerState two_networks() {
+  WorkerState state;
+  state.self = node(0);
+  state.data_path_address = vtep(0);
+  for (const unsigned number : {0U, 1U}) {
+    state.networks.push_back({.id = network(number), .vni = {4096 + number}});
+    state.networks.back().subnets = {{v4(0), 16}, {v6(0), 64}};
+  }
+  return state;
+}
+
+template <typename T>
+void remove_nth(SharedList<T>& list, size_t index) {
+  list.erase(std::next(list.begin(), static_cast<std::ptrdiff_t>(index)));
+}
+
+// The values come from small ranges, so that many of them conflict.
+class RandomChanges {
+ public:
+  explicit RandomChanges(unsigned seed) : random_(seed) {}
+
+  void change() {
+    const unsigned kind = below(12);
+    if (kind < 3) return change_local();
+    if (kind < 7) return change_remote();
+    OverlayNetwork& overlay = state.networks[below(2)];
+    if (kind == 7) {
+      overlay.encrypted = below(2) == 0;
+      overlay.esp = below(2) == 0;
+      overlay.lan.spoof_check = below(4) != 0;
+      overlay.driver = below(8) == 0 ? "bridge" : "overlay";
+      overlay.vips = {v4(below(20))};
+    } else if (kind == 8) {
+      state.tunnel_hosts.clear();
+      for (unsigned i = 1; i < 4; ++i) {
+        const auto key = static_cast<uint8_t>(2 * i + below(2));
+        if (below(4) != 0) state.tunnel_hosts.push_back({vtep(i), {key}, node(i)});
+      }
+    } else if (kind == 9) {
+      const Mac group({1, 0, 0x5e, 0, 0, static_cast<uint8_t>(below(3))});
+      state.groups = {{overlay.id, node(below(4)), {below(2) == 0, {group}}}};
+    } else if (kind == 10) {
+      state.floating = {{.network = overlay.id, .address = v4(99), .endpoint = endpoint(below(6))}};
+      FloatingAddress& holder = state.floating.back();
+      holder.local = below(2) == 0;
+      holder.endpoint_mac = mac(below(16));
+      holder.mac = mac(below(20));
+    } else {
+      paths[vtep(below(4))] = below(2) == 0 ? 1400 : 1500;
+      link_mtu = below(4) == 0 ? 1300 : 1500;
+    }
+  }
+
+  WorkerState state = two_networks();
+  std::map<Ip, uint32_t> paths;
+  uint32_t link_mtu = 1500;
+
+ private:
+  unsigned below(size_t end) { return static_cast<unsigned>(random_() % end); }
+
+  void change_local() {
+    const EndpointId id = endpoint(below(6));
+    state.local.erase_if([&](const LocalEndpoint& each) { return each.id == id; });
+    if (below(3) == 0) return;
+    state.local.push_back({.id = id,
+                           .network = network(below(2)),
+                           .addresses = {{v4(below(16)), 16}, {v6(below(16)), 64}},
+                           .mac = mac(below(16)),
+                           .gate = below(8) == 0,
+                           .established = below(2) == 0});
+  }
+
+  void change_remote() {
+    if (state.remote.size() > below(16))
+      return remove_nth(state.remote, below(state.remote.size()));
+    const unsigned host = below(4);
+    state.remote.push_back({network(below(2)),
+                            {v4(below(16)), below(8) == 0 ? link_local_of(mac(1)) : v6(below(16))},
+                            below(16) == 0 ? probe_mac(node(below(4))) : mac(below(16)),
+                            vtep(below(8) == 0 ? below(4) : host),
+                            node(host)});
+  }
+
+  std::mt19937 random_;
+};
+
+std::vector<std::string> messages(const ModelSnapshot& snapshot) {
+  std::vector<std::string> out;
+  out.reserve(snapshot.problems.size() + snapshot.endpoint_errors.size());
+  for (const Error& problem : snapshot.problems) out.push_back(problem.message);
+  for (const auto& [id, error] : snapshot.endpoint_errors) out.push_back(id.str() + error.message);
+  return out;
+}
+
+template <typename T>
+void follow(std::set<T>& copy, const typename TrackedSet<T>::Changes& changes) {
+  for (const T& value : changes.removed) ASSERT_EQ(copy.erase(value), 1U);
+  for (const T& value : changes.added) ASSERT_TRUE(copy.insert(value).second);
+}
+
+// What a kernel would hold that got only the changes.
+struct Follower {
+  std::set<vxlan::Fdb> fdb;
+  std::set<vxlan::Neigh> neighs;
+  std::map<EndpointId, vxlan::DesiredEndpoint> endpoints;
+  TunnelNetwork tunnel;
+
+  void check(OverlayModel& model) {
+    const OverlayModel::Changes changes = model.take_changes();
+    follow(fdb, changes.fdb);
+    follow(neighs, changes.neighs);
+    for (const EndpointId& id : changes.endpoints) {
+      endpoints.erase(id);
+      if (const auto* const wanted = model.endpoint(id)) endpoints.emplace(id, *wanted);
+    }
+    if (changes.tunnel) tunnel = model.tunnel();
+    const vxlan::DesiredOverlay whole = model.whole();
+    EXPECT_TRUE(std::ranges::equal(fdb, whole.space.fdb));
+    EXPECT_TRUE(std::ranges::equal(neighs, whole.space.neighs));
+    EXPECT_TRUE(tunnel == model.tunnel());
+    EXPECT_EQ(endpoints.size(), whole.endpoints.size());
+    for (const auto& wanted : whole.endpoints) EXPECT_TRUE(endpoints[wanted.id] == wanted);
+  }
+};
+
+TEST(OverlayModels, AnySequenceOfStatesEndsLikeTheLastStateAlone) {
+  for (unsigned seed = 0; seed < 10; ++seed) {
+    RandomChanges random(seed);
+    OverlayModels models;
+    std::map<NetworkId, Follower> followers;
+    for (int step = 0; step < 300 && !HasFailure(); ++step) {
+      SCOPED_TRACE("seed " + std::to_string(seed) + " step " + std::to_string(step));
+      for (int i = 0; i <= step % 3; ++i) random.change();
+      models.set_state(random.state);
+      models.update(random.link_mtu, random.paths);
+      const ModelSnapshot got = snapshot_of(models);
+      const ModelSnapshot fresh = reconcile(random.state, random.link_mtu, random.paths);
+      EXPECT_TRUE(got.overlays == fresh.overlays);
+      EXPECT_TRUE(got.tunnels == fresh.tunnels);
+      EXPECT_TRUE(got.guarded == fresh.guarded);
+      EXPECT_TRUE(got.esp == fresh.esp);
+      EXPECT_TRUE(got.probes == fresh.probes);
+      EXPECT_EQ(messages(got), messages(fresh));
+      std::erase_if(followers,
+                    [&](const auto& each) { return !models.all().contains(each.first); });
+      for (auto& [id, model] : models.all()) followers[id].check(model);
+    }
+  }
+}
+
+TEST(OverlayModels, OneEndpointAmongThousandsChangesOnlyItsOwnEntries) {
+  WorkerState state = two_networks();
+  const auto local = [](unsigned i) {
+    return LocalEndpoint{
+        .id = endpoint(i), .network = network(0), .addresses = {{v4(i), 16}}, .mac = mac(i)};
+  };
+  const auto remote = [](unsigned i) {
+    return RemoteEndpoint{network(0), {v4(i)}, mac(i), vtep(1 + i % 3), node(1 + i % 3)};
+  };
+  for (unsigned i = 0; i < 1000; ++i) state.local.push_back(local(i));
+  for (unsigned i = 1000; i < 6000; ++i) state.remote.push_back(remote(i));
+  OverlayModels models;
+  const auto apply = [&] {
+    const WorkerState before = models.state();
+    models.set_state(state);
+    models.update(1500, {});
+    if (!before.local.empty()) {
+      EXPECT_LE(state.local.unshared(before.local).size(), 64U);
+      EXPECT_LE(state.remote.unshared(before.remote).size(), 64U);
+    }
+    return models.all().at(network(0)).take_changes();
+  };
+  apply();
+  state.remote.insert(std::next(state.remote.begin(), 2500), remote(6000));
+  remove_nth(state.local, 500);
+  const OverlayModel::Changes changes = apply();
+  EXPECT_EQ(changes.endpoints, std::set{endpoint(500)});
+  EXPECT_TRUE(changes.fdb.added == (std::vector<vxlan::Fdb>{{"vxlan0", mac(6000), vtep(1)}}));
+  EXPECT_EQ(changes.neighs.added.size(), 1U);
+  EXPECT_TRUE(changes.fdb.removed.empty() && changes.neighs.removed.empty());
+  EXPECT_EQ(changes.guarded.added.size() + changes.guarded.removed.size(), 2U);
+}
+
+TEST(OverlayModels, AnExcludedEndpointReturnsOnlyWithAnotherNamespace) {
+  WorkerState state = two_networks();
+  state.local = {{.id = endpoint(1), .network = network(0), .mac = mac(1), .space = {"/a"}}};
+  OverlayModels models;
+  const auto used = [&] {
+    models.set_state(state);
+    models.update(1500, {});
+    return models.find_used(network(0)) != nullptr;
+  };
+  EXPECT_TRUE(used());
+  models.exclude(endpoint(1));
+  state.local[0].established = true;
+  EXPECT_FALSE(used());
+  state.local[0].space = {"/b"};
+  EXPECT_TRUE(used());
+}
+
+TEST(SharedList, BehavesLikeASortedVectorAndLeavesItsCopiesAlone) {
+  std::mt19937 random(1);  // NOLINT(bugprone-random-generator-seed)
+  SharedList<unsigned> list;
+  std::vector<unsigned> plain;
+  for (int step = 0; step < 3000; ++step) {
+    const SharedList<unsigned> copy = list;
+    const std::vector<unsigned> before = plain;
+    const auto value = static_cast<unsigned>(random() % 400);
+    const auto at = std::ranges::lower_bound(plain, value);
+    const bool present = at != plain.end() && *at == value;
+    if (present) {
+      list.erase(list.lower_bound(value));
+      plain.erase(at);
+    } else {
+      list.insert(list.lower_bound(value), value);
+      plain.insert(at, value);
+    }
+    ASSERT_TRUE(std::ranges::equal(list, plain) && list.size() == plain.size());
+    ASSERT_TRUE(std::ranges::equal(copy, before));
+    const auto [removed, added] = list_changes(copy, list);
+    ASSERT_EQ(removed.size() + added.size(), 1U);
+    ASSERT_EQ(*(present ? removed : added).at(0), value);
+  }
+}
+
+}  // namespace models_test
+}  // namespace shoal::worker
