@@ -22,13 +22,16 @@ bool is_small_host(size_t endpoints) { return scan_slice_size(endpoints) == endp
 
 }  // namespace
 
-Result<EndpointHandle*> EndpointSet::ensure(const EndpointId& id, const NamespaceRef& space) {
+Result<EndpointHandle*> EndpointSet::ensure(const EndpointId& id, const NamespaceRef& space,
+                                            const vxlan::NamespaceIdentity& host) {
   if (EndpointHandle* const held = find(id)) return held;
   EndpointHandle handle = SHOAL_TRY(EndpointHandle::open(space));
   if (handle.process.valid()) {
     handle.process_token = SHOAL_TRY(watches_.add(handle.process.get(), WatchSet::Tell::kOnce));
   }
-  handle.rules_watched = SHOAL_TRY(namespaces_.add(id, handle.opened.fd));
+  if (handle.opened.fd.identity() != host) {
+    handle.rules_watched = SHOAL_TRY(namespaces_.add(id, handle.opened.fd));
+  }
   if (handle.process_token != 0) processes_.emplace(handle.process_token, id);
   handles_.emplace(id, std::move(handle));
   return find(id);
@@ -85,8 +88,8 @@ bool EndpointSet::handle_event(uint64_t token) {
     return true;
   }
   bool stirred = false;
-  namespaces_.read(token, [&](const EndpointId& id, NamespaceWatch::Change change) {
-    using enum NamespaceWatch::Change;
+  namespaces_.read(token, [&](const EndpointId& id, EndpointWatch::Change change) {
+    using enum EndpointWatch::Change;
     if (change == kDnsRules || change == kLost) handles_.at(id).rules_changed = true;
     // A workload replaces a route in several steps, and a routing daemon changes routes all the
     // time. Neither it nor a flood of notifications may cause more than one check in each period.

@@ -27,7 +27,9 @@ class EndpointSet {
   explicit EndpointSet(WatchSet& watches) : watches_(watches), namespaces_(watches, closer_) {}
 
   // Opens the namespace when it is not held yet. Errors as open_namespace()'s.
-  Result<EndpointHandle*> ensure(const EndpointId& id, const NamespaceRef& space);
+  // The namespace `host` is not watched, because every attach causes notifications there.
+  Result<EndpointHandle*> ensure(const EndpointId& id, const NamespaceRef& space,
+                                 const vxlan::NamespaceIdentity& host = {});
   EndpointHandle* find(const EndpointId& id);
   const EndpointHandle* find(const EndpointId& id) const;
   void erase(const EndpointId& id);
@@ -73,7 +75,7 @@ class EndpointSet {
 
   WatchSet& watches_;
   BackgroundCloser closer_;
-  NamespaceWatch namespaces_;
+  EndpointWatch namespaces_;
   std::map<EndpointId, EndpointHandle> handles_;
   std::map<uint64_t, EndpointId> processes_;  // by token
   std::deque<EndpointId> in_use_;             // most recently used first

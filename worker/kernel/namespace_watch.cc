@@ -14,24 +14,24 @@ namespace {
 // Up to this many endpoints, sockets of their own cost less than another namespace.
 constexpr size_t kMaxOwnListeners = 4;
 
-std::optional<NamespaceWatch::Change> change_of_route_message(const nlmsghdr* message) {
+std::optional<EndpointWatch::Change> change_of_route_message(const nlmsghdr* message) {
   if (message->nlmsg_type != RTM_NEWROUTE && message->nlmsg_type != RTM_DELROUTE) {
-    return NamespaceWatch::Change::kInterface;
+    return EndpointWatch::Change::kInterface;
   }
   const auto* const route = static_cast<const rtmsg*>(nlmsg_data(message));
   if (route->rtm_table != RT_TABLE_MAIN) return std::nullopt;
-  return NamespaceWatch::Change::kRoute;
+  return EndpointWatch::Change::kRoute;
 }
 
 // The tables of services change often, and belong to another thread.
-std::optional<NamespaceWatch::Change> change_of_rules_message(const nlmsghdr* message) {
+std::optional<EndpointWatch::Change> change_of_rules_message(const nlmsghdr* message) {
   if (vxlan::notified_table(message) != vxlan::kDnsTable) return std::nullopt;
-  return NamespaceWatch::Change::kDnsRules;
+  return EndpointWatch::Change::kDnsRules;
 }
 
 }  // namespace
 
-struct NamespaceWatch::Listener {
+struct EndpointWatch::Listener {
   vxlan::NetlinkMonitor links;
   std::optional<vxlan::NetlinkMonitor> rules;  // none if the kernel lacks nftables
   std::optional<vxlan::NetlinkSocket> ids;     // Only the shared listener assigns IDs.
@@ -40,7 +40,7 @@ struct NamespaceWatch::Listener {
   std::multimap<int, EndpointId> members;  // by namespace ID
 };
 
-Result<std::shared_ptr<NamespaceWatch::Listener>> NamespaceWatch::listen(
+Result<std::shared_ptr<EndpointWatch::Listener>> EndpointWatch::listen(
     const vxlan::NamespaceFd& space, bool shared) {
   std::shared_ptr<Listener> out;
   SHOAL_TRY(vxlan::run_in_namespace(space, [&]() -> Status {
@@ -71,7 +71,7 @@ Result<std::shared_ptr<NamespaceWatch::Listener>> NamespaceWatch::listen(
   return out;
 }
 
-Result<NamespaceWatch::Member> NamespaceWatch::join_shared(const vxlan::NamespaceFd& space) {
+Result<EndpointWatch::Member> EndpointWatch::join_shared(const vxlan::NamespaceFd& space) {
   if (shared_ == nullptr) {
     // The sockets keep this namespace alive.
     const vxlan::NamespaceFd empty = SHOAL_TRY(vxlan::create_anonymous_namespace());
@@ -85,7 +85,7 @@ Result<NamespaceWatch::Member> NamespaceWatch::join_shared(const vxlan::Namespac
   return id.error();
 }
 
-Result<bool> NamespaceWatch::add(const EndpointId& id, const vxlan::NamespaceFd& space) {
+Result<bool> EndpointWatch::add(const EndpointId& id, const vxlan::NamespaceFd& space) {
   Member member;
   if (may_share_ && (shared_ != nullptr || members_.size() >= kMaxOwnListeners)) {
     Result<Member> joined = join_shared(space);
@@ -102,7 +102,7 @@ Result<bool> NamespaceWatch::add(const EndpointId& id, const vxlan::NamespaceFd&
   return members_.emplace(id, std::move(member)).first->second.listener->rules.has_value();
 }
 
-void NamespaceWatch::remove(const EndpointId& id) {
+void EndpointWatch::remove(const EndpointId& id) {
   auto removed = members_.extract(id);
   if (removed.empty()) return;
   Member& member = removed.mapped();
@@ -115,7 +115,7 @@ void NamespaceWatch::remove(const EndpointId& id) {
   release(std::move(member.listener));
 }
 
-void NamespaceWatch::release(std::shared_ptr<Listener> listener) {
+void EndpointWatch::release(std::shared_ptr<Listener> listener) {
   tokens_.erase(listener->links_token);
   tokens_.erase(listener->rules_token);
   // An unread socket would wake the loop again and again until it is closed.
@@ -124,7 +124,7 @@ void NamespaceWatch::release(std::shared_ptr<Listener> listener) {
   closer_.close(std::move(listener));
 }
 
-void NamespaceWatch::read(uint64_t token, const Report& report) {
+void EndpointWatch::read(uint64_t token, const Report& report) {
   const auto found = tokens_.find(token);
   if (found == tokens_.end()) return;
   Listener& listener = *found->second;

@@ -1,4 +1,4 @@
-// NamespaceWatch receives the kernel's notifications from the network namespaces of endpoints.
+// EndpointWatch receives the kernel's notifications from the network namespaces of endpoints.
 //
 // The kernel walks all subscribed sockets of the machine for every notification, so a pair of
 // sockets in each namespace would slow down every change of a link or an address. Only the first
@@ -6,7 +6,7 @@
 // receives the notifications of all namespaces that have an ID there (NETLINK_LISTEN_ALL_NSID). If
 // that pair cannot be created, each endpoint gets its own.
 //
-// Thread rule: one reconcile loop owns a NamespaceWatch.
+// Thread rule: one reconcile loop owns a EndpointWatch.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@
 
 namespace shoal::worker {
 
-class NamespaceWatch {
+class EndpointWatch {
  public:
   enum class Change {
     kInterface,  // a link or an address
@@ -29,8 +29,7 @@ class NamespaceWatch {
   };
   using Report = std::function<void(const EndpointId&, Change)>;
 
-  NamespaceWatch(WatchSet& watches, BackgroundCloser& closer)
-      : watches_(watches), closer_(closer) {}
+  EndpointWatch(WatchSet& watches, BackgroundCloser& closer) : watches_(watches), closer_(closer) {}
 
   // `space` must stay open until remove(). Returns whether nftables rules are watched too.
   Result<bool> add(const EndpointId& id, const vxlan::NamespaceFd& space);
