@@ -417,7 +417,7 @@ Status HostEngine::pass_endpoint(const HostEndpoint& wanted, const HostSight* se
   const EndpointId& id = wanted.desired.id;
   const auto broken = result.network_errors.find(wanted.desired.network);
   if (broken != result.network_errors.end()) return broken->second;
-  Result<EndpointHandle*> ensured = endpoints_.ensure(id, wanted.space);
+  Result<EndpointHandle*> ensured = endpoints_.ensure(id, wanted.space, host_.identity());
   if (!ensured) {
     if (ensured.error().code == ErrorClass::kNotFound) report_gone(id, ensured.error().message);
     return ensured.error();
