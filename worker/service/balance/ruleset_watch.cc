@@ -2,16 +2,13 @@
 
 #include <arpa/inet.h>
 #include <linux/filter.h>
-#include <linux/net_namespace.h>
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
-#include <linux/rtnetlink.h>
 #include <sys/socket.h>
 
 #include <array>
 #include <cerrno>
 #include <cstddef>
-#include <cstring>
 
 #include "base/runtime/log.h"
 #include "vxlan/netlink/errno_error.h"
@@ -35,60 +32,21 @@ Status receive_only_generations(int fd) {
   return ok_status();
 }
 
-// Adds the namespace IDs of all waiting notifications. Returns false if some were lost.
-bool read_namespace_ids(int fd, std::set<int32_t>& out) {
-  bool complete = true;
-  while (true) {
-    alignas(cmsghdr) std::array<char, 128> control{};
-    msghdr message{.msg_control = control.data(), .msg_controllen = control.size()};
-    if (recvmsg(fd, &message, MSG_DONTWAIT) < 0) {
-      if (errno == EAGAIN) return complete;
-      if (errno == EINTR) continue;
-      if (errno != ENOBUFS) return false;
-      complete = false;
-      continue;
-    }
-    for (cmsghdr* each = CMSG_FIRSTHDR(&message); each != nullptr;
-         each = CMSG_NXTHDR(&message, each)) {
-      if (each->cmsg_level != SOL_NETLINK || each->cmsg_type != NETLINK_LISTEN_ALL_NSID) continue;
-      int32_t id = 0;
-      std::memcpy(&id, CMSG_DATA(each), sizeof id);
-      out.insert(id);
-    }
-  }
-}
-
 }  // namespace
 
 Status RulesetWatch::open() {
   vxlan::NetlinkMonitor monitor = SHOAL_TRY(vxlan::NetlinkMonitor::open_rules_here());
   SHOAL_TRY(receive_only_generations(monitor.fd()));
-  const int on = 1;
-  if (setsockopt(monitor.fd(), SOL_NETLINK, NETLINK_LISTEN_ALL_NSID, &on, sizeof on) != 0) {
-    return vxlan::errno_error(errno, "listen to other network namespaces");
-  }
-  ids_ = SHOAL_TRY(vxlan::NetlinkSocket::open_here());
+  SHOAL_TRY(monitor.listen_to_all_namespaces());
   monitor_ = std::move(monitor);
   return ok_status();
 }
 
 // The kernel only reports on namespaces that have an ID in the listener's namespace.
 Result<int32_t> RulesetWatch::assign_id(const vxlan::NamespaceFd& space) {
-  if (!ids_) SHOAL_TRY(open());
-  const auto fd = static_cast<uint32_t>(space.get());
-  vxlan::Message assign(RTM_NEWNSID, NLM_F_ACK, rtgenmsg{});
-  assign.put_u32(NETNSA_FD, fd);
-  assign.put_u32(NETNSA_NSID, static_cast<uint32_t>(NETNSA_NSID_NOT_ASSIGNED));
-  const Status assigned = ids_->request(assign, "assign an ID to a network namespace");
-  if (!assigned && assigned.error().code != ErrorClass::kAlreadyExists) return assigned.error();
-  vxlan::Message ask(RTM_GETNSID, 0, rtgenmsg{});
-  ask.put_u32(NETNSA_FD, fd);
-  int32_t id = NETNSA_NSID_NOT_ASSIGNED;
-  SHOAL_TRY(ids_->get(ask, "read the ID of a network namespace", [&id](const nlmsghdr* answer) {
-    id = vxlan::Attributes::of<rtgenmsg>(answer).number<int32_t>(NETNSA_NSID).value_or(id);
-  }));
-  if (id < 0) return internal_error("the kernel assigned no ID to a network namespace");
-  return id;
+  if (!monitor_) SHOAL_TRY(open());
+  if (!ids_) ids_ = SHOAL_TRY(vxlan::NetlinkSocket::open_here());
+  return vxlan::assign_namespace_id(*ids_, space);
 }
 
 void RulesetWatch::add(const std::string& key, const vxlan::NamespaceFd& space) {
@@ -116,7 +74,7 @@ void RulesetWatch::remove(const std::string& key) {
 std::set<std::string> RulesetWatch::take_changed() {
   std::set<std::string> changed = unwatched_;
   std::set<int32_t> ids;
-  if (monitor_ && !read_namespace_ids(monitor_->fd(), ids)) {
+  if (monitor_ && !monitor_->read_each_with_id([&](const nlmsghdr*, int id) { ids.insert(id); })) {
     for (const auto& [key, id] : watched_) changed.insert(key);
   }
   for (const int32_t id : ids) {
