@@ -2,7 +2,7 @@ shoal_library(netns_lab SHELL
   SOURCES lab.cc probe.cc intruder.cc
   DEPS worker_attach worker_reconcile vxlan_netlink base_runtime GTest::gtest)
 shoal_test(netns_traffic_test SOURCES traffic_test.cc DEPS netns_lab LABELS netns ROOT)
-shoal_test(netns_repair_test SOURCES repair_test.cc handover_test.cc DEPS netns_lab LABELS netns ROOT)
+shoal_test(netns_repair_test SOURCES repair_test.cc handover_test.cc crowded_overlay_test.cc DEPS netns_lab LABELS netns ROOT)
 shoal_test(netns_lifecycle_test SOURCES lifecycle_test.cc DEPS netns_lab LABELS netns ROOT)
 shoal_test(netns_path_mtu_test SOURCES path_mtu_test.cc DEPS netns_lab LABELS netns ROOT)
 shoal_test(gossip_mtu_test SOURCES gossip_mtu_test.cc DEPS netns_lab gossip_driver LABELS netns ROOT)
