@@ -278,7 +278,10 @@ void Worker::on_assignments(const Assignments& assignments, Instant opened) {
   if (assignments.complete) note_tasks();
   if (names_changed) ports_.sandboxes.review_names();
   leases_.on_assignments(assignments.complete);
-  if (shared_changed) kernel_dirty();
+  // Only the answer to a new state reports that a failed removal has succeeded since.
+  const bool removing = std::ranges::any_of(ports_.sandboxes.removals(Scope::kOverlay),
+                                            [](const auto& item) { return item.second.in_kernel; });
+  if (shared_changed || removing) kernel_dirty();
   if (cache_stale || cache_failed_) cache_soon();
 }
 

@@ -192,32 +192,31 @@ WorkerState Worker::desired() {
 void Worker::kernel_dirty() {
   if (kernel_dirty_ || stopping_) return;
   kernel_dirty_ = true;
-  ports_.post(guarded([this] {
-    if (kernel_dirty_) refresh_kernel([](const PassResult&) {});
-  }));
+  ports_.post(guarded([this] { send_state(); }));
 }
 
-void Worker::refresh_kernel(std::function<void(PassResult)> done) {
+void Worker::refresh_kernel(std::function<void(const PassResult&)> done) {
+  awaiting_pass_.push_back(std::move(done));
+  kernel_dirty();
+}
+
+void Worker::send_state() {
   kernel_dirty_ = false;
   if (ports_.on_change) ports_.on_change();
   WorkerState state = desired();
   lan_.fill(state, peers_);
-  const uint64_t number = ++states_sent_;
-  ports_.kernel.set_state(std::move(state),
-                          guarded([this, number, done = std::move(done)](const PassResult& pass) {
-                            if (number == states_sent_) lan_.leave_unused();
-                            kernel_problems_.clear();
-                            for (const Error& problem : pass.problems)
-                              kernel_problems_.push_back(problem.message);
-                            for (const auto& [id, error] : pass.endpoint_errors) {
-                              if (!pass.gone.contains(id))
-                                kernel_problems_.push_back(error.message);
-                            }
-                            for (const EndpointId& id : pass.departed) {
-                              ports_.sandboxes.on_unplumbed(Scope::kOverlay, id);
-                            }
-                            done(pass);
-                          }));
+  auto passed = guarded([this, number = ++states_sent_,
+                         awaiting = std::exchange(awaiting_pass_, {})](const PassResult& pass) {
+    if (number == states_sent_) lan_.leave_unused();
+    kernel_problems_.clear();
+    for (const Error& problem : pass.problems) kernel_problems_.push_back(problem.message);
+    for (const auto& [id, error] : pass.endpoint_errors) {
+      if (!pass.gone.contains(id)) kernel_problems_.push_back(error.message);
+    }
+    for (const EndpointId& id : pass.departed) ports_.sandboxes.on_unplumbed(Scope::kOverlay, id);
+    for (const auto& done : awaiting) done(pass);
+  });
+  ports_.kernel.set_state(std::move(state), std::move(passed));
 }
 
 void Worker::sync_all_sandboxes() {

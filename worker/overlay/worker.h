@@ -218,7 +218,9 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   WorkerState desired();
   void kernel_dirty();
   void adopt_later();
-  void refresh_kernel(std::function<void(PassResult)> done);
+  // Calls that are queued on the strand together share one state and one pass.
+  void refresh_kernel(std::function<void(const PassResult&)> done);
+  void send_state();
   void sync_all_sandboxes();
   void follow_services(const Assignments& news);
   // Publishes the endpoint in the local DNS records and through gossip.
@@ -276,6 +278,7 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   bool adopted_ = false;     // kAdoptGrace is over
   bool ways_known_ = false;  // of every attached network: whether it is internal
   bool kernel_dirty_ = false;
+  std::vector<std::function<void(const PassResult&)>> awaiting_pass_;  // for the next state
   bool cache_pending_ = false;
   bool cache_failed_ = false;  // The last write failed, so the next attach or assignment retries.
   std::vector<std::string> kernel_problems_;

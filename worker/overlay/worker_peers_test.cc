@@ -82,6 +82,24 @@ TEST(Worker, AnAttachCostsOnePassAndNoWriteOfTheCache) {
   EXPECT_EQ(host.disk.cluster_writes, writes);
 }
 
+TEST(Worker, NamespacesThatEndTogetherShareAPass) {
+  constexpr uint32_t kLocal = 50;
+  Host host;
+  std::vector<EndpointId> ids;
+  for (uint32_t i = 0; i < kLocal; ++i) {
+    const std::string name = "local" + std::to_string(i);
+    host.kernel.spaces["/ns/" + name] = 1000 + i;
+    const Result<Attached> attached = host.attach("front", "/ns/" + name, name);
+    ASSERT_TRUE(attached.ok());
+    ids.push_back(attached->endpoint.id);
+  }
+  const int passes = host.kernel.passes;
+  for (const EndpointId& id : ids) host.worker->on_endpoint_gone(id, "the process exited");
+  host.loop.run();
+  EXPECT_LE(host.kernel.passes, passes + 2) << "the second pass removes the overlay's peers";
+  host.expect_clean();
+}
+
 TEST(Worker, AnAttachRepeatsAFailedWriteOfTheCache) {
   Host host;
   host.disk.cluster_error = resource_exhausted("the disk is full");
