@@ -1,5 +1,7 @@
 """The checks that follow every scenario: no healthy node was declared down, and nothing leaked."""
 
+import collections
+import contextlib
 import json
 import os
 import re
@@ -14,7 +16,7 @@ BRIDGES = {"shoal_gwbridge"}
 # Thread pools and connections that start on first use stay too. The allowance does not grow with
 # the lab, so in a large lab it cannot hide a leak for each peer or each remote endpoint.
 SPARE = {"descriptors": 12, "threads": 8}
-LEAK_SECONDS = 60
+LEAK_SECONDS = 20
 
 
 class DownWatch:
@@ -87,21 +89,29 @@ def cluster_connections(host):
             and row[9] != "0"]
 
 
+def count_kinds(directory, describe):
+    kinds = collections.Counter()
+    for entry in directory.iterdir():
+        with contextlib.suppress(OSError):
+            kinds[re.sub(r"\d", "", describe(entry).strip())] += 1
+    return kinds
+
+
 def holdings(host):
     """Returns the things on a host that a scenario could leak."""
     counters = host.status()["Counters"]
     links = set(re.findall(r"^\s*(\S+):", host.proc("net/dev").read_text(), re.M))
     mounts = host.proc("mountinfo").read_text()
-    descriptors = len(os.listdir(host.proc("fd")))
+    descriptors = count_kinds(host.proc("fd"), os.readlink)
     if host in host.lab.managers:
         # Each node may have one connection to each manager, whichever of them is the leader.
-        descriptors -= len(set(cluster_connections(host)))
+        descriptors["socket:[]"] -= len(set(cluster_connections(host)))
     return {"links": links - BRIDGES,
             "namespaces": set(re.findall(r" (/run/\S+) .* - nsfs ", mounts)),
             "gateway endpoints": counters["local_endpoints"],
             "remote endpoints": counters["worker_peer_endpoints"],
             "descriptors": descriptors,
-            "threads": len(os.listdir(host.proc("task")))}
+            "threads": count_kinds(host.proc("task"), lambda task: (task / "comm").read_text())}
 
 
 class Inventory:
@@ -118,11 +128,12 @@ class Inventory:
 
     def leaks(self, host):
         before, now = self.held[host], holdings(host)
-        return {what: (before[what], now[what]) for what in now
-                if (now[what] > before[what] + SPARE[what] if what in SPARE
-                    else now[what] != before[what])}
+        grown = {what: now[what] - before[what] for what, spare in SPARE.items()
+                 if now[what].total() > before[what].total() + spare}
+        return grown | {what: (before[what], now[what]) for what in now
+                        if what not in SPARE and now[what] != before[what]}
 
     def check(self):
         converge("the cluster has the same objects as before",
                  lambda: self.cluster_objects(self.lab) ^ self.objects, LEAK_SECONDS)
-        converge_each("nothing is leaked (before, now)", self.lab.hosts, self.leaks, LEAK_SECONDS)
+        converge_each("nothing is leaked", self.lab.hosts, self.leaks, LEAK_SECONDS)
