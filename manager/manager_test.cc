@@ -99,6 +99,19 @@ TEST_F(ManagerTest, TokensDecideWhoJoins) {
   EXPECT_EQ(info.claims.node, joiner.id);
 }
 
+TEST_F(ManagerTest, ARepeatedJoinRequestDoesNotLeaveASecondNode) {
+  Host& a = *hosts_[0];
+  Host& b = add_manager("b", a);
+  Host& joiner = add_host("j");
+  const SigningRequest key = make_signing_request().value();
+  ASSERT_TRUE(enrol(joiner, token(Role::kWorker), a, key).ok());
+  const NodeId first = joiner.id;
+  ASSERT_TRUE(enrol(joiner, token(Role::kWorker), b, key).ok());
+  EXPECT_EQ(joiner.id, first);
+  ASSERT_TRUE(enrol(joiner, token(Role::kWorker), a).ok());
+  EXPECT_NE(joiner.id, first) << "another key is another node";
+}
+
 TEST_F(ManagerTest, WorkersMayOnlyDispatch) {
   Host& a = *hosts_[0];
   Host& worker = add_worker("w");

@@ -67,8 +67,8 @@ class ManagerTest : public ::testing::Test {
   }
 
   // The first half of `shoal join`: a certificate for the token, from `at`.
-  grpc::Status enrol(Host& host, const std::string& join_token, Host& at) {
-    const auto key = make_signing_request().value();
+  grpc::Status enrol(Host& host, const std::string& join_token, Host& at,
+                     const SigningRequest& key = make_signing_request().value()) {
     ca::IssueCertificateRequest request;
     request.set_csr(key.csr);
     request.set_token(join_token);

@@ -2,6 +2,7 @@
 
 #include <sodium.h>
 
+#include "base/crypto/crypto.h"
 #include "manager/api/call_context.h"
 #include "manager/control/commands.h"
 #include "manager/security/token.h"
@@ -16,6 +17,17 @@ void finish(grpc::ServerUnaryReactor* reactor, const Status& status) {
 
 bool same_secret(const std::string& a, const std::string& b) {
   return a.size() == b.size() && sodium_memcmp(a.data(), b.data(), a.size()) == 0;
+}
+
+// A joiner repeats its request after a timeout, perhaps at another manager. Deriving the node's ID
+// from the request lets the repetition find the node that the first try created. Returns nothing,
+// for a random ID, if that node has since registered or was removed.
+std::string id_for_join(const Store& store, const ca::IssueCertificateRequest& request) {
+  const crypto::Sha256 digest = crypto::sha256(as_bytes(request.token() + request.csr()));
+  const NodeId id = NodeId::from_random(std::span(digest).first<16>());
+  const Node* node = store.node(id);
+  const bool used = node != nullptr && node->status.state != NodeState::kUnknown;
+  return used || store.was_removed(id) ? "" : id.str();
 }
 
 }  // namespace
@@ -81,6 +93,7 @@ grpc::ServerUnaryReactor* CaService::IssueCertificate(grpc::CallbackServerContex
       ++ill_formed_;
       return finish(reactor, well_formed);
     }
+    if (!call.forwarded) call.request_id = id_for_join(replica_.store(), *request);
     calls_.start(call);
   });
   return reactor;
