@@ -86,6 +86,23 @@ TEST_F(LargeClusterTest, NetworksNewServicesAndRemovedNodesDoNotWait) {
   EXPECT_EQ(last('b').removed_nodes, std::vector{joined_[0]});
 }
 
+TEST_F(LargeClusterTest, TheWaitForABroadcastDoesNotShortenTheDraining) {
+  join_all();
+  const ServiceId web = create(spec_of("web"));
+  const TaskId task = run_one(web, 'a');
+  for (int i = 0; i < 2 * BroadcastPace::kBurst; ++i) join();
+  clear();
+  stop(task);
+  ASSERT_TRUE(views('b').empty());
+  for (int i = 0; i < 100 && views('b').empty(); ++i) advance(kBetweenChanges);
+  ASSERT_EQ(views('b').size(), 1U);
+  EXPECT_TRUE(views('b').back().backends.empty());
+  advance(kFollowWithin - 2 * kBetweenChanges);
+  EXPECT_EQ(may_stop(task), false);
+  advance(3 * kBetweenChanges);
+  EXPECT_EQ(may_stop(task), true);
+}
+
 TEST(BroadcastPaceTest, UrgentBroadcastsDoNotPostponeTheOthers) {
   BroadcastPace pace;
   const Instant now = Instant{} + seconds(100);
