@@ -93,10 +93,31 @@ grpc::ServerUnaryReactor* CaService::IssueCertificate(grpc::CallbackServerContex
       ++ill_formed_;
       return finish(reactor, well_formed);
     }
-    if (!call.forwarded) call.request_id = id_for_join(replica_.store(), *request);
-    calls_.start(call);
+    if (call.forwarded) return calls_.start(call);
+    call.request_id = id_for_join(replica_.store(), *request);
+    call.done = [this, alive = std::weak_ptr(alive_), reactor](const Status& status) {
+      finish(reactor, status);
+      if (alive.expired()) return;
+      --running_issues_;
+      start_waiting_issues();
+    };
+    waiting_issues_.push_back(std::move(call));
+    start_waiting_issues();
   });
   return reactor;
+}
+
+// A call that fails immediately comes back here, so the outermost loop starts the next one. That
+// also answers every waiting call when the manager stops.
+void CaService::start_waiting_issues() {
+  if (std::exchange(starting_issues_, true)) return;
+  while (!waiting_issues_.empty() && running_issues_ < kMaxConcurrentIssues) {
+    LeaderCalls::Call call = std::move(waiting_issues_.front());
+    waiting_issues_.pop_front();
+    ++running_issues_;
+    calls_.start(std::move(call));
+  }
+  starting_issues_ = false;
 }
 
 // Who guesses does not hold up who knows. A follower may not know yet that the token was rotated:

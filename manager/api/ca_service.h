@@ -9,6 +9,7 @@
 // node's id, which is believed only if the store says that the sender is a manager now.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <memory>
 #include <string>
@@ -29,8 +30,11 @@ inline constexpr size_t kMaxTokenBytes = 256;      // a token has 85
 // (kCertificateDeadline in node/certificates.h).
 inline constexpr double kIssuesPerSecond = 50;
 inline constexpr double kIssueBurst = 200;
-// With another, which costs the leader a read: people mistype now and then, and guessing 128 bits
-// gains nothing.
+// Signing takes milliseconds on the strand that also sends raft's heartbeats. A whole burst in one
+// turn would cost the leader its office, so further joins wait for these.
+inline constexpr size_t kMaxConcurrentIssues = 8;
+// With another token, which costs the leader a read: people mistype now and then, and guessing 128
+// bits gains nothing.
 inline constexpr double kGuessesPerSecond = 5;
 inline constexpr double kGuessBurst = 50;
 // A recovery takes two calls, and each costs the leader a read and a signature check.
@@ -67,6 +71,7 @@ class CaService final : public ca::Ca::CallbackService {
 
  private:
   void post(grpc::ServerUnaryReactor* reactor, std::function<void()> work);
+  void start_waiting_issues();
   bool allow_issue(const std::string& token);
   Status check_issue(const ca::IssueCertificateRequest& request);
   Result<Role> role_of_token(const std::string& token) const;
@@ -84,6 +89,9 @@ class CaService final : public ca::Ca::CallbackService {
   Clock& clock_;
   Replica& replica_;
   LeaderCalls& calls_;
+  std::deque<LeaderCalls::Call> waiting_issues_;  // bounded by the rates and the calls' deadlines
+  size_t running_issues_ = 0;
+  bool starting_issues_ = false;
   RateLimit issues_;
   RateLimit guesses_;
   RateLimit recoveries_;
