@@ -141,7 +141,6 @@ void Dispatcher::note_node(const Node& node, bool removed, Instant now) {
     public_[node.id] = public_part(node);
   }
   common_stale_ = true;
-  everything_.clear();
   (removed ? changed_.nodes : held_nodes_).insert(node.id);
 }
 
@@ -362,6 +361,9 @@ std::vector<Assignments> Dispatcher::own_lists(Session& session) const {
     parts.next(size).tasks.push_back(std::move(told));
   };
   if (session.greet) {
+    // The shared list can predate the held changes, which follow with the next broadcast.
+    const Node* self = held_nodes_.contains(session.node) ? store_.node(session.node) : nullptr;
+    if (self != nullptr) parts.next().nodes.push_back(peer_view(*self));
     for (const Endpoint* endpoint : store_.endpoints_of_node(session.node)) {
       parts.next().endpoints.push_back(*endpoint);
     }

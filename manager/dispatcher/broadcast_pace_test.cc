@@ -50,6 +50,9 @@ TEST_F(LargeClusterTest, JoinsShareBroadcastsAndEveryNodeLearnsOfAllOthers) {
     EXPECT_TRUE(nodes_with_addresses('a').contains(joined_[i]));
     EXPECT_EQ(nodes_with_addresses(kFirstStream + i).size(), kNodes + 2);
   }
+  std::set<SharedNews> built;
+  for (const auto& [stream, messages] : shared_) built.insert(messages.begin(), messages.end());
+  EXPECT_LT(built.size(), 200U) << "sessions that open between two broadcasts share one list";
 }
 
 TEST_F(LargeClusterTest, TasksThatStartTogetherShareBroadcasts) {

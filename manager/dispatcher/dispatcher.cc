@@ -259,10 +259,15 @@ void Dispatcher::tick(Instant now) {
   }
 }
 
-Instant Dispatcher::next_deadline() const {
-  if (!leading_) return Instant::max();
+Instant Dispatcher::next_liveness_check() const {
   Instant next = deadlines_.empty() ? Instant::max() : deadlines_.begin()->first;
   if (!by_node_.empty()) next = std::min(next, next_round_);
+  return claims_.empty() ? next : std::min(next, next_judgement_);
+}
+
+Instant Dispatcher::next_deadline() const {
+  if (!leading_) return Instant::max();
+  Instant next = next_liveness_check();
   if (!to_ask_.empty()) next = std::min(next, next_ask_);
   if (!unregistered_.empty()) next = std::min(next, unregistered_.begin()->first);
   if (!writing_.empty()) {
@@ -273,7 +278,6 @@ Instant Dispatcher::next_deadline() const {
     const Health& health = health_.at(id);
     next = std::min(next, health.proposed ? health.propose_after : Instant{});
   }
-  if (!claims_.empty()) next = std::min(next, next_judgement_);
   if (board_.changed()) next = std::min(next, next_share_);
   next = std::min(next, board_.next_deadline());
   next = std::min({next, views_.next_deadline(), gate_.next_deadline(), reports_.next_deadline()});

@@ -176,6 +176,8 @@ class Dispatcher {
   void tick(Instant now);
   Effects take_effects(Instant now);
   Instant next_deadline() const;
+  // Returns when tick() next judges whether nodes are alive, from heard() and gossiped().
+  Instant next_liveness_check() const;
 
   // kUnknown while a node said to be ready has not been heard by this leader.
   NodeState state_of(const Node& node) const;

@@ -88,7 +88,7 @@ class DispatcherTest : public ::testing::Test {
     auto& lists = std::get<Assignments>(out);
     lists.networks = told.shared->networks;
     lists.removed_networks = told.shared->removed_networks;
-    lists.nodes = told.shared->nodes;
+    lists.nodes.insert(lists.nodes.end(), told.shared->nodes.begin(), told.shared->nodes.end());
     lists.removed_nodes = told.shared->removed_nodes;
     lists.services = told.shared->services;
     lists.removed_services = told.shared->removed_services;

@@ -345,8 +345,8 @@ void DispatcherServer::note_heard(StreamId id, SessionStream& stream) {
 }
 
 // Only when a deadline is reached: the core asks them all once a period, and judges then.
-void DispatcherServer::ask_who_was_heard() {
-  if (clock_.now() < core_.next_deadline()) return;
+void DispatcherServer::ask_who_was_heard(Instant now) {
+  if (now < core_.next_liveness_check()) return;
   for (const auto& [id, stream] : streams_) {
     if (const auto when = stream->take_heard()) core_.heard(id, *when);
   }
@@ -359,8 +359,10 @@ void DispatcherServer::ask_who_was_heard() {
 void DispatcherServer::pump() {
   if (pumping_) return;  // a refused proposal calls back from inside
   pumping_ = true;
-  ask_who_was_heard();
-  core_.tick(clock_.now());
+  // Both must use one time, or a deadline could pass between them and be judged on old evidence.
+  const Instant now = clock_.now();
+  ask_who_was_heard(now);
+  core_.tick(now);
   relayed_.tick(clock_.now());
   while (true) {
     Dispatcher::Effects effects = core_.take_effects(clock_.now());

@@ -93,7 +93,7 @@ class DispatcherServer final : public DispatchService {
   void catch_up();
   grpc::ByteBuffer encode(const Told& told);
   void note_heard(StreamId id, SessionStream& stream);
-  void ask_who_was_heard();
+  void ask_who_was_heard(Instant now);
   void push();
   void pump();
   std::string leader_text() const;
