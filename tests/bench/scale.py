@@ -10,6 +10,7 @@ bare namespace on every host. The chosen scenarios follow, and the overlay is re
   leader     the leader is killed and restarted
   loss       a tenth of the hosts is lost without a sign, and returns
   single     the only manager is killed and restarted
+  storm      in a lab of its own, 1,000 simulated workers join real managers and lose the leader
 
 The command fails if a scenario does not converge, if the managers or gossip declare a healthy node
 down at any time, or if anything is leaked. All daemons share this machine's CPUs, so the times are
@@ -27,6 +28,7 @@ import subprocess
 import sys
 import time
 
+import scale_storm
 from measure import REPO, say
 from scale_checks import DownWatch, Inventory
 from scale_lab import Failure, Meter, ScaleLab, converge, converge_each, each
@@ -35,7 +37,7 @@ from scale_overlay import Endpoint, Overlay, resolve, wait_for_name
 sys.path.append(str(REPO / "tests/cluster"))
 import containers  # noqa: E402
 
-SCENARIOS = ("names", "encrypted", "service", "leader", "loss", "single")
+SCENARIOS = ("names", "encrypted", "service", "leader", "loss", "single", "storm")
 HOSTS, SMALL_HOSTS, MANAGERS = 200, 25, 3
 NAMES, NAMES_TARGET = 9, 3
 FEW_PEERS = 8  # for each endpoint, where traffic only shows that the overlay still works
@@ -99,18 +101,11 @@ class Bench:
         self.verify("the end", empty.check, self.watch.check)
 
     def join(self):
-        lab, first = self.lab, self.lab.hosts[0]
-        first.shoal("init", "--advertise-addr", first.env["ADDRESS"])
-        lab.managers = lab.hosts[:MANAGERS]
-
-        def join_as(role):
-            token = first.shoal("join-token", role, "-q").strip()
-            return lambda host: host.shoal("join", "--token", token, f"{first.env['ADDRESS']}:2377")
-
-        each(join_as("manager"), lab.managers[1:], width=1)
+        lab = self.lab
+        lab.form_cluster(MANAGERS)
         with self.step(f"{len(lab.workers)} workers join concurrently") as notes:
             begun = time.monotonic()
-            each(join_as("worker"), lab.workers, width=len(lab.workers))
+            lab.join("worker", lab.workers)
             lab.wait_ready(lab.hosts)
             notes.append(f"all ready after {time.monotonic() - begun:.1f} s")
             lab.wait_members(lab.hosts)
@@ -288,13 +283,8 @@ def names_in_small_lab():
         return statistics.median(bench.name_ms)
 
 
-def measure(_options=None, hosts=HOSTS, scenarios=SCENARIOS, peers=HOSTS, logs=None):
-    """Returns the tables. After a failure it prints them, and exits with the reasons."""
-    if "service" in scenarios and containers.missing():
-        raise SystemExit(f"the service scenario needs {', '.join(containers.missing())}")
-    # This process holds four sockets for each host.
-    hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+def in_large_lab(hosts, scenarios, peers, logs):
+    """Returns the tables and the failures."""
     small_ms = names_in_small_lab() if "names" in scenarios and hosts > SMALL_HOSTS else None
     with contextlib.ExitStack() as stack:
         containerd = containers.Containerd() if "service" in scenarios else None
@@ -303,7 +293,7 @@ def measure(_options=None, hosts=HOSTS, scenarios=SCENARIOS, peers=HOSTS, logs=N
         lab = stack.enter_context(ScaleLab(containerd and containerd.socket, logs).up(hosts))
         bench = Bench(lab, containerd, peers)
         try:
-            bench.run([name for name in SCENARIOS if name in scenarios])
+            bench.run(scenarios)
         except (RuntimeError, OSError, subprocess.TimeoutExpired) as error:
             bench.failures.append(f"stopped: {error!r}")
             bench.verify("stopped", bench.watch.check)
@@ -313,9 +303,28 @@ def measure(_options=None, hosts=HOSTS, scenarios=SCENARIOS, peers=HOSTS, logs=N
         text += (f"A new name resolves on all of {SMALL_HOSTS} hosts after {small_ms:.0f} ms. "
                  f"{hosts} hosts take {ratio:.1f} times as long; the target of {NAMES_TARGET} is "
                  f"{'met' if ratio <= NAMES_TARGET else 'MISSED'}.\n")
-    if bench.failures:
+    return text, bench.failures
+
+
+def measure(_options=None, hosts=HOSTS, scenarios=SCENARIOS, peers=HOSTS, logs=None):
+    """Returns the tables. After a failure it prints them, and exits with the reasons."""
+    if "service" in scenarios and containers.missing():
+        raise SystemExit(f"the service scenario needs {', '.join(containers.missing())}")
+    # This process holds four sockets for each host.
+    hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+    text, failures = "", []
+    if set(scenarios) != {"storm"}:
+        chosen = [name for name in SCENARIOS if name in scenarios and name != "storm"]
+        text, failures = in_large_lab(hosts, chosen, peers, logs)
+    if "storm" in scenarios:
+        try:
+            text += scale_storm.measure(MANAGERS, GRACE_SECONDS, logs)
+        except RuntimeError as error:
+            failures.append(f"storm: {error}")
+    if failures:
         print(text)
-        raise SystemExit("\n".join(f"FAILED {failure}" for failure in bench.failures))
+        raise SystemExit("\n".join(f"FAILED {failure}" for failure in failures))
     return text + "Every scenario converged. No healthy node was declared down. Nothing leaked.\n"
 
 

@@ -123,6 +123,18 @@ class ScaleLab:
     def workers(self):
         return [host for host in self.hosts if host not in self.managers]
 
+    def form_cluster(self, managers):
+        self.managers = self.hosts[:managers]
+        self.hosts[0].shoal("init", "--advertise-addr", self.hosts[0].env["ADDRESS"])
+        for host in self.managers[1:]:
+            self.join("manager", [host])
+
+    def join(self, role, hosts):
+        """All these hosts join concurrently."""
+        token = self.hosts[0].shoal("join-token", role, "-q").strip()
+        address = f"{self.hosts[0].env['ADDRESS']}:2377"
+        each(lambda host: host.shoal("join", "--token", token, address), hosts, width=len(hosts))
+
     def start(self, hosts):
         self("start", *hosts)
         for host in hosts:
