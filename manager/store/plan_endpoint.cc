@@ -1,4 +1,5 @@
 #include "base/ports/ports.h"
+#include "manager/store/name_holder.h"
 #include "manager/store/store.h"
 #include "model/container/long_names.h"
 #include "model/ingress.h"
@@ -39,15 +40,7 @@ Status Store::check_attach(const AttachEndpoint& op, const NetworkState*& state)
 Status Store::check_name_is_free(const NetworkState& state, const std::string& name,
                                  const EndpointId& self) const {
   for (const std::string& form : {name, short_form_of(name)}) {
-    const std::string lower = folded(form);
-    const auto other_in = [&](const auto& index) -> const Endpoint* {
-      for (auto it = index.lower_bound(lower); it != index.end() && it->first == lower; ++it) {
-        if (it->second->id != self) return it->second;
-      }
-      return nullptr;
-    };
-    const Endpoint* other = other_in(state.endpoints);
-    if (other == nullptr) other = other_in(state.capitalized);
+    const Endpoint* const other = name_holder(state, form, self);
     if (other == nullptr) continue;
     return already_exists("endpoint \"" + other->spec.name + "\" already exists on network \"" +
                           state.network.spec.name + "\" (" + place_of(*other) +

@@ -2,6 +2,7 @@
 #include <map>
 #include <tuple>
 
+#include "manager/store/name_holder.h"
 #include "manager/store/store.h"
 #include "model/registry.h"
 #include "model/rules/rules.h"
@@ -122,11 +123,10 @@ Status Store::plan_vips(const Service& service, const Context& context, Plan& pl
   SeededRng rng(context.seed);
   for (const NetworkId& id : wanted) {
     const NetworkState& state = *find_state(id);
-    const auto named = state.folded_names.find(folded(service.spec.name));
-    if (named != state.folded_names.end()) {
+    if (const Endpoint* const other = name_holder(state, service.spec.name, EndpointId())) {
       return already_exists(
-          "endpoint \"" + named->second->spec.name + "\" already exists on network \"" +
-          state.network.spec.name + "\" (" + place_of(*named->second) +
+          "endpoint \"" + other->spec.name + "\" already exists on network \"" +
+          state.network.spec.name + "\" (" + place_of(*other) +
           "): choose another name for the service, or detach that endpoint first");
     }
     Endpoint vip;
