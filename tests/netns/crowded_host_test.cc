@@ -171,7 +171,8 @@ TEST_F(CrowdedHost, AnAttachAndADetachDoNotGrowWithTheEndpoints) {
   EXPECT_GT(few.dumped, 0U);
   EXPECT_LT(many.dumped, few.dumped + 150) << "One dump of the host's links has this many more.";
   EXPECT_LT(many.bytes, few.bytes * 3 / 2);
-  EXPECT_TRUE(eventually([&] { return open_descriptors() <= descriptors + 150; }));
+  // The lab and the plane each hold one descriptor for a namespace.
+  EXPECT_TRUE(eventually([&] { return open_descriptors() <= descriptors + 310; }));
 }
 
 TEST_F(CrowdedHost, NotifiedDriftNeedsNoPeriodicPass) {
