@@ -1,7 +1,9 @@
 #include "vxlan/netlink/apply.h"
 
+#include <fcntl.h>
 #include <net/if.h>
 #include <netinet/in.h>
+#include <unistd.h>
 //
 #include <linux/if_bridge.h>
 #include <linux/if_link.h>
@@ -45,6 +47,15 @@ bool is_removal(const Op& op) {
 }
 
 uint8_t family_of(const Ip& ip) { return ip.is_v4() ? AF_INET : AF_INET6; }
+
+// The link may be gone, or have no IPv6.
+Status write_ipv6_flag(int directory, const std::string& path, bool on) {
+  const UniqueFd file(openat(directory, path.c_str(), O_WRONLY | O_CLOEXEC));
+  if (!file.valid()) return errno == ENOENT ? ok_status() : errno_error(errno, "open " + path);
+  const std::string value = on ? "1" : "0";
+  if (write(file.get(), value.data(), value.size()) >= 0) return ok_status();
+  return errno_error(errno, "write " + value + " to " + path);
+}
 
 class Applier {
  public:
@@ -304,10 +315,12 @@ class Applier {
 
   Status set_inet6(Place place, const std::string& name, const Inet6Config& config) {
     return run_in_namespace(space(place), [&]() -> Status {
-      const std::string keys = "net/ipv6/conf/" + name + "/";
-      SHOAL_TRY(write_sysctl(keys + "disable_ipv6", config.disabled ? "1" : "0", true));
-      if (config.at_once) SHOAL_TRY(write_sysctl(keys + "accept_dad", "0", true));
-      return write_sysctl(keys + "accept_ra", config.accept_ra ? "1" : "0", true);
+      const int conf = place == Place::kOverlay ? places_.overlay_ipv6_conf : -1;
+      // openat() ignores the directory for an absolute path.
+      const std::string keys = (conf >= 0 ? "" : "/proc/sys/net/ipv6/conf/") + name + "/";
+      SHOAL_TRY(write_ipv6_flag(conf, keys + "disable_ipv6", config.disabled));
+      if (config.at_once) SHOAL_TRY(write_ipv6_flag(conf, keys + "accept_dad", false));
+      return write_ipv6_flag(conf, keys + "accept_ra", config.accept_ra);
     });
   }
 

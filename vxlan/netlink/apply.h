@@ -20,6 +20,9 @@ struct Places {
   const NamespaceFd* endpoint_space = nullptr;
   // Makes that TAP device; only for overlays that have one.
   std::function<Status(const Link&)> make_tunnel = nullptr;
+  // The directory /proc/sys/net/ipv6/conf of `overlay_space`, or -1. It saves a slow lookup: the
+  // kernel searches one list of all namespaces, newest first, for the name "ipv6" in that path.
+  int overlay_ipv6_conf = -1;
 };
 
 // Runs of table entries go in batches. A failed entry does not hold up the other entries; a failed

@@ -1,5 +1,6 @@
 #include "worker/host/hostnet/host_engine.h"
 
+#include <fcntl.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <sys/ioctl.h>
@@ -68,6 +69,7 @@ Result<std::unique_ptr<HostEngine>> HostEngine::open(const HostPlaneOptions& opt
   SHOAL_TRY(vxlan::run_in_namespace(engine->host_, [&]() -> Status {
     Result<vxlan::NetlinkMonitor> rules = vxlan::NetlinkMonitor::open_rules_here();
     if (rules.ok()) engine->rules_.emplace(std::move(*rules));
+    engine->ipv6_conf_ = UniqueFd(::open("/proc/sys/net/ipv6/conf", O_PATH | O_CLOEXEC));
     return ok_status();
   }));
   if (engine->rules_) {

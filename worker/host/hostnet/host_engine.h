@@ -118,7 +118,10 @@ class HostEngine {
   Status run(const vxlan::Plan& plan, const vxlan::Places& places, const std::string& where,
              HostPass& result);
   vxlan::Places places() {
-    return {.host = &socket_, .overlay = &socket_, .overlay_space = &host_};
+    return {.host = &socket_,
+            .overlay = &socket_,
+            .overlay_space = &host_,
+            .overlay_ipv6_conf = ipv6_conf_.get()};
   }
 
   const HostPlaneOptions options_;
@@ -126,6 +129,7 @@ class HostEngine {
   vxlan::NetlinkSocket socket_;
   vxlan::NetlinkSocket remover_;  // of the links' removals
   UniqueFd probe_;                // a socket of the host's namespace: whether a link is there
+  UniqueFd ipv6_conf_;            // invalid if the kernel has no IPv6
   vxlan::NetlinkMonitor monitor_;
   std::optional<vxlan::NetlinkMonitor> rules_;  // of nftables, where the kernel has it
   uint64_t token_ = 0;
