@@ -17,7 +17,7 @@ shoal_library(worker_lan PURE
   DEPS vxlan_model vxlan_plan base_codec base_types)
 shoal_library(worker_attach SHELL
   SOURCES overlay/attach/barrier.cc overlay/attach/data_path_port.cc overlay/attach/data_plane.cc
-          kernel/endpoint_set.cc kernel/namespace_watch.cc overlay/attach/engine.cc kernel/handles.cc overlay/attach/host_route_watch.cc
+          kernel/endpoint_set.cc kernel/endpoint_watch.cc overlay/attach/engine.cc kernel/handles.cc overlay/attach/host_route_watch.cc
           kernel/look.cc kernel/rule_plan.cc kernel/removals.cc kernel/namespace_check.cc overlay/attach/path_mtu.cc kernel/plumb.cc
           overlay/attach/probe.cc overlay/attach/tunnel_end.cc overlay/attach/untracked.cc
           overlay/attach/engine_apply.cc kernel/firewall_watch.cc kernel/docker_forward.cc kernel/guard.cc overlay/attach/overlay_guards.cc

@@ -12,8 +12,8 @@
 #include <set>
 #include <string>
 
+#include "worker/kernel/endpoint_watch.h"
 #include "worker/kernel/handles.h"
-#include "worker/kernel/namespace_watch.h"
 
 namespace shoal::worker {
 

@@ -2,7 +2,7 @@
 // makes a pass.
 //
 // A new state is passed at once, the newest only; a kernel notification causes a repair
-// kSettleTime later, and so does every `full_pass_interval`, which looks everywhere. A repair gives
+// kSettleTime later, and so does every `full_pass_interval`, for unnotified changes. A repair gives
 // way to what is new. What failed is tried again soon, a few times.
 //
 // Engine has: State, Pass, set_state(), has_state(), pass(Look, bool repairing), set_hurried(),

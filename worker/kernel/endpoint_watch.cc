@@ -1,4 +1,4 @@
-#include "worker/kernel/namespace_watch.h"
+#include "worker/kernel/endpoint_watch.h"
 
 #include <linux/rtnetlink.h>
 
