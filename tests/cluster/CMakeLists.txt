@@ -23,7 +23,7 @@ set(suites control_socket demotion dns_upstreams gossip_keys
     backend input messages spellings many_ports port_ranges routing plugin_protocol load_images pull_images logins runtime completion links scheduling mounts
     host_access mtu no_ipv6 distance old_kernel newer_nft real_shop
     bugreport diagnosis doctor doctor_host metrics paths trace ui why
-    cni external floating libnetwork multicast own_settings runtimes shared_resolver spoofing)
+    cni external fast_path floating libnetwork multicast own_settings runtimes shared_resolver spoofing)
 set(docker_suites archives cluster containers events http images runtime services shop socket streams tools)
 list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})
@@ -50,7 +50,7 @@ add_test(NAME long_density COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOUR
 set_tests_properties(long_density PROPERTIES LABELS density TIMEOUT 2400 RUN_SERIAL TRUE SKIP_RETURN_CODE 77
   ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 # The slow cases of other runtimes and of the LAN features.
-foreach(suite IN ITEMS floating libnetwork multicast own_settings runtimes spoofing)
+foreach(suite IN ITEMS fast_path floating libnetwork multicast own_settings runtimes spoofing)
   add_test(NAME lan_${suite} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_long_test.py -v)
   set_tests_properties(lan_${suite} PROPERTIES LABELS lan TIMEOUT 2400 SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")

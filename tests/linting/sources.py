@@ -2,9 +2,9 @@
 import os
 import re
 
-CPP, JAVASCRIPT, PYTHON, SHELL = "C++", "JavaScript", "Python", "shell"
+BPF, CPP, JAVASCRIPT, PYTHON, SHELL = "BPF", "C++", "JavaScript", "Python", "shell"
 SUFFIXES = {".cc": CPP, ".cpp": CPP, ".h": CPP, ".hpp": CPP, ".py": PYTHON, ".sh": SHELL,
-            ".bash": SHELL, ".js": JAVASCRIPT}
+            ".bash": SHELL, ".js": JAVASCRIPT, ".c": BPF}
 SHEBANGS = {PYTHON: re.compile(rb"#!.*\bpython[\d.]*(\s|$)"),
             SHELL: re.compile(rb"#!.*[/ ](ba|da|k)?sh(\s|$)")}
 IGNORED_AT_ROOT = {"build", ".git"}

@@ -11,7 +11,7 @@ from tree import Violation
 MAX_LINE = 100
 MAX_FILE = 500
 MAX_README, MIN_README = 25, 10
-SOURCE = {".h", ".cc", ".py", ".sh", ".proto", ".cmake"}
+SOURCE = {".h", ".cc", ".c", ".py", ".sh", ".proto", ".cmake"}
 
 # (pattern, why). This folder is left out, as it has to name them.
 WORDS = [

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 SKIPPED_DIRECTORIES = {"build", ".git", "__pycache__", "third_party"}
-CPP = {".h", ".cc"}
+CPP = {".h", ".cc", ".c"}
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]')
 LIBRARY = re.compile(r"shoal_library\(\s*(\w+)\s+(PURE|SHELL)\b([^)]*)\)")
 

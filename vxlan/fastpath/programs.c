@@ -18,6 +18,7 @@
 
 #include "vxlan/fastpath/layout.h"
 
+// NOLINTBEGIN(bugprone-macro-parentheses,performance-no-int-to-ptr)
 #define PROGRAM(name) __attribute__((section("tc/" #name), used)) int name(struct __sk_buff* skb)
 #define INLINE static inline __attribute__((always_inline))
 #define PARAMETER(number)                                                                    \
@@ -39,8 +40,9 @@ HELPER(long, skb_load_bytes, const void*, __u32, void*, __u32);
 HELPER(long, skb_store_bytes, void*, __u32, const void*, __u32, __u64);
 HELPER(long, skb_adjust_room, void*, __s32, __u32, __u64);
 HELPER(long, skb_change_type, void*, __u32);
-HELPER(long, redirect_peer, __u32, __u64);
-HELPER(long, redirect_neigh, __u32, void*, int, __u64);
+HELPER(int, redirect_peer, __u32, __u64);
+HELPER(int, redirect_neigh, __u32, void*, int, __u64);
+// NOLINTEND(bugprone-macro-parentheses,performance-no-int-to-ptr)
 
 // This bounds how long a flow can outlive a change of a route, an FDB entry or a firewall rule. It
 // is below TCP's smallest retransmission timeout, so a stalled connection resumes on the normal
