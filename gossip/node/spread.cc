@@ -29,6 +29,14 @@ std::vector<std::vector<uint32_t>> split(const std::vector<uint32_t>& tags) {
 
 SharedBytes share(Bytes bytes) { return std::make_shared<const Bytes>(std::move(bytes)); }
 
+std::vector<SharedBytes> encode_haves(const NetworkId& network, const std::vector<uint32_t>& tags) {
+  std::vector<SharedBytes> messages;
+  for (std::vector<uint32_t>& some : split(tags)) {
+    messages.push_back(share(encode_message(Have{network, std::move(some)})));
+  }
+  return messages;
+}
+
 }  // namespace
 
 size_t size_of(const std::vector<SharedBytes>& messages) {
@@ -61,10 +69,9 @@ bool Spread::tell(const EntryEvent& event, News news, Instant now) {
   const bool small = peers <= config_.direct_peers;
   if (echoes_.size() >= kMaxEchoes) echoes_.pop_front();
   echoes_.push_back({event.network, tag, kEchoes, now});
-  if (small && (news == News::kHeard || news == News::kBroadcast)) return true;
+  if (news == News::kBroadcast || (small && news == News::kHeard)) return true;
   const bool own = news == News::kOwn;
   announce_later(event.network, small && own ? &Announcing::own : &Announcing::fresh, tag, now);
-  if (news == News::kBroadcast) return true;
   const auto kind = own ? SendQueue::Kind::kOwn : SendQueue::Kind::kRelayed;
   if (queue_.push({event.network, encoded, kind, now})) return true;
   ++counts_.overflowed;
@@ -194,12 +201,18 @@ bool Spread::broadcast(const NetworkId& network, const std::vector<SharedBytes>&
   std::vector<SharedBytes> messages{share(encode_message(Broadcast{network}))};
   messages.insert(messages.end(), own.begin(), own.end());
   // The first message applies only to its own packet.
-  const size_t size = size_of(messages);
-  if (size > packet_room_) return false;
+  if (size_of(messages) > packet_room_) return false;
   broadcasts_.take(static_cast<double>(peers));
-  bytes_.take(static_cast<double>((size + kPacketOverhead) * peers));
-  outgoing_.push_back({audience_.sample(network, peers), std::move(messages)});
+  send_to_all(network, std::move(messages));
+  if (const auto it = announcing_.find(network); it != announcing_.end()) it->second.to_all = true;
   return true;
+}
+
+// These packets do not count towards `packet_rate`, or one broadcast would delay the next event.
+void Spread::send_to_all(const NetworkId& network, std::vector<SharedBytes> messages) {
+  std::vector<NodeId> to = audience_.sample(network, config_.broadcast_peers);
+  bytes_.take(static_cast<double>((size_of(messages) + kPacketOverhead) * to.size()));
+  outgoing_.push_back({std::move(to), std::move(messages)});
 }
 
 void Spread::announce(Instant now) {
@@ -207,10 +220,7 @@ void Spread::announce(Instant now) {
   std::map<NodeId, std::vector<SharedBytes>> told;
   const auto tell = [&](const NetworkId& network, size_t count, const std::vector<uint32_t>& tags) {
     if (tags.empty()) return;
-    std::vector<SharedBytes> messages;
-    for (std::vector<uint32_t>& some : split(tags)) {
-      messages.push_back(share(encode_message(Have{network, std::move(some)})));
-    }
+    const std::vector<SharedBytes> messages = encode_haves(network, tags);
     for (const NodeId& node : audience_.sample(network, count)) {
       std::vector<SharedBytes>& all = told[node];
       all.insert(all.end(), messages.begin(), messages.end());
@@ -223,6 +233,12 @@ void Spread::announce(Instant now) {
     if (announcing.again.size() >= kManyTags) announcing.last = announcing.again;
     for (const std::vector<uint32_t>* more : {&announcing.again, &announcing.fresh}) {
       tags.insert(tags.end(), more->begin(), more->end());
+    }
+    // A burst that began after the broadcast would cost a packet per peer for every kMaxTags.
+    if (std::exchange(announcing.to_all, false) && tags.size() <= kMaxTags) {
+      if (!tags.empty()) send_to_all(network, encode_haves(network, tags));
+      announcing_.erase(network);
+      continue;
     }
     tell(network, (spread_fanout(audience_.audience(network)) + 1) / 2, tags);
     announcing.again = std::exchange(announcing.fresh, {});

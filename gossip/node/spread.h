@@ -7,9 +7,9 @@
 //                   all but a few in a thousand, the tags, of 4 bytes, find these. Under load F is
 //                   4, and tags, which share packets then, are told a third time: whom all Haves of
 //                   a moment missed would lack each event of it with no copy.
-//   broadcast       In a large network of up to `broadcast_peers`, the owner sends the event to all
-//                   peers while events are few. They tell its tag as above, but send no copies.
-//                   That takes a quarter of the packets, and no peer waits for a tag.
+//   broadcast       While events are few, an owner treats a network of up to `broadcast_peers` as a
+//                   small one, and says so in the packet (Broadcast). That takes a quarter of the
+//                   packets, and no peer waits for a tag.
 //
 // In all cases, whoever got it adds the tag to the next few packets it sends anyway (its probes).
 // Who lacks what a tag stands for asks its sender for it (Pull). What even this misses is found by
@@ -41,7 +41,8 @@ struct SpreadConfig {
   size_t direct_peers = 32;
   // A broadcast to this many peers takes the owner a few milliseconds.
   size_t broadcast_peers = 256;
-  // Packets of broadcasts per second, and after a pause. Further events are relayed instead.
+  // Packets of broadcasts per second, without their tags, and after a pause. Further events are
+  // relayed instead.
   double broadcast_rate = 2000;
   // With this many events within `keep_tag`, relays cost less, because their packets carry the
   // events of many owners.
@@ -148,6 +149,7 @@ class Spread : public Seen {
     std::vector<uint32_t> fresh;  // large ones: to some
     std::vector<uint32_t> again;  // and to some others
     std::vector<uint32_t> last;   // and once more, when there are many
+    bool to_all = false;          // The lists include a broadcast, so all are told once.
   };
   struct Wanted {
     NodeId next;            // to be asked
@@ -169,6 +171,7 @@ class Spread : public Seen {
   void flush_network(const NetworkId& network, std::vector<SharedBytes> own,
                      std::vector<SharedBytes> relayed, bool loaded);
   bool broadcast(const NetworkId& network, const std::vector<SharedBytes>& own);
+  void send_to_all(const NetworkId& network, std::vector<SharedBytes> messages);
   void announce(Instant now);
   void pull(Instant now);
   void send(std::vector<NodeId> to, std::vector<SharedBytes> messages);

@@ -173,17 +173,21 @@ TEST(Spread, AnOwnEventIsBroadcastInAMediumNetwork) {
     ASSERT_EQ(messages.size(), 2U);
     EXPECT_EQ(std::get<Broadcast>(messages[0]).network, kNet);
   }
+  const Told then = run(spread, now, now + seconds(5));
+  const Have have{kNet, {tag_of(event_of(node_number(999), 1))}};
+  EXPECT_EQ(then.by_node.size(), 199U);
+  EXPECT_EQ(then.bytes, 199 * encode_message(have).size());
+  EXPECT_EQ(spread.next_deadline(), Instant::max());
 }
 
-TEST(Spread, TheReceiverOfABroadcastSendsOnlyTagsAndServesPulls) {
+TEST(Spread, TheReceiverOfABroadcastSendsNothingButServesPulls) {
   Crowd crowd(199);
   Spread spread(SpreadConfig(), crowd, kRoom);
   Instant now = kBegin;
   const EntryEvent event = event_of(node_number(1), 1);
   spread.tell(event, News::kBroadcast, now);
-  const Told told = run(spread, now, now + milliseconds(400));
-  EXPECT_EQ(told.copies, 0U);
-  EXPECT_EQ(told.bytes, 4 * encode_message(Have{kNet, {tag_of(event)}}).size());
+  EXPECT_EQ(spread.next_deadline(), Instant::max());
+  EXPECT_EQ(echoes(spread, now).size(), 1U);
   spread.receive(node_number(2), Pull{{tag_of(event)}}, now);
   EXPECT_EQ(run(spread, now, now).copies, 1U);
 }

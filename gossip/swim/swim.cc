@@ -15,6 +15,7 @@ constexpr Duration kAskAllWindow = std::chrono::seconds(5);
 constexpr Duration kHealing = std::chrono::seconds(3);
 // News wait at most this long for company before a round of their own.
 constexpr Duration kGossipSpacing = milliseconds(20);
+constexpr size_t kFewMembers = 32;
 constexpr Instant kNever{INT64_MIN / 2};
 
 ClaimKind kind_of(MemberState state) { return static_cast<ClaimKind>(state); }
@@ -67,7 +68,7 @@ DropReason Swim::hear(const Head& head, const HostPort& from, Instant now) {
   Member* member = find(head.sender);
   if (member == nullptr) {
     if (members_.size() >= kMaxMembers) return DropReason::kMembersFull;
-    spread(claim);
+    spread_newcomer(claim);
     add_member(claim, MemberState::kAlive).heard = now;
     return DropReason::kNone;
   }
@@ -87,7 +88,7 @@ void Swim::receive_claim(const Claim& claim, const HostPort& reply_to, bool news
   Member* member = find(claim.id);
   if (member == nullptr) {
     if (members_.size() >= kMaxMembers) return;
-    spread(claim);
+    claim.kind == ClaimKind::kAlive ? spread_newcomer(claim) : spread(claim);
     const bool doubtful = claim.kind == ClaimKind::kSuspect || claim.kind == ClaimKind::kStalled;
     Member& added =
         add_member(claim, doubtful ? MemberState::kAlive : static_cast<MemberState>(claim.kind));
@@ -273,6 +274,12 @@ Claim Swim::claim_of(const Member& member) const {
 void Swim::spread(const Claim& claim) {
   rumors_.put(claim);
   next_gossip_ = std::min(next_gossip_, last_gossip_ + kGossipSpacing);
+}
+
+// While a large cluster grows, an early round for each new member would keep every node sending.
+// The rumor also travels with the new member's events.
+void Swim::spread_newcomer(const Claim& claim) {
+  live_.size() > kFewMembers ? rumors_.put(claim) : spread(claim);
 }
 
 Swim::Member& Swim::add_member(const Claim& claim, MemberState state) {

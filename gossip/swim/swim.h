@@ -225,6 +225,7 @@ class Swim {
   Claim claim_of(const Member& member) const;
   Claim own_claim() const;
   void spread(const Claim& claim);
+  void spread_newcomer(const Claim& claim);
   size_t retransmit_limit() const;
 
   // Who is dead (accusation.cc).
