@@ -94,6 +94,8 @@ KindSet Examination::on_frame(const ProbeFrame& frame, uint32_t newest) {
 }
 
 void Examination::on_report(const PathReport& report, uint32_t newest) {
+  // The report that brings the peer's token discards the evidence, but it still answers the query.
+  if (report.number == newest) unanswered_ = 0;
   if (!is_current(report.number, newest)) return;
   unanswered_ = 0;
   peer_unready_ = !report.ready;
@@ -144,6 +146,10 @@ std::optional<PathVerdict> Examination::end_step(const Handshake& own, bool sett
   evidence_.keyless = keyless;
 
   if (const auto fault = find_fault(own, settling)) return fault;
+  // The peer sends a query when it is ready.
+  if (purpose_ == Purpose::kIntroduction && peer_unready_) {
+    return PathVerdict{.detail = why_unknown()};
+  }
   const bool on_demand = purpose_ == Purpose::kOnDemand;
   const int patience = introduced_ ? kMaxUnconfirmed : kMaxUnconfirmedStranger;
   if (on_demand ? steps_ < kMaxStepsOnDemand : steps_ < kMaxSteps && unconfirmed_ < patience) {

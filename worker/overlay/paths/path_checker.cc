@@ -28,29 +28,45 @@ Handshake PathChecker::handshake(const Path& path) const {
 }
 
 void PathChecker::set_targets(const std::vector<ProbeTarget>& targets, Instant now) {
-  std::set<Key> wanted;
-  senders_.clear();
+  ++generation_;
+  std::vector<Path*> added;
   for (const ProbeTarget& target : targets) {
-    const Key key{target.peer, target.transport};
-    wanted.insert(key);
-    senders_[{target.network, probe_mac(target.peer)}] = key;
-    const auto [it, added] = paths_.try_emplace(key);
+    const auto [it, is_new] = paths_.try_emplace({target.peer, target.transport});
     Path& path = it->second;
+    path.generation = generation_;
+    if (!is_new && path.target == target) continue;
     const ProbeTarget before = std::exchange(path.target, target);
-    if (added) {
+    if (is_new) {
       path.verdict.detail = "the path has not been checked yet";
       path.since = now;
       path.newest = static_cast<uint32_t>(rng_.next());
+      added.push_back(&path);
     }
     if (before.network != target.network || before.address != target.address ||
         before.key != target.key || before.mtu != target.mtu) {
       reconfigure(path, now);
     }
+    if (!is_new) forget_sender(before);
+    senders_[{target.network, probe_mac(target.peer)}] = it->first;
   }
-  for (auto& [key, path] : paths_) {
-    if (!wanted.contains(key)) abandon(path, "the nodes no longer share a network", now);
+  for (auto it = paths_.begin(); it != paths_.end();) {
+    if (it->second.generation == generation_) {
+      ++it;
+      continue;
+    }
+    abandon(it->second, "the nodes no longer share a network", now);
+    forget_sender(it->second.target);
+    it = paths_.erase(it);
   }
-  std::erase_if(paths_, [&](const auto& item) { return !wanted.contains(item.first); });
+  for (Path* path : added) path->retry_at = now + first_check_delay(*path);
+}
+
+// Another path may have taken the entry over.
+void PathChecker::forget_sender(const ProbeTarget& target) {
+  const auto sender = senders_.find({target.network, probe_mac(target.peer)});
+  if (sender != senders_.end() && sender->second == Key(target.peer, target.transport)) {
+    senders_.erase(sender);
+  }
 }
 
 void PathChecker::reconfigure(Path& path, Instant now) {
@@ -225,7 +241,7 @@ void PathChecker::finish_continuous(Path& path, const PathVerdict& verdict, Inst
     const Duration longest = interval(path, ProbeKind::kTcp) * kLongestRetry;
     path.backoff =
         path.peer_token == 0 ? longest : std::clamp(path.backoff * 2, kFirstRetry, longest);
-    path.retry_at = now + path.backoff;
+    path.retry_at = now + std::max(path.backoff, first_check_delay(path));
   } else if (verdict.state == PathState::kHealthy && path.verdict.state != verdict.state) {
     path.backoff = {};
     // Paths that appear together must not all be due together. One end picks the first moment.

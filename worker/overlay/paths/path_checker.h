@@ -86,6 +86,7 @@ class PathChecker {
   };
   struct Path {
     ProbeTarget target;
+    uint64_t generation = 0;  // of the last set_targets() that named it
     PathVerdict verdict;
     Instant since;
     Instant configured;  // when the target or the peer's process last changed
@@ -116,6 +117,7 @@ class PathChecker {
   // Scheduling (path_schedule.cc).
   static size_t wire_size(const ProbeTarget& target, ProbeKind kind);
   Duration interval(const Path& path, ProbeKind kind) const;
+  Duration first_check_delay(const Path& path);
   void notice_losses(Path& path, Instant now);
   void start_examinations(Instant now);
   void send_routine(ProbeKind kind, size_t max_probes, Instant now);
@@ -123,6 +125,7 @@ class PathChecker {
   void send(Path& path, ProbeFrame::Role role, ProbeKind kind, uint32_t number);
   void send_probes(Path& path, Examination& examination, KindSet kinds);
   void learn(Path& path, uint64_t token, uint16_t paths, Instant now);
+  void forget_sender(const ProbeTarget& target);
   void reconfigure(Path& path, Instant now);
   void answer(const NodeId& from, const PathQuery& query, Instant now);
   void start(Path& path, Purpose purpose, Instant now);
@@ -140,6 +143,7 @@ class PathChecker {
   Rng& rng_;
   std::map<Key, Path> paths_;
   std::map<std::pair<NetworkId, Mac>, Key> senders_;
+  uint64_t generation_ = 0;
   std::map<uint64_t, Check> checks_;
   Instant next_round_;
   Instant next_step_ = Instant::max();  // No examination has an earlier one.

@@ -28,6 +28,7 @@ class PathCheckerTest : public testing::Test {
     std::vector<PathChecker::Effects::Change> changes;
     std::vector<PathCheck> checked;
     size_t notes = 0;
+    size_t notes_on_every_route = 0;
   };
   using Filter = std::function<bool(size_t from, size_t to, const ProbeFrame&)>;
 
@@ -86,6 +87,7 @@ class PathCheckerTest : public testing::Test {
     }
     for (const auto& sent : effects.notes) {
       ++host.notes;
+      if (sent.every_route) ++host.notes_on_every_route;
       const size_t to = host_of(sent.to);
       deliver(to, [this, from, to, note = decode_path_note(sent.bytes).value_or(PathNote())] {
         hosts_[to].core->receive_note(id_of(from), note, now_);
@@ -305,6 +307,35 @@ TEST_F(PathCheckerTest, AFrameWithoutTheTokenIsIgnored) {
   run(3s);
   hosts_[0].core->receive_frame(kShared, {probe_mac(id_of(0)), probe_mac(id_of(1)), 2}, now_);
   EXPECT_TRUE(hosts_[0].core->take_effects().frames.empty());
+}
+
+TEST_F(PathCheckerTest, AHealthyIntroductionNeedsNoRelayOrConnection) {
+  mesh(2);
+  run(5s);
+  EXPECT_EQ(seen(0, 1), kWorks);
+  for (const Host& host : hosts_) EXPECT_EQ(host.notes_on_every_route, 0U);
+}
+
+TEST_F(PathCheckerTest, APeerThatIsNotReadyGetsFewQueriesAndIsCheckedWhenItIs) {
+  mesh(2);
+  hosts_[1].core->set_targets({}, now_);
+  run(30s);
+  EXPECT_LE(hosts_[0].notes, 7U);
+  apply_links();
+  run(2500ms);
+  EXPECT_EQ(seen(0, 1), kWorks);
+  EXPECT_EQ(seen(1, 0), kWorks);
+}
+
+TEST_F(PathCheckerTest, ManyNewPathsAreCheckedWithinOneInterval) {
+  resolution_ = 200ms;
+  plant(PathState::kBroken, true);
+  mesh(61);  // The interval is 18 s.
+  run(4s);
+  for (const Host& host : hosts_) ASSERT_EQ(host.notes, 0U);
+  run(26s);
+  for (size_t peer = 2; peer < hosts_.size(); ++peer) ASSERT_EQ(seen(0, peer), kWorks) << peer;
+  EXPECT_EQ(seen(0, 1), Seen(PathState::kBroken, PathDirection::kBoth));
 }
 
 TEST_F(PathCheckerTest, SmallClustersStayWithinTheBudget) {

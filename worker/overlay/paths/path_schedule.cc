@@ -18,6 +18,8 @@ constexpr size_t kMaxFullPerRound = 1;
 // Examinations that run at the same time. Old peers never answer, so they have their own limit.
 constexpr size_t kMaxSuspicions = 16;
 constexpr size_t kMaxIntroductions = 4;
+// With up to this many paths, a new one is checked immediately.
+constexpr size_t kFewPaths = 32;
 
 }  // namespace
 
@@ -39,6 +41,14 @@ Duration PathChecker::interval(const Path& path, ProbeKind kind) const {
   const Duration second = std::chrono::seconds(1);
   const int64_t left = int64_t{kBytesPerSecond} - second * bytes_of_all(ProbeKind::kTcp) / tcp;
   return std::max(kMinFullInterval, second * bytes_of_all(ProbeKind::kFull) / left);
+}
+
+// When many nodes enter a network, the checks must not compete with its setup, and a peer that is
+// not ready costs several messages. A new path then waits at most as long as a healthy one.
+Duration PathChecker::first_check_delay(const Path& path) {
+  if (paths_.size() <= kFewPaths) return {};
+  const Duration longest = interval(path, ProbeKind::kTcp);
+  return longest - Duration(rng_.below(static_cast<uint64_t>(longest.count() * 3 / 4)));
 }
 
 void PathChecker::tick(Instant now) {
