@@ -112,6 +112,26 @@ TEST_F(ManagerTest, ARepeatedJoinRequestDoesNotLeaveASecondNode) {
   EXPECT_NE(joiner.id, first) << "another key is another node";
 }
 
+TEST_F(ManagerTest, ConcurrentTriesOfOneJoinAllSucceed) {
+  Host& a = *hosts_[0];
+  add_manager("b", a);
+  const std::string join_token = token(Role::kWorker);
+  const SigningRequest key = make_signing_request().value();
+  std::vector<Host*> tries;
+  for (const char* name : {"j1", "j2", "j3", "j4", "j5", "j6"}) tries.push_back(&add_host(name));
+  {
+    std::vector<std::jthread> threads;
+    threads.reserve(tries.size());
+    for (Host* host : tries) {
+      threads.emplace_back([&, host] {
+        const grpc::Status status = enrol(*host, join_token, a, key);
+        EXPECT_TRUE(status.ok()) << status.error_message();
+      });
+    }
+  }
+  for (const Host* host : tries) EXPECT_EQ(host->id, tries[0]->id);
+}
+
 TEST_F(ManagerTest, WorkersMayOnlyDispatch) {
   Host& a = *hosts_[0];
   Host& worker = add_worker("w");

@@ -195,7 +195,9 @@ void CaService::issue(const ca::IssueCertificateRequest& request,
     }
     change(replica_, build, [this, id, &request, response, done](const Result<Answer>& answer) {
       if (!answer && answer.error().code == ErrorClass::kUnauthenticated) ++bad_tokens_;
-      done(answer ? sign_joiner(request.csr(), id, *response) : Status(answer.error()));
+      // The earlier try may also have been ahead of this one in the log.
+      const bool exists = answer || answer.error().code == ErrorClass::kAlreadyExists;
+      done(exists ? sign_joiner(request.csr(), id, *response) : Status(answer.error()));
     });
   });
 }
