@@ -282,6 +282,8 @@ void Worker::on_assignments(const Assignments& assignments, Instant opened) {
   const bool removing = std::ranges::any_of(ports_.sandboxes.removals(Scope::kOverlay),
                                             [](const auto& item) { return item.second.in_kernel; });
   if (shared_changed || removing) kernel_dirty();
+  // The routing mesh must acknowledge a generation even if no service changed with it.
+  if (assignments.services_round != 0 && ports_.on_change) ports_.on_change();
   if (cache_stale || cache_failed_) cache_soon();
 }
 

@@ -126,6 +126,17 @@ TEST_F(ServicesOfAWorker, AreInPlaceOnlyWhenTheNextProcessWouldFollowToo) {
   EXPECT_EQ(host_.disk.assignments.services, std::vector{smaller});
 }
 
+// The leader sends such a generation with a new gossip key, and waits for it to use the key.
+TEST_F(ServicesOfAWorker, AcknowledgeAGenerationThatChangesNothing) {
+  host_.on_change = [this] {
+    host_.worker->on_published_ports_follow(host_.worker->catalogue().services_round());
+  };
+  host_.boot({}, true);
+  say({web()}, 1);
+  say({}, 2);
+  EXPECT_EQ(host_.managers.rounds, (std::vector<uint64_t>{1, 2}));
+}
+
 TEST_F(ServicesOfAWorker, ARestartGoesOnFromTheCache) {
   ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
   say({web()}, 1);
