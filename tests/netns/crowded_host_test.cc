@@ -17,6 +17,7 @@
 #include "tests/netns/probe.h"
 #include "vxlan/netlink/dump.h"
 #include "worker/host/drivers/driver.h"
+#include "worker/host/hostnet/host_engine.h"
 #include "worker/host/hostnet/host_plane.h"
 #include "worker/kernel/namespace_check.h"
 
@@ -195,6 +196,21 @@ TEST_F(CrowdedHost, NotifiedDriftNeedsNoPeriodicPass) {
       {"h1", "nft flush map bridge shoal-guard ports",
        "nft list map bridge shoal-guard ports | grep -q " + port},
   });
+}
+
+// The fault returns before the engine has read the notifications of its own repair.
+TEST_F(CrowdedHost, AFaultThatReturnsImmediatelyIsRepairedAgain) {
+  auto engine =
+      worker::HostEngine::open({.run_dir = lab_.run_dir(1), .host_namespace = lab_.path("h1")});
+  ASSERT_TRUE(engine.ok()) << engine.error().message;
+  (*engine)->set_state(state_);
+  ASSERT_FALSE((*engine)->pass(worker::Look::kEverywhere, false).failed());
+  for (int round = 0; round < 4; ++round) {
+    lab_.in("h1", "ip link set " + bridge() + " mtu 1400");
+    for (const uint64_t token : (*engine)->watches().wait(0)) (*engine)->handle_event(token);
+    (*engine)->pass(worker::Look::kStirred, true);
+    EXPECT_TRUE(succeeds("h1", "ip link show " + bridge() + " | grep -q mtu.1500")) << round;
+  }
 }
 
 TEST_F(CrowdedHost, AnEndpointDoesNotReplaceTheHostsTable) {

@@ -371,6 +371,7 @@ std::optional<HostSight> HostEngine::pass_networks(bool look, HostPass& result) 
   for (const auto& endpoint : state_->endpoints) {
     kept.insert(vxlan::port_name(endpoint->desired.id));
   }
+  const size_t ops_before = result.ops;
   Status done = run(vxlan::plan_host_leftovers(kept, *seen), places(), "host", result);
   if (!done.ok()) result.problems.push_back(done.error());
   for (const auto& network : *state_->networks) {
@@ -383,7 +384,7 @@ std::optional<HostSight> HostEngine::pass_networks(bool look, HostPass& result) 
     if (Result<vxlan::NamespaceState> now = vxlan::dump_marked(socket_)) seen = std::move(now);
   }
   new_networks_.clear();
-  host_links_.remember(*seen);
+  host_links_.remember(*seen, result.ops > ops_before);
   if (result.network_errors.empty()) applied_ = state_->networks;
   return HostSight(std::move(*seen));
 }

@@ -79,7 +79,8 @@ void HostLinks::check(vxlan::NetlinkSocket& socket, int index, bool address_chan
   changes_.networks = !routes || *routes != known->second.routes;
 }
 
-void HostLinks::remember(const vxlan::NamespaceState& seen) {
+void HostLinks::remember(const vxlan::NamespaceState& seen, bool outdated) {
+  changes_.networks = changes_.networks || outdated;
   known_.clear();
   marked_.clear();
   for (const vxlan::Link& link : seen.links) {

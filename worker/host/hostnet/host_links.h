@@ -37,8 +37,9 @@ class HostLinks {
   // kernel does not notify: sysctls and routes.
   void note_period();
   Changes take_changes(vxlan::NetlinkSocket& socket);
-  // `seen` is the result of dump_marked().
-  void remember(const vxlan::NamespaceState& seen);
+  // `seen` is the result of dump_marked(). If links were changed after it, it is `outdated`: a link
+  // that equals it has the same fault again, so the next take_changes() asks for another dump.
+  void remember(const vxlan::NamespaceState& seen, bool outdated);
 
  private:
   struct Known {
