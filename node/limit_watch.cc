@@ -9,19 +9,20 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
+#include <cerrno>
 #include <charconv>
 #include <condition_variable>
 #include <cstring>
 #include <filesystem>
-#include <map>
 #include <mutex>
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/system_ports.h"
+#include "vxlan/netlink/errno_error.h"
 #include "vxlan/netlink/message.h"
 #include "vxlan/netlink/namespace.h"
-#include "vxlan/netlink/socket.h"
 
 namespace shoal::node {
 namespace {
@@ -29,6 +30,7 @@ namespace {
 constexpr char kLimitLog[] = "limits";
 constexpr std::chrono::seconds kLimitCheckInterval{3};
 constexpr size_t kMaxProcFile = 16'384;
+constexpr size_t kMaxTableMessage = 2048;  // Linux sends about 400 bytes.
 
 // Returns the number that follows `label` in a file below /proc.
 std::optional<uint64_t> read_proc_number(const std::string& path, std::string_view label = "") {
@@ -55,24 +57,33 @@ T read_struct(const nlattr* attribute) {
   return value;
 }
 
-// Unlike /proc, netlink shows these tables in every network namespace.
-Result<std::map<Family, NeighborTable>> read_neighbor_tables() {
-  vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open_here());
-  std::map<Family, NeighborTable> tables;
-  const auto take = [&](const nlmsghdr* part) {
-    if (part->nlmsg_type != RTM_NEWNEIGHTBL) return;
-    const uint8_t family = static_cast<const ndtmsg*>(nlmsg_data(part))->ndtm_family;
-    const auto attributes = vxlan::Attributes::of<ndtmsg>(part);
-    const auto limit = attributes.number<uint32_t>(NDTA_THRESH3);
-    if (!limit || (family != AF_INET && family != AF_INET6)) return;
-    tables[family == AF_INET ? Family::kV4 : Family::kV6] = {
+// Unlike /proc, netlink shows these tables in every network namespace. The dump begins with the
+// table, and goes on with the settings of each link. Its cost grows with the square of the links,
+// so only the first message is read. Returns nothing if the kernel lacks the family.
+Result<std::optional<NeighborTable>> read_neighbor_table(Family family) {
+  const std::string action = "read the neighbor table";
+  const UniqueFd fd(socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE));
+  if (!fd.valid()) return vxlan::errno_error(errno, action);
+  const uint8_t number = family == Family::kV4 ? AF_INET : AF_INET6;
+  const vxlan::Message request(RTM_GETNEIGHTBL, NLM_F_DUMP, ndtmsg{.ndtm_family = number});
+  if (send(fd.get(), request.header(), request.header()->nlmsg_len, 0) < 0) {
+    return vxlan::errno_error(errno, action);
+  }
+  alignas(nlmsghdr) std::array<char, kMaxTableMessage> buffer;
+  const ssize_t size = recv(fd.get(), buffer.data(), buffer.size(), MSG_DONTWAIT);
+  if (size < 0) return vxlan::errno_error(errno, action);
+  const auto* const first = reinterpret_cast<const nlmsghdr*>(buffer.data());
+  std::optional<NeighborTable> table;
+  if (!nlmsg_ok(first, static_cast<int>(size)) || first->nlmsg_type != RTM_NEWNEIGHTBL)
+    return table;
+  const auto attributes = vxlan::Attributes::of<ndtmsg>(first);
+  if (const auto limit = attributes.number<uint32_t>(NDTA_THRESH3)) {
+    table = NeighborTable{
         .entries = read_struct<ndt_config>(attributes.find(NDTA_CONFIG)).ndtc_entries,
         .limit = *limit,
         .overflows = read_struct<ndt_stats>(attributes.find(NDTA_STATS)).ndts_table_fulls};
-  };
-  vxlan::Message message(RTM_GETNEIGHTBL, 0, ndtmsg{});
-  SHOAL_TRY(socket.dump(message, "list the neighbor tables", take, [&] { tables.clear(); }));
-  return tables;
+  }
+  return table;
 }
 
 std::optional<HealthWarning> check_daemon_files() {
@@ -165,14 +176,16 @@ void LimitWatch::raise_pending() {
 }
 
 void LimitWatch::check_neighbors(std::vector<HealthWarning>& warnings) {
-  const auto tables = read_neighbor_tables();
-  if (!tables) {
-    return log::debug(kLimitLog, "cannot read the neighbor tables error={}",
-                      tables.error().message);
-  }
-  for (const auto& [family, table] : *tables) {
+  for (const Family family : {Family::kV4, Family::kV6}) {
+    const Result<std::optional<NeighborTable>> read = read_neighbor_table(family);
+    if (!read) {
+      return log::debug(kLimitLog, "cannot read the neighbor tables error={}",
+                        read.error().message);
+    }
+    const std::optional<NeighborTable>& table = *read;
+    if (!table) continue;
     NeighborCheck& check = family == Family::kV4 ? arp_ : nd_;
-    if (auto warning = check.check(table, SystemClock().now())) {
+    if (auto warning = check.check(*table, SystemClock().now())) {
       warnings.push_back(std::move(*warning));
     }
   }
