@@ -82,6 +82,8 @@ Result<size_t> SpaceTable::make(const Vips& wanted) {
 }
 
 Status SpaceTable::write(const Vips& wanted) {
+  // This comes first, because a table that is in place is not written again for its sysctl.
+  const OpenedNamespace space = SHOAL_TRY(open_namespace(space_));
   known_ = false;
   generation_ = SHOAL_TRY(socket_.generation());
   held_.clear();
@@ -92,7 +94,6 @@ Status SpaceTable::write(const Vips& wanted) {
   there_ = true;
   known_ = true;
   most_chains_ = chains_.size() + kSpareChains;
-  const OpenedNamespace space = SHOAL_TRY(open_namespace(space_));
   return vxlan::run_in_namespace(space.fd, [] { return vxlan::write_sysctl(kLiberal, "1", true); });
 }
 
