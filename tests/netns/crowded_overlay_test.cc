@@ -1,8 +1,11 @@
 // On an overlay with many endpoints, the data plane's work follows what changed, and drift is still
 // repaired.
+#include <numeric>
+
 #include "tests/netns/lab.h"
 #include "tests/netns/probe.h"
 #include "vxlan/netlink/socket.h"
+#include "worker/kernel/plane_stats.h"
 
 namespace shoal::testing {
 namespace crowded_overlay_test {
@@ -10,6 +13,20 @@ namespace crowded_overlay_test {
 // This is more than the number of ports up to which every address is announced.
 constexpr int kLocals = 70;
 constexpr int kRemotes = 600;
+
+void add_remotes(worker::WorkerState& state, const NetworkId& network, const Ip& vtep, int count) {
+  for (int i = 0; i < count; ++i) {
+    const auto high = static_cast<uint8_t>(1 + (i >> 8));
+    const auto low = static_cast<uint8_t>(i);
+    state.remote.push_back(
+        {network, {Ip::v4({10, 0, high, low})}, Mac({2, 1, 0, 0, high, low}), vtep});
+  }
+}
+
+uint64_t passes() {
+  const auto counts = worker::PlaneStats::of_process().reconcilers().at("data_plane").passes;
+  return std::reduce(counts.begin(), counts.end());
+}
 
 class CrowdedOverlay : public ::testing::Test {
  protected:
@@ -27,14 +44,7 @@ class CrowdedOverlay : public ::testing::Test {
   }
   worker::WorkerState state() const {
     worker::WorkerState state = topology_.state_of(1);
-    for (int i = 0; i < remotes_; ++i) {
-      const auto high = static_cast<uint8_t>(1 + (i >> 8));
-      const auto low = static_cast<uint8_t>(i);
-      state.remote.push_back({network_,
-                              {Ip::v4({10, 0, high, low})},
-                              Mac({2, 1, 0, 0, high, low}),
-                              topology_.vtep(2)});
-    }
+    add_remotes(state, network_, topology_.vtep(2), remotes_);
     return state;
   }
   size_t apply() {
@@ -93,6 +103,8 @@ TEST_F(CrowdedOverlay, NotificationsAloneRepairDrift) {
            "ip link set veend5x00000 down name renamed",
            "bridge fdb del 02:00:00:00:00:05 dev veend5x00000 master",
            "bridge fdb replace 02:00:00:00:00:05 dev veend6x00000 master static",
+           "bridge fdb replace 02:00:00:00:00:05 dev veend6x00000 master permanent",
+           "bridge fdb replace 02:00:00:00:00:05 dev br0 self permanent",
            "bridge fdb add 02:00:00:00:99:99 dev veend6x00000 master static",
            "bridge fdb del 02:01:00:00:01:07 dev vxlan0 self dst 192.168.90.12",
            "bridge fdb replace 02:01:00:00:01:07 dev vxlan0 self dst 192.168.90.77",
@@ -115,6 +127,31 @@ TEST_F(CrowdedOverlay, ThePeriodicPassReachesEveryEndpoint) {
   const std::string files = "/proc/sys/net/ipv6/conf/ve*/accept_ra";
   in_overlay("for file in " + files + "; do echo 1 > $file; done");
   EXPECT_TRUE(eventually([&] { return in_overlay("sort -u " + files) == "0\n"; }));
+}
+
+TEST_F(CrowdedOverlay, ThePeriodicPassChecksTheDevicesBetweenDumps) {
+  // With this period, the next dump is due only after two minutes.
+  start(std::chrono::seconds(1));
+  const std::string file = "/proc/sys/net/ipv6/conf/vxlan0/accept_ra";
+  in_overlay("echo 1 > " + file);
+  EXPECT_TRUE(eventually([&] { return in_overlay("cat " + file) == "0\n"; }));
+}
+
+TEST(CrowdedOverlayOfOneEndpoint, IsRarelyDumped) {
+  Lab lab(1);
+  Topology topology(lab);
+  const NetworkId network = topology.add_network(1, {"10.0.0.0/16"});
+  topology.add_endpoint(1, 1, network, {"10.0.0.1/16"});
+  worker::WorkerState state = topology.state_of(1);
+  add_remotes(state, network, topology.vtep(2), kRemotes);
+  lab.set_full_pass(std::chrono::milliseconds(5));
+  EXPECT_EQ(set_state(lab.start(1), state).failures(), std::set<std::string>());
+  const uint64_t first = passes();
+  const auto before = vxlan::NetlinkUsage::now();
+  ASSERT_TRUE(eventually([&] { return passes() >= first + 64; }));
+  const uint64_t answers = vxlan::NetlinkUsage::now().answers - before.answers;
+  // A dump returns two entries for each remote endpoint.
+  EXPECT_LT(answers / (passes() - first), uint64_t{2} * kRemotes / 16);
 }
 
 TEST_F(CrowdedOverlay, OnlyAnAddressThatWasUsedBeforeIsAnnounced) {

@@ -25,10 +25,6 @@ constexpr const char* kComponent = "data_plane";
 constexpr const char* kNamespacePrefix = "shoal-";
 // Taken while the data-path address is on no interface: Ethernet's.
 constexpr uint32_t kUsualMtu = 1500;
-// The dumps of the overlays' FDB and neighbor entries are spaced so that they read this many in a
-// period on average, which takes about a millisecond. They are never more periods apart than this.
-constexpr size_t kEntriesPerPeriod = 256;
-constexpr size_t kMaxPeriodsBetweenScans = 128;
 
 }  // namespace
 
@@ -120,12 +116,9 @@ void Engine::stir_endpoints(bool everywhere) {
   if (everywhere) {
     const auto slice = round_.next(models_.locals());
     stirred.insert(slice.keys.begin(), slice.keys.end());
-    size_t entries = 0;
-    for (const auto& [network, model] : models_.all()) entries += model.entries();
-    const size_t periods = std::min(entries / kEntriesPerPeriod, kMaxPeriodsBetweenScans);
-    if (++periods_since_scan_ >= periods && slice.starts_round) {
-      periods_since_scan_ = 0;
-      for (auto& [network, work] : work_) work.rescan = true;
+    for (auto& [network, work] : work_) ++work.periods_since_scan;
+    for (const NetworkId& network : overlay_round_.next(work_).keys) {
+      work_.at(network).check_periodically(models_.all().at(network));
     }
   }
   for (const EndpointId& id : stirred) {

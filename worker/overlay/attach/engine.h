@@ -3,8 +3,8 @@
 //
 // A pass costs what changed. It applies the changes of the desired state (OverlayModels), and
 // trusts what it applied before. A repair also checks the objects that the kernel notified
-// (OverlayWork). A periodic pass checks the host's rules and a slice of the endpoints, and dumps
-// the overlays' namespaces once in a round of slices.
+// (OverlayWork). A periodic pass checks the host's rules, a slice of the endpoints and a slice of
+// the overlays.
 #pragma once
 
 #include <functional>
@@ -90,7 +90,7 @@ class Engine {
   bool dns_needed_elsewhere(const NamespaceRef& space) const;
   void forget_endpoints(PassResult& result);
   void forget_overlays(PassResult& result, bool everywhere);
-  // Adds what the kernel notified in the endpoints' namespaces, and a periodic pass's slice.
+  // Adds what the kernel notified in the endpoints' namespaces, and a periodic pass's slices.
   void stir_endpoints(bool everywhere);
   void tell_attaching(PassResult& result) const;
 
@@ -153,7 +153,7 @@ class Engine {
   std::set<EndpointId> touched_;        // changed, notified or checked since the last pass ended
   std::set<NetworkId> checked_;         // This pass has seen or made changes to their devices.
   ScanRound<EndpointId> round_;
-  size_t periods_since_scan_ = 0;
+  ScanRound<NetworkId> overlay_round_;
   Barrier barrier_{host_, watches_};
   EspEnd esp_end_{host_};
   TunnelEnd tunnel_end_{options_, host_, esp_end_};

@@ -14,6 +14,11 @@ namespace {
 constexpr size_t kAlwaysAnnouncePorts = 64;
 // This is a /16. Beyond it, every address is announced.
 constexpr size_t kMaxUsedAddresses = 1 << 16;
+// The periodic dump is only a safeguard, because the kernel notifies every change of an entry. A
+// dump of neighbors walks the entries of all namespaces of the machine. An overlay is therefore
+// dumped once in as many periods as it has entries and ports, within these bounds.
+constexpr size_t kMinPeriodsBetweenScans = 16;
+constexpr size_t kMaxPeriodsBetweenScans = 128;
 
 bool is_uplink_name(std::string_view name) {
   return name == vxlan::kVxlanName || name == vxlan::kTunnelName;
@@ -50,6 +55,7 @@ void OverlayWork::note(const vxlan::Notifications& notifications, const OverlayM
   std::map<int, bool> removed_links;
   std::map<vxlan::Fdb, std::optional<bool>> fdb;  // whether it is static; nothing: absent
   std::map<std::pair<std::string, Ip>, std::optional<vxlan::Neigh>> neighs;
+  std::map<Mac, std::string> bridged;  // the port that the bridge's entry names
   for (const vxlan::Notification& each : notifications.all) {
     if (each.kind == Kind::kLink) {
       std::string& name = names_[each.index];
@@ -66,6 +72,7 @@ void OverlayWork::note(const vxlan::Notifications& notifications, const OverlayM
       // The bridge's own entries are those of the path probes.
       if (name == vxlan::kBridgeName && each.removed) links.insert(name);
       if (self && name != vxlan::kVxlanName) continue;
+      if (!self && !each.removed) bridged[*each.mac] = name;
       const auto vtep = self ? std::optional(each.ip.value_or(Ip())) : std::nullopt;
       const bool is_static = (each.state & (NUD_PERMANENT | NUD_NOARP)) != 0;
       fdb[{name, *each.mac, vtep}] = shows_fdb(each) ? std::optional(is_static) : std::nullopt;
@@ -83,6 +90,10 @@ void OverlayWork::note(const vxlan::Notifications& notifications, const OverlayM
     vxlan::Fdb entry = key;
     entry.is_static = is_static.value_or(true);
     note_fdb(entry, is_static.has_value(), model);
+  }
+  // When an entry moves to another port, the kernel notifies no removal from the old one.
+  for (const auto& [mac, port] : bridged) {
+    if (model.bridge_port_of(mac).value_or(port) != port) rescan = true;
   }
   for (const auto& [key, shown] : neighs) {
     const vxlan::Neigh* const wanted = model.neigh(key.first, key.second);
@@ -124,6 +135,7 @@ void OverlayWork::note_fdb(const vxlan::Fdb& fdb, bool present, const OverlayMod
 
 void OverlayWork::note(const vxlan::NamespaceState& seen, const OverlayModel& model) {
   rescan = false;
+  periods_since_scan = 0;
   links.clear();
   names_.clear();
   entries.clear();
@@ -142,10 +154,20 @@ void OverlayWork::note(const vxlan::NamespaceState& seen, const OverlayModel& mo
   for (const auto& [id, local] : model.locals()) {
     if (local.desired && !(intact.contains(id) && entries.contains(id))) due.insert(id);
   }
-  if (std::exchange(scanned_, true)) return;
-  // Endpoints that an earlier process attached may have cached any address.
-  history_lost_ = std::ranges::count(seen.links, vxlan::LinkKind::kVeth, &vxlan::Link::kind) > 0;
+  if (!std::exchange(scanned_, true)) {
+    // Endpoints that an earlier process attached may have cached any address.
+    history_lost_ = std::ranges::count(seen.links, vxlan::LinkKind::kVeth, &vxlan::Link::kind) > 0;
+  }
+  // A plan that failed halfway may have added entries that were never recorded.
   for (const vxlan::Neigh& neigh : seen.neighs) needs_announcement(neigh.ip, model);
+}
+
+void OverlayWork::check_periodically(const OverlayModel& model) {
+  links.emplace(vxlan::kBridgeName);
+  const size_t size = model.entries() + model.locals().size();
+  if (periods_since_scan >= std::clamp(size, kMinPeriodsBetweenScans, kMaxPeriodsBetweenScans)) {
+    rescan = true;
+  }
 }
 
 bool OverlayWork::needs_announcement(const Ip& address, const OverlayModel& model) {

@@ -19,6 +19,9 @@ class OverlayWork {
   void note(const vxlan::Notifications& notifications, const OverlayModel& model);
   // Takes a dump of the whole namespace. Endpoints whose port or entry is wrong become due.
   void note(const vxlan::NamespaceState& seen, const OverlayModel& model);
+  // Requests a check of the devices, whose sysctls the kernel does not notify, and sometimes a
+  // dump.
+  void check_periodically(const OverlayModel& model);
   // Whether a repair has something to check.
   bool is_stirred() const { return rescan || !links.empty() || !stirred.empty(); }
 
@@ -36,6 +39,7 @@ class OverlayWork {
   std::set<EndpointId> stirred;
   // The MAC that the bridge is believed to forward to each endpoint's port.
   std::map<EndpointId, Mac> entries;
+  size_t periods_since_scan = 0;
 
  private:
   void note_link(const std::string& name, bool removed, const OverlayModel& model);

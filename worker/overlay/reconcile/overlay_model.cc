@@ -358,6 +358,19 @@ bool OverlayModel::has_entries_at(const std::string& port) const {
   return std::ranges::count(floating_entries_.fdb, port, &vxlan::Fdb::link) > 0;
 }
 
+std::optional<std::string> OverlayModel::bridge_port_of(const Mac& mac) const {
+  for (auto [entry, end] = claims_.equal_range(mac); entry != end; ++entry) {
+    const Local* const local = entry->second.local;
+    if (local != nullptr && local->desired) return vxlan::port_name(local->spec.id);
+  }
+  for (const auto& entries : {uplink_entries(mac), floating_entries_.fdb}) {
+    for (const vxlan::Fdb& fdb : entries) {
+      if (fdb.mac == mac && !fdb.vtep) return fdb.link;
+    }
+  }
+  return std::nullopt;
+}
+
 const vxlan::Neigh* OverlayModel::neigh(const std::string& link, const Ip& ip) const {
   const auto found = neighs_.all().lower_bound({link, ip, Mac()});
   if (found == neighs_.all().end()) return nullptr;

@@ -79,6 +79,8 @@ class OverlayModel {
   const TrackedSet<vxlan::Fdb>& fdb() const { return fdb_; }
   // Whether a virtual MAC is forwarded to this port.
   bool has_entries_at(const std::string& port) const;
+  // Returns nothing if the bridge should have no entry for the MAC.
+  std::optional<std::string> bridge_port_of(const Mac& mac) const;
   const vxlan::Neigh* neigh(const std::string& link, const Ip& ip) const;
   size_t entries() const { return fdb_.all().size() + neighs_.all().size(); }
   const TrackedSet<vxlan::GuardMember>& guarded() const { return guarded_; }
