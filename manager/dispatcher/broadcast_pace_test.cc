@@ -106,6 +106,22 @@ TEST_F(LargeClusterTest, TheWaitForABroadcastDoesNotShortenTheDraining) {
   EXPECT_EQ(may_stop(task), true);
 }
 
+TEST_F(LargeClusterTest, UpdatedAndRemovedServicesDoNotWait) {
+  join_all();
+  ServiceSpec spec = spec_of("web");
+  const ServiceId web = create(spec);
+  for (int i = 0; i < 2 * BroadcastPace::kBurst; ++i) join();
+  clear();
+  spec.task.networks[0].aliases = {"shop"};
+  run(UpdateService{.id = web, .spec = spec});
+  pump();
+  ASSERT_EQ(views('b').size(), 1U);
+  EXPECT_EQ(views('b')[0].networks.at(0).aliases, spec.task.networks[0].aliases);
+  run(RemoveService{web});
+  pump();
+  EXPECT_EQ(last('b').removed_services, std::vector{web});
+}
+
 TEST(BroadcastPaceTest, UrgentBroadcastsDoNotPostponeTheOthers) {
   BroadcastPace pace;
   const Instant now = Instant{} + seconds(100);

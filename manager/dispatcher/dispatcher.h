@@ -24,7 +24,7 @@
 //
 // What all sessions are told alike is collected once and shared; a session that was busy then
 // remembers for itself what it missed. Lists come in messages of kMaxListed objects. In a large
-// cluster, changes to nodes and to existing services are collected for longer (broadcast_pace.h).
+// cluster, changes to nodes and to services' backends are collected for longer (broadcast_pace.h).
 //
 // Of services all nodes have the same view (service_views.h). A node gets its own tasks with their
 // endpoints, never before these; one that is not wanted any more is told to it at once, and that it

@@ -109,6 +109,7 @@ void ServiceViews::renew(const ServiceId& id, const Changed& changed, Instant no
 }
 
 bool ServiceViews::renew_service(const Service& service, Told& told, News& news) const {
+  told.spec_version = service.spec_version;
   std::vector<ServicePort> host_ports = ports_of(service, PublishMode::kHost);
   if (service.spec.labels != told.labels || host_ports != told.host_ports) {
     for (const Task* task : store_.tasks_of(service.id)) {
@@ -161,8 +162,12 @@ Instant ServiceViews::due(const ServiceId& id) const {
   const auto told = told_.find(id);
   if (told == told_.end()) return Instant{};
   const size_t backends = told->second.view.backends.size();
-  if (backends <= kSmallView) return held_until_;
-  return std::max(held_until_, told->second.at + kViewSpacing * static_cast<int64_t>(backends));
+  // A new service never waits, and may take the name or a port that this one has just given up.
+  const Service* service = store_.service(id);
+  const bool same_spec = service != nullptr && service->spec_version == told->second.spec_version;
+  const Instant held_until = same_spec ? held_until_ : Instant{};
+  if (backends <= kSmallView) return held_until;
+  return std::max(held_until, told->second.at + kViewSpacing * static_cast<int64_t>(backends));
 }
 
 Instant ServiceViews::next_deadline() const {

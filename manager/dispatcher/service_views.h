@@ -39,7 +39,7 @@ class ServiceViews {
     std::vector<TaskId> tasks;     // whose nodes are told other labels or ports of their service
   };
   News renew(Instant now);
-  // Before `time`, renew() reports only new services.
+  // Before `time`, renew() reports only services that were created, updated or removed.
   void hold_until(Instant time) { held_until_ = time; }
   // When renew() has something that was held back.
   Instant next_deadline() const;
@@ -56,6 +56,7 @@ class ServiceViews {
     // For the nodes of its tasks alone.
     Labels labels;
     std::vector<ServicePort> host_ports;
+    uint64_t spec_version = 0;
     Instant at;
   };
 
