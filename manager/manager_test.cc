@@ -112,6 +112,34 @@ TEST_F(ManagerTest, ARepeatedJoinRequestDoesNotLeaveASecondNode) {
   EXPECT_NE(joiner.id, first) << "another key is another node";
 }
 
+TEST_F(ManagerTest, AJoinRequestNeverGetsTheIdentityOfAMember) {
+  Host& a = *hosts_[0];
+  Host& b = add_host("b");
+  const SigningRequest key = make_signing_request().value();
+  ASSERT_TRUE(enrol(b, token(Role::kManager), a, key).ok());
+  b.open();
+  const Status joined = b.wait_for([&](Manager::Done done) {
+    b.manager->join({a.port.address()}, std::chrono::seconds(20), std::move(done));
+  });
+  ASSERT_TRUE(joined.ok()) << joined.error().message;
+  Host& late = add_host("late");
+  ASSERT_TRUE(enrol(late, token(Role::kManager), a, key).ok());
+  EXPECT_NE(late.id, b.id);
+
+  // A follower that lags would forward the same request under the ID of its first try.
+  ca::IssueCertificateRequest request;
+  request.set_csr(key.csr);
+  request.set_token(token(Role::kManager));
+  ca::IssueCertificateResponse response;
+  grpc::ClientContext context;
+  set_deadline(context);
+  context.AddMetadata(kRequestIdMetadata, b.id.str());
+  const grpc::Status status = ca::Ca::NewStub(manager_channel(b.files, a.port.address().str()))
+                                  ->IssueCertificate(&context, request, &response);
+  EXPECT_THAT(status.error_message(), ::testing::HasSubstr("has already joined"));
+  EXPECT_EQ(response.certificate(), "");
+}
+
 TEST_F(ManagerTest, ConcurrentTriesOfOneJoinAllSucceed) {
   Host& a = *hosts_[0];
   add_manager("b", a);

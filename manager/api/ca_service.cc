@@ -19,6 +19,10 @@ bool same_secret(const std::string& a, const std::string& b) {
   return a.size() == b.size() && sodium_memcmp(a.data(), b.data(), a.size()) == 0;
 }
 
+bool has_joined(const Node& node) {
+  return node.status.state != NodeState::kUnknown || node.raft_id != 0;
+}
+
 // A joiner repeats its request after a timeout, perhaps at another manager. Deriving the node's ID
 // from the request lets the repetition find the node that the first try created. Returns nothing,
 // for a random ID, if that node has since registered or was removed.
@@ -26,7 +30,7 @@ std::string id_for_join(const Store& store, const ca::IssueCertificateRequest& r
   const crypto::Sha256 digest = crypto::sha256(as_bytes(request.token() + request.csr()));
   const NodeId id = NodeId::from_random(std::span(digest).first<16>());
   const Node* node = store.node(id);
-  const bool used = node != nullptr && node->status.state != NodeState::kUnknown;
+  const bool used = node != nullptr && has_joined(*node);
   return used || store.was_removed(id) ? "" : id.str();
 }
 
@@ -207,6 +211,10 @@ Status CaService::sign_joiner(const std::string& csr, const NodeId& id,
   const Store& store = replica_.store();
   const Node* node = store.node(id);
   if (node == nullptr) return not_found("the node was removed while it was joining: join again");
+  // The manager that chose the ID may lag. A token must never yield the identity of a member.
+  if (has_joined(*node)) {
+    return conflict("node " + id.str() + " has already joined with this request: join again");
+  }
   response.set_certificate(SHOAL_TRY(sign(csr, id, node->spec.role)));
   response.set_node_id(id.str());
   response.set_cluster_id(store.cluster()->id.str());
