@@ -3,7 +3,7 @@
 
 Each size has a lab host that is a cluster of its own, so the manager's work is included. The hosts
 take turns: in each round, one attaches a few namespaces and detaches them again. The CPU time of an
-operation includes the work that follows it, less what the daemon uses at rest in the same time.
+operation includes all the daemon's work in the 0.15 s that follow it.
 """
 
 import argparse
@@ -59,12 +59,11 @@ class Host:
         self.spare = crowd.namespaces(BATCH)
 
     def charge(self, what, action):
-        begun, cpu, threads = time.monotonic(), cpu_ms(self.pid), thread_ms(self.pid)
+        cpu, threads = cpu_ms(self.pid), thread_ms(self.pid)
         for name in self.spare:
             action(name)
             time.sleep(PAUSE_SECONDS)
-        at_rest = self.idle * (time.monotonic() - begun) * 1e3
-        self.cpu[what].add((cpu_ms(self.pid) - cpu - at_rest) / BATCH)
+        self.cpu[what].add((cpu_ms(self.pid) - cpu) / BATCH)
         self.threads[what] += thread_ms(self.pid) - threads
 
     def take_turn(self):
@@ -126,8 +125,8 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--sizes", type=int, nargs="+", default=SIZES)
     parser.add_argument("--networks", type=int, default=1, help="overlays that share the endpoints")
-    parser.add_argument("--rounds", type=int, default=4)
-    parser.add_argument("--idle-seconds", type=int, default=10)
+    parser.add_argument("--rounds", type=int, default=10)
+    parser.add_argument("--idle-seconds", type=int, default=60)
     parser.add_argument("--keep", action="store_true",
                         help="leave the lab up; it is named by SHOAL_LAB, or else `density`")
     options = parser.parse_args()
