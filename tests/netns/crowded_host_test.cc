@@ -4,9 +4,12 @@
 #include <netinet/in.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
+#include <csignal>
 #include <filesystem>
 #include <future>
 #include <mutex>
@@ -236,6 +239,47 @@ TEST_F(CrowdedHost, ThePeriodicPassFindsTheRest) {
   });
   lab_.remove_namespace(name(9));
   EXPECT_TRUE(eventually([&] { return gone() == std::set{id(9)}; }));
+}
+
+TEST_F(CrowdedHost, EndpointsOfOneProcessShareAPidfdAndAllSeeItsExit) {
+  const auto pidfds = [] {
+    return std::ranges::count_if(
+        std::filesystem::directory_iterator("/proc/self/fd"), [](const auto& entry) {
+          std::error_code closed;
+          return read_symlink(entry.path(), closed).string().find("pidfd") != std::string::npos;
+        });
+  };
+  worker::NamespaceRef process;
+  process.pid = fork();
+  ASSERT_GE(process.pid, 0);
+  if (process.pid == 0) {
+    alarm(60);
+    while (true) pause();
+  }
+  auto first_watches = worker::WatchSet::make();
+  auto second_watches = worker::WatchSet::make();
+  ASSERT_TRUE(first_watches.ok() && second_watches.ok());
+  worker::EndpointSet first(*first_watches);
+  worker::EndpointSet second(*second_watches);
+  for (const int number : {1, 2, 3}) EXPECT_TRUE(first.ensure(id(number), process).ok());
+  EXPECT_TRUE(second.ensure(id(4), process).ok());
+  second.erase(id(4));
+  EXPECT_TRUE(second.ensure(id(5), process).ok());
+  first.erase(id(1));
+  EXPECT_EQ(pidfds(), 1);
+
+  kill(process.pid, SIGKILL);
+  waitpid(process.pid, nullptr, 0);
+  const auto ended = [](worker::WatchSet& watches, worker::EndpointSet& endpoints) {
+    for (const uint64_t token : watches.wait(0)) endpoints.handle_event(token);
+    std::set<EndpointId> ids;
+    for (const auto& [gone, reason] : endpoints.take_ended(false)) ids.insert(gone);
+    for (const EndpointId& gone : ids) endpoints.erase(gone);
+    return ids;
+  };
+  EXPECT_EQ(ended(*first_watches, first), (std::set{id(2), id(3)}));
+  EXPECT_EQ(ended(*second_watches, second), std::set{id(5)});
+  EXPECT_EQ(pidfds(), 0);
 }
 
 TEST_F(CrowdedHost, WorksWithoutTheCapabilityToShareMonitors) {

@@ -26,15 +26,33 @@ Result<EndpointHandle*> EndpointSet::ensure(const EndpointId& id, const Namespac
                                             const vxlan::NamespaceIdentity& host) {
   if (EndpointHandle* const held = find(id)) return held;
   EndpointHandle handle = SHOAL_TRY(EndpointHandle::open(space));
-  if (handle.process.valid()) {
-    handle.process_token = SHOAL_TRY(watches_.add(handle.process.get(), WatchSet::Tell::kOnce));
-  }
   if (handle.opened.fd.identity() != host) {
     handle.rules_watched = SHOAL_TRY(namespaces_.add(id, handle.opened.fd));
   }
-  if (handle.process_token != 0) processes_.emplace(handle.process_token, id);
+  // The periodic pass polls a process that is not watched.
+  if (handle.process && !watch_process(id, handle.process->get())) handle.process.reset();
   handles_.emplace(id, std::move(handle));
   return find(id);
+}
+
+Status EndpointSet::watch_process(const EndpointId& id, int pidfd) {
+  if (!processes_.contains(pidfd)) {
+    const uint64_t token = SHOAL_TRY(watches_.add(pidfd, WatchSet::Tell::kOnce));
+    processes_[pidfd].token = token;
+    pidfds_.emplace(token, pidfd);
+  }
+  processes_.at(pidfd).endpoints.insert(id);
+  return ok_status();
+}
+
+void EndpointSet::unwatch_process(const EndpointId& id, int pidfd) {
+  Process& process = processes_.at(pidfd);
+  process.endpoints.erase(id);
+  if (!process.endpoints.empty()) return;
+  // Another set may keep the descriptor open.
+  watches_.remove(pidfd);
+  pidfds_.erase(process.token);
+  processes_.erase(pidfd);
 }
 
 EndpointHandle* EndpointSet::find(const EndpointId& id) {
@@ -73,7 +91,7 @@ std::shared_ptr<EndpointHandle> EndpointSet::take(const EndpointId& id) {
   close_sockets(found->second);
   auto handle = std::make_shared<EndpointHandle>(std::move(found->second));
   namespaces_.remove(id);
-  processes_.erase(handle->process_token);
+  if (handle->process) unwatch_process(id, handle->process->get());
   std::erase(in_use_, id);
   deferred_.erase(id);
   stirred_.erase(id);
@@ -83,8 +101,9 @@ std::shared_ptr<EndpointHandle> EndpointSet::take(const EndpointId& id) {
 }
 
 bool EndpointSet::handle_event(uint64_t token) {
-  if (const auto process = processes_.find(token); process != processes_.end()) {
-    ended_.insert(process->second);
+  if (const auto pidfd = pidfds_.find(token); pidfd != pidfds_.end()) {
+    const std::set<EndpointId>& endpoints = processes_.at(pidfd->second).endpoints;
+    ended_.insert(endpoints.begin(), endpoints.end());
     return true;
   }
   bool stirred = false;
@@ -93,9 +112,14 @@ bool EndpointSet::handle_event(uint64_t token) {
     if (change == kDnsRules || change == kLost) handles_.at(id).rules_changed = true;
     // A workload replaces a route in several steps, and a routing daemon changes routes all the
     // time. Neither it nor a flood of notifications may cause more than one check in each period.
-    const bool urgent = change == kInterface || change == kDnsRules;
-    (urgent ? stirred_ : deferred_).insert(id);
-    stirred = stirred || urgent;
+    if (change == kInterface || change == kDnsRules) {
+      stirred_.insert(id);
+      stirred = true;
+    } else {
+      deferred_.insert(id);
+    }
+    // A check that is due anyway covers the routes too.
+    if (stirred_.contains(id)) deferred_.erase(id);
   });
   return stirred;
 }
@@ -126,7 +150,7 @@ std::map<EndpointId, std::string> EndpointSet::take_ended(bool everywhere) {
     const bool all = is_small_host(handles_.size());
     size_t turn = ++periods_;
     for (const auto& [id, handle] : handles_) {
-      const bool notified = handle.process.valid() || (handle.bind_mounted && !unmounted);
+      const bool notified = handle.process || (handle.bind_mounted && !unmounted);
       if (++turn % kNameCheckPeriods == 0 || all || !notified) look(id, handle);
     }
     stirred_.merge(deferred_);

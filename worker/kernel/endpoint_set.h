@@ -1,8 +1,8 @@
 // EndpointSet: the endpoints whose namespaces a plane holds open, which of them something happened
 // to, and which are gone. Owned by the plane's thread.
 //
-// An endpoint costs one descriptor for its namespace, and one more for its process if it has one.
-// Only the handles that were used last keep their sockets open.
+// An endpoint costs one descriptor for its namespace, and a process that names namespaces costs one
+// in all sets together. Only the handles that were used last keep their sockets open.
 #pragma once
 
 #include <deque>
@@ -68,6 +68,13 @@ class EndpointSet {
   std::set<EndpointId> gone_ids() const;
 
  private:
+  struct Process {
+    uint64_t token = 0;
+    std::set<EndpointId> endpoints;
+  };
+
+  Status watch_process(const EndpointId& id, int pidfd);
+  void unwatch_process(const EndpointId& id, int pidfd);
   void use(const EndpointId& id);
   void close_sockets(EndpointHandle& handle);
   // Returns whether anything was mounted or unmounted since the last call.
@@ -77,9 +84,10 @@ class EndpointSet {
   BackgroundCloser closer_;
   EndpointWatch namespaces_;
   std::map<EndpointId, EndpointHandle> handles_;
-  std::map<uint64_t, EndpointId> processes_;  // by token
-  std::deque<EndpointId> in_use_;             // most recently used first
-  std::set<EndpointId> deferred_;             // to be stirred by the next periodic pass
+  std::map<int, Process> processes_;  // by pidfd
+  std::map<uint64_t, int> pidfds_;    // by token
+  std::deque<EndpointId> in_use_;     // most recently used first
+  std::set<EndpointId> deferred_;     // to be stirred by the next periodic pass
   UniqueFd mounts_;
   size_t periods_ = 0;
   std::map<EndpointId, Gone> gone_;

@@ -8,6 +8,8 @@
 
 #include <array>
 #include <cerrno>
+#include <mutex>
+#include <utility>
 
 #include "vxlan/netlink/announce.h"
 #include "vxlan/netlink/errno_error.h"
@@ -24,6 +26,38 @@ bool is_bind_mount(const NamespaceRef& ref) {
   return !ref.path.empty() && !ref.path.starts_with("/proc/") &&
          lstat(ref.path.c_str(), &info) == 0 && info.st_ino == ref.inode &&
          info.st_dev == ref.device;
+}
+
+// A container has a handle for each of its networks, in several reconcile loops, and they share one
+// pidfd. Returns null if there is none, as before Linux 5.3: the periodic pass then notices an
+// exit.
+Result<std::shared_ptr<const UniqueFd>> share_pidfd(const NamespaceRef& ref) {
+  struct Pidfds {
+    std::mutex mutex;  // guards `by_process`
+    std::map<std::pair<int32_t, uint64_t>, std::weak_ptr<const UniqueFd>> by_process;
+  };
+  // It is never destroyed, because a reconcile loop may outlive the static objects.
+  static auto* const pidfds = new Pidfds;
+  const std::pair key(ref.pid, ref.pid_start_time);
+  const std::lock_guard lock(pidfds->mutex);
+  if (const auto known = pidfds->by_process.find(key); known != pidfds->by_process.end()) {
+    if (std::shared_ptr<const UniqueFd> shared = known->second.lock()) return shared;
+  }
+  UniqueFd fd(static_cast<int>(syscall(SYS_pidfd_open, ref.pid, 0)));
+  if (!fd.valid()) {
+    if (errno == ESRCH) return not_found("process " + std::to_string(ref.pid) + " exited");
+    return std::shared_ptr<const UniqueFd>();
+  }
+  std::shared_ptr<const UniqueFd> shared(new UniqueFd(std::move(fd)), [key](const UniqueFd* last) {
+    delete last;
+    const std::lock_guard erasing(pidfds->mutex);
+    const auto known = pidfds->by_process.find(key);
+    if (known != pidfds->by_process.end() && known->second.expired()) {
+      pidfds->by_process.erase(known);
+    }
+  });
+  pidfds->by_process.insert_or_assign(key, shared);
+  return shared;
 }
 
 // The overlay namespace only bridges: no addresses are made, no router is listened to, nothing is
@@ -69,14 +103,8 @@ Result<OverlayHandle> OverlayHandle::open(const std::string& path) {
 
 Result<EndpointHandle> EndpointHandle::open(const NamespaceRef& ref) {
   OpenedNamespace opened = SHOAL_TRY(open_namespace(ref));
-  vxlan::UniqueFd process;
-  if (ref.path.empty()) {
-    process = vxlan::UniqueFd(static_cast<int>(syscall(SYS_pidfd_open, ref.pid, 0)));
-    // Without pidfds (before Linux 5.3) the periodic pass notices the end.
-    if (!process.valid() && errno == ESRCH) {
-      return not_found("process " + std::to_string(ref.pid) + " exited");
-    }
-  }
+  std::shared_ptr<const UniqueFd> process;
+  if (ref.path.empty()) process = SHOAL_TRY(share_pidfd(opened.ref));
   vxlan::NetlinkSocket socket = vxlan::NetlinkSocket::on_demand(opened.fd);
   const bool bind_mounted = is_bind_mount(opened.ref);
   return EndpointHandle{.requested = ref,

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -52,8 +53,9 @@ class EndpointHandle {
   NamespaceRef requested;  // as the state has it; `opened` has the completed one
   OpenedNamespace opened;
   vxlan::NetlinkSocket socket;
-  vxlan::UniqueFd announcer;                      // sends from the endpoint's interface
-  vxlan::UniqueFd process;                        // a pidfd, when the namespace is named by process
+  vxlan::UniqueFd announcer;  // sends from the endpoint's interface
+  // A pidfd, if a process names the namespace. All handles of that process share it.
+  std::shared_ptr<const vxlan::UniqueFd> process;
   std::optional<vxlan::DesiredEndpoint> applied;  // as in OverlayHandle
   // Its side of the overlay namespace, when that was last looked at and nothing was to be done.
   std::optional<vxlan::NamespaceState> port;
@@ -63,7 +65,6 @@ class EndpointHandle {
   bool rules_watched = false;  // The kernel notifies changes of the nftables rules.
   bool rules_changed = false;  // by whomever, since they were looked at
   bool bind_mounted = false;   // The path is a mount point in the daemon's mount namespace.
-  uint64_t process_token = 0;
 };
 
 // An epoll set whose members are found again by token.
