@@ -29,6 +29,9 @@ namespace {
 
 constexpr char kLimitLog[] = "limits";
 constexpr std::chrono::seconds kLimitCheckInterval{3};
+// The kernel walks the links of all namespaces to answer, and a machine may run many daemons in
+// namespaces. None of those can raise the limit, so they read the tables once in this many checks.
+constexpr uint64_t kNeighborChecksApart = 10;
 constexpr size_t kMaxProcFile = 16'384;
 constexpr size_t kMaxTableMessage = 2048;  // Linux sends about 400 bytes.
 
@@ -137,6 +140,7 @@ LimitWatch::LimitWatch() {
     pending_ = sysctl_minimums(static_cast<uint64_t>(std::max<int64_t>(memory, 0)));
     raise_pending();
   } else {
+    neighbor_checks_apart_ = kNeighborChecksApart;
     log::info(kLimitLog, "not raising kernel limits outside the initial network namespace");
   }
   thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
@@ -147,10 +151,15 @@ void LimitWatch::run(const std::stop_token& stop) {
   std::mutex mutex;
   std::condition_variable_any stopped;
   std::unique_lock lock(mutex);
-  while (!stop.stop_requested()) {
+  std::vector<HealthWarning> of_neighbors;
+  for (uint64_t check = 0; !stop.stop_requested(); ++check) {
     raise_pending();
     std::vector<HealthWarning> warnings = check_counted_resources();
-    check_neighbors(warnings);
+    if (check % neighbor_checks_apart_ == 0) {
+      of_neighbors.clear();
+      check_neighbors(of_neighbors);
+    }
+    warnings.insert(warnings.end(), of_neighbors.begin(), of_neighbors.end());
     health_.set(std::move(warnings));
     stopped.wait_for(lock, stop, kLimitCheckInterval, [] { return false; });
   }

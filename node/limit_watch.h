@@ -27,6 +27,7 @@ class LimitWatch {
 
   // A sysctl of a module stays here until the module is loaded.
   std::vector<SysctlMinimum> pending_;
+  uint64_t neighbor_checks_apart_ = 1;
   NeighborCheck arp_{Family::kV4};
   NeighborCheck nd_{Family::kV6};
   health::Source health_;
