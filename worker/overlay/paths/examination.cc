@@ -45,6 +45,8 @@ bool Examination::is_current(uint32_t number, uint32_t newest) const {
 }
 
 Examination::Step Examination::begin_step(bool introduced) {
+  // Most new paths work, which one probe and its reply prove.
+  const bool hopeful = purpose_ == Purpose::kIntroduction && introduced && !introduced_;
   introduced_ = introduced;
   Step step;
   if (evidence_.second_phase) {
@@ -52,12 +54,14 @@ Examination::Step Examination::begin_step(bool introduced) {
     step.probes = kSmallBit | unproven;
     step.echoes = unproven;
     if (purpose_ != Purpose::kRecheck) step.repeated = unproven;
+  } else if (hopeful) {
+    step.probes = kTcpBit;
   } else if (introduced) {
     step.probes = kSmallBit | kTcpBit;
     step.echoes = kSmallBit;
   }
   // A healthy path needs no query.
-  step.query = steps_ > 0 || !introduced;
+  step.query = !hopeful && (steps_ > 0 || !introduced);
   const bool hurried = introduced || purpose_ == Purpose::kOnDemand;
   every_route_ = every_route_ || unanswered_ >= (hurried ? 1 : 2);
   step.every_route = every_route_;

@@ -60,6 +60,8 @@ class Examination {
   void on_report(const PathReport& report, uint32_t newest);
   // The peer has sent its token for the first time.
   void on_introduced() { unconfirmed_ = 0; }
+  // The peer has sent a query about this path, so it is ready, whatever it reported before.
+  void on_ready() { peer_unready_ = false; }
   // Discards the evidence, because the peer or the overlay has changed.
   void restart(uint32_t newest);
   // Returns the verdict if there is one. `settling` says that a first handshake may be under way.

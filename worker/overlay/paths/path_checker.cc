@@ -6,6 +6,7 @@ namespace shoal::worker {
 namespace {
 
 constexpr Duration kStep = std::chrono::milliseconds(800);
+constexpr Duration kLongestStepWithoutKeys = std::chrono::seconds(2);
 constexpr Duration kStepOnDemand = std::chrono::milliseconds(200);
 static_assert(kStepOnDemand * Examination::kMaxStepsOnDemand < std::chrono::milliseconds(1500));
 constexpr Duration kFirstRetry = std::chrono::seconds(1);
@@ -159,6 +160,7 @@ void PathChecker::answer(const NodeId& from, const PathQuery& query, Instant now
         send(path, ProbeFrame::Role::kEcho, kind, query.number);
       }
       path.retry_at = std::min(path.retry_at, now);
+      if (path.continuous) path.continuous->on_ready();
       if (query.suspects && !path.continuous) path.suspected = true;
     }
   }
@@ -210,12 +212,18 @@ void PathChecker::begin_step(Path& path, Examination& examination, Instant now) 
         .every_route = step.every_route};
     effects_.notes.push_back({path.target.peer, encode_path_note(query), step.every_route});
   }
-  // Rechecks have no limit on their number, so they slow down as the cluster grows.
-  examination.next_step =
-      now + (purpose == Purpose::kOnDemand  ? kStepOnDemand
-             : purpose == Purpose::kRecheck ? interval(path, ProbeKind::kTcp) * 2 / 3
-                                            : kStep);
+  examination.next_step = now + step_length(path, purpose);
   next_step_ = std::min(next_step_, examination.next_step);
+}
+
+Duration PathChecker::step_length(const Path& path, Purpose purpose) const {
+  if (purpose == Purpose::kOnDemand) return kStepOnDemand;
+  const Duration tcp = interval(path, ProbeKind::kTcp);
+  // Rechecks have no limit on their number, so they slow down as the cluster grows.
+  if (purpose == Purpose::kRecheck) return tcp * 2 / 3;
+  if (path.peer_token == 0 || handshake(path).has_keys) return kStep;
+  // A node with many peers may have many handshakes to answer before this one.
+  return std::clamp(tcp / 20, kStep, kLongestStepWithoutKeys);
 }
 
 void PathChecker::finish_if_healthy(Path& path, Instant now) {

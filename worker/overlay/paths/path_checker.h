@@ -130,6 +130,7 @@ class PathChecker {
   void answer(const NodeId& from, const PathQuery& query, Instant now);
   void start(Path& path, Purpose purpose, Instant now);
   void begin_step(Path& path, Examination& examination, Instant now);
+  Duration step_length(const Path& path, Purpose purpose) const;
   void finish_if_healthy(Path& path, Instant now);
   void finish_continuous(Path& path, const PathVerdict& verdict, Instant now);
   void finish_on_demand(Path& path, PathVerdict verdict, Instant now);

@@ -198,11 +198,12 @@ TEST_F(PathCheckerTest, AFaultThatBeginsDuringTheIntroductionIsReportedRightAtBo
     for (size_t passing = 0; passing < 12; ++passing) {
       hosts_.clear();
       plant(fault, true);
-      drops_ = [drops = drops_, left = passing](size_t from, size_t to,
-                                                const ProbeFrame& frame) mutable {
-        return left == 0 ? drops(from, to, frame) : (--left, false);
+      const auto left = std::make_shared<size_t>(passing);
+      drops_ = [drops = drops_, left](size_t from, size_t to, const ProbeFrame& frame) {
+        return *left == 0 ? drops(from, to, frame) : (--*left, false);
       };
       mesh(2);
+      while (*left != 0) run(resolution_);
       run(14s);
       for (const Host& host : hosts_) {
         ASSERT_EQ(host.changes.size(), 1U) << passing;
@@ -302,6 +303,28 @@ TEST_F(PathCheckerTest, WithoutKeysTheHandshakeShowsTheDirection) {
   EXPECT_EQ(check(0), Seen(PathState::kBroken, PathDirection::kUndetermined));
 }
 
+TEST_F(PathCheckerTest, ANodeWithManyPathsWaitsLongerForKeys) {
+  resolution_ = 200ms;
+  create(201);
+  for (size_t peer = 1; peer < hosts_.size(); ++peer) link(0, peer, PathTransport::kTunnel);
+  apply_links();
+  run(120s);
+  const auto remove_keys = [&](bool removed) {
+    hosts_[0].handshake = hosts_[1].handshake = {.has_keys = !removed, .heard = true};
+    drops_ = nullptr;
+    if (removed) plant(PathState::kBroken, true);
+    for (const uint64_t lost = hosts_[1].notes; removed && hosts_[1].notes == lost;) run(200ms);
+  };
+  remove_keys(true);
+  run(7s);
+  remove_keys(false);
+  run(30s);
+  EXPECT_EQ(changes(), 0U);
+  remove_keys(true);
+  run(15s);
+  EXPECT_EQ(seen(0, 1).first, PathState::kBroken);
+}
+
 TEST_F(PathCheckerTest, AFrameWithoutTheTokenIsIgnored) {
   mesh(2);
   run(3s);
@@ -327,6 +350,18 @@ TEST_F(PathCheckerTest, APeerThatIsNotReadyGetsFewQueriesAndIsCheckedWhenItIs) {
   EXPECT_EQ(seen(1, 0), kWorks);
 }
 
+TEST_F(PathCheckerTest, APeerThatBecomesReadyDuringAnIntroductionEndsTheWait) {
+  for (Duration late = 0s; late < 30s; late += 250ms) {
+    hosts_.clear();
+    mesh(2);
+    hosts_[1].core->set_targets({}, now_);
+    run(late);
+    apply_links();
+    run(3s);
+    ASSERT_EQ(seen(0, 1), kWorks) << late.count();
+  }
+}
+
 TEST_F(PathCheckerTest, ManyNewPathsAreCheckedWithinOneInterval) {
   resolution_ = 200ms;
   plant(PathState::kBroken, true);
@@ -336,6 +371,21 @@ TEST_F(PathCheckerTest, ManyNewPathsAreCheckedWithinOneInterval) {
   run(26s);
   for (size_t peer = 2; peer < hosts_.size(); ++peer) ASSERT_EQ(seen(0, peer), kWorks) << peer;
   EXPECT_EQ(seen(0, 1), Seen(PathState::kBroken, PathDirection::kBoth));
+  EXPECT_LE(hosts_[2].notes, 60U * 5 / 4) << "a healthy pair needs one query and one report";
+}
+
+// docs/reference/limits.md gives this bound.
+TEST_F(PathCheckerTest, ANodeWith500NewPathsReportsABrokenOneWithinThreeMinutes) {
+  resolution_ = 200ms;
+  drops_ = [](size_t from, size_t to, const ProbeFrame&) { return (from + to) % 100 == 0; };
+  create(501);
+  for (size_t peer = 1; peer < hosts_.size(); ++peer) link(0, peer);
+  apply_links();
+  run(180s);
+  for (size_t peer = 1; peer < hosts_.size(); ++peer) {
+    const Seen broken(PathState::kBroken, PathDirection::kBoth);
+    ASSERT_EQ(seen(0, peer), peer % 100 == 0 ? broken : kWorks) << peer;
+  }
 }
 
 TEST_F(PathCheckerTest, SmallClustersStayWithinTheBudget) {
