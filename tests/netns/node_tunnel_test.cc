@@ -152,6 +152,36 @@ TEST_F(NodeTunnelTest, WhoAnsweredOnceAndDoesNoMoreIsKnown) {
   EXPECT_TRUE(eventually([&] { return !is_silent(); }, seconds(30)));
 }
 
+TEST_F(NodeTunnelTest, InALargeNetworkOnlyFramesStartHandshakes) {
+  start(1);
+  start(2);
+  attach(2);
+  // Host 1 has no device, and host 2 has no IPv6, so no frame leaves unasked.
+  lab_.in("e2", "sysctl -qw net.ipv6.conf.tap0.disable_ipv6=1");
+  std::vector<vxlan::TunnelPeer> peers;
+  NodeTunnel::Forwarding forwarding;
+  for (int other = 3; peers.size() < NodeTunnel::kMaxPrepared; ++other) {
+    const auto closed = static_cast<uint16_t>(kTunnelPort + other);
+    peers.push_back({identity(other).public_key, HostPort{vtep(1), closed}, {}});
+  }
+  peers.push_back({identity(1).public_key, HostPort{vtep(1), kTunnelPort}, {}});
+  for (const vxlan::TunnelPeer& peer : peers) forwarding.peers.push_back(peer.key);
+  forwarding.hosts[mac(1)] = identity(1).public_key;
+  nodes_[1]->set_peers({{identity(2).public_key, HostPort{vtep(2), kTunnelPort}, {}}});
+  nodes_[2]->set_peers(peers);
+  nodes_[2]->set_forwarding(kVni, forwarding);
+  const auto called = [&] { return nodes_[2]->unanswered(SystemClock().now()).size(); };
+  EXPECT_EQ(called(), 0U);
+
+  lab_.in("e2", "ip neigh add 10.0.1.1 dev tap0 lladdr " + mac(1).str());
+  ping(inside(2), inner(1), 84, milliseconds(1));
+  EXPECT_TRUE(eventually([&] { return nodes_[2]->status().handshakes == 1 && called() == 0; }));
+
+  forwarding.peers.pop_back();
+  nodes_[2]->set_forwarding(kVni, forwarding);
+  EXPECT_GE(called(), vxlan::KeyExchange::kMaxStarting);
+}
+
 TEST_F(NodeTunnelTest, NewKeysUnderTrafficCutNoConnection) {
   connect(Family::kV4, seconds(1));
   TcpFlow flow(inside(1), inside(2), inner(2));

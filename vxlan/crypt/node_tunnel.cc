@@ -95,7 +95,11 @@ void NodeTunnel::work() {
 void NodeTunnel::take(const std::vector<Message>& messages, const Wanted& wanted) {
   const std::lock_guard lock(guard_);
   const Instant now = clock_.now();
-  for (const Message& message : messages) core_.receive(message.from, message.bytes, now);
+  for (const Message& message : messages) {
+    core_.receive(message.from, message.bytes, now);
+    // A response must not wait for a long backlog, because a retry makes it useless.
+    settle();
+  }
   for (const auto& [number, unicast] : wanted) {
     const auto peer = numbers_.find(number);
     if (peer == numbers_.end()) continue;
@@ -251,7 +255,7 @@ void NodeTunnel::forward(Vni vni) {
     const auto peer = peers_.find(key);
     if (peer == peers_.end()) continue;
     told.peers.push_back(peer->second.number);
-    core_.prepare(key, now);
+    if (wanted.peers.size() <= kMaxPrepared) core_.prepare(key, now);
   }
   for (const auto& [mac, key] : wanted.hosts) {
     const auto peer = peers_.find(key);

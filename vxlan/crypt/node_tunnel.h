@@ -105,6 +105,10 @@ class NodeTunnel {
     std::optional<std::set<PublicKey>> unlisted;
   };
 
+  // In a network with more peers, only frames start handshakes. Otherwise all nodes would call a
+  // new one at the same moment, and each change would renew the keys of all idle peers.
+  static constexpr size_t kMaxPrepared = 32;
+
   // Opens the port inside `underlay` and starts the threads.
   static Result<std::unique_ptr<NodeTunnel>> start(const NamespaceFd& underlay, Options options);
   // The TAP devices stay, for who comes next.
@@ -123,8 +127,8 @@ class NodeTunnel {
   Status add_network(Vni vni, const NamespaceFd& space, const std::string& ifname, size_t mtu);
   // The device goes too.
   void remove_network(Vni vni);
-  // Calls the peers in turn, before a frame needs them. Peers that set_peers() has not named yet
-  // count from when it does.
+  // Calls up to kMaxPrepared peers in turn, before a frame needs them. Peers that set_peers() has
+  // not named yet count from when it does.
   void set_forwarding(Vni vni, Forwarding forwarding);
 
   TunnelStatus status();
