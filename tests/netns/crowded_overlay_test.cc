@@ -154,6 +154,25 @@ TEST(CrowdedOverlayOfOneEndpoint, IsRarelyDumped) {
   EXPECT_LT(answers / (passes() - first), uint64_t{2} * kRemotes / 16);
 }
 
+TEST(CrowdedEncryptedOverlay, TheTunnelFollowsSingleEndpointsWithoutAPeriodicPass) {
+  Lab lab(2);
+  lab.set_full_pass(std::chrono::hours(1));
+  Topology topology(lab);
+  const NetworkId network = topology.add_network(1, {"10.0.0.0/16"});
+  topology.networks[0].encrypted = true;
+  topology.add_endpoint(1, 1, network, {"10.0.0.1/16"});
+  topology.add_endpoint(2, 2, network, {"10.0.0.2/16"});
+  topology.apply(2);
+  for (int number = 3; number <= 4; ++number) {
+    const EndpointId id = topology.add_endpoint(number, 2, network, {"10.0.0.3/16"});
+    topology.apply(2);
+    EXPECT_TRUE(eventually([&] { return ping(lab.space("e1"), ip("10.0.0.3")); }));
+    topology.remove(id);
+    topology.apply(2);
+  }
+  EXPECT_TRUE(eventually([&] { return ping(lab.space("e1"), ip("10.0.0.2")); }));
+}
+
 TEST_F(CrowdedOverlay, OnlyAnAddressThatWasUsedBeforeIsAnnounced) {
   start();
   const auto received = [&] {

@@ -210,7 +210,7 @@ bool Lane::transmit(Network& network) {
 }
 
 void Lane::forward(const Network& network, VnetHeader vnet, std::span<uint8_t> frame) {
-  const TunnelForwarding& forwarding = *network.forwarding;
+  const TunnelForwarding& forwarding = network.forwarding;
   std::array<uint8_t, 6> mac;
   std::copy_n(frame.begin(), mac.size(), mac.begin());
   if ((mac[0] & 1) != 0) return replicate(network, Mac(mac), vnet, frame);
@@ -224,7 +224,7 @@ void Lane::forward(const Network& network, VnetHeader vnet, std::span<uint8_t> f
 
 void Lane::replicate(const Network& network, const Mac& group, VnetHeader vnet,
                      std::span<uint8_t> frame) {
-  const TunnelForwarding& forwarding = *network.forwarding;
+  const TunnelForwarding& forwarding = network.forwarding;
   const auto listed = forwarding.groups.find(group);
   const std::vector<PeerNumber>& peers = listed != forwarding.groups.end() ? listed->second
                                          : forwarding.unlisted             ? *forwarding.unlisted
@@ -391,7 +391,7 @@ void Lane::deliver() {
   for (const Coalescer::Packet& packet : coalescer_.flush()) {
     const auto found = networks_.find(packet.vni.value);
     const Network* const network = found == networks_.end() ? nullptr : found->second.get();
-    const auto* const peers = network != nullptr ? &network->forwarding->peers : nullptr;
+    const auto* const peers = network != nullptr ? &network->forwarding.peers : nullptr;
     if (peers == nullptr ||
         std::find(peers->begin(), peers->end(), packet.source) == peers->end()) {
       ++counters_.foreign;
@@ -425,7 +425,7 @@ void Lane::remove_session(uint32_t receive_id) {
 void Lane::add_network(Vni vni, UniqueFd queue, bool udp) {
   coalescer_.set_udp(udp);
   auto network = std::make_unique<Network>();
-  *network = {vni, std::move(queue), 0, false, std::make_shared<TunnelForwarding>()};
+  *network = {vni, std::move(queue), 0, false, {}};
   watch(network->queue.get(), network.get());
   networks_[vni.value] = std::move(network);
 }
@@ -449,9 +449,19 @@ void Lane::remove_network(Vni vni) {
   networks_.erase(found);
 }
 
-void Lane::set_forwarding(Vni vni, std::shared_ptr<const TunnelForwarding> forwarding) {
+void Lane::set_forwarding(Vni vni, const TunnelForwarding& forwarding) {
   const auto found = networks_.find(vni.value);
-  if (found != networks_.end()) found->second->forwarding = std::move(forwarding);
+  if (found != networks_.end()) found->second->forwarding = forwarding;
+}
+
+void Lane::change_hosts(Vni vni, const HostChanges& changes) {
+  const auto found = networks_.find(vni.value);
+  if (found == networks_.end()) return;
+  auto& hosts = found->second->forwarding.hosts;
+  for (const auto& [mac, peer] : changes) {
+    hosts.erase(mac);
+    if (peer) hosts.emplace(mac, *peer);
+  }
 }
 
 TunnelCounters Lane::counters() const {

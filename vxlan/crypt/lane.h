@@ -66,7 +66,8 @@ class Lane {
   void set_mtu(Vni vni, size_t mtu);
   // The device goes with the last lane that does this.
   void remove_network(Vni vni);
-  void set_forwarding(Vni vni, std::shared_ptr<const TunnelForwarding> forwarding);
+  void set_forwarding(Vni vni, const TunnelForwarding& forwarding);
+  void change_hosts(Vni vni, const HostChanges& changes);
   TunnelCounters counters() const;
 
  private:
@@ -87,7 +88,7 @@ class Lane {
     UniqueFd queue;
     size_t max_plaintext = 0;
     bool in_a_row = false;  // its last turn had several frames
-    std::shared_ptr<const TunnelForwarding> forwarding;
+    TunnelForwarding forwarding;
   };
   // What to expect: as it was the last time.
   struct Next {

@@ -247,6 +247,21 @@ void NodeTunnel::set_forwarding(Vni vni, Forwarding forwarding) {
   settle();
 }
 
+void NodeTunnel::change_hosts(Vni vni, const std::map<Mac, std::optional<PublicKey>>& changes) {
+  const std::lock_guard lock(guard_);
+  std::map<Mac, PublicKey>& hosts = forwarding_[vni].hosts;
+  HostChanges told;
+  for (const auto& [mac, key] : changes) {
+    hosts.erase(mac);
+    if (key) hosts.emplace(mac, *key);
+    const auto peer = key ? peers_.find(*key) : peers_.end();
+    std::optional<PeerNumber> number;
+    if (peer != peers_.end()) number = peer->second.number;
+    told.emplace_back(mac, number);
+  }
+  tunnel_->change_hosts(vni, told);
+}
+
 void NodeTunnel::forward(Vni vni) {
   const Instant now = clock_.now();
   const Forwarding& wanted = forwarding_.at(vni);

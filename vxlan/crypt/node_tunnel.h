@@ -130,6 +130,8 @@ class NodeTunnel {
   // Calls up to kMaxPrepared peers in turn, before a frame needs them. Peers that set_peers() has
   // not named yet count from when it does.
   void set_forwarding(Vni vni, Forwarding forwarding);
+  // Changes single entries of the overlay's Forwarding::hosts. A MAC without a key is removed.
+  void change_hosts(Vni vni, const std::map<Mac, std::optional<PublicKey>>& changes);
 
   TunnelStatus status();
   // Returns the addresses of the peers that have not answered a handshake since before `since`.

@@ -39,6 +39,9 @@ struct TunnelForwarding {
   std::optional<std::vector<PeerNumber>> unlisted;
 };
 
+// New values of TunnelForwarding::hosts. A MAC without a peer is removed.
+using HostChanges = std::vector<std::pair<Mac, std::optional<PeerNumber>>>;
+
 struct TunnelCounters {
   uint64_t sent = 0;         // records
   uint64_t received = 0;     // records opened

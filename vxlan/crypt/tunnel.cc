@@ -80,7 +80,12 @@ void Tunnel::drop_network(Vni vni) {
 void Tunnel::set_forwarding(Vni vni, TunnelForwarding forwarding) {
   const std::lock_guard lock(guard_);
   const auto shared = std::make_shared<const TunnelForwarding>(std::move(forwarding));
-  post_to_lanes([vni, shared](Lane& lane) { lane.set_forwarding(vni, shared); });
+  post_to_lanes([vni, shared](Lane& lane) { lane.set_forwarding(vni, *shared); });
+}
+
+void Tunnel::change_hosts(Vni vni, const HostChanges& changes) {
+  const std::lock_guard lock(guard_);
+  post_to_lanes([vni, changes](Lane& lane) { lane.change_hosts(vni, changes); });
 }
 
 Status Tunnel::add_session(const TunnelSession& session) {

@@ -29,10 +29,11 @@ class Tunnel {
   // Stops them. The TAP devices stay.
   ~Tunnel() = default;
 
-  // As NodeTunnel's, all three.
+  // As NodeTunnel's, all four.
   Status add_network(Vni vni, const NamespaceFd& space, const std::string& ifname, size_t mtu);
   void remove_network(Vni vni);
   void set_forwarding(Vni vni, TunnelForwarding forwarding);
+  void change_hosts(Vni vni, const HostChanges& changes);
 
   // Records of the session are opened from now on; one before it is kept until it is removed.
   Status add_session(const TunnelSession& session);

@@ -12,11 +12,11 @@ namespace {
 // The managers announce a node before it gets an endpoint. Gossip announces a node's new address
 // even while no manager is reachable.
 std::set<Ip> other_members(const OverlayModels& models) {
-  const WorkerState& state = models.state();
-  std::set<Ip> out = models.vteps();
-  for (const TunnelHost& host : state.tunnel_hosts) out.insert(host.vtep);
-  const Ip& local = state.data_path_address;
-  std::erase_if(out, [&](const Ip& ip) { return ip == local || ip.family() != local.family(); });
+  const Ip& local = models.state().data_path_address;
+  std::set<Ip> out;
+  for (const auto& [ip, references] : models.members().all()) {
+    if (ip != local && ip.family() == local.family()) out.insert(out.end(), ip);
+  }
   return out;
 }
 
@@ -71,14 +71,21 @@ Status SourceFilter::write(vxlan::NetfilterSocket& socket, const Installed& befo
 Result<bool> SourceFilter::ensure(const OverlayModels& models, bool complete, bool look) {
   const WorkerState& state = models.state();
   const HostPort local{state.data_path_address, state.data_path_port};
+  Inputs inputs{local,
+                state.gossip_port,
+                state.control_port,
+                models.members_version(),
+                clear_vnis(models, local.port),
+                complete};
+  if (inputs == inputs_ && installed_ && socket_) {
+    if (!look) return false;
+    const Result<uint32_t> generation = socket_->generation();
+    if (generation.ok() && *generation == generation_) return false;
+  }
+  inputs_.reset();
   const std::set<Ip> members = other_members(models);
   firewall_->set_cluster({local.ip, members, state.gossip_port, local.port, state.control_port});
-  const std::set<Vni> vnis = clear_vnis(models, local.port);
-  if (!look && installed_ && installed_->local == local && members == members_ && vnis == vnis_ &&
-      complete == complete_) {
-    return false;
-  }
-  Installed next{local, vxlan::source_elements(members, vnis), true};
+  Installed next{local, vxlan::source_elements(members, inputs.vnis), true};
   if (next.elements.empty()) {
     if (!complete || removed_) return false;
     installed_.reset();
@@ -107,9 +114,7 @@ Result<bool> SourceFilter::ensure(const OverlayModels& models, bool complete, bo
   }
   if (found != next) SHOAL_TRY(write(socket, found, next));
   installed_ = std::move(next);
-  members_ = members;
-  vnis_ = vnis;
-  complete_ = complete;
+  inputs_ = std::move(inputs);
   return believed && *believed != found;
 }
 

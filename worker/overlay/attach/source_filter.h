@@ -35,6 +35,16 @@ class SourceFilter {
 
     friend bool operator==(const Installed&, const Installed&) = default;
   };
+  struct Inputs {
+    HostPort local;
+    uint16_t gossip_port = 0;
+    uint16_t control_port = 0;
+    uint64_t members_version = 0;
+    std::set<Vni> vnis;
+    bool complete = false;
+
+    friend bool operator==(const Inputs&, const Inputs&) = default;
+  };
 
   Result<Installed> read(vxlan::NetfilterSocket& socket, const HostPort& local) const;
   Status write(vxlan::NetfilterSocket& socket, const Installed& before,
@@ -44,9 +54,7 @@ class SourceFilter {
   std::shared_ptr<FirewallWatch> firewall_;
   std::optional<vxlan::NetfilterSocket> socket_;
   std::optional<Installed> installed_;  // none: unknown
-  std::set<Ip> members_;                // from which `installed_` was rendered
-  std::set<Vni> vnis_;                  // likewise
-  bool complete_ = false;               // likewise
+  std::optional<Inputs> inputs_;        // from which `installed_` was rendered
   uint32_t generation_ = 0;             // of the host's rules, when they were last read
   bool removed_ = false;                // The table is known to be absent.
 };

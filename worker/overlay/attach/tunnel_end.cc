@@ -106,6 +106,20 @@ Status TunnelEnd::carry(const TunnelNetwork& network, const vxlan::NamespaceFd& 
   return ok_status();
 }
 
+Status TunnelEnd::change_hosts(const TunnelNetwork& network, const vxlan::NamespaceFd& space,
+                               const TunnelHostChanges& changes) {
+  const auto found = carried_.find(network.vni);
+  if (found == carried_.end()) return carry(network, space);
+  std::optional<TunnelNetwork>& told = found->second.forwarding;
+  if (!told || found->second.space != space.identity()) return carry(network, space);
+  for (const auto& [mac, key] : changes) {
+    told->hosts.erase(mac);
+    if (key) told->hosts.emplace(mac, *key);
+  }
+  tunnel_->change_hosts(network.vni, changes);
+  return ok_status();
+}
+
 void TunnelEnd::release(const vxlan::NamespaceIdentity& space) {
   std::erase_if(carried_, [&](const auto& carried) {
     const bool here = carried.second.space == space;

@@ -32,6 +32,9 @@ class TunnelEnd {
   Status make_device(const TunnelNetwork& network, const vxlan::NamespaceFd& space);
   // Takes over the device, when an earlier process made it, and has it forward as told.
   Status carry(const TunnelNetwork& network, const vxlan::NamespaceFd& space);
+  // As carry(), if `network` differs only by `changes` from that of the last call of either.
+  Status change_hosts(const TunnelNetwork& network, const vxlan::NamespaceFd& space,
+                      const TunnelHostChanges& changes);
   // Lets go of the network whose overlay's namespace this is, if there is one; before that goes.
   void release(const vxlan::NamespaceIdentity& space);
   // Hosts of the networks that do not answer, though they had the time.

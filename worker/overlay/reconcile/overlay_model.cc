@@ -1,6 +1,7 @@
 #include "worker/overlay/reconcile/overlay_model.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "worker/overlay/reconcile/replication.h"
 
@@ -160,7 +161,7 @@ void OverlayModel::set_placement(Local& local, Placement placement) {
 void OverlayModel::set_placement(const RemoteEndpoint& spec, Remote& remote, Placement placement) {
   const auto count_all = [&](const Placement& each, int references) {
     count(each.entries, references);
-    if (bridge_knows_remotes_) count_bridged(each, references);
+    if (peer_rules_.bridge_knows_remotes) count_bridged(each, references);
     if (each.accepted) reached_.count({spec.node, spec.vtep}, references);
     if (each.keyless) keyless_.count(spec.vtep, references);
   };
@@ -228,9 +229,11 @@ void OverlayModel::finish(Extras extras, const TunnelKeys& keys) {
     replace(guarded_entries_, {.guarded = std::move(extras.guarded)});
   }
   const auto hosts = tunnel_hosts_.take_changes();
-  for (const auto& [mac, key] : hosts.removed) tunnel_.hosts.erase(mac);
-  for (const auto& [mac, key] : hosts.added) tunnel_.hosts[mac] = key;
-  if (!hosts.empty()) tunnel_changed_ = true;
+  for (const auto& [mac, key] : hosts.removed) {
+    tunnel_.hosts.erase(mac);
+    changed_tunnel_hosts_[mac].reset();
+  }
+  for (const auto& [mac, key] : hosts.added) changed_tunnel_hosts_[mac] = tunnel_.hosts[mac] = key;
 }
 
 void OverlayModel::plan_nodes(const TunnelKeys& keys) {
@@ -239,35 +242,67 @@ void OverlayModel::plan_nodes(const TunnelKeys& keys) {
   std::vector<const RemoteGroups*> reports;
   reports.reserve(groups_.size());
   for (const RemoteGroups& report : groups_) reports.push_back(&report);
-  const Replication replication = plan_replication(network, nodes_, reports);
-  const auto key_of = [&](const NodeId& node) { return keys.at({node, nodes_.at(node)}); };
-  OverlayEntries entries;
   vxlan::NamespaceState space{.links = overlay_devices(settings_)};
+  PeerRules rules{.tunnel = tunnel};
   tunnel_.vni = network.vni;
   tunnel_.mtu = settings_.mtu;
   tunnel_.groups.clear();
   tunnel_.unlisted.clear();
   if (tunnel) {
-    for (const NodeId& node : probed_) {
-      entries.tunnel_hosts.emplace_back(probe_mac(node), key_of(node));
-    }
+    const Replication replication = plan_replication(network, nodes_, reports);
+    const auto key_of = [&](const NodeId& node) { return keys.at({node, nodes_.at(node)}); };
     for (const auto& [mac, listeners] : replication.groups) {
       std::set<TunnelKey>& receivers = tunnel_.groups[mac];
       for (const NodeId& node : listeners) receivers.insert(key_of(node));
     }
     for (const NodeId& node : replication.unlisted) tunnel_.unlisted.insert(key_of(node));
   } else {
-    for (const NodeId& node : probed_) {
-      space.fdb.push_back({std::string(vxlan::kVxlanName), probe_mac(node), nodes_.at(node)});
+    // The other nodes get only the flooded groups.
+    std::map<NodeId, Ip> listening;
+    for (const RemoteGroups& report : groups_) {
+      if (const auto node = nodes_.find(report.node); node != nodes_.end()) listening.insert(*node);
     }
-    add_vxlan_replication(replication, nodes_, space);
+    const Replication replication = plan_replication(network, listening, reports);
+    add_vxlan_replication(replication, listening, space);
+    rules.flooded = flooded_groups(network, reports);
+    rules.bridge_knows_remotes = !replication.unlisted.empty();
   }
   devices_.space.links = std::move(space.links);
-  entries.fdb = std::move(space.fdb);
-  replace(node_entries_, std::move(entries));
-  const bool bridged = !tunnel && !replication.unlisted.empty();
-  if (std::exchange(bridge_knows_remotes_, bridged) == bridged) return;
-  for (const auto& [spec, remote] : remotes_) count_bridged(remote.placement, bridged ? 1 : -1);
+  replace(group_entries_, {.fdb = std::move(space.fdb)});
+  plan_peers(std::move(rules), keys);
+}
+
+void OverlayModel::plan_peers(PeerRules rules, const TunnelKeys& keys) {
+  if (rules.bridge_knows_remotes != peer_rules_.bridge_knows_remotes) {
+    const int references = rules.bridge_knows_remotes ? 1 : -1;
+    for (const auto& [spec, remote] : remotes_) count_bridged(remote.placement, references);
+  }
+  if (rules != peer_rules_) {
+    for (const Peer& peer : std::exchange(peers_, {})) count(peer, -1);
+    peer_rules_ = std::move(rules);
+  }
+  std::vector<Peer> peers;
+  peers.reserve(nodes_.size());
+  auto probed = probed_.begin();
+  for (const auto& [node, vtep] : nodes_) {
+    Peer& peer = peers.emplace_back(Peer{node, vtep, probed != probed_.end() && *probed == node});
+    if (peer.probed) ++probed;
+    if (peer.probed && peer_rules_.tunnel) peer.key = keys.at({node, vtep});
+  }
+  std::vector<Peer> changed;
+  std::ranges::set_symmetric_difference(peers, peers_, std::back_inserter(changed));
+  for (const Peer& peer : changed) count(peer, std::ranges::binary_search(peers, peer) ? 1 : -1);
+  peers_ = std::move(peers);
+}
+
+void OverlayModel::count(const Peer& peer, int references) {
+  const std::string device(vxlan::kVxlanName);
+  for (const Mac& group : peer_rules_.flooded) fdb_.count({device, group, peer.vtep}, references);
+  if (!peer.probed) return;
+  const Mac mac = probe_mac(peer.node);
+  if (peer_rules_.tunnel) return tunnel_hosts_.count({mac, peer.key}, references);
+  fdb_.count({device, mac, peer.vtep}, references);
+  if (peer_rules_.bridge_knows_remotes) fdb_.count({device, mac, {}}, references);
 }
 
 void OverlayModel::plan_floating() {
@@ -324,8 +359,12 @@ std::vector<vxlan::Fdb> OverlayModel::uplink_entries(const Mac& mac) const {
 }
 
 OverlayModel::Changes OverlayModel::take_changes() {
-  return {std::exchange(changed_endpoints_, {}), fdb_.take_changes(), neighs_.take_changes(),
-          guarded_.take_changes(), std::exchange(tunnel_changed_, false)};
+  return {std::exchange(changed_endpoints_, {}),
+          fdb_.take_changes(),
+          neighs_.take_changes(),
+          guarded_.take_changes(),
+          std::exchange(changed_tunnel_hosts_, {}),
+          std::exchange(tunnel_changed_, false)};
 }
 
 vxlan::DesiredOverlay OverlayModel::whole() const {

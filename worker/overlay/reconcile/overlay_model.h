@@ -3,8 +3,9 @@
 //
 // Adding or removing an endpoint places only that endpoint and those that it conflicts with
 // (placement.h). Local endpoints win in the order of their IDs, and then remote ones in the order
-// of their values, so the result does not depend on the order of the changes. The entries for other
-// nodes (replication and probes) are recomputed when the set of nodes or their groups change.
+// of their values, so the result does not depend on the order of the changes. A node that comes
+// or goes changes its own entries (probes and flooded groups), and those of the nodes that report
+// multicast groups are recomputed.
 //
 // After any changes, call settle() and then finish(). The accessors are valid after finish().
 #pragma once
@@ -39,7 +40,8 @@ class OverlayModel {
     TrackedSet<vxlan::Fdb>::Changes fdb;
     TrackedSet<vxlan::Neigh>::Changes neighs;
     TrackedSet<vxlan::GuardMember>::Changes guarded;
-    bool tunnel = false;
+    TunnelHostChanges tunnel_hosts;
+    bool tunnel = false;  // Something else of tunnel() has changed.
   };
 
   explicit OverlayModel(const NetworkId& network) { devices_.network = network; }
@@ -51,15 +53,14 @@ class OverlayModel {
   void remove(const EndpointId& id);
   void add(const RemoteEndpoint& remote);
   void remove(const RemoteEndpoint& remote);
-  // Returns whether vteps() changed since the last call.
-  bool take_vteps_changed() { return !vteps_.take_changes().empty(); }
+  TrackedSet<Ip>::Changes take_vtep_changes() { return vteps_.take_changes(); }
   // Without settings the network is unknown, and refuses its endpoints.
   void configure(std::optional<OverlaySettings> settings);
   // The tunnel key of a node at this address came, went or changed.
   void rekey(const Ip& vtep);
   // Places the endpoints. Returns true if the choice of probes may have to change.
   bool settle(const TunnelKeys& keys);
-  // These nodes, which are among nodes(), get their probes over this overlay.
+  // These nodes, which are sorted and among nodes(), get their probes over this overlay.
   void set_probed(std::vector<NodeId> nodes);
   void finish(Extras extras, const TunnelKeys& keys);
   Changes take_changes();
@@ -101,6 +102,22 @@ class OverlayModel {
 
     friend bool operator==(const Claimant&, const Claimant&) = default;
   };
+  // A node's own entries follow from its Peer and from the PeerRules.
+  struct Peer {
+    NodeId node;
+    Ip vtep;
+    bool probed = false;
+    TunnelKey key{};  // set only for a probe through the tunnel
+
+    friend auto operator<=>(const Peer&, const Peer&) = default;  // NOLINT
+  };
+  struct PeerRules {
+    std::set<Mac> flooded;
+    bool tunnel = false;
+    bool bridge_knows_remotes = false;  // See add_vxlan_replication().
+
+    friend bool operator==(const PeerRules&, const PeerRules&) = default;
+  };
 
   static std::vector<ClaimKey> keys_of(const Claimant& claimant);
   void claim(const Claimant& claimant);
@@ -114,6 +131,8 @@ class OverlayModel {
   void replace(OverlayEntries& held, OverlayEntries next);
   void find_nodes(const TunnelKeys& keys);
   void plan_nodes(const TunnelKeys& keys);
+  void plan_peers(PeerRules rules, const TunnelKeys& keys);
+  void count(const Peer& peer, int references);
   void plan_floating();
   void add_holder(const FloatingAddress& holder, OverlayEntries& out) const;
   std::vector<vxlan::Fdb> uplink_entries(const Mac& mac) const;
@@ -135,10 +154,11 @@ class OverlayModel {
   std::vector<NodeId> probed_;
   std::vector<RemoteGroups> groups_;
   std::vector<FloatingAddress> floating_;
-  OverlayEntries node_entries_;
+  std::vector<Peer> peers_;  // sorted
+  PeerRules peer_rules_;
+  OverlayEntries group_entries_;
   OverlayEntries floating_entries_;
   OverlayEntries guarded_entries_;
-  bool bridge_knows_remotes_ = false;  // See add_vxlan_replication().
   bool nodes_outdated_ = false;
   bool node_entries_outdated_ = false;
   bool floating_outdated_ = false;
@@ -150,6 +170,7 @@ class OverlayModel {
   TrackedSet<vxlan::GuardMember> guarded_;
   TunnelNetwork tunnel_;
   std::set<EndpointId> changed_endpoints_;
+  TunnelHostChanges changed_tunnel_hosts_;
   bool tunnel_changed_ = false;
 };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 #include <tuple>
+#include <unordered_set>
 #include <utility>
 
 #include "worker/overlay/reconcile/guarded.h"
@@ -33,6 +34,7 @@ std::set<EndpointId> OverlayModels::set_state(WorkerState state) {
   change_remotes(state);
   if (state.tunnel_hosts != state_.tunnel_hosts) change_keys(state);
   if (state.self != state_.self || state.behind_nat != state_.behind_nat) wanted_outdated_ = true;
+  if (!members_.take_changes().empty()) ++members_version_;
   state_ = std::move(state);
   return changed;
 }
@@ -67,20 +69,26 @@ void OverlayModels::change_remotes(const WorkerState& next) {
   const auto [removed, added] = list_changes(state_.remote, next.remote);
   for (const RemoteEndpoint* const remote : added) model_of(remote->network).add(*remote);
   for (const RemoteEndpoint* const remote : removed) model_of(remote->network).remove(*remote);
-  bool changed = false;
   for (auto& [id, model] : models_) {
-    if (!model.take_vteps_changed()) continue;
-    changed = true;
-    narrowest_.erase(id);
+    const TrackedSet<Ip>::Changes changes = model.take_vtep_changes();
+    if (!changes.empty()) narrowest_.erase(id);
+    for (const Ip& vtep : changes.added) vtep_networks_.count(vtep, 1);
+    for (const Ip& vtep : changes.removed) vtep_networks_.count(vtep, -1);
   }
-  if (!changed) return;
-  vteps_.clear();
-  for (const auto& [id, model] : models_) {
-    for (const auto& [vtep, endpoints] : model.vteps().all()) vteps_.insert(vtep);
+  const TrackedSet<Ip>::Changes changes = vtep_networks_.take_changes();
+  for (const Ip& vtep : changes.added) {
+    vteps_.insert(vtep);
+    members_.count(vtep, 1);
+  }
+  for (const Ip& vtep : changes.removed) {
+    vteps_.erase(vtep);
+    members_.count(vtep, -1);
   }
 }
 
 void OverlayModels::change_keys(const WorkerState& next) {
+  for (const TunnelHost& host : next.tunnel_hosts) members_.count(host.vtep, 1);
+  for (const TunnelHost& host : state_.tunnel_hosts) members_.count(host.vtep, -1);
   TunnelKeys keys;
   for (const TunnelHost& host : next.tunnel_hosts) keys[{host.node, host.vtep}] = host.key;
   std::vector<std::pair<TunnelKeys::key_type, TunnelKey>> changed;
@@ -124,7 +132,8 @@ void OverlayModels::update(uint32_t link_mtu, const std::map<Ip, uint32_t>& path
   }
   for (const RemoteGroups& report : state_.groups) {
     const auto own = extras.find(report.network);
-    if (own != extras.end()) own->second.groups.push_back(&report);
+    const bool listens = report.groups.all || !report.groups.macs.empty();
+    if (own != extras.end() && listens) own->second.groups.push_back(&report);
   }
   for (const FloatingAddress& holder : state_.floating) {
     const auto own = extras.find(holder.network);
@@ -166,12 +175,12 @@ void OverlayModels::choose_probes() {
     const OverlayNetwork& network = model->settings().network;
     const PathTransport transport = transport_of(network);
     std::vector<NodeId> probed;
-    std::set<Mac> macs;
+    std::unordered_set<Mac> macs;
     for (const auto& [node, vtep] : model->nodes()) {
       if (chosen.contains({node, transport})) continue;
       const Mac mac = probe_mac(node);
       if (model->has_mac(mac) || !macs.insert(mac).second) continue;
-      chosen.insert({node, transport});
+      if (model != ordered.back()) chosen.insert({node, transport});
       probed.push_back(node);
       const TunnelKey key = network.encrypted ? keys_.at({node, vtep}) : TunnelKey{};
       wanted_.probes.push_back({node, transport, network.id, network.name, network.ingress,

@@ -28,6 +28,9 @@ class OverlayModels {
   // The local endpoints that are not established yet.
   const std::set<EndpointId>& attaching() const { return attaching_; }
   const std::set<Ip>& vteps() const { return vteps_; }  // of all remote endpoints
+  // The addresses of vteps() and of the nodes that have a key. The version changes with them.
+  const TrackedSet<Ip>& members() const { return members_; }
+  uint64_t members_version() const { return members_version_; }
 
   std::map<NetworkId, OverlayModel>& all() { return models_; }
   const std::map<NetworkId, OverlayModel>& all() const { return models_; }
@@ -50,7 +53,10 @@ class OverlayModels {
   std::map<EndpointId, LocalEndpoint> locals_;
   std::set<EndpointId> attaching_;
   std::set<EndpointId> excluded_;
+  TrackedSet<Ip> vtep_networks_;  // Each network of a VTEP holds one reference.
   std::set<Ip> vteps_;
+  TrackedSet<Ip> members_;
+  uint64_t members_version_ = 0;
   TunnelKeys keys_;
   std::map<Ip, uint32_t> path_mtus_;
   std::map<NetworkId, NarrowestPath> narrowest_;  // a cache

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <random>
+#include <ranges>
 
 #include "worker/overlay/reconcile/list_changes.h"
 #include "worker/overlay/reconcile/replication.h"
@@ -138,6 +139,11 @@ struct Follower {
       endpoints.erase(id);
       if (const auto* const wanted = model.endpoint(id)) endpoints.emplace(id, *wanted);
     }
+    for (const auto& [host, key] : changes.tunnel_hosts) {
+      tunnel.hosts.erase(host);
+      if (key) tunnel.hosts.emplace(host, *key);
+    }
+    EXPECT_TRUE(tunnel.hosts == model.tunnel().hosts);
     if (changes.tunnel) tunnel = model.tunnel();
     const vxlan::DesiredOverlay whole = model.whole();
     EXPECT_TRUE(std::ranges::equal(fdb, whole.space.fdb));
@@ -153,6 +159,8 @@ TEST(OverlayModels, AnySequenceOfStatesEndsLikeTheLastStateAlone) {
     RandomChanges random(seed);
     OverlayModels models;
     std::map<NetworkId, Follower> followers;
+    std::set<Ip> last_members;
+    uint64_t version = models.members_version();
     for (int step = 0; step < 300 && !HasFailure(); ++step) {
       SCOPED_TRACE("seed " + std::to_string(seed) + " step " + std::to_string(step));
       for (int i = 0; i <= step % 3; ++i) random.change();
@@ -166,6 +174,14 @@ TEST(OverlayModels, AnySequenceOfStatesEndsLikeTheLastStateAlone) {
       EXPECT_TRUE(got.esp == fresh.esp);
       EXPECT_TRUE(got.probes == fresh.probes);
       EXPECT_EQ(messages(got), messages(fresh));
+      std::set<Ip> members;
+      for (const RemoteEndpoint& remote : random.state.remote) members.insert(remote.vtep);
+      EXPECT_TRUE(models.vteps() == members);
+      for (const TunnelHost& host : random.state.tunnel_hosts) members.insert(host.vtep);
+      EXPECT_TRUE(std::ranges::equal(std::views::keys(models.members().all()), members));
+      const bool same_version =
+          std::exchange(version, models.members_version()) == models.members_version();
+      EXPECT_EQ(same_version, std::exchange(last_members, members) == members);
       std::erase_if(followers,
                     [&](const auto& each) { return !models.all().contains(each.first); });
       for (auto& [id, model] : models.all()) followers[id].check(model);
@@ -204,6 +220,23 @@ TEST(OverlayModels, OneEndpointAmongThousandsChangesOnlyItsOwnEntries) {
   EXPECT_EQ(changes.neighs.added.size(), 1U);
   EXPECT_TRUE(changes.fdb.removed.empty() && changes.neighs.removed.empty());
   EXPECT_EQ(changes.guarded.added.size() + changes.guarded.removed.size(), 2U);
+}
+
+TEST(OverlayModels, AnEndpointOfAKnownNodeChangesOnlyItsOwnTunnelHost) {
+  WorkerState state = two_networks();
+  state.networks[0].encrypted = true;
+  state.tunnel_hosts = {{vtep(1), {1}, node(1)}};
+  state.local = {{.id = endpoint(1), .network = network(0), .mac = mac(1)}};
+  OverlayModels models;
+  OverlayModel::Changes changes;
+  for (const unsigned i : {2U, 3U}) {
+    state.remote.push_back({network(0), {v4(i)}, mac(i), vtep(1), node(1)});
+    models.set_state(state);
+    models.update(1500, {});
+    changes = models.all().at(network(0)).take_changes();
+  }
+  EXPECT_FALSE(changes.tunnel);
+  EXPECT_TRUE(changes.tunnel_hosts == (TunnelHostChanges{{mac(3), TunnelKey{1}}}));
 }
 
 TEST(OverlayModels, AnExcludedEndpointReturnsOnlyWithAnotherNamespace) {

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -35,6 +36,9 @@ struct TunnelNetwork {
 
   friend bool operator==(const TunnelNetwork&, const TunnelNetwork&) = default;
 };
+
+// The new values of TunnelNetwork::hosts. A MAC without a key was removed.
+using TunnelHostChanges = std::map<Mac, std::optional<TunnelKey>>;
 
 // Overlays that the kernel's ESP seals.
 struct EspNetworks {

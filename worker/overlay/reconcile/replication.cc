@@ -34,29 +34,37 @@ std::optional<Mac> reported_mac(const Ip& group) {
   return vxlan::group_mac(group);
 }
 
-Replication plan_replication(const OverlayNetwork& network, const std::map<NodeId, Ip>& nodes,
+std::set<Mac> flooded_groups(const OverlayNetwork& network,
                              const std::vector<const RemoteGroups*>& reports) {
-  Replication out;
-  if (!replicates(network) || nodes.empty()) return out;
+  if (!replicates(network)) return {};
   std::set<Mac> flooded = {vxlan::broadcast_mac()};
   for (const Prefix& subnet : network.subnets) {
     flooded.insert(vxlan::group_mac(vxlan::all_hosts(subnet.ip.family())));
   }
   for (const RemoteGroups* report : reports) {
-    const bool reachable = nodes.contains(report->node);
-    if (reachable && report->groups.all) out.unlisted.insert(report->node);
     for (const Mac& mac : report->groups.macs) {
-      if (is_flooded_report(mac)) {
-        flooded.insert(vxlan::group_mac(Ip::v4({224, 0, 0, mac.bytes()[5]})));
-      } else if (reachable && vxlan::is_group(mac)) {
-        out.groups[mac].insert(report->node);
-      }
+      if (!is_flooded_report(mac)) continue;
+      flooded.insert(vxlan::group_mac(Ip::v4({224, 0, 0, mac.bytes()[5]})));
+    }
+  }
+  return flooded;
+}
+
+Replication plan_replication(const OverlayNetwork& network, const std::map<NodeId, Ip>& nodes,
+                             const std::vector<const RemoteGroups*>& reports) {
+  Replication out;
+  if (!replicates(network) || nodes.empty()) return out;
+  for (const RemoteGroups* report : reports) {
+    if (!nodes.contains(report->node)) continue;
+    if (report->groups.all) out.unlisted.insert(report->node);
+    for (const Mac& mac : report->groups.macs) {
+      if (!is_flooded_report(mac) && vxlan::is_group(mac)) out.groups[mac].insert(report->node);
     }
   }
   for (auto& [mac, listeners] : out.groups) {
     listeners.insert(out.unlisted.begin(), out.unlisted.end());
   }
-  for (const Mac& mac : flooded) {
+  for (const Mac& mac : flooded_groups(network, reports)) {
     for (const auto& [node, vtep] : nodes) out.groups[mac].insert(node);
   }
   return out;
@@ -68,9 +76,6 @@ void add_vxlan_replication(const Replication& replication, const std::map<NodeId
   if (!replication.unlisted.empty()) {
     for (vxlan::Link& link : space.links) {
       if (link.name == device && link.port) link.port->unicast_flood = false;
-    }
-    for (size_t i = 0, count = space.fdb.size(); i < count; ++i) {
-      if (space.fdb[i].vtep) space.fdb.push_back({device, space.fdb[i].mac, {}});
     }
     for (const Ip& vtep : vteps_of(replication.unlisted, nodes)) {
       space.fdb.push_back({device, Mac(), vtep});

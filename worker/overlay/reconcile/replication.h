@@ -40,14 +40,19 @@ inline bool is_flooded_report(const Mac& reported) {
   return reported == Mac({0x01, 0x00, 0x5e, 0x80, 0x00, b[5]});
 }
 
-// `nodes` are the other nodes of the network, with their VTEPs. `reports` belong to the network.
+// Returns the group MACs that every node gets. `reports` belong to the network.
+std::set<Mac> flooded_groups(const OverlayNetwork& network,
+                             const std::vector<const RemoteGroups*>& reports);
+
+// `nodes` are other nodes of the network, with their VTEPs.
 Replication plan_replication(const OverlayNetwork& network, const std::map<NodeId, Ip>& nodes,
                              const std::vector<const RemoteGroups*>& reports);
 
-// Adds the entries of vxlan0 to `space`, which must have all its unicast entries already.
+// Adds the entries of vxlan0 to `space`.
 //
 // Only a default destination can serve `unlisted`, and it would attract unknown unicast too. So in
-// that case the bridge gets an entry for each remote MAC and stops flooding unicast to vxlan0.
+// that case the bridge stops flooding unicast to vxlan0, and the caller must give the bridge an
+// entry for each remote MAC.
 void add_vxlan_replication(const Replication& replication, const std::map<NodeId, Ip>& nodes,
                            vxlan::NamespaceState& space);
 
