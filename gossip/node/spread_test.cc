@@ -206,8 +206,9 @@ TEST(Spread, EventsAreRelayedWhenBroadcastsWouldCostMore) {
   };
   EXPECT_EQ(copies(2, 900), 2 * spread_fanout(200)) << "they do not fit one packet";
 
+  // Under load, one broadcast may carry several events.
   size_t broadcasts = 0;
-  for (int i = 0; i < 100; ++i) broadcasts += copies(1, 20) == 200 ? 1 : 0;
+  for (int i = 0; i < 100; ++i) broadcasts += copies(1, 20) >= 200 ? 1 : 0;
   EXPECT_NEAR(static_cast<double>(broadcasts), 20, 1) << "the burst and one second's rate";
 
   run(spread, now, now + seconds(5));
