@@ -333,6 +333,12 @@ void Core::finish_exchange(uint64_t id, const std::optional<ByteView>& answer, I
   settle(now);
   if (asked.what == InFlight::What::kSync && !synced) end_sync(asked.peer);
   if (asked.what != InFlight::What::kMembers) return;
+  // A new node now knows all members. One broadcast of its start costs a third of the packets that
+  // relays would send. After a restart, the start must travel with the joins that it replaces.
+  if (many && unsynced_.contains(Tables::directory()) && tables_.networks().size() == 1) {
+    const std::optional<EntryEvent> start = tables_.join_event(Tables::directory());
+    if (start) tell(*start, Spread::News::kOwn);
+  }
   push_members(asked.peer, packet->messages);
   begin_sync(asked.peer, asked.networks, now);
 }

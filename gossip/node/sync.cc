@@ -196,7 +196,10 @@ void Core::pass_on_news(Instant now) {
   const std::vector<EntryEvent> news = tables_.take_news();
   const bool few = news.size() <= kMaxNews;
   for (const EntryEvent& event : news) {
-    few ? tell(event, Spread::News::kLearnt) : spread_.note(event, now);
+    // The first copy of a table is old to the other nodes, which would pull what they still have.
+    const bool old = unsynced_.contains(event.network) &&
+                     network_size(event.network) > config_.spread.direct_peers;
+    few && !old ? tell(event, Spread::News::kLearnt) : spread_.note(event, now);
   }
 }
 

@@ -102,7 +102,7 @@ void Tables::directory_changed(const NodeId& owner, std::string_view key,
   joiners_.put(marked_item(*pool_, place, id, *epoch, present));
   if (owner == self_ || !present) return;
   if (!was_shown) show_all(network, owner, true);
-  new_peers_.push_back({network, owner});
+  if (it != networks_.end()) new_peers_.push_back({network, owner});
 }
 
 void Tables::set_present(const NodeId& owner, bool present) {

@@ -56,6 +56,16 @@ struct Pair {
   }
 };
 
+TEST(Tables, OnlyAJoinedNetworkHasNewPeers) {
+  Pair pair;
+  pair.self.set_present(kPeer, true);
+  pair.peer.join(kNet);
+  pair.carry();
+  EXPECT_TRUE(pair.self.take_new_peers().empty());
+  pair.self.join(kNet);
+  EXPECT_EQ(pair.self.take_new_peers().size(), 1U);
+}
+
 TEST(Tables, ShowsWhatIsPresentAndJoined) {
   Pair pair;
   pair.self.join(kNet);

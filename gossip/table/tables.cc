@@ -133,11 +133,11 @@ void Tables::own_event(const NetworkId& network, const std::string& key, bool de
 }
 
 std::optional<EntryEvent> Tables::join_event(const NetworkId& network) const {
-  const OwnedMap& map = networks_.at(directory()).map;
-  const Item* joining = map.find(self_.view(), network.view());
+  const std::string key = network == directory() ? kNodeKey : network.str();
+  const Item* joining = networks_.at(directory()).map.find(self_.view(), key);
   if (joining == nullptr) return std::nullopt;
-  return EntryEvent{directory(), self_,         joining->epoch,    joining->stamp,
-                    false,       network.str(), value_of(*joining)};
+  return EntryEvent{directory(), self_, joining->epoch,    joining->stamp,
+                    false,       key,   value_of(*joining)};
 }
 
 // Others hold something of this node that it never said: it lost its epoch (a restored disk, a

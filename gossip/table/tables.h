@@ -72,7 +72,7 @@ class Tables {
   std::vector<EntryEvent> take_own_events() { return std::exchange(own_events_, {}); }
   // What take_own_events() will give.
   const std::vector<EntryEvent>& own_events() const { return own_events_; }
-  // The directory entry that says this node joined `network`.
+  // The directory entry that says this node joined `network`; for the directory, that it started.
   std::optional<EntryEvent> join_event(const NetworkId& network) const;
 
   // Others' doings. True when the event was news, worth relaying.

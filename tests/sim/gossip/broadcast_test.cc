@@ -60,5 +60,47 @@ TEST_F(BroadcastTest, PeersThatTheOwnerDoesNotReachPullTheEvent) {
   });
 }
 
+// Counts the packets that carry events while the last node enters the cluster or a network.
+class NewcomerTest : public ::testing::Test {
+ protected:
+  static constexpr uint32_t kNodes = 70;
+  static constexpr uint32_t kLast = kNodes - 1;
+
+  template <typename Act>
+  size_t packets_with_events(Act act) {
+    world_.run_for(std::chrono::seconds(10));
+    size_t packets = 0;
+    world_.plant([&](uint32_t, Effects& effects) {
+      for (const Effects::Datagram& datagram : effects.datagrams) {
+        const Packet packet = decode_packet(datagram.plain).value();
+        const auto is_event = [](const Message& message) {
+          return std::holds_alternative<EntryEvent>(message);
+        };
+        packets += std::ranges::any_of(packet.messages, is_event) ? 1 : 0;
+      }
+    });
+    act();
+    world_.run_for(std::chrono::seconds(3));
+    world_.plant({});
+    EXPECT_TRUE(world_.truth().settled()) << world_.truth().difference();
+    return packets;
+  }
+
+  World world_{1, kNodes, quiet_model()};
+};
+
+TEST_F(NewcomerTest, ItsStartIsBroadcast) {
+  world_.stop(kLast);
+  EXPECT_LT(packets_with_events([&] { world_.start(kLast); }), 2 * kNodes);
+}
+
+TEST_F(NewcomerTest, ItDoesNotRelayTheTableThatItFetches) {
+  for (uint32_t node = 0; node < 40; ++node) {
+    world_.join(node, 0);
+    world_.put(node, 0, 0);
+  }
+  EXPECT_EQ(packets_with_events([&] { world_.join(kLast, 0); }), kNodes - 1);
+}
+
 }  // namespace
 }  // namespace shoal::gossip::sim
