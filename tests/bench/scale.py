@@ -88,6 +88,7 @@ class Bench:
     def run(self, scenarios):
         self.join()
         self.idle("no network")
+        each(self.warm_up, self.lab.hosts)
         empty = Inventory(self.lab)
         self.overlay = self.spread("clear", "10.200.0.0/20")
         self.idle("one overlay")
@@ -99,6 +100,14 @@ class Bench:
         with self.step("remove the clear overlay"):
             self.overlay.remove()
         self.verify("the end", empty.check, self.watch.check)
+
+    def warm_up(self, host):
+        """A daemon keeps some descriptors from its first endpoint on. They are not a leak."""
+        manager, name = self.lab.managers[0], f"own-{host}"
+        manager.shoal("network", "create", "-d", "overlay", "--attachable", "--opt", "encrypted",
+                      name)
+        Endpoint(host, name).attach(name).remove(name)
+        manager.shoal("network", "rm", name)
 
     def join(self):
         lab = self.lab
