@@ -124,7 +124,22 @@ void Spread::receive(const NodeId& from, const Pull& pull, Instant now) {
     size += (*event)->size();
     events.push_back(*event);
   }
-  if (!events.empty()) send({from}, std::move(events));
+  if (events.empty()) return;
+  send({from}, std::move(events));
+  repeat_announcements(pull, now);
+}
+
+// Where one peer lost a broadcast, another may have lost both the broadcast and its tag.
+void Spread::repeat_announcements(const Pull& pull, Instant now) {
+  for (Announced& announced : announced_) {
+    if (std::ranges::find_first_of(announced.tags, pull.tags) == announced.tags.end()) continue;
+    for (const uint32_t tag : std::exchange(announced.tags, {})) {
+      announce_later(announced.network, &Announcing::fresh, tag, now);
+    }
+    Announcing& announcing = announcing_.at(announced.network);
+    announcing.to_all = true;
+    announcing.repeats = std::max(announcing.repeats, announced.repeats + 1);
+  }
 }
 
 void Spread::tick(Instant now) {
@@ -132,6 +147,9 @@ void Spread::tick(Instant now) {
   bytes_.refill(now);
   broadcasts_.refill(now);
   recent_.expire(now);
+  while (!announced_.empty() && now - announced_.front().since >= config_.keep_event) {
+    announced_.pop_front();
+  }
   flush(now);
   announce(now);
   pull(now);
@@ -237,6 +255,9 @@ void Spread::announce(Instant now) {
     // A burst that began after the broadcast would cost a packet per peer for every kMaxTags.
     if (std::exchange(announcing.to_all, false) && tags.size() <= kMaxTags) {
       if (!tags.empty()) send_to_all(network, encode_haves(network, tags));
+      if (announcing.repeats < kMaxRepeats) {
+        announced_.push_back({network, std::move(tags), announcing.repeats, now});
+      }
       announcing_.erase(network);
       continue;
     }

@@ -8,8 +8,9 @@
 //                   4, and tags, which share packets then, are told a third time: whom all Haves of
 //                   a moment missed would lack each event of it with no copy.
 //   broadcast       While events are few, an owner treats a network of up to `broadcast_peers` as a
-//                   small one, and says so in the packet (Broadcast). That takes a quarter of the
-//                   packets, and no peer waits for a tag.
+//                   small one, and says so in the packet (Broadcast). That takes a third of the
+//                   packets, and no peer waits for a tag. A Pull shows that packets are lost, so
+//                   the owner then sends the tag to all again.
 //
 // In all cases, whoever got it adds the tag to the next few packets it sends anyway (its probes).
 // Who lacks what a tag stands for asks its sender for it (Pull). What even this misses is found by
@@ -118,6 +119,7 @@ class Spread : public Seen {
   static constexpr size_t kManyTags = 16;          // told at once: each costs its bytes alone
   static constexpr size_t kEchoTags = 32;          // per packet
   static constexpr size_t kEchoes = 4;             // packets per tag
+  static constexpr size_t kMaxRepeats = 3;         // of the Have that follows a broadcast
   static constexpr size_t kPulls = 3;              // times an event is asked for
 
   // `packet_room`: bytes of messages in a packet.
@@ -150,6 +152,14 @@ class Spread : public Seen {
     std::vector<uint32_t> again;  // and to some others
     std::vector<uint32_t> last;   // and once more, when there are many
     bool to_all = false;          // The lists include a broadcast, so all are told once.
+    size_t repeats = 0;           // how often all have been told some of these tags
+  };
+  // Tags that went to all peers, and go there again if one of them is pulled.
+  struct Announced {
+    NetworkId network;
+    std::vector<uint32_t> tags;
+    size_t repeats = 0;
+    Instant since;
   };
   struct Wanted {
     NodeId next;            // to be asked
@@ -173,6 +183,7 @@ class Spread : public Seen {
   bool broadcast(const NetworkId& network, const std::vector<SharedBytes>& own);
   void send_to_all(const NetworkId& network, std::vector<SharedBytes> messages);
   void announce(Instant now);
+  void repeat_announcements(const Pull& pull, Instant now);
   void pull(Instant now);
   void send(std::vector<NodeId> to, std::vector<SharedBytes> messages);
 
@@ -190,6 +201,7 @@ class Spread : public Seen {
 
   std::map<NetworkId, Announcing> announcing_;
   Deadlines<NetworkId> announce_due_;
+  std::deque<Announced> announced_;  // oldest first
   std::deque<Echo> echoes_;
 
   std::map<uint32_t, Wanted> wanted_;

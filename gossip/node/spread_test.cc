@@ -180,6 +180,22 @@ TEST(Spread, AnOwnEventIsBroadcastInAMediumNetwork) {
   EXPECT_EQ(spread.next_deadline(), Instant::max());
 }
 
+TEST(Spread, PullsMakeTheOwnerOfABroadcastRepeatItsTagThreeTimes) {
+  Crowd crowd(199);
+  Spread spread(SpreadConfig(), crowd, kRoom);
+  Instant now = kBegin;
+  const EntryEvent event = event_of(node_number(999), 1);
+  spread.tell(event, News::kOwn, now);
+  run(spread, now, now + milliseconds(120));
+  for (size_t round = 0; round < 6; ++round) {
+    for (const size_t peer : {1U, 2U})
+      spread.receive(node_number(peer), Pull{{tag_of(event)}}, now);
+    const Told told = run(spread, now, now + milliseconds(120));
+    EXPECT_EQ(told.copies, 2U);
+    EXPECT_EQ(told.by_node.size(), round < Spread::kMaxRepeats ? 199U : 2U) << round;
+  }
+}
+
 TEST(Spread, TheReceiverOfABroadcastSendsNothingButServesPulls) {
   Crowd crowd(199);
   Spread spread(SpreadConfig(), crowd, kRoom);
