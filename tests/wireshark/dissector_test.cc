@@ -166,6 +166,9 @@ TEST_F(DissectorTest, ShowsWhatWasSealed) {
   // The heads are known now.
   capture.datagram(guard_a_.seal(PacketKind::kDatagram, to_b,
                                  plain(a_, {Ack{79}, Testimony{81, Reach::kSilent}})));
+  capture.datagram(
+      guard_a_.seal(PacketKind::kDatagram, to_b,
+                    plain(a_, {Broadcast{event.network}, Have{event.network, {1}}, Pull{{1}}})));
   capture.frame(guard_a_.seal(PacketKind::kQuestion, to_b, plain(a_, {Ping{80, b_.sender}})));
   EntryEvent large = event;
   large.value = Bytes(1000, 'x');
@@ -183,7 +186,8 @@ TEST_F(DissectorTest, ShowsWhatWasSealed) {
         "Sender: " + b_.sender.str(), std::string("Message: Ack: number 78"),
         std::string("Message: Ack: number 79"), std::string("Head is in it: False"),
         std::string("Shoal gossip, question"), "Message: Ping: number 80 to " + b_.sender.str(),
-        std::string("Compressed: True")}) {
+        std::string("Compressed: True"), "Message: Broadcast: in " + event.network.str(),
+        std::string("Message: Have"), std::string("Message: Pull")}) {
     EXPECT_NE(text.find(expected), std::string::npos) << expected << "\nis not in\n" << text;
   }
   EXPECT_EQ(text.find("Lua Error"), std::string::npos) << text;

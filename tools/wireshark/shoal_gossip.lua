@@ -12,8 +12,9 @@ local shoal = Proto("shoal_gossip", "Shoal gossip")
 local kinds = {[1] = "datagram", [2] = "question", [3] = "answer", [4] = "open datagram"}
 local types = {
   [1] = "Ping", [2] = "PingRequest", [3] = "Ack", [4] = "Testimony", [5] = "Claim", [6] = "EntryEvent",
-  [7] = "Digest", [8] = "MemberDigests", [9] = "MemberDifference", [10] = "NetworkState",
-  [11] = "Summary", [12] = "More", [254] = "Version", [255] = "Padding"
+  [7] = "Digest", [8] = "MemberDigests", [9] = "MemberDifference", [10] = "Sync",
+  [11] = "SharedDigest", [12] = "Have", [13] = "Pull", [14] = "Note", [15] = "Broadcast",
+  [254] = "Version", [255] = "Padding"
 }
 local reaches = {[1] = "stalled", [2] = "refused", [3] = "silent", [4] = "unknown"}
 local claims = {[1] = "alive", [2] = "suspect", [3] = "failed", [4] = "left", [5] = "stalled"}
@@ -208,6 +209,7 @@ local describe = {
     return (deleted and "deleted " or "put ") .. t(at, size):string() .. " of " .. owner .. " in "
         .. network .. ", epoch " .. number(epoch) .. " event " .. number(sequence)
   end,
+  [15] = function(t) return "in " .. (read_id(t, 0)) end,
 }
 
 local function messages(tvb, at, tree, info)
