@@ -175,16 +175,11 @@ std::optional<Neigh> parse_neigh(const nlmsghdr* message, const Names& names) {
 
 template <typename Value, typename Parse>
 Result<std::vector<Value>> dump_neighbour_table(NetlinkSocket& socket, uint8_t family,
-                                                const std::string& action, Parse parse,
-                                                int only_link = 0) {
+                                                const std::string& action, Parse parse) {
   std::vector<Value> values;
   ndmsg header{};
   header.ndm_family = family;
-  if (family == AF_BRIDGE) header.ndm_ifindex = only_link;
   Message message(RTM_GETNEIGH, 0, header);
-  if (family != AF_BRIDGE && only_link != 0) {
-    message.put_u32(NDA_IFINDEX, static_cast<uint32_t>(only_link));
-  }
   SHOAL_TRY(socket.dump(
       message, action,
       [&](const nlmsghdr* part) {
@@ -411,25 +406,6 @@ Result<Link> get_link(NetlinkSocket& socket, const std::string& name) {
 
 Result<Link> get_link(NetlinkSocket& socket, int index) {
   return ask_link_and_relatives(socket, "with index " + std::to_string(index), index);
-}
-
-Result<NamespaceState> dump_one_link(NetlinkSocket& socket, const std::string& name) {
-  NamespaceState state;
-  Result<Link> found = get_link(socket, name);
-  if (!found.ok() && found.error().code == ErrorClass::kNotFound) return state;
-  const Link& link = state.links.emplace_back(SHOAL_TRY(std::move(found)));
-  const Names names = index_links(state.links);
-  if (link.port || link.kind == LinkKind::kVxlan) {
-    state.fdb = SHOAL_TRY(dump_neighbour_table<Fdb>(
-        socket, AF_BRIDGE, "list FDB entries",
-        [&](const nlmsghdr* part) { return parse_fdb(part, names); }, link.index));
-  }
-  if (link.kind == LinkKind::kVxlan || link.kind == LinkKind::kBridge) {
-    state.neighs = SHOAL_TRY(dump_neighbour_table<Neigh>(
-        socket, AF_UNSPEC, "list neighbours",
-        [&](const nlmsghdr* part) { return parse_neigh(part, names); }, link.index));
-  }
-  return state;
 }
 
 }  // namespace shoal::vxlan

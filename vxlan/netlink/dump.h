@@ -30,9 +30,5 @@ Result<std::vector<Prefix>> dump_destinations(NetlinkSocket& socket);
 Result<Link> get_link(NetlinkSocket& socket, const std::string& name);
 // One link by index, or kNotFound.
 Result<Link> get_link(NetlinkSocket& socket, int index);
-// The part of dump_overlay() that belongs to one link: the link, its FDB entries and its neighbors.
-// The result is empty if there is no such link. The kernel filters the entries, but still walks the
-// bridge's whole FDB.
-Result<NamespaceState> dump_one_link(NetlinkSocket& socket, const std::string& name);
 
 }  // namespace shoal::vxlan
