@@ -5,8 +5,8 @@ Every run begins with three managers, all workers joining concurrently, and a cl
 bare namespace on every host. The chosen scenarios follow, and the overlay is removed last.
 
   names      the time until a new name resolves on all hosts, against a lab of 25 hosts
-  encrypted  an encrypted overlay on all hosts
   service    a global service of real containers, with a published port
+  encrypted  an encrypted overlay on all hosts
   leader     the leader is killed and restarted
   loss       a tenth of the hosts is lost without a sign, and returns
   single     the only manager is killed and restarted
@@ -29,7 +29,7 @@ import sys
 import time
 
 import scale_storm
-from measure import REPO, say
+from measure import REPO, run, say
 from scale_checks import DownWatch, Inventory
 from scale_lab import Failure, Meter, ScaleLab, converge, converge_each, each
 from scale_overlay import Endpoint, Overlay, resolve, wait_for_name
@@ -37,7 +37,7 @@ from scale_overlay import Endpoint, Overlay, resolve, wait_for_name
 sys.path.append(str(REPO / "tests/cluster"))
 import containers  # noqa: E402
 
-SCENARIOS = ("names", "encrypted", "service", "leader", "loss", "single", "storm")
+SCENARIOS = ("names", "service", "encrypted", "leader", "loss", "single", "storm")
 HOSTS, SMALL_HOSTS, MANAGERS = 200, 25, 3
 NAMES, NAMES_TARGET = 9, 3
 FEW_PEERS = 8  # for each endpoint, where traffic only shows that the overlay still works
@@ -299,6 +299,8 @@ def in_large_lab(hosts, scenarios, peers, logs):
         containerd = containers.Containerd() if "service" in scenarios else None
         if containerd:
             stack.callback(containerd.stop)
+            # It does the work of every host's containerd, so it needs the CPU time of many hosts.
+            run(REPO / "deploy/prioritize", containerd.process.pid, -20)
         lab = stack.enter_context(ScaleLab(containerd and containerd.socket, logs).up(hosts))
         bench = Bench(lab, containerd, peers)
         try:
