@@ -76,7 +76,7 @@ shoal_library(manager_manager SHELL
   SOURCES manager.cc manager_impl.cc manager_raft.cc manager_refound.cc manager_status.cc manager_certificate.cc joiner.cc
           cluster_events.cc gossip_key_rotation.cc raft_guard.cc raft_vouchers.cc raft_member_file.cc orchestrator_loop.cc
   DEPS manager_orchestrator manager_backup manager_quorum manager_api manager_data_key manager_tls_contexts manager_dispatcher_server manager_tables raft_driver raft_storage raft_transport base_runtime)
-shoal_test(manager_api_test SOURCES api/replica_test.cc api/leader_calls_test.cc
+shoal_test(manager_api_test SOURCES api/replica_test.cc api/leader_calls_test.cc api/join_queue_test.cc
   ALONE api/call_stream_test.cc api/ca_test.cc
   DEPS manager_api proto_control)
 shoal_test(manager_manager_test SOURCES manager_test.cc services_test.cc refound_test.cc raft_guard_test.cc DEPS manager_manager proto_control base_listener manager_token model_x509 TIMEOUT 120)

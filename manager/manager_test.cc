@@ -7,6 +7,7 @@
 #include <future>
 #include <set>
 
+#include "manager/api/replica.h"
 #include "manager/manager_test_fixture.h"
 #include "manager/security/data_key.h"
 #include "manager/security/tls_contexts.h"

@@ -101,27 +101,19 @@ grpc::ServerUnaryReactor* CaService::IssueCertificate(grpc::CallbackServerContex
     call.request_id = id_for_join(replica_.store(), *request);
     call.done = [this, alive = std::weak_ptr(alive_), reactor](const Status& status) {
       finish(reactor, status);
-      if (alive.expired()) return;
-      --running_issues_;
-      start_waiting_issues();
+      if (!alive.expired()) joins_.finished(clock_.now());
     };
-    waiting_issues_.push_back(std::move(call));
-    start_waiting_issues();
+    // Clients of every version try again after kUnavailable.
+    const auto refuse = [this, reactor] {
+      ++flooded_;
+      finish(reactor, unavailable("too many nodes are joining at the same time: try again"));
+    };
+    const auto time_left =
+        std::chrono::duration_cast<Duration>(call.deadline - std::chrono::system_clock::now());
+    joins_.add({[this, call = std::move(call)] { calls_.start(call); }, refuse}, time_left,
+               clock_.now());
   });
   return reactor;
-}
-
-// A call that fails immediately comes back here, so the outermost loop starts the next one. That
-// also answers every waiting call when the manager stops.
-void CaService::start_waiting_issues() {
-  if (std::exchange(starting_issues_, true)) return;
-  while (!waiting_issues_.empty() && running_issues_ < kMaxConcurrentIssues) {
-    LeaderCalls::Call call = std::move(waiting_issues_.front());
-    waiting_issues_.pop_front();
-    ++running_issues_;
-    calls_.start(std::move(call));
-  }
-  starting_issues_ = false;
 }
 
 // Who guesses does not hold up who knows. A follower may not know yet that the token was rotated:

@@ -9,7 +9,6 @@
 // node's id, which is believed only if the store says that the sender is a manager now.
 #pragma once
 
-#include <deque>
 #include <map>
 #include <memory>
 #include <string>
@@ -17,6 +16,7 @@
 #include "base/runtime/strand.h"
 #include "base/types/rate_limit.h"
 #include "manager/api/certificate_recovery.h"
+#include "manager/api/join_queue.h"
 #include "manager/api/leader_calls.h"
 #include "manager/api/replica.h"
 #include "model/security/x509.h"
@@ -28,11 +28,8 @@ inline constexpr size_t kMaxCsrBytes = 16U << 10;  // an RSA 8192 request has 3 
 inline constexpr size_t kMaxTokenBytes = 256;      // a token has 85
 // With a good token: a thousand hosts that join concurrently are served before their retries end
 // (kCertificateDeadline in node/certificates.h).
-inline constexpr double kIssuesPerSecond = 50;
+inline constexpr double kIssuesPerSecond = 100;
 inline constexpr double kIssueBurst = 200;
-// Signing takes milliseconds on the strand that also sends raft's heartbeats. A whole burst in one
-// turn would cost the leader its office, so further joins wait for these.
-inline constexpr size_t kMaxConcurrentIssues = 8;
 // With another token, which costs the leader a read: people mistype now and then, and guessing 128
 // bits gains nothing.
 inline constexpr double kGuessesPerSecond = 5;
@@ -71,7 +68,6 @@ class CaService final : public ca::Ca::CallbackService {
 
  private:
   void post(grpc::ServerUnaryReactor* reactor, std::function<void()> work);
-  void start_waiting_issues();
   bool allow_issue(const std::string& token);
   Status check_issue(const ca::IssueCertificateRequest& request);
   Result<Role> role_of_token(const std::string& token) const;
@@ -89,9 +85,7 @@ class CaService final : public ca::Ca::CallbackService {
   Clock& clock_;
   Replica& replica_;
   LeaderCalls& calls_;
-  std::deque<LeaderCalls::Call> waiting_issues_;  // bounded by the rates and the calls' deadlines
-  size_t running_issues_ = 0;
-  bool starting_issues_ = false;
+  JoinQueue joins_;  // bounded by the rates and the calls' deadlines
   RateLimit issues_;
   RateLimit guesses_;
   RateLimit recoveries_;
