@@ -2,13 +2,13 @@
 
 import json
 import subprocess
+import sys
 import time
 
 from measure import HERE, say
 from scale_lab import Failure, ScaleLab, converge
 
 WORKERS = 1000
-PYTHON = "/usr/bin/python3"  # python3-grpcio is installed for this one
 
 
 def measure(managers, grace_seconds, logs):
@@ -28,20 +28,20 @@ def measure(managers, grace_seconds, logs):
             return lab.nodes(survivor)[leader.name]["ManagerStatus"] == "Leader"
 
         with subprocess.Popen(
-                ["nsenter", f"--net={clients.env['NETNS']}", PYTHON, "-B",
+                ["nsenter", f"--net={clients.env['NETNS']}", sys.executable, "-B",
                  HERE / "scale_workers.py", str(WORKERS),
                  leader.shoal("join-token", "worker", "-q").strip(),
                  f"{leader.env['STATE_DIR']}/root.crt",
                  *(f"{host.env['ADDRESS']}:2377" for host in lab.managers)],
                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as workers:
             try:
-                if not workers.stdout.readline():
-                    raise Failure("the simulated workers did not start")
                 begun, cpu = time.monotonic(), leader.cpu_seconds()
                 say(f"[{begun:.1f}] {WORKERS} simulated workers join")
                 converge("the simulated workers are ready", not_ready)
+                signed = workers.stdout.readline()
                 text = (f"{WORKERS:,} simulated workers join {managers} real managers in "
-                        f"{time.monotonic() - begun:.1f} s. The leader uses "
+                        f"{time.monotonic() - begun:.1f} s, and the last one has its certificate "
+                        f"after {float(signed):.1f} s. The leader uses "
                         f"{leader.cpu_seconds() - cpu:.1f} s of CPU and "
                         f"{1000 * (leader.private_mb() - before_mb) / WORKERS:.0f} kB for each.")
                 say(f"[{time.monotonic():.1f}] {text}")
