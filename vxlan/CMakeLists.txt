@@ -53,6 +53,7 @@ shoal_test(vxlan_test
   SOURCES plan/plan_test.cc plan/plan_endpoint_test.cc filter/host_table_test.cc
           filter/host_forward_test.cc filter/foreign_advice_test.cc
           filter/barrier_test.cc filter/ports_table_test.cc netlink/announce_test.cc
+          netlink/wait_test.cc
   ALONE plan/plan_host_test.cc plan/plan_parent_test.cc filter/ingress_table_test.cc filter/vip_table_test.cc
   DEPS vxlan_plan vxlan_model vxlan_filter vxlan_filter_render vxlan_netlink)
 

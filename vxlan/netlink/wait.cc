@@ -3,26 +3,26 @@
 #include <linux/rtnetlink.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <thread>
 
 #include "vxlan/netlink/dump.h"
 
 namespace shoal::vxlan {
-namespace {
 
-constexpr std::chrono::milliseconds kPause{1};
-
-template <typename Ready>
-Status wait_until(Ready ready, const std::string& failure) {
-  const auto end = std::chrono::steady_clock::now() + kWaitPatience;
-  while (true) {
+Status wait_until(const std::function<Result<bool>()>& ready, const std::string& failure,
+                  std::chrono::milliseconds patience) {
+  constexpr std::chrono::milliseconds kLongestPause{16};
+  const auto end = std::chrono::steady_clock::now() + kLongestWait;
+  for (std::chrono::milliseconds pause{1};; pause = std::min(pause * 2, kLongestPause)) {
     if (SHOAL_TRY(ready())) return ok_status();
-    if (std::chrono::steady_clock::now() >= end) return unavailable(failure);
-    std::this_thread::sleep_for(kPause);
+    if (patience.count() <= 0 || std::chrono::steady_clock::now() >= end) {
+      return unavailable(failure);
+    }
+    std::this_thread::sleep_for(pause);
+    patience -= pause;
   }
 }
-
-}  // namespace
 
 Status wait_running(NetlinkSocket& socket, const std::string& name) {
   return wait_until([&]() -> Result<bool> { return SHOAL_TRY(get_link(socket, name)).running; },
@@ -42,7 +42,10 @@ Status wait_local(NetlinkSocket& socket, const Ip& ip) {
       local = static_cast<const rtmsg*>(nlmsg_data(part))->rtm_type == RTN_LOCAL;
     });
     // A refusal means that there is no route yet.
-    return asked.ok() && local;
+    if (asked.ok() && local) return true;
+    // Unlike the lookup, this request waits for the lock that the kernel's work queue needs.
+    SHOAL_TRY(get_link(socket, "lo"));
+    return false;
   };
   return wait_until(is_local, "timed out waiting for address " + ip.str() + " to become usable");
 }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <string>
 
 #include "vxlan/netlink/socket.h"
@@ -14,6 +15,12 @@ namespace shoal::vxlan {
 
 // Half a second was too little on a busy machine whose processors are emulated.
 inline constexpr std::chrono::milliseconds kWaitPatience{3000};
+inline constexpr std::chrono::minutes kLongestWait{2};
+
+// Polls `ready`. Only the pauses count against `patience`: when the kernel is slow to answer,
+// because many processes wait for its routing lock, its work queues are just as slow.
+Status wait_until(const std::function<Result<bool>()>& ready, const std::string& failure,
+                  std::chrono::milliseconds patience = kWaitPatience);
 
 // kUnavailable when the link has no carrier within kWaitPatience (its other end is down).
 Status wait_running(NetlinkSocket& socket, const std::string& name);
