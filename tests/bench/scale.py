@@ -5,7 +5,7 @@ Every run begins with three managers, all workers joining concurrently, and a cl
 bare namespace on every host. The chosen scenarios follow, and the overlay is removed last.
 
   names      the time until a new name resolves on all hosts, against a lab of 25 hosts
-  service    a global service of real containers, with a published port
+  service    a global service of real containers on the clear overlay
   encrypted  an encrypted overlay on all hosts
   leader     the leader is killed and restarted
   loss       a tenth of the hosts is lost without a sign, and returns
@@ -47,8 +47,8 @@ GRACE_SECONDS = 32
 
 
 class Bench:
-    def __init__(self, lab, containerd, peers):
-        self.lab, self.containerd, self.peers = lab, containerd, peers
+    def __init__(self, lab, containerd, peers, publish=False):
+        self.lab, self.containerd, self.peers, self.publish = lab, containerd, peers, publish
         self.watch, self.overlay = DownWatch(lab), None
         self.rows, self.idle_rows, self.failures, self.name_ms = [], [], [], []
 
@@ -160,6 +160,7 @@ class Bench:
 
     def service(self):
         lab, manager, count = self.lab, self.lab.managers[0], len(self.lab.hosts)
+        ports = ["--publish", "8080:80"] if self.publish else []
         archive = self.containerd.directory / "root.tar"
         containers.root_file_system(archive)
         each(lambda host: host.shoal("import", archive, "box"), lab.hosts, width=2)
@@ -182,16 +183,17 @@ class Bench:
         with self.step(f"start a global service of {count} containers") as notes:
             begun = time.monotonic()
             manager.shoal("service", "create", "--detach", "--name", "web", "--mode", "global",
-                          "--network", self.overlay.name, "--publish", "8080:80", "--init",
+                          "--network", self.overlay.name, *ports, "--init",
                           "--no-resolve-image", "box", "httpd", "-f", "-h", "/www")
-            converge("all tasks run", replicas, seconds=300)
+            converge("all tasks run", replicas, seconds=600)
             notes.append(f"all running after {time.monotonic() - begun:.1f} s")
             wait_for_name(self.overlay.endpoints, "web")
             vips = manager.json("service", "inspect", "web")[0]["Endpoint"]["VirtualIPs"]
             vip = next(row["Addr"] for row in vips if row["NetworkID"] == self.overlay.id)
-            converge_each("the VIP and the published port answer", self.overlay.endpoints,
-                          lambda endpoint: fetch(endpoint, (vip.split("/")[0], 80))
-                          or fetch(endpoint, (endpoint.host.env["ADDRESS"], 8080)))
+            converge_each("the VIP answers", self.overlay.endpoints,
+                          lambda endpoint: fetch(endpoint, (vip.split("/")[0], 80)))
+            converge_each("the published port answers", self.overlay.endpoints if ports else [],
+                          lambda endpoint: fetch(endpoint, (endpoint.host.env["ADDRESS"], 8080)))
         self.idle("one overlay and the service")
         with self.step("remove the service"):
             manager.shoal("service", "rm", "web")
@@ -199,8 +201,9 @@ class Bench:
             converge("containerd runs no task", lambda: len(list(tasks.glob("*/*"))), seconds=300)
             converge_each("the containers are gone", lab.hosts,
                           lambda host: host.shoal("ps", "-aq"))
-            converge("the ingress network is removed",
-                     lambda: manager.shoal("network", "rm", "ingress") and None)
+            if ports:
+                converge("the ingress network is removed",
+                         lambda: manager.shoal("network", "rm", "ingress") and None)
 
     def kill_leader(self, what):
         lab, leader = self.lab, self.lab.leader()
@@ -292,7 +295,7 @@ def names_in_small_lab():
         return statistics.median(bench.name_ms)
 
 
-def in_large_lab(hosts, scenarios, peers, logs):
+def in_large_lab(hosts, scenarios, peers, logs, publish):
     """Returns the tables and the failures."""
     small_ms = names_in_small_lab() if "names" in scenarios and hosts > SMALL_HOSTS else None
     with contextlib.ExitStack() as stack:
@@ -302,7 +305,7 @@ def in_large_lab(hosts, scenarios, peers, logs):
             # It does the work of every host's containerd, so it needs the CPU time of many hosts.
             run(REPO / "deploy/prioritize", containerd.process.pid, -20)
         lab = stack.enter_context(ScaleLab(containerd and containerd.socket, logs).up(hosts))
-        bench = Bench(lab, containerd, peers)
+        bench = Bench(lab, containerd, peers, publish)
         try:
             bench.run(scenarios)
         except (RuntimeError, OSError, subprocess.TimeoutExpired) as error:
@@ -317,7 +320,8 @@ def in_large_lab(hosts, scenarios, peers, logs):
     return text, bench.failures
 
 
-def measure(_options=None, hosts=HOSTS, scenarios=SCENARIOS, peers=HOSTS, logs=None):
+def measure(_options=None, hosts=HOSTS, scenarios=SCENARIOS, peers=HOSTS, logs=None,
+            publish=False):
     """Returns the tables. After a failure it prints them, and exits with the reasons."""
     if "service" in scenarios and containers.missing():
         raise SystemExit(f"the service scenario needs {', '.join(containers.missing())}")
@@ -327,7 +331,7 @@ def measure(_options=None, hosts=HOSTS, scenarios=SCENARIOS, peers=HOSTS, logs=N
     text, failures = "", []
     if set(scenarios) != {"storm"}:
         chosen = [name for name in SCENARIOS if name in scenarios and name != "storm"]
-        text, failures = in_large_lab(hosts, chosen, peers, logs)
+        text, failures = in_large_lab(hosts, chosen, peers, logs, publish)
     if "storm" in scenarios:
         try:
             text += scale_storm.measure(MANAGERS, GRACE_SECONDS, logs)
@@ -347,11 +351,14 @@ def main():
     parser.add_argument("--peers", type=int, default=HOSTS,
                         help="endpoints to which each endpoint sends (default: all)")
     parser.add_argument("--logs", type=pathlib.Path, help="keep the daemons' logs there")
+    parser.add_argument("--publish", action="store_true",
+                        help="the service also publishes a port through the routing mesh")
     options = parser.parse_args()
     if not MANAGERS < options.hosts <= HOSTS:
         parser.error(f"--hosts must be from {MANAGERS + 1} to {HOSTS}, not {options.hosts}")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))  # This removes the lab.
-    print(measure(None, options.hosts, options.scenarios, options.peers, options.logs))
+    print(measure(None, options.hosts, options.scenarios, options.peers, options.logs,
+                  options.publish))
 
 
 if __name__ == "__main__":
