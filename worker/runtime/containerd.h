@@ -22,6 +22,9 @@ class Containerd {
  public:
   // Most answer within milliseconds; a busy disk or the start of a shim may take seconds.
   static constexpr Duration kCallTime = std::chrono::seconds(30);
+  // For creating, starting and deleting a task, which run runc. If such a call is abandoned,
+  // containerd can leave the shim and its mounts behind, so a slow host must not cause that.
+  static constexpr Duration kTaskTime = std::chrono::minutes(5);
   // Of a layer to unpack.
   static constexpr Duration kUnpackTime = std::chrono::minutes(10);
 

@@ -134,7 +134,7 @@ Status Containers::begin_task(const Ptr& of, const std::vector<GivenFile>& files
     LoggerControl(io_of(of)).send(kStartCommand);
     containerd::StartRequest start;
     start.set_container_id(of->id());
-    if (const auto started = containerd_.call(kStartTask, start); !started) {
+    if (const auto started = containerd_.call(kStartTask, start, Containerd::kTaskTime); !started) {
       return start_error(started.error());
     }
     return ok_status();
@@ -185,11 +185,11 @@ Result<uint32_t> Containers::create_task(const Ptr& of) {
     *request.mutable_rootfs() = SHOAL_TRY(containerd_.call(kSnapshotMounts, mounts)).mounts();
   }
   SHOAL_TRY(connect_streams(of, request));
-  auto created = containerd_.call(kCreateTask, request);
+  auto created = containerd_.call(kCreateTask, request, Containerd::kTaskTime);
   if (!created && created.error().code == ErrorClass::kAlreadyExists) {
     // Left by a start that was cut short.
     (void)end_task(of);
-    created = containerd_.call(kCreateTask, request);
+    created = containerd_.call(kCreateTask, request, Containerd::kTaskTime);
   }
   if (!created) return start_error(created.error());
   return created->pid();
@@ -203,10 +203,10 @@ Status Containers::end_task(const Ptr& of, bool has_exited) {
   logger.send(kDrainCommand);
   containerd::DeleteTaskRequest request;
   request.set_container_id(of->id());
-  auto deleted = containerd_.call(kDeleteTask, request);
+  auto deleted = containerd_.call(kDeleteTask, request, Containerd::kTaskTime);
   for (int i = 0; i < 20 && !deleted && deleted.error().code == ErrorClass::kConflict; ++i) {
     std::this_thread::sleep_for(kLookAgain);  // it is on its way out
-    deleted = containerd_.call(kDeleteTask, request);
+    deleted = containerd_.call(kDeleteTask, request, Containerd::kTaskTime);
   }
   if (deleted || deleted.error().code == ErrorClass::kNotFound) logger.finish(kQuitCommand);
   detach_all(of);
