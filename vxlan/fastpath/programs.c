@@ -158,7 +158,7 @@ INLINE struct FastFlow* find_received_flow(__be32 vni, const struct Inner* inner
 // Returns the size of the inner IP packets on the wire, after segmentation.
 INLINE __u32 wire_size(const struct __sk_buff* skb, const struct Inner* inner) {
   if (skb->gso_size == 0) return BE16(inner->ip.tot_len);
-  return sizeof inner->ip + (inner->data_offset >> 4) * 4 + skb->gso_size;
+  return sizeof inner->ip + (inner->data_offset >> 4) * 4UL + skb->gso_size;
 }
 
 INLINE int add_outer(struct __sk_buff* skb, const struct Inner* inner,
