@@ -17,7 +17,7 @@ import time
 from measure import REPO, Series, ratio, resident_mb, say
 
 sys.path.append(str(REPO / "tests/cluster"))
-from crowd import Crowd  # noqa: E402
+from dense_host import DenseHost  # noqa: E402
 from lab import Lab  # noqa: E402
 
 SIZES = (30, 300, 1000)
@@ -105,7 +105,7 @@ def measure(options, sizes=SIZES, networks=1, idle_seconds=60, keep=False):
         lab.up(len(sizes), join=False)
         hosts = []
         for number, size in enumerate(sizes, 1):
-            crowd = stack.enter_context(contextlib.closing(Crowd(lab, f"h{number}")))
+            crowd = stack.enter_context(contextlib.closing(DenseHost(lab, f"h{number}")))
             begun = time.monotonic()
             hosts.append(Host(crowd, size, networks))
             say(f"h{number}: {size} endpoints after {time.monotonic() - begun:.0f} s, "

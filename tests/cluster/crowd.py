@@ -1,73 +1,70 @@
-"""Many bare namespaces on one lab host, attached to overlays."""
-
+"""Crowd: many endpoints of one host, made and removed in bulk. To enter the host for each of them
+would measure the machine, not the cluster."""
 import json
-import os
-import subprocess
-from concurrent.futures import ThreadPoolExecutor
+import threading
 
-from lab import Refused, run
+from lab import SOURCE, Refused
 
-AT_ONCE = 8
+FLOOD = SOURCE / "tests/cluster/flood.py"
 
 
 class Crowd:
-    """The namespaces are named e0, e1 and so on, and so are their endpoints."""
+    def __init__(self, test, host, names):
+        self.lab, self.host, self.names = test.lab, host, list(names)
+        self.endpoints = {}  # name -> what `attach` answered
+        self._batch("add")
+        test.addCleanup(self._batch, "del")
 
-    def __init__(self, lab, host):
-        self.lab, self.host = lab, host
-        self.addresses = {}  # by name
-        self.networks = {}   # by name
-        self.created = 0
-        # This enters the host faster than `deploy/lab exec`, which matters for a thousand commands.
-        self.holder = lab.start(host, "sh", "-c", "command -v shoal; exec sleep 7200")
-        self.program = self.holder.stdout.readline().strip()
-        self.enter = ["nsenter", f"--target={self.holder.pid}", "--net", "--mount", "--uts"]
+    def _batch(self, verb):
+        lines = "".join(f"netns {verb} {name}\\n" for name in self.names)
+        self.lab.on(self.host, "sh", "-c", f"printf '{lines}' | ip -batch -")
 
-    def close(self):
-        self.holder.kill()
-        self.holder.communicate()
+    def attach(self, network, at_once):
+        return self._flood(at_once, ["shoal", "attach", network, "--netns", "/run/netns/{}",
+                                     "--name", "{}", "--json"])
 
-    def shoal(self, *arguments, check=True):
-        return run(*self.enter, self.program, *arguments, check=check)
+    def detach(self, network, at_once):
+        return self._flood(at_once, ["shoal", "detach", network, "{}"])
 
-    def inside(self, name, *command, check=True):
-        return run(*self.enter, "nsenter", f"--net=/run/netns/{name}", *command, check=check)
+    def _flood(self, at_once, command):
+        return Flood(self, [FLOOD, at_once, *self.names, "--", *command])
 
-    def namespaces(self, count):
-        """Creates namespaces and returns their names."""
-        names = [f"e{self.created + index}" for index in range(count)]
-        self.created += count
-        done = subprocess.run([*self.enter, "ip", "-batch", "-"], text=True, capture_output=True,
-                              input="".join(f"netns add {name}\n" for name in names), check=False)
-        if done.returncode != 0:
-            raise Refused(f"cannot create namespaces: {done.stderr}")
-        return names
+    def addresses(self):
+        """Name to IPv4 address, of all that were attached."""
+        return {name: answer["Addresses"][0].split("/")[0]
+                for name, answer in self.endpoints.items()}
 
-    def attach(self, name, network, check=True):
-        done = self.shoal("attach", network, "--netns", f"/run/netns/{name}", "--name", name,
-                          "--json", check=check)
-        if done.returncode == 0:
-            self.networks[name] = network
-            self.addresses[name] = json.loads(done.stdout)["Addresses"][0].split("/")[0]
-        return done
 
-    def detach(self, name):
-        self.shoal("detach", self.networks.pop(name), name)
-        del self.addresses[name]
+class Flood:
+    """Goes on while the test does other things; `rows` grows."""
 
-    def grow(self, size, networks):
-        """Attaches new namespaces, to each network in turn, until there are `size` endpoints."""
-        names = self.namespaces(size - len(self.addresses))
-        with ThreadPoolExecutor(AT_ONCE) as pool:
-            list(pool.map(self.attach, names,
-                          (networks[index % len(networks)] for index in range(len(names)))))
+    def __init__(self, crowd, command):
+        self.crowd, self.rows = crowd, []
+        self.process = crowd.lab.start(crowd.host, "python3", "-B", *command)
+        self.reader = threading.Thread(target=self._read)
+        self.reader.start()
 
-    def empty(self):
-        with ThreadPoolExecutor(AT_ONCE) as pool:
-            list(pool.map(self.detach, list(self.addresses)))
+    def _read(self):
+        for line in self.process.stdout:
+            self.rows.append(json.loads(line))
 
-    def pid(self):
-        return int(self.lab.env(self.host)["PID"])
+    def finish(self):
+        """The rows, when all have succeeded."""
+        self.reader.join()
+        errors = self.process.stderr.read()
+        self.process.stdout.close()
+        self.process.stderr.close()
+        code = self.process.wait()
+        failed = [row for row in self.rows if row["code"]]
+        if code or failed or len(self.rows) != len(self.crowd.names):
+            raise Refused(f"{self.crowd.host}: {len(failed)} of {len(self.crowd.names)} failed, "
+                          f"{len(self.rows)} ended: {errors}{failed[:3]}")
+        for row in self.rows:
+            if row["out"].startswith("{"):
+                self.crowd.endpoints[row["name"]] = json.loads(row["out"])
+        return self.rows
 
-    def descriptors(self):
-        return len(os.listdir(f"/proc/{self.pid()}/fd"))
+
+def seconds(rows):
+    """How long each took, sorted."""
+    return sorted(row["ended"] - row["begun"] for row in rows)

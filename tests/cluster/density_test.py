@@ -4,14 +4,14 @@ import json
 import time
 from pathlib import Path
 
-from crowd import Crowd
+from dense_host import DenseHost
 from kernel import inside, overlays
 from lab import ClusterTest, Refused, main, run, wait_until
 from workload import Workload
 
 PER_OVERLAY = 1022
 RESOURCE_EXHAUSTED = 8
-VISIT = Path(__file__).with_name("crowd_visit.py")
+VISIT = Path(__file__).with_name("dense_visit.py")
 ADOPTION_SECONDS = 12  # a restarted daemon removes nothing for ten seconds
 SETTLED = 120
 
@@ -21,7 +21,7 @@ class FullHost(ClusterTest):
         self.network("wide", "--subnet", "10.100.0.0/20", "--ipv6")
         self.far = Workload(self, "h1", "far")
         self.far.attach("wide")
-        self.crowd = Crowd(self.lab, "h2")
+        self.crowd = DenseHost(self.lab, "h2")
         self.addCleanup(self.crowd.close)
 
     def work(self, names):

@@ -1,6 +1,6 @@
 """Enters each named namespace in turn, and prints as JSON what does not work there.
 
-usage: crowd_visit.py NAME ADDRESS4 ADDRESS6 NAMESPACE...
+usage: dense_visit.py NAME ADDRESS4 ADDRESS6 NAMESPACE...
 
 NAME must resolve to ADDRESS4. Port 9 must refuse connections at both addresses and at the default
 gateway, which shows that packets pass in both directions.
