@@ -418,6 +418,12 @@ uint32_t HostEngine::mtu_of(const vxlan::DesiredEndpoint& wanted) {
 Status HostEngine::pass_endpoint(const HostEndpoint& wanted, const HostSight* seen,
                                  HostPass& result) {
   const EndpointId& id = wanted.desired.id;
+  // The kernel lowers a link's MTU with its parent's, which is no change by the workload. Such a
+  // parent can also break the network, so this comes first.
+  if (EndpointHandle* const held = endpoints_.find(id); held != nullptr && wanted.desired.parent) {
+    const vxlan::NamespaceState parent = SHOAL_TRY(outer(wanted.desired.parent->name, seen));
+    for (const vxlan::Link& link : parent.links) held->mtu = std::min(held->mtu, link.mtu);
+  }
   const auto broken = result.network_errors.find(wanted.desired.network);
   if (broken != result.network_errors.end()) return broken->second;
   Result<EndpointHandle*> ensured = endpoints_.ensure(id, wanted.space, host_.identity());
@@ -435,10 +441,6 @@ Status HostEngine::pass_endpoint(const HostEndpoint& wanted, const HostSight* se
   handle.port.reset();
   if (!wanted.desired.lent.empty()) SHOAL_TRY(bring_lent(wanted.desired, socket_, handle));
   vxlan::NamespaceState port = SHOAL_TRY(outer(vxlan::outer_link(wanted.desired), seen));
-  // The kernel lowers a link's MTU with its parent's, which is no change by the workload.
-  if (wanted.desired.parent && !port.links.empty()) {
-    handle.mtu = std::min(handle.mtu, port.links.front().mtu);
-  }
   const std::string where = "endpoint " + id.str();
   const Plumbing plumbing{places(), [&](const vxlan::Plan& plan, const vxlan::Places& all) {
                             return run(plan, all, where, result);
