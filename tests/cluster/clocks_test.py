@@ -106,7 +106,9 @@ class SwitchedOff(ClockTest):
                     wait_until(lambda: re.search(
                         f"clock of the manager at {self.port(host)} read {DATE}",
                         self.lab.shoal("h1", "node", "ls").stderr), "the leader warns too")
-                    self.assertEqual(self.warning(host, "clock-skew"), text)
+                    # By now h3 may also have compared its clock with a second manager's.
+                    health = self.lab.json(host, "status", "--json")["Health"]
+                    self.assertIn(text, [f"{each['Cause']}: {each['Remedy']}" for each in health])
                 self.clocks.set(self.days * DAY, host)
                 self.wait_until_well()
 
