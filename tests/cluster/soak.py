@@ -69,6 +69,9 @@ MADE_ANEW = (                          # what is another when it is made again, 
     (r"link/ether \S+", ""),           # endpoints' own are looked at by check_kernel
     (r"^fe80::.*\n", ""),              # a bridge that nobody is on has it once somebody was
     (r"(dport set|sport) \d{4,}", r"\1 PORT"),  # of the resolver
+    # nft lists the elements of a hash set in an order that depends on the set's history.
+    (r"(?<=elements = \{)[^}]*", lambda found: "".join(
+        f"\n{element}\n" for element in sorted(map(str.strip, found[0].split(","))))),
 )
 
 
