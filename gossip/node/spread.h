@@ -12,7 +12,7 @@
 //                   packets, and no peer waits for a tag. A Pull shows that packets are lost, so
 //                   the owner then sends the tag to all again.
 //
-// In all cases, whoever got it adds the tag to the next few packets it sends anyway (its probes).
+// In all cases, each receiver also adds the tag to its next few probes.
 // Who lacks what a tag stands for asks its sender for it (Pull). What even this misses is found by
 // holes in sequences and by digests, elsewhere.
 //

@@ -61,7 +61,7 @@ class EndpointHandle {
   std::optional<vxlan::NamespaceState> port;
   std::string ifname;          // as attached
   uint32_t mtu = 0;            // the network's, as last applied; 0: unknown
-  uint16_t dns_port = 0;       // led to since this handle was opened
+  uint16_t dns_port = 0;       // the DNS redirect that this handle installed
   bool rules_watched = false;  // The kernel notifies changes of the nftables rules.
   bool rules_changed = false;  // by whomever, since they were looked at
   bool bind_mounted = false;   // The path is a mount point in the daemon's mount namespace.

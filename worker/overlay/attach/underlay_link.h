@@ -1,5 +1,5 @@
 // UnderlayLink follows the MTU of the host's link that holds the data-path address. The host has a
-// link for each gateway endpoint, so this class lists links only to find that link anew.
+// link for each gateway endpoint, so this class lists links only to find that link again.
 // Single-threaded; the Engine owns it.
 #pragma once
 
