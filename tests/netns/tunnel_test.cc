@@ -201,18 +201,27 @@ TEST_F(TunnelTest, NewKeysCostNoPacketAndNoKeysLetNonePass) {
 TEST_F(TunnelTest, TheFirstFramesWaitForKeysAndNoMoreThanThose) {
   connect(Family::kV4, 1);
   lab_.in("e1", "ip neigh replace 10.0.1.2 lladdr " + mac(2).str() + " dev tap0");
-  const uint64_t held = tunnels_[1]->counters().held;  // the device's own, before there were keys
+  // The device's own IPv6 frames would be counted too. The ping empties its queue.
+  lab_.in("e1", "sysctl -w net.ipv6.conf.tap0.disable_ipv6=1");
+  ASSERT_TRUE(ping(inside(1), ip("10.0.1.2")));
   forget(1);
+  const vxlan::TunnelCounters before = tunnels_[1]->counters();
   for (int i = 0; i < 20; ++i) {
     EXPECT_FALSE(ping(inside(1), ip("10.0.1.2"), 84, std::chrono::milliseconds(1)));
   }
+  // A frame that the lane has not read when the keys come is sent without waiting.
+  EXPECT_TRUE(eventually([&] {
+    const vxlan::TunnelCounters now = tunnels_[1]->counters();
+    return now.held + now.unreachable >= before.held + before.unreachable + 20;
+  }));
   const uint64_t received = tunnels_[2]->counters().received;
   key(2);
   EXPECT_TRUE(eventually(
       [&] { return tunnels_[2]->counters().received >= received + vxlan::Lane::kMostHeldOfPeer; }));
   const vxlan::TunnelCounters counted = tunnels_[1]->counters();
-  EXPECT_EQ(counted.held - held, vxlan::Lane::kMostHeldOfPeer);
-  EXPECT_GE(counted.unreachable, 20 - vxlan::Lane::kMostHeldOfPeer);
+  EXPECT_EQ(counted.held - before.held, vxlan::Lane::kMostHeldOfPeer);
+  EXPECT_EQ(counted.unreachable - before.unreachable, 20 - vxlan::Lane::kMostHeldOfPeer);
+  EXPECT_EQ(counted.sent - before.sent, vxlan::Lane::kMostHeldOfPeer);
 }
 
 TEST_F(TunnelTest, APeerThatMovesIsFollowed) {
