@@ -105,6 +105,9 @@ std::map<std::string, Message> messages() {
   for (uint32_t i = 0; i < kMaxTags; ++i) pull.tags.push_back(i);
   all["pull"] = Pull{{1, 2, 0xfffffffe}};
   all["pull_most"] = pull;
+  all["note"] = Note{named<NodeId>("peer"), kSelf, {1, 2, 3}};
+  all["note_relayed"] = Note{named<NodeId>("peer"), named<NodeId>("a"), Bytes(kMaxNoteSize, 'n')};
+  all["broadcast"] = Broadcast{kNet};
   return all;
 }
 
