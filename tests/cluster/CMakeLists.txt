@@ -21,7 +21,7 @@ set(suites control_socket demotion dns_upstreams gossip_keys
     readme lifecycle certificates clocks ca_rotation join_retry ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
     teardown snapshot encryption injection containers health adoption volumes services ingress secrets logs tasks parity source chaos
     backend input messages spellings many_ports port_ranges routing plugin_protocol load_images pull_images logins runtime completion links scheduling mounts
-    host_access mtu no_ipv6 distance old_kernel newer_nft real_shop
+    host_access slow_runc mtu no_ipv6 distance old_kernel newer_nft real_shop
     bugreport diagnosis doctor doctor_host metrics paths trace ui why
     cni external fast_path floating libnetwork multicast own_settings runtimes shared_resolver spoofing)
 set(docker_suites archives cluster containers events http images runtime services shop socket streams tools)
