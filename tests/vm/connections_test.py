@@ -9,17 +9,11 @@ from machines import COMMAND_SECONDS, SOURCE, MachineTest, main, wait_until
 from workload import Workload, finish
 
 REKEYS, REKEY_SECONDS = 20, 2
-SETTINGS = "/etc/shoal/shoald.toml"  # a machine's own, gone with its power
 NETWORKS = {"lasting": (), "kernels": ("-o", "encryption=esp")}
 GOES_ON_BYTES = 2000                 # some lines of the stream and their acknowledgements
 
 
 class Connections(MachineTest):
-    def configure(self, command):
-        for host in self.hosts:
-            self.lab.on(host, "sh", "-c", command)
-            self.lab("restart", host)
-
     def go_on(self, client, streams):
         before = {network: client.link_bytes(network) for network in streams}
         for network, stream in streams.items():
@@ -38,9 +32,7 @@ class Connections(MachineTest):
         self.lab.leave("h3")
 
     def test_they_outlive_keys_daemons_and_a_partition(self):
-        self.addCleanup(self.configure, f"rm {SETTINGS}")
-        self.configure(f"mkdir -p /etc/shoal; "
-                       f"echo 'encryption-rekey = {REKEY_SECONDS}' >{SETTINGS}")
+        self.configure(f"encryption-rekey = {REKEY_SECONDS}")
         for network, options in NETWORKS.items():
             self.network(network, "--opt", "encrypted", *options)
         web = Workload(self, "h2", "lasting2")

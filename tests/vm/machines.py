@@ -23,6 +23,7 @@ from lab import SKIPPED, SOURCE, ClusterTest, Lab, wait_until  # noqa: E402
 HOSTS = 2
 COMMAND_SECONDS = 240  # for a command in a machine, and for a change to be seen by another
 UP_SECONDS = 600
+SETTINGS = "/etc/shoal/shoald.toml"  # a machine's own, gone with its power
 SEALED = (".7947: UDP", "ESP(spi=")  # in tcpdump's lines
 # Managers and gossip; that nobody listens for gossip or the tunnel; the echoes by which hosts find
 # their path's MTU; neighbours and groups.
@@ -127,6 +128,16 @@ class MachineTest(ClusterTest):
     def setUpClass(cls):
         cls.lab = shared()
         cls.hosts = [f"h{i}" for i in range(1, HOSTS + 1)]
+
+    def configure(self, setting):
+        """Restarts all daemons with this line of configuration, and again without it afterwards."""
+        def restart_after(command):
+            for host in self.hosts:
+                self.lab.on(host, "sh", "-c", command)
+                self.lab("restart", host)
+
+        self.addCleanup(restart_after, f"rm {SETTINGS}")
+        restart_after(f"mkdir -p /etc/shoal; echo '{setting}' >{SETTINGS}")
 
     @contextmanager
     def all_is_sealed(self):
