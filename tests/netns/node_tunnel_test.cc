@@ -52,16 +52,18 @@ class NodeTunnelTest : public ::testing::Test {
     ASSERT_TRUE(started) << started.error().message;
     nodes_[host] = *std::move(started);
   }
-  void attach(int host) {
+  void attach(int host, bool ipv6 = true) {
     const std::string number = std::to_string(host);
     const std::string space = "e" + number;
     lab_.add_namespace(space);
+    // A device with IPv6 sends multicast frames as soon as it is up.
+    if (!ipv6) lab_.in(space, "sysctl -qw net.ipv6.conf.default.disable_ipv6=1");
     const Status made = nodes_[host]->add_network(kVni, lab_.space(space), "tap0",
                                                   NodeTunnel::mtu(1500, underlay_));
     ASSERT_TRUE(made) << made.error().message;
     lab_.in(space, "ip link set tap0 address " + mac(host).str());
     lab_.in(space, "ip addr add 10.0.1." + number + "/24 dev tap0");
-    lab_.in(space, "ip addr add fd01::" + number + "/64 dev tap0 nodad");
+    if (ipv6) lab_.in(space, "ip addr add fd01::" + number + "/64 dev tap0 nodad");
   }
   // All hosts know each other, but those that are left out.
   void meet(int host, const std::set<int>& without = {}) {
@@ -155,9 +157,8 @@ TEST_F(NodeTunnelTest, WhoAnsweredOnceAndDoesNoMoreIsKnown) {
 TEST_F(NodeTunnelTest, InALargeNetworkOnlyFramesStartHandshakes) {
   start(1);
   start(2);
-  attach(2);
   // Host 1 has no device, and host 2 has no IPv6, so no frame leaves unasked.
-  lab_.in("e2", "sysctl -qw net.ipv6.conf.tap0.disable_ipv6=1");
+  attach(2, /*ipv6=*/false);
   std::vector<vxlan::TunnelPeer> peers;
   NodeTunnel::Forwarding forwarding;
   for (int other = 3; peers.size() < NodeTunnel::kMaxPrepared; ++other) {
@@ -175,7 +176,8 @@ TEST_F(NodeTunnelTest, InALargeNetworkOnlyFramesStartHandshakes) {
 
   lab_.in("e2", "ip neigh add 10.0.1.1 dev tap0 lladdr " + mac(1).str());
   ping(inside(2), inner(1), 84, milliseconds(1));
-  EXPECT_TRUE(eventually([&] { return nodes_[2]->status().handshakes == 1 && called() == 0; }));
+  EXPECT_TRUE(eventually([&] { return nodes_[2]->status().handshakes == 1 && called() == 0; }))
+      << nodes_[2]->status().handshakes << " handshakes, " << called() << " unanswered";
 
   forwarding.peers.pop_back();
   nodes_[2]->set_forwarding(kVni, forwarding);
