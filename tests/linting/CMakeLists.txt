@@ -1,8 +1,22 @@
 # The linters and their exempt list. See docs/TESTING.md.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
+# The plugin must be compiled with the headers of the clang-tidy that loads it. A build without them
+# still succeeds, and tests/lint then says what to install.
+find_program(SHOAL_CLANG_TIDY clang-tidy)
+if(SHOAL_CLANG_TIDY AND NOT CMAKE_CROSSCOMPILING)
+  file(REAL_PATH ${SHOAL_CLANG_TIDY} program)
+  cmake_path(REPLACE_FILENAME program ../include OUTPUT_VARIABLE headers)
+  if(EXISTS ${headers}/clang/AST/ASTContext.h AND EXISTS ${headers}/llvm/Support/Registry.h)
+    add_library(skip_system_headers MODULE skip_system_headers.cc)
+    target_include_directories(skip_system_headers SYSTEM PRIVATE ${headers})
+    target_compile_options(skip_system_headers PRIVATE -O0 -fno-sanitize=all)
+    target_link_options(skip_system_headers PRIVATE -fno-sanitize=all)
+    set_target_properties(skip_system_headers PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
+  endif()
+endif()
 add_test(NAME lint COMMAND ${CMAKE_SOURCE_DIR}/tests/lint --build ${CMAKE_BINARY_DIR})
 add_test(NAME lint_exempt_list COMMAND ${CMAKE_SOURCE_DIR}/tests/lint --check-exempt)
 add_test(NAME lint_self_test COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/lint_test.py)
 set_tests_properties(lint_exempt_list lint_self_test PROPERTIES LABELS style TIMEOUT 300 SKIP_RETURN_CODE 77)
-# With an empty cache, clang-tidy takes up to half a minute per library.
+set_tests_properties(lint_self_test PROPERTIES ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 set_tests_properties(lint PROPERTIES LABELS lint TIMEOUT 3600)

@@ -9,6 +9,8 @@ import unittest
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
+PLUGIN = Path(os.environ.get("SHOAL_BIN_DIR", SOURCE / "build/release/bin"),
+              "skip_system_headers.so").resolve()
 LIST = "tests/linting/exempt.txt"
 BAD_CPP = "inline int* {name}() {{ return 0; }}\n"
 GOOD_CPP = "inline int* {name}() {{ return nullptr; }}\n"
@@ -46,6 +48,8 @@ class Repository(unittest.TestCase):
                    f"-Winvalid-pch -include {self.root}/build/cmake_pch.hxx -c {unity}")
         self.write("build/release/compile_commands.json",
                    json.dumps([{"file": str(unity), "command": command}]))
+        (self.root / "build/release/bin").mkdir(exist_ok=True)
+        shutil.copy(PLUGIN, self.root / "build/release/bin")
 
     def write(self, name, text):
         path = self.root / name
@@ -133,6 +137,37 @@ class Linters(Repository):
         self.lint(0)
         self.write("base/new.cc", code + BAD_CPP.format(name="g"))
         self.assertIn("modernize-use-nullptr", self.lint(1))
+
+    def test_the_plugin_hides_no_finding_in_code_that_uses_system_headers(self):
+        self.write("base/new.cc", """#include <gtest/gtest.h>
+#include <algorithm>
+TEST(Macro, Body) { int* pointer = 0; }
+template <> struct std::hash<testing::Test> { int* f() { return 0; } };
+void g(int* all) { std::for_each(all, all + 1, [](auto) { int* pointer = 0; }); }
+size_t h(std::string copied) { return copied.size(); }
+""")
+        output = self.lint(1)
+        for line in (3, 4, 5):
+            self.assertRegex(output, rf"(?m)^base/new.cc:{line}:.*modernize-use-nullptr")
+        self.assertRegex(output, r"(?m)^base/new.cc:6:.*performance-unnecessary-value-param")
+
+    def test_the_plugin_keeps_the_checks_out_of_system_headers(self):
+        self.write("system/library.h", BAD_CPP.format(name="f"))
+        self.write("base/new.cc", "#include <library.h>\n")
+
+        def findings(*options):
+            return subprocess.run(
+                ["clang-tidy", "--system-headers", "--header-filter=.*", *options, "base/new.cc",
+                 "--", "-isystem", "system"], cwd=self.root, capture_output=True, text=True,
+                check=True).stdout
+
+        self.assertIn("modernize-use-nullptr", findings())
+        self.assertEqual(findings(f"--load={PLUGIN}"), "")
+
+    def test_a_missing_plugin_is_an_error(self):
+        self.write("base/new.cc", GOOD_CPP.format(name="f"))
+        (self.root / "build/release/bin" / PLUGIN.name).unlink()
+        self.assertIn("install-packages test", self.lint(2))
 
     def test_a_missing_header_is_an_error(self):
         self.write("base/new.cc", '#include "proto/absent.pb.h"\n')

@@ -4,11 +4,12 @@ compile_commands.json names unity files, and its commands hold GCC's warning opt
 precompiled headers. A source therefore gets only the definitions, include paths and language
 standard of the unity file that includes it. A header is checked as part of a linted source that
 includes it, or else alone. The chosen sources of one unity file are checked together, because
-clang-tidy spends most of its time in the system headers that they share.
+clang-tidy spends most of its time parsing the system headers that they share. The plugin
+skip_system_headers.cc keeps the checks out of those headers.
 
-A result is cached under a hash of clang-tidy's version, its configuration, the flags, and the
-content of the files and of every project header they include. No absolute path enters the hash,
-so all checkouts share the cache.
+A result is cached under a hash of clang-tidy's version, its configuration, the plugin's source, the
+flags, and the content of the files and of every project header they include. No absolute path
+enters the hash, so all checkouts share the cache.
 """
 import hashlib
 import json
@@ -28,6 +29,7 @@ DIAGNOSTIC = re.compile(r"^(?P<path>\S[^:\n]*):\d+:\d+: (?:warning|error): .*\[(
                         re.MULTILINE)
 COMPILE_ERROR = "clang-diagnostic-error"
 HEADER_SUFFIXES = (".h", ".hpp")
+PLUGIN_SOURCE = Path(__file__).with_name("skip_system_headers.cc")
 CACHE_SECONDS = 30 * 24 * 3600  # an unused result is deleted after this time
 
 
@@ -60,11 +62,15 @@ class Tidy:
     def __init__(self, root, build, cache):
         self.root, self.build, self.cache = root, build, cache
         self.entries = entries_by_source(build)
+        self.plugin = build / "bin" / f"{PLUGIN_SOURCE.stem}.so"
+        if not self.plugin.exists():
+            raise LintError(f"{self.plugin} does not exist: run sudo deploy/install-packages test, "
+                            "then configure and build again")
         self.direct_includes = {}
         version = subprocess.run(["clang-tidy", "--version"], capture_output=True, text=True,
                                  check=True).stdout
         self.tool = [re.findall(r"version \S+", version), (root / ".clang-tidy").read_text(),
-                     Path(__file__).read_text()]
+                     Path(__file__).read_text(), PLUGIN_SOURCE.read_text()]
 
     def findings(self, paths, jobs):
         """Yields each finding in one of these files once."""
@@ -144,7 +150,7 @@ class Tidy:
     def analyze(self, unit, files, flags):
         # With "-x c++-header", clang-tidy 14 drops all flags and reports nothing.
         done = subprocess.run(
-            ["nice", "clang-tidy", "--quiet", "--header-filter=.*",
+            ["nice", "clang-tidy", "--quiet", "--header-filter=.*", f"--load={self.plugin}",
              f"--config-file={self.root / '.clang-tidy'}", unit, "--", "-x", "c++", "-w",
              "-ferror-limit=0", *flags, f"-I{self.root}", f"-isystem{self.build}"],
             cwd=self.root, stdin=subprocess.DEVNULL, capture_output=True, text=True,
