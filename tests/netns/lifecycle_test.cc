@@ -8,6 +8,7 @@
 
 #include "tests/netns/lab.h"
 #include "tests/netns/probe.h"
+#include "worker/kernel/namespace_check.h"
 #include "worker/overlay/attach/data_path_port.h"
 #include "worker/overlay/attach/probe.h"
 
@@ -132,6 +133,25 @@ TEST(TeardownTest, TheDepartedOfAnEarlierRunAreTakenOutBeforeTheStateIsComplete)
   EXPECT_NE(lab.in("e3", "ip -j link; nft list ruleset"), bare);
   EXPECT_FALSE(std::filesystem::exists(lab.overlay_path(1, one)));
   EXPECT_TRUE(std::filesystem::exists(lab.overlay_path(1, two)));
+}
+
+// dockerd unmounts a namespace, and deletes the mount point only later.
+TEST(TeardownTest, AnEndpointDepartsIfOnlyTheMountPointOfItsNamespaceIsLeft) {
+  Lab lab(1);
+  Topology topology(lab);
+  const NetworkId network = topology.add_network(1, {"10.0.1.0/24"});
+  const EndpointId id = topology.add_endpoint(1, 1, network, {"10.0.1.1/24"});
+  topology.apply(1);
+  lab.stop(1);
+  const auto opened = worker::open_namespace(topology.endpoint(id).space);
+  ASSERT_TRUE(opened.ok()) << opened.error().message;
+  sh("umount --lazy " + lab.path("e1"));
+  topology.remove(id);
+  worker::WorkerState state = topology.state_of(1);
+  state.departed = {{id, network, opened->ref}};
+  const worker::PassResult result = set_state(lab.start(1), state);
+  EXPECT_EQ(result.failures(), std::set<std::string>());
+  EXPECT_EQ(result.departed, std::set{id});
 }
 
 TEST(AttachTest, TakesTheNextFreeNameUnlessOneIsAskedFor) {

@@ -91,7 +91,9 @@ Result<OpenedNamespace> open_namespace(const NamespaceRef& ref) {
   opened.ref = ref;
   if (!ref.path.empty()) {
     Result<vxlan::NamespaceFd> fd = vxlan::NamespaceFd::open(ref.path);
-    if (!fd && fd.error().code == ErrorClass::kNotFound) {
+    // A runtime may unmount a namespace and leave the mount point, which is an ordinary file.
+    const bool unmounted = !fd && fd.error().code == ErrorClass::kInvalidArgument && ref.inode != 0;
+    if (unmounted || (!fd && fd.error().code == ErrorClass::kNotFound)) {
       return not_found("there is no network namespace at " + ref.path);
     }
     opened.fd = SHOAL_TRY(std::move(fd));

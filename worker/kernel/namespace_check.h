@@ -17,7 +17,7 @@ struct OpenedNamespace {
 
 // Opens what `ref` names and compares with what it knows of it. kNotFound when there is no such
 // process or path, or it is another one now ("process 123 ended"); kInvalidArgument when it is not
-// a network namespace; kPermissionDenied.
+// a network namespace and `ref` never knew one there; kPermissionDenied.
 Result<OpenedNamespace> open_namespace(const NamespaceRef& ref);
 
 // The above, and that it is not the host's own namespace (kInvalidArgument) and has no interface
