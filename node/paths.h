@@ -19,6 +19,8 @@ struct Paths {
   // Holds request bodies of the Docker API while they are processed.
   std::string spool_dir() const { return state_dir + "/spool"; }
   std::string manager_dir() const { return state_dir + "/manager"; }
+  // The generation of the cluster that this node follows (worker/session/generation_fence.h).
+  std::string generation() const { return state_dir + "/generation"; }
   // There from the start of an init, join or clean-up to its end.
   std::string unfinished() const { return state_dir + "/unfinished"; }
   // There from the moment a leave is decided to its end.

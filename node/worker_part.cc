@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <future>
 
+#include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "gossip/swim/pace.h"
 #include "node/host_record.h"
@@ -168,6 +169,11 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   describe_certificate(identity, session.description);
   session.addresses = addresses_of(identity);
   session.self = identity.node;
+  session.own_manager = part->hooks_.own_manager;
+  part->generation_path_ = paths.generation();
+  if (const auto text = read_file(paths.generation())) {
+    session.generation = worker::decode_generation(*text);
+  }
   session.origin = read_state_origin(paths.state_dir, clock.wall());
   const bool copied = session.origin.kind == worker::StateOrigin::Kind::kOtherHost;
   std::optional<worker::ClusterInfo> cluster;
@@ -314,6 +320,15 @@ void WorkerPart::on_standing(const worker::Standing& standing) {
   // The node's tasks belong to the other host.
   if (standing.clone && tasks_) tasks_->on_assignments({.complete = true});
   hooks_.on_standing(standing);
+}
+
+// The strand must not wait for an fsync. If a power failure loses the record, registering
+// writes it again.
+void WorkerPart::on_generation(const worker::GenerationFence::Record& record) {
+  const Status saved = write_file_atomic(generation_path_, worker::encode_generation(record), 0600,
+                                         Outlives::kProcess);
+  if (saved) return;
+  log::warn("session", "cannot record the cluster's generation error={}", saved.error().message);
 }
 
 void WorkerPart::on_cluster(worker::ClusterInfo cluster) {

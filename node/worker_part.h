@@ -39,6 +39,7 @@ class WorkerPart final : public worker::SessionObserver {
     std::function<void(const worker::ClusterInfo&)> on_cluster;  // on every change
     std::function<void(const worker::Standing&)> on_standing;    // on every change
     std::function<std::vector<HealthWarning>()> health;          // for the leader
+    std::function<worker::OwnManager()> own_manager;
   };
 
   // `host` and `containers` outlive this.
@@ -79,6 +80,7 @@ class WorkerPart final : public worker::SessionObserver {
 
   void on_session(bool active, const HostPort& manager, const Error& error) override;
   void on_standing(const worker::Standing& standing) override;
+  void on_generation(const worker::GenerationFence::Record& record) override;
   void on_cluster(worker::ClusterInfo cluster) override;
   void on_assignments(const worker::Assignments& assignments, Instant opened) override;
   void on_read_logs(worker::ReadLogs read) override;
@@ -101,6 +103,7 @@ class WorkerPart final : public worker::SessionObserver {
   std::unique_ptr<worker::HostRouteWatch> routes_;
   gossip::Location gossip_location_;
   Ip source_;  // Underlay::source
+  std::string generation_path_;
   Error session_error_;
   std::mutex mutex_;  // guards registered_
   std::condition_variable_any registered_changed_;

@@ -34,10 +34,10 @@ shoal_test(worker_attach_test SOURCES kernel/docker_forward_test.cc kernel/look_
 
 shoal_library(worker_session PURE
   SOURCES session/session.cc session/catalogue.cc session/host_routes.cc session/record.cc
-          session/identity_guard.cc
+          session/identity_guard.cc session/generation_fence.cc
   DEPS base_types base_codec base_ports model)
 shoal_test(worker_session_test SOURCES session/session_test.cc session/host_routes_test.cc session/record_test.cc
-  session/identity_guard_test.cc DEPS worker_session)
+  session/identity_guard_test.cc session/generation_fence_test.cc DEPS worker_session)
 shoal_library(worker_persist PURE
   SOURCES sandbox/state/frame.cc sandbox/state/attachments.cc
   DEPS base_types base_codec model)

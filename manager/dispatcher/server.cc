@@ -22,6 +22,17 @@ Result<std::string> chunk_of(const dispatch::CallAnswer& answer) {
   return from_grpc({code, escape_line(answer.chunk().substr(0, kMaxRelayedError)), kOurStatus});
 }
 
+Status check_generation(const dispatch::Register& node, const Cluster* cluster) {
+  if (cluster == nullptr || !node.has_generation()) return ok_status();
+  if (node.generation() > cluster->generation) {
+    return unavailable("this manager was superseded by the newer cluster that the node follows");
+  }
+  if (node.generation() == cluster->generation || node.may_advance()) return ok_status();
+  return unavailable(
+      "this manager leads a forced or restored cluster, and the node still waits for its former "
+      "managers");
+}
+
 }  // namespace
 
 DispatcherServer::DispatcherServer(Strand& strand, Clock& clock, Replica& replica,
@@ -118,8 +129,11 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
   if (stream == streams_.end()) return;
   core_.heard(id, clock_.now());
   if (message.has_register_() || message.has_clone()) {
-    auto registration =
-        wire::from_wire(message.has_clone() ? message.clone() : message.register_());
+    const dispatch::Register& sent = message.has_clone() ? message.clone() : message.register_();
+    if (const Status same = check_generation(sent, replica_.store().cluster()); !same) {
+      return stream->second->finish(to_grpc(same.error()), "", false);
+    }
+    auto registration = wire::from_wire(sent);
     if (!registration) {
       return stream->second->finish(to_grpc(registration.error()), "", false);
     }
@@ -329,7 +343,11 @@ void DispatcherServer::stop() {
 // Messages one after the other read as one that has the lists of both (Protobuf's merging).
 grpc::ByteBuffer DispatcherServer::encode(const Told& told) {
   std::array<grpc::Slice, 2> slices;
-  slices[0] = grpc::Slice(wire::to_wire(told.message).SerializeAsString());
+  dispatch::ManagerMessage message = wire::to_wire(told.message);
+  if (const Cluster* cluster = replica_.store().cluster(); cluster && message.has_registered()) {
+    message.mutable_registered()->set_generation(cluster->generation);
+  }
+  slices[0] = grpc::Slice(message.SerializeAsString());
   if (!told.shared) return {slices.data(), 1};
   const auto [it, fresh] = encoded_.try_emplace(told.shared);
   if (fresh) it->second = grpc::Slice(wire::to_wire(*told.shared).SerializeAsString());

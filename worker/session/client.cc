@@ -48,6 +48,10 @@ void SessionClient::Impl::turn() {
   if (session_.active()) {
     if (const auto when = observer_.heard(*session_.leader())) session_.overheard(*when);
   }
+  if (fence_.tick(clock_.now())) {
+    session_.add_managers(fence_.record().former_managers, clock_.now());
+    session_.hurry(clock_.now());
+  }
   session_.tick(clock_.now());
   guard_.tick(clock_.now());
   if (std::exchange(standing_, guard_.standing()) != guard_.standing()) {
@@ -55,7 +59,8 @@ void SessionClient::Impl::turn() {
   }
   for (Session::Effect& effect : session_.take_effects()) run(effect);
   if (stopped_) return;  // an observer may have ended us
-  const Instant next = std::min(session_.next_deadline(), guard_.next_deadline());
+  const Instant next =
+      std::min({session_.next_deadline(), guard_.next_deadline(), fence_.next_deadline()});
   timer_->wake_at(next, [weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->turn_soon();
   });
@@ -84,7 +89,23 @@ void SessionClient::Impl::notice_identity(const Session::Input& input) {
   if (!closed->manager.empty() && !closed->leader) guard_.on_leaderless(now);
 }
 
-dispatch::WorkerMessage SessionClient::Impl::registration() const {
+void SessionClient::Impl::save_generation() {
+  if (config_.generation == fence_.record()) return;
+  config_.generation = fence_.record();
+  observer_.on_generation(config_.generation);
+}
+
+void SessionClient::Impl::follow(uint64_t generation, const HostPort& manager) {
+  if (stopped_) return;
+  fence_.advance(generation, session_.managers());
+  save_generation();
+  session_.add_managers({manager}, clock_.now());
+  session_.reconnect(unavailable("moving to the new cluster at " + manager.str()), clock_.now());
+  session_.hint_leader(manager, clock_.now());
+  turn_soon();
+}
+
+dispatch::WorkerMessage SessionClient::Impl::registration() {
   const manager::HostClaim claim = guard_.claim(clock_.now());
   dispatch::WorkerMessage message;
   dispatch::Register& out = claim.clone ? *message.mutable_clone() : *message.mutable_register_();
@@ -96,6 +117,11 @@ dispatch::WorkerMessage SessionClient::Impl::registration() const {
       static_cast<uint32_t>(std::chrono::ceil<std::chrono::seconds>(claim.probation).count()));
   out.mutable_host()->set_refused(claim.refused);
   out.set_answers_calls(true);
+  const OwnManager own = config_.own_manager ? config_.own_manager() : OwnManager();
+  if (own.generation) fence_.advance(*own.generation, session_.managers());
+  save_generation();
+  if (const auto generation = fence_.record().generation) out.set_generation(*generation);
+  out.set_may_advance(fence_.may_advance() && !own.pins_generation);
   return message;
 }
 
@@ -147,6 +173,10 @@ void SessionClient::Impl::run(Session::Effect& effect) {
           if (!self || self->stopped_) return;
           self->notice_quorum(input);
           if (self->session_.is_current(number)) self->notice_identity(input);
+          if (self->session_.is_current(number) && std::holds_alternative<Registered>(input)) {
+            self->fence_.on_registered(self->stream_->generation(), self->session_.managers());
+            self->save_generation();
+          }
           self->session_.receive(number, std::move(input), self->clock_.now());
           self->turn_soon();
         },
@@ -169,6 +199,7 @@ void SessionClient::Impl::run(Session::Effect& effect) {
   } else if (auto* read = std::get_if<Session::DeliverReadLogs>(&effect)) {
     observer_.on_read_logs(std::move(read->read));
   } else if (auto* state = std::get_if<Session::StateChanged>(&effect)) {
+    if (!session_.active()) fence_.on_lost(clock_.now());
     refusal_.reset();
     if (!state->active && is_refusal(state->error.code)) refusal_ = state->error;
     if (state->active) {
@@ -245,6 +276,10 @@ void SessionClient::set_hostname(std::string hostname) { impl_->set_hostname(std
 void SessionClient::add_managers(const std::vector<HostPort>& managers) {
   impl_->add_managers(managers);
 }
+void SessionClient::follow(uint64_t generation, const HostPort& manager) {
+  impl_->follow(generation, manager);
+}
+const GenerationFence& SessionClient::fence() const { return impl_->fence(); }
 void SessionClient::reconnect() { impl_->reconnect(); }
 void SessionClient::set_certificate(std::string roots_digest, WallTime expires_at) {
   impl_->set_certificate(std::move(roots_digest), expires_at);

@@ -14,6 +14,7 @@
 #include "model/security/credentials.h"
 #include "proto/dispatch.pb.h"
 #include "worker/overlay/ports.h"
+#include "worker/session/generation_fence.h"
 #include "worker/session/identity_guard.h"
 #include "worker/session/session.h"
 
@@ -30,6 +31,8 @@ class SessionObserver {
   virtual void on_session(bool active, const HostPort& manager, const Error& error) = 0;
   // Called on each change, and before the on_session() that it explains.
   virtual void on_standing(const Standing& /*standing*/) {}
+  // The record has changed, and is to be persisted. Called from inside the client.
+  virtual void on_generation(const GenerationFence::Record& /*record*/) {}
   virtual void on_cluster(ClusterInfo cluster) = 0;
   // `opened`: when the stream that brought it was opened.
   virtual void on_assignments(const Assignments& assignments, Instant opened) = 0;
@@ -37,6 +40,13 @@ class SessionObserver {
   virtual void on_read_logs(ReadLogs read) = 0;
   // When gossip heard the host of `manager` last. Called from inside the client.
   virtual std::optional<Instant> heard(const HostPort& manager) const = 0;
+};
+
+// A manager's node stays with that manager's generation, because a leader of a later one would
+// demote it before the former managers have compared their state.
+struct OwnManager {
+  bool pins_generation = false;
+  std::optional<uint64_t> generation;  // absent while the manager is locked
 };
 
 struct SessionClientConfig {
@@ -48,6 +58,8 @@ struct SessionClientConfig {
   StateOrigin origin;
   // On a copy of a manager's state, this is the cluster port of the host that it was copied from.
   std::optional<HostPort> original_manager;
+  GenerationFence::Record generation;       // remembered
+  std::function<OwnManager()> own_manager;  // called before each registration; may be empty
 };
 
 class SessionClient final : public ManagerCalls {
@@ -77,6 +89,8 @@ class SessionClient final : public ManagerCalls {
   void set_addresses(manager::NodeAddresses addresses);
   // Registers again over a new connection, because the host's source address changed.
   void reconnect();
+  // Leaves the current managers for those of a later generation, one of which is at `manager`.
+  void follow(uint64_t generation, const HostPort& manager);
   // Reports a new certificate, and uses it for later calls. An open session goes on.
   void set_certificate(std::string roots_digest, WallTime expires_at);
   // Sets why there is no session, for the errors of calls. Empty: the reason is unknown or gone.
@@ -110,6 +124,7 @@ class SessionClient final : public ManagerCalls {
   void doubt(const HostPort& manager) override;
 
   const IdentityGuard& identity_guard() const;
+  const GenerationFence& fence() const;
   // The manager of the active session.
   std::optional<HostPort> manager() const;
   // Managers known, for the disk.

@@ -24,6 +24,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
         guard_(config_.origin, config_.managers.size() > (config_.original_manager ? 2U : 1U),
                clock.now()),
         standing_(guard_.standing()),
+        fence_(config_.generation, clock.now()),
         timer_(strand.make_timer()),
         health_timer_(strand.make_timer()) {}
 
@@ -34,6 +35,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   void stop();
   void set_addresses(manager::NodeAddresses addresses);
   void reconnect();
+  void follow(uint64_t generation, const HostPort& manager);
   void hurry() {
     if (stopped_) return;
     session_.hurry(clock_.now());
@@ -77,6 +79,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   void serve_calls(rpc::Handler& backend) { backend_ = &backend; }
 
   const IdentityGuard& guard() const { return guard_; }
+  const GenerationFence& fence() const { return fence_; }
   Session& session() { return session_; }
   bool stopped() const { return stopped_; }
 
@@ -90,7 +93,8 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   void run(Session::Effect& effect);
   void notice_quorum(const Session::Input& input);
   void notice_identity(const Session::Input& input);
-  dispatch::WorkerMessage registration() const;
+  void save_generation();
+  dispatch::WorkerMessage registration();
   void report_health();
   void run_call(const dispatch::RelayedCall& call);
   std::shared_ptr<grpc::Channel> channel_to(const HostPort& manager);
@@ -112,6 +116,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   Session session_;
   IdentityGuard guard_;
   Standing standing_;  // as the observer knows it
+  GenerationFence fence_;
   std::unique_ptr<Timer> timer_;
   std::unique_ptr<Timer> health_timer_;
   std::function<std::vector<HealthWarning>()> health_source_;

@@ -150,6 +150,10 @@ void Stream::OnReadDone(bool ok) {
     context_.TryCancel();
     return;
   }
+  if (in_.registered().has_generation()) {
+    strand_.post(
+        [self = self_, named = in_.registered().generation()] { self->generation_ = named; });
+  }
   if (*input) deliver(std::move(**input));
   if (in_.has_call()) {
     strand_.post([self = self_, call = std::move(*in_.mutable_call())] {

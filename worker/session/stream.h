@@ -51,6 +51,8 @@ class Stream final
   // Answers are sent in chunks, and only while no other message waits.
   void send_answer(uint64_t call, Result<std::string> answer);
   size_t unsent_answers() const { return answers_due_.size(); }
+  // Returns the cluster's generation, once Registered was delivered and if it named one.
+  std::optional<uint64_t> generation() const { return generation_; }
   void close();
 
  private:
@@ -74,6 +76,7 @@ class Stream final
   // Strand only:
   std::function<void(Session::Input)> on_input_;
   OnCall on_call_;
+  std::optional<uint64_t> generation_;
   bool writing_ = true;
   std::optional<bool> heartbeat_due_;  // whether it may be quiet
   std::optional<common::NodeDescription> description_due_;

@@ -1,0 +1,71 @@
+#include "worker/session/generation_fence.h"
+
+#include <charconv>
+
+#include "base/codec/bytes.h"
+#include "base/codec/crc32c.h"
+
+namespace shoal::worker {
+namespace {
+
+// The text is one line: the generation, each former manager, and a checksum of what precedes it.
+std::string with_checksum(std::string_view fields) {
+  return std::string(fields) + std::to_string(crc32c(as_bytes(fields))) + "\n";
+}
+
+}  // namespace
+
+void GenerationFence::on_registered(std::optional<uint64_t> generation,
+                                    const std::vector<HostPort>& managers) {
+  lost_at_.reset();
+  expired_ = false;
+  confirmed_ = generation;
+  if (generation) advance(*generation, managers);
+  // An older leader may have restored a backup of any generation, so the record proves nothing.
+  if (!generation) record_.generation.reset();
+}
+
+void GenerationFence::on_lost(Instant now) {
+  if (!lost_at_) lost_at_ = now;
+}
+
+void GenerationFence::advance(uint64_t generation, const std::vector<HostPort>& managers) {
+  if (record_.generation && generation <= *record_.generation) return;
+  if (record_.generation) record_.former_managers = managers;
+  record_.generation = generation;
+}
+
+bool GenerationFence::tick(Instant now) {
+  if (now < next_deadline()) return false;
+  expired_ = true;
+  return true;
+}
+
+Instant GenerationFence::next_deadline() const {
+  return lost_at_ && !expired_ ? *lost_at_ + kPatience : Instant::max();
+}
+
+std::string encode_generation(const GenerationFence::Record& record) {
+  if (!record.generation) return "";
+  std::string fields = std::to_string(*record.generation) + " ";
+  for (const HostPort& manager : record.former_managers) fields += manager.str() + " ";
+  return with_checksum(fields);
+}
+
+GenerationFence::Record decode_generation(std::string_view text) {
+  std::string_view fields = text.substr(0, text.rfind(' ') + 1);
+  if (fields.empty() || text != with_checksum(fields)) return {};
+  GenerationFence::Record out;
+  while (!fields.empty()) {
+    const std::string_view field = fields.substr(0, fields.find(' '));
+    fields.remove_prefix(field.size() + 1);
+    if (!out.generation) {
+      std::from_chars(field.data(), field.data() + field.size(), out.generation.emplace());
+    } else if (const auto manager = HostPort::parse(std::string(field))) {
+      out.former_managers.push_back(*manager);
+    }
+  }
+  return out;
+}
+
+}  // namespace shoal::worker
