@@ -27,12 +27,12 @@ Status check_not_lost(const std::string& state_dir) {
     if (SHOAL_TRY(found->load()).applied_index == 0) return ok_status();
   }
   return data_loss("the file " + raft_member_path(state_dir) +
-                   " is missing, but the rest of this manager's state exists: restore the file "
-                   "from a backup, or remove this manager from the cluster, delete " +
-                   state_dir + " and join it again");
+                   " is missing, but the rest of this manager's state exists");
 }
 
 Status remove_databases(const std::string& state_dir) {
+  SHOAL_TRY(remove_file(baselines_path(state_dir)));
+  SHOAL_TRY(remove_file(successor_path(state_dir)));
   for (const std::string& path : {raft_path(state_dir), tables_path(state_dir)}) {
     std::error_code error;
     std::filesystem::remove_all(path, error);
@@ -47,9 +47,7 @@ Status check_whole(const std::string& state_dir) {
     std::error_code error;
     if (std::filesystem::exists(path, error)) continue;
     return data_loss("the file " + path +
-                     " is missing (it was lost, or an older shoald did not encrypt this state): "
-                     "restore it from a backup, or remove this manager from the cluster, delete " +
-                     state_dir + " and join it again");
+                     " is missing (it was lost, or an older shoald did not encrypt this state)");
   }
   return ok_status();
 }
@@ -79,10 +77,7 @@ Result<std::unique_ptr<StateMachine>> open_machine(const std::string& state_dir,
   auto machine = open();
   if (machine || machine.error().code != ErrorClass::kDataLoss) return machine;
   if (!check_state_in_log(log)) {
-    return data_loss(machine.error().message +
-                     ", and the raft log holds no copy of their content. Remove this manager from "
-                     "the cluster, delete " +
-                     state_dir + " and join it again, or restore a backup");
+    return data_loss(machine.error().message + ", and the raft log holds no copy of their content");
   }
   log::warn("manager", "rebuilding the state tables from the raft log error={}",
             machine.error().message);
@@ -104,6 +99,11 @@ bool Manager::has_state(const std::string& state_dir) {
   return std::filesystem::exists(raft_member_path(state_dir), error);
 }
 
+bool Manager::has_successor(const std::string& state_dir) {
+  std::error_code error;
+  return std::filesystem::exists(successor_path(state_dir), error);
+}
+
 Result<std::unique_ptr<Manager>> Manager::open(ManagerConfig config, Strand& strand, Clock& clock,
                                                Rng& rng) {
   SHOAL_TRY(make_directories(config.state_dir));
@@ -111,6 +111,11 @@ Result<std::unique_ptr<Manager>> Manager::open(ManagerConfig config, Strand& str
     SHOAL_TRY(check_whole(config.state_dir));
   } else {
     SHOAL_TRY(check_not_lost(config.state_dir));
+    // Empty tables prove that the log is unused. Missing tables prove nothing.
+    std::error_code error;
+    if (!std::filesystem::exists(tables_path(config.state_dir), error)) {
+      SHOAL_TRY(set_aside(config.state_dir, Superseded::kDamaged, clock.wall()));
+    }
     // What an interrupted join left: its raft id is never used again, so nobody misses it.
     SHOAL_TRY(remove_databases(config.state_dir));
     SHOAL_TRY(remove_file(key_path(config.state_dir)));
@@ -134,6 +139,21 @@ Status Manager::forget(const std::string& state_dir) {
   SHOAL_TRY(remove_databases(state_dir));
   SHOAL_TRY(remove_file(key_path(state_dir)));
   return remove_file(forgotten_path(state_dir));
+}
+
+Result<std::string> Manager::set_aside(const std::string& state_dir, Superseded reason,
+                                       WallTime now) {
+  const auto exists = [](const std::string& path) {
+    std::error_code error;
+    return std::filesystem::exists(path, error);
+  };
+  std::string copy;
+  if (!exists(forgotten_path(state_dir)) &&
+      (exists(raft_path(state_dir)) || exists(tables_path(state_dir)))) {
+    copy = SHOAL_TRY(keep_superseded(state_dir, reason, now));
+  }
+  SHOAL_TRY(forget(state_dir));
+  return copy;
 }
 
 }  // namespace shoal::manager

@@ -32,6 +32,7 @@
 #include "base/types/result.h"
 #include "manager/api/cluster_call.h"
 #include "manager/dispatcher/life_signs.h"
+#include "manager/recovery/superseded.h"
 #include "model/command.h"
 #include "model/security/credentials.h"
 
@@ -80,6 +81,14 @@ struct ManagerStatus {
   uint64_t applied_index = 0;
   std::vector<Member> members;
   std::string quorum_lost;  // the sentence that says so; else empty
+  std::string cut_off;      // says that the quorum exists without this manager; else empty
+  std::optional<uint64_t> generation;  // of the cluster; absent while this manager has no state
+  // A cluster that was forced or restored without this manager, once this manager has met it.
+  struct Successor {
+    uint64_t generation = 0;
+    HostPort address;
+  };
+  std::optional<Successor> successor;
   std::string error;  // why this manager takes no part or is not safe from a restart; else empty
   std::map<std::string, uint64_t> counters;  // by the names of the metrics
 };
@@ -96,9 +105,12 @@ class Manager {
   // Whether `state_dir` holds a state that opens with the unlock key only. Any thread.
   static bool is_locked(const std::string& state_dir);
 
+  // Returns whether the manager in `state_dir` has met a newer cluster. Any thread.
+  static bool has_successor(const std::string& state_dir);
+
   // Opens (or makes) the state; blocks for the disk. Any thread. kConflict: another process has it
   // open, or the state is locked. kInvalidArgument: `unlock_key` is not the one. kDataLoss:
-  // damaged; the message says what to do.
+  // damaged.
   static Result<std::unique_ptr<Manager>> open(ManagerConfig config, Strand& strand, Clock& clock,
                                                Rng& rng);
   virtual ~Manager() = default;
@@ -112,16 +124,22 @@ class Manager {
   // must say manager. Retries until `timeout`, then kUnavailable or kDeadlineExceeded; may be
   // called again.
   virtual void join(std::vector<HostPort> managers, Duration timeout, Done done) = 0;
+  // Makes a join() in progress fail now.
+  virtual void cancel_join() = 0;
   // Goes on from has_state().
   virtual Status resume() = 0;
   // `done` with kConflict while this manager is one of several that can decide: nothing is lost,
-  // and founding the group anew would split the cluster. Waits for elections. Before refound().
+  // and founding the group anew would split the cluster. Waits for elections, and asks each other
+  // manager. A manager that has met a newer cluster may always go on. Before refound().
   virtual void require_no_quorum(Done done) = 0;
   // Founds the raft group anew with this member alone, in place of resume() or bootstrap(): from
   // its own state (has_state()), or from a backup's, with `self` as the node that goes on. Done
   // once it leads. Networks, addresses, endpoints, CA and nodes stay; the other managers are
   // workers from now on (manager/store/refound.h). kDataLoss, kConflict, kInvalidArgument.
   virtual void refound(std::optional<Restoration> from, Done done) = 0;
+
+  // Asks the managers at `addresses` whether they have superseded this one.
+  virtual void look_for_successor(const std::vector<HostPort>& addresses) = 0;
 
   // A whole backup file (manager/backup) of what is acknowledged now; without a quorum, of what
   // this manager holds, and `notice` says so.
@@ -165,8 +183,8 @@ class Manager {
   virtual ManagerMetrics metrics() const = 0;
   // Called on each change of leader (also to "none"), and when a leader's address becomes known.
   virtual void on_leader_change(std::function<void(const ManagerStatus&)> callback) = 0;
-  // Called when raft has removed this member (demoted, or removed by force), or the cluster was
-  // founded anew without it: the node stops the Manager and may forget() its state.
+  // Called when raft has removed this member (demoted, or removed by force), or it yields to
+  // its successor (recovery/verdict.h): the node stops the Manager and may forget() its state.
   virtual void on_removed(std::function<void()> callback) = 0;
 
   // Leaves the raft group in order (transfers leadership if it leads), then stops. For `leave` of a
@@ -175,8 +193,12 @@ class Manager {
   // Ends sessions and waiting calls (kUnavailable) and stops raft. Safe to call twice.
   virtual void stop() = 0;
 
-  // Removes the manager's state from disk; no Manager may have it open. Any thread.
+  // Removes the manager's state from disk; no Manager may have it open. Use it only if other
+  // managers are known to hold the same state, or if the state was never complete. Any thread.
   static Status forget(const std::string& state_dir);
+  // Does the same, but keeps a copy. Returns its path, which is empty if there was nothing to keep.
+  static Result<std::string> set_aside(const std::string& state_dir, Superseded reason,
+                                       WallTime now);
 };
 
 }  // namespace shoal::manager

@@ -24,6 +24,8 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
       quorum_timer_(strand.make_timer()),
       key_timer_(strand.make_timer()),
       calls_(std::make_unique<LeaderCalls>(strand, *this, config_.identity)),
+      survey_(std::make_unique<QuorumSurvey>(clock, *this, *calls_)),
+      succession_(make_succession()),
       members_(std::make_unique<RaftMembers>(*this)),
       dispatcher_(std::make_unique<DispatcherServer>(strand, clock, *this, config_.life_signs)),
       gossip_keys_(std::make_unique<GossipKeyRotation>(clock, *this, dispatcher_->core(),
@@ -34,7 +36,8 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
       cluster_service_(std::make_unique<ClusterService>(*cluster_api_)),
       ca_service_(std::make_unique<CaService>(strand, clock, *this, *calls_)),
       ca_supervisor_(std::make_unique<CaSupervisor>(strand, clock, *this)),
-      membership_service_(std::make_unique<MembershipService>(strand, *this, *members_)),
+      membership_service_(std::make_unique<MembershipService>(
+          strand, *this, *members_, std::bind_front(&Succession::answer, succession_.get()))),
       joiner_(std::make_unique<Joiner>(strand, config_.identity, config_.control_address)),
       tls_(config_.identity, clock) {
   guard_.rebuild(machine_->store());
@@ -43,6 +46,7 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
   cluster_api_->set_health_source(
       [this](const Node& node) { return dispatcher_->core().health_of(node); });
   cluster_api_->set_node_relay(std::bind_front(&DispatcherServer::call_node, dispatcher_.get()));
+  cluster_api_->set_yield([this] { return succession_->yield(); });
   machine_->listen({.applied =
                         [this](const std::vector<Change>& changes) {
                           guard_.applied(changes, machine_->store());
@@ -90,6 +94,8 @@ ManagerImpl::~ManagerImpl() {
     gossip_keys_.reset();
     dispatcher_.reset();
     members_.reset();
+    succession_.reset();
+    survey_.reset();
     calls_.reset();
     driver_.reset();
     raft_timer_.reset();
@@ -155,15 +161,14 @@ void ManagerImpl::make_driver(uint64_t raft_id, std::vector<raft::Member> peers)
          driver_->receive(std::move(message));
        },
        [this](raft::RaftId to, bool delivered) { driver_->report_snapshot(to, delivered); },
-       [this](raft::RaftId, uint64_t epoch, const std::string& message) {
-         expelled(epoch, message);
-       }});
+       [this](raft::RaftId by, uint64_t epoch, const std::string&) { refused_by(by, epoch); }});
   follow_raft_settings();
   no_leader_since_ = clock_.now();
   watch_quorum();
   members_->attach(driver_.get());
   gate_.open(*transport_);
   ca_supervisor_->schedule();
+  succession_->start();
   // Not at once: what was loaded may be older than what the log brings, and each change is an
   // fsync.
   key_timer_->wake_at(clock_.now() + kFollowKeyAgain, [this, alive = std::weak_ptr(alive_)] {
@@ -229,6 +234,12 @@ void ManagerImpl::join(std::vector<HostPort> managers, Duration timeout, Done do
                  });
 }
 
+void ManagerImpl::cancel_join() {
+  joiner_->cancel();
+  join_timer_->cancel();
+  finish_pending(unavailable("the join was canceled"));
+}
+
 bool ManagerImpl::caught_up() const {
   const Node* node = store().node(config_.self);
   if (node == nullptr || node->raft_id != raft_id_) return false;
@@ -290,6 +301,7 @@ void ManagerImpl::stop() {
   quorum_timer_->cancel();
   key_timer_->cancel();
   ca_supervisor_->stop();
+  succession_->stop();
   orchestrator_->stop();
   log_calls_->stop();
   dispatcher_->stop();

@@ -21,6 +21,8 @@
 #include "manager/quorum.h"
 #include "manager/raft_gate.h"
 #include "manager/raft_guard.h"
+#include "manager/recovery/quorum_survey.h"
+#include "manager/recovery/succession.h"
 #include "manager/security/data_key.h"
 #include "manager/security/tls_contexts.h"
 #include "manager/tables/state_machine.h"
@@ -62,7 +64,9 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
 
   void bootstrap(InitCluster init, Done done) override;
   void join(std::vector<HostPort> managers, Duration timeout, Done done) override;
+  void cancel_join() override;
   Status resume() override;
+  void look_for_successor(const std::vector<HostPort>& addresses) override;
   void require_no_quorum(Done done) override;
   void refound(std::optional<Restoration> from, Done done) override;
   void backup(std::function<void(Result<Copy>)> done) override;
@@ -100,6 +104,7 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   NodeState state_of(const Node& node) const override;
   bool reachable(uint64_t raft_id) const override;
   uint64_t leader_raft_id() const override { return driver_ ? driver_->leader() : 0; }
+  Status check_writable() const override { return succession_->check_writable(); }
   std::optional<Error> quorum_lost() const override;
   std::vector<Peer> peers() const override;
   void describe_raft(shoal::control::GetRaftStatusResponse& out) const override;
@@ -129,7 +134,9 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   bool answers(const raft::MemberStatus& member, bool leading) const;
   QuorumView quorum() const;
   void watch_quorum();
-  void expelled(uint64_t epoch, const std::string& by);
+  std::optional<QuorumView> quorum_without_leader() const;
+  std::unique_ptr<Succession> make_succession();
+  void refused_by(raft::RaftId member, uint64_t generation);
   std::string member_name(const raft::Member& member) const;
 
   const ManagerConfig config_;
@@ -149,6 +156,8 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   std::unique_ptr<Timer> quorum_timer_;
   std::unique_ptr<Timer> key_timer_;
   std::unique_ptr<LeaderCalls> calls_;
+  std::unique_ptr<QuorumSurvey> survey_;
+  std::unique_ptr<Succession> succession_;
   std::unique_ptr<RaftMembers> members_;
   std::unique_ptr<DispatcherServer> dispatcher_;
   std::unique_ptr<GossipKeyRotation> gossip_keys_;

@@ -14,6 +14,9 @@ void ManagerImpl::propose(Command command, AnswerDone done) {
   if (const Status known = store().check_version(version_of(command.operation)); !known) {
     return done(known.error());
   }
+  if (!is_status_report(command.operation)) {
+    if (const Status writable = check_writable(); !writable) return done(writable.error());
+  }
   command.reuse_quarantined = store().needs_address_reuse(command.operation, pending_addresses_);
   std::string bytes = wire::encode_command(command);
   // A command that cannot be read would stop every manager.

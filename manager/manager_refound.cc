@@ -24,17 +24,26 @@ Result<ManagerImpl::NewGroup> ManagerImpl::plan_refound(std::optional<Restoratio
   Refounding how;
   how.control = config_.control_address;
   how.now = clock_.wall();
+  // With the time as its generation, a cluster that is restored from an old backup still ranks
+  // above all that were forced or restored before it.
+  const auto time = std::chrono::duration_cast<std::chrono::milliseconds>(how.now - WallTime{});
+  how.min_generation = static_cast<uint64_t>(std::max<int64_t>(time.count(), 0));
   std::vector<Object> objects;
   NewGroup out;
   if (from) {
     end = {from->index, from->term};
     how.self = std::move(from->self);
     objects = std::move(from->objects);
+    Store restored;
+    for (const Object& object : objects) restored.load(object);
+    SHOAL_TRY(restored.finish_load(end.index));
+    SHOAL_TRY(succession_->record(restored, baseline_of(restored)));
     while (out.member.raft_id == 0) out.member.raft_id = rng_.next();
   } else {
     // The raft id stays: it is in two files, and only one can change in one step. Nobody who knew
     // it is listened to any more.
     out.member.raft_id = SHOAL_TRY(read_raft_member(config_.state_dir)).raft_id;
+    const Baseline committed = baseline_of(store());
     end = SHOAL_TRY(raft::replay_to_end(*log_, *machine_));
     const Node* self = store().node(config_.self);
     if (self == nullptr) {
@@ -44,6 +53,10 @@ Result<ManagerImpl::NewGroup> ManagerImpl::plan_refound(std::optional<Restoratio
     }
     how.self = *self;
     objects = store().objects();
+    if (const ca::Successor* rival = succession_->successor()) {
+      how.min_generation = std::max(how.min_generation, rival->generation() + 1);
+    }
+    SHOAL_TRY(succession_->record(store(), either_of(committed, baseline_of(store()))));
   }
   how.raft_id = out.member.raft_id;
   how.index = end.index + 1;
@@ -69,13 +82,40 @@ void ManagerImpl::require_no_quorum(Done done) {
   call.local = [this](const LeaderCalls::Call&, const StatusDone& local) { read(local); };
   call.done = [this, done = std::move(done)](const Status& decided) {
     const size_t voters = quorum().voters;
-    if (!decided || voters < 2) return done(ok_status());
-    done(conflict(
-        "the managers still have a quorum (" + std::to_string(voters) +
-        " voters): --force-new-cluster would split the cluster. To remove a manager, use `shoal "
-        "node demote NODE`, or `shoal node rm --force NODE` if it is permanently lost"));
+    if (stopped_ || voters < 2 || succession_->successor() != nullptr) return done(ok_status());
+    if (decided) return done(quorum_exists_error(voters));
+    survey_->ask([this, done] { done(check_may_force(quorum())); });
   };
   calls_->start(std::move(call));
+}
+
+std::unique_ptr<Succession> ManagerImpl::make_succession() {
+  Succession::Ports ports;
+  ports.quorum_is_lost = [this] {
+    const std::optional<QuorumView> now = quorum_without_leader();
+    return now && now->lost();
+  };
+  ports.last_index = [this] { return driver_->status().last_index; };
+  ports.applied_index = [this] { return driver_->status().applied; };
+  ports.yield = [this] {
+    driver_->stop();
+    if (removed_callback_) removed_callback_();
+  };
+  return std::make_unique<Succession>(strand_, clock_, *this, *calls_, config_.state_dir,
+                                      config_.control_address, std::move(ports));
+}
+
+void ManagerImpl::refused_by(raft::RaftId member, uint64_t generation) {
+  const Cluster* cluster = store().cluster();
+  if (stopped_ || cluster == nullptr || generation <= cluster->generation) return;
+  for (const Peer& peer : peers()) {
+    if (peer.raft_id == member) succession_->ask(peer.address, generation);
+  }
+}
+
+void ManagerImpl::look_for_successor(const std::vector<HostPort>& addresses) {
+  if (succession_->successor() != nullptr) return;
+  for (const HostPort& address : addresses) succession_->ask(address);
 }
 
 void ManagerImpl::refound(std::optional<Restoration> from, Done done) {

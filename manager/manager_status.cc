@@ -1,7 +1,6 @@
 // What a manager knows of itself and the others: for status, and for who waits for a quorum.
 #include <algorithm>
 
-#include "base/runtime/log.h"
 #include "manager/control/services.h"
 #include "manager/manager_impl.h"
 #include "manager/manager_metrics.h"
@@ -35,6 +34,7 @@ ManagerStatus ManagerImpl::status() const {
   out.raft_id = raft_id_;
   out.counters = ca_service_->counters();
   out.counters.merge(guard_.counters());
+  if (const Cluster* cluster = store().cluster()) out.generation = cluster->generation;
   if (!driver_) return out;
   const auto raft = driver_->status();
   out.is_leader = driver_->is_leader();
@@ -56,7 +56,13 @@ ManagerStatus ManagerImpl::status() const {
     }
     out.members.push_back(std::move(item));
   }
-  if (const auto lost = quorum_lost()) out.quorum_lost = lost->message;
+  if (const auto lost = quorum_lost()) {
+    (quorum().lost() ? out.quorum_lost : out.cut_off) = lost->message;
+  }
+  if (const ca::Successor* successor = succession_->successor()) {
+    const auto address = HostPort::parse(successor->address());
+    if (address) out.successor = ManagerStatus::Successor{successor->generation(), *address};
+  }
   return out;
 }
 
@@ -103,6 +109,7 @@ std::string ManagerImpl::member_name(const raft::Member& member) const {
 bool ManagerImpl::answers(const raft::MemberStatus& member, bool leading) const {
   if (member.member.id == raft_id_) return true;
   if (leading) return member.reachable;
+  if (survey_->reply_of(member.member.id)) return true;
   const auto heard = heard_.find(member.member.id);
   return heard != heard_.end() && clock_.now() - heard->second < kSilentMember;
 }
@@ -110,29 +117,53 @@ bool ManagerImpl::answers(const raft::MemberStatus& member, bool leading) const 
 QuorumView ManagerImpl::quorum() const {
   QuorumView out;
   if (!driver_) return out;
-  for (const auto& member : driver_->status().members) {
+  const bool leading = driver_->is_leader();
+  const std::vector<raft::MemberStatus> members = driver_->status().members;
+  for (const auto& member : members) {
+    const auto reply = leading ? std::nullopt : survey_->reply_of(member.member.id);
+    if (reply && reply->leader != 0 && reply->leader != raft_id_) {
+      out.follower = member_name(member.member);
+      out.leader = "a manager that joined recently";
+      for (const auto& other : members) {
+        if (other.member.id == reply->leader) out.leader = member_name(other.member);
+      }
+    }
     if (member.member.learner) continue;
     ++out.voters;
-    if (!answers(member, driver_->is_leader())) out.missing.push_back(member_name(member.member));
+    using Kind = QuorumSurvey::Reply::Kind;
+    if (!answers(member, leading)) {
+      out.missing.push_back(member_name(member.member));
+    } else if (reply && reply->kind != Kind::kVotes) {
+      (reply->kind == Kind::kRejectsUs ? out.rejecting : out.unable)
+          .push_back(member_name(member.member));
+    }
   }
   return out;
 }
 
-std::optional<Error> ManagerImpl::quorum_lost() const {
+// Returns nothing while there is a leader, an election may still end, or a peer was not yet asked.
+std::optional<QuorumView> ManagerImpl::quorum_without_leader() const {
   if (!driver_ || stopped_ || !no_leader_since_) return std::nullopt;
   if (clock_.now() - *no_leader_since_ < kNoLeaderPatience) return std::nullopt;
-  const QuorumView now = quorum();
-  if (now.voters == 0 || !now.lost()) return std::nullopt;
-  return quorum_lost_error(now);
+  if (!survey_->has_asked_since(*no_leader_since_)) return std::nullopt;
+  return quorum();
+}
+
+std::optional<Error> ManagerImpl::quorum_lost() const {
+  const std::optional<QuorumView> now = quorum_without_leader();
+  if (!now || now->voters == 0) return std::nullopt;
+  if (!now->follower.empty()) return cut_off_error(*now);
+  return now->lost() ? std::optional(quorum_lost_error(*now)) : std::nullopt;
 }
 
 // While there is no leader: calls that wait for one are told when none can come.
 void ManagerImpl::watch_quorum() {
   if (stopped_ || !no_leader_since_) return quorum_timer_->cancel();
+  if (clock_.now() - *no_leader_since_ >= kQuorumPoll) survey_->refresh();
   if (quorum_lost()) calls_->quorum_lost();
   if (guard_.take_refusal()) {
     ask_peers_for_members(
-        strand_, *this, *calls_,
+        *this, *calls_,
         [this, alive = std::weak_ptr(alive_)](const std::vector<NodeId>& members, uint64_t index) {
           if (!alive.expired()) guard_.vouch(members, index, store());
         });
@@ -162,7 +193,7 @@ void ManagerImpl::describe_raft(shoal::control::GetRaftStatusResponse& out) cons
   out.set_voters(static_cast<uint32_t>(now.voters));
   out.set_quorum(static_cast<uint32_t>(now.needed()));
   for (const std::string& name : now.missing) out.add_missing(name);
-  if (const auto lost = quorum_lost()) out.set_lost(lost->message);
+  if (const auto lost = quorum_lost(); lost && now.lost()) out.set_lost(lost->message);
   for (const auto& member : status.members) {
     shoal::control::RaftMemberStatus& item = *out.add_members();
     item.set_raft_id(member.member.id);
@@ -174,6 +205,9 @@ void ManagerImpl::describe_raft(shoal::control::GetRaftStatusResponse& out) cons
       item.set_hostname(node->description.hostname);
     }
     item.set_heard(answers(member, leading));
+    if (const auto reply = survey_->reply_of(member.member.id); reply && status.leader == 0) {
+      if (reply->leader != raft_id_) item.set_leader_id(reply->leader);
+    }
     if (member.progress) {
       item.set_leader_view(true);
       item.set_match_index(member.match);
@@ -197,20 +231,6 @@ void ManagerImpl::describe_raft(shoal::control::GetRaftStatusResponse& out) cons
     item.set_fsync_p99_us(times.p99_us);
     item.set_fsync_last_us(times.last_us);
   }
-}
-
-// The cluster was founded anew without this manager, by one whose certificate says manager: what is
-// here is the past, and must not be served as the present.
-void ManagerImpl::expelled(uint64_t epoch, const std::string& by) {
-  const Cluster* cluster = store().cluster();
-  if (stopped_ || cluster == nullptr || epoch <= cluster->generation) return;
-  log::warn("manager",
-            "demoting this manager to a worker: a new cluster was forced without it error={}", by);
-  strand_.post([this, alive = std::weak_ptr(alive_)] {
-    if (alive.expired() || stopped_) return;
-    driver_->stop();
-    if (removed_callback_) removed_callback_();
-  });
 }
 
 }  // namespace shoal::manager

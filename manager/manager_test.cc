@@ -333,7 +333,7 @@ TEST_F(ManagerTest, AMemberWhoseKeyOrLogIsLostIsRefused) {
     ASSERT_FALSE(opened.ok());
     EXPECT_EQ(opened.error().code, ErrorClass::kDataLoss);
     EXPECT_THAT(opened.error().message, HasSubstr(path));
-    EXPECT_THAT(opened.error().message, HasSubstr("join it again"));
+    EXPECT_THAT(opened.error().message, HasSubstr("is missing"));
     strand.stop();
     std::filesystem::rename(aside, path);
   }
@@ -382,7 +382,7 @@ TEST_F(ManagerTest, DamagedTablesThatAreTheOnlyCopyAreRefusedAndLeft) {
     ASSERT_FALSE(opened.ok());
     EXPECT_EQ(opened.error().code, ErrorClass::kDataLoss);
     EXPECT_THAT(opened.error().message, HasSubstr(tables_path(dir)));
-    EXPECT_THAT(opened.error().message, HasSubstr("restore a backup"));
+    EXPECT_THAT(opened.error().message, HasSubstr("the raft log holds no copy"));
   }
   strand.stop();
 }

@@ -5,16 +5,21 @@
 #include <string>
 #include <vector>
 
-#include "base/types/error.h"
+#include "base/types/result.h"
 
 namespace shoal::manager {
 
 struct QuorumView {
   size_t voters = 0;
   std::vector<std::string> missing;  // voters that do not answer, as people know them
+  std::vector<std::string> unable;   // voters that answer, but have lost their state or their disk
+  std::vector<std::string> rejecting;  // voters that no longer accept this node as a manager
+  std::string follower;                // a peer that has a leader, while this manager has none
+  std::string leader;                  // of that peer
 
   size_t needed() const { return voters / 2 + 1; }
-  bool lost() const { return voters - missing.size() < needed(); }
+  size_t available() const { return voters - missing.size() - unable.size() - rejecting.size(); }
+  bool lost() const { return follower.empty() && available() < needed(); }
 };
 
 // "h2 at 192.0.2.12:2377, h3 at 192.0.2.13:2377 and 2 more".
@@ -22,5 +27,12 @@ std::string listed(const std::vector<std::string>& names);
 
 // kUnavailable: what cannot be done, who is missing, and the ways out.
 Error quorum_lost_error(const QuorumView& quorum);
+
+// kUnavailable: the quorum exists, as `quorum.follower` shows, but this manager is not part of it.
+Error cut_off_error(const QuorumView& quorum);
+
+// Refuses --force-new-cluster (kConflict) unless the quorum is lost, or has only one voter.
+Status check_may_force(const QuorumView& quorum);
+Error quorum_exists_error(size_t voters);
 
 }  // namespace shoal::manager

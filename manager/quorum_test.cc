@@ -25,6 +25,28 @@ TEST(Quorum, TheRefusalNamesWhoIsMissingAndTheWayOut) {
             std::string::npos);
 }
 
+TEST(Quorum, APeerWithALeaderProvesTheQuorum) {
+  const QuorumView view{5, {"a", "b", "c"}, {}, {}, "d", "a"};
+  EXPECT_FALSE(view.lost());
+  EXPECT_EQ(cut_off_error(view).message.find("force-new-cluster"), std::string::npos);
+  EXPECT_EQ(check_may_force(view).error().code, ErrorClass::kConflict);
+}
+
+TEST(Quorum, AManagerThatAnswersIsNeverCalledUnreachable) {
+  for (const QuorumView& view : {QuorumView{2, {}, {"b"}}, QuorumView{2, {}, {}, {"b"}}}) {
+    EXPECT_TRUE(view.lost());
+    EXPECT_EQ(quorum_lost_error(view).message.find("unreachable"), std::string::npos);
+  }
+}
+
+TEST(Quorum, ForcingNeedsALostQuorumAndNoManagerThatHasMovedOn) {
+  EXPECT_TRUE(check_may_force({1, {}}).ok());
+  EXPECT_TRUE(check_may_force({3, {"b", "c"}}).ok());
+  EXPECT_TRUE(check_may_force({3, {"b"}, {"c"}}).ok());
+  EXPECT_FALSE(check_may_force({3, {"b"}}).ok());
+  EXPECT_FALSE(check_may_force({3, {"b"}, {}, {"c"}}).ok());
+}
+
 TEST(Quorum, ALongListIsCut) {
   EXPECT_EQ(listed({"1", "2", "3", "4", "5", "6", "7"}), "1, 2, 3, 4, 5 and 2 more");
 }

@@ -57,9 +57,7 @@ Result<RaftMemberFile> read_raft_member(const std::string& state_dir) {
     file.members.push_back(member);
   }
   if (version != kVersion || file.raft_id == 0 || !in.eof()) {
-    return data_loss(
-        "the file " + path +
-        " is damaged: remove this manager from the cluster, delete its state and join it again");
+    return data_loss("the file " + path + " is damaged");
   }
   return file;
 }

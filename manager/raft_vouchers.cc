@@ -17,10 +17,9 @@ void report_members(const shoal::control::GetRaftStatusResponse& response, const
 
 }  // namespace
 
-void ask_peers_for_members(Strand& strand, const Replica& replica, LeaderCalls& calls,
-                           const Vouch& vouch) {
+void ask_peers_for_members(const Replica& replica, LeaderCalls& calls, const Vouch& vouch) {
   for (const Replica::Peer& peer : replica.peers()) {
-    ask_raft_status(strand, calls, peer, [vouch](const grpc::Status& status, const auto& response) {
+    ask_raft_status(calls, peer, [vouch](const grpc::Status& status, const auto& response) {
       if (status.ok()) report_members(response, vouch);
     });
   }

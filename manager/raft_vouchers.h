@@ -16,7 +16,6 @@ using Vouch = std::function<void(const std::vector<NodeId>& members, uint64_t ap
 
 // Calls `vouch` on the strand for each peer that answers, with the raft members that the peer knows
 // and the index that it has applied. `strand` must outlive the calls.
-void ask_peers_for_members(Strand& strand, const Replica& replica, LeaderCalls& calls,
-                           const Vouch& vouch);
+void ask_peers_for_members(const Replica& replica, LeaderCalls& calls, const Vouch& vouch);
 
 }  // namespace shoal::manager

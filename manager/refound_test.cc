@@ -3,6 +3,7 @@
 
 #include "manager/backup/backup.h"
 #include "manager/manager_test_fixture.h"
+#include "manager/recovery/salvage.h"
 #include "manager/wire/store_wire.h"
 
 namespace shoal::manager {
@@ -66,6 +67,30 @@ TEST_F(RefoundTest, ASurvivorGoesOnAloneAndTheOthersAreTold) {
     ASSERT_TRUE(resumed.ok()) << resumed.error().message;
   }
   EXPECT_TRUE(eventually([&] { return told == 2; }));
+}
+
+// The damage is that of a disk that loses the end of each file.
+TEST_F(RefoundTest, EitherDatabaseIsEnoughToSalvageTheState) {
+  Host& a = *hosts_[0];
+  ASSERT_TRUE(create_network(a, "web").ok());
+  a.stop();
+  for (const std::string damaged : {"raft", "tables", "data_key"}) {
+    const std::string copy = a.dir + "/without-" + damaged;
+    std::filesystem::copy(a.dir + "/manager", copy, std::filesystem::copy_options::recursive);
+    for (const auto& file : std::filesystem::recursive_directory_iterator(copy)) {
+      if (!file.is_regular_file() || !file.path().string().starts_with(copy + "/" + damaged))
+        continue;
+      std::filesystem::resize_file(file.path(), file.file_size() / 2);
+    }
+    const Result<std::string> file = salvage_backup(copy, "", rng_);
+    if (damaged == "data_key") {
+      ASSERT_FALSE(file.ok());
+      EXPECT_EQ(file.error().code, ErrorClass::kDataLoss);
+      continue;
+    }
+    ASSERT_TRUE(file.ok()) << damaged << ": " << file.error().message;
+    EXPECT_EQ(decode_backup(*file, "").value().header.networks, 1U) << damaged;
+  }
 }
 
 TEST_F(RefoundTest, ABackupIsTheWholeStateAndBecomesAClusterOfItsOwn) {

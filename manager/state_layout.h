@@ -14,5 +14,8 @@ inline constexpr std::string_view kTablesKey = "tables";
 inline std::string raft_path(const std::string& state_dir) { return state_dir + "/raft"; }
 inline std::string tables_path(const std::string& state_dir) { return state_dir + "/tables"; }
 inline std::string key_path(const std::string& state_dir) { return state_dir + "/data_key"; }
+// See recovery/succession.h.
+inline std::string baselines_path(const std::string& state_dir) { return state_dir + "/baselines"; }
+inline std::string successor_path(const std::string& state_dir) { return state_dir + "/successor"; }
 
 }  // namespace shoal::manager

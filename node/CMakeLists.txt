@@ -26,7 +26,7 @@ shoal_library(node_node SHELL
        manager_backup manager_control
        manager_allocator node_limit_watch api_backend api_docker_http)
 add_subdirectory(agent)
-shoal_library(node_inspect SHELL SOURCES inspect.cc inspect_local.cc gossip_keys.cc
+shoal_library(node_inspect SHELL SOURCES inspect.cc inspect_local.cc gossip_keys.cc manager_repair.cc
   DEPS node_identity worker_local worker_client manager_manager manager_tables manager_store manager_wire manager_data_key raft_storage)
 shoal_library(node_state_main SHELL SOURCES state_main.cc DEPS node_inspect base_prompt base_version)
 shoal_executable(shoald SOURCES main.cc options.cc ALONE monotonic_waits.cc

@@ -8,6 +8,7 @@
 #include "base/runtime/log.h"
 #include "node/host.h"
 #include "raft/transport/link.h"
+#include "worker/diagnose/subject.h"
 
 namespace shoal::node {
 namespace {
@@ -26,6 +27,16 @@ constexpr std::chrono::seconds kShutdownGrace{2};
 // From managers, a few at a time; each costs the strand a handshake, of a millisecond at most.
 constexpr double kRaftLinksPerSecond = 100;
 
+// Adds the remedy to an error that reports damaged state.
+Error with_remedy(Error error, const std::string& state_dir) {
+  if (error.code != ErrorClass::kDataLoss) return error;
+  error.message += ". While shoald is stopped, run `shoal-state reset-manager " +
+                   worker::shell_word(state_dir) + "`, which keeps the damaged files for " +
+                   std::to_string(manager::kSupersededDays) +
+                   " days and touches no container or volume. Then start shoald";
+  return error;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<ManagerPart>> ManagerPart::open(const Identity& identity, const Paths& paths,
@@ -43,8 +54,9 @@ Result<std::unique_ptr<ManagerPart>> ManagerPart::open(const Identity& identity,
   config.identity = identity_files(paths.state_dir);
   config.unlock_key = unlock_key;
   config.life_signs = &life_signs;
-  std::unique_ptr<ManagerPart> part(
-      new ManagerPart(SHOAL_TRY(manager::Manager::open(config, strand, clock, rng)), strand));
+  auto opened = manager::Manager::open(config, strand, clock, rng);
+  if (!opened) return with_remedy(opened.error(), paths.state_dir);
+  std::unique_ptr<ManagerPart> part(new ManagerPart(std::move(*opened), paths.state_dir, strand));
   SHOAL_TRY(part->serve(identity.listen, config.identity));
   return part;
 }
@@ -91,14 +103,15 @@ ManagerPart::~ManagerPart() {
 
 Status ManagerPart::await(std::function<void(manager::Manager::Done)> work,
                           std::chrono::milliseconds timeout, const char* what,
-                          const std::stop_token& stop) {
+                          const std::stop_token& stop, void (manager::Manager::*cancel)()) {
   auto answer = std::make_shared<std::promise<Status>>();
   std::future<Status> answered = answer->get_future();
   strand_.post([answer, work = std::move(work)] {
     work([answer](Status status) { answer->set_value(std::move(status)); });
   });
   // A manager that stops answers whatever it is asked.
-  const std::stop_callback end(stop, [this] { strand_.post([this] { manager_->stop(); }); });
+  const std::stop_callback end(
+      stop, [this, cancel] { strand_.post([this, cancel] { (*manager_.*cancel)(); }); });
   if (answered.wait_for(timeout) == std::future_status::ready) return answered.get();
   return deadline_exceeded(std::string(what) + " timed out after " +
                            std::to_string(timeout.count() / 1000) + " s");
@@ -117,11 +130,13 @@ Status ManagerPart::join(std::vector<HostPort> managers, std::chrono::millisecon
       [this, managers = std::move(managers), timeout](manager::Manager::Done done) {
         manager_->join(managers, timeout, std::move(done));
       },
-      timeout + std::chrono::seconds(5), "joining the raft cluster", stop);
+      timeout + std::chrono::seconds(5), "joining the raft cluster", stop,
+      &manager::Manager::cancel_join);
 }
 
 Status ManagerPart::resume() {
-  return strand_.call([this] { return manager_->resume(); });
+  const Status resumed = strand_.call([this] { return manager_->resume(); });
+  return resumed ? resumed : Status(with_remedy(resumed.error(), state_dir_));
 }
 
 Status ManagerPart::require_no_quorum(std::chrono::milliseconds timeout,

@@ -27,7 +27,7 @@ class ManagerPart {
   // Stops; what is on disk stays.
   ~ManagerPart();
 
-  // `stop` ends these, and the manager's part with them.
+  // `stop` ends these. Except in join(), it also stops the manager.
   Status bootstrap(manager::InitCluster init, std::chrono::milliseconds timeout,
                    const std::stop_token& stop);
   Status join(std::vector<HostPort> managers, std::chrono::milliseconds timeout,
@@ -47,15 +47,17 @@ class ManagerPart {
   uint64_t connections_refused() const { return listener_->refused(); }
 
  private:
-  ManagerPart(std::unique_ptr<manager::Manager> manager, Strand& strand)
-      : manager_(std::move(manager)), strand_(strand) {}
+  ManagerPart(std::unique_ptr<manager::Manager> manager, std::string state_dir, Strand& strand)
+      : manager_(std::move(manager)), state_dir_(std::move(state_dir)), strand_(strand) {}
 
   Status serve(const HostPort& listen, const manager::IdentityFiles& files);
   // Runs `work(done)` on the strand and waits for done.
   Status await(std::function<void(manager::Manager::Done)> work, std::chrono::milliseconds timeout,
-               const char* what, const std::stop_token& stop);
+               const char* what, const std::stop_token& stop,
+               void (manager::Manager::*cancel)() = &manager::Manager::stop);
 
   std::unique_ptr<manager::Manager> manager_;
+  const std::string state_dir_;  // the node's
   Strand& strand_;
   std::unique_ptr<grpc::Server> server_;
   std::unique_ptr<Listener> listener_;

@@ -195,6 +195,8 @@ Status Node::start_cluster() {
 
 void Node::stop() {
   if (!stopping_.request_stop()) return;
+  join_work_.begin();
+  role_work_.begin();
   if (backend_) backend_->stop_diagnostics();
   if (containers_) containers_->stop();
   strand_.call([this] {
@@ -221,8 +223,13 @@ void Node::later(std::function<void()> work) {
 }
 
 void Node::init(control::InitRequest request, Done<control::InitResponse> done) {
-  lifecycle_.post(
-      job([this, request = std::move(request)] { return do_init(request); }, std::move(done)));
+  if (request.force_new_cluster()) role_work_.begin();
+  lifecycle_.post(job(
+      [this, request = std::move(request)] {
+        if (request.force_new_cluster()) role_work_.end();
+        return do_init(request);
+      },
+      std::move(done)));
 }
 
 void Node::join(control::JoinRequest request, Done<control::JoinResponse> done) {
@@ -231,9 +238,18 @@ void Node::join(control::JoinRequest request, Done<control::JoinResponse> done) 
 }
 
 void Node::leave(bool force, Done<control::LeaveResponse> done) {
+  if (force) {
+    join_work_.begin();
+    role_work_.begin();
+  }
   lifecycle_.post(job(
       [this, force]() -> Result<control::LeaveResponse> {
-        SHOAL_TRY(do_leave(force));
+        if (force) {
+          join_work_.end();
+          role_work_.end();
+        }
+        const bool undone = force && std::exchange(join_interrupted_, false) && !identity_;
+        if (!undone) SHOAL_TRY(do_leave(force));
         return control::LeaveResponse();
       },
       std::move(done)));
@@ -259,12 +275,13 @@ Status Node::start_worker(const Identity& identity) {
       *containers_,
       {[this](const worker::ClusterInfo& cluster) { on_cluster(cluster); },
        [this](const worker::Standing& now) { later([this, now] { follow_standing(now); }); },
-       [this] { return health_warnings(); }}));
+       [this] { return health_warnings(); }, [this] { return own_manager(); }}));
   strand_.call([this] {
     worker_view_ = worker_part_.get();
     worker_part_->session().serve_calls(*backend_);
     parts_.worker = &worker_part_->worker();
     life_signs_.set_worker(&worker_part_->worker());
+    if (removal_pending_) on_manager_removed();
   });
   return ok_status();
 }
@@ -288,10 +305,7 @@ Status Node::open_manager(const Identity& identity, const std::string& unlock_ke
     parts_.manager = &manager_view_->local_cluster();
     parts_.registry_credentials =
         std::bind_front(&manager::Manager::registry_credentials, manager_view_);
-    manager_view_->on_removed([this] {
-      log::warn(kLog, "this manager was removed from the raft cluster");
-      want_role(manager::Role::kWorker);
-    });
+    manager_view_->on_removed([this] { on_manager_removed(); });
   });
   return ok_status();
 }
@@ -320,7 +334,7 @@ void Node::forget_everything() {
   const Status forgotten = manager::Manager::forget(paths_.manager_dir());
   if (!forgotten)
     log::error(kLog, "cannot remove the manager's state error={}", forgotten.error().message);
-  for (const std::string& marker : {paths_.leaving(), paths_.unfinished()}) {
+  for (const std::string& marker : {paths_.generation(), paths_.leaving(), paths_.unfinished()}) {
     const Status finished = remove_file(marker);
     if (!finished)
       log::error(kLog, "cannot record the end of the cleanup error={}", finished.error().message);
@@ -330,6 +344,10 @@ void Node::forget_everything() {
   manager_move_.unlock_key.reset();
   manager_move_.health.clear();
   manager_held_ = false;
+  strand_.call([this] {
+    raft_join_pending_ = removal_pending_ = false;
+    role_error_.clear();
+  });
 }
 
 Status Node::do_leave(bool force) {
@@ -368,8 +386,10 @@ Status Node::do_leave(bool force) {
   worker_part_->end_tasks();
   worker::remove_tasks(*containers_);
   leave_worker();
-  if (manager_part_) {
+  bool only_copy = manager::Manager::has_state(paths_.manager_dir());
+  if (manager_part_ && only_copy) {
     const Status raft = manager_part_->leave(kRaftLeaveTimeout, stopping_.get_token());
+    only_copy = !raft;
     if (!raft)
       log::warn(kLog, "left without confirmation from the other managers error={}",
                 raft.error().message);
@@ -377,6 +397,13 @@ Status Node::do_leave(bool force) {
   if (stopping_.stop_requested()) {
     return unavailable(
         "shoald is stopping: the node will finish leaving the cluster when shoald starts again");
+  }
+  if (only_copy) {
+    stop_manager();
+    const auto kept = manager::Manager::set_aside(paths_.manager_dir(), manager::Superseded::kLeft,
+                                                  clock_.wall());
+    if (!kept)
+      log::warn(kLog, "leaving without a copy of the state error={}", kept.error().message);
   }
   const std::string cluster = identity_->cluster.str();
   forget_everything();

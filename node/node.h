@@ -4,7 +4,7 @@
 //       ^---------------------------leave------------------------------'
 //
 // A manager that lost the others goes on alone by `init --force-new-cluster`; `restore` is an init
-// from a backup.
+// from a backup. Both also work in place on a manager that has lost its state.
 // A manager whose state is locked (autolock) starts as a worker only, and is whole after unlock().
 //
 // Changes of this state run one after the other on a thread of their own (they block on disk and
@@ -32,6 +32,7 @@
 #include "base/types/health_warning.h"
 #include "node/client_group.h"
 #include "node/host_part.h"
+#include "node/interruption.h"
 #include "node/life_signs.h"
 #include "node/manager_move.h"
 #include "node/manager_part.h"
@@ -108,6 +109,13 @@ class Node final : public api::Lifecycle {
   Result<control::RestoreResponse> do_restore(const control::InitRequest& settings,
                                               const std::string& file,
                                               const std::string& unlock_key);
+  // Replaces this node's manager with the only one of a new generation. Its state is `from` if
+  // that is given, and otherwise the manager's own.
+  Status refound_here(Identity identity, std::optional<manager::Restoration> from);
+  Status check_restorable_here(const manager::Cluster& cluster);
+  Result<manager::Restoration> salvage_own_state();
+  bool is_manager_without_state() const;
+  void expire_superseded_state();
   Result<Identity> plan_restore(const control::InitRequest& settings,
                                 const manager::Cluster& cluster,
                                 manager::Restoration& restoration) const;
@@ -121,7 +129,8 @@ class Node final : public api::Lifecycle {
   void set_locked(bool locked);
   void follow_role(manager::Role wanted);
   Status promote();
-  Status forget_manager();
+  // `superseded`: no other manager is known to hold this state, so a copy is kept.
+  Status forget_manager(bool superseded);
   // Stops this node's manager, if it has one, and removes its state.
   Status resign_manager();
   Status demote();
@@ -180,6 +189,9 @@ class Node final : public api::Lifecycle {
   void add_cluster_warnings(std::vector<HealthWarning>& out) const;
   void fill_managers(control::StatusResponse& out) const;
   void fill_raft(control::StatusResponse& out) const;
+  bool knows_other_managers() const;
+  worker::OwnManager own_manager() const;
+  void on_manager_removed();
   void want_role(manager::Role role);
   void check_role();
 
@@ -206,9 +218,11 @@ class Node final : public api::Lifecycle {
   std::unique_ptr<ManagerPart> manager_part_;
   std::unique_ptr<HostWatch> host_watch_;
   ManagerMove manager_move_;
+  Instant next_expiry_;  // of superseded manager state
 
-  bool locked_ = false;        // the manager's state waits for the unlock key
-  bool manager_held_ = false;  // The manager is stopped, because this host may be a clone.
+  bool join_interrupted_ = false;  // by the `leave --force` that is next in the queue
+  bool locked_ = false;            // the manager's state waits for the unlock key
+  bool manager_held_ = false;      // The manager is stopped, because this host may be a clone.
 
   // Strand only: what the lifecycle thread has set up, for reading.
   std::optional<Identity> view_;
@@ -222,6 +236,7 @@ class Node final : public api::Lifecycle {
   std::string role_error_;
   manager::Role wanted_role_ = manager::Role::kWorker;
   bool role_pending_ = false;       // a change of role is under way
+  bool removal_pending_ = false;    // The manager was removed before the worker had started.
   bool joining_managers_ = false;   // waits to be let in, and to catch up
   bool raft_join_pending_ = false;  // a manager by certificate, not yet a member
   std::unique_ptr<Timer> host_timer_;
@@ -229,6 +244,8 @@ class Node final : public api::Lifecycle {
   Backoff role_backoff_{kRoleRetry, 8 * kRoleRetry};
 
   std::stop_source stopping_;
+  Interruption join_work_;  // a user's join
+  Interruption role_work_;  // a promotion or demotion, which is retried later
   std::unique_ptr<CertificateKeeper> keeper_;
   WorkThread lifecycle_;  // last: joined first
 };

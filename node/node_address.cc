@@ -55,6 +55,7 @@ void Node::relocate_worker(const Identity& identity) {
 
 void Node::follow_host() {
   description_.hostname = read_hostname();
+  expire_superseded_state();
   if (!identity_ || !worker_part_) return;
   const Identity before = *identity_;
   const uint64_t probes = strand_.call([this] { return worker_part_->worker().probes_received(); });
@@ -73,6 +74,11 @@ void Node::follow_host() {
     manager_move_.backoff.reset();
   }
   follow_manager_move(identity);
+  // The session may know of a manager that raft does not dial, such as one that has moved.
+  strand_.call([this] {
+    if (manager_view_ == nullptr || worker_part_->session().reachable()) return;
+    manager_view_->look_for_successor(worker_part_->session().managers());
+  });
 }
 
 // A restart of the manager part rebinds the cluster port and replaces every connection that the

@@ -74,6 +74,10 @@ Result<Renewed> Node::sign_own_certificate(const Identity& identity) {
 Status Node::take_renewal(const Identity& from, const Renewed& renewed) {
   SHOAL_TRY(require_running());
   if (!identity_ || !worker_part_ || identity_->certificate != from.certificate) return ok_status();
+  if (renewed.role == manager::Role::kWorker && manager_part_ &&
+      manager::Manager::has_successor(paths_.manager_dir())) {
+    return unavailable("a newer cluster has demoted this manager, which has not yielded yet");
+  }
   SHOAL_TRY(install_certificate(renewed));
   if (renewed.role == from.role) return ok_status();
   // The node was promoted or demoted before it heard of it, and only its certificate has followed.
@@ -91,7 +95,7 @@ Status Node::renew() {
   SHOAL_TRY(manager::check_dates(identity_->certificate, "this node's certificate", clock_.wall()));
   return install_certificate(
       SHOAL_TRY(renew_certificate(identity_files(paths_.state_dir), managers, kCertificateDeadline,
-                                  clock_, stopping_.get_token())));
+                                  clock_, role_work_.token())));
 }
 
 Status Node::install_certificate(const Renewed& renewed) {

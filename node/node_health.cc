@@ -30,6 +30,8 @@ void add_manager_warnings(std::vector<HealthWarning>& out, const manager::Manage
   }
   if (!status.quorum_lost.empty()) {
     out.push_back(from_sentences("quorum-lost", status.quorum_lost));
+  } else if (!status.cut_off.empty()) {
+    out.push_back(from_sentences("leader-unreachable", status.cut_off));
   } else if (status.leader_raft_id == 0 && !joining) {
     out.push_back({"no-leader", "the cluster has no leader, so it cannot be changed",
                    "if this lasts, bring more than half of the managers online"});
@@ -66,6 +68,13 @@ void Node::add_cluster_warnings(std::vector<HealthWarning>& out) const {
   }
   if (locked_view_)
     out.push_back(from_sentences("manager-locked", manager::locked_error().message));
+  const std::optional<manager::ManagerStatus> status =
+      manager_view_ != nullptr ? std::optional(manager_view_->status()) : std::nullopt;
+  if (status && status->raft_id == 0 && view_ && raft_join_pending_ && !knows_other_managers()) {
+    return out.push_back({"manager-state-lost", "this node is the only manager, and has no state",
+                          "run `shoal init --force-new-cluster` to recover the state from the "
+                          "damaged files, or restore a backup on this node"});
+  }
   if (!role_error_.empty()) {
     out.push_back({"role-change-failed", "this node cannot change its role (" + role_error_ + ")",
                    kAutomaticRetry});
@@ -76,14 +85,14 @@ void Node::add_cluster_warnings(std::vector<HealthWarning>& out) const {
   if (worker_view_->refused()) {
     out.push_back({"node-rejected", "the managers reject this node (" + error.message + ")",
                    "it was probably removed; use `shoal leave --force`, then join again"});
-  } else if (!error.message.empty() && !guard.refused()) {
+  } else if (!error.message.empty() && !guard.refused() && (!status || status->cut_off.empty())) {
     out.push_back({"no-manager", "no manager is reachable (" + error.message + ")",
                    "check that the managers run, and that this host can connect to their cluster "
                    "port (2377/tcp by default); containers and networks keep working"});
   }
   // A new manager has a session with the leader before its own raft has heard of that leader.
   const bool joining = (role_pending_ || raft_join_pending_ || !view_) && error.message.empty();
-  if (manager_view_ != nullptr) add_manager_warnings(out, manager_view_->status(), joining);
+  if (status) add_manager_warnings(out, *status, joining);
 }
 
 }  // namespace shoal::node

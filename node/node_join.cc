@@ -29,8 +29,15 @@ Result<control::JoinResponse> Node::do_join(const control::JoinRequest& request)
   const manager::Availability availability =
       SHOAL_TRY(manager::wire::from_wire(request.availability()));
   Identity identity = SHOAL_TRY(plan_join(request, remotes));
-  const Issued issued = SHOAL_TRY(request_certificate(request.token(), remotes, description_,
-                                                      availability, clock_, stopping_.get_token()));
+  const std::stop_token stop = join_work_.token();
+  const auto failed = [&](const Error& error) {
+    join_interrupted_ = stop.stop_requested() && !stopping_.stop_requested();
+    return join_interrupted_ ? conflict("the join was canceled by `shoal leave --force`") : error;
+  };
+  const Result<Issued> requested =
+      request_certificate(request.token(), remotes, description_, availability, clock_, stop);
+  if (!requested) return failed(requested.error());
+  const Issued& issued = *requested;
   identity.node = issued.node;
   identity.cluster = issued.cluster;
   identity.role = issued.role;
@@ -52,21 +59,22 @@ Result<control::JoinResponse> Node::do_join(const control::JoinRequest& request)
     SHOAL_TRY(remove_file(paths_.unfinished()));
     committed = true;
     SHOAL_TRY(start_worker(identity));
-    registered = worker_part_->wait_registered(kRegisterTimeout, stopping_.get_token());
+    registered = worker_part_->wait_registered(kRegisterTimeout, stop);
     if (!registered) {
       const Error why = strand_.call([this] { return worker_part_->session_error(); });
       return deadline_exceeded(
           "received a certificate, but timed out registering with the managers: " + why.message);
     }
     if (identity.role != manager::Role::kManager) return ok_status();
-    return manager_part_->join(identity.managers, kRaftJoinTimeout, stopping_.get_token());
+    return manager_part_->join(identity.managers, kRaftJoinTimeout, stop);
   };
   if (const Status made = make(); !made) {
     if (committed && stopping_.stop_requested()) {
       return unavailable(
           "shoald is stopping: the node will finish joining the cluster when shoald starts again");
     }
-    if (registered) {
+    if (registered &&
+        (!stop.stop_requested() || manager::Manager::has_state(paths_.manager_dir()))) {
       const Status left = manager_part_->leave(kRaftLeaveTimeout, stopping_.get_token());
       if (!left)
         log::warn("node",
@@ -75,7 +83,7 @@ Result<control::JoinResponse> Node::do_join(const control::JoinRequest& request)
                   left.error().message);
     }
     forget_everything();
-    return made.error();
+    return failed(made.error());
   }
   set_identity(identity);
   schedule_renewal();

@@ -19,6 +19,24 @@ void Node::on_cluster(const worker::ClusterInfo& cluster) {
   }
 }
 
+worker::OwnManager Node::own_manager() const {
+  if (manager_view_ == nullptr) {
+    return {locked_view_ && manager::Manager::has_successor(paths_.manager_dir())};
+  }
+  const std::optional<uint64_t> generation = manager_view_->status().generation;
+  return {generation.has_value(), generation};
+}
+
+void Node::on_manager_removed() {
+  removal_pending_ = worker_view_ == nullptr;
+  if (removal_pending_) return;
+  log::warn(kLog, "this manager was removed from the raft cluster");
+  if (const auto successor = manager_view_ ? manager_view_->status().successor : std::nullopt) {
+    worker_view_->session().follow(successor->generation, successor->address);
+  }
+  want_role(manager::Role::kWorker);
+}
+
 void Node::want_role(manager::Role role) {
   wanted_role_ = role;
   // Demoted before it was let in, or before it had caught up: it would wait for nothing.
@@ -69,37 +87,49 @@ Status Node::promote() {
   // The members know this one's address from its registration.
   strand_.call([this] { worker_part_->session().set_addresses(addresses_of(*identity_)); });
   if (manager::Manager::has_state(paths_.manager_dir())) return ok_status();
-  const bool wanted = strand_.call([this] {
+  std::vector<HostPort> managers = identity_->managers;
+  const bool wanted = strand_.call([&] {
+    // The identity of a cluster's first manager lists no other.
+    const std::vector<HostPort>& current = worker_part_->session().managers();
+    managers.insert(managers.begin(), current.begin(), current.end());
     joining_managers_ = wanted_role_ == manager::Role::kManager;
     return joining_managers_;
   });
   if (!wanted) return unavailable("the node was demoted before its promotion finished");
-  const Status joined =
-      manager_part_->join(identity_->managers, kRaftJoinTimeout, stopping_.get_token());
+  const Status joined = manager_part_->join(managers, kRaftJoinTimeout, role_work_.token());
   strand_.call([this] { joining_managers_ = false; });
   return joined;
 }
 
 // Until the demotion is complete the certificate says manager. Promoted again meanwhile, this node
 // has to join the managers anew.
-Status Node::forget_manager() {
-  SHOAL_TRY(manager::Manager::forget(paths_.manager_dir()));
+Status Node::forget_manager(bool superseded) {
+  const std::string directory = paths_.manager_dir();
+  if (superseded && manager::Manager::has_state(directory)) {
+    SHOAL_TRY(manager::Manager::set_aside(directory, manager::Superseded::kYielded, clock_.wall()));
+  }
+  SHOAL_TRY(manager::Manager::forget(directory));
   strand_.call([this] { raft_join_pending_ = true; });
   return ok_status();
 }
 
 Status Node::resign_manager() {
-  if (locked_) {  // what is locked is needed no more
-    SHOAL_TRY(forget_manager());
-    set_locked(false);
-  }
-  if (manager_part_) {
+  if (manager_part_)
     log::info(kLog, "this node was demoted; removing its copy of the cluster state");
-    // The managers took the member out before they said so. To ask them for it would be late: it
-    // could undo a promotion that followed.
-    stop_manager();
-    SHOAL_TRY(forget_manager());
+  // Only a demotion within its own generation proves that other managers hold the same state.
+  const bool ordinary = manager_part_ && strand_.call([this] {
+    const manager::ManagerStatus status = manager_view_->status();
+    return !status.successor && status.generation == worker_part_->session().fence().confirmed();
+  });
+  // The managers took the member out before they said so. To ask them for it would be late: it
+  // could undo a promotion that followed.
+  const bool had_manager = manager_part_ || locked_;
+  stop_manager();
+  // An earlier attempt may have stopped the manager and then failed to keep its state.
+  if (had_manager || (!manager_held_ && manager::Manager::has_state(paths_.manager_dir()))) {
+    SHOAL_TRY(forget_manager(!ordinary));
   }
+  if (locked_) set_locked(false);
   return ok_status();
 }
 

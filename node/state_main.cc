@@ -1,5 +1,5 @@
 // shoal-state: checks or dumps a state directory without a daemon. See node/inspect.h and
-// node/gossip_keys.h.
+// node/gossip_keys.h, and node/manager_repair.h for the commands that write.
 #include "node/state_main.h"
 
 #include <CLI/CLI.hpp>
@@ -10,6 +10,7 @@
 #include "base/version/version.h"
 #include "node/gossip_keys.h"
 #include "node/inspect.h"
+#include "node/manager_repair.h"
 #include "node/paths.h"
 
 namespace {
@@ -32,10 +33,20 @@ int exit_code(shoal::ErrorClass error_class) {
   }
 }
 
+int print_result(const shoal::Result<std::string>& result) {
+  if (!result) {
+    std::fprintf(stderr, "shoal-state: %s\n", shoal::escape_line(result.error().message).c_str());
+    return exit_code(result.error().code);
+  }
+  std::fputs(result->c_str(), stdout);
+  return 0;
+}
+
 }  // namespace
 
 int shoal::node::state_main(int argc, char** argv) {
-  CLI::App app("shoal-state: inspect the state directory of a stopped shoald", "shoal-state");
+  CLI::App app("shoal-state: inspect or repair the state directory of a stopped shoald",
+               "shoal-state");
   app.require_subcommand(1);
   app.set_version_flag("--version", "shoal-state " + shoal::version_and_commit());
   std::string directory = shoal::node::Paths{}.state_dir;
@@ -52,6 +63,17 @@ int shoal::node::state_main(int argc, char** argv) {
   CLI::App* keys = app.add_subcommand(
       "gossip-keys", "Print the gossip keys of the cluster, for tools/wireshark; keep them secret");
   keys->add_option("DIR", directory, "State directory")->capture_default_str();
+  CLI::App* reset = app.add_subcommand(
+      "reset-manager", "Set a manager's damaged state aside, so that shoald starts without it");
+  reset->add_option("DIR", directory, "State directory")->capture_default_str();
+  std::string backup_file;
+  CLI::App* backup = app.add_subcommand(
+      "backup", "Write a backup file for `shoal restore` from superseded manager state");
+  backup->add_option("DIR", directory, "A directory in /var/lib/shoal/superseded")->required();
+  backup->add_option("FILE", backup_file, "Backup file to create; it must not exist")->required();
+  backup->add_option("--unlock-key-file", key_file,
+                     "File with the unlock key of locked state (default: prompt for the key, or "
+                     "read it from standard input)");
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
@@ -59,18 +81,15 @@ int shoal::node::state_main(int argc, char** argv) {
     std::fprintf(stderr, "shoal-state: %s\nRun 'shoal-state --help' for usage.\n", error.what());
     return 2;
   }
-  if (keys->parsed()) {
-    const auto listed = shoal::node::list_gossip_keys(directory);
-    if (!listed) {
-      std::fprintf(stderr, "shoal-state: %s\n", shoal::escape_line(listed.error().message).c_str());
-      return exit_code(listed.error().code);
-    }
-    std::fputs(listed->c_str(), stdout);
-    return 0;
-  }
-  const auto inspected = shoal::node::inspect_state(directory, dump->parsed(), [&key_file] {
+  const auto ask_key = [&key_file] {
     return shoal::read_secret("Please enter unlock key: ", key_file);
-  });
+  };
+  if (keys->parsed()) return print_result(shoal::node::list_gossip_keys(directory));
+  if (reset->parsed()) return print_result(shoal::node::reset_manager(directory));
+  if (backup->parsed()) {
+    return print_result(shoal::node::back_up_superseded(directory, backup_file, ask_key));
+  }
+  const auto inspected = shoal::node::inspect_state(directory, dump->parsed(), ask_key);
   if (!inspected) {
     std::fprintf(stderr, "shoal-state: %s\n",
                  shoal::escape_line(inspected.error().message).c_str());

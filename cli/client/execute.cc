@@ -40,7 +40,8 @@ constexpr char kLockedCluster[] =
     "Autolock is still enabled, so this manager is locked when it restarts. The unlock key is the "
     "one from the time of the backup ('shoal unlock-key' shows it).\n";
 constexpr char kAfterRefounding[] =
-    "The former managers become workers when they reconnect. Add managers with 'shoal node promote "
+    "The former managers become workers when they reconnect, unless they have a quorum and newer "
+    "changes; 'shoal status' then asks you to choose a side. Add managers with 'shoal node promote "
     "NODE', and remove permanently lost nodes with 'shoal node rm --force NODE'.\n";
 
 control::InitRequest first_manager(const AddressFlags& addresses) {
@@ -204,6 +205,16 @@ class Executor {
     } else {
       out_ += SHOAL_TRY(raft_text(response));
     }
+    return ok_status();
+  }
+
+  Status operator()(const RaftYieldCommand&) {
+    control::UpdateClusterRequest request;
+    request.add_fields("yield");
+    SHOAL_TRY(client_.call(kUpdateCluster, request));
+    out_ +=
+        "The former managers become workers of the newer cluster. Each keeps its superseded state "
+        "for 7 days.\n";
     return ok_status();
   }
 

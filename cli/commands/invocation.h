@@ -152,6 +152,7 @@ struct DetachCommand {
   bool force = false;
 };
 struct RaftStatusCommand {};
+struct RaftYieldCommand {};
 struct BackupCommand {
   std::string file;
 };
@@ -174,10 +175,10 @@ using Command =
                  NodeRoleCommand, NodeUpdateCommand, NodeRemoveCommand, NetworkCreateCommand,
                  NetworkListCommand, NetworkPruneCommand, NetworkConnectCommand,
                  NetworkInspectCommand, NetworkRemoveCommand, AttachCommand, DetachCommand,
-                 EndpointListCommand, EndpointInspectCommand, RaftStatusCommand, BackupCommand,
-                 RestoreCommand, DockerCommand, ContainerCommand, VolumeCommand, ServiceCommand,
-                 ContainerControlCommand, FileCommand, RegistryCommand, StorageCommand,
-                 SystemCommand, CaCommand, DiagnoseCommand>;
+                 EndpointListCommand, EndpointInspectCommand, RaftStatusCommand, RaftYieldCommand,
+                 BackupCommand, RestoreCommand, DockerCommand, ContainerCommand, VolumeCommand,
+                 ServiceCommand, ContainerControlCommand, FileCommand, RegistryCommand,
+                 StorageCommand, SystemCommand, CaCommand, DiagnoseCommand>;
 
 struct Invocation {
   std::string socket;

@@ -248,6 +248,8 @@ class Parser {
     status->add_flag("--json", invocation_.output.json, "Print JSON");
     status->add_option("--format", invocation_.output.format,
                        "Output format: 'json' or a Go template");
+    leaf<RaftYieldCommand>(raft, "yield",
+                           "End a split: give up this side's state and join the newer cluster");
 
     auto [backup, backup_command] = leaf<BackupCommand>(
         &app_, "backup", "Back up the cluster state, including its keys and secrets, to a file");

@@ -213,6 +213,7 @@ TEST(Parse, StateCommands) {
   EXPECT_EQ(command<RestoreCommand>({"restore", "/b", "--unlock-key-file", "/k"}).unlock_key_file,
             "/k");
   (void)command<RaftStatusCommand>({"raft", "status", "--json"});
+  (void)command<RaftYieldCommand>({"raft", "yield"});
 }
 
 TEST(Parse, WrongUseExitsWithTwoAndASentence) {

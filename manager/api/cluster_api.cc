@@ -43,6 +43,12 @@ bool is_new_in_version_9(ClusterMethod method) {
          method == ClusterMethod::kUpdateFile;
 }
 
+bool is_yield(const ClusterCall& call) {
+  if (call.method != ClusterMethod::kUpdateCluster || call.forwarded) return false;
+  const auto& fields = request_of<shoal::control::UpdateClusterRequest>(call).fields();
+  return fields.size() == 1 && fields[0] == "yield";
+}
+
 }  // namespace
 
 void ClusterApi::handle(std::shared_ptr<ClusterCall> call) {
@@ -61,6 +67,7 @@ void ClusterApi::open(std::shared_ptr<LogStream> stream) {
 
 void ClusterApi::start(const CallPtr& call) {
   if (call->method == ClusterMethod::kGetRaftStatus) return raft_status(call);
+  if (is_yield(*call)) return call->done(yield_());
   if (call->method == ClusterMethod::kInspectCluster && !call->forwarded &&
       request_of<shoal::control::InspectClusterRequest>(*call).local()) {
     return call->done(inspect_cluster(*call));
@@ -160,7 +167,7 @@ void ClusterApi::raft_status(const CallPtr& call) {
     replica_.describe_raft(response);
     return call->done(ok_status());
   }
-  collect_raft_status(strand_, replica_, calls_,
+  collect_raft_status(replica_, calls_,
                       [call, &response](shoal::control::GetRaftStatusResponse all) {
                         response = std::move(all);
                         call->done(ok_status());

@@ -33,6 +33,9 @@ class ClusterApi final : public ClusterHandler {
                                        std::function<void(Result<std::string>)>)>;
   void set_node_relay(NodeRelay relay) { node_relay_ = std::move(relay); }
 
+  // Supplies the way to serve `shoal raft yield`, which concerns this manager and needs no leader.
+  void set_yield(std::function<Status()> yield) { yield_ = std::move(yield); }
+
   void handle(std::shared_ptr<ClusterCall> call) override;
   void open(std::shared_ptr<LogStream> stream) override;
   void after(std::function<void()> work) override { strand_.post(std::move(work)); }
@@ -84,6 +87,7 @@ class ClusterApi final : public ClusterHandler {
   LogCalls& logs_;
   HealthOf health_of_;
   NodeRelay node_relay_;
+  std::function<Status()> yield_;
   std::shared_ptr<int> alive_ = std::make_shared<int>();
 };
 

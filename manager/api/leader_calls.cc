@@ -31,6 +31,19 @@ struct LeaderCalls::State {
   bool under_way() const { return context != nullptr || local; }
 };
 
+LeaderCalls::~LeaderCalls() {
+  stop();
+  const std::lock_guard lock(mailbox_->mutex);
+  mailbox_->open = false;
+}
+
+std::function<void(std::function<void()>)> LeaderCalls::poster() const {
+  return [mailbox = mailbox_, &strand = strand_](std::function<void()> work) {
+    const std::lock_guard lock(mailbox->mutex);
+    if (mailbox->open) strand.post(std::move(work));
+  };
+}
+
 void LeaderCalls::start(Call call) {
   if (stopped_) return call.done(unavailable("this manager is stopping"));
   if ((call.single_try ? single_tries_ : calls_.size() - single_tries_) >= kMaxLeaderCalls) {

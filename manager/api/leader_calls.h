@@ -16,6 +16,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <set>
 #include <string>
 
@@ -78,7 +79,7 @@ class LeaderCalls {
 
   LeaderCalls(Strand& strand, Replica& replica, IdentityFiles identity)
       : strand_(strand), replica_(replica), identity_(std::move(identity)) {}
-  ~LeaderCalls() { stop(); }
+  ~LeaderCalls();
 
   void start(Call call);
   // Wakes what waits and gives up on answers from a former leader.
@@ -89,11 +90,18 @@ class LeaderCalls {
   void stop();
   // To a manager's cluster port; kept for the next call.
   std::shared_ptr<grpc::Channel> channel_to(const std::string& address);
+  // Returns a function that posts to the strand from any thread, and does nothing once this object
+  // is gone. A call to an unreachable manager can outlive the strand.
+  std::function<void(std::function<void()>)> poster() const;
   // Makes later calls connect again, with this node's current certificate.
   void forget_channels() { channels_.clear(); }
 
  private:
   struct State;
+  struct Mailbox {
+    std::mutex mutex;
+    bool open = true;
+  };
   void step(const std::shared_ptr<State>& state);
   void send(const std::shared_ptr<State>& state, const HostPort& address);
   void tried(const std::shared_ptr<State>& state, const Status& status);
@@ -106,6 +114,7 @@ class LeaderCalls {
   std::set<std::shared_ptr<State>> calls_;
   size_t single_tries_ = 0;  // among calls_
   std::map<std::string, std::shared_ptr<grpc::Channel>> channels_;
+  std::shared_ptr<Mailbox> mailbox_ = std::make_shared<Mailbox>();
   bool stopped_ = false;
   std::shared_ptr<int> alive_ = std::make_shared<int>();
 };

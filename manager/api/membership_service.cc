@@ -63,4 +63,21 @@ grpc::ServerUnaryReactor* MembershipService::LeaveRaft(grpc::CallbackServerConte
   return reactor;
 }
 
+grpc::ServerUnaryReactor* MembershipService::CompareGenerations(
+    grpc::CallbackServerContext* context, const ca::CompareGenerationsRequest* request,
+    ca::CompareGenerationsResponse* response) {
+  grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
+  const Caller caller = caller_of(*context);
+  if (const Status allowed = authorize(caller, Method::kRaft); !allowed) {
+    reactor->Finish(to_grpc(allowed.error()));
+    return reactor;
+  }
+  strand_.post([this, alive = std::weak_ptr(alive_), reactor, caller, request, response] {
+    const Status status = alive.expired() ? Status(unavailable("this manager is stopping"))
+                                          : compare_(caller, *request, *response);
+    reactor->Finish(status ? grpc::Status::OK : to_grpc(status.error()));
+  });
+  return reactor;
+}
+
 }  // namespace shoal::manager

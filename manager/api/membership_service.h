@@ -14,8 +14,12 @@ namespace shoal::manager {
 
 class MembershipService final : public ca::Membership::CallbackService {
  public:
-  MembershipService(Strand& strand, Replica& replica, RaftMembers& members)
-      : strand_(strand), replica_(replica), members_(members) {}
+  // Serves CompareGenerations on the strand, on a follower too.
+  using Compare = std::function<Status(const Caller&, const ca::CompareGenerationsRequest&,
+                                       ca::CompareGenerationsResponse&)>;
+
+  MembershipService(Strand& strand, Replica& replica, RaftMembers& members, Compare compare)
+      : strand_(strand), replica_(replica), members_(members), compare_(std::move(compare)) {}
 
   grpc::ServerUnaryReactor* JoinRaft(grpc::CallbackServerContext* context,
                                      const ca::JoinRaftRequest* request,
@@ -23,6 +27,9 @@ class MembershipService final : public ca::Membership::CallbackService {
   grpc::ServerUnaryReactor* LeaveRaft(grpc::CallbackServerContext* context,
                                       const ca::LeaveRaftRequest* request,
                                       ca::LeaveRaftResponse* response) override;
+  grpc::ServerUnaryReactor* CompareGenerations(grpc::CallbackServerContext* context,
+                                               const ca::CompareGenerationsRequest* request,
+                                               ca::CompareGenerationsResponse* response) override;
 
  private:
   void start(grpc::CallbackServerContext* context, grpc::ServerUnaryReactor* reactor,
@@ -31,6 +38,7 @@ class MembershipService final : public ca::Membership::CallbackService {
   Strand& strand_;
   Replica& replica_;
   RaftMembers& members_;
+  Compare compare_;
   std::shared_ptr<int> alive_ = std::make_shared<int>();
 };
 

@@ -147,6 +147,7 @@ void RaftMembers::leave(const NodeId& id, StatusDone done) {
 }
 
 void RaftMembers::demote(const NodeId& id, AnswerDone done) {
+  if (const Status writable = replica_.check_writable(); !writable) return done(writable.error());
   const Node* node = replica_.store().node(id);
   if (node == nullptr) return done(not_found("node " + id.str() + " is not in the cluster"));
   if (replica_.store().manager_count() <= 1) {

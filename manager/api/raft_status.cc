@@ -42,6 +42,21 @@ void answered(uint64_t raft_id, const shoal::control::GetRaftStatusResponse& res
   }
 }
 
+// A follower hears only its leader. Without the leader's list, a member that has just answered
+// would count as missing.
+void drop_answering_from_missing(shoal::control::GetRaftStatusResponse& out) {
+  const auto* leader = find(out, out.leader_id());
+  if (leader != nullptr && leader->answers()) return;
+  auto& missing = *out.mutable_missing();
+  for (const auto& member : out.members()) {
+    if (!member.answers()) continue;
+    const auto is_member = [&member](const std::string& name) {
+      return name == member.address() || name.ends_with(" at " + member.address());
+    };
+    missing.erase(std::remove_if(missing.begin(), missing.end(), is_member), missing.end());
+  }
+}
+
 }  // namespace
 
 void merge_raft_status(uint64_t by, const shoal::control::GetRaftStatusResponse& answer,
@@ -66,8 +81,7 @@ void merge_raft_status(uint64_t by, const shoal::control::GetRaftStatusResponse&
   *into.mutable_missing() = answer.missing();
 }
 
-void ask_raft_status(Strand& strand, LeaderCalls& calls, const Replica::Peer& peer,
-                     PeerStatusDone done) {
+void ask_raft_status(LeaderCalls& calls, const Replica::Peer& peer, PeerStatusDone done) {
   auto ask = std::make_shared<Ask>();
   ask->context.set_deadline(std::chrono::system_clock::now() + kRaftStatusTimeout);
   ask->request.set_only_this(true);
@@ -75,12 +89,12 @@ void ask_raft_status(Strand& strand, LeaderCalls& calls, const Replica::Peer& pe
   using google::protobuf::Message;
   grpc::TemplatedGenericStub<Message, Message>(ask->channel)
       .UnaryCall(&ask->context, rpc::kGetRaftStatus.name, {}, &ask->request, &ask->response,
-                 [&strand, ask, done = std::move(done)](const grpc::Status& status) {
-                   strand.post([ask, done, status] { done(status, ask->response); });
+                 [post = calls.poster(), ask, done = std::move(done)](const grpc::Status& status) {
+                   post([ask, done, status] { done(status, ask->response); });
                  });
 }
 
-void collect_raft_status(Strand& strand, Replica& replica, LeaderCalls& calls,
+void collect_raft_status(Replica& replica, LeaderCalls& calls,
                          std::function<void(shoal::control::GetRaftStatusResponse)> done) {
   auto all = std::make_shared<Collection>();
   replica.describe_raft(all->out);
@@ -94,10 +108,12 @@ void collect_raft_status(Strand& strand, Replica& replica, LeaderCalls& calls,
   all->open = peers.size();
   if (peers.empty()) return all->done(std::move(all->out));
   for (const Replica::Peer& peer : peers) {
-    ask_raft_status(strand, calls, peer,
+    ask_raft_status(calls, peer,
                     [all, id = peer.raft_id](const grpc::Status& status, const auto& response) {
                       answered(id, response, status, *all);
-                      if (--all->open == 0) all->done(std::move(all->out));
+                      if (--all->open != 0) return;
+                      drop_answering_from_missing(all->out);
+                      all->done(std::move(all->out));
                     });
   }
 }

@@ -17,14 +17,13 @@ namespace shoal::manager {
 // Of one member; people wait for the slowest.
 inline constexpr std::chrono::milliseconds kRaftStatusTimeout{1500};
 
-// Asks one peer what it knows itself. `done` runs once, on the strand, which must outlive the call.
+// Asks one peer what it knows itself. `done` runs once, on the strand, unless `calls` is gone.
 using PeerStatusDone =
     std::function<void(const grpc::Status&, const shoal::control::GetRaftStatusResponse&)>;
-void ask_raft_status(Strand& strand, LeaderCalls& calls, const Replica::Peer& peer,
-                     PeerStatusDone done);
+void ask_raft_status(LeaderCalls& calls, const Replica::Peer& peer, PeerStatusDone done);
 
 // `done` once, on the strand.
-void collect_raft_status(Strand& strand, Replica& replica, LeaderCalls& calls,
+void collect_raft_status(Replica& replica, LeaderCalls& calls,
                          std::function<void(shoal::control::GetRaftStatusResponse)> done);
 
 // Takes over what `answer`, the view of member `by`, knows best: itself and, if it leads, its

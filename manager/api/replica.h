@@ -51,7 +51,11 @@ class Replica {
   virtual bool reachable(uint64_t raft_id) const = 0;
   virtual uint64_t leader_raft_id() const = 0;
 
-  // Too few managers answer for any decision, and that is no election: the refusal that says so.
+  // Refuses while these managers accept no changes, because they have met a newer cluster.
+  virtual Status check_writable() const { return ok_status(); }
+
+  // Returns the refusal that explains why waiting for a leader is in vain: the quorum is lost, or
+  // this manager is cut off from it. Returns nothing during an election.
   virtual std::optional<Error> quorum_lost() const = 0;
   struct Peer {
     uint64_t raft_id = 0;

@@ -50,10 +50,7 @@ std::string place(uint64_t since) {
 }
 
 Error damaged(const std::string& path) {
-  return data_loss(path +
-                   " (the encryption key for this manager's state) is damaged: restore it from a " +
-                   "backup, or remove this manager from the cluster, empty its state directory " +
-                   "and join it again");
+  return data_loss(path + " (the encryption key for this manager's state) is damaged");
 }
 
 Result<File> read(const std::string& path) {

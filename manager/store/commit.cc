@@ -25,8 +25,7 @@ void add_near_end(Set& set, const T& object) {
 }  // namespace
 
 Error Store::does_not_fit(const std::string& what) {
-  return data_loss("the stored state is damaged: " + what +
-                   "; restore this manager's state, or remove the node and join it again");
+  return data_loss("the stored state is damaged: " + what);
 }
 
 void Store::commit(const Change& change) {

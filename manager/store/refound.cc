@@ -1,5 +1,7 @@
 #include "manager/store/refound.h"
 
+#include <algorithm>
+
 namespace shoal::manager {
 namespace {
 
@@ -25,7 +27,7 @@ Result<std::vector<Object>> refounded(std::vector<Object> objects, const Refound
   for (Object& object : objects) {
     if (auto* cluster = std::get_if<Cluster>(&object)) {
       has_cluster = true;
-      ++cluster->generation;
+      cluster->generation = std::max(cluster->generation + 1, how.min_generation);
       cluster->version = how.index;
     } else if (auto* node = std::get_if<Node>(&object)) {
       if (node->id == how.self.id) {

@@ -20,6 +20,7 @@ struct Refounding {
   HostPort control;  // its cluster port
   WallTime now;
   uint64_t index = 0;  // of the new group's first snapshot: the version of what changes
+  uint64_t min_generation = 0;
 };
 
 // kDataLoss when there is no cluster among the objects.

@@ -54,9 +54,7 @@ Result<std::unique_ptr<Core>> Core::create(const CoreConfig& config, InitialStat
                      std::to_string(next) + "), its snapshot (" +
                      std::to_string(initial.snapshot.index) + ") and the applied state (" +
                      std::to_string(initial.applied) +
-                     ") are inconsistent: a file of this manager's state is lost or damaged; "
-                     "restore it from a backup, or remove this manager from the cluster, empty its "
-                     "state directory and join it again");
+                     ") are inconsistent: a file of this manager's state is lost or damaged");
   }
   // The commit index is saved lazily, so what is applied may be ahead of it.
   initial.hard_state.commit = std::min(std::max(initial.hard_state.commit, initial.applied), next);

@@ -135,7 +135,7 @@ TEST_F(SnapshotTest, ALargeStateIsTheTables) {
   const auto lost = store_->load_snapshot();
   ASSERT_FALSE(lost);
   EXPECT_EQ(lost.error().code, ErrorClass::kDataLoss);
-  EXPECT_NE(lost.error().message.find("join it again"), std::string::npos);
+  EXPECT_NE(lost.error().message.find("is damaged"), std::string::npos);
 }
 
 TEST_F(SnapshotTest, ArrivesInPiecesAndIsGoneOnWith) {

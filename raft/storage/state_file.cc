@@ -26,9 +26,7 @@ Error system_error(const std::string& what, const std::string& path) {
 }
 
 Error damaged(const std::string& path, const std::string& how) {
-  return data_loss("the raft snapshot " + path + " is damaged (" + how +
-                   "). Remove this manager from the cluster, delete its state and join it again, "
-                   "or restore a backup");
+  return data_loss("the raft snapshot " + path + " is damaged (" + how + ")");
 }
 
 std::array<uint8_t, 16> random_run() {

@@ -94,8 +94,7 @@ Result<std::string> RocksLogStore::get(std::string_view key) {
 
 Error RocksLogStore::bad_record(const Error& error, const std::string& what) const {
   return {error.code, std::string(kWhat) + " in " + directory_ + " is damaged (" + what + ": " +
-                          error.message + "). Remove this manager from the cluster, delete " +
-                          directory_ + " and join it again, or restore a backup"};
+                          error.message + ")"};
 }
 
 Result<LogStore::Loaded> RocksLogStore::load() {

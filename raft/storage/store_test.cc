@@ -235,7 +235,6 @@ TEST_F(StoreTest, FlippedByteOfAnEntryIsFound) {
   }
   EXPECT_EQ(error.code, ErrorClass::kDataLoss);
   EXPECT_NE(error.message.find(path()), std::string::npos) << error.message;
-  EXPECT_NE(error.message.find("join it again"), std::string::npos) << error.message;
 }
 
 // A crash in the middle of a write that nobody was told of; the same damage to one that was

@@ -152,6 +152,10 @@ MissingVoters find_missing_voters(const Survey& survey, const PortVerdicts& verd
 
 bool is_quorum_lost(const Survey& survey, const PortVerdicts& verdicts,
                     const control::GetRaftStatusResponse& raft) {
+  // A manager without a leader lists the leader of each peer that it has asked.
+  for (const control::RaftMemberStatus& member : raft.members()) {
+    if (raft.leader_id() == 0 && member.leader_id() != 0) return false;
+  }
   // The probes can show the loss some seconds before the manager declares it.
   return !raft.lost().empty() ||
          raft.voters() - find_missing_voters(survey, verdicts, raft).names.size() < raft.quorum();

@@ -1,0 +1,95 @@
+// Succession is a manager's part in the meeting of two generations of one cluster
+// (docs/protocol/raft.md, "Forcing a new cluster").
+//
+// As a former manager, it learns of its successor, tells its peers, stops changes, and carries out
+// the verdict (verdict.h). The file "successor" keeps that knowledge across restarts. As the
+// manager that forced or restored a cluster, it answers former managers from the file "baselines".
+// A lost or damaged file never makes a quorum yield.
+//
+// Thread rule: strand.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/runtime/health.h"
+#include "base/runtime/strand.h"
+#include "manager/api/leader_calls.h"
+#include "manager/api/replica.h"
+#include "manager/recovery/baseline.h"
+#include "manager/recovery/verdict.h"
+#include "proto/ca.pb.h"
+
+namespace shoal::manager {
+
+class Succession {
+ public:
+  struct Ports {
+    std::function<bool()> quorum_is_lost;     // and each reachable manager was asked
+    std::function<uint64_t()> last_index;     // of this manager's raft log
+    std::function<uint64_t()> applied_index;  // of the same log
+    std::function<void()> yield;              // called at most once
+  };
+
+  Succession(Strand& strand, Clock& clock, Replica& replica, LeaderCalls& calls,
+             std::string state_dir, HostPort address, Ports ports);
+
+  // Call these when raft starts and stops.
+  void start();
+  void stop();
+
+  // Persists what the next generation starts from. If this manager has met a successor, the new
+  // generation is the operator's choice, and everyone yields to it.
+  Status record(const Store& store, const Baseline& baseline);
+
+  // Asks the manager at `address` whether it belongs to a later generation. `claimed` is the
+  // generation that it has named in a raft refusal, or 0.
+  void ask(const HostPort& address, uint64_t claimed = 0);
+  Status answer(const Caller& caller, const ca::CompareGenerationsRequest& request,
+                ca::CompareGenerationsResponse& response);
+  // Carries out the operator's decision for the successor.
+  Status yield();
+
+  // Returns null unless this manager has met a later generation.
+  const ca::Successor* successor() const;
+  // Refuses while there is a successor.
+  Status check_writable() const;
+
+ private:
+  std::optional<uint64_t> generation() const;
+  void send(const std::string& address, const ca::Successor* news, uint64_t claimed,
+            std::function<void(bool delivered)> done);
+  void learn(ca::Successor news);
+  void tick();
+  void deliberate();
+  void conclude(bool speaks_for_quorum);
+  void announce_and_yield(const std::vector<Replica::Peer>& peers);
+  void tell_rival();
+  bool may_announce(const Caller& caller) const;
+  void wake_in(Duration delay);
+  Status save_baselines() const;
+
+  Clock& clock_;
+  Replica& replica_;
+  LeaderCalls& calls_;
+  const std::string state_dir_;
+  const HostPort address_;
+  const Ports ports_;
+  std::unique_ptr<Timer> timer_;
+  ca::Baselines baselines_;
+  ca::Successor successor_;
+  std::set<std::string> asking_;  // addresses with a call in progress
+  std::optional<Instant> no_quorum_since_;
+  std::optional<Instant> split_reported_;  // by former managers that hold their state
+  health::Source health_;
+  bool running_ = false;
+  bool reading_ = false;
+  bool yielding_ = false;
+  std::shared_ptr<int> alive_ = std::make_shared<int>();
+};
+
+}  // namespace shoal::manager
