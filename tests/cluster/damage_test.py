@@ -4,12 +4,13 @@ import os
 import shutil
 from pathlib import Path
 
+from advice import follow, remedy, warnings
 from lab import ClusterTest, main, wait_until
 from workload import Workload
 
 LOST = "(the identity of this node) is missing"
 DAMAGED = "is damaged: restore it from a backup"
-MANAGER = "join it again"
+MANAGER = "run `shoal-state reset-manager "
 
 
 def truncate(path):
@@ -97,6 +98,29 @@ class Damage(ClusterTest):
         self.restore()
         self.lab("start", "h1")
         wait_until(self.active, "h1 is back")
+
+    def test_the_only_manager_comes_back_by_following_the_advice(self):
+        self.network("kept")
+        node = self.lab.shoal("h1", "node", "ls", "-q").stdout
+        backup = self.state.parent / "cluster.bak"
+        self.lab.shoal("h1", "backup", backup)
+        for name in ("manager/raft/*.log", "manager/raft_member", "manager/data_key"):
+            with self.subTest(file=name):
+                self.lab("kill", "h1")
+                truncate(max(self.state.glob(name), key=lambda path: path.stat().st_size))
+                self.assertNotEqual(self.lab("start", "h1", check=False).returncode, 0)
+                follow(self.lab, "h1", self.lab.log("h1", lines=1))
+                self.lab("start", "h1")
+                advice = remedy(self.lab, "h1", "manager-state-lost")
+                forced = follow(self.lab, "h1", advice, check=name != "manager/data_key")
+                if name == "manager/data_key":
+                    self.assertEqual(forced.returncode, 11, forced.stderr)
+                    follow(self.lab, "h1", forced.stderr.replace("FILE", str(backup)))
+                wait_until(self.active, "h1 is back")
+                self.assertEqual(self.lab.shoal("h1", "node", "ls", "-q").stdout, node)
+                self.lab.shoal("h1", "network", "inspect", "kept")
+                wait_until(lambda: not {"manager-state-lost", "role-change-failed"}
+                           & warnings(self.lab, "h1").keys(), "the warnings are gone")
 
     def run_daemon(self, *command):
         return self.lab.on("h2", "timeout", 3, *command, check=False)

@@ -1,8 +1,12 @@
 #!/usr/bin/env python3
 """The quorum is lost: what is refused, how fast and in which words, what goes on, and how one
 manager goes on alone."""
+import os
+import shutil
 import time
+from pathlib import Path
 
+from advice import follow, remedy, warnings
 from lab import ClusterTest, main, wait_until
 from workload import Workload
 
@@ -21,6 +25,13 @@ class ManagersTest(ClusterTest):
     def leader(self, host="h1"):
         return wait_until(lambda: (lambda name: name if name != "none" else None)(
             self.raft(host)["Leader"]), "there is a leader")
+
+    def whole(self):
+        def follows(host):
+            status = self.raft(host)
+            return status["Voters"] == 3 and all(
+                member["Role"] in ("leader", "follower") for member in status["Members"])
+        wait_until(lambda: all(map(follows, MANAGERS)), "three managers vote")
 
     def roles(self, host):
         rows = self.lab.shoal(host, "node", "ls", "--format", "{{.Hostname}} {{.Role}}").stdout
@@ -81,6 +92,43 @@ class RaftStatus(ManagersTest):
         member = next(m for m in status["Members"] if m["Hostname"] == gone)
         self.assertFalse(member["Answers"])
         self.assertEqual(member["Error"], "does not answer")
+
+    def test_a_follower_that_lost_only_the_leader_knows_of_the_quorum(self):
+        self.whole()
+        leader = self.leader()
+        lonely, other = [host for host in MANAGERS if host != leader]
+        self.addCleanup(self.whole)
+        self.addCleanup(self.lab, "heal")
+        self.lab("cut", leader, lonely)
+        self.assertIn(f"run commands on {other}", remedy(self.lab, lonely, "leader-unreachable"))
+        self.assertFalse({"quorum-lost", "no-manager"} & warnings(self.lab, lonely).keys())
+        self.assertEqual([name.split()[0] for name in self.raft(lonely)["Missing"]], [leader])
+        self.assertNotIn(WAY_OUT, self.refused_fast(lonely, "join-token", "--rotate", "worker"))
+        self.assertIn("still have a quorum",
+                      self.refused_fast(lonely, "init", "--force-new-cluster", codes=(5,)))
+        self.assertNotIn("quorum-lost", self.lab.shoal(lonely, "doctor", check=False).stdout)
+
+
+class DamagedManager(ManagersTest):
+    HOSTS = 3
+
+    def test_it_comes_back_by_following_the_advice_and_can_always_leave(self):
+        self.network("kept", host="h2")
+        state = Path(self.lab.env("h1")["STATE_DIR"])
+        self.lab("kill", "h1")
+        os.truncate(state / "manager/raft/CURRENT", 4)
+        self.assertNotEqual(self.lab("start", "h1", check=False).returncode, 0)
+        follow(self.lab, "h1", self.lab.log("h1", lines=1))
+        self.lab("start", "h1")
+        self.whole()
+        self.lab.shoal("h1", "network", "inspect", "kept")
+
+        # The managers now reject its join, which it keeps trying.
+        self.lab("stop", "h1")
+        wait_until(lambda: self.lab.shoal("h2", "node", "rm", "--force", "h1"), "h1 is removed")
+        shutil.rmtree(state / "manager")
+        self.lab("start", "h1")
+        self.refused_fast("h1", "leave", "--force", codes=(0,))
 
 
 class Demotion(ManagersTest):
