@@ -34,6 +34,8 @@ constexpr size_t kReadBytes = 64U << 10;  // the default capacity of a pipe
 constexpr int kStartWaitMs = 5000;        // The shim cleans up before it reports a failed start.
 
 // Receives shoald's commands, and the SIGTERM with which the shim announces the container's end.
+// A SIGTERM from any other process is ignored. At a shutdown, systemd sends one to all processes,
+// and a container whose logger has exited dies of SIGPIPE while it saves its data.
 class Commands {
  public:
   explicit Commands(const std::string& io) {
@@ -54,7 +56,8 @@ class Commands {
     const int count = poll(all.data(), all.size(), quitting_ ? 0 : timeout_ms);
     std::copy(all.begin() + 2, all.end(), files.begin());
     signalfd_siginfo signal{};
-    if (all[0].revents != 0 && read(signals_.get(), &signal, sizeof signal) > 0) take(kQuitCommand);
+    const bool signalled = all[0].revents != 0 && read(signals_.get(), &signal, sizeof signal) > 0;
+    if (signalled && signal.ssi_pid == parent_) take(kQuitCommand);
     char command = 0;
     if (all[1].revents != 0 && read(control_.get(), &command, 1) > 0) take(command);
     return count != 0;
@@ -83,6 +86,8 @@ class Commands {
     draining_ = draining_ || quitting_ || command == kDrainCommand;
   }
 
+  // It is read at the start, because an orphan's parent is systemd.
+  const uint32_t parent_ = static_cast<uint32_t>(getppid());
   UniqueFd signals_;
   UniqueFd control_;
   bool decided_ = false;
@@ -123,7 +128,7 @@ int run(const std::string& directory, const char* bounds, bool is_hook) {
   unsigned long long bytes = 0;
   unsigned files = 0;
   if (std::sscanf(bounds, "%llux%u", &bytes, &files) != 2) return 2;
-  std::signal(SIGPIPE, SIG_IGN);
+  for (const int ignored : {SIGPIPE, SIGHUP, SIGINT}) std::signal(ignored, SIG_IGN);
   const std::string io = directory + "/../io/";
   Commands commands(io);
   std::optional<LogWriter> log;
