@@ -234,7 +234,8 @@ json::object linux_of(const OciContainer& container) {
 
 std::string render_oci_spec(const OciContainer& container) {
   json::object process = process_of(container.process);
-  if (container.oom_score_adj != 0) process["oomScoreAdj"] = container.oom_score_adj;
+  // Without it, the container and its execs would inherit the score of containerd's shim.
+  process["oomScoreAdj"] = container.oom_score_adj;
   json::object out{{"ociVersion", "1.0.2"},
                    {"process", std::move(process)},
                    {"root", json::object{{"path", "rootfs"}, {"readonly", container.read_only}}},

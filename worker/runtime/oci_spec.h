@@ -100,7 +100,7 @@ struct OciContainer {
   int64_t cpu_quota = 0;   // microseconds in each period
   int64_t cpu_period = 0;  // microseconds
   std::string cpuset_mems;
-  int32_t oom_score_adj = 0;  // 0: that of containerd's shim
+  int32_t oom_score_adj = 0;
   std::vector<OciDeviceRule> device_rules;
   std::map<std::string, std::string> annotations;
   std::optional<std::vector<std::string>> masked_paths;  // These replace the default lists.

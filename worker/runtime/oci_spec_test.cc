@@ -80,6 +80,13 @@ TEST(OciSpec, LimitsAreInTheKernelsUnits) {
   EXPECT_EQ(at(spec, "/linux/resources/pids/limit"), "100");
 }
 
+TEST(OciSpec, AlwaysSetsTheOomScore) {
+  OciContainer container;
+  EXPECT_EQ(at(spec_of(container), "/process/oomScoreAdj"), "0");
+  container.oom_score_adj = -500;
+  EXPECT_EQ(at(spec_of(container), "/process/oomScoreAdj"), "-500");
+}
+
 TEST(OciSpec, AMountTakesThePlaceOfTheUsualOne) {
   OciContainer container;
   container.mounts = {{"bind", "/srv/shm", "/dev/shm", {"rbind", "ro"}}};
