@@ -11,6 +11,9 @@ inline constexpr char kCutOffMessage[] = "no session with the managers, although
 inline constexpr char kNoRuntimeMessage[] = "containerd is unreachable";
 // The code of the health warning from which the leader derives kNoRuntimeMessage.
 inline constexpr char kNoRuntimeCode[] = "containerd-unreachable";
+inline constexpr char kShuttingDownMessage[] = "the host is shutting down";
+// The code of the health warning from which the leader derives kShuttingDownMessage.
+inline constexpr char kShuttingDownCode[] = "host-shutting-down";
 
 // The node cannot be told anything, but its running tasks still serve.
 inline bool is_cut_off(const Node& node) {
@@ -18,5 +21,10 @@ inline bool is_cut_off(const Node& node) {
 }
 
 inline bool lacks_runtime(const Node& node) { return node.status.message == kNoRuntimeMessage; }
+
+// The node gets no new tasks, and its running tasks get no new connections.
+inline bool is_shutting_down(const Node& node) {
+  return node.status.message == kShuttingDownMessage;
+}
 
 }  // namespace shoal::manager

@@ -240,7 +240,8 @@ class Dispatcher {
     Instant gossiped{INT64_MIN / 2};  // The node's last gossip packet arrived then.
     bool cut_off = false;             // The node has expired, but it still gossips.
     Instant cut_off_until;
-    std::optional<bool> no_runtime;              // It is empty until the node reports its health.
+    // The status message while the node is ready. It is absent until the node reports its health.
+    std::optional<std::string> condition;
     std::optional<NodeDescription> description;  // as registered
     std::optional<NodeAddresses> addresses;
     Instant propose_after;  // not before, for a wish that was proposed already

@@ -96,10 +96,11 @@ std::optional<NodeStatus> Dispatcher::changed_status(const Node& node, const Hea
     if (node.status.state == NodeState::kDown && is_cut_off(node) == health.cut_off) return {};
     return NodeStatus{NodeState::kDown, health.cut_off ? kCutOffMessage : "no heartbeat"};
   }
-  const bool no_runtime = health.no_runtime.value_or(lacks_runtime(node));
-  const bool same = node.status.state == NodeState::kReady && lacks_runtime(node) == no_runtime;
-  if (!health.heard || same) return {};
-  return NodeStatus{NodeState::kReady, no_runtime ? kNoRuntimeMessage : ""};
+  const bool has_condition = lacks_runtime(node) || is_shutting_down(node);
+  const std::string stored = has_condition ? node.status.message : "";
+  const std::string condition = health.condition.value_or(stored);
+  if (!health.heard || (node.status.state == NodeState::kReady && condition == stored)) return {};
+  return NodeStatus{NodeState::kReady, condition};
 }
 
 void Dispatcher::health_reported(StreamId stream, const std::vector<HealthWarning>& warnings) {
@@ -107,9 +108,13 @@ void Dispatcher::health_reported(StreamId stream, const std::vector<HealthWarnin
   if (session == nullptr) return;
   board_.report(session->node, warnings);
   Health& health = health_.at(session->node);
-  const bool no_runtime = std::ranges::any_of(
-      warnings, [](const HealthWarning& warning) { return warning.code == kNoRuntimeCode; });
-  if (std::exchange(health.no_runtime, no_runtime) == no_runtime) return;
+  const auto has = [&warnings](const char* code) {
+    return std::ranges::any_of(warnings, [code](const auto& each) { return each.code == code; });
+  };
+  std::string condition;
+  if (has(kNoRuntimeCode)) condition = kNoRuntimeMessage;
+  if (has(kShuttingDownCode)) condition = kShuttingDownMessage;
+  if (std::exchange(health.condition, condition) == condition) return;
   health.proposed = false;
   wishes_.insert(session->node);
 }

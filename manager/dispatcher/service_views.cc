@@ -2,13 +2,14 @@
 
 #include <algorithm>
 
+#include "model/node_conditions.h"
 #include "model/weight.h"
 
 namespace shoal::manager {
 namespace {
 
-bool is_backend(const Task& task) {
-  return task.desired == TaskState::kRunning && task.status.state == TaskState::kRunning;
+bool is_backend(const Store& store, const Task& task) {
+  return task.status.state == TaskState::kRunning && !is_leaving(store, task);
 }
 
 std::vector<Ip> ips_of(const Endpoint& endpoint) {
@@ -33,6 +34,12 @@ auto place_of(Backends& backends, const TaskId& task) {
 
 }  // namespace
 
+bool is_leaving(const Store& store, const Task& task) {
+  if (task.desired != TaskState::kRunning) return true;
+  const Node* node = store.node(task.node_id);
+  return node != nullptr && is_shutting_down(*node);
+}
+
 std::vector<ServicePort> ports_of(const Service& service, PublishMode mode) {
   std::vector<ServicePort> out;
   std::copy_if(service.ports.begin(), service.ports.end(), std::back_inserter(out),
@@ -56,7 +63,7 @@ void ServiceViews::note(const Change& change) {
   if (const auto* service = std::get_if<Service>(&change.object)) {
     changed_[service->id].service = true;
   } else if (const auto* task = std::get_if<Task>(&change.object)) {
-    const bool now = !change.removed && is_backend(*task);
+    const bool now = !change.removed && is_backend(store_, *task);
     if (now != leads_to(*task)) changed_[task->service_id].tasks.insert(task->id);
   } else if (const auto* endpoint = std::get_if<Endpoint>(&change.object)) {
     // Somebody may have detached it while its task runs.
@@ -64,9 +71,10 @@ void ServiceViews::note(const Change& change) {
       changed_[endpoint->service_id].tasks.insert(endpoint->task_id);
     }
   } else if (const auto* node = std::get_if<Node>(&change.object)) {
-    // Its weight may be another.
+    // Its weight may be another, or its host may have begun or ended a shutdown.
     for (const Task* there : store_.tasks_of_node(node->id)) {
-      if (leads_to(*there)) changed_[there->service_id].tasks.insert(there->id);
+      if (!leads_to(*there) && !is_backend(store_, *there)) continue;
+      changed_[there->service_id].tasks.insert(there->id);
     }
   }
 }
@@ -139,7 +147,7 @@ bool ServiceViews::renew_backend(const TaskId& id, Told& told, News& news) const
   const auto place = place_of(backends, id);
   const bool was = place != backends.end() && place->task == id;
   const Task* task = store_.task(id);
-  if (task == nullptr || !is_backend(*task)) {
+  if (task == nullptr || !is_backend(store_, *task)) {
     if (!was) return false;
     news.left.push_back(id);
     backends.erase(place);

@@ -78,6 +78,9 @@ class ServiceViews {
   Instant held_until_;
 };
 
+// Whether the task must get no new connections: it is unwanted, or its host is shutting down.
+bool is_leaving(const Store& store, const Task& task);
+
 // Those of a service that are published in this way, with what was drawn.
 std::vector<ServicePort> ports_of(const Service& service, PublishMode mode);
 

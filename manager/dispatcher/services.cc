@@ -54,7 +54,7 @@ void Dispatcher::begin_services(Instant now) {
   for (const Node* node : store_.nodes()) {
     for (const Task* task : store_.tasks_of_node(node->id)) {
       const bool running = task->status.state == TaskState::kRunning;
-      if (running && task->desired != TaskState::kRunning) gate_.hold(task->id, now);
+      if (running && is_leaving(store_, *task)) gate_.hold(task->id, now);
     }
   }
 }
@@ -110,7 +110,7 @@ std::set<TaskFileId> Dispatcher::files_of(const NodeId& node) const {
 AssignedTask Dispatcher::assigned(const Task& task) const {
   AssignedTask out;
   out.task = task;
-  out.stop = task.desired != TaskState::kRunning && !gate_.holds(task.id) && !views_.leads_to(task);
+  out.stop = is_leaving(store_, task) && !gate_.holds(task.id) && !views_.leads_to(task);
   const Service* service = store_.service(task.service_id);
   if (service == nullptr) return out;
   if (const TaskSpec* spec = service->task_of(task.revision)) out.spec = *spec;

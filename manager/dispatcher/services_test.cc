@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 
 #include "manager/dispatcher/services_fixture.h"
+#include "model/node_conditions.h"
 
 namespace shoal::manager {
 namespace {
@@ -376,6 +377,26 @@ TEST_F(ServicesTest, ABusySessionGetsTheLastStateOfServicesInOneBatch) {
   EXPECT_EQ(views('b')[0].backends[0].task, second);
   follow('b');
   EXPECT_EQ(may_stop(first), true);
+}
+
+TEST_F(ServicesTest, AHostThatShutsDownLeavesLoadBalancingBeforeItsTasksMayStop) {
+  const TaskId task = run_one(create(spec_of("web")), 'a');
+  clear();
+  dispatcher_.health_reported('a', {{kShuttingDownCode, "cause", "remedy"}});
+  pump();
+  advance(milliseconds(100));
+  ASSERT_FALSE(views('b').empty());
+  EXPECT_THAT(views('b').back().backends, IsEmpty());
+  follow('a');
+  EXPECT_NE(may_stop(task), true);
+  follow('b');
+  EXPECT_EQ(may_stop(task), true);
+  EXPECT_EQ(store_.task(task)->desired, TaskState::kRunning);
+
+  dispatcher_.health_reported('a', {});
+  pump();
+  advance(milliseconds(100));
+  EXPECT_EQ(views('b').back().backends.size(), 1U);
 }
 
 TEST_F(ServicesTest, LargeTasksComeInSeveralMessages) {

@@ -104,6 +104,15 @@ TEST_F(CutOffTest, AGlobalUpdateResumesWhenTheNodeReturns) {
   }
 }
 
+TEST_F(CutOffTest, AHostThatShutsDownGetsNoTaskUntilItIsBack) {
+  set_status(NodeState::kReady, kShuttingDownMessage);
+  start(global());
+  EXPECT_EQ(running(), (Counts{{"h1", 1}, {"h2", 1}}));
+  set_status(NodeState::kReady, "");
+  pass(3);
+  EXPECT_EQ(running(), (Counts{{"h1", 1}, {"h2", 1}, {"h3", 1}}));
+}
+
 TEST_F(CutOffTest, ANodeWithoutContainerdIsChosenLast) {
   set_status(NodeState::kReady, kNoRuntimeMessage);
   start(spec(4));

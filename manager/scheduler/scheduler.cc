@@ -130,6 +130,7 @@ std::optional<Scheduler::Obstacle> Scheduler::why_not(const Load& load, const Se
   const Node& node = load.node;
   if (is_cut_off(node)) return Obstacle{"no session with the managers", "see `shoal node ls`"};
   if (node.status.state != NodeState::kReady) return Obstacle{"status is not ready", ""};
+  if (is_shutting_down(node)) return Obstacle{kShuttingDownMessage, ""};
   if (node.spec.availability == Availability::kPause) return Obstacle{"availability is pause", ""};
   if (node.spec.availability == Availability::kDrain) return Obstacle{"availability is drain", ""};
   if (!spec.files.empty() && node.description.state_version < kFilesVersion) {
