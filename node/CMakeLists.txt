@@ -19,6 +19,7 @@ shoal_library(node_node SHELL
           manager_part.cc host_part.cc node_refound.cc node_address.cc host_watch.cc node_role.cc node_join.cc
           node_certificate.cc certificate_keeper.cc
           node_clone.cc dropped_frames.cc runtime_watch.cc
+          shutdown_watch.cc stop_containers.cc
   ALONE cleanup.cc
   LOCAL_NAMES kLog kClusterPort
   DEPS node_host node_identity node_process node_config vxlan_handshake base_listener manager_data_key worker_task_runner worker_runtime worker_adapters

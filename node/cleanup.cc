@@ -23,6 +23,7 @@
 #include "worker/host/hostnet/forwarding.h"
 #include "worker/kernel/docker_forward.h"
 #include "worker/runtime/containers.h"
+#include "worker/runtime/host_shutdown.h"
 #include "worker/service/balance/engine.h"
 
 namespace shoal::node {
@@ -199,6 +200,7 @@ void remove_run_dir(const Paths& paths, ErrorList& errors) {
   }
   // Another daemon may be serving this socket, and then it stays.
   (void)api::docker::remove_stale_socket(api::libnetwork::kDefaultPluginSocket);
+  collect(worker::HostShutdown(paths.run_dir).cancel(), "record of a shutdown", errors);
   fs::remove_all(paths.spool_dir(), error);
   fs::remove_all(paths.run_dir + "/floating", error);
   for (const char* each : {"/names", "/netns", ""}) rmdir((paths.run_dir + each).c_str());

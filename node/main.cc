@@ -34,6 +34,7 @@
 #include "node/node.h"
 #include "node/options.h"
 #include "node/state_main.h"
+#include "node/stop_containers.h"
 #include "node/systemd_notifier.h"
 #include "worker/kernel/firewall_watch.h"
 #include "worker/overlay/attach/probe.h"
@@ -236,6 +237,8 @@ Status run(const Options& options) {
   raise_descriptor_limit();
   if (geteuid() != 0) return permission_denied("shoald must be started as root");
   if (options.cleanup) return clean_up(options.paths);
+  if (options.stop_containers) return stop_containers_for_shutdown(options.paths);
+  if (options.resume_containers) return resume_containers(options.paths);
   const sigset_t signals = block_signals();
   const ClientGroup group = SHOAL_TRY(ClientGroup::find(options.group, options.paths));
   SHOAL_TRY(make_directories(options.paths.state_dir));

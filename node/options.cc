@@ -102,10 +102,17 @@ std::optional<Options> parse_options(int argc, char** argv, int& exit_code) {
       "Configuration file: TOML, or Docker's daemon.json if the name ends in .json (default: " +
           std::string(kDefaultConfigFile) + ", if it exists)");
   bool check = false;
-  app.add_flag("--check-config,--validate", check, "Validate the configuration file and exit");
-  app.add_flag("--cleanup", options.cleanup,
-               "Stop all containers, remove Shoal's networks and rules from the kernel, and exit; "
-               "the stored state is kept");
+  auto* check_flag =
+      app.add_flag("--check-config,--validate", check, "Validate the configuration file and exit");
+  auto* cleanup = app.add_flag(
+      "--cleanup", options.cleanup,
+      "Stop all containers, remove Shoal's networks and rules from the kernel, and exit; "
+      "the stored state is kept");
+  auto* stop = app.add_flag("--stop-containers", options.stop_containers,
+                            "Stop all containers for a shutdown of the host, and exit; none starts "
+                            "until the next boot");
+  auto* resume = app.add_flag("--resume-containers", options.resume_containers,
+                              "Let containers start again after --stop-containers, and exit");
   auto* log_level = app.add_option("--log-level", level, "Logging level")
                         ->check(CLI::IsMember({"debug", "info", "warn", "error"}))
                         ->capture_default_str();
@@ -134,6 +141,13 @@ std::optional<Options> parse_options(int argc, char** argv, int& exit_code) {
     if (check && options.cleanup) {
       throw CLI::ValidationError("--cleanup", "cannot be combined with --check-config");
     }
+    for (const CLI::Option* action : {stop, resume}) {
+      for (const CLI::Option* other : {check_flag, cleanup, stop}) {
+        if (other == action || action->count() == 0 || other->count() == 0) continue;
+        throw CLI::ValidationError(action->get_name(),
+                                   "cannot be combined with " + other->get_name());
+      }
+    }
   } catch (const CLI::ParseError& error) {
     if (error.get_exit_code() == 0) {  // --help, --version
       exit_code = app.exit(error);
@@ -144,6 +158,12 @@ std::optional<Options> parse_options(int argc, char** argv, int& exit_code) {
     return std::nullopt;
   }
   auto config = config_of(options.config_file);
+  if (!config && (options.stop_containers || options.resume_containers)) {
+    // A typing error in the file must not turn a reboot into a crash.
+    log::warn("shoald", "continuing without the configuration file error={}",
+              config.error().message);
+    config = Config();
+  }
   Paths& paths = options.paths;
   const Status merged =
       !config

@@ -25,6 +25,8 @@ struct Options {
   Duration shortest_cert_expiry;
   std::optional<std::string> group;  // from the flag or the file; see ClientGroup::find()
   bool cleanup = false;
+  bool stop_containers = false;
+  bool resume_containers = false;
 };
 
 // info when the file says nothing.

@@ -238,6 +238,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
           raw->session_->tell_tasks(reports);
           raw->runtime_->on_reports(reports);
         });
+    part->shutdown_ = std::make_unique<ShutdownWatch>(paths.run_dir, *part->tasks_, strand, clock);
     part->logs_ = std::make_unique<worker::TaskLogs>(
         containers, strand,
         [raw](dispatch::SendLogsRequest piece, std::function<void(Status)> done) {
@@ -260,6 +261,7 @@ WorkerPart::~WorkerPart() {
     routes_.reset();
     paths_.reset();
     logs_.reset();
+    shutdown_.reset();
     tasks_.reset();
     runtime_.reset();
     if (ingress_) ingress_->stop();
@@ -351,7 +353,10 @@ worker::PathSnapshot WorkerPart::path_checks() const {
 }
 
 void WorkerPart::end_tasks() {
-  strand_.call([this] { tasks_.reset(); });
+  strand_.call([this] {
+    shutdown_.reset();
+    tasks_.reset();
+  });
 }
 
 bool WorkerPart::refused() const {

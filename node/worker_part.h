@@ -18,6 +18,7 @@
 #include "node/ingress_part.h"
 #include "node/paths.h"
 #include "node/runtime_watch.h"
+#include "node/shutdown_watch.h"
 #include "worker/overlay/adapters.h"
 #include "worker/overlay/attach/host_route_watch.h"
 #include "worker/overlay/paths/path_status.h"
@@ -98,6 +99,7 @@ class WorkerPart final : public worker::SessionObserver {
   std::unique_ptr<worker::PathMonitor> paths_;
   std::unique_ptr<RuntimeWatch> runtime_;
   std::unique_ptr<worker::TaskRunner> tasks_;
+  std::unique_ptr<ShutdownWatch> shutdown_;
   std::unique_ptr<worker::TaskLogs> logs_;
   std::unique_ptr<IngressPart> ingress_;
   std::unique_ptr<worker::HostRouteWatch> routes_;

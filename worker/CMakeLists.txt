@@ -150,6 +150,7 @@ shoal_test(worker_sandbox_test SOURCES sandbox/endpoint_directory_test.cc sandbo
 shoal_library(worker_oci PURE
   SOURCES runtime/oci_spec.cc runtime/restart.cc runtime/container_names.cc runtime/seccomp.cc runtime/image_config.cc
           runtime/accounts.cc runtime/image_platform.cc runtime/image_removal.cc runtime/seccomp_file.cc
+          runtime/systemd_slice.cc
   DEPS model_container base_types base_codec base_json base_crypto)
 shoal_library(worker_link_variables PURE SOURCES runtime/link_variables.cc DEPS model_port base_types)
 shoal_test(worker_link_variables_test SOURCES runtime/link_variables_test.cc DEPS worker_link_variables)
@@ -178,7 +179,7 @@ shoal_library(worker_runtime SHELL
           runtime/docker_socket.cc runtime/image_names.cc runtime/image_root.cc
           runtime/containers_attach.cc runtime/containers_user_execs.cc runtime/containers_wait.cc runtime/exec_table.cc
           runtime/container_files.cc runtime/container_mounts.cc runtime/containers_files.cc runtime/layer_changes.cc
-          runtime/lifecycle_events.cc
+          runtime/lifecycle_events.cc runtime/container_stopper.cc runtime/host_shutdown.cc
           runtime/containers_events.cc runtime/containers_leftovers.cc runtime/containers_links.cc
           runtime/containers_pause.cc runtime/containers_rename.cc runtime/containers_update.cc runtime/containers_usage.cc
   ALONE runtime/images.cc runtime/image_pull.cc runtime/image_writer.cc
@@ -190,7 +191,7 @@ shoal_library(worker_image_transfers SHELL
   DEPS worker_runtime base_time_text proto_images)
 shoal_test(worker_runtime_test
   SOURCES runtime/container_record_test.cc runtime/exec_table_test.cc
-          runtime/restart_test.cc runtime/image_test.cc
+          runtime/restart_test.cc runtime/image_test.cc runtime/host_shutdown_test.cc runtime/systemd_slice_test.cc
   ALONE runtime/oci_spec_test.cc runtime/container_spec_test.cc runtime/log_files_test.cc
         runtime/program_test.cc runtime/volumes_test.cc
   DEPS worker_runtime)

@@ -1,11 +1,12 @@
 """The Docker API's routes for the life cycle of containers."""
 import os
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import containers
 from containers import saved_image
 from docker_api import DockerTest
-from lab import wait_until
+from lab import run, wait_until
 
 IDLE = ["sh", "-c", "trap 'exit 0' TERM; touch /ready; sleep 600 & wait"]
 
@@ -181,6 +182,30 @@ class Containers(DockerTest):
         # The containers' host is that of containerd, which runs next to this test.
         self.assertEqual(shared.split(),
                          [os.readlink(f"/proc/self/ns/{n}") for n in ("uts", "ipc")])
+
+    def test_no_process_inherits_the_oom_score_of_containerd(self):
+        score = Path(f"/proc/{self.containerd.process.pid}/oom_score_adj")
+        self.addCleanup(score.write_text, score.read_text())
+        score.write_text("200")
+        show = "cat /proc/self/oom_score_adj"
+        for name, wanted in (("plain", 0), ("scored", 300)):
+            path = self.create(name, Cmd=IDLE, host={"OomScoreAdj": wanted},
+                               Healthcheck={"Test": ["CMD-SHELL", show], "Interval": 10**8})
+            self.api("POST", path + "/start")
+            checks = wait_until(lambda: self.state(path)["Health"]["Log"], "a check has run")
+            seen = self.docker("exec", name, "sh", "-c", f"{show} /proc/1/oom_score_adj").stdout
+            self.assertEqual((seen + checks[0]["Output"]).split(), [str(wanted)] * 3)
+
+    def test_a_slice_is_nested_as_by_systemd(self):
+        top = f"shoal{os.getpid()}"
+        self.addCleanup(run, "find", "/sys/fs/cgroup", "-depth", "-type", "d", "-path",
+                        f"*/{top}.slice*", "-exec", "rmdir", "{}", "+", check=False)
+        path = self.create("sliced", Cmd=IDLE, host={"CgroupParent": f"{top}-web.slice"})
+        self.api("POST", path + "/start")
+        self.assertIn(f":/{top}.slice/{top}-web.slice/shoal-{path[12:]}.scope\n",
+                      Path(f"/proc/{self.state(path)['Pid']}/cgroup").read_text())
+        self.assert_fails(400, "invalid cgroup parent", "POST", "/containers/create",
+                          {"Image": "busybox", "HostConfig": {"CgroupParent": "a--b.slice"}})
 
     def test_volumes_from(self):
         self.create("store", Cmd=["sh", "-c", "echo kept >/data/file"], Volumes={"/data": {}})

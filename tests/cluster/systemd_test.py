@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""shoald as a system service: its reports to a fake systemd, and the group that may use it."""
+"""shoald as a system service: its reports to a fake systemd, its group, and a host's shutdown."""
 import contextlib
 import ctypes
 import grp
@@ -14,7 +14,8 @@ import time
 from pathlib import Path
 
 from containers import ContainerdTest, main, root_file_system
-from lab import SETTLE_SECONDS, wait_until
+from host_shutdown import ShutdownTest, saves_on
+from lab import SETTLE_SECONDS, run, wait_until
 
 NOBODY = 65534
 GROUP = 61234  # A numeric group needs no entry in /etc/group.
@@ -320,6 +321,49 @@ class Group(Service):
         self.start("--config-file", self.top / "daemon.json")
         self.assertIn('option "group" is ignored', (self.top / "log").read_text())
         self.assertEqual(self.as_user(GROUP, "shoal status", check=False).returncode, 7)
+
+
+class Shutdown(ShutdownTest):
+    JOIN = False
+
+    def check_shutdown(self, before):
+        saved = ["ready", "saving", "saved"]
+        for name, flags, program in (
+                ("slow", "--restart always --stop-signal INT", saves_on("INT", seconds=4)),
+                ("paused", "--restart unless-stopped", saves_on("TERM")),
+                ("done", "--restart on-failure", saves_on("TERM")),
+                ("deaf", "--restart on-failure --stop-timeout 1", saves_on("USR1"))):
+            self.run_container(name, "--network", "none", *flags.split(), "busybox", *program)
+        self.lab.shoal("h1", "pause", "paused")
+        before()
+        log = self.shut_down()
+        self.assertRegex(log, r"(?s)name=deaf exit_code=137.*name=slow exit_code=0")
+        self.lab("start", "h1")  # A daemon that starts during the shutdown starts nothing.
+        self.assertIn("shoald --resume-containers",
+                      self.lab.shoal("h1", "start", "done", check=False).stderr)
+        wait_until(lambda: self.running() == [], "the daemon knows of the exits")
+        self.assertEqual([self.log_of(name) for name in ("slow", "paused", "done")], [saved] * 3)
+        self.boot()
+        wait_until(lambda: self.running() == ["deaf", "paused", "slow"], "the policies apply")
+        state = self.state("done")
+        self.assertEqual((state["Status"], state["ExitCode"]), ("exited", 0))
+
+    def test_each_container_gets_its_own_signal_and_timeout(self):
+        self.check_shutdown(lambda: None)
+
+    def test_the_same_without_a_daemon(self):
+        self.check_shutdown(lambda: self.lab("kill", "h1"))
+
+    def test_the_logger_outlives_signals_to_all_processes(self):
+        for name, flags in (("piped", ()), ("hooked", ("-i",))):
+            self.run_container(name, "--network", "none", *flags, "busybox", *saves_on("TERM"))
+            container = self.lab.json("h1", "inspect", name)[0]["Id"]
+            logger = int(run("pgrep", "-f", f"shoal-log .*{container}").stdout)
+            for number in (signal.SIGTERM, signal.SIGHUP, signal.SIGINT):
+                os.kill(logger, number)
+            self.lab.shoal("h1", "stop", name)
+            self.assertEqual(self.log_of(name), ["ready", "saving", "saved"])
+            wait_until(lambda: not os.path.exists(f"/proc/{logger}"), "the logger has exited")
 
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@
 #include "model/spec/security_options.h"
 #include "worker/runtime/accounts.h"
 #include "worker/runtime/image_platform.h"
+#include "worker/runtime/systemd_slice.h"
 
 namespace shoal::worker {
 namespace {
@@ -243,7 +244,16 @@ OciContainer container_of(const containers::ContainerSpec& spec, OciProcess proc
 
 std::string cgroup_path_of(const containers::Container& container, const std::string& space) {
   const std::string& parent = container.spec().cgroup_parent();
+  const auto slice = SystemdSlice::parse(parent);
+  if (slice && slice->has_value()) return (*slice)->cgroup_of(container.id());
   return clean_path((parent.empty() ? space : parent) + "/" + container.id());
+}
+
+std::optional<std::string> systemd_scope_of(const containers::ContainerSpec& spec,
+                                            const std::string& id, bool has_systemd) {
+  const auto slice = SystemdSlice::parse(spec.cgroup_parent());
+  if (!has_systemd || !slice || !slice->has_value()) return std::nullopt;
+  return (*slice)->scope_of(id);
 }
 
 bool has_cgroup_namespace(const containers::ContainerSpec& spec, bool unified) {

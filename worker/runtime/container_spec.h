@@ -2,6 +2,7 @@
 // Functions of their arguments.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -36,6 +37,10 @@ OciContainer container_of(const containers::ContainerSpec& spec, OciProcess proc
 
 // Returns the path of a container's control group. `space` is the daemon's containerd namespace.
 std::string cgroup_path_of(const containers::Container& container, const std::string& space);
+// Returns the cgroup in the form for runc's systemd driver, if the container needs that driver.
+// Only systemd can start a slice and apply its limits.
+std::optional<std::string> systemd_scope_of(const containers::ContainerSpec& spec,
+                                            const std::string& id, bool has_systemd);
 // `unified` says whether the host has only version 2 of control groups.
 bool has_cgroup_namespace(const containers::ContainerSpec& spec, bool unified);
 

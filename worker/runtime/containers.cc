@@ -271,6 +271,11 @@ google::protobuf::Any Containers::oci_spec_of(const containers::Container& recor
   container.netns = netns;
   container.create_hook = logger_hook(record);
   container.cgroup_path = cgroup_path_of(record, containerd_.space());
+  if (const auto scope = systemd_scope_of(record.spec(), record.id(), runs_systemd())) {
+    container.cgroup_path = *scope;
+    // systemd stops units in the reverse order, so Shoal's stop signal comes before its SIGTERM.
+    container.annotations["org.systemd.property.Before"] = "['shoal-containers.service']";
+  }
   container.cgroup_namespace = has_cgroup_namespace(record.spec(), has_unified_cgroups());
   container.counts_swap = counts_swap();
   google::protobuf::Any out;

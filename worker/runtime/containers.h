@@ -112,6 +112,9 @@ class Containers {
   // Stops all containers as a shutdown of the host does, and unmounts their volumes. The records
   // stay unchanged. It blocks, continues after errors, and must be the only call on this object.
   std::vector<Error> shut_down();
+  // Stops all containers for a shutdown of the host, while a daemon may be running in another
+  // process. It saves the exits that no daemon saves. The rules of shut_down() apply.
+  std::vector<Error> stop_with_host(const std::function<bool()>& daemon_runs);
 
   // What became of a container. Of two about the same one the higher number is the newer.
   struct News {
@@ -281,6 +284,9 @@ class Containers {
                      const std::string& to);
   void restore_endpoint_names(const Ptr& of, Duration waited = {});
   void restore_endpoint_names_later(const Ptr& of, Duration waited = {});
+
+  // containers_shutdown.cc
+  Status delete_stopped_task(const std::string& id, const std::vector<containers::Volume>& volumes);
 
   // containers_pause.cc
   Status thaw(const Ptr& of);

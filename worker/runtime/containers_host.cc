@@ -19,6 +19,7 @@
 #include "worker/runtime/host_files.h"
 #include "worker/runtime/mount_namespace.h"
 #include "worker/runtime/seccomp_file.h"
+#include "worker/runtime/systemd_slice.h"
 
 namespace shoal::worker {
 namespace {
@@ -89,6 +90,7 @@ Result<containers::ContainerSpec> Containers::complete_spec(containers::Containe
 // Checks that this host can run a new container, and creates the container's volumes.
 Status Containers::prepare_host(const containers::ContainerSpec& spec,
                                 const std::vector<containerd::Mount>& rootfs, OciProcess& process) {
+  SHOAL_TRY(SystemdSlice::parse(spec.cgroup_parent()));
   if (spec.init() && find_init() == nullptr) {
     return unimplemented("--init needs the program tini on this host: apt-get install tini");
   }

@@ -13,6 +13,7 @@
 #include "worker/runtime/containers.h"
 #include "worker/runtime/docker_socket.h"
 #include "worker/runtime/host_files.h"
+#include "worker/runtime/host_shutdown.h"
 #include "worker/runtime/lifecycle_events.h"
 #include "worker/runtime/log_pipes.h"
 
@@ -43,6 +44,7 @@ Result<containers::StartResponse> Containers::start(const containers::StartReque
   const Ptr of = SHOAL_TRY(find(request.container()));
   const std::lock_guard turn(of->turn);
   SHOAL_TRY(settle(of));  // it may be running already
+  const Status allowed = HostShutdown(places_.run_dir).allow_start();
   {
     const std::lock_guard lock(mutex_);
     if (of->gone) return not_found("No such container: " + request.container());
@@ -50,6 +52,8 @@ Result<containers::StartResponse> Containers::start(const containers::StartReque
       return conflict("cannot start a paused container, try unpause instead");
     }
     if (of->is_running()) return containers::StartResponse();
+    // A container with auto_remove goes on, so that its failed start removes it.
+    if (!allowed && !of->spec().auto_remove()) return allowed.error();
     if (static_cast<size_t>(of->spec().files_size()) != files.size()) {
       return conflict("container " + of->spec().name() +
                       " has secrets or configs, so only its service can start it: run `shoal "
@@ -131,6 +135,8 @@ Status Containers::begin_task(const Ptr& of, const std::vector<GivenFile>& files
     if (spec.tty() && spec.console_height() > 0 && spec.console_width() > 0) {
       SHOAL_TRY(resize_terminal(of, "", spec.console_height(), spec.console_width()));
     }
+    // A shutdown that begins after this check finds the task in containerd, and stops it.
+    SHOAL_TRY(HostShutdown(places_.run_dir).allow_start());
     LoggerControl(io_of(of)).send(kStartCommand);
     containerd::StartRequest start;
     start.set_container_id(of->id());
@@ -183,6 +189,12 @@ Result<uint32_t> Containers::create_task(const Ptr& of) {
     mounts.set_snapshotter(kSnapshotter);
     mounts.set_key(of->id());
     *request.mutable_rootfs() = SHOAL_TRY(containerd_.call(kSnapshotMounts, mounts)).mounts();
+  }
+  if (systemd_scope_of(of->spec(), of->id(), runs_systemd())) {
+    containerd::RuncOptions options;
+    options.set_systemd_cgroup(true);
+    request.mutable_options()->set_type_url("containerd.runc.v1.Options");
+    request.mutable_options()->set_value(options.SerializeAsString());
   }
   SHOAL_TRY(connect_streams(of, request));
   auto created = containerd_.call(kCreateTask, request, Containerd::kTaskTime);
@@ -239,6 +251,7 @@ void Containers::ended(const Ptr& of, uint64_t run, int32_t exit_code) {
   // The event for an OOM kill may arrive after the exit, or while no daemon runs.
   const bool suspect = exit_code != 0 || of->spec().resources().memory() > 0;
   const Result<bool> oom = suspect ? has_oom_kills(of) : Result<bool>(false);
+  const bool host_stopping = HostShutdown(places_.run_dir).is_under_way();
   (void)end_task(of, true);
   hang_up_clients(of);
   release_volumes(of);
@@ -250,6 +263,8 @@ void Containers::ended(const Ptr& of, uint64_t run, int32_t exit_code) {
     restarting = std::exchange(of->restarting, false);
     if (oom && *oom && !status.oom_killed()) emit_event(of->record, "oom");
     if (oom && *oom) status.set_oom_killed(true);
+    // After the boot, the task must not count as complete.
+    if (host_stopping && of->is_task()) status.set_stopped(true);
     status.set_exit_code(exit_code);
     status.set_finished_at(wall_now());
     status.set_pid(0);
@@ -284,9 +299,12 @@ void Containers::restart_later(const Ptr& of, uint64_t run, Duration delay) {
       return !of->gone && of->run == run &&
              of->record.status().state() == containers::ContainerStatus::RESTARTING;
     };
+    const bool host_stopping = HostShutdown(places_.run_dir).is_under_way();
     {
       const std::lock_guard lock(mutex_);
       if (!is_wanted()) return;
+      // The record says "restarting", so the container starts after the boot.
+      if (host_stopping) return restart_later(of, run, kWatchAgain);
       of->last_delay = delay;
       of->record.mutable_status()->set_restarts(of->record.status().restarts() + 1);
     }

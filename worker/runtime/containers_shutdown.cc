@@ -1,99 +1,26 @@
-// Stops all containers as a shutdown of the host does; see containers.h.
-//
-// The records are not changed. The next daemon finds a running container without a task, as it does
-// after a reboot, and applies the restart policy.
+// Stops all containers from outside the daemon, for a cleanup or for a shutdown of the host; see
+// containers.h.
 #include <unistd.h>
 
 #include <algorithm>
-#include <csignal>
 #include <filesystem>
+#include <map>
 #include <thread>
 #include <vector>
 
-#include "base/runtime/log.h"
-#include "worker/runtime/container_record.h"
+#include "worker/runtime/container.h"
+#include "worker/runtime/container_stopper.h"
 #include "worker/runtime/containers.h"
+#include "worker/runtime/log_pipes.h"
 
 namespace shoal::worker {
 namespace {
 
 namespace fs = std::filesystem;
-using SteadyClock = std::chrono::steady_clock;
 
-constexpr char kLog[] = "containers";
-constexpr std::chrono::seconds kDefaultStopTimeout{10};
-// systemd gives a service this long at a shutdown, whatever the service asks for.
-constexpr std::chrono::seconds kMaxStopTimeout{90};
-constexpr std::chrono::seconds kKillTimeout{10};
-constexpr std::chrono::minutes kListTimeout{5};
-constexpr std::chrono::milliseconds kPollInterval{50};
-
-struct StoppingContainer {
-  std::string id;
-  std::string name;
-  uint32_t signal = SIGTERM;
-  std::chrono::seconds timeout = kDefaultStopTimeout;
-};
-
-// A container with an unreadable record is stopped with the defaults.
-Result<std::vector<StoppingContainer>> list_own_containers(Containerd& client) {
-  std::vector<StoppingContainer> all;
-  const auto add = [&](const containerd::ListContainerMessage& message) {
-    const Result<containers::Container> record = unpack_record(message.container());
-    if (!record && record.error().code == ErrorClass::kNotFound) return;
-    StoppingContainer& each = all.emplace_back();
-    each.id = message.container().id();
-    each.name = record ? record->spec().name() : each.id;
-    if (!record) return;
-    const containers::ContainerSpec& spec = record->spec();
-    if (!spec.stop_signal().empty()) {
-      if (const Result<uint32_t> signal = parse_signal(spec.stop_signal())) each.signal = *signal;
-    }
-    if (spec.has_stop_timeout()) {
-      each.timeout = std::min(kMaxStopTimeout, std::chrono::seconds(spec.stop_timeout()));
-    }
-  };
-  SHOAL_TRY(client.each(kListContainers, containerd::ListContainersRequest(), kListTimeout, add));
-  return all;
-}
-
-// A signal that cannot be sent shows up later, when the task cannot be deleted.
-void send_signal(Containerd& client, const std::string& id, uint32_t signal) {
-  containerd::KillRequest request;
-  request.set_container_id(id);
-  request.set_signal(signal);
-  request.set_all(signal == SIGKILL);
-  (void)client.call(kKillTask, request);
-  // A paused container receives no signal. For any other, this call fails and changes nothing.
-  containerd::TaskRequest task;
-  task.set_container_id(id);
-  (void)client.call(kResumeTask, task);
-}
-
-// Returns kNotFound if the container has no task.
-Status wait_for_exit(Containerd& client, const std::string& id, SteadyClock::time_point deadline) {
-  containerd::GetTaskRequest request;
-  request.set_container_id(id);
-  while (SHOAL_TRY(client.call(kGetTask, request)).process().status() != containerd::STOPPED) {
-    if (SteadyClock::now() >= deadline) return deadline_exceeded("its process did not exit");
-    std::this_thread::sleep_for(kPollInterval);
-  }
-  return ok_status();
-}
-
-// Deleting the task ends its shim, unmounts its root file system and removes its cgroup.
-Status delete_task(Containerd& client, const StoppingContainer& container,
-                   SteadyClock::time_point signalled) {
-  const Status exited = wait_for_exit(client, container.id, signalled + container.timeout);
-  if (!exited && exited.error().code == ErrorClass::kNotFound) return ok_status();
-  send_signal(client, container.id, SIGKILL);
-  SHOAL_TRY(wait_for_exit(client, container.id, SteadyClock::now() + kKillTimeout));
-  containerd::DeleteTaskRequest request;
-  request.set_container_id(container.id);
-  SHOAL_TRY(client.call(kDeleteTask, request));
-  log::info(kLog, "stopped a container id={} name={}", container.id, container.name);
-  return ok_status();
-}
+// A daemon that saves no further exit for this long is taken to hang.
+constexpr std::chrono::seconds kSaveTimeout{15};
+constexpr std::chrono::milliseconds kSavePollInterval{100};
 
 std::vector<fs::path> subdirectories(const fs::path& directory) {
   std::vector<fs::path> found;
@@ -116,39 +43,112 @@ std::vector<fs::path> parent_cgroups(const std::string& name) {
   return parents;
 }
 
+// Containers outlive containerd, but a host without containers does not need containerd.
+std::vector<Error> errors_of_listing(const Error& error, const std::string& space) {
+  const auto has_children = [](const fs::path& path) { return !subdirectories(path).empty(); };
+  if (error.code == ErrorClass::kUnavailable &&
+      std::ranges::none_of(parent_cgroups(space), has_children)) {
+    return {};
+  }
+  return {error.wrap("cannot stop containers")};
+}
+
+// Returns the records that still say "running", once the daemon has had its time to save them.
+Result<std::vector<containers::Container>> wait_for_saved_exits(
+    Containerd& client, const std::function<bool()>& daemon_runs) {
+  size_t fewest = SIZE_MAX;
+  std::chrono::steady_clock::time_point deadline;
+  while (true) {
+    std::vector<containers::Container> unsaved = SHOAL_TRY(list_container_records(client));
+    std::erase_if(unsaved, [](const containers::Container& record) {
+      return record.status().state() != containers::ContainerStatus::RUNNING;
+    });
+    const auto now = std::chrono::steady_clock::now();
+    if (unsaved.size() < fewest) deadline = now + kSaveTimeout;
+    fewest = std::min(fewest, unsaved.size());
+    if (unsaved.empty() || now >= deadline || !daemon_runs()) return unsaved;
+    std::this_thread::sleep_for(kSavePollInterval);
+  }
+}
+
 }  // namespace
 
+// Deleting the task ends its shim, unmounts its root file system and removes its cgroup.
+Status Containers::delete_stopped_task(const std::string& id,
+                                       const std::vector<containers::Volume>& volumes) {
+  LoggerControl logger(places_.directory + "/" + id + "/io/");
+  logger.send(kDrainCommand);
+  containerd::DeleteTaskRequest request;
+  request.set_container_id(id);
+  const auto deleted = containerd_.call(kDeleteTask, request);
+  if (!deleted && deleted.error().code != ErrorClass::kNotFound) return deleted.error();
+  logger.finish(kQuitCommand);
+  Status result = ok_status();
+  for (const containers::Volume& volume : volumes) {
+    if (volume.options().empty()) continue;
+    const Status released = volumes_.release(volume.name(), id);
+    if (!released) result = released.error().wrap("volume " + volume.name());
+  }
+  return result;
+}
+
+// The next daemon finds a running container without a task, and applies the restart policy.
 std::vector<Error> Containers::shut_down() {
-  const std::vector<fs::path> cgroups = parent_cgroups(containerd_.space());
-  const auto all = list_own_containers(containerd_);
+  const auto all = stop_container_processes(containerd_);
   std::vector<Error> errors;
   if (!all) {
-    // Containers outlive containerd, but a host without containers does not need containerd.
-    const auto has_children = [](const fs::path& path) { return !subdirectories(path).empty(); };
-    if (all.error().code != ErrorClass::kUnavailable ||
-        std::ranges::any_of(cgroups, has_children)) {
-      return {all.error().wrap("cannot stop containers")};
-    }
+    errors = errors_of_listing(all.error(), containerd_.space());
+    if (!errors.empty()) return errors;
   } else {
-    for (const StoppingContainer& each : *all) send_signal(containerd_, each.id, each.signal);
-    const SteadyClock::time_point signalled = SteadyClock::now();
-    std::vector<containers::Volume> devices = volumes_.list();
-    std::erase_if(devices, [](const auto& volume) { return volume.options().empty(); });
-    for (const StoppingContainer& each : *all) {
-      if (const Status deleted = delete_task(containerd_, each, signalled); !deleted) {
-        errors.push_back(deleted.error().wrap("cannot stop container " + each.name));
-        continue;
-      }
-      for (const containers::Volume& volume : devices) {
-        const Status released = volumes_.release(volume.name(), each.id);
-        if (!released) errors.push_back(released.error().wrap("volume " + volume.name()));
-      }
+    const std::vector<containers::Volume> volumes = volumes_.list();
+    for (const StoppedContainer& each : *all) {
+      const Status deleted =
+          each.error ? Status(*each.error) : delete_stopped_task(each.record.id(), volumes);
+      if (deleted) continue;
+      errors.push_back(deleted.error().wrap("cannot stop container " + each.record.spec().name()));
     }
   }
   // The kernel refuses to remove a cgroup that is in use.
-  for (const fs::path& cgroup : cgroups) rmdir(cgroup.c_str());
+  for (const fs::path& cgroup : parent_cgroups(containerd_.space())) rmdir(cgroup.c_str());
   if (const Status unloaded = apparmor_.unload_default(); !unloaded) {
     errors.push_back(unloaded.error());
+  }
+  return errors;
+}
+
+std::vector<Error> Containers::stop_with_host(const std::function<bool()>& daemon_runs) {
+  const auto all = stop_container_processes(containerd_);
+  if (!all) return errors_of_listing(all.error(), containerd_.space());
+  std::vector<Error> errors;
+  const auto fail = [&errors](const containers::Container& record, const Error& error) {
+    errors.push_back(error.wrap("cannot stop container " + record.spec().name()));
+  };
+  std::map<std::string, int32_t> exit_codes;
+  for (const StoppedContainer& each : *all) {
+    if (each.exit_code) exit_codes[each.record.id()] = *each.exit_code;
+    if (each.error) fail(each.record, *each.error);
+  }
+  const auto unsaved = wait_for_saved_exits(containerd_, daemon_runs);
+  if (!unsaved) {
+    errors.push_back(unsaved.error().wrap("cannot save the containers' exit codes"));
+    return errors;
+  }
+  const std::vector<containers::Volume> volumes = volumes_.list();
+  for (const containers::Container& record : *unsaved) {
+    const auto code = exit_codes.find(record.id());
+    if (code == exit_codes.end()) continue;
+    // From this state, the next daemon handles the exit as if it had just seen it. It releases the
+    // endpoints, and applies --rm and the restart policy.
+    const auto of = std::make_shared<Container>();
+    of->record = record;
+    containers::ContainerStatus& status = *of->record.mutable_status();
+    status.set_state(containers::ContainerStatus::RESTARTING);
+    status.set_exit_code(code->second);
+    if (of->is_task()) status.set_stopped(true);
+    if (const Status saved = save(of); !saved) fail(record, saved.error());
+    if (const Status deleted = delete_stopped_task(record.id(), volumes); !deleted) {
+      fail(record, deleted.error());
+    }
   }
   return errors;
 }

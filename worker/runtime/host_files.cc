@@ -55,6 +55,8 @@ int64_t start_of_process(uint32_t pid) {
   return boot_time() + ticks * (1'000'000'000 / sysconf(_SC_CLK_TCK));
 }
 
+bool runs_systemd() { return access("/run/systemd/system", F_OK) == 0; }
+
 uint64_t bounding_capabilities() {
   const auto status = read_file("/proc/1/status");
   constexpr std::string_view kLine = "CapBnd:";

@@ -19,6 +19,7 @@ int64_t start_of_process(uint32_t pid);  // 0: there is none
 // What the host's first process may have: a bit for each, by the kernel's numbers.
 uint64_t bounding_capabilities();
 bool has_unified_cgroups();  // version 2 alone
+bool runs_systemd();         // as sd_booted(3)
 bool counts_swap();          // control groups can bound it
 bool has_all_groups();       // a host in a user namespace has only some
 // What is below /dev, but for terminals and what else a container has of its own.

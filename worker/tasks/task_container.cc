@@ -137,6 +137,7 @@ std::optional<std::pair<TaskId, TaskContainer>> task_of(const Containers::News& 
   out.health = health_of(status.health());
   out.failed_check = failed_check_of(status);
   out.oom_killed = status.oom_killed();
+  out.stopped = status.stopped();
   if (out.health == TaskContainer::Health::kStarting) {
     out.unready =
         why_unready(news.container.spec().health(), status.failing_streak(), out.failed_check);

@@ -65,7 +65,9 @@ void TaskCore::take(const AssignedTask& task, bool complete, Moment at) {
   held.assigned = true;
   held.wanted = task.task.desired <= TaskState::kRunning;
   // A new leader asks anew who still sends to it; it is on its way out all the same.
-  held.may_stop = held.may_stop || task.stop;
+  held.may_stop = held.may_stop || (task.stop && !held.wanted);
+  // For a wanted task, the leader answers a shutdown of the host, which may be over by now.
+  held.drained = task.stop && host_stopping_;
   if (!task.spec.image.empty()) {
     held.image = manager::pinned_image(task.spec.image, task.spec.image_digest);
     held.pull_key = PullBackoff::key_of(task);
@@ -98,6 +100,7 @@ void TaskCore::looked(const Result<Found>& found, Moment at) {
     looked_ = true;
     for (const auto& [id, container] : *found) {
       Held& held = held_[id];
+      held.interrupted = container.stopped;
       if (!held.container || held.container->number < container.number) held.container = container;
     }
   } else {
@@ -251,6 +254,24 @@ void TaskCore::tick(Moment at) {
   }
 }
 
+void TaskCore::set_host_stopping(bool stopping, Moment at) {
+  host_stopping_ = stopping;
+  std::vector<TaskId> all;
+  for (auto& [id, held] : held_) {
+    held.drained = false;
+    all.push_back(id);
+  }
+  for (const TaskId& id : all) advance(id, at);
+}
+
+bool TaskCore::is_drained() const {
+  return assigned_ && std::ranges::none_of(held_, [](const auto& each) {
+           const Held& held = each.second;
+           const bool serves = held.assigned && held.status.state == TaskState::kRunning;
+           return serves && !held.drained && !held.may_stop;
+         });
+}
+
 // The next step about a task, if there is one and none is under way.
 void TaskCore::advance(const TaskId& id, Moment at) {
   const auto found = held_.find(id);
@@ -283,6 +304,7 @@ void TaskCore::begin(const TaskId& id, Held& held, Moment at) {
                   "the task's container is gone: it was removed manually, or containerd lost it",
                   at);
   }
+  if (host_stopping_) return;
   if (held.has_image) {
     become(id, held, TaskState::kPreparing, "", at);
     return step(id, held, Kind::kMake);
@@ -296,14 +318,19 @@ void TaskCore::go_on(const TaskId& id, Held& held, Moment at) {
     const int32_t code = held.container->exit_code;
     held.status.exit_code = code;
     if (held.may_stop || !held.wanted) return become(id, held, TaskState::kShutdown, "", at);
+    if (host_stopping_ || held.interrupted) {
+      return become(id, held, TaskState::kShutdown, "stopped by a shutdown of the host", at);
+    }
     if (code == 0) return become(id, held, TaskState::kComplete, "", at);
     return become(id, held, TaskState::kFailed, why_failed(id, *held.container), at);
   }
   if (held.has(State::kMade)) {
     if (held.may_stop || !held.wanted) return become(id, held, TaskState::kShutdown, "", at);
+    if (host_stopping_) return;
     become(id, held, TaskState::kStarting, "", at);
     return step(id, held, Kind::kStart);
   }
+  if (host_stopping_) return;  // A health check may fail while the container stops.
   if (held.may_stop) return step(id, held, Kind::kStop);
   if (held.container->health == Health::kUnhealthy) {
     // Told before it stops: nobody should be led to it meanwhile.
@@ -319,6 +346,8 @@ void TaskCore::go_on(const TaskId& id, Held& held, Moment at) {
 }
 
 void TaskCore::step(const TaskId& id, Held& held, Kind kind) {
+  // Many programs take a second stop signal as the order to exit without saving.
+  if (host_stopping_ && kind == Kind::kStop) return;
   held.busy = true;
   steps_.push_back({kind, id, held.container ? held.container->id : std::string()});
 }

@@ -19,6 +19,8 @@
 //   - After a pull failed, the next task of that revision waits before it pulls (pull_backoff.h).
 //   - What keeps a task from running is told while it does: an image that does not come, a health
 //     check that does not pass.
+//   - While the host shuts down, no task is started or stopped here: `shoald --stop-containers`
+//     sends the signals. A task is reported as shut down only after its container has exited.
 #pragma once
 
 #include <map>
@@ -48,6 +50,7 @@ struct TaskContainer {
   // If the last health check failed, a clause such as " (exit code 1: connection refused)".
   std::string failed_check;
   bool oom_killed = false;
+  bool stopped = false;  // A user, this daemon or a shutdown of the host stopped it.
 };
 
 struct TaskStep {
@@ -96,6 +99,10 @@ class TaskCore {
   // Answers the other steps.
   void done(const TaskStep& step, const Result<std::string>& result, Moment at);
   void tick(Moment at);
+  void set_host_stopping(bool stopping, Moment at);
+  bool is_host_stopping() const { return host_stopping_; }
+  // Whether the leader has confirmed that no node sends new connections to any task of this node.
+  bool is_drained() const;
 
   std::vector<TaskStep> take_steps();
   std::vector<manager::TaskReport> take_reports(Moment at);
@@ -106,6 +113,8 @@ class TaskCore {
     bool assigned = false;  // else its container is to go
     bool wanted = false;
     bool may_stop = false;
+    bool drained = false;      // No node sends it new connections.
+    bool interrupted = false;  // Its container was stopped before this daemon started.
     bool has_image = false;
     bool finding = false;  // a step kFind is under way
     bool busy = false;     // a step about its container is under way
@@ -148,6 +157,7 @@ class TaskCore {
   PullBackoff backoff_;
   Backoff look_backoff_{kTryAgain, kMaxTryAgain};
   bool assigned_ = false;
+  bool host_stopping_ = false;
   bool looking_ = false;
   bool looked_ = false;
   Instant look_at_ = Instant::max();

@@ -136,6 +136,48 @@ TEST_F(TaskCoreTest, WhatIsNotWantedRunsUntilItMayStop) {
   EXPECT_EQ(state(), TaskState::kShutdown);
 }
 
+TEST_F(TaskCoreTest, AHostShutdownReportsATaskOnlyAfterItsContainerHasExited) {
+  run('a', Health::kHealthy);
+  core_.set_host_stopping(true, at());
+  EXPECT_FALSE(core_.is_drained());
+  AssignedTask drained = task('a', TaskState::kRunning);
+  drained.task.status.container = "a";
+  drained.stop = true;
+  assign({drained}, false);
+  EXPECT_TRUE(core_.is_drained());
+  change('a', State::kRuns, Health::kUnhealthy);
+  EXPECT_THAT(core_.take_steps(), IsEmpty()) << "it must get only one stop signal";
+  EXPECT_THAT(told(), IsEmpty()) << "its replacement must not start yet";
+  change('a', State::kEnded, Health::kUnchecked, 0);
+  EXPECT_EQ(state(), TaskState::kShutdown);
+}
+
+TEST_F(TaskCoreTest, NoTaskStartsDuringAHostShutdown) {
+  core_.set_host_stopping(true, at());
+  assign({task('a'), task('b')});
+  look({{id_of('b'), TaskContainer{.id = "b"}}});
+  EXPECT_THAT(core_.take_steps(), IsEmpty());
+  EXPECT_TRUE(core_.is_drained());
+  core_.set_host_stopping(false, at());
+  EXPECT_EQ(core_.take_steps().size(), 2U);
+}
+
+TEST_F(TaskCoreTest, TheAnswerToAnEarlierHostShutdownStopsNothing) {
+  run('a');
+  AssignedTask stale = task('a', TaskState::kRunning);
+  stale.stop = true;
+  assign({stale});
+  EXPECT_THAT(core_.take_steps(), IsEmpty());
+  core_.set_host_stopping(true, at());
+  EXPECT_FALSE(core_.is_drained());
+}
+
+TEST_F(TaskCoreTest, ATaskThatTheLastShutdownStoppedIsNotComplete) {
+  assign({task('a', TaskState::kRunning)});
+  look({{id_of('a'), TaskContainer{.id = "a", .state = State::kEnded, .stopped = true}}});
+  EXPECT_EQ(state(), TaskState::kShutdown);
+}
+
 TEST_F(TaskCoreTest, WhatDidNotBeginDoesNot) {
   AssignedTask last = task('a');
   assign({last});

@@ -69,6 +69,12 @@ void TaskRunner::on_assignments(const Assignments& news) {
   turn_soon();
 }
 
+void TaskRunner::set_host_stopping(bool stopping) {
+  if (core_.is_host_stopping() == stopping) return;
+  core_.set_host_stopping(stopping, now());
+  turn_soon();
+}
+
 // Much may come at once, and is told together.
 void TaskRunner::turn_soon() {
   if (std::exchange(turn_pending_, true)) return;

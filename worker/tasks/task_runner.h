@@ -32,6 +32,9 @@ class TaskRunner {
   void on_assignments(const Assignments& news);
   // Applies to the templates of tasks that are created from now on.
   void set_hostname(const std::string& hostname) { place_.hostname = hostname; }
+  // For a shutdown of the host; see TaskCore.
+  void set_host_stopping(bool stopping);
+  bool is_drained() const { return core_.is_drained(); }
 
  private:
   // Steps of one kind side by side; the rest waits its turn.
