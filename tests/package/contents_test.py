@@ -18,6 +18,7 @@ from built import BIN, BUILD, CNI_PLUGIN, PRIVATE_LIBRARY, PROGRAMS, ROOT, attem
 # Relative to the prefix.
 COMMON_FILES = [
     *(f"bin/{name}" for name in PROGRAMS), "lib/systemd/system/shoald.service",
+    "lib/systemd/system/shoal-containers.service",
     "lib/sysusers.d/shoal.conf", "share/bash-completion/completions/shoal",
     "share/fish/vendor_completions.d/shoal.fish", "share/shoal/monitoring/alerts.yml",
     "share/shoal/monitoring/dashboard.json", "share/shoal/monitoring/prometheus.yml",
@@ -99,12 +100,23 @@ class Package(Case):
         harmful = r"Private|Protect|Runtime|Root|Mount|Temporary|Dynamic|\w+Paths$"
         self.assertEqual([key for key in settings if re.match(harmful, key)], [])
 
+    def test_only_a_shutdown_stops_the_containers(self):
+        text = self.unit.with_name("shoal-containers.service").read_text()
+        self.assertRegex(self.unit.read_text(), r"(?m)^Wants=.*shoal-containers\.service")
+        self.assertIn("\nExecStop=/usr/bin/shoald --stop-containers\n", text)
+        self.assertLessEqual({"shoald.service", "containerd.service", "network.target",
+                              "remote-fs.target"},
+                             set(" ".join(re.findall(r"^After=(.*)", text, re.M)).split()))
+        self.assertNotRegex(text, r"(?m)^(PartOf|BindsTo|Requires|Requisite)=")
+
     @unittest.skipUnless(shutil.which("systemd-analyze"), "systemd-analyze is not installed")
     def test_systemd_accepts_the_unit(self):
-        unit = self.scratch / self.unit.name
-        unit.write_text(self.unit.read_text().replace("=/usr/bin/", f"={self.root}/usr/bin/"))
+        units = [self.scratch / unit.name for unit in self.unit.parent.iterdir()]
+        for unit in units:
+            unit.write_text(self.unit.with_name(unit.name).read_text()
+                            .replace("/usr/bin/", f"{self.root}/usr/bin/"))
         # systemd only warns about an unknown setting, so the output must be empty too.
-        self.assertEqual(run("systemd-analyze", "verify", "--recursive-errors=no", unit,
+        self.assertEqual(run("systemd-analyze", "verify", "--recursive-errors=no", *units,
                              env={"MANPATH": f"{self.root}/usr/share/man"}), "")
 
     def check_configuration(self, text):

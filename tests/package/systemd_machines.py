@@ -48,6 +48,7 @@ def make_bootable(root):
     (units / "multi-user.target.wants/agent.service").symlink_to("../agent.service")
     run("chroot", root, "systemctl", "enable", "systemd-networkd.service")
     (root / "etc/resolv.conf").write_text("# There is no name server on the fabric.\n")
+    (root / "var/log/journal").mkdir(exist_ok=True)  # The journal outlives a reboot.
     (root / "etc/machine-id").write_text("")  # Each machine generates its own.
 
 

@@ -2,7 +2,8 @@
 """The life of the package on two Debian 12 machines with systemd and default kernel limits.
 
 The machines get nothing from the build but the .deb file. The steps depend on each other and
-booting is slow, so they form one test case.
+booting is slow, so they form one test case. `systemd_test.py Reboot` runs only the check of a
+reboot, on one machine.
 """
 import shlex
 import shutil
@@ -14,6 +15,7 @@ import debian_root
 from debian_root import SLOW_SECONDS, SOURCE, run
 from installed import (BUILD, CLIENT_ADDRESS, HOSTS, SETTLE_SECONDS, InstalledTest, add_image,
                        make_package, report)
+from reboot import UNIT, RebootSteps
 from systemd_machines import INIT, SystemdMachine, make_bootable
 from transcripts import readme_command
 
@@ -65,22 +67,21 @@ def package_as_in_readme():
     return SOURCE / printed.splitlines()[-2]
 
 
-class Systemd(InstalledTest):
+class MachinesTest(InstalledTest):
+    hosts = HOSTS
+
     def setUp(self):
         self.lab = machines.Machines()
         self.lab.guard()
         self.addCleanup(self.lab.down)
         cluster = Cluster(self.lab.name)
         self.fabric = cluster.fabric
-        self.machines = {host: SystemdMachine(cluster, host) for host in HOSTS}
+        self.machines = {host: SystemdMachine(cluster, host) for host in self.hosts}
         root = cluster.root / "root"
         debian = debian_root.debian12()
         debian.unpack(root)
         old = package_as_in_readme()
-        self.new_version = run("dpkg-deb", "--field", old, "Version").stdout.strip() + "+1"
-        new = make_package(cluster.root / "new", "--version", self.new_version)
-        self.new = f"/srv/{new.name}"
-        shutil.copy(new, root / "srv")
+        self.add_packages(root, old)
         # The README's apt command runs in /srv, which stands for the source tree.
         folder = root / "srv" / old.parent.relative_to(SOURCE)
         folder.mkdir(parents=True)
@@ -95,6 +96,9 @@ class Systemd(InstalledTest):
         for machine in self.machines.values():
             machine.make_from(root)
         shutil.rmtree(root)
+
+    def add_packages(self, root, old):
+        """A test may put further packages on its machines."""
 
     def on(self, host, *command, check=True, timeout=SETTLE_SECONDS):
         return self.lab.on(host, *command, check=check, timeout=timeout)
@@ -138,6 +142,49 @@ class Systemd(InstalledTest):
         self.assertEqual(self.unit(host, "ActiveState"), "active")
         self.assertEqual(self.unit(host, "Type"), "notify")
 
+    def reboot(self, host):
+        """Returns the seconds that the shutdown took."""
+        begun = time.monotonic()
+        self.on(host, "systemctl", "reboot", check=False)
+        self.wait_until(lambda: not self.machines[host].pid(), f"{host} has shut down")
+        seconds = time.monotonic() - begun
+        self.boot(host)
+        return seconds
+
+    def run_steps(self, *steps):
+        try:
+            for step in steps:
+                report(step.__name__)
+                step()
+        except Exception:
+            for host in self.hosts:
+                journal = self.on(host, "journalctl", "--lines", "60", check=False)
+                report(f"journal of {host}:\n{journal.stdout}{journal.stderr}")
+            raise
+
+
+class Reboot(MachinesTest, RebootSteps):
+    hosts = ("h1",)
+
+    def step_install(self):
+        self.boot("h1")
+        self.apt("h1", "update")
+        self.apt("h1", "install", "--no-install-recommends", self.old)
+        self.assertEqual(self.on("h1", "systemctl", "is-active", UNIT).stdout, "active\n")
+        self.run_first_container()
+
+    def test_reboot(self):
+        self.run_steps(self.step_install, self.step_containers, self.step_restart_daemons,
+                       self.step_reboot, self.step_containers_are_back)
+
+
+class Systemd(MachinesTest):
+    def add_packages(self, root, old):
+        self.new_version = run("dpkg-deb", "--field", old, "Version").stdout.strip() + "+1"
+        new = make_package(root.parent / "new", "--version", self.new_version)
+        self.new = f"/srv/{new.name}"
+        shutil.copy(new, root / "srv")
+
     def step_boot(self):
         in_parallel(self.boot)
         for host in HOSTS:
@@ -169,12 +216,7 @@ class Systemd(InstalledTest):
         self.assertRegex(denied.stderr, "(?i)permission denied")
 
     def step_reboot(self):
-        def reboot(host):
-            self.on(host, "systemctl", "reboot", check=False)
-            self.wait_until(lambda: not self.machines[host].pid(), f"{host} has shut down")
-            self.boot(host)
-
-        in_parallel(reboot)
+        in_parallel(self.reboot)
         self.connect_to_every_task()
         self.wait_for_cluster()
 
@@ -248,17 +290,9 @@ class Systemd(InstalledTest):
         self.connect_to_every_task()
 
     def test_life_cycle(self):
-        try:
-            for step in (self.step_boot, self.step_install, self.step_join_and_publish,
-                         self.step_socket_group, self.step_reboot, self.step_upgrade,
-                         self.step_watchdog, self.step_remove, self.step_reinstall):
-                report(step.__name__)
-                step()
-        except Exception:
-            for host in HOSTS:
-                journal = self.on(host, "journalctl", "--lines", "60", check=False)
-                report(f"journal of {host}:\n{journal.stdout}{journal.stderr}")
-            raise
+        self.run_steps(self.step_boot, self.step_install, self.step_join_and_publish,
+                       self.step_socket_group, self.step_reboot, self.step_upgrade,
+                       self.step_watchdog, self.step_remove, self.step_reinstall)
 
 
 if __name__ == "__main__":
