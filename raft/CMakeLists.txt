@@ -3,7 +3,7 @@ shoal_library(raft_quorum PURE SOURCES quorum/majority.cc quorum/joint.cc DEPS r
 shoal_library(raft_log PURE SOURCES log/log.cc DEPS raft_types)
 shoal_library(raft_core PURE
   SOURCES core/core.cc core/configuration.cc core/election.cc core/membership.cc core/progress.cc
-          core/read_index.cc core/replication.cc core/snapshot.cc
+          core/read_index.cc core/recovery.cc core/replication.cc core/snapshot.cc
   DEPS raft_types raft_quorum raft_log base_types base_codec base_ports)
 shoal_library(raft_driver PURE SOURCES driver/driver.cc driver/apply.cc driver/refound.cc driver/snapshots.cc
   DEPS raft_core raft_types raft_quorum raft_log base_types base_codec base_ports)
@@ -29,4 +29,5 @@ shoal_test(raft_transport_test EMULATED SOURCES transport/transport_test.cc tran
 shoal_test(raft_core_test EMULATED
   SOURCES quorum/majority_test.cc quorum/joint_test.cc log/log_test.cc core/core_test.cc core/progress_test.cc
           core/configuration_test.cc driver/driver_test.cc driver/refound_test.cc
+          core/recovery_test.cc
   DEPS raft_driver base_codec)

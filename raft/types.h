@@ -61,6 +61,10 @@ struct Entry {
 // What an entry counts against every byte bound: its data and a fixed overhead.
 inline size_t entry_bytes(const Entry& entry) { return entry.data.size() + 32; }
 
+// Stored in place of the vote after a rollback (raft/core/recovery.h).
+inline constexpr RaftId kAbstain = ~RaftId{0};   // until the member has recovered
+inline constexpr RaftId kForked = kAbstain - 1;  // permanently
+
 // Must be durable before any message that follows from it is sent. `commit` may lag.
 struct HardState {
   Term term = 0;
@@ -107,10 +111,13 @@ std::string_view to_string(MessageType type);
 //   kAppend: index and log_term of the entry before `entries`; commit
 //   kAppendResp: index = last matching entry; or reject, index = the refused one, and reject_hint,
 //     log_term = the follower's best guess of where the logs agree
-//   kHeartbeat: commit (never above what the receiver is known to have), context = read round
-//   kHeartbeatResp: context echoed
+//   kHeartbeat: commit (never above what the receiver is known to have), context = read round;
+//     index and log_term of the last entry that the receiver acknowledged (log_term 0: compacted);
+//     barrier = the receiver's latest one; recovering = the receiver does not count yet
+//   kHeartbeatResp: context and barrier echoed; reject asks for a new barrier
 //   kSnapshot: snapshot
 //   kReadIndex, kReadIndexResp: context = the asker's; index in the answer
+// A member that is recovering from a rollback sets `recovering` in all of its messages.
 struct Message {
   MessageType type = MessageType::kHeartbeat;
   RaftId from = 0;
@@ -125,6 +132,8 @@ struct Message {
   uint64_t context = 0;
   std::vector<Entry> entries;
   std::shared_ptr<const Snapshot> snapshot;
+  bool recovering = false;
+  Index barrier = 0;
 };
 
 }  // namespace shoal::raft

@@ -67,6 +67,7 @@ Core::Core(const CoreConfig& config, InitialState initial, Rng& rng, Instant now
       now_(now),
       term_(initial.hard_state.term),
       vote_(initial.hard_state.vote),
+      recovery_(vote_),
       configuration_(initial.snapshot.members),
       saved_(initial.hard_state),
       started_(now) {
@@ -92,7 +93,20 @@ void Core::receive(Message message, Instant now) {
     ++counters_.protocol_violations;
     return;
   }
+  if (reveals_fork(message)) {
+    recovery_.on_fork();
+    become_follower(term_, 0);
+  }
   if (check_term(message)) dispatch(message);
+}
+
+// No member can lead after the only voter without its vote, unless that voter was rolled back.
+bool Core::reveals_fork(const Message& message) const {
+  const bool from_leader =
+      message.type == MessageType::kAppend || message.type == MessageType::kHeartbeat;
+  return from_leader && role_ == Role::kLeader && message.term >= term_ &&
+         pending_conf_index_ <= log_.applied() &&
+         configuration_.voters().ids() == std::vector<RaftId>{config_.id};
 }
 
 // Adopts a newer term, answers an older one. False when the message is done with.
@@ -191,7 +205,7 @@ Effects Core::take_effects() {
   Effects effects;
   send_proposals();
   effects.early_messages = std::exchange(early_messages_, {});
-  const HardState hard{term_, vote_, log_.committed()};
+  const HardState hard{term_, vote(), log_.committed()};
   const bool hard_changed = hard.term != saved_.term || hard.vote != saved_.vote;
   if (hard_changed || snapshot_ || log_.has_unstable()) {
     effects.snapshot = std::exchange(snapshot_, nullptr);
@@ -247,7 +261,9 @@ void Core::persisted(uint64_t seq, Instant now) {
   if (own_vote && role_ == Role::kCandidate) record_vote(config_.id, true);
   if (role_ == Role::kLeader) {
     const auto self = progress_.find(config_.id);
-    if (self != progress_.end()) self->second.update(log_.stable());
+    if (self != progress_.end() && self->second.update(log_.stable())) {
+      self->second.expect_progress_by(now_ + config_.stall_timeout);
+    }
     if (maybe_commit()) tell_commit();
   }
 }
@@ -258,6 +274,7 @@ Message Core::to_peer(MessageType type, RaftId to) const {
   message.from = config_.id;
   message.to = to;
   message.term = term_;
+  message.recovering = recovery_.active();
   return message;
 }
 

@@ -26,6 +26,7 @@
 #include "base/types/result.h"
 #include "raft/core/configuration.h"
 #include "raft/core/progress.h"
+#include "raft/core/recovery.h"
 #include "raft/log/log.h"
 
 namespace shoal::raft {
@@ -46,6 +47,8 @@ struct CoreConfig {
   Duration election_timeout_max = std::chrono::milliseconds(1000);
   // A snapshot that nobody reported on: the follower may have died during the transfer.
   Duration snapshot_timeout = std::chrono::seconds(60);
+  // A member that lacks entries and stores none for this long is stalled. A busy disk is faster.
+  Duration stall_timeout = std::chrono::seconds(5);
   // For so long news of a commit may wait for an append to go with; 0: it goes at once, alone.
   Duration commit_notice{0};
   // Proposals are sent when the effects are taken, those of several calls in one append; else each
@@ -73,6 +76,14 @@ struct CoreConfig {
 
 enum class Role : uint8_t { kFollower, kPreCandidate, kCandidate, kLeader };
 std::string_view to_string(Role role);
+
+// The leader's view of a member.
+enum class MemberHealth : uint8_t {
+  kOk,          // It has the whole log, or is catching up.
+  kSilent,      // It does not answer, or has just returned and has stored nothing yet.
+  kRecovering,  // It was rolled back, and does not count toward a quorum yet.
+  kStalled,     // It answers, but does not store the entries that it lacks.
+};
 
 struct SoftState {
   RaftId leader = 0;
@@ -175,7 +186,8 @@ class Core {
 
   Role role() const { return role_; }
   Term term() const { return term_; }
-  RaftId vote() const { return vote_; }
+  RaftId vote() const { return recovery_.stored_vote(vote_); }
+  const Recovery& recovery() const { return recovery_; }
   RaftId leader() const { return leader_; }
   RaftId transferee() const { return transferee_; }
   const Log& log() const { return log_; }
@@ -189,6 +201,8 @@ class Core {
   Position confirmation() const;
   // Whether a leader heard from this member within an election timeout.
   bool recently_heard(RaftId id) const;
+  // Only a leader knows this. Other members return kSilent.
+  MemberHealth health(RaftId id, Instant now) const;
 
  private:
   enum class Campaign { kPreElection, kElection, kTransfer };
@@ -197,6 +211,7 @@ class Core {
 
   // core.cc
   void advance(Instant now) { now_ = std::max(now_, now); }
+  bool reveals_fork(const Message& message) const;
   bool check_term(const Message& message);
   void dispatch(Message& message);
   void answer_stale(const Message& message);
@@ -212,6 +227,7 @@ class Core {
   void start_campaign(Campaign kind);
   void record_vote(RaftId from, bool granted);
   void handle_vote_request(const Message& message);
+  bool refuse_vote(const Message& message);
   void handle_vote_response(const Message& message);
   void handle_timeout_now(const Message& message);
   void reset_election_deadline();
@@ -236,12 +252,15 @@ class Core {
   void handle_heartbeat(const Message& message);
   void handle_heartbeat_response(const Message& message);
   void hear_leader(const Message& message);
+  void hear_follower(const Message& message, Progress& progress);
   void maybe_hand_over(RaftId to);
 
   // membership.cc
   void apply_conf_entry(const Entry& entry);
   Result<Position> append_change(const ConfChangeSet& set);
   bool lags(RaftId id) const;
+  bool in_every_quorum() const;
+  const Progress* counted(RaftId id) const;
   bool maybe_leave_joint();
   void follow_changes(bool changed);
   void adopt(Configuration next);
@@ -287,6 +306,7 @@ class Core {
   RaftId leader_ = 0;
   Role role_ = Role::kFollower;
   Log log_;
+  Recovery recovery_;
   Configuration configuration_;
   // Was a voter and is none now. Such a member may still be needed (thesis 4.2.2): those who have
   // not heard that the change is committed wait for its vote, and its log may be the longest.

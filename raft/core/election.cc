@@ -36,6 +36,7 @@ bool Core::has_unapplied_conf_change() const {
 }
 
 bool Core::may_campaign() const {
+  if (recovery_.active()) return false;
   return role_ != Role::kLeader && (self_is_voter() || was_voter_) && !has_unapplied_conf_change();
 }
 
@@ -93,7 +94,23 @@ void Core::record_vote(RaftId from, bool granted) {
   }
 }
 
+// Rejects the requests that a rollback of either side makes unsafe. Returns whether it did.
+bool Core::refuse_vote(const Message& message) {
+  const bool pre = message.type == MessageType::kPreVote;
+  // The candidate has forgotten that it ran in this term. It may have led, and must not lead again.
+  const bool repeated = pre && message.term == term_ && vote_ == message.from;
+  if (!repeated && !recovery_.active()) return false;
+  if (!repeated) SHOAL_MARK("rollback: a recovering member does not vote");
+  Message answer = to_peer(pre ? MessageType::kPreVoteResp : MessageType::kVoteResp, message.from);
+  answer.reject = true;
+  // The candidate drops a response from a term before its own.
+  if (message.term > term_) answer.term = message.term - 1;
+  send(std::move(answer));
+  return true;
+}
+
 void Core::handle_vote_request(const Message& message) {
+  if (refuse_vote(message)) return;
   const bool pre = message.type == MessageType::kPreVote;
   const bool free =
       vote_ == message.from || (vote_ == 0 && leader_ == 0) || (pre && message.term > term_);
@@ -120,7 +137,7 @@ void Core::handle_vote_response(const Message& message) {
     SHOAL_MARK("vote: pre-vote for an earlier attempt");
     return;
   }
-  record_vote(message.from, !message.reject);
+  record_vote(message.from, !message.reject || (message.recovering && in_every_quorum()));
 }
 
 void Core::handle_timeout_now(const Message& message) {
@@ -136,6 +153,7 @@ void Core::become_follower(Term term, RaftId leader) {
   if (term > term_) {
     term_ = term;
     vote_ = 0;
+    recovery_.on_new_term();
   }
   if (!pending_reads_.empty()) SHOAL_MARK("read: dropped by the end of leadership");
   if (transferee_ != 0) SHOAL_MARK("transfer: ended with the leadership");
@@ -192,13 +210,23 @@ bool Core::recently_heard(RaftId id) const {
   return !config_.check_quorum || now_ < found->second.last_heard + config_.election_timeout_max;
 }
 
+MemberHealth Core::health(RaftId id, Instant now) const {
+  const auto found = progress_.find(id);
+  if (found == progress_.end() || !recently_heard(id)) return MemberHealth::kSilent;
+  const Progress& progress = found->second;
+  const bool overdue = progress.match < log_.last_index() && now >= progress.stall_deadline;
+  if (overdue && now >= progress.heard_since + config_.stall_timeout) return MemberHealth::kStalled;
+  if (progress.recovering) return MemberHealth::kRecovering;
+  return overdue ? MemberHealth::kSilent : MemberHealth::kOk;
+}
+
 // A leader cut off from the majority stops, so that its clients look elsewhere.
 void Core::check_quorum() {
   // A member that has not answered yet gets the same time as one that did.
   const auto heard = [this](RaftId id) {
-    const auto found = progress_.find(id);
+    const Progress* const progress = counted(id);
     const bool in_time =
-        found != progress_.end() && now_ < found->second.last_heard + config_.election_timeout_max;
+        progress != nullptr && now_ < progress->last_heard + config_.election_timeout_max;
     return Index{id == config_.id || in_time ? 1U : 0U};
   };
   if (configuration_.voters().committed_index(heard) == 0) {

@@ -49,7 +49,33 @@ Result<Position> Core::propose_conf_change(const ConfChangeSet& set, Instant now
 bool Core::lags(RaftId id) const {
   const auto found = progress_.find(id);
   return found != progress_.end() && !configuration_.is_voter(id) &&
-         (found->second.match == 0 || found->second.match + kMaxPromotionLag < log_.committed());
+         (found->second.recovering || found->second.match == 0 ||
+          found->second.match + kMaxPromotionLag < log_.committed());
+}
+
+// This member is one of two voters, so its own log and vote cover whatever the other one forgot.
+// That is not certain while its log holds a change of the voters that others may have applied.
+bool Core::in_every_quorum() const {
+  const std::vector<RaftId> voters = configuration_.voters().ids();
+  if (voters.size() != 2 || configuration_.joint() || !self_is_voter()) return false;
+  Configuration next = configuration_;
+  for (Index i = log_.applied() + 1; i <= log_.last_index(); ++i) {
+    const Entry& entry = log_.at(i);
+    if (entry.type != EntryType::kConfChange) continue;
+    if (role_ == Role::kLeader && entry.term == term_ && i > log_.committed()) break;
+    const auto set = decode_conf_changes(entry.data);
+    if (!set) return false;
+    next.apply(*set);
+    if (next.joint() || next.voters().ids() != voters) return false;
+  }
+  return true;
+}
+
+// Returns the progress of a member whose responses count toward a quorum, or nullptr.
+const Progress* Core::counted(RaftId id) const {
+  const auto found = progress_.find(id);
+  if (found == progress_.end()) return nullptr;
+  return !found->second.recovering || in_every_quorum() ? &found->second : nullptr;
 }
 
 Result<Position> Core::append_change(const ConfChangeSet& set) {
@@ -90,7 +116,10 @@ Position Core::confirmation() const {
 }
 
 Progress Core::make_progress(Index next) const {
-  return Progress(next, now_, config_.max_inflight, config_.max_inflight_bytes);
+  Progress progress(next, now_, config_.max_inflight, config_.max_inflight_bytes);
+  progress.heard_since = now_;
+  progress.expect_progress_by(now_ + config_.stall_timeout);
+  return progress;
 }
 
 void Core::apply_conf_entry(const Entry& entry) {
@@ -146,6 +175,7 @@ void Core::retire() {
   broadcast_append();
   RaftId best = 0;
   for (const auto& [id, progress] : progress_) {
+    if (progress.recovering) continue;
     if (configuration_.is_voter(id) && (best == 0 || progress.match > progress_.at(best).match)) {
       best = id;
     }

@@ -67,8 +67,9 @@ bool Progress::update(Index index) {
 }
 
 bool Progress::decrease(Index refused, Index hint) {
+  // The rejection is stale, or the follower was rolled back. The same append would fail again.
+  if (refused <= match) return false;
   if (state == ProgressState::kReplicate) {
-    if (refused <= match) return false;
     next = match + 1;
   } else {
     if (next - 1 != refused) return false;
@@ -77,6 +78,18 @@ bool Progress::decrease(Index refused, Index hint) {
   }
   sent_commit = std::min(sent_commit, next - 1);
   return true;
+}
+
+void Progress::start_recovery(Index index) {
+  reset(ProgressState::kProbe);
+  match = sent_commit = 0;
+  next = barrier = index;
+  recovering = true;
+}
+
+void Progress::expect_progress_by(Instant deadline) {
+  stall_deadline = deadline;
+  snapshots = 0;
 }
 
 }  // namespace shoal::raft

@@ -60,6 +60,10 @@ struct Progress {
   // A refusal of the append after `refused`; `hint` is where to try next. False when it answers
   // an older message.
   bool decrease(Index refused, Index hint);
+  // The follower has lost acknowledged entries. The leader has appended the barrier at `index`.
+  void start_recovery(Index index);
+  // The follower has stored more, or has just been given more to store.
+  void expect_progress_by(Instant deadline);
 
   Index match = 0;
   Index next = 1;
@@ -72,6 +76,11 @@ struct Progress {
   bool heard = false;         // an answer came since then
   Index read_round = 0;       // the newest read round acknowledged
   Inflights inflights;
+  Index barrier = 0;        // of the follower's latest recovery in this term (recovery.h)
+  bool recovering = false;  // The follower does not count toward a quorum.
+  Instant heard_since;      // The follower has answered without a gap since then.
+  Instant stall_deadline;   // A follower that lacks entries must store one by then.
+  size_t snapshots = 0;     // transfers begun since the follower last stored something
 
  private:
   void reset(ProgressState next_state);

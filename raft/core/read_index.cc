@@ -69,8 +69,8 @@ void Core::release_reads() {
 uint64_t Core::confirmed_round() const {
   return configuration_.voters().committed_index([this](RaftId id) {
     if (id == config_.id) return read_round_;
-    const auto found = progress_.find(id);
-    return found == progress_.end() ? uint64_t{0} : found->second.read_round;
+    const Progress* const progress = counted(id);
+    return progress == nullptr ? uint64_t{0} : progress->read_round;
   });
 }
 

@@ -50,6 +50,11 @@ void Core::send_proposals() {
 }
 
 void Core::append_own(EntryType type, std::string data) {
+  for (auto& [id, progress] : progress_) {
+    if (progress.match == log_.last_index()) {
+      progress.expect_progress_by(now_ + config_.stall_timeout);
+    }
+  }
   Entry entry{.term = term_, .index = log_.last_index() + 1, .type = type, .data = std::move(data)};
   uncommitted_bytes_ += entry_bytes(entry);
   std::vector<Entry> entries;
@@ -117,6 +122,10 @@ void Core::broadcast_heartbeat() {
     Message beat = to_peer(MessageType::kHeartbeat, id);
     beat.commit = std::min(progress.match, log_.committed());
     beat.context = read_round_;
+    beat.index = progress.match;
+    beat.log_term = log_.term(progress.match).value_or(0);
+    beat.barrier = progress.barrier;
+    beat.recovering = progress.recovering;
     send_early(std::move(beat));
   }
 }
@@ -124,8 +133,8 @@ void Core::broadcast_heartbeat() {
 // Only entries of the own term are committed by counting (Raft paper, section 5.4.2).
 bool Core::maybe_commit() {
   const Index index = configuration_.voters().committed_index([this](RaftId id) {
-    const auto found = progress_.find(id);
-    return found == progress_.end() ? Index{0} : found->second.match;
+    const Progress* const progress = counted(id);
+    return progress == nullptr ? Index{0} : progress->match;
   });
   if (log_.term(std::min(index, log_.last_index())) != term_) {
     if (index > log_.committed()) SHOAL_MARK("commit: not of an older term by counting");
@@ -143,12 +152,32 @@ void Core::hear_leader(const Message& message) {
   reset_election_deadline();
 }
 
+// Notes a response, and starts the recovery of a follower that reports a rollback.
+void Core::hear_follower(const Message& message, Progress& progress) {
+  if (!recently_heard(message.from)) progress.heard_since = now_;
+  progress.last_heard = now_;
+  progress.heard = true;
+  const bool first_report = message.recovering && progress.barrier == 0;
+  // A request that names an earlier barrier has been served already.
+  const bool requested = message.type == MessageType::kHeartbeatResp && message.reject &&
+                         message.barrier == progress.barrier;
+  if (!first_report && !requested) return;
+  append_own(EntryType::kNoop, "");
+  progress.start_recovery(log_.last_index());
+  broadcast_append();
+}
+
 void Core::handle_append(Message& message) {
   if (role_ == Role::kLeader) {
     ++counters_.protocol_violations;  // two leaders in one term
     return;
   }
   hear_leader(message);
+  if (recovery_.silent()) return;
+  if (!recovery_.admit(message, log_)) {
+    ++counters_.protocol_violations;
+    return;
+  }
   Message answer = to_peer(MessageType::kAppendResp, message.from);
   if (message.index < log_.committed()) {
     SHOAL_MARK("append: older than what is committed");
@@ -161,10 +190,13 @@ void Core::handle_append(Message& message) {
   switch (log_.append_after(message.index, message.log_term, std::move(message.entries))) {
     case Log::AppendResult::kAppended:
       log_.commit_to(std::min(message.commit, last_new));
+      recovery_.on_accepted();
       answer.index = last_new;
       break;
     case Log::AppendResult::kMismatch: {
       SHOAL_MARK("append: refused, the logs do not meet");
+      recovery_.on_mismatch(refused);
+      if (recovery_.silent()) return;
       const auto [hint, hint_term] = log_.find_conflict_by_term(refused, message.log_term);
       answer.reject = true;
       answer.index = refused;
@@ -183,8 +215,7 @@ void Core::handle_append_response(const Message& message) {
   const auto found = progress_.find(message.from);
   if (role_ != Role::kLeader || found == progress_.end()) return;
   Progress& progress = found->second;
-  progress.last_heard = now_;
-  progress.heard = true;
+  hear_follower(message, progress);
   if (message.index > log_.last_index()) {
     ++counters_.protocol_violations;  // acknowledges what was never sent
     return;
@@ -207,6 +238,7 @@ void Core::handle_append_response(const Message& message) {
     return;
   }
   const bool news = progress.update(message.index);
+  if (news) progress.expect_progress_by(now_ + config_.stall_timeout);
   if (progress.state == ProgressState::kSnapshot && progress.match + 1 >= log_.first_index()) {
     SHOAL_MARK("snapshot: caught up before it was reported");
   }
@@ -235,8 +267,17 @@ void Core::handle_heartbeat(const Message& message) {
     return;
   }
   hear_leader(message);
-  log_.commit_to(message.commit);
+  // After a rollback, the log may end with entries that this leader had overwritten.
+  const bool same_log = log_.last_term() == term_ ||
+                        (message.index != 0 && log_.matches(message.index, message.log_term));
+  if (same_log) log_.commit_to(message.commit);
+  const bool needs_barrier = recovery_.on_heartbeat(message, log_);
+  // The forgotten vote of this term must not become free when the recovery ends.
+  if (recovery_.active() || vote_ == kAbstain) vote_ = leader_;
+  if (recovery_.silent()) return;
   Message answer = to_peer(MessageType::kHeartbeatResp, message.from);
+  answer.reject = needs_barrier;
+  answer.barrier = message.barrier;
   answer.context = message.context;
   // It says "alive, and I know no newer term", which needs no durability: a slow disk must not
   // look like a dead follower.
@@ -247,9 +288,12 @@ void Core::handle_heartbeat_response(const Message& message) {
   const auto found = progress_.find(message.from);
   if (role_ != Role::kLeader || found == progress_.end()) return;
   Progress& progress = found->second;
-  progress.last_heard = now_;
-  progress.heard = true;
   progress.flow_paused = false;
+  hear_follower(message, progress);
+  if (progress.recovering && std::min(progress.match, log_.committed()) >= progress.barrier) {
+    progress.recovering = false;
+    if (maybe_commit()) tell_commit();
+  }
   // Also finds out about appends lost on the way: an empty one after them is refused.
   if (progress.match < log_.last_index() || progress.state == ProgressState::kProbe) {
     send_append(message.from, true);

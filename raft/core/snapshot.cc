@@ -1,8 +1,17 @@
 // Snapshots: sending one to a follower whose next entry is compacted, and taking one in.
+#include <algorithm>
+
 #include "base/types/mark.h"
 #include "raft/core/core.h"
 
 namespace shoal::raft {
+namespace {
+
+// A restart of the receiver interrupts one transfer. More failures in a row mean that it is
+// stalled.
+constexpr size_t kMaxSnapshotsWithoutProgress = 2;
+
+}  // namespace
 
 void Core::request_snapshot(RaftId to, Progress& progress) {
   // Serialising the state for someone who is not there would be wasted.
@@ -11,6 +20,9 @@ void Core::request_snapshot(RaftId to, Progress& progress) {
     return;
   }
   progress.become_snapshot(now_ + config_.snapshot_timeout);
+  progress.stall_deadline = ++progress.snapshots <= kMaxSnapshotsWithoutProgress
+                                ? progress.snapshot_deadline + config_.stall_timeout
+                                : std::min(progress.stall_deadline, now_ + config_.stall_timeout);
   snapshot_requests_.push_back(to);
 }
 
@@ -59,6 +71,10 @@ void Core::handle_snapshot(const Message& message) {
     return;
   }
   hear_leader(message);
+  if (!recovery_.admit(message, log_)) {
+    ++counters_.protocol_violations;
+    return;
+  }
   const SnapshotMeta& meta = message.snapshot->meta;
   Message answer = to_peer(MessageType::kAppendResp, message.from);
   if (meta.index <= log_.committed()) {

@@ -282,6 +282,7 @@ RaftStatus Driver::status() const {
   RaftStatus out;
   out.id = config_.core.id;
   out.error = error_;
+  out.halted = !stopped_ && !error_.empty() && retry_at_ == Instant::max();
   out.snapshot_index = snapshot_index_;
   out.pending_proposals = proposals_.size();
   if (core_) {
@@ -295,13 +296,17 @@ RaftStatus Driver::status() const {
     out.last_index = log.last_index();
     out.log_bytes = log.bytes();
     out.counters = core_->counters();
+    out.recovering = core_->recovery().active();
+    out.diverged = core_->recovery().diverged();
   }
   for (const Member& member : configuration_.list()) {
     MemberStatus entry;
     entry.member = member;
     entry.leader = member.id == out.leader;
     if (core_ && core_->progress().contains(member.id)) {
-      entry.reachable = core_->recently_heard(member.id);
+      entry.health = core_->health(member.id, clock_.now());
+      entry.reachable = entry.health == MemberHealth::kOk;
+      entry.silence = clock_.now() - core_->progress().at(member.id).last_heard;
       entry.match = core_->progress().at(member.id).match;
       entry.progress = core_->progress().at(member.id).state;
     }

@@ -58,9 +58,11 @@ struct DriverConfig {
 struct MemberStatus {
   Member member;
   bool leader = false;
-  bool reachable = false;                 // known to the leader only
+  bool reachable = false;                 // its health is kOk; known to the leader only
   Index match = 0;                        // known to the leader only
   std::optional<ProgressState> progress;  // known to the leader only
+  std::optional<MemberHealth> health;     // known to the leader only
+  Duration silence{0};                    // since its last response; known to the leader only
 };
 
 struct RaftStatus {
@@ -76,7 +78,10 @@ struct RaftStatus {
   Index snapshot_index = 0;
   std::vector<MemberStatus> members;
   size_t pending_proposals = 0;
-  std::string error;  // why the driver does not take part; empty when it does
+  std::string error;        // why the driver does not take part; empty when it does
+  bool halted = false;      // An entry cannot be applied, so the driver does not retry.
+  bool recovering = false;  // See raft/core/recovery.h.
+  bool diverged = false;
   CoreCounters counters;
 };
 

@@ -7,7 +7,7 @@ namespace {
 
 Status check_numbers(const wire::Message& in) {
   const uint64_t largest =
-      std::max({in.term(), in.index(), in.log_term(), in.commit(), in.reject_hint()});
+      std::max({in.term(), in.index(), in.log_term(), in.commit(), in.reject_hint(), in.barrier()});
   if (largest > kMaxIndex) return invalid_argument("term or index out of range");
   if (in.from() == 0 || in.to() == 0) {
     return invalid_argument("message without a sender or recipient");
@@ -58,6 +58,8 @@ void to_wire(const Message& message, wire::Message& out) {
   out.set_force(message.force);
   out.set_reject_hint(message.reject_hint);
   out.set_context(message.context);
+  out.set_recovering(message.recovering);
+  out.set_barrier(message.barrier);
   for (const Entry& entry : message.entries) {
     wire::Entry* to = out.add_entries();
     to->set_term(entry.term);
@@ -86,6 +88,8 @@ Result<Message> from_wire(wire::Message&& in) {
   out.force = in.force();
   out.reject_hint = in.reject_hint();
   out.context = in.context();
+  out.recovering = in.recovering();
+  out.barrier = in.barrier();
   const Status entries = take_entries(in, out);
   if (!entries) return entries.error();
   return out;

@@ -44,5 +44,20 @@ TEST(JointSnapshot, IsKeptOnTheWire) {
   EXPECT_EQ(from_wire(offer).error().code, ErrorClass::kInvalidArgument);
 }
 
+TEST(Wire, AHeartbeatKeepsTheFieldsOfARecovery) {
+  Message beat{.from = 1, .to = 2, .term = 4, .index = 7, .log_term = 3};
+  beat.recovering = true;
+  beat.barrier = 9;
+  wire::Message encoded;
+  to_wire(beat, encoded);
+  const auto read = from_wire(wire::Message(encoded));
+  ASSERT_TRUE(read) << read.error().message;
+  EXPECT_EQ(read->index, 7U);
+  EXPECT_TRUE(read->recovering);
+  EXPECT_EQ(read->barrier, 9U);
+  encoded.set_barrier(kMaxIndex + 1);
+  EXPECT_FALSE(from_wire(std::move(encoded)));
+}
+
 }  // namespace
 }  // namespace shoal::raft
