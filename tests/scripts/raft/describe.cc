@@ -103,8 +103,8 @@ std::string describe_entries(const std::vector<Entry>& entries) {
 }
 
 std::string describe(const HardState& hard) {
-  return "Term:" + std::to_string(hard.term) +
-         (hard.vote == 0 ? "" : " Vote:" + std::to_string(hard.vote)) +
+  const std::string vote = hard.vote == kAbstain ? "Abstain" : std::to_string(hard.vote);
+  return "Term:" + std::to_string(hard.term) + (hard.vote == 0 ? "" : " Vote:" + vote) +
          " Commit:" + std::to_string(hard.commit);
 }
 
@@ -124,12 +124,16 @@ std::string describe(const SnapshotMeta& meta) {
 }
 
 std::string describe(const Message& message) {
+  // Published scripts know no log position in a heartbeat.
+  const bool heartbeat = message.type == MessageType::kHeartbeat;
   std::string out =
       std::to_string(message.from) + "->" + std::to_string(message.to) + " " +
-      std::string(message_name(message.type)) + " Term:" + std::to_string(message.term) +
-      " Log:" + std::to_string(message.log_term) + "/" + std::to_string(message.index);
+      std::string(message_name(message.type)) + " Term:" + std::to_string(message.term) + " Log:" +
+      (heartbeat ? "0/0" : std::to_string(message.log_term) + "/" + std::to_string(message.index));
   if (message.reject) out += " Rejected (Hint: " + std::to_string(message.reject_hint) + ")";
   if (message.commit != 0) out += " Commit:" + std::to_string(message.commit);
+  if (message.barrier != 0) out += " Barrier:" + std::to_string(message.barrier);
+  if (message.recovering) out += " Recovering";
   if (message.entries.size() == 1) {
     out += " Entries:[" + describe(message.entries.front()) + "]";
   } else if (!message.entries.empty()) {
@@ -146,6 +150,7 @@ std::string describe(const Progress& progress, bool learner, bool active) {
   std::string out = states[static_cast<size_t>(progress.state)];
   out += " match=" + std::to_string(progress.match) + " next=" + std::to_string(progress.next);
   if (learner) out += " learner";
+  if (progress.recovering) out += " recovering";
   if (progress.paused()) out += " paused";
   if (progress.snapshot_index != 0) {
     out += " pendingSnap=" + std::to_string(progress.snapshot_index);

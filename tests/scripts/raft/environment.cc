@@ -95,8 +95,8 @@ Status Environment::dispatch(const Directive& directive) {
 Status Environment::dispatch_more(const Directive& directive) {
   const Arguments& arguments = directive.arguments;
   const std::string& name = directive.name;
-  const auto known = {"campaign",           "status",    "raft-log", "forget-leader", "restart",
-                      "report-unreachable", "read-index"};
+  const auto known = {"campaign",           "status",     "raft-log",   "forget-leader", "restart",
+                      "report-unreachable", "read-index", "copy-files", "roll-back"};
   if (std::find(known.begin(), known.end(), name) == known.end()) {
     return invalid_argument("unknown command");
   }
@@ -106,6 +106,8 @@ Status Environment::dispatch_more(const Directive& directive) {
   if (name == "raft-log") return raft_log(at);
   if (name == "forget-leader") at.core().forget_leader();
   if (name == "restart") at.restart();
+  if (name == "copy-files") at.copy_files();
+  if (name == "roll-back") return at.roll_back();
   if (name == "report-unreachable") {
     at.core().report_unreachable(SHOAL_TRY(node(arguments, 1))->id());
   }

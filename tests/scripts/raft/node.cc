@@ -58,6 +58,15 @@ void Node::restart() {
   start(now_);
 }
 
+Status Node::roll_back() {
+  if (!copy_) return invalid_argument("roll-back needs an earlier copy-files");
+  disk_ = copy_->disk;
+  configuration_ = copy_->configuration;
+  applied_ = copy_->applied;
+  restart();
+  return ok_status();
+}
+
 void Node::tick() {
   now_ = now_ + config_.core.heartbeat_interval;
   core_->tick(now_);

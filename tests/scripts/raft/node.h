@@ -56,6 +56,9 @@ class Node {
   Status propose(Parcel proposal, std::string& note);
   // The core as its disk has it; what waited in queues is lost.
   void restart();
+  // Keeps a copy of the disk. roll_back() restarts from it, and fails if there is none.
+  void copy_files() { copy_ = Files{disk_, configuration_, applied_}; }
+  Status roll_back();
 
   // Takes one round from the core and lists it; what is to be sent goes to `out`. Empty when there
   // was nothing to do.
@@ -81,6 +84,11 @@ class Node {
     std::vector<Message> messages;
     uint64_t seq = 0;
   };
+  struct Files {
+    InitialState disk;
+    Configuration configuration;
+    std::shared_ptr<const Snapshot> applied;
+  };
   class Draws;
 
   void start(Instant now);
@@ -96,6 +104,7 @@ class Node {
   InitialState disk_;
   Configuration configuration_;  // as of what is applied
   std::shared_ptr<const Snapshot> applied_;
+  std::optional<Files> copy_;
   SoftState told_;
   HardState told_hard_;
   std::vector<Parcel> passed_on_;  // leaves with the next round

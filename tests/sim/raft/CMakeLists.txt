@@ -1,5 +1,5 @@
 add_library(raft_sim_objects OBJECT
-  main.cc clients.cc cluster.cc faults.cc machine.cc more_faults.cc node.cc safety.cc)
+  main.cc clients.cc cluster.cc faults.cc machine.cc more_faults.cc node.cc rollbacks.cc safety.cc)
 target_include_directories(raft_sim_objects PRIVATE ${CMAKE_SOURCE_DIR})
 set(raft_sim_deps raft_driver manager_store manager_wire lin_checker base_codec)
 target_compile_definitions(raft_sim_objects PRIVATE SHOAL_MARKS)

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "tests/sim/raft/rollbacks.h"
+
 namespace shoal::sim {
 
 using raft::Index;
@@ -18,6 +20,7 @@ namespace {
 // Promised to operators: commands work again within this after the leader is lost.
 constexpr auto kFailoverBound = seconds(3);
 constexpr auto kTroubles = seconds(60);
+constexpr int kRollbacks = 2;
 
 }  // namespace
 
@@ -50,6 +53,8 @@ void Totals::add(const Totals& other) {
   replaced += other.replaced;
   joints_entered += other.joints_entered;
   joints_left += other.joints_left;
+  rollbacks_detected += other.rollbacks_detected;
+  rollbacks_outvoted += other.rollbacks_outvoted;
   virtual_seconds += other.virtual_seconds;
 }
 
@@ -69,6 +74,8 @@ std::vector<std::pair<std::string, uint64_t>> Totals::list() const {
           {"members replaced", replaced},
           {"joint changes", joints_entered},
           {"joint changes ended by order", joints_left},
+          {"rollbacks detected", rollbacks_detected},
+          {"rollbacks outvoted", rollbacks_outvoted},
           {"virtual seconds", virtual_seconds}};
 }
 
@@ -292,11 +299,18 @@ bool Cluster::converged() {
   for (const auto& [id, member] : at->core()->configuration().members()) {
     const Node& node = *nodes_[id - 1];
     if (node.core() == nullptr || node.core()->log().applied() != log.committed()) return false;
+    if (node.core()->recovery().active()) return false;
+    if (at->core()->health(id, at->clock().now()) != raft::MemberHealth::kOk) return false;
   }
   for (const auto& [id, member] : at->core()->configuration().members()) {
     if (nodes_[id - 1]->store().objects() != at->store().objects()) return false;
   }
   return true;
+}
+
+void Cluster::settle(const std::string& after) {
+  if (violation_ || wait_for(seconds(30), [&] { return converged(); })) return;
+  if (!violation_) violate("the members do not come to the same state after " + after);
 }
 
 // With a healthy quorum, losing the leader stops commands for a bounded time only.
@@ -347,11 +361,8 @@ std::optional<std::string> Cluster::run() {
     }
     if (!violation_ && !commands_work(seconds(15))) violate("no progress 15 s after healing");
   }
-  const auto settle = [&](const std::string& after) {
-    if (violation_ || wait_for(seconds(30), [&] { return converged(); })) return;
-    if (!violation_) violate("the members do not come to the same state after " + after);
-  };
   settle("healing");
+  for (int i = 0; i < kRollbacks && !violation_; ++i) Rollbacks(*this).run();
   if (!violation_) lose_leader();
   settle("the loss of the leader");
   // Every deadline of a proposal has passed by now.

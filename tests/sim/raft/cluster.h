@@ -53,6 +53,8 @@ struct Totals {
   uint64_t replaced = 0;        // members whose disk was damaged
   uint64_t joints_entered = 0;  // or several changes that needed none
   uint64_t joints_left = 0;     // when told
+  uint64_t rollbacks_detected = 0;
+  uint64_t rollbacks_outvoted = 0;
   uint64_t virtual_seconds = 0;
 
   void add(const Totals& other);
@@ -64,8 +66,8 @@ class Cluster {
   Cluster(uint64_t seed, bool trace);
   ~Cluster();
 
-  // The whole life: growth, troubles, healing, loss of the leader. The first violated property, or
-  // nothing.
+  // The whole life: growth, troubles, healing, rollbacks, loss of the leader. The first violated
+  // property, or nothing.
   std::optional<std::string> run();
   const Totals& totals() const { return totals_; }
   // Of everything that was noted, messages too: the same for the same seed and program.
@@ -74,6 +76,7 @@ class Cluster {
  private:
   friend class Node;
   friend class Clients;
+  friend class Rollbacks;
 
   void note(const std::string& what);
   void note_message(const raft::Message& message, bool lost, Duration delay);
@@ -86,6 +89,7 @@ class Cluster {
   void grow();
   void trouble();
   void heal();
+  void settle(const std::string& after);
   void lose_leader();
   std::string propose_until_done(Duration patience, const std::function<size_t(Node&)>& propose);
   bool commands_work(Duration patience);

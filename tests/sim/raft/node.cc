@@ -114,6 +114,17 @@ void Node::damage() {
   damaged_ = true;
 }
 
+void Node::start_from(const Files& copy) {
+  crash();
+  cluster_.note("node " + std::to_string(id_) + " starts from a copy of its files");
+  rolled_back_ = true;
+  disk_.state = copy.log;
+  disk_.snapshot = copy.snapshot;
+  tables_ = copy.tables;
+  tables_.crash(rng_);
+  start(false);
+}
+
 void Node::step() {
   if (crash_in_ == 0 || --crash_in_ != 0) return;
   ++cluster_.totals_.step_crashes;
@@ -126,6 +137,9 @@ void Node::stepped() {
     known_commit_ = 0;
   } else {
     cluster_.safety_.stepped(id_, *core, known_commit_, disk_.state);
+    if (core->recovery().diverged() || (core->recovery().active() && !rolled_back_)) {
+      cluster_.violate("node " + std::to_string(id_) + " detects a fault that it does not have");
+    }
   }
 }
 
@@ -193,7 +207,8 @@ void Node::send(RaftId to, Message message) {
   if (++cluster_.totals_.messages > kMaxMessages) {
     return cluster_.violate("the members flood each other with messages");
   }
-  const bool lost = network.cut.contains({id_, to}) || rng.below(100) < network.loss_percent ||
+  const bool lost = muted_ || network.cut.contains({id_, to}) ||
+                    rng.below(100) < network.loss_percent ||
                     (network.mute_appends && message.type == MessageType::kAppend);
   Duration delay = network.draw_delay(rng, message.type);
   if (to == network.slow_to) delay += kSlow;
@@ -219,6 +234,9 @@ void Node::send(RaftId to, Message message) {
 
 void Node::deliver(const Message& message) {
   if (!up()) return;
+  const bool vote =
+      message.type == MessageType::kVoteResp || message.type == MessageType::kPreVoteResp;
+  if (muted_ && vote) return;
   guests_.insert(message.from);
   enter([&] { driver_->receive(message); });
 }

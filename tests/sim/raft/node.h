@@ -24,6 +24,12 @@ std::string address(raft::RaftId id);
 
 class Node final : public raft::Transport, public raft::Observer, public MachineWatch {
  public:
+  struct Files {
+    raft::LogStore::Loaded log;
+    std::shared_ptr<const raft::SnapshotData> snapshot;
+    Tables tables;
+  };
+
   Node(Cluster& cluster, raft::RaftId id);
   ~Node() override;
 
@@ -33,6 +39,11 @@ class Node final : public raft::Transport, public raft::Observer, public Machine
   void crash_after(uint64_t steps) { crash_in_ = steps; }
   // One bit of what is stored is wrong: the next load finds out.
   void damage();
+  Files files() const { return {disk_.state, disk_.snapshot, tables_}; }
+  // Restarts the member from a copy of its files. The tables may lose their unsynced writes.
+  void start_from(const Files& copy);
+  // A muted member's messages are lost, and so are delayed votes for it.
+  void set_muted(bool muted) { muted_ = muted; }
   bool damaged() const { return damaged_; }
   bool up() const { return driver_ != nullptr; }
   // The member in operation; nullptr when it is down or its storage failed.
@@ -92,6 +103,8 @@ class Node final : public raft::Transport, public raft::Observer, public Machine
   fakes::FakeDisk disk_;
   Tables tables_;
   bool damaged_ = false;
+  bool rolled_back_ = false;  // at any time
+  bool muted_ = false;
   std::set<raft::RaftId> peers_;
   std::set<raft::RaftId> guests_;  // who sent something, so that an answer finds them
   SeededRng rng_;
