@@ -25,9 +25,11 @@ shoal_test(manager_services_test
   DEPS manager_scheduler manager_orchestrator)
 shoal_library(manager_quorum PURE SOURCES quorum.cc recovery/baseline.cc recovery/verdict.cc
   DEPS manager_store base_codec base_crypto base_types)
+shoal_library(manager_voter_health PURE SOURCES voter_health.cc DEPS base_types raft_driver)
 shoal_library(manager_backup PURE SOURCES backup/backup.cc DEPS base_types base_codec base_crypto)
 shoal_test(manager_backup_test SOURCES backup/backup_test.cc quorum_test.cc recovery/baseline_test.cc recovery/verdict_test.cc
-  DEPS manager_backup manager_quorum)
+          voter_health_test.cc
+  DEPS manager_backup manager_quorum manager_voter_health)
 shoal_library(manager_control PURE
   SOURCES control/commands.cc control/gossip_keys.cc control/encryption.cc control/network_spec.cc control/queries.cc control/services.cc
           control/files.cc control/port_totals.cc control/down_nodes.cc
@@ -78,7 +80,7 @@ shoal_library(manager_manager SHELL
   SOURCES manager.cc manager_impl.cc manager_raft.cc manager_refound.cc manager_status.cc manager_certificate.cc joiner.cc
           cluster_events.cc gossip_key_rotation.cc raft_guard.cc raft_vouchers.cc raft_member_file.cc orchestrator_loop.cc
           recovery/quorum_survey.cc recovery/succession.cc recovery/superseded.cc recovery/salvage.cc
-  DEPS manager_orchestrator manager_backup manager_quorum manager_api manager_data_key manager_tls_contexts manager_dispatcher_server manager_tables raft_driver raft_storage raft_transport base_runtime)
+  DEPS manager_orchestrator manager_backup manager_quorum manager_voter_health manager_api manager_data_key manager_tls_contexts manager_dispatcher_server manager_tables raft_driver raft_storage raft_transport base_runtime)
 shoal_test(manager_api_test SOURCES api/replica_test.cc api/leader_calls_test.cc api/join_queue_test.cc
   ALONE api/call_stream_test.cc api/ca_test.cc
   DEPS manager_api proto_control)

@@ -29,6 +29,7 @@
 #include "base/ports/ports.h"
 #include "base/runtime/strand.h"
 #include "base/runtime/unique_fd.h"
+#include "base/types/health_warning.h"
 #include "base/types/result.h"
 #include "manager/api/cluster_call.h"
 #include "manager/dispatcher/life_signs.h"
@@ -90,6 +91,8 @@ struct ManagerStatus {
   };
   std::optional<Successor> successor;
   std::string error;  // why this manager takes no part or is not safe from a restart; else empty
+  std::vector<HealthWarning> warnings;  // about managers that make no progress in raft
+  bool halted = false;  // `error` is not about the disk, and `warnings` explains it.
   std::map<std::string, uint64_t> counters;  // by the names of the metrics
 };
 

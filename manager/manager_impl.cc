@@ -153,13 +153,7 @@ void ManagerImpl::make_driver(uint64_t raft_id, std::vector<raft::Member> peers)
   driver_ = std::make_unique<raft::Driver>(std::move(config), *log_, *transport_, *machine_, clock_,
                                            *raft_timer_, rng_, *this);
   transport_->set_handlers(
-      {[this](raft::Message message) {
-         heard_[message.from] = clock_.now();
-         if (message.type == raft::MessageType::kAppend) {
-           events_.leader_has_committed(message.commit);
-         }
-         driver_->receive(std::move(message));
-       },
+      {[this](raft::Message message) { receive_raft(std::move(message)); },
        [this](raft::RaftId to, bool delivered) { driver_->report_snapshot(to, delivered); },
        [this](raft::RaftId by, uint64_t epoch, const std::string&) { refused_by(by, epoch); }});
   follow_raft_settings();

@@ -113,6 +113,7 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   void on_leader_change(raft::RaftId leader, raft::Term term, bool is_self) override;
   void on_members(const std::vector<raft::Member>& members) override;
 
+  void receive_raft(raft::Message message);
   void make_driver(uint64_t raft_id, std::vector<raft::Member> peers);
   Status start_member(const RaftMemberFile& file);
   void propose_init();
@@ -132,6 +133,7 @@ class ManagerImpl final : public Manager, public Replica, public raft::Observer 
   void finish_refound();
   Result<Copy> make_backup(std::string notice) const;
   bool answers(const raft::MemberStatus& member, bool leading) const;
+  std::vector<HealthWarning> raft_warnings(const raft::RaftStatus& status) const;
   QuorumView quorum() const;
   void watch_quorum();
   std::optional<QuorumView> quorum_without_leader() const;

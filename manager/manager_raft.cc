@@ -67,11 +67,34 @@ NodeState ManagerImpl::state_of(const Node& node) const {
 
 bool ManagerImpl::reachable(uint64_t raft_id) const {
   if (!driver_) return false;
-  if (raft_id == raft_id_) return true;
+  if (raft_id == raft_id_ && !is_leader()) return true;
   const auto status = driver_->status();
   return std::any_of(status.members.begin(), status.members.end(), [&](const auto& member) {
     return member.member.id == raft_id && member.reachable;
   });
+}
+
+void ManagerImpl::receive_raft(raft::Message message) {
+  // A recovering manager has no vote to give. In a heartbeat, the flag describes the receiver.
+  if (!message.recovering || message.type == raft::MessageType::kHeartbeat) {
+    heard_[message.from] = clock_.now();
+  }
+  if (message.type == raft::MessageType::kAppend) events_.leader_has_committed(message.commit);
+  const auto recovering = [this] {
+    return driver_->core() != nullptr && driver_->core()->recovery().active();
+  };
+  const bool was_recovering = recovering();
+  driver_->receive(std::move(message));
+  if (driver_->core() == nullptr || recovering() == was_recovering) return;
+  const raft::Index last_index = driver_->core()->log().last_index();
+  if (was_recovering) {
+    log::info("manager", "recovered from the rollback, voting again last_index={}", last_index);
+  } else {
+    log::warn("manager",
+              "this manager was rolled back, and does not vote until it has caught up "
+              "last_index={}",
+              last_index);
+  }
 }
 
 void ManagerImpl::follow_raft_settings() {

@@ -1,10 +1,12 @@
 // What a manager knows of itself and the others: for status, and for who waits for a quorum.
 #include <algorithm>
 
+#include "manager/api/raft_status.h"
 #include "manager/control/services.h"
 #include "manager/manager_impl.h"
 #include "manager/manager_metrics.h"
 #include "manager/raft_vouchers.h"
+#include "manager/voter_health.h"
 
 namespace shoal::manager {
 namespace {
@@ -41,6 +43,8 @@ ManagerStatus ManagerImpl::status() const {
   out.leader_raft_id = raft.leader;
   out.error = !raft.error.empty() ? raft.error : machine_->disk_error();
   if (out.error.empty()) out.error = data_key_error_;
+  out.halted = raft.halted;
+  out.warnings = raft_warnings(raft);
   out.term = raft.term;
   out.commit_index = raft.commit;
   out.applied_index = raft.applied;
@@ -62,6 +66,27 @@ ManagerStatus ManagerImpl::status() const {
   if (const ca::Successor* successor = succession_->successor()) {
     const auto address = HostPort::parse(successor->address());
     if (address) out.successor = ManagerStatus::Successor{successor->generation(), *address};
+  }
+  return out;
+}
+
+std::vector<HealthWarning> ManagerImpl::raft_warnings(const raft::RaftStatus& status) const {
+  std::vector<HealthWarning> out;
+  if (auto own = own_raft_warning(status, store().node_name(config_.self)))
+    out.push_back(std::move(*own));
+  for (const raft::MemberStatus& member : status.members) {
+    if (!member.health || member.reachable) continue;
+    for (const Node* node : store().nodes()) {
+      if (node->raft_id != member.member.id) continue;
+      const bool explained = std::ranges::any_of(
+          dispatcher_->core().health_of(*node), [](const HealthWarning& warning) {
+            return warning.code == "manager-locked" || warning.code == "manager-disk" ||
+                   warning.code == "manager-halted";
+          });
+      auto warning = member_warning(member, store().node_name(node->id),
+                                    !explained && state_of(*node) == NodeState::kReady);
+      if (warning) out.push_back(std::move(*warning));
+    }
   }
   return out;
 }
@@ -107,8 +132,10 @@ std::string ManagerImpl::member_name(const raft::Member& member) const {
 }
 
 bool ManagerImpl::answers(const raft::MemberStatus& member, bool leading) const {
-  if (member.member.id == raft_id_) return true;
   if (leading) return member.reachable;
+  if (member.member.id == raft_id_) {
+    return driver_->core() == nullptr || !driver_->core()->recovery().active();
+  }
   if (survey_->reply_of(member.member.id)) return true;
   const auto heard = heard_.find(member.member.id);
   return heard != heard_.end() && clock_.now() - heard->second < kSilentMember;
@@ -212,10 +239,12 @@ void ManagerImpl::describe_raft(shoal::control::GetRaftStatusResponse& out) cons
       item.set_leader_view(true);
       item.set_match_index(member.match);
       item.set_progress(std::string(progress_text(*member.progress)));
+      if (member.health == raft::MemberHealth::kStalled) item.set_progress(kProgressStalled);
+      if (member.health == raft::MemberHealth::kRecovering) item.set_progress(kProgressRecovering);
     }
     if (member.member.id != raft_id_) continue;
     item.set_answers(true);
-    item.set_error(status.error);
+    item.set_error(own_raft_state(status));
     item.set_role(role_text(status.role, member.member.learner));
     item.set_term(status.term);
     item.set_leader_id(status.leader);

@@ -23,7 +23,8 @@ void add_each(std::vector<HealthWarning>& out, const char* code,
 
 void add_manager_warnings(std::vector<HealthWarning>& out, const manager::ManagerStatus& status,
                           bool joining) {
-  if (!status.error.empty()) {
+  out.insert(out.end(), status.warnings.begin(), status.warnings.end());
+  if (!status.error.empty() && !status.halted) {
     out.push_back({"manager-disk",
                    "the manager on this node cannot write to its disk (" + status.error + ")",
                    "free disk space or repair the disk; until then this manager is unavailable"});

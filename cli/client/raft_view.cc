@@ -36,13 +36,22 @@ std::string leader_name(const control::GetRaftStatusResponse& status) {
   return "none";
 }
 
+// Only the leader can tell that a member makes progress.
+std::string member_state(const control::RaftMemberStatus& member) {
+  if (!member.answers() || !member.error().empty()) return member.error();
+  if (member.leader_view()) return member.heard() ? "ok" : "does not answer the leader";
+  return member.leader_id() == 0 ? "has no leader" : "not confirmed by the leader";
+}
+
 Value row(const control::RaftMemberStatus& member) {
   const bool knows = member.answers();
   const auto if_known = [&](uint64_t value) { return knows ? std::to_string(value) : "-"; };
   std::string peer = "-";
   if (member.leader_view()) {
+    const bool answers =
+        member.heard() || member.progress() == "stalled" || member.progress() == "recovering";
     peer = "match " + std::to_string(member.match_index()) + ", " + member.progress() +
-           (member.heard() ? "" : ", silent");
+           (answers ? "" : ", silent");
   }
   return Value::object(
       {{"Name", name_of(member)},
@@ -60,7 +69,7 @@ Value row(const control::RaftMemberStatus& member) {
                                                     milliseconds(member.fsync_p99_us())
                                               : "-"},
        {"Leader", peer},
-       {"State", knows && member.error().empty() ? "ok" : member.error()}});
+       {"State", member_state(member)}});
 }
 
 }  // namespace

@@ -57,6 +57,19 @@ void drop_answering_from_missing(shoal::control::GetRaftStatusResponse& out) {
   }
 }
 
+// A member may see nothing wrong with itself, although the leader cannot count on it.
+void finish_collection(Collection& all) {
+  for (auto& member : *all.out.mutable_members()) {
+    if (!member.error().empty()) continue;
+    if (member.progress() == kProgressStalled) {
+      member.set_error("stores no new entries");
+    } else if (member.progress() == kProgressRecovering) {
+      member.set_error("recovering from a rollback");
+    }
+  }
+  all.done(std::move(all.out));
+}
+
 }  // namespace
 
 void merge_raft_status(uint64_t by, const shoal::control::GetRaftStatusResponse& answer,
@@ -106,14 +119,14 @@ void collect_raft_status(Replica& replica, LeaderCalls& calls,
   all->done = std::move(done);
   const auto peers = replica.peers();
   all->open = peers.size();
-  if (peers.empty()) return all->done(std::move(all->out));
+  if (peers.empty()) return finish_collection(*all);
   for (const Replica::Peer& peer : peers) {
     ask_raft_status(calls, peer,
                     [all, id = peer.raft_id](const grpc::Status& status, const auto& response) {
                       answered(id, response, status, *all);
                       if (--all->open != 0) return;
                       drop_answering_from_missing(all->out);
-                      all->done(std::move(all->out));
+                      finish_collection(*all);
                     });
   }
 }

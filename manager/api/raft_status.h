@@ -14,6 +14,10 @@
 
 namespace shoal::manager {
 
+// Values of RaftMemberStatus.progress for a member that answers the leader, but does not count.
+inline constexpr const char* kProgressStalled = "stalled";
+inline constexpr const char* kProgressRecovering = "recovering";
+
 // Of one member; people wait for the slowest.
 inline constexpr std::chrono::milliseconds kRaftStatusTimeout{1500};
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from advice import follow, remedy, warnings
 from lab import ClusterTest, main, wait_until
+from rollbacks import copy_files, create_network, wait_until_level, warning_codes
 from workload import Workload
 
 FAST = 8             # seconds: an election's patience and a little; far below the client's 30
@@ -92,6 +93,20 @@ class RaftStatus(ManagersTest):
         member = next(m for m in status["Members"] if m["Hostname"] == gone)
         self.assertFalse(member["Answers"])
         self.assertEqual(member["Error"], "does not answer")
+
+    def test_rolled_back_follower_catches_up_and_votes_again(self):
+        leader = wait_until_level(self.lab, "h1", 3)
+        victim, third = (host for host in MANAGERS if host != leader)
+        roll_back = copy_files(self.lab, victim)
+        create_network(self.lab, leader, "forgotten")
+        wait_until_level(self.lab, leader, 3)
+        roll_back()
+        wait_until_level(self.lab, leader, 3)
+        self.assertNotIn("manager-rolled-back", warning_codes(self.lab, victim))
+        self.addCleanup(self.lab, "start", leader)
+        self.lab("kill", leader)
+        create_network(self.lab, third, "later")
+        self.lab.shoal(victim, "network", "inspect", "forgotten", "later")
 
     def test_a_follower_that_lost_only_the_leader_knows_of_the_quorum(self):
         self.whole()

@@ -129,15 +129,15 @@ MissingVoters find_missing_voters(const Survey& survey, const PortVerdicts& verd
                                   const control::GetRaftStatusResponse& raft) {
   MissingVoters missing;
   for (const control::RaftMemberStatus& member : raft.members()) {
-    if (!member.voter() || member.answers()) continue;
+    if (!member.voter()) continue;
     const auto node = std::ranges::find(survey.nodes, member.node_id(), &SurveyNode::id);
     const auto index = static_cast<size_t>(node - survey.nodes.begin());
     const bool known = node != survey.nodes.end();
+    const bool listed_ok =
+        !known || !node->stored.has_manager() || node->stored.manager().reachable();
+    if (member.answers() && member.error().empty() && listed_ok) continue;
     // A follower hears only the leader, so it relies on the leader's list.
-    const bool heard =
-        raft.leader_id() == 0 || member.leader_view()
-            ? member.heard()
-            : !known || !node->stored.has_manager() || node->stored.manager().reachable();
+    const bool heard = raft.leader_id() == 0 || member.leader_view() ? member.heard() : listed_ok;
     if (heard && !(known && verdicts.down[index])) continue;
     missing.names.push_back(known ? node->name : member.address());
     if (!known) continue;

@@ -218,6 +218,7 @@ diagnose::Finding finding_of_warning(const std::string& host, const HealthWarnin
   const bool broken =
       warning.code.ends_with("-expired") ||
       is_one_of(warning.code, {"cluster-split", "leader-unreachable", "manager-state-lost"}) ||
+      is_one_of(warning.code, {"manager-diverged", "manager-halted", "manager-stalled"}) ||
       is_one_of(warning.code,
                 {"address-missing", "clock-skew", "clone-refused", "containerd-unreachable",
                  "firewall-drops-traffic", "kernel-feature-missing", "local-network",

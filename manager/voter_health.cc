@@ -1,0 +1,70 @@
+#include "manager/voter_health.h"
+
+namespace shoal::manager {
+namespace {
+
+// A node deletes its copy of the state when it becomes a worker, and gets a new raft id when it is
+// promoted.
+std::string replacement_steps(const std::string& name) {
+  return "run `shoal node demote " + name + "` on another manager, wait until `shoal status` on " +
+         name + " shows a worker, and run `shoal node promote " + name + "`";
+}
+
+}  // namespace
+
+std::optional<HealthWarning> own_raft_warning(const raft::RaftStatus& status,
+                                              const std::string& name) {
+  if (status.halted) {
+    return HealthWarning{"manager-halted",
+                         "the manager on this node has stopped (" + status.error + ")",
+                         "upgrade shoald on this node to the version of the other managers; if it "
+                         "has that version, " +
+                             replacement_steps(name)};
+  }
+  if (status.diverged) {
+    return HealthWarning{"manager-diverged",
+                         "the raft log on this node contradicts the leader's, probably because a "
+                         "manager restarted from an older copy of its files",
+                         "to discard this node's copy, " + replacement_steps(name)};
+  }
+  if (!status.recovering) return std::nullopt;
+  return HealthWarning{
+      "manager-rolled-back",
+      "the manager on this node restarted from an older copy of its files, and does not vote until "
+      "it has caught up",
+      "it catches up automatically; if this lasts, start the other managers, and upgrade those "
+      "that run 0.2.0 or older. Do not force a new cluster on this node"};
+}
+
+std::optional<HealthWarning> member_warning(const raft::MemberStatus& member,
+                                            const std::string& name, bool unexplained) {
+  if (member.health == raft::MemberHealth::kStalled && member.leader) {
+    return HealthWarning{"manager-stalled", "the leader " + name + " stores no new raft entries",
+                         "repair the disk of " + name +
+                             "; if the other managers have a quorum, stop shoald on " + name +
+                             " until then, so that one of them takes over"};
+  }
+  if (member.health == raft::MemberHealth::kStalled) {
+    return HealthWarning{"manager-stalled",
+                         "manager " + name + " answers, but stores no new raft entries",
+                         "check the disk of " + name + " and its network path; if both work, " +
+                             replacement_steps(name)};
+  }
+  if (member.health != raft::MemberHealth::kSilent || !unexplained ||
+      member.silence < kSilenceWarningDelay) {
+    return std::nullopt;
+  }
+  return HealthWarning{"manager-stalled",
+                       "manager " + name + " is ready, but does not answer the leader in raft",
+                       "allow connections in both directions between the cluster ports (2377/tcp "
+                       "by default) of the leader and " +
+                           name + "; if they work, " + replacement_steps(name)};
+}
+
+std::string own_raft_state(const raft::RaftStatus& status) {
+  if (!status.error.empty()) return status.error;
+  if (status.diverged) return "its log contradicts the leader's";
+  return status.recovering ? "recovering from a rollback" : "";
+}
+
+}  // namespace shoal::manager
