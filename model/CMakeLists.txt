@@ -14,7 +14,7 @@ shoal_library(model_container PURE
   DEPS model base_template base_types)
 shoal_library(model_driver_options PURE SOURCES container/driver_options.cc DEPS base_codec base_types)
 shoal_library(model_rules PURE
-  SOURCES rules/rules.cc rules/service_rules.cc rules/file_rules.cc
+  SOURCES rules/rules.cc rules/service_rules.cc rules/file_rules.cc service_labels.cc
   LOCAL_NAMES is_alnum
   DEPS model_ipam model base_types)
 shoal_library(model_lan_options PURE SOURCES lan_options.cc DEPS model_rules base_types)

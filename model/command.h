@@ -95,12 +95,17 @@ struct RemoveService {
   ServiceId id;
 };
 
+// The version of commands that keep the addresses of a stable slot (model/service_labels.h).
+inline constexpr uint32_t kStableSlotsVersion = 10;
+
 struct PlacedTask {
   TaskId id;
   uint32_t slot = 0;
   uint32_t attempt = 0;
   NodeId node;          // none: pending
   std::string message;  // why
+  // An ended task that still has endpoints. The new task takes over their addresses and MACs.
+  TaskId predecessor;
 
   friend bool operator==(const PlacedTask&, const PlacedTask&) = default;
 };
@@ -126,6 +131,8 @@ struct TaskReport {
 struct ReportTasks {
   NodeId node;
   std::vector<TaskReport> reports;
+  // These tasks keep their endpoints when they end, for the next task of their slot.
+  std::vector<TaskId> keep_addresses;
 };
 
 // Idempotent by id. Name, labels and data are the user's, the rest is filled in.
@@ -156,7 +163,7 @@ struct SetCertificateGrace {
   Duration period{};
 };
 
-// The newest command version. It brought what the Docker Engine API needs.
+// This command version brought what the Docker Engine API needs.
 inline constexpr uint32_t kDockerApiVersion = 9;
 
 // Removes a network that only stopping tasks still use. Its name is free immediately. The record

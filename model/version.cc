@@ -31,6 +31,13 @@ bool has_dns_zone(const Operation& operation) {
                              [](const ZonedIp& server) { return !server.zone.empty(); });
 }
 
+bool keeps_addresses(const Operation& operation) {
+  if (const auto* news = std::get_if<ReportTasks>(&operation)) return !news->keep_addresses.empty();
+  const auto* change = std::get_if<ChangeTasks>(&operation);
+  const auto inherits = [](const PlacedTask& task) { return !task.predecessor.empty(); };
+  return change != nullptr && std::ranges::any_of(change->create, inherits);
+}
+
 }  // namespace
 
 // Version 2 brought encrypted networks: a manager that knows none would let nodes onto them that
@@ -46,7 +53,9 @@ bool has_dns_zone(const Operation& operation) {
 // configs, more cluster settings, and node updates that depend on the node's version.
 // It also brought the renaming of endpoints, and endpoint names that an older manager refuses,
 // and requested MAC addresses on overlays.
+// Version 10 brought addresses that pass from one task of a stable slot to the next.
 uint32_t version_of(const Operation& operation) {
+  if (keeps_addresses(operation)) return kStableSlotsVersion;
   const auto* attach = std::get_if<AttachEndpoint>(&operation);
   if (attach != nullptr && attach->spec.name.size() > kMaxShortName) return kDockerApiVersion;
   if (attach != nullptr && attach->spec.mac) return kDockerApiVersion;
@@ -73,6 +82,6 @@ uint32_t version_of(const Operation& operation) {
   return is_by_esp(network->spec) ? 3 : 2;
 }
 
-uint32_t state_version() { return kDockerApiVersion; }
+uint32_t state_version() { return kStableSlotsVersion; }
 
 }  // namespace shoal::manager

@@ -231,6 +231,10 @@ Result<Store::Plan> Store::plan(const RemoveService& op, const Context& context)
   for (const Endpoint* vip : vips_of(op.id)) plan_release(*vip, context.now, result.changes);
   for (const Task* task : tasks_of(op.id)) {
     if (task->status.state == TaskState::kPending || task->is_over()) {
+      // Only a command of kStableSlotsVersion leaves endpoints to such a task.
+      for (const Endpoint* kept : endpoints_of_task(task->id)) {
+        plan_release(*kept, context.now, result.changes);
+      }
       result.changes.push_back({*task, true});
       continue;
     }

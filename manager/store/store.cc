@@ -22,12 +22,27 @@ Outcome Store::apply(uint64_t index, const Command& command) {
                           command.reuse_quarantined};
     carry_out(*tasks, context, outcome.changes);
   }
+  note_removals(outcome.changes);
   erase_unused_retired(outcome.changes);
   for (Change& change : plan_expiry(command.proposed_at)) {
     commit(change);
     outcome.changes.push_back(std::move(change));
   }
   return outcome;
+}
+
+void Store::note_removals(const std::vector<Change>& changes) {
+  for (const Change& change : changes) {
+    if (!change.removed) continue;
+    if (const auto* service = std::get_if<Service>(&change.object)) {
+      if (tasks_by_service_.contains(service->id)) removed_services_[service->id] = *service;
+    } else if (const auto* node = std::get_if<Node>(&change.object)) {
+      if (tasks_by_node_.contains(node->id)) former_nodes_[node->id] = *node;
+    } else if (const auto* task = std::get_if<Task>(&change.object)) {
+      if (!tasks_by_service_.contains(task->service_id)) removed_services_.erase(task->service_id);
+      if (!tasks_by_node_.contains(task->node_id)) former_nodes_.erase(task->node_id);
+    }
+  }
 }
 
 Status Store::check(const Command& command) const {

@@ -98,7 +98,11 @@ class Store {
   const Service* service(const ServiceId& id) const;
   // By name, then id, then unique prefix of an id. kNotFound, kConflict (ambiguous).
   Result<const Service*> find_service(std::string_view text) const;
-  std::vector<const Service*> services() const;                     // by name
+  std::vector<const Service*> services() const;  // by name
+  // Removed services and nodes that tasks still refer to. They are not stored, so no command's
+  // outcome may depend on them, and a loaded store has none.
+  const std::map<NodeId, Node>& former_nodes() const { return former_nodes_; }
+  const std::map<ServiceId, Service>& removed_services() const { return removed_services_; }
   std::vector<const Endpoint*> vips_of(const ServiceId& id) const;  // at most one on a network
   const Task* task(const TaskId& id) const;
   // By id, then unique prefix of an id. kNotFound, kConflict (ambiguous).
@@ -249,6 +253,7 @@ class Store {
   std::vector<Change> plan_expiry(WallTime now) const;
   std::optional<Cluster> without_expired_nodes(WallTime now) const;
 
+  void note_removals(const std::vector<Change>& changes);
   void commit(const Change& change);
   void put(const Cluster& cluster);
   void put(const Network& network);
@@ -288,6 +293,8 @@ class Store {
   std::map<NodeId, Node> nodes_;
   std::map<uint64_t, HandledRequest> handled_;  // by index
   std::map<ServiceId, Service> services_;
+  std::map<ServiceId, Service> removed_services_;
+  std::map<NodeId, Node> former_nodes_;
   std::map<TaskId, Task> tasks_;
   std::map<TaskFileId, TaskFile> files_;
   // Endpoints and tasks are most of a state. They wait in the map nodes in which they will stay.

@@ -109,6 +109,9 @@ void Store::place_task(const Service& service, const PlacedTask& placed, Rng& rn
 
   std::vector<NetworkUse> uses = service.spec.task.networks;
   if (service.has_ingress() && !ingress_.empty()) uses.push_back({ingress_, {}, {}});
+  const Task* predecessor = task(placed.predecessor);
+  std::vector<const Endpoint*> kept;
+  if (predecessor != nullptr && predecessor->is_over()) kept = endpoints_of_task(predecessor->id);
   for (const NetworkUse& use : uses) {
     Endpoint endpoint;
     std::array<uint8_t, 16> random;
@@ -120,6 +123,17 @@ void Store::place_task(const Service& service, const PlacedTask& placed, Rng& rn
     endpoint.task_id = placed.id;
     endpoint.spec.name = name_of(service, made);
     endpoint.spec.driver_options = use.driver_options;
+    // The MAC stays too, so that the neighbor caches of clients remain valid.
+    if (const auto old = std::ranges::find(kept, use.network, &Endpoint::network_id);
+        old != kept.end()) {
+      endpoint.addresses = (*old)->addresses;
+      endpoint.mac = (*old)->mac;
+      endpoint.created_at = context.now;
+      endpoint.version = context.index;
+      changes.push_back({**old, true});
+      changes.push_back({std::move(endpoint), false});
+      continue;
+    }
     const auto leased = lease(*find_state(use.network), std::move(endpoint), rng, context, changes);
     if (!leased) return pending(leased.error().message);
   }
@@ -147,7 +161,7 @@ Result<Store::Plan> Store::plan(const ReportTasks& op, const Context& context) c
   result.changes.reserve(after.size());
   for (auto& [id, task] : after) {
     if (task == *this->task(id)) continue;
-    if (task.is_over()) {
+    if (task.is_over() && std::ranges::count(op.keep_addresses, id) == 0) {
       for (const Endpoint* endpoint : endpoints_of_task(id)) {
         plan_release(*endpoint, context.now, result.changes);
       }

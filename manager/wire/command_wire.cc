@@ -116,6 +116,7 @@ void put(store::Command& out, const ChangeTasks& op) {
     task->set_attempt(placed.attempt);
     task->set_node_id(placed.node.str());
     task->set_message(placed.message);
+    task->set_predecessor(placed.predecessor.str());
   }
   for (const TaskId& id : op.stop) message->add_stop(id.str());
   for (const TaskId& id : op.remove) message->add_remove(id.str());
@@ -128,6 +129,9 @@ void put(store::Command& out, const ReportTasks& op) {
     auto* message = out.mutable_report_tasks()->add_reports();
     message->set_id(report.id.str());
     *message->mutable_status() = to_wire(report.status);
+  }
+  for (const TaskId& id : op.keep_addresses) {
+    out.mutable_report_tasks()->add_keep_addresses(id.str());
   }
 }
 
@@ -305,6 +309,7 @@ Result<Operation> read(const store::ChangeTasks& message) {
         PlacedTask out{SHOAL_TRY(TaskId::parse(task.id())), task.slot(), task.attempt(), {}, {}};
         out.node = SHOAL_TRY(optional_id<NodeId>(task.node_id()));
         out.message = SHOAL_TRY(text(task.message(), "a task's message", kMaxText));
+        out.predecessor = SHOAL_TRY(optional_id<TaskId>(task.predecessor()));
         return out;
       }));
   op.stop = SHOAL_TRY(task_ids(message.stop()));
@@ -324,6 +329,7 @@ Result<Operation> read(const store::ReportTasks& message) {
                                    out.status = SHOAL_TRY(from_wire(report.status()));
                                    return out;
                                  }));
+  op.keep_addresses = SHOAL_TRY(task_ids(message.keep_addresses()));
   return Operation(std::move(op));
 }
 

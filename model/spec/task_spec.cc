@@ -63,6 +63,17 @@ Status expand_templates(containers::ContainerSpec& spec, const Value& data) {
   return ok_status();
 }
 
+// The managers know a volume only by the options in the service's spec. A device outside /dev is a
+// network file system, a tmpfs or a bind mount. A name that differs for each task is never reused.
+bool is_lasting_local_volume(const containers::Mount& mount) {
+  const std::string& name = mount.source();
+  if (mount.type() != "volume" || name.empty()) return false;
+  if (!mount.volume_driver().empty() && mount.volume_driver() != "local") return false;
+  const auto device = mount.volume_options().find("device");
+  if (device != mount.volume_options().end() && !device->second.starts_with("/dev/")) return false;
+  return name.find(".Task.ID") == std::string::npos && name.find(".Task.Name") == std::string::npos;
+}
+
 Status check_task_networks(const manager::ServiceSpec& spec, const std::string& mode) {
   if (!mode.empty() && !spec.task.networks.empty()) {
     return invalid_argument("conflicting options: network " + mode + " excludes other networks");
@@ -121,6 +132,17 @@ Status check_sample_task(const manager::ServiceSpec& spec, const std::string& ho
 }
 
 }  // namespace
+
+manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
+  manager::ContainerSummary out;
+  containers::ContainerSpec spec;
+  if (!spec.ParseFromString(task.container)) return out;
+  out.labels.insert(spec.labels().begin(), spec.labels().end());
+  for (const containers::Mount& mount : spec.mounts()) {
+    if (is_lasting_local_volume(mount)) out.local_volumes.insert(mount.source());
+  }
+  return out;
+}
 
 Status check_tasks_can_run(const manager::ServiceSpec& spec) {
   // With the short hostname, a name is too long only if it is too long on every node. The long one

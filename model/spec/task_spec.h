@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/types/result.h"
+#include "model/container_summary.h"
 #include "model/services.h"
 #include "proto/containers.pb.h"
 
@@ -24,6 +25,9 @@ struct TaskContext {
 // Returns the container without networks. Returns kInvalidArgument for an invalid template.
 Result<containers::ContainerSpec> expand_task_spec(const manager::TaskSpec& task,
                                                    const TaskContext& context);
+
+// Returns an empty summary for a container that cannot be parsed.
+manager::ContainerSummary summarize_container(const manager::TaskSpec& task);
 
 // Returns kInvalidArgument if every node would reject the tasks of `spec`. Raft's apply must not
 // call this function, because older versions have committed specs that fail the check.

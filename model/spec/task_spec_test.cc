@@ -97,6 +97,18 @@ TEST(TaskSpec, TemplatesExpandAsInSwarm) {
   EXPECT_EQ(spec->mounts(0).volume_labels().at("node"), "h1");
 }
 
+TEST(TaskSpec, OnlyNamedVolumesOnTheNodeAreLocal) {
+  const manager::ServiceSpec spec = service_with(R"(
+      mounts { type: 'volume' source: 'data-{{.Task.Slot}}' }
+      mounts { type: 'volume' source: 'disk' volume_options { key: 'device' value: '/dev/sdb' } }
+      mounts { type: 'volume' source: 'nfs' volume_options { key: 'device' value: ':/export' } }
+      mounts { type: 'volume' source: 'scratch-{{.Task.ID}}' }
+      mounts { type: 'volume' }
+      mounts { type: 'bind' source: '/srv' })");
+  EXPECT_THAT(summarize_container(spec.task).local_volumes,
+              testing::ElementsAre("data-{{.Task.Slot}}", "disk"));
+}
+
 TEST(TaskSpec, InvalidTemplatesAreRefused) {
   const std::vector<std::pair<std::string, std::string>> cases = {
       {"{{.Task.Slit}}", "ID, Name, Slot"},

@@ -1,0 +1,20 @@
+// The parts of a task's container spec that the managers' pure code needs. That code cannot parse
+// the spec, which is a protobuf message, so its shell passes in summarize_container().
+#pragma once
+
+#include <functional>
+#include <set>
+#include <string>
+
+#include "model/services.h"
+
+namespace shoal::manager {
+
+struct ContainerSummary {
+  std::set<std::string> local_volumes;  // named volumes whose data is on the task's node
+  Labels labels;
+};
+
+using SummarizeContainer = std::function<ContainerSummary(const TaskSpec&)>;
+
+}  // namespace shoal::manager

@@ -1,0 +1,43 @@
+// The `shoal.*` labels of a service, as typed values. No other code reads these labels.
+//
+// A request with an invalid label is refused. A stored service always loads, because earlier
+// versions accepted any label: an invalid one has no effect, and raises a health warning.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "model/services.h"
+
+namespace shoal::manager {
+
+inline constexpr char kStableLabel[] = "shoal.stable";
+inline constexpr char kReleaseLabel[] = "shoal.release";
+// `service ps` prints this many characters of a task's ID.
+inline constexpr size_t kShortTaskId = 12;
+
+struct ServiceLabels {
+  // Each slot waits for its node instead of moving, and keeps its addresses.
+  bool stable = false;
+  // Prefixes of task IDs. The slot of such a task gives up that task's node and the data on it.
+  // A task ID never recurs, so a label that stays releases nothing later.
+  std::vector<std::string> released;
+
+  bool releases(const TaskId& task) const;
+};
+
+ServiceLabels parse_service_labels(const ServiceSpec& spec);
+
+struct LabelProblem {
+  std::string cause;
+  std::string remedy;
+  bool refused = true;  // false: a request with this problem is accepted
+
+  friend bool operator==(const LabelProblem&, const LabelProblem&) = default;
+};
+
+// `container_labels` are those of the tasks' containers, where these labels have no effect.
+std::vector<LabelProblem> find_label_problems(const ServiceSpec& spec,
+                                              const Labels& container_labels);
+
+}  // namespace shoal::manager

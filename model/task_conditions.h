@@ -1,0 +1,29 @@
+// Conditions of a task that TaskState does not express.
+#pragma once
+
+#include <cstdint>
+
+#include "model/services.h"
+
+namespace shoal::manager {
+
+// A node reports this exit code while it stops a task on its own initiative. No process exits with
+// it, and older managers store it unchanged.
+inline constexpr int32_t kStoppingExitCode = -1;
+
+// The task must get no more connections, but its container still runs and holds the slot.
+inline bool is_stopping(const TaskStatus& status) {
+  return status.state <= TaskState::kRunning && status.exit_code == kStoppingExitCode;
+}
+
+inline bool is_serving(const TaskStatus& status) {
+  return status.state == TaskState::kRunning && !is_stopping(status);
+}
+
+// The task has ended after its replica or service was removed. The managers may keep it as the
+// record of where the slot's data is, but they show it to neither users nor nodes.
+inline bool is_retired(const Task& task) {
+  return task.desired == TaskState::kRemove && task.is_over();
+}
+
+}  // namespace shoal::manager
