@@ -144,6 +144,9 @@ std::optional<std::pair<TaskId, TaskContainer>> task_of(const Containers::News& 
   }
   out.exit_code = status.exit_code();
   out.number = news.number;
+  const std::string& name = news.container.spec().name();
+  out.slot = name.substr(0, name.rfind('.'));
+  out.has_mounts = !news.container.spec().mounts().empty();
   if (news.gone) {
     out.state = TaskContainer::State::kGone;
   } else if (status.state() == containers::ContainerStatus::CREATED) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/registry.h"
+#include "model/task_conditions.h"
 
 namespace shoal::worker {
 namespace {
@@ -72,11 +73,19 @@ void TaskCore::take(const AssignedTask& task, bool complete, Moment at) {
     held.image = manager::pinned_image(task.spec.image, task.spec.image_digest);
     held.pull_key = PullBackoff::key_of(task);
   }
+  if (!task.service_name.empty()) {
+    const uint32_t slot = task.task.slot;
+    held.slot =
+        task.service_name + "." + (slot != 0 ? std::to_string(slot) : task.task.node_id.str());
+  }
   const TaskStatus& known = task.task.status;
   // After a start of this daemon the managers remember; and a task that they gave up is over.
   if (known.state > held.status.state && !is_over(held.status)) {
     held.status = known;
     held.status.running_at = {};  // by their clock, and they keep it
+    if (manager::is_stopping(known)) {
+      held.fault = TaskStatus{TaskState::kFailed, at.wall, {}, known.message};
+    }
   }
   become(id, held, TaskState::kAccepted, "", at);
   if (is_known(held.status, known)) {
@@ -235,6 +244,7 @@ void TaskCore::fetched(const std::string& image, const Status& result, Moment at
 void TaskCore::tick(Moment at) {
   if (at.now >= look_at_) look();
   start_delayed_fetches(at);
+  for (const TaskId& id : std::exchange(blocked_, {})) advance(id, at);
   std::vector<TaskId> due;
   for (const auto& [id, when] : retries_) {
     if (when <= at.now) due.push_back(id);
@@ -317,6 +327,12 @@ void TaskCore::go_on(const TaskId& id, Held& held, Moment at) {
   if (held.has(State::kEnded)) {
     const int32_t code = held.container->exit_code;
     held.status.exit_code = code;
+    if (held.fault) {
+      become(id, held, TaskState::kFailed, held.fault->message, at);
+      // An update's monitor counts until the failure, however long the container takes to stop.
+      held.status.at = held.fault->at;
+      return;
+    }
     if (held.may_stop || !held.wanted) return become(id, held, TaskState::kShutdown, "", at);
     if (host_stopping_ || held.interrupted) {
       return become(id, held, TaskState::kShutdown, "stopped by a shutdown of the host", at);
@@ -327,22 +343,43 @@ void TaskCore::go_on(const TaskId& id, Held& held, Moment at) {
   if (held.has(State::kMade)) {
     if (held.may_stop || !held.wanted) return become(id, held, TaskState::kShutdown, "", at);
     if (host_stopping_) return;
+    if (const TaskId* blocker = blocker_of(held)) {
+      blocked_.insert(id);
+      return become(id, held, TaskState::kReady, "waiting for task " + blocker->str() + " to stop",
+                    at);
+    }
     become(id, held, TaskState::kStarting, "", at);
     return step(id, held, Kind::kStart);
   }
   if (host_stopping_) return;  // A health check may fail while the container stops.
-  if (held.may_stop) return step(id, held, Kind::kStop);
-  if (held.container->health == Health::kUnhealthy) {
-    // Told before it stops: nobody should be led to it meanwhile.
-    become(id, held, TaskState::kFailed,
-           "unhealthy: health check is failing" + held.container->failed_check +
-               ": test the command in a container, or increase --health-start-period",
-           at);
-    return step(id, held, Kind::kStop);
-  }
+  if (held.may_stop || held.fault) return step(id, held, Kind::kStop);
+  if (held.container->health == Health::kUnhealthy) return stop_unhealthy(id, held, at);
   const bool starts = held.container->health == Health::kStarting;
   if (!starts) return become(id, held, TaskState::kRunning, "", at);
   become(id, held, TaskState::kStarting, held.container->unready, at);
+}
+
+// The first report takes the task out of load balancing. The failure follows when it has exited.
+void TaskCore::stop_unhealthy(const TaskId& id, Held& held, Moment at) {
+  const std::string why = "unhealthy: health check is failing" + held.container->failed_check +
+                          ": test the command in a container, or increase --health-start-period";
+  held.fault = TaskStatus{TaskState::kFailed, at.wall, {}, why};
+  held.status.exit_code = manager::kStoppingExitCode;
+  become(id, held, std::max(held.status.state, TaskState::kStarting), why, at);
+  step(id, held, Kind::kStop);
+}
+
+const TaskId* TaskCore::blocker_of(const Held& held) const {
+  for (const auto& [id, other] : held_) {
+    const bool runs = other.has(State::kRuns) || (other.busy && other.has(State::kMade));
+    if (!runs) continue;
+    // The managers cannot tell whose data an unknown container has open.
+    if (!other.assigned && other.container->has_mounts) return &id;
+    const bool outgoing = !other.assigned || !other.wanted || other.fault || is_over(other.status);
+    const bool same_slot = other.slot == held.slot || other.container->slot == held.slot;
+    if (outgoing && same_slot && !held.slot.empty()) return &id;
+  }
+  return nullptr;
 }
 
 void TaskCore::step(const TaskId& id, Held& held, Kind kind) {

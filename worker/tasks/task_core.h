@@ -15,6 +15,10 @@
 //     others may send to it.
 //   - What is told is told again until the managers' own word of the task says it, in the next
 //     session too. A state that is soon left is not told at all.
+//   - A task is reported as over only when its container has exited, because the managers then
+//     start its replacement. An unhealthy one is reported as stopping first (task_conditions.h).
+//   - A task does not start while an outgoing container of its slot runs on this node, or one with
+//     mounts that the managers do not know, as after a restore.
 //   - An image is looked for, or pulled, once for all tasks that wait for it.
 //   - After a pull failed, the next task of that revision waits before it pulls (pull_backoff.h).
 //   - What keeps a task from running is told while it does: an image that does not come, a health
@@ -51,6 +55,8 @@ struct TaskContainer {
   std::string failed_check;
   bool oom_killed = false;
   bool stopped = false;  // A user, this daemon or a shutdown of the host stopped it.
+  std::string slot;      // "SERVICE.SLOT", from its name
+  bool has_mounts = false;
 };
 
 struct TaskStep {
@@ -123,6 +129,8 @@ class TaskCore {
     Backoff step_backoff{kTryAgain, kMaxTryAgain};
     manager::TaskStatus status;
     std::optional<TaskContainer> container;
+    std::string slot;                          // as in TaskContainer
+    std::optional<manager::TaskStatus> fault;  // what it reports once its container has exited
 
     bool has(TaskContainer::State state) const { return container && container->state == state; }
   };
@@ -139,6 +147,9 @@ class TaskCore {
   void advance(const TaskId& id, Moment at);
   void begin(const TaskId& id, Held& held, Moment at);
   void go_on(const TaskId& id, Held& held, Moment at);
+  void stop_unhealthy(const TaskId& id, Held& held, Moment at);
+  // Returns a task whose container must exit before that of `held` starts, or null.
+  const TaskId* blocker_of(const Held& held) const;
   void step(const TaskId& id, Held& held, TaskStep::Kind kind);
   void become(const TaskId& id, Held& held, manager::TaskState state, std::string_view message,
               Moment at);
@@ -154,6 +165,7 @@ class TaskCore {
   std::map<std::string, Fetch> fetching_;  // by image
   std::map<TaskId, Instant> untold_;       // when it is to be told
   std::map<TaskId, Instant> retries_;      // what failed, or has not shown yet
+  std::set<TaskId> blocked_;               // tasks that wait for their blocker_of()
   PullBackoff backoff_;
   Backoff look_backoff_{kTryAgain, kMaxTryAgain};
   bool assigned_ = false;

@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "model/task_conditions.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -283,15 +285,74 @@ TEST_F(TaskCoreTest, AStartThatFailsIsRejected) {
 }
 
 TEST_F(TaskCoreTest, TheUnhealthyIsToldFirstAndStopped) {
-  run('a', Health::kStarting);
+  run('a', Health::kHealthy);
   change('a', State::kRuns, Health::kUnhealthy);
   const auto reports = core_.take_reports(at());
   ASSERT_EQ(reports.size(), 1U);
-  EXPECT_EQ(reports[0].status.state, TaskState::kFailed);
+  EXPECT_TRUE(manager::is_stopping(reports[0].status)) << "it is not over while it can write";
   EXPECT_THAT(reports[0].status.message, HasSubstr("health check"));
-  (void)take(Kind::kStop);
+  const WallTime failed_at = at().wall;
+  const TaskStep stop = take(Kind::kStop);
+  now_ = now_ + std::chrono::seconds(9);
   change('a', State::kEnded, Health::kUnchecked, 0);
-  EXPECT_THAT(core_.take_reports(at()), IsEmpty()) << "what is over stays so";
+  core_.done(stop, {""}, at());
+  const auto ended = core_.take_reports(at());
+  ASSERT_EQ(ended.size(), 1U);
+  EXPECT_EQ(ended[0].status.state, TaskState::kFailed);
+  EXPECT_EQ(ended[0].status.message, reports[0].status.message);
+  EXPECT_EQ(ended[0].status.at, failed_at);
+}
+
+TEST_F(TaskCoreTest, ARestartedDaemonGoesOnStoppingAnUnhealthyTask) {
+  AssignedTask sick = task('a', TaskState::kRunning);
+  sick.task.status.exit_code = manager::kStoppingExitCode;
+  sick.task.status.message = "unhealthy";
+  assign({sick});
+  look({{id_of('a'), {"a", State::kRuns, Health::kStarting}}});
+  const TaskStep stop = take(Kind::kStop);
+  change('a', State::kEnded);
+  core_.done(stop, {""}, at());
+  EXPECT_EQ(state(), TaskState::kFailed);
+}
+
+class OutgoingContainerTest : public TaskCoreTest {
+ protected:
+  static AssignedTask of_slot(char letter, TaskState known = TaskState::kAssigned) {
+    AssignedTask out = task(letter, known);
+    out.service_name = "db";
+    out.task.slot = 1;
+    return out;
+  }
+  // Assigns task a of slot db.1 while container x runs, and returns whether a waits for x.
+  bool waits_for(const std::string& slot, bool has_mounts, std::vector<AssignedTask> known = {}) {
+    core_ = TaskCore();
+    known.push_back(of_slot('a'));
+    assign(known);
+    look(
+        {{id_of('x'), {.id = "x", .state = State::kRuns, .slot = slot, .has_mounts = has_mounts}}});
+    for (const TaskStep& step : core_.take_steps()) {
+      if (step.kind == Kind::kFetch) core_.done(step, {""}, at());
+    }
+    core_.done(take(Kind::kMake), {"a"}, at());
+    core_.tick(at());
+    if (!core_.take_steps().empty()) return false;
+    EXPECT_EQ(told().at(0).status.message, "waiting for task " + id_of('x').str() + " to stop");
+    change('x', State::kEnded);
+    core_.tick(at());
+    EXPECT_EQ(take(Kind::kStart).subject, "a");
+    return true;
+  }
+};
+
+TEST_F(OutgoingContainerTest, ATaskWaitsForAContainerThatTheManagersDoNotKnow) {
+  EXPECT_TRUE(waits_for("db.1", false));
+  EXPECT_TRUE(waits_for("renamed.1", true));
+  EXPECT_FALSE(waits_for("web.1", false));
+}
+
+TEST_F(OutgoingContainerTest, ATaskWaitsForAnOrphanButNotForAStartFirstPredecessor) {
+  EXPECT_TRUE(waits_for("db.1", true, {of_slot('x', TaskState::kOrphaned)}));
+  EXPECT_FALSE(waits_for("db.1", true, {of_slot('x', TaskState::kRunning)}));
 }
 
 // The daemon died and is back: containers go on, and what nobody heard is told.
