@@ -15,7 +15,7 @@ shoal_library(api_resources SHELL
   DEPS api_view base_runtime base_time_text proto_resources proto_rpc shoal_re2)
 shoal_library(api_image_filters SHELL SOURCES backend/image_filters.cc DEPS base_time_text proto_images)
 shoal_library(api_service_routes SHELL SOURCES backend/service_routes.cc
-  DEPS model_container model_wire proto_containers_messages proto_control_messages proto_rpc)
+  DEPS model_container model_rules model_wire proto_containers_messages proto_control_messages proto_rpc)
 shoal_library(api_events SHELL SOURCES backend/event_filter.cc backend/event_streams.cc
   DEPS base_runtime proto_events proto_rpc)
 shoal_library(api_blocking SHELL SOURCES backend/blocking_routes.cc backend/caller.cc

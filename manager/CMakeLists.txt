@@ -17,12 +17,13 @@ shoal_library(manager_scheduler PURE
   DEPS model_rules model base_types)
 shoal_library(manager_orchestrator PURE
   SOURCES orchestrator/plan_tasks.cc orchestrator/plan_update.cc orchestrator/restart_policy.cc orchestrator/orchestrator.cc
-  DEPS manager_scheduler manager_store model base_ports base_types)
+          orchestrator/slot_homes.cc orchestrator/service_warnings.cc
+  DEPS model_rules manager_scheduler manager_store model base_ports base_types)
 shoal_test(manager_services_test
   SOURCES scheduler/constraint_test.cc ALONE scheduler/scheduler_test.cc orchestrator/plan_tasks_test.cc
         orchestrator/orchestrator_test.cc orchestrator/restart_policy_test.cc orchestrator/cut_off_test.cc
-        store/service_test.cc
-  DEPS manager_scheduler manager_orchestrator)
+        store/service_test.cc orchestrator/slot_homes_test.cc orchestrator/stop_first_test.cc
+  DEPS manager_control manager_scheduler manager_orchestrator)
 shoal_library(manager_quorum PURE SOURCES quorum.cc recovery/baseline.cc recovery/verdict.cc
   DEPS manager_store base_codec base_crypto base_types)
 shoal_library(manager_voter_health PURE SOURCES voter_health.cc DEPS base_types raft_driver)
@@ -32,8 +33,8 @@ shoal_test(manager_backup_test SOURCES backup/backup_test.cc quorum_test.cc reco
   DEPS manager_backup manager_quorum manager_voter_health)
 shoal_library(manager_control PURE
   SOURCES control/commands.cc control/gossip_keys.cc control/encryption.cc control/network_spec.cc control/queries.cc control/services.cc
-          control/files.cc control/port_totals.cc control/down_nodes.cc
-  DEPS base_crypto base_codec model_driver_options model_lan_options manager_scheduler manager_store base_ports base_types)
+          control/files.cc control/port_totals.cc control/down_nodes.cc control/service_slots.cc
+  DEPS base_crypto base_codec model_driver_options model_lan_options model_rules manager_orchestrator manager_scheduler manager_store base_ports base_types)
 
 shoal_library(manager_wire SHELL
   SOURCES wire/object_wire.cc
@@ -44,7 +45,7 @@ shoal_library(manager_dispatcher PURE
   SOURCES dispatcher/dispatcher.cc dispatcher/assignments.cc dispatcher/services.cc dispatcher/service_views.cc
           dispatcher/stop_gate.cc dispatcher/task_reports.cc dispatcher/log_book.cc
           dispatcher/claims.cc dispatcher/liveness.cc dispatcher/health_board.cc dispatcher/relayed_calls.cc
-  DEPS manager_store model base_ports base_types)
+  DEPS model_rules manager_store model base_ports base_types)
 shoal_library(manager_tables SHELL SOURCES tables/tables.cc tables/tables_writer.cc tables/state_machine.cc
           tables/parallel_load.cc
   DEPS manager_wire manager_store raft_driver raft_rocksdb_options base_types base_crypto base_runtime)
@@ -80,7 +81,7 @@ shoal_library(manager_manager SHELL
   SOURCES manager.cc manager_impl.cc manager_raft.cc manager_refound.cc manager_status.cc manager_certificate.cc joiner.cc
           cluster_events.cc gossip_key_rotation.cc raft_guard.cc raft_vouchers.cc raft_member_file.cc orchestrator_loop.cc
           recovery/quorum_survey.cc recovery/succession.cc recovery/superseded.cc recovery/salvage.cc
-  DEPS manager_orchestrator manager_backup manager_quorum manager_voter_health manager_api manager_data_key manager_tls_contexts manager_dispatcher_server manager_tables raft_driver raft_storage raft_transport base_runtime)
+  DEPS model_spec manager_orchestrator manager_backup manager_quorum manager_voter_health manager_api manager_data_key manager_tls_contexts manager_dispatcher_server manager_tables raft_driver raft_storage raft_transport base_runtime)
 shoal_test(manager_api_test SOURCES api/replica_test.cc api/leader_calls_test.cc api/join_queue_test.cc
   ALONE api/call_stream_test.cc api/ca_test.cc
   DEPS manager_api proto_control)

@@ -1,6 +1,7 @@
 #include "manager/orchestrator_loop.h"
 
 #include "base/runtime/log.h"
+#include "model/spec/task_spec.h"
 
 namespace shoal::manager {
 namespace {
@@ -14,13 +15,14 @@ OrchestratorLoop::OrchestratorLoop(Strand& strand, Clock& clock, Replica& replic
     : strand_(strand),
       clock_(clock),
       replica_(replica),
-      core_(replica.store(), replica.rng()),
+      core_(replica.store(), replica.rng(), summarize_container),
       timer_(strand.make_timer()),
       catch_up_timer_(strand.make_timer()) {}
 
 void OrchestratorLoop::leader_changed() {
   if (stopped_) return;
   core_.step_down();
+  publish_warnings();
   if (replica_.is_leader()) catch_up();
 }
 
@@ -54,8 +56,16 @@ void OrchestratorLoop::store_replaced() {
 void OrchestratorLoop::stop() {
   stopped_ = true;
   core_.step_down();
+  publish_warnings();
   timer_->cancel();
   catch_up_timer_->cancel();
+}
+
+void OrchestratorLoop::publish_warnings() {
+  std::vector<HealthWarning> warnings = core_.warnings();
+  if (warnings == warnings_) return;
+  warnings_ = warnings;
+  health_.set(std::move(warnings));
 }
 
 // Behind what is applied now, so that many changes are one look.
@@ -84,6 +94,7 @@ void OrchestratorLoop::turn() {
           turn_soon();
         });
   }
+  publish_warnings();
   const auto next = core_.next_deadline();
   if (!next) return timer_->cancel();
   timer_->wake_at(clock_.now() + std::max(*next - replica_.wall(), Duration::zero()),

@@ -4,7 +4,9 @@
 #pragma once
 
 #include <memory>
+#include <vector>
 
+#include "base/runtime/health.h"
 #include "base/runtime/strand.h"
 #include "manager/api/replica.h"
 #include "manager/orchestrator/orchestrator.h"
@@ -24,6 +26,7 @@ class OrchestratorLoop {
   void catch_up();
   void turn_soon();
   void turn();
+  void publish_warnings();
   std::weak_ptr<int> alive() const { return alive_; }
 
   Strand& strand_;
@@ -32,6 +35,8 @@ class OrchestratorLoop {
   Orchestrator core_;
   std::unique_ptr<Timer> timer_;
   std::unique_ptr<Timer> catch_up_timer_;
+  health::Source health_;
+  std::vector<HealthWarning> warnings_;  // that health_ has
   bool turning_ = false;
   bool stopped_ = false;
   std::shared_ptr<int> alive_ = std::make_shared<int>();

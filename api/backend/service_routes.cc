@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "model/command.h"
 #include "model/container/image_name.h"
 #include "model/registry.h"
+#include "model/service_labels.h"
 #include "model/wire/registry_wire.h"
 #include "proto/containers.pb.h"
 #include "proto/control.pb.h"
@@ -49,10 +51,12 @@ void drop_stale_pin(const services::TaskSpec& stored, services::TaskSpec& task) 
   }
 }
 
-// Returns the hostname of a node, or of a manager, that knows neither pins nor credentials.
-std::optional<std::string> older_node(const control::ListNodesResponse& list, bool managers_only) {
+// Returns the hostname of a node, or of a manager, that is older than `version`. By default, that
+// is one that knows neither pins nor credentials.
+std::optional<std::string> older_node(const control::ListNodesResponse& list, bool managers_only,
+                                      uint32_t version = manager::kRegistryVersion) {
   for (const common::Node& node : list.nodes()) {
-    if (node.description().state_version() >= manager::kRegistryVersion) continue;
+    if (node.description().state_version() >= version) continue;
     if (!managers_only || node.manager().raft_id() != 0) return node.description().hostname();
   }
   return std::nullopt;
@@ -104,6 +108,12 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
     return request_.resolve_image() != control::RESOLVE_IMAGE_NEVER && !pinned_by_client();
   }
 
+  bool is_stable() const {
+    manager::ServiceSpec spec;
+    spec.labels.insert(request_.spec().labels().begin(), request_.spec().labels().end());
+    return manager::parse_service_labels(spec).stable;
+  }
+
   void compare_with(const services::Service& service) {
     const services::TaskSpec& stored = service.spec().task();
     service_ = manager::ServiceId(service.id());
@@ -124,8 +134,8 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
           manager::image_registry(task().image()));
     }
     const bool depends_on_versions =
-        pinned_by_client() &&
-        (!task().placement().platforms().empty() || has_newer_settings(task()));
+        is_stable() || (pinned_by_client() &&
+                        (!task().placement().platforms().empty() || has_newer_settings(task())));
     if (!resolve && !depends_on_versions && !request_.has_registry_credentials()) return submit();
     cluster_.call(rpc::kListNodes, {}, reply_.deadline(),
                   [self = this->shared_from_this(), resolve](const auto& list, const std::string&) {
@@ -137,6 +147,12 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
   // An older leader would silently drop the credentials, and an older manager would keep a pin
   // when the image changes.
   void check_versions(const control::ListNodesResponse& nodes, bool resolve) {
+    // An older leader would accept the label, and then move the tasks away from their data.
+    const auto unstable = older_node(nodes, true, manager::kStableSlotsVersion);
+    if (unstable && is_stable()) {
+      return reply_(unimplemented("cannot use label shoal.stable, because manager " + *unstable +
+                                  " runs an older shoald: upgrade it first"));
+    }
     const auto older_manager = older_node(nodes, true);
     if (request_.has_registry_credentials()) {
       if (older_manager) {

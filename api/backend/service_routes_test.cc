@@ -103,6 +103,12 @@ class ServiceRoutes : public testing::Test, public rpc::Handler {
   ServiceImagePorts::Credentials stored_login_;
 };
 
+TEST_F(ServiceRoutes, AStableServiceDoesNotReachAnOlderManager) {
+  control::CreateServiceRequest request;
+  (*request.mutable_spec()->mutable_labels())["shoal.stable"] = "true";
+  EXPECT_THAT(send(rpc::kCreateService, request), HasSubstr("manager manager runs an older"));
+}
+
 TEST_F(ServiceRoutes, ThePinMovesOnlyWithTheImageOrByForce) {
   EXPECT_EQ(create("web"), "");
   EXPECT_EQ(pin(), "one linux/amd64");

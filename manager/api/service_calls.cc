@@ -5,6 +5,7 @@
 #include "manager/api/cluster_api.h"
 #include "manager/api/listed_task.h"
 #include "manager/control/files.h"
+#include "manager/control/service_slots.h"
 #include "manager/control/services.h"
 #include "model/spec/limits.h"
 #include "model/spec/service_defaults.h"
@@ -80,7 +81,7 @@ void add_task_details(const Store& store, const std::vector<control::TaskView>& 
       *listed->add_endpoints() = wire::to_wire(*endpoint);
     }
     ++listed;
-    const Service* service = store.service(view.task.service_id);
+    const Service* service = control::service_of(store, view.task);
     if (service == nullptr || !seen.insert(service->id).second) continue;
     services::Service& added = *response.add_services();
     added = wire::to_wire(*service);
@@ -135,7 +136,10 @@ void ClusterApi::create_service(const CallPtr& call, const LeaderCalls::Call& no
         replica_.store(), request, std::move(spec), draw(), std::move(credentials)));
     // A retry of a request that was already applied has a spec without a generated name.
     const ServiceSpec& proposed = std::get<CreateService>(command.operation).spec;
-    if (!proposed.name.empty()) SHOAL_TRY(check_runnable(replica_.store(), proposed));
+    if (proposed.name.empty()) return command;
+    SHOAL_TRY(check_runnable(replica_.store(), proposed));
+    SHOAL_TRY(
+        control::check_service_labels(replica_.store(), proposed, nullptr, summarize_container));
     return command;
   };
   const auto answer = [call, done](const Result<Answer>& made) {
@@ -165,6 +169,7 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
     if (wanted.spec) {
       const Service* stored = SHOAL_TRY(store.find_service(wanted.service));
       SHOAL_TRY(check_runnable_update(store, *stored, *wanted.spec));
+      SHOAL_TRY(control::check_service_labels(store, *wanted.spec, stored, summarize_container));
     }
     return command;
   };
@@ -230,8 +235,9 @@ Status ClusterApi::answer_service_read(const ClusterCall& call) {
   }
   if (call.method != ClusterMethod::kListTasks) return internal_error("this call is not a read");
   const auto& asked = request_of<shoal::control::ListTasksRequest>(call);
-  const auto views = SHOAL_TRY(control::list_tasks(
-      store, asked.service(), asked.node(), call.self_or(replica_.self()), asked.id_prefix()));
+  auto views = SHOAL_TRY(control::list_tasks(store, asked.service(), asked.node(),
+                                             call.self_or(replica_.self()), asked.id_prefix()));
+  control::note_left_data(store, summarize_container, views);
   auto& response = response_of<shoal::control::ListTasksResponse>(call);
   for (const auto& view : views) *response.add_tasks() = listed_task(view);
   if (asked.details()) add_task_details(store, views, response);

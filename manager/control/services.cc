@@ -10,6 +10,7 @@
 #include "model/container/driver_options.h"
 #include "model/registry.h"
 #include "model/rules/rules.h"
+#include "model/task_conditions.h"
 
 namespace shoal::manager::control {
 namespace {
@@ -73,7 +74,7 @@ ServiceView view_of(const Store& store, const Service& service) {
     if (task->desired != TaskState::kRunning || task->is_over()) continue;
     // On a paused node a task stays.
     if (service.is_global() && !task->node_id.empty()) nodes.insert(task->node_id);
-    if (task->status.state != TaskState::kRunning) continue;
+    if (!is_serving(task->status)) continue;
     ++out.running;
     if (current) ++out.current;
   }
@@ -280,11 +281,17 @@ Result<ServiceView> inspect_service(const Store& store, std::string_view service
   return view_of(store, *SHOAL_TRY(store.find_service(service)));
 }
 
+const Service* service_of(const Store& store, const Task& task) {
+  if (const Service* service = store.service(task.service_id)) return service;
+  const auto removed = store.removed_services().find(task.service_id);
+  return removed == store.removed_services().end() ? nullptr : &removed->second;
+}
+
 TaskView view_task(const Store& store, const Task& task) {
   TaskView out;
   out.task = task;
   if (!task.node_id.empty()) out.node = store.node_name(task.node_id);
-  const Service* service = store.service(task.service_id);
+  const Service* service = service_of(store, task);
   if (service == nullptr) {
     out.service = task.service_id.str();
     return out;
@@ -309,7 +316,8 @@ Result<std::vector<TaskView>> list_tasks(const Store& store, std::string_view se
   std::vector<TaskView> out;
   const auto add = [&](const std::vector<const Task*>& tasks) {
     for (const Task* task : tasks) {
-      if (!task->id.view().starts_with(id_prefix)) continue;
+      // `docker stack rm --detach=false` can loop forever if an ended task is listed and then goes.
+      if (!task->id.view().starts_with(id_prefix) || is_retired(*task)) continue;
       if (only.empty() || task->service_id == only) out.push_back(view_task(store, *task));
     }
   };
@@ -321,6 +329,7 @@ Result<std::vector<TaskView>> list_tasks(const Store& store, std::string_view se
     if (const Task* task = store.task(*id)) add({task});
   } else {
     for (const Service* each : store.services()) add(store.tasks_of(each->id));
+    for (const auto& [removed, each] : store.removed_services()) add(store.tasks_of(removed));
   }
   return out;
 }

@@ -52,12 +52,14 @@ Result<ServiceView> inspect_service(const Store& store, std::string_view service
 
 struct TaskView {
   Task task;
-  std::string service;             // its name; its id when it is removed
+  std::string service;             // its name; its id when that is not known any more
   std::string image;               // empty: not known any more
   std::string node;                // how messages name it; empty: it is on none
   std::vector<ServicePort> ports;  // of its node alone that lead to it
   std::string image_digest;
 };
+// Also finds a removed service while its tasks are stopping. Returns null if it is not known.
+const Service* service_of(const Store& store, const Task& task);
 TaskView view_task(const Store& store, const Task& task);
 // `service` and `node` empty: of all, on all. `self`: what the node "self" is.
 Result<std::vector<TaskView>> list_tasks(const Store& store, std::string_view service,

@@ -3,6 +3,7 @@
 #include <array>
 
 #include "manager/dispatcher/dispatcher.h"
+#include "model/task_conditions.h"
 
 namespace shoal::manager {
 namespace {
@@ -341,7 +342,7 @@ std::vector<Assignments> Dispatcher::own_lists(Session& session) const {
   Parts parts;
   // One that waits for its node to have room is nothing to the node yet.
   const auto is_there = [](const Task* task) {
-    return task != nullptr && task->status.state != TaskState::kPending;
+    return task != nullptr && task->status.state != TaskState::kPending && !is_retired(*task);
   };
   if (session.greet) session.files.clear();
   if (session.greet || !session.tasks.empty()) {

@@ -4,12 +4,15 @@
 #include <utility>
 
 #include "model/rules/rules.h"
+#include "model/task_conditions.h"
 
 namespace shoal::manager {
 namespace {
 
 // Its container is there, so there may be lines.
-bool has_log(const Task& task) { return !task.node_id.empty() && !task.status.container.empty(); }
+bool has_log(const Task& task) {
+  return !task.node_id.empty() && !task.status.container.empty() && !is_retired(task);
+}
 
 // What a node says, as a part of one line.
 std::string told(std::string text) {

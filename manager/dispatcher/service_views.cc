@@ -3,13 +3,14 @@
 #include <algorithm>
 
 #include "model/node_conditions.h"
+#include "model/task_conditions.h"
 #include "model/weight.h"
 
 namespace shoal::manager {
 namespace {
 
 bool is_backend(const Store& store, const Task& task) {
-  return task.status.state == TaskState::kRunning && !is_leaving(store, task);
+  return is_serving(task.status) && !is_leaving(store, task);
 }
 
 std::vector<Ip> ips_of(const Endpoint& endpoint) {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "manager/store/stable_addresses.h"
+
 namespace shoal::manager {
 namespace {
 
@@ -55,6 +57,7 @@ std::vector<ReportTasks> TaskReports::take_commands(Instant now) {
       auto first = waiting.reports.extract(waiting.reports.begin());
       command.reports.push_back({first.key(), std::move(first.mapped())});
     }
+    keep_stable_addresses(store_, command);
     out.push_back(std::move(command));
     waiting.next = now + kPushInterval;
     ++it;

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <array>
 
+#include "manager/orchestrator/service_warnings.h"
 #include "manager/scheduler/constraint.h"
+#include "manager/store/stable_addresses.h"
 #include "model/node_conditions.h"
 
 namespace shoal::manager {
@@ -50,6 +52,13 @@ void Orchestrator::step_down() {
   proposed_.clear();
   later_.clear();
   later_by_service_.clear();
+  warnings_.clear();
+}
+
+std::vector<HealthWarning> Orchestrator::warnings() const {
+  std::vector<HealthWarning> out;
+  for (const auto& [id, own] : warnings_) out.insert(out.end(), own.begin(), own.end());
+  return out;
 }
 
 void Orchestrator::look_at_all() {
@@ -160,11 +169,12 @@ void Orchestrator::recount(const TaskId& id) {
   }
 }
 
-Surroundings Orchestrator::surroundings(const Service& service) const {
+Surroundings Orchestrator::surroundings(const Service& service, const SlotHomes& homes) const {
   std::map<uint64_t, std::vector<Constraint>> former;
   for (const auto& [revision, spec] : service.former) former[revision] = constraints_of(spec);
   Surroundings around;
   around.task_history = store_.cluster()->settings.task_history.value_or(kDefaultTaskHistory);
+  around.retains = [&homes](const Task& task) { return homes.retains(task); };
   around.keeps = [this, wanted = constraints_of(service.spec.task), former = std::move(former)](
                      const NodeId& id, uint64_t revision) {
     const Node* node = store_.node(id);
@@ -184,6 +194,13 @@ Surroundings Orchestrator::surroundings(const Service& service) const {
   for (const auto& [id, since] : down_) {
     const Node* node = store_.node(id);
     if (node != nullptr && is_cut_off(*node)) around.cut_off.insert(id);
+  }
+  if (homes.stable()) {
+    // An update must not stop a task whose replacement would have to wait for the same node.
+    for (const Node* node : store_.nodes()) {
+      const bool paused = node->spec.availability == Availability::kPause || is_cut_off(*node);
+      if (paused) around.paused.insert(node->id);
+    }
   }
   if (!service.is_global()) return around;
   std::set<NodeId> inhabited;
@@ -223,6 +240,7 @@ ReportTasks Orchestrator::orphans(const ServiceId& id, WallTime now) {
       if (out.reports.size() == kMaxTasksAtOnce) break;
     }
   }
+  keep_stable_addresses(store_, out);
   return out;
 }
 
@@ -236,8 +254,47 @@ ChangeTasks Orchestrator::forget_left_over(const ServiceId& id) const {
   return change;
 }
 
-void Orchestrator::place(const Service& service, const std::vector<NewTask>& fresh, WallTime now,
-                         ChangeTasks& change) {
+void Orchestrator::remember_homes(const Service& service, const SlotHomes& homes) {
+  for (const auto& [slot, own] : homes.all()) {
+    last_homes_[service.spec.name][slot] = own.front().task->node_id;
+  }
+  if (last_homes_.size() <= services_.size() + kMaxRememberedServices) return;
+  std::erase_if(last_homes_, [this](const auto& item) { return !store_.find_service(item.first); });
+}
+
+void Orchestrator::place_at_home(const Service& service, const SlotHomes& homes, PlacedTask& task) {
+  const auto take = [&](const NodeId& node) {
+    if (scheduler_.obstacle_on(node, service, service.spec.task).empty()) task.node = node;
+    return !task.node.empty();
+  };
+  const std::span<const Home> own = homes.of(task.slot);
+  for (const Home& home : own) {
+    if (home.released && !homes.stable()) continue;
+    if (take(home.task->node_id)) return;
+    if (homes.stable() && !home.released) {
+      const std::string reason =
+          scheduler_.obstacle_on(home.task->node_id, service, service.spec.task);
+      const HealthWarning warning = waiting_slot_warning(store_, homes, home, reason);
+      task.message = warning.text();
+      std::vector<HealthWarning>& warnings = warnings_[service.id];
+      const auto count = std::ranges::count(warnings, warning.code, &HealthWarning::code);
+      if (static_cast<size_t>(count) >= kMaxSlotsInWarning) return;
+      const std::string name = service.spec.name + "." + std::to_string(task.slot);
+      warnings.push_back({warning.code, "task " + name + ": " + warning.cause, warning.remedy});
+      return;
+    }
+    const Node* same_host = homes.rejoined(home);
+    if ((same_host != nullptr && take(same_host->id)) || homes.stable()) return;
+  }
+  const auto former = last_homes_.find(service.spec.name);
+  if (!own.empty() || !homes.has_volumes() || former == last_homes_.end()) return;
+  if (const auto node = former->second.find(task.slot); node != former->second.end()) {
+    take(node->second);
+  }
+}
+
+void Orchestrator::place(const Service& service, const SlotHomes& homes,
+                         const std::vector<NewTask>& fresh, WallTime now, ChangeTasks& change) {
   std::vector<PlacedTask> wanted;  // without a node yet
   std::map<TaskId, std::string> said;
   const auto holds = [](const std::vector<TaskId>& ids, const TaskId& id) {
@@ -250,13 +307,17 @@ void Orchestrator::place(const Service& service, const std::vector<NewTask>& fre
     task.message = std::move(why);
     change.create.push_back(std::move(task));
   };
-  // Of a global service: there, or nowhere.
-  const auto place_there = [&](PlacedTask task) {
-    const std::string reason = scheduler_.refuses(task.node, service, service.spec.task);
-    if (!reason.empty()) {
-      return wait(std::move(task),
-                  "node " + store_.node_name(task.node) + " cannot run the task " + reason);
+  // Tasks that have their own node come first, so that the others do not take their room.
+  const auto add = [&](PlacedTask task) {
+    task.predecessor = homes.predecessor({task.slot, task.node});
+    if (!service.is_global()) {
+      place_at_home(service, homes, task);
+    } else if (const std::string reason = scheduler_.refuses(task.node, service, service.spec.task);
+               !reason.empty()) {
+      task.message = "node " + store_.node_name(task.node) + " cannot run the task " + reason;
     }
+    if (std::string why = task.message; !why.empty()) return wait(std::move(task), std::move(why));
+    if (task.node.empty()) return wanted.push_back(std::move(task));
     scheduler_.add_task(task.node, service, service.spec.task);
     count(task.id, task.node, service.id, service.revision);
     change.create.push_back(std::move(task));
@@ -266,12 +327,7 @@ void Orchestrator::place(const Service& service, const std::vector<NewTask>& fre
     if (!is_pending(*task, service)) continue;
     if (holds(change.remove, task->id) || holds(change.stop, task->id)) continue;
     said.emplace(task->id, task->status.message);
-    PlacedTask placed{task->id, task->slot, task->attempt, task->node_id, {}};
-    if (service.is_global()) {
-      place_there(std::move(placed));
-    } else {
-      wanted.push_back(std::move(placed));
-    }
+    add({task->id, task->slot, task->attempt, task->node_id, {}});
   }
   for (const NewTask& task : fresh) {
     if (wanted.size() + change.create.size() >= kMaxTasksAtOnce) {
@@ -280,12 +336,7 @@ void Orchestrator::place(const Service& service, const std::vector<NewTask>& fre
     }
     std::array<uint8_t, 16> random;
     rng_.fill(random);
-    PlacedTask placed{TaskId::from_random(random), task.slot, task.attempt, task.node, {}};
-    if (service.is_global()) {
-      place_there(std::move(placed));
-    } else {
-      wanted.push_back(std::move(placed));
-    }
+    add({TaskId::from_random(random), task.slot, task.attempt, task.node, {}});
   }
   if (wanted.empty()) return;
   const Scheduler::Placed places = scheduler_.place(service, service.spec.task, wanted.size(), now);
@@ -304,13 +355,18 @@ void Orchestrator::place(const Service& service, const std::vector<NewTask>& fre
 std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   if (ReportTasks lost = orphans(id, now); !lost.reports.empty()) return Operation(std::move(lost));
   const Service* service = store_.service(id);
+  warnings_.erase(id);
   if (service == nullptr) {
     ChangeTasks change = forget_left_over(id);
     if (change.forget.empty()) return std::nullopt;
     return Operation(std::move(change));
   }
   const std::vector<const Task*> tasks = store_.tasks_of(id);
-  ServicePlan plan = plan_tasks(*service, tasks, surroundings(*service), now);
+  const SlotHomes homes(store_, *service, summarize_);
+  remember_homes(*service, homes);
+  auto warnings = service_warnings(store_, *service, homes, summarize_(service->spec.task).labels);
+  if (!warnings.empty()) warnings_[id] = std::move(warnings);
+  ServicePlan plan = plan_tasks(*service, tasks, surroundings(*service, homes), now);
   if (plan.look_again) look_later(id, *plan.look_again);
   if (plan.roll_back) {
     UpdateService back;
@@ -325,6 +381,8 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   change.stop = std::move(plan.stop);
   change.remove = std::move(plan.remove);
   change.forget = std::move(plan.forget);
+  const std::vector<TaskId>& released = homes.released_tasks();
+  change.forget.insert(change.forget.end(), released.begin(), released.end());
   // A node that is removed takes its slot along.
   for (const Task* task : tasks) {
     if (service->is_global() && store_.node(task->node_id) == nullptr)
@@ -333,11 +391,14 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   change.update = std::move(plan.update);
   for (const TaskId& task : change.stop) set_stopping(task, true);
   for (const TaskId& task : change.remove) set_stopping(task, true);
-  place(*service, plan.create, now, change);
+  place(*service, homes, plan.create, now, change);
   const bool nothing = change.create.empty() && change.stop.empty() && change.remove.empty() &&
                        change.forget.empty() && !change.update;
-  if (nothing) return std::nullopt;
-  return Operation(std::move(change));
+  if (!nothing) return Operation(std::move(change));
+  const Endpoint* unused = homes.unused_endpoint();
+  if (unused == nullptr) return std::nullopt;
+  look_later(id, now + kRefusedAgain);  // There may be more.
+  return Operation(DetachEndpoint{unused->id, unused->node_id});
 }
 
 std::vector<Orchestrator::Proposal> Orchestrator::take_proposals(WallTime now) {

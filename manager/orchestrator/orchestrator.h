@@ -17,7 +17,9 @@
 #include <vector>
 
 #include "base/ports/ports.h"
+#include "base/types/health_warning.h"
 #include "manager/orchestrator/plan_tasks.h"
+#include "manager/orchestrator/slot_homes.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/store.h"
 #include "model/command.h"
@@ -33,6 +35,8 @@ inline constexpr Duration kRefusedAgain = std::chrono::milliseconds(100);
 // Tasks of a node that has been down for so long are orphaned, which frees their addresses.
 // Swarm's; as there, a new leader counts anew.
 inline constexpr Duration kOrphanedAfter = std::chrono::hours(24);
+// Removed services whose nodes the leader remembers, in case they are deployed again.
+inline constexpr size_t kMaxRememberedServices = 1024;
 
 class Orchestrator {
  public:
@@ -42,7 +46,8 @@ class Orchestrator {
   };
 
   // `rng` draws ids of tasks.
-  Orchestrator(const Store& store, Rng& rng) : store_(store), rng_(rng) {}
+  Orchestrator(const Store& store, Rng& rng, SummarizeContainer summarize)
+      : store_(store), rng_(rng), summarize_(std::move(summarize)) {}
 
   // The store holds all that was acknowledged. Also after it was replaced.
   void become_leader();
@@ -54,6 +59,8 @@ class Orchestrator {
   std::vector<Proposal> take_proposals(WallTime now);
   void answered(const ServiceId& service, bool accepted, WallTime now);
   std::optional<WallTime> next_deadline() const;
+  // Returns the warnings about all services, as of the last take_proposals().
+  std::vector<HealthWarning> warnings() const;
 
  private:
   // A task as the scheduler counts it. The service is as it was then: what is taken away again has
@@ -77,12 +84,17 @@ class Orchestrator {
   // Of one node; no reports when no task of the service is due.
   ReportTasks orphans(const ServiceId& id, WallTime now);
   ChangeTasks forget_left_over(const ServiceId& id) const;
-  void place(const Service& service, const std::vector<NewTask>& fresh, WallTime now,
-             ChangeTasks& change);
-  Surroundings surroundings(const Service& service) const;
+  void place(const Service& service, const SlotHomes& homes, const std::vector<NewTask>& fresh,
+             WallTime now, ChangeTasks& change);
+  // Gives `task` a node that holds its slot's data, or else the message of a stable slot that must
+  // wait. Leaves both empty if the task may run anywhere.
+  void place_at_home(const Service& service, const SlotHomes& homes, PlacedTask& task);
+  void remember_homes(const Service& service, const SlotHomes& homes);
+  Surroundings surroundings(const Service& service, const SlotHomes& homes) const;
 
   const Store& store_;
   Rng& rng_;
+  const SummarizeContainer summarize_;
   bool leading_ = false;
   Scheduler scheduler_;
   std::unordered_map<TaskId, Counted> counted_;
@@ -92,6 +104,10 @@ class Orchestrator {
   std::map<ServiceId, std::vector<TaskId>> proposed_;  // and the tasks they place or stop
   std::set<std::pair<WallTime, ServiceId>> later_;
   std::unordered_map<ServiceId, WallTime> later_by_service_;
+  std::map<ServiceId, std::vector<HealthWarning>> warnings_;
+  // The newest home of each slot, by the service's name. It outlasts the service, but not this
+  // process.
+  std::map<std::string, std::map<uint32_t, NodeId>> last_homes_;
 };
 
 }  // namespace shoal::manager

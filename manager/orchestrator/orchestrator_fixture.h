@@ -5,6 +5,7 @@
 #include <string>
 
 #include "manager/orchestrator/orchestrator.h"
+#include "manager/store/stable_addresses.h"
 #include "manager/store/store_fixture.h"
 
 namespace shoal::manager {
@@ -78,6 +79,7 @@ class OrchestratorTest : public StoreTest {
           if (status.state == TaskState::kRunning) status.running_at = now_;
           if (status.state != task->status.state) news.reports.push_back({task->id, status});
         }
+        keep_stable_addresses(store_, news);
         if (!news.reports.empty()) apply(news);
       }
       propose();
@@ -93,9 +95,16 @@ class OrchestratorTest : public StoreTest {
     return out;
   }
 
+  // In these tests, a container spec is the name of its local volume.
+  static ContainerSummary summarize(const TaskSpec& task) {
+    ContainerSummary out;
+    if (!task.container.empty()) out.local_volumes = {task.container};
+    return out;
+  }
+
   NodeId rejecting_;  // all its tasks, as one without their image does
   SeededRng rng_{5};
-  Orchestrator orchestrator_{store_, rng_};
+  Orchestrator orchestrator_{store_, rng_, summarize};
 };
 
 }  // namespace shoal::manager

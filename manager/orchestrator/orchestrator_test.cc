@@ -283,7 +283,7 @@ TEST_F(OrchestratorTest, ANewLeaderGoesOnAndARefusedProposalIsMadeAgain) {
   propose();
   EXPECT_EQ(store_.task_count(), 4U);
 
-  Orchestrator next(store_, rng_);
+  Orchestrator next(store_, rng_, summarize);
   next.become_leader();
   EXPECT_TRUE(next.take_proposals(now_).empty()) << "it sees what is there";
 }
@@ -316,7 +316,7 @@ TEST_F(OrchestratorTest, ReservationsAreCountedAndGivenBack) {
 TEST_P(OrchestratorSeedTest, WhateverHappensItEndsAsWanted) {
   create(spec(4));
   SeededRng dice(GetParam());
-  auto leader = std::make_unique<Orchestrator>(store_, rng_);
+  auto leader = std::make_unique<Orchestrator>(store_, rng_, summarize);
   leader->become_leader();
   const auto tell = [&](const std::vector<Change>& changes) { leader->applied(changes, now_); };
   const auto turn = [&](bool lossy) {
@@ -366,7 +366,7 @@ TEST_P(OrchestratorSeedTest, WhateverHappensItEndsAsWanted) {
         tell(run(UpdateService{id_of<ServiceId>("web"), 0, wanted, false}).changes);
         break;
       case 4:
-        leader = std::make_unique<Orchestrator>(store_, rng_);
+        leader = std::make_unique<Orchestrator>(store_, rng_, summarize);
         leader->become_leader();
         break;
       default:

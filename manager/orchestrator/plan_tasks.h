@@ -7,6 +7,9 @@
 //   ended       a task that exited gets a successor as the restart policy says, after its delay
 //   evicted     so does a task whose node is drained or lost, but without the delay
 //   told to     one that an update stopped gets a successor; with stop-first, once it has stopped
+//   stop-first  no task starts while another of its slot is alive on a node that answers, whatever
+//               ended that one; a replacement that has not started when such a node returns is
+//               withdrawn, and created again later
 //   update      tasks of other revisions are replaced, so many at once; it pauses, or is rolled
 //               back, when too many of the new ones fail
 #pragma once
@@ -33,9 +36,11 @@ struct Surroundings {
   // Whether a node can be expected to carry out and report that a task is stopped.
   std::function<bool(const NodeId&)> answers;
   std::vector<NodeId> eligible;   // of a global service: where a task is to be
-  std::set<NodeId> paused = {};   // of those: a task that is stopped there gets no successor
+  std::set<NodeId> paused = {};   // a task that is stopped there gets no successor
   std::set<NodeId> cut_off = {};  // These nodes keep their running tasks, but cannot start any.
   size_t task_history = kTaskHistory;
+  // Whether an ended task must stay, as the record of a slot's data or addresses (slot_homes.h).
+  std::function<bool(const Task&)> retains = [](const Task&) { return false; };
 
   bool strands(const Task& task) const {
     return task.status.state < TaskState::kRunning && cut_off.contains(task.node_id);

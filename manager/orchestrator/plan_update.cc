@@ -94,7 +94,7 @@ void resume(const Service& service, const Slots& slots, WallTime now, ServicePla
   const auto is_behind = [](const auto& item) {
     return item.second.old != nullptr && item.second.fresh == nullptr && !item.second.paused;
   };
-  if (!service.is_global() || std::ranges::none_of(slots, is_behind)) return;
+  if (std::ranges::none_of(slots, is_behind)) return;
   plan.update.emplace();
   plan.update->state =
       state == UpdateState::kCompleted ? UpdateState::kUpdating : UpdateState::kRollingBack;
@@ -137,7 +137,7 @@ void plan_update(const Service& service, const Slots& slots, WallTime now, Servi
   const size_t most = how.parallelism == 0 ? slots.size() : how.parallelism;
   for (const Slot* slot : due) {
     if (busy++ >= most) break;
-    if (how.order == UpdateOrder::kStopFirst) {
+    if (stops_first(service)) {
       plan.stop.push_back(slot->old->id);
       continue;
     }

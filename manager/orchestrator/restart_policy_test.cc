@@ -185,7 +185,7 @@ TEST_F(RestartPolicyTest, TheWindowCountsMoreRestartsThanTheHistoryKeeps) {
   EXPECT_LE(tasks().size(), 12U) << "restarts before the window are forgotten";
   pass(60);
   EXPECT_EQ(restarts_when_failing_every(4, 30), 12);
-  Orchestrator next(store_, rng_);
+  Orchestrator next(store_, rng_, summarize);
   next.become_leader();
   EXPECT_TRUE(next.take_proposals(now_ + seconds(600)).empty()) << "a new leader agrees";
 }

@@ -4,14 +4,27 @@
 #include <map>
 #include <set>
 #include <span>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "manager/orchestrator/plan_tasks.h"
+#include "model/task_conditions.h"
 
 namespace shoal::manager {
 
 using SlotKey = std::pair<uint32_t, NodeId>;  // a number, or the node of a global service
+
+inline SlotKey key_of(const Service& service, const Task& task) {
+  return service.is_global() ? SlotKey(0, task.node_id) : SlotKey(task.slot, NodeId());
+}
+
+inline bool is_older(const Task& a, const Task& b) {
+  return std::tie(a.created_at, a.version, a.id) < std::tie(b.created_at, b.version, b.id);
+}
+
+// Returns true if a slot's task must have ended before its replacement starts.
+bool stops_first(const Service& service);
 
 struct Slot {
   const Task* old = nullptr;         // is to run, of another revision
@@ -26,16 +39,12 @@ struct Slot {
 
   bool runs() const {
     const Task* task = fresh != nullptr ? fresh : old;
-    return task != nullptr && task->status.state == TaskState::kRunning;
+    return task != nullptr && is_serving(task->status);
   }
   bool is_inhabited() const { return old != nullptr || fresh != nullptr; }
 };
 
 using Slots = std::map<SlotKey, Slot>;
-
-// Tasks whose node does not keep them are stopped by the way, and leave a slot that is free.
-Slots find_slots(const Service& service, std::span<const Task* const> tasks,
-                 const Surroundings& around, ServicePlan& plan);
 
 inline void look_at(ServicePlan& plan, WallTime time) {
   if (!plan.look_again || time < *plan.look_again) plan.look_again = time;

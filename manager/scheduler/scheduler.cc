@@ -199,6 +199,13 @@ std::string Scheduler::refuses(const NodeId& node, const Service& service,
   return "(" + obstacle->reason + ")" + (obstacle->remedy.empty() ? "" : ": " + obstacle->remedy);
 }
 
+std::string Scheduler::obstacle_on(const NodeId& node, const Service& service,
+                                   const TaskSpec& spec) const {
+  const auto found = loads_.find(node);
+  if (found == loads_.end()) return "removed from the cluster";
+  return why_not(found->second, service, spec).value_or(Obstacle()).reason;
+}
+
 Scheduler::Placed Scheduler::place(const Service& service, const TaskSpec& spec, size_t count,
                                    WallTime now) {
   std::vector<std::string> labels;

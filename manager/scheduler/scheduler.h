@@ -51,6 +51,8 @@ class Scheduler {
   Placed place(const Service& service, const TaskSpec& spec, size_t count, WallTime now);
   // Returns "" if a global service can have a task on the node, or else "(REASON): REMEDY".
   std::string refuses(const NodeId& node, const Service& service, const TaskSpec& spec) const;
+  // Returns "" if the node is suitable, or else only the reason.
+  std::string obstacle_on(const NodeId& node, const Service& service, const TaskSpec& spec) const;
 
  private:
   struct Load {

@@ -5,9 +5,9 @@ import json
 import struct
 
 from containers import main
-from docker_api import DockerTest
 from lab import wait_until
 from registry import PASSWORD, USER, Registry
+from slots import SlotsTest
 
 SECOND = 10 ** 9
 SCRIPT = "echo out; echo err >&2; trap exit TERM; sleep 999 & wait"
@@ -27,8 +27,7 @@ def simple(name, replicas=1, **container):
                                                **container}}}
 
 
-class Services(DockerTest):
-    HOSTS = 2
+class Services(SlotsTest):
 
     def create(self, spec):
         created = self.api("POST", "/services/create", spec)
@@ -279,6 +278,37 @@ class Services(DockerTest):
                               ("GET", "/tasks"), ("GET", "/tasks/a"), ("GET", "/tasks/a/logs")):
             with self.subTest(route):
                 self.assert_refused(worker.request(method, route), 503, "not a swarm manager")
+
+    def test_a_drain_and_a_removal_wait_for_the_task_to_exit(self):
+        self.database("--label", "com.docker.stack.namespace=app")
+        self.availability("h2", "drain")
+        self.wait_for_journal("h2-opens h2-closes h1-opens")
+        self.assertIn("data stayed behind on node h2 (volume data)", self.error())
+        self.follow(self.warning("volume-left-behind"))
+        self.wait_for_no_warning()
+        self.assertEqual(self.error(), "")
+
+        self.docker("service", "rm", "db")
+        # `docker stack rm --detach=false` polls this list.
+        wait_until(lambda: not self.tasks(label="com.docker.stack.namespace=app"), "no task")
+        self.assertEqual(self.journal(), "h2-opens h2-closes h1-opens h1-closes")
+
+    def test_a_stable_slot_waits_until_it_is_released(self):
+        address = self.database("--label", "shoal.stable=true")
+        self.availability("h2", "drain")
+        self.warning("slot-waiting")
+        error = wait_until(self.error, "the task says why it is pending")
+        self.assertIn("slot waits for node h2 (availability is drain)", error)
+        self.assertEqual(self.journal(), "h2-opens h2-closes")
+        self.follow(error)
+        self.wait_for_journal("h2-opens h2-closes h1-opens")
+        self.assertEqual(self.reachable_address(), address)
+        self.wait_for_no_warning()
+
+    def test_a_misplaced_label_is_refused(self):
+        spec = simple("misplaced", Labels={"shoal.stable": "true"})
+        self.assert_refused(self.api.request("POST", "/services/create", spec), 400,
+                            "deploy.labels")
 
 
 if __name__ == "__main__":

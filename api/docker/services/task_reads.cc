@@ -155,7 +155,9 @@ class TaskDocuments {
   Value status_of(const control::ListedTask& listed) {
     const services::TaskStatus& status = listed.task().status();
     const uint32_t state = status.state();
-    const bool is_error = !status.message().empty() && (state == kPending || state > kShutdown);
+    // A running task has a message only if something is wrong, and `service ps` shows only Err.
+    const bool is_error =
+        !status.message().empty() && (state == kPending || state == kRunning || state > kShutdown);
     std::string message = is_error ? "" : status.message();
     if (message.empty()) {
       message = state == kRunning    ? "started"

@@ -1,0 +1,82 @@
+#include "manager/control/service_slots.h"
+
+#include <algorithm>
+#include <map>
+#include <string>
+
+#include "manager/orchestrator/service_warnings.h"
+#include "manager/orchestrator/slot_homes.h"
+#include "model/service_labels.h"
+
+namespace shoal::manager::control {
+namespace {
+
+// A mistyped ID would release nothing, and the slot would go on waiting.
+Status check_releases(const Store& store, const ServiceLabels& labels, const Service& before,
+                      const SummarizeContainer& summarize) {
+  const std::vector<std::string> known = parse_service_labels(before.spec).released;
+  if (labels.released.empty() || labels.released == known) return ok_status();
+  const SlotHomes homes(store, before, summarize);
+  for (const std::string& prefix : labels.released) {
+    const auto is_named = [&](const Home& home) {
+      return home.task->id.view().starts_with(prefix);
+    };
+    const auto has_it = [&](const auto& slot) {
+      return std::ranges::any_of(slot.second, is_named);
+    };
+    if (std::ranges::count(known, prefix) != 0 || std::ranges::any_of(homes.all(), has_it)) {
+      continue;
+    }
+    return invalid_argument("cannot release task " + prefix + ", because it ties no slot of " +
+                            "service \"" + before.spec.name +
+                            "\" to a node: copy the command from `shoal service ps --no-trunc " +
+                            before.spec.name + "`");
+  }
+  return ok_status();
+}
+
+}  // namespace
+
+Status check_service_labels(const Store& store, const ServiceSpec& spec, const Service* before,
+                            const SummarizeContainer& summarize) {
+  std::vector<LabelProblem> known;
+  if (before != nullptr) {
+    known = find_label_problems(before->spec, summarize(before->spec.task).labels);
+  }
+  for (const LabelProblem& problem : find_label_problems(spec, summarize(spec.task).labels)) {
+    if (!problem.refused || std::ranges::count(known, problem) != 0) continue;
+    return invalid_argument(problem.cause + ": " + problem.remedy);
+  }
+  const ServiceLabels labels = parse_service_labels(spec);
+  const bool was_stable = before != nullptr && parse_service_labels(before->spec).stable;
+  if (const Node* older =
+          labels.stable && !was_stable ? node_without_stable_slots(store) : nullptr) {
+    return unimplemented("cannot use label shoal.stable, because node " +
+                         store.node_name(older->id) +
+                         " runs an older shoald: upgrade or remove it first");
+  }
+  return before == nullptr ? ok_status() : check_releases(store, labels, *before, summarize);
+}
+
+void note_left_data(const Store& store, const SummarizeContainer& summarize,
+                    std::vector<TaskView>& views) {
+  std::map<ServiceId, SlotHomes> by_service;
+  for (TaskView& view : views) {
+    Task& task = view.task;
+    const bool current = task.desired == TaskState::kRunning && !task.is_over() &&
+                         task.status.state != TaskState::kPending;
+    const Service* service = current ? store.service(task.service_id) : nullptr;
+    if (service == nullptr) continue;
+    const SlotHomes& homes =
+        by_service.try_emplace(service->id, store, *service, summarize).first->second;
+    std::vector<Home> left = homes.left_behind(task.slot);
+    // During a start-first update, the old task is still with its data.
+    std::erase_if(left, [&](const Home& home) { return home.task->node_id == task.node_id; });
+    if (left.empty()) continue;
+    std::string& message = task.status.message;
+    for (const Home& home : left) message += (message.empty() ? "" : "; ") + homes.describe(home);
+    message += ": to accept the move, run " + homes.release_command(left);
+  }
+}
+
+}  // namespace shoal::manager::control

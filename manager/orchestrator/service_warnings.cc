@@ -1,0 +1,72 @@
+#include "manager/orchestrator/service_warnings.h"
+
+#include <string>
+
+namespace shoal::manager {
+namespace {
+
+void warn_of_left_data(const Service& service, const SlotHomes& homes,
+                       std::vector<HealthWarning>& out) {
+  std::vector<Home> left;
+  std::string cause;
+  for (const auto& [slot, all] : homes.all()) {
+    for (const Home& home : homes.left_behind(slot)) {
+      left.push_back(home);
+      if (left.size() > kMaxSlotsInWarning) continue;
+      cause += (cause.empty() ? "task " : "; task ") + service.spec.name + "." +
+               std::to_string(slot) + " moved, and its " + homes.describe(home);
+    }
+  }
+  if (left.empty()) return;
+  if (left.size() > kMaxSlotsInWarning) {
+    cause += "; and " + std::to_string(left.size() - kMaxSlotsInWarning) + " more";
+  }
+  out.push_back({"volume-left-behind", cause,
+                 "copy the data, or move the task back with a constraint; to accept the move, "
+                 "which deletes no volume, run " +
+                     homes.release_command(left)});
+}
+
+}  // namespace
+
+HealthWarning waiting_slot_warning(const Store& store, const SlotHomes& homes, const Home& home,
+                                   const std::string& reason) {
+  std::string remedy = "let the slot move without its data with ";
+  // A reinstalled host has the same name, so only the operator can tell that the data is there.
+  const Node* namesake = homes.rejoined(home);
+  if (namesake != nullptr && namesake->status.state == NodeState::kReady &&
+      namesake->spec.availability == Availability::kActive) {
+    remedy = "a new node has that hostname; if it has the data, start the slot there with ";
+  } else if (store.node(home.task->node_id) != nullptr) {
+    remedy.insert(0, "bring the node back, or ");
+  }
+  return {"slot-waiting", "slot waits for node " + homes.node_name(home) + " (" + reason + ")",
+          remedy + homes.release_command({&home, 1})};
+}
+
+const Node* node_without_stable_slots(const Store& store) {
+  for (const Node* node : store.nodes()) {
+    if (node->description.state_version < kStableSlotsVersion) return node;
+  }
+  return nullptr;
+}
+
+std::vector<HealthWarning> service_warnings(const Store& store, const Service& service,
+                                            const SlotHomes& homes,
+                                            const Labels& container_labels) {
+  std::vector<HealthWarning> out;
+  const std::string subject = "service \"" + service.spec.name + "\": ";
+  for (const LabelProblem& problem : find_label_problems(service.spec, container_labels)) {
+    out.push_back({"service-label-ignored", subject + problem.cause, problem.remedy});
+  }
+  if (const Node* older = homes.stable() ? node_without_stable_slots(store) : nullptr) {
+    out.push_back({"service-label-ignored",
+                   subject + "label shoal.stable is not fully enforced, because node " +
+                       store.node_name(older->id) + " runs an older shoald",
+                   "upgrade or remove that node"});
+  }
+  warn_of_left_data(service, homes, out);
+  return out;
+}
+
+}  // namespace shoal::manager

@@ -1,0 +1,25 @@
+// The health warnings that the leader derives from the stored state of one service. Pure.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/types/health_warning.h"
+#include "manager/orchestrator/slot_homes.h"
+
+namespace shoal::manager {
+
+// A warning names this many slots of a service. `service ps` shows all of them.
+inline constexpr size_t kMaxSlotsInWarning = 3;
+
+std::vector<HealthWarning> service_warnings(const Store& store, const Service& service,
+                                            const SlotHomes& homes, const Labels& container_labels);
+
+// Explains why a stable slot has no running task. `reason` is why its node is unsuitable.
+HealthWarning waiting_slot_warning(const Store& store, const SlotHomes& homes, const Home& home,
+                                   const std::string& reason);
+
+// Returns a node whose shoald cannot keep the promises of shoal.stable, or null.
+const Node* node_without_stable_slots(const Store& store);
+
+}  // namespace shoal::manager
