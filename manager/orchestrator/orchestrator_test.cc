@@ -50,8 +50,10 @@ TEST_F(OrchestratorTest, TasksOfALostOrDrainedNodeAreElsewhere) {
   EXPECT_EQ(running().size(), 2U);
   EXPECT_FALSE(running().contains("h3"));
   set_availability("h2", Availability::kDrain);
+  const size_t before = store_.task_count();
   propose();
-  pass();
+  EXPECT_EQ(store_.task_count(), before) << "the old tasks have to stop first";
+  pass(2);
   EXPECT_EQ(running(), (Nodes{{"h1", 3}}));
 }
 
