@@ -12,7 +12,7 @@ shoal_library(base_template PURE
   DEPS base_types)
 shoal_library(base_ports PURE DEPS base_types)
 shoal_library(base_runtime SHELL
-  SOURCES runtime/crew.cc runtime/event_log.cc runtime/health.cc runtime/log.cc runtime/log_json.cc runtime/strand.cc runtime/files.cc runtime/pace.cc runtime/real_time.cc runtime/system_ports.cc
+  SOURCES runtime/crew.cc runtime/event_log.cc runtime/health.cc runtime/log.cc runtime/log_json.cc runtime/strand.cc runtime/files.cc runtime/mirrored_file.cc runtime/pace.cc runtime/real_time.cc runtime/system_ports.cc
   DEPS base_types base_codec base_ports base_crypto base_template Boost::headers shoal_spdlog Threads::Threads)
 
 set(version_source ${CMAKE_CURRENT_BINARY_DIR}/version.cc)
@@ -35,7 +35,7 @@ shoal_test(base_test EMULATED
           types/backoff_test.cc
           types/zoned_ip_test.cc
           codec/text_test.cc codec/json_test.cc codec/nearest_test.cc codec/compress_test.cc codec/call_frame_test.cc crypto/crypto_test.cc crypto/sealer_test.cc runtime/files_test.cc
-          runtime/crew_test.cc runtime/health_test.cc runtime/log_json_test.cc runtime/real_time_test.cc runtime/strand_test.cc
+          runtime/crew_test.cc runtime/health_test.cc runtime/log_json_test.cc runtime/mirrored_file_test.cc runtime/real_time_test.cc runtime/strand_test.cc
   ALONE runtime/pace_test.cc
   DEPS base_types base_codec base_json base_compress base_crypto base_runtime)
 shoal_test(base_unicode_test EMULATED SOURCES codec/unicode_test.cc DEPS base_codec)

@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "base/codec/shell_word.h"
 #include "model/ipam/subnet_index.h"
 
 namespace shoal::node::host_check {
@@ -32,17 +33,6 @@ constexpr size_t kMaxRouteLines = 8;
 
 bool is_one_of(const std::string& code, std::initializer_list<std::string_view> codes) {
   return std::ranges::find(codes, code) != codes.end();
-}
-
-std::string as_shell_word(const std::string& text) {
-  const auto plain = [](unsigned char each) {
-    return std::isalnum(each) != 0 ||
-           std::string_view("_-./=:").find(static_cast<char>(each)) != std::string_view::npos;
-  };
-  if (std::ranges::all_of(text, plain)) return text;
-  std::string out = "'";
-  for (const char each : text) out += each == '\'' ? "'\\''" : std::string(1, each);
-  return out + "'";
 }
 
 std::string size_text(uint64_t bytes) {
