@@ -1,7 +1,11 @@
 #include "node/identity.h"
 
+#include <filesystem>
+
+#include "base/codec/shell_word.h"
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/runtime/mirrored_file.h"
 #include "node/host_record.h"
 #include "node/tunnel_key.h"
 
@@ -43,6 +47,20 @@ AddressOrigin get_origin(ByteReader& in) {
   out.first = in.ip();
   out.setting = in.text(kMaxName);
   return out;
+}
+
+// shoald removes the cluster's files when it starts without an identity, so they move too.
+std::string lost_identity_remedy(const Paths& paths) {
+  const std::string aside = as_shell_word(aside_path(paths.state_dir + "/node"));
+  std::string files;
+  for (const std::string& file :
+       {state_file(paths.state_dir), paths.state_dir + "/attachments", paths.manager_dir()}) {
+    std::error_code error;
+    if (std::filesystem::exists(file, error)) files += as_shell_word(file) + " ";
+  }
+  return "restore it from a backup, or run `mkdir " + aside + "` and `mv " + files + aside +
+         "`, start shoald, and join the cluster again (on the only manager, restore a backup of "
+         "the cluster); volumes and standalone containers are kept";
 }
 
 }  // namespace
@@ -105,6 +123,29 @@ manager::IdentityFiles identity_files(const std::string& state_dir) {
   return {state_dir + "/node.crt", state_dir + "/node.key", state_dir + "/root.crt"};
 }
 
+Status repair_identity(const Paths& paths) {
+  const auto is_present = [](const std::string& file) {
+    std::error_code error;
+    return std::filesystem::exists(file, error);
+  };
+  const std::string path = state_file(paths.state_dir);
+  // Without an identity, the other files are the rest of an unfinished init, join or leave. If
+  // nothing is unfinished, the identity was lost.
+  const bool in_cluster =
+      !is_present(paths.unfinished()) && (is_present(paths.state_dir + "/attachments") ||
+                                          is_present(paths.manager_dir() + "/raft_member"));
+  if (!is_present(path) && !in_cluster) return ok_status();
+  const Result<std::string> repaired = MirroredFile(path).repair([&](const std::string& content) {
+    return status_of(decode_identity(as_bytes(content), path));
+  });
+  if (repaired) return ok_status();
+  const Error& error = repaired.error();
+  const bool missing = error.code == ErrorClass::kNotFound;
+  if (!missing && error.code != ErrorClass::kDataLoss) return error;
+  return data_loss((missing ? path + " (the identity of this node) is missing" : error.message) +
+                   ", and has no usable copy: " + lost_identity_remedy(paths));
+}
+
 Result<Identity> load_identity(const std::string& state_dir) {
   const std::string path = state_file(state_dir);
   const std::string file = SHOAL_TRY(read_file(path, kMaxFile));
@@ -119,16 +160,17 @@ Status write_identity_files(const std::string& state_dir, const Identity& identi
 }
 
 Status save_identity(const std::string& state_dir, const Identity& identity) {
-  SHOAL_TRY(write_file_atomic(state_file(state_dir), as_text(encode_identity(identity)), 0600));
+  SHOAL_TRY(MirroredFile(state_file(state_dir)).write(as_text(encode_identity(identity))));
   return write_identity_files(state_dir, identity);
 }
 
 void remove_identity(const std::string& state_dir) {
   const manager::IdentityFiles files = identity_files(state_dir);
-  // node.state first: without it the rest is only rubbish.
+  // node.state first, after its copy: without it the rest is only rubbish.
   for (const std::string& file :
-       {state_file(state_dir), tunnel_key_file(state_dir), host_record_file(state_dir),
-        files.private_key, files.certificate, files.root_certificate}) {
+       {MirroredFile::copy_of(state_file(state_dir)), state_file(state_dir),
+        tunnel_key_file(state_dir), host_record_file(state_dir), files.private_key,
+        files.certificate, files.root_certificate}) {
     const Status removed = remove_file(file);
     if (!removed)
       log::error("node", "cannot remove this node's identity error={}", removed.error().message);

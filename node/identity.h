@@ -3,7 +3,7 @@
 // <state dir>/node.state, a frame (worker/sandbox/state/frame.h), is the truth and the commit point
 // of init and join: a host that has it is a node. The PEM files beside it (node.crt, node.key,
 // root.crt) are written from it for gRPC, which follows them; they may be lost or half renewed
-// without harm.
+// without harm. node.state is a MirroredFile.
 #pragma once
 
 #include <string>
@@ -13,6 +13,7 @@
 #include "model/objects.h"
 #include "model/security/credentials.h"
 #include "node/addressing.h"
+#include "node/paths.h"
 #include "worker/sandbox/state/frame.h"
 
 namespace shoal::node {
@@ -40,6 +41,9 @@ Result<Identity> decode_identity(ByteView file, const std::string& path);
 
 manager::IdentityFiles identity_files(const std::string& state_dir);
 
+// Restores a damaged or lost node.state from its copy. Without a usable copy it changes nothing,
+// and returns kDataLoss with the commands that let the host start outside any cluster.
+Status repair_identity(const Paths& paths);
 // kNotFound: this host is not a node.
 Result<Identity> load_identity(const std::string& state_dir);
 // Replaces node.state, then the PEM files.

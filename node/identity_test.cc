@@ -50,6 +50,22 @@ TEST_F(IdentityFile, SavesLoadsAndRemoves) {
   EXPECT_TRUE(std::filesystem::is_empty(directory));
 }
 
+TEST_F(IdentityFile, ALostOneIsRestoredUnlessTheNodeHasLeft) {
+  const Paths paths{.state_dir = directory};
+  const std::string path = directory + "/node.state";
+  ASSERT_TRUE(save_identity(directory, example()).ok());
+  std::filesystem::resize_file(path, 10);
+  ASSERT_TRUE(repair_identity(paths).ok());
+  EXPECT_EQ(*load_identity(directory), example());
+  // An older daemon leaves the cluster, and does not know the copy.
+  std::filesystem::remove(path);
+  ASSERT_TRUE(repair_identity(paths).ok());
+  EXPECT_FALSE(std::filesystem::exists(path));
+  ASSERT_TRUE(write_file_atomic(directory + "/attachments", "").ok());
+  ASSERT_TRUE(repair_identity(paths).ok());
+  EXPECT_EQ(*load_identity(directory), example());
+}
+
 TEST_F(IdentityFile, VersionOneHasNoOrigins) {
   Identity old = example();
   old.advertise_origin = old.data_path_origin = {};

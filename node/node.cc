@@ -24,21 +24,6 @@ namespace shoal::node {
 namespace {
 
 constexpr char kLog[] = "node";
-// Without its identity a node's other files are the rest of something unfinished, and removed. Is
-// nothing unfinished, the identity was lost, and a manager's state is too dear to go with it.
-Status check_not_lost(const Paths& paths) {
-  std::error_code error;
-  if (std::filesystem::exists(paths.unfinished(), error)) return ok_status();
-  for (const std::string& rest :
-       {paths.state_dir + "/attachments", paths.manager_dir() + "/raft_member"}) {
-    if (!std::filesystem::exists(rest, error)) continue;
-    return data_loss(paths.state_dir + "/node.state (the identity of this node) is missing, but " +
-                     rest +
-                     " exists: restore node.state from a copy of the state directory, or move the "
-                     "state directory away and join the cluster again");
-  }
-  return ok_status();
-}
 
 // A node of a cluster has the directory from its first moment. Without it the node still starts,
 // because the managers list the leases that it must release.
@@ -157,10 +142,10 @@ Status Node::start() {
 }
 
 Status Node::start_cluster() {
+  SHOAL_TRY(repair_identity(paths_));
   Result<Identity> identity = load_identity(paths_.state_dir);
   if (!identity) {
     if (identity.error().code != ErrorClass::kNotFound) return identity.error();
-    SHOAL_TRY(check_not_lost(paths_));
     if (std::filesystem::exists(paths_.unfinished())) {
       log::warn(kLog, "cleaning up after an interrupted init, join or leave");
     }

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/runtime/files.h"
-#include "base/runtime/log.h"
+#include "base/runtime/mirrored_file.h"
 #include "worker/sandbox/state/frame.h"
 
 namespace shoal::node {
@@ -43,7 +43,7 @@ Result<crypto::SecretKey> load_or_make_tunnel_key(const std::string& state_dir, 
   const bool damaged =
       error.code == ErrorClass::kDataLoss || error.code == ErrorClass::kInvalidArgument;
   if (!damaged && error.code != ErrorClass::kNotFound) return error;
-  if (damaged) log::warn("node", "replacing the tunnel key error={}", error.message);
+  if (damaged) SHOAL_TRY(set_aside(tunnel_key_file(state_dir), "replacing the tunnel key"));
   crypto::SecretKey key;
   rng.fill(key);
   Bytes frame = worker::encode_frame(kKind, key);

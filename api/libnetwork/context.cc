@@ -3,9 +3,12 @@
 #include <poll.h>
 #include <sys/eventfd.h>
 
+#include <filesystem>
+
 #include "api/docker/http/connection.h"
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/runtime/mirrored_file.h"
 
 namespace shoal::api::libnetwork {
 
@@ -15,16 +18,16 @@ Result<std::unique_ptr<Context>> Context::load(const std::string& file,
   if (!stopping.valid()) return resource_exhausted("cannot create an eventfd: too many open files");
   std::unique_ptr<Context> context(new Context(file, std::move(stopping)));
   context->on_use_ = std::move(on_use);
-  const Result<std::string> text = read_file(file);
-  if (!text && text.error().code == ErrorClass::kNotFound) return context;
-  if (!text) return text.error();
-  auto networks = decode_networks(*text, docker::monotonic_now());
-  if (!networks) {
-    return data_loss(
-        "cannot read " + file + " (" + networks.error().message +
-        "): remove the file, restart shoald, and create Docker's shoal networks again");
-  }
-  context->inventory.networks = std::move(*networks);
+  // An older daemon removes the file with the last network, and leaves the copy.
+  if (std::error_code error; !std::filesystem::exists(file, error) && !error) return context;
+  const auto check = [&](const std::string& text) -> Status {
+    auto networks = decode_networks(text, docker::monotonic_now());
+    if (networks) context->inventory.networks = std::move(*networks);
+    if (networks || networks.error().code == ErrorClass::kUnimplemented) return status_of(networks);
+    return data_loss(file + " is damaged (" + networks.error().message + ")");
+  };
+  SHOAL_TRY(MirroredFile(file).repair_or_advise(
+      check, "restart shoald, and create Docker's shoal networks again"));
   return context;
 }
 
@@ -42,8 +45,8 @@ bool Context::sleep(Duration duration) const {
 
 Status Context::write_networks() {
   if (on_use_) on_use_(!inventory.networks.empty());
-  if (inventory.networks.empty()) return remove_file(file_);
-  return write_file_atomic(file_, encode_networks(inventory.networks));
+  if (inventory.networks.empty()) return MirroredFile(file_).remove();
+  return MirroredFile(file_).write(encode_networks(inventory.networks));
 }
 
 Status Context::save_network(const DockerNetwork& network) {

@@ -173,7 +173,9 @@ std::string encode_networks(const std::map<std::string, DockerNetwork>& networks
 Result<std::map<std::string, DockerNetwork>> decode_networks(std::string_view text, Instant now) {
   const JsonInput json = SHOAL_TRY(JsonInput::parse(text));
   if (const int64_t version = json["version"].int64(); version != kNetworksFileVersion) {
-    return data_loss("unsupported format version " + std::to_string(version));
+    const std::string message = "unsupported format version " + std::to_string(version);
+    if (version < kNetworksFileVersion) return data_loss(message);
+    return unimplemented("a newer shoald stored Docker's networks: " + message);
   }
   std::map<std::string, DockerNetwork> networks;
   for (const JsonInput& item : json["networks"].items()) {

@@ -8,9 +8,8 @@ from advice import follow, remedy, warnings
 from lab import ClusterTest, main, wait_until
 from workload import Workload
 
-LOST = "(the identity of this node) is missing"
-DAMAGED = "is damaged: restore it from a backup"
 MANAGER = "run `shoal-state reset-manager "
+DAMAGED = "and has no usable copy: restore it from a backup, or run `"
 
 
 def truncate(path):
@@ -23,14 +22,18 @@ def flip(path):
     path.write_bytes(content)
 
 
+def flip_with_copy(path):
+    flip(path)
+    flip(path.with_name(path.name + ".copy"))
+
+
 # (file, what happens to it, what the daemon says when it does not start; "" when it goes on)
 CASES = [
-    ("node.state", truncate, DAMAGED), ("node.state", flip, DAMAGED),
-    ("node.state", os.unlink, LOST),
-    ("attachments", truncate, DAMAGED), ("attachments", flip, DAMAGED),
-    ("attachments", os.unlink, ""),
-    ("overlay_endpoints/*", truncate, "is damaged: remove that file"),
-    ("overlay_endpoints/*", flip, "is damaged: remove that file"),
+    ("node.state", truncate, ""), ("node.state", os.unlink, ""),
+    ("node.state", flip_with_copy, DAMAGED),
+    ("local_networks", truncate, ""), ("local_networks", flip_with_copy, DAMAGED),
+    ("attachments", truncate, ""), ("attachments", flip, ""), ("attachments", os.unlink, ""),
+    ("overlay_endpoints/*", truncate, ""), ("overlay_endpoints/*", flip, ""),
     ("cluster.cache", truncate, ""), ("cluster.cache", flip, ""), ("cluster.cache", os.unlink, ""),
     ("node.crt", truncate, ""), ("node.key", flip, ""), ("root.crt", os.unlink, ""),
     ("tunnel.key", truncate, ""), ("tunnel.key", flip, ""), ("tunnel.key", os.unlink, ""),
@@ -166,7 +169,8 @@ class Damage(ClusterTest):
         self.assertIn("inactive", self.lab.shoal("h2", "status").stdout)
         left = self.lab.on("h2", "find", "/var/lib/shoal", "-type", "f").stdout.split()
         # The host's own networks are there before any cluster.
-        self.assertEqual(set(left) - {"/var/lib/shoal/local_networks"}, {"/var/lib/shoal/lock"})
+        own = {"/var/lib/shoal/local_networks", "/var/lib/shoal/local_networks.copy"}
+        self.assertEqual(set(left) - own, {"/var/lib/shoal/lock"})
 
     def test_a_disk_that_fills_up_at_any_moment_of_an_init(self):
         """Certificates, the raft log, the tables: whatever does not fit, nothing is left of it."""

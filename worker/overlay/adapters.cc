@@ -2,6 +2,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/runtime/mirrored_file.h"
 #include "base/runtime/pace.h"
 #include "vxlan/filter/dns_table.h"
 #include "worker/kernel/namespace_check.h"
@@ -109,17 +110,20 @@ Result<StateDirectory::Loaded> StateDirectory::load(const std::string& directory
   out.state = SHOAL_TRY(overlay_files::load(directory));
   const std::string cache = cache_file(directory);
   const Result<std::string> cluster = read_file(cache, kMaxCacheFile);
-  if (cluster) {
-    auto decoded = decode_cache(as_bytes(*cluster), cache);
-    // The managers say it again; until then what is attached stays as it is.
-    if (!decoded) {
-      log::warn("state", "ignoring a damaged assignment cache and waiting for the managers file={}",
-                cache);
-    } else {
-      out.cluster = std::move(*decoded);
-    }
-  } else if (cluster.error().code != ErrorClass::kNotFound) {
-    return cluster.error();
+  if (!cluster && cluster.error().code == ErrorClass::kNotFound) return out;
+  // A file beyond the size limit is damaged too.
+  if (!cluster && cluster.error().code != ErrorClass::kInvalidArgument) return cluster.error();
+  auto decoded =
+      cluster ? decode_cache(as_bytes(*cluster), cache) : Result<CachedCluster>(cluster.error());
+  if (decoded) {
+    out.cluster = std::move(*decoded);
+    return out;
+  }
+  // The managers say it again; until then what is attached stays as it is.
+  log::warn("state", "ignoring a damaged assignment cache and waiting for the managers file={}",
+            cache);
+  if (decoded.error().code != ErrorClass::kUnimplemented) {
+    (void)set_aside(cache, "shoald creates it again");
   }
   return out;
 }

@@ -5,6 +5,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/runtime/mirrored_file.h"
 
 namespace shoal::worker {
 namespace {
@@ -31,9 +32,41 @@ Status remove_directory(const std::string& path) {
   return ok_status();
 }
 
+MirroredFile record_file(const std::string& directory, const std::string& id) {
+  return {directory + "/" + id, MirroredFile::copy_of(directory) + "/" + id};
+}
+
+// An intent is rolled back in any case, so it needs no copy.
 Status write_record(const std::string& directory, const Attachment& attachment) {
-  return write_file_atomic(directory + "/" + attachment.endpoint.id.str(),
-                           as_text(encode_attachment(attachment)), 0600, Outlives::kProcess);
+  const std::string id = attachment.endpoint.id.str();
+  const Bytes content = encode_attachment(attachment);
+  if (attachment.phase == Attachment::Phase::kAttached) {
+    return record_file(directory, id).write(as_text(content), Outlives::kProcess);
+  }
+  SHOAL_TRY(remove_file(MirroredFile::copy_of(directory) + "/" + id));
+  return write_file_atomic(directory + "/" + id, as_text(content), 0600, Outlives::kProcess);
+}
+
+Result<Attachment> decode_record(const std::string& content, const std::filesystem::path& file) {
+  Attachment record = SHOAL_TRY(decode_attachment(as_bytes(content), file.string()));
+  if (record.endpoint.id.str() == file.filename().string()) return record;
+  return data_loss(file.string() + " contains the record of another endpoint");
+}
+
+Status repair_record(const std::filesystem::path& file) {
+  const Result<std::string> repaired =
+      record_file(file.parent_path(), file.filename()).repair([&](const std::string& content) {
+        return status_of(decode_record(content, file));
+      });
+  if (repaired || repaired.error().code != ErrorClass::kDataLoss) return status_of(repaired);
+  std::error_code error;
+  if (std::filesystem::file_size(file, error) != 0) {
+    return set_aside(
+        file, "its endpoint is detached, so connect the container again or replace the task");
+  }
+  log::warn("sandbox", "removing an endpoint record that a power failure emptied file={}",
+            file.string());
+  return remove_file(file);
 }
 
 std::string epoch_path(const std::string& state_dir) { return state_dir + "/attachments"; }
@@ -46,6 +79,9 @@ struct EpochFile {
 Result<EpochFile> read_epoch_file(const std::string& state_dir) {
   const std::string path = epoch_path(state_dir);
   const Result<std::string> file = read_file(path, kMaxRecordFile);
+  if (!file && file.error().code == ErrorClass::kInvalidArgument) {
+    return data_loss(path + " is damaged: it is too large");
+  }
   if (!file && file.error().code != ErrorClass::kNotFound) return file.error();
   // A power failure can leave the file empty. The clock then supplies the epoch.
   if (!file || file->empty()) return EpochFile();
@@ -71,7 +107,7 @@ Status migrate_records(const std::string& state_dir, uint64_t epoch,
   const std::string directory = overlay_files::endpoints_path(state_dir);
   // After an interrupted migration, the older shoald may have run again and removed endpoints.
   SHOAL_TRY(remove_directory(directory));
-  SHOAL_TRY(make_directories(directory));
+  SHOAL_TRY(EndpointDirectory::prepare(directory));
   for (const auto& [id, record] : records) SHOAL_TRY(write_record(directory, record));
   SHOAL_TRY(overlay_files::write_epoch(state_dir, epoch));
   log::info("sandbox", "migrated overlay endpoints to one file each records={}", records.size());
@@ -81,18 +117,19 @@ Status migrate_records(const std::string& state_dir, uint64_t epoch,
 }  // namespace
 
 Status EndpointDirectory::prepare(const std::string& path) {
+  const std::string copies = MirroredFile::copy_of(path);
   SHOAL_TRY(make_directories(path));
+  (void)make_directories(copies);  // A full disk must not prevent a start.
   const std::vector<std::filesystem::path> files = SHOAL_TRY(list_directory(path));
   for (const std::filesystem::path& file : files) {
-    std::error_code error;  // load() reports a file that cannot be read
-    const bool emptied =
-        is_id(file.filename().string()) && std::filesystem::file_size(file, error) == 0;
-    if (emptied) {
-      log::warn("sandbox", "removing an endpoint record that a power failure emptied file={}",
-                file.string());
-    }
+    if (is_id(file.filename().string())) SHOAL_TRY(repair_record(file));
     // write_file_atomic() writes to a file with this extension first.
-    if (emptied || file.extension() == ".new") SHOAL_TRY(remove_file(file.string()));
+    if (file.extension() == ".new") SHOAL_TRY(remove_file(file.string()));
+  }
+  const std::vector<std::filesystem::path> copied = SHOAL_TRY(list_directory(copies));
+  for (const std::filesystem::path& copy : copied) {
+    std::error_code error;
+    if (!std::filesystem::exists(path / copy.filename(), error)) SHOAL_TRY(remove_file(copy));
   }
   return ok_status();
 }
@@ -105,9 +142,7 @@ Result<EndpointRecords> EndpointDirectory::load(const std::string& path) {
     if (!is_id(name)) continue;
     const std::string content = SHOAL_TRY(read_file(file.string(), kMaxRecordFile));
     if (content.empty()) continue;
-    Attachment record = SHOAL_TRY(decode_attachment(as_bytes(content), file.string()));
-    if (record.endpoint.id.str() != name)
-      return data_loss(file.string() + " contains the record of another endpoint");
+    Attachment record = SHOAL_TRY(decode_record(content, file));
     out.emplace(EndpointId(name), std::move(record));
   }
   return out;
@@ -129,7 +164,7 @@ void EndpointDirectory::save_endpoint(Attachment attachment, std::function<void(
 }
 
 void EndpointDirectory::forget_endpoint(const EndpointId& id, std::function<void(Status)> done) {
-  run([path = path_ + "/" + id.str()] { return remove_file(path); }, std::move(done));
+  run([file = record_file(path_, id.str())] { return file.remove(); }, std::move(done));
 }
 
 namespace overlay_files {
@@ -147,6 +182,15 @@ Result<OverlayRecords> load(const std::string& state_dir) {
 }
 
 Status prepare(const std::string& state_dir) {
+  if (const auto found = read_epoch_file(state_dir);
+      !found && found.error().code == ErrorClass::kDataLoss) {
+    std::error_code error;
+    const bool migrated = std::filesystem::exists(endpoints_path(state_dir), error);
+    SHOAL_TRY(set_aside(epoch_path(state_dir),
+                        migrated
+                            ? "shoald creates it again"
+                            : "this host's overlay endpoints are detached, so attach them again"));
+  }
   const EpochFile file = SHOAL_TRY(read_epoch_file(state_dir));
   if (!file.unmigrated) return EndpointDirectory::prepare(endpoints_path(state_dir));
   const Status migrated = migrate_records(state_dir, file.epoch, *file.unmigrated);
@@ -167,6 +211,7 @@ bool are_lost(const std::string& state_dir) {
 }
 
 Status remove(const std::string& state_dir) {
+  SHOAL_TRY(remove_directory(MirroredFile::copy_of(endpoints_path(state_dir))));
   SHOAL_TRY(remove_directory(endpoints_path(state_dir)));
   return remove_file(epoch_path(state_dir));
 }

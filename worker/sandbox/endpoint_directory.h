@@ -2,7 +2,8 @@
 // named by the endpoint's ID. Files are written on a separate thread and replaced atomically.
 //
 // The state directory has "local_endpoints/" and "overlay_endpoints/". They are separate because
-// leaving a cluster removes the second as a whole.
+// leaving a cluster removes the second as a whole. The records of attached endpoints have copies
+// (MirroredFile) in a directory with the suffix ".copy".
 #pragma once
 
 #include <string>
@@ -15,8 +16,9 @@ namespace shoal::worker {
 
 class EndpointDirectory final : public EndpointStore {
  public:
-  // Creates the directory, and removes the files that a crash left unfinished or a power failure
-  // left empty. It blocks, and must run before an EndpointDirectory uses the path.
+  // Creates the directory, and removes the files that a crash left unfinished. A damaged record is
+  // restored from its copy, or moved aside. It blocks, and must run before an EndpointDirectory
+  // uses the path.
   static Status prepare(const std::string& path);
   // Blocks and changes nothing. A missing directory is empty. A damaged file is kDataLoss.
   static Result<EndpointRecords> load(const std::string& path);
@@ -45,7 +47,7 @@ namespace overlay_files {
 std::string endpoints_path(const std::string& state_dir);
 // Reads either format and changes nothing. A pending release of format 1 becomes an intent.
 Result<OverlayRecords> load(const std::string& state_dir);
-// Migrates format 1 and prepares the directory.
+// Moves a damaged "attachments" aside, migrates format 1 and prepares the directory.
 Status prepare(const std::string& state_dir);
 Status write_epoch(const std::string& state_dir, uint64_t epoch);
 // Tells whether the endpoint records are missing in both formats.

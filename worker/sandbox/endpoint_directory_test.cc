@@ -121,11 +121,34 @@ TEST_F(Migration, AFailureKeepsTheReleasedFile) {
   expect_released_state();
 }
 
-TEST_F(Migration, ADamagedFileIsRefusedAndKept) {
+TEST_F(Migration, ADamagedFileIsMovedAside) {
   released_[40] ^= 1;
   write(file_, released_);
-  EXPECT_EQ(overlay_files::prepare(state_).error().code, ErrorClass::kDataLoss);
-  EXPECT_EQ(*read_file(file_), released_);
+  EXPECT_EQ(overlay_files::load(state_).error().code, ErrorClass::kDataLoss);
+  ASSERT_TRUE(overlay_files::prepare(state_).ok());
+  EXPECT_EQ(*read_file(file_ + ".damaged"), released_);
+}
+
+TEST_F(Migration, RecordsSurviveADamagedEpochFile) {
+  ASSERT_TRUE(overlay_files::prepare(state_).ok());
+  std::filesystem::resize_file(file_, 10);
+  ASSERT_TRUE(overlay_files::prepare(state_).ok());
+  EXPECT_EQ(overlay_files::load(state_)->attachments.size(), 3U);
+}
+
+TEST_F(Migration, ADamagedRecordIsRestoredOrMovedAside) {
+  ASSERT_TRUE(overlay_files::prepare(state_).ok());
+  const std::string record = records_ + "/" + kAttachedId;
+  for (const char* damaged : {"garbage", ""}) {
+    write(record, damaged);
+    ASSERT_TRUE(overlay_files::prepare(state_).ok());
+    expect_released_state();
+  }
+  write(record, "garbage");
+  write(records_ + ".copy/" + kAttachedId, "garbage");
+  ASSERT_TRUE(overlay_files::prepare(state_).ok());
+  EXPECT_FALSE(overlay_files::load(state_)->attachments.contains(EndpointId(kAttachedId)));
+  EXPECT_EQ(*read_file(record + ".damaged.3"), "garbage");
 }
 
 TEST_F(Migration, RecordsSurviveAnEmptiedEpochFile) {

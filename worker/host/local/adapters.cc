@@ -1,6 +1,7 @@
 #include "worker/host/local/adapters.h"
 
 #include "base/runtime/log.h"
+#include "base/runtime/mirrored_file.h"
 
 namespace shoal::worker {
 namespace {
@@ -109,7 +110,7 @@ PiledFile::~PiledFile() {
   alive_.reset();
   if (!waiting_) return;
   thread_.post([path = path_, outlives = outlives_, encode = std::move(waiting_)] {
-    const Status written = write_file_atomic(path, as_text(encode()), 0600, outlives);
+    const Status written = MirroredFile(path).write(as_text(encode()), outlives);
     if (!written)
       log::error("local", "cannot persist local network state error={}", written.error().message);
   });
@@ -129,7 +130,7 @@ void PiledFile::write_next() {
   thread_.post(
       [this, dones, encode = std::exchange(waiting_, nullptr), alive = std::weak_ptr<int>(alive_)] {
         const Bytes file = encode();
-        const Status written = write_file_atomic(path_, as_text(file), 0600, outlives_);
+        const Status written = MirroredFile(path_).write(as_text(file), outlives_);
         strand_.post([this, dones, alive, written] {
           if (alive.expired()) return;
           writing_ = false;
@@ -144,6 +145,12 @@ LocalDirectory::LocalDirectory(const std::string& directory, Strand& strand)
       endpoints_(endpoints_directory(directory), "shoal-localend", strand) {}
 
 Status LocalDirectory::prepare(const std::string& directory) {
+  const std::string path = networks_file(directory);
+  const auto check = [&path](const std::string& content) {
+    return status_of(decode_local(as_bytes(content), path));
+  };
+  SHOAL_TRY(MirroredFile(path).repair_or_advise(
+      check, "start shoald, create the local networks again, and restart their containers"));
   return EndpointDirectory::prepare(endpoints_directory(directory));
 }
 

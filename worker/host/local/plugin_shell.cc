@@ -2,6 +2,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/runtime/mirrored_file.h"
 
 namespace shoal::worker {
 namespace {
@@ -22,6 +23,12 @@ Result<plugin::Ledger> PluginShell::load(const std::string& state_dir) {
 
 Result<std::unique_ptr<PluginShell>> PluginShell::open(const std::string& state_dir,
                                                        Strand& strand) {
+  const std::string path = path_of(state_dir);
+  const auto check = [&path](const std::string& content) {
+    return status_of(plugin::decode_ledger(as_bytes(content), path));
+  };
+  SHOAL_TRY(MirroredFile(path).repair_or_advise(
+      check, "start shoald, and release by hand what plugins hold for networks that you remove"));
   plugin::Ledger ledger = SHOAL_TRY(load(state_dir));
   return std::unique_ptr<PluginShell>(new PluginShell(state_dir, strand, std::move(ledger)));
 }

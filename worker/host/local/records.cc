@@ -8,10 +8,7 @@
 namespace shoal::worker {
 namespace {
 
-constexpr FrameKind kKind{{'S', 'H', 'L', 'N'},
-                          1,
-                          "the local networks of this host",
-                          "restore it from a backup, or remove it and recreate the networks"};
+constexpr FrameKind kKind{{'S', 'H', 'L', 'N'}, 1, "the local networks of this host"};
 constexpr size_t kMaxNetworkSize = 1U << 20;  // labels and options are bounded far below
 
 }  // namespace

@@ -30,11 +30,7 @@ struct Entry {
 // By the id of the network or endpoint.
 using Ledger = std::map<std::string, Entry>;
 
-inline constexpr FrameKind kLedgerKind{
-    {'S', 'H', 'P', 'L'},
-    2,
-    "the plugin allocation journal",
-    "remove it, then manually release what plugins still hold for networks that no longer exist"};
+inline constexpr FrameKind kLedgerKind{{'S', 'H', 'P', 'L'}, 2, "the plugin allocation journal"};
 
 Bytes encode_ledger(const Ledger& ledger);
 Result<Ledger> decode_ledger(ByteView file, const std::string& path);

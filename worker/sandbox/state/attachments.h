@@ -90,7 +90,7 @@ inline constexpr FrameKind kEndpointKind{
     {'S', 'H', 'L', 'E'},
     1,
     "the record of an endpoint",
-    "remove that file; shoald then cleans up the rest of the endpoint"};
+    "shoald restores it from its copy when it starts, or detaches the endpoint"};
 // Format 2 begins with the owner's fields. A record without an owner stays in format 1, which an
 // older shoald can read.
 inline constexpr FrameKind kOwnedEndpointKind{kEndpointKind.magic, 2, kEndpointKind.noun,

@@ -23,8 +23,8 @@ Bytes encode_frame(const FrameKind& kind, ByteView payload) {
 }
 
 Result<Bytes> decode_frame(const FrameKind& kind, ByteView file, const std::string& path) {
-  const Error damaged =
-      data_loss(path + " (" + std::string(kind.noun) + ") is damaged: " + std::string(kind.remedy));
+  const Error damaged = data_loss(path + " (" + std::string(kind.noun) + ") is damaged" +
+                                  (kind.remedy.empty() ? "" : ": " + std::string(kind.remedy)));
   if (file.size() < kHeaderSize + kTrailerSize) return damaged;
   const ByteView body = file.first(file.size() - kTrailerSize);
   ByteReader trailer(file.last(kTrailerSize));

@@ -3,7 +3,7 @@
 //   magic 4 | version u16 | payload size u32 | payload | crc32c u32 of all before it
 //
 // A file is written in one step (write_file_atomic), so a bad frame means a damaged disk or a
-// foreign file, never a crash: the daemon refuses to start from it rather than forget what it did.
+// foreign file, never a crash. The file's owner restores or rebuilds it, or names a remedy.
 #pragma once
 
 #include <array>
@@ -18,10 +18,8 @@ namespace shoal::worker {
 struct FrameKind {
   std::array<char, 4> magic{};
   uint16_t version = 1;
-  std::string_view noun;  // what the file is, for people: "attachments of this node"
-  // What to do when it is damaged.
-  std::string_view remedy =
-      "restore it from a backup, or remove the state directory and let this node join again";
+  std::string_view noun;      // what the file is, for people: "attachments of this node"
+  std::string_view remedy{};  // What to do when it is damaged, if that is always the same.
 };
 
 Bytes encode_frame(const FrameKind& kind, ByteView payload);
