@@ -201,7 +201,7 @@ void remove_run_dir(const Paths& paths, ErrorList& errors) {
   // Another daemon may be serving this socket, and then it stays.
   (void)api::docker::remove_stale_socket(api::libnetwork::kDefaultPluginSocket);
   collect(worker::HostShutdown(paths.run_dir).cancel(), "record of a shutdown", errors);
-  fs::remove_all(paths.spool_dir(), error);
+  api::docker::remove_spooled_bodies(paths.spool_dir());
   fs::remove_all(paths.run_dir + "/floating", error);
   for (const char* each : {"/names", "/netns", ""}) rmdir((paths.run_dir + each).c_str());
 }

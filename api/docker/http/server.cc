@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <condition_variable>
@@ -156,6 +157,15 @@ class Server::Impl {
   std::vector<pthread_t> unjoined_;
 };
 
+void remove_spooled_bodies(const std::string& spool_dir) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(spool_dir, error), end; !error && at != end;
+       at.increment(error)) {
+    if (at->path().filename().string().starts_with("body-")) (void)remove_file(at->path());
+  }
+  rmdir(spool_dir.c_str());
+}
+
 Server::Server(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 Server::~Server() = default;
@@ -168,8 +178,7 @@ Result<std::unique_ptr<Server>> Server::open(const std::string& socket,
   if (!context.stopping.valid()) {
     return resource_exhausted("cannot create an eventfd: too many open files");
   }
-  std::error_code ignored;
-  std::filesystem::remove_all(spool_dir, ignored);
+  remove_spooled_bodies(spool_dir);
   SHOAL_TRY(remove_stale_socket(socket));
   auto listener = SHOAL_TRY(Listener::open_unix(socket, kMaxConnections, kSpareDescriptors));
   return std::unique_ptr<Server>(new Server(

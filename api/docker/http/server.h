@@ -16,12 +16,15 @@ namespace shoal::api::docker {
 // Removes a socket that an earlier daemon left. Returns kAlreadyExists if a program listens on it.
 Status remove_stale_socket(const std::string& path);
 
+// Removes the request bodies that an earlier daemon left in `spool_dir`, and no other file.
+void remove_spooled_bodies(const std::string& spool_dir);
+
 class Server {
  public:
   // Compose holds two streams for each container, and `docker stats` holds one.
   static constexpr size_t kMaxConnections = 2048;
 
-  // Creates the socket, and empties `spool_dir`. Connections wait until start().
+  // Creates the socket, and cleans up `spool_dir`. Connections wait until start().
   static Result<std::unique_ptr<Server>> open(const std::string& socket,
                                               const std::string& spool_dir, Router router);
   // Ends all requests, waits for their threads and removes the socket.
