@@ -78,6 +78,16 @@ void take_out(Attachments& all, size_t index) {
   all.erase(all.begin() + static_cast<ptrdiff_t>(index));
 }
 
+// The settings that a request leaves out stay as they were.
+void replace_settings(const common::EndpointSpec& requested, common::EndpointSpec& spec) {
+  std::vector<const google::protobuf::FieldDescriptor*> fields;
+  common::EndpointSpec::GetReflection()->ListFields(requested, &fields);
+  for (const google::protobuf::FieldDescriptor* field : fields) {
+    if (field->is_repeated()) common::EndpointSpec::GetReflection()->ClearField(&spec, field);
+  }
+  spec.MergeFrom(requested);
+}
+
 control::AttachRequest request_of(const containers::ContainerSpec& spec, const Attachments& all,
                                   size_t index, uint32_t pid) {
   control::AttachRequest request;
@@ -130,8 +140,9 @@ Status Containers::link_names(const Ptr& of, uint32_t pid) const {
       names + "/" + std::to_string(space.st_dev) + "-" + std::to_string(space.st_ino);
   const std::string target = directory_of(of) + "/names";
   if (symlink(target.c_str(), link.c_str()) == 0) return ok_status();
-  // The first of this host, or a namespace before it had that number.
   std::error_code error;
+  if (std::filesystem::read_symlink(link, error) == target) return ok_status();
+  // The first of this host, or a namespace before it had that number.
   std::filesystem::create_directories(names, error);
   std::filesystem::remove_all(link, error);
   std::filesystem::create_directory_symlink(target, link, error);
@@ -353,17 +364,29 @@ Result<control::AttachResponse> Containers::connect_now(
                      " is already connected to that network: see `shoal inspect`");
   Attachments all = attachments_of(before.spec());
   if (before.status().pid() == 0) SHOAL_TRY(find_network(request.network()));
-  for (const containers::Attachment& each : all) {
-    if (is_same_network(each.network(), request.network())) return already;
+  const auto same = std::ranges::find_if(all, [&](const containers::Attachment& each) {
+    return is_same_network(each.network(), request.network());
+  });
+  const bool reconnects = same != all.end();
+  int index = static_cast<int>(same - all.begin());
+  if (reconnects) {
+    // A running container loses its endpoint when the managers drop it, as after a restore.
+    if (index >= before.status().endpoints_size()) return already;
+    const auto found = find_endpoint(request.network(), before.status().endpoints(index).id());
+    if (found || found.error().code != ErrorClass::kNotFound) return already;
+    replace_settings(request.spec(), *same->mutable_spec());
+  } else {
+    all.emplace_back().set_network(request.network());
+    *all.back().mutable_spec() = request.spec();
+    if (all[0].network() == kNoNetwork) take_out(all, 0);
+    index = static_cast<int>(all.size()) - 1;
   }
-  all.emplace_back().set_network(request.network());
-  *all.back().mutable_spec() = request.spec();
-  if (all[0].network() == kNoNetwork) take_out(all, 0);
   control::AttachResponse response;
   if (const uint32_t pid = before.status().pid(); pid != 0) {
-    if (all.size() == 1) SHOAL_TRY(link_names(of, pid));
+    // The link goes with the last endpoint, and the record may list endpoints that are gone.
+    SHOAL_TRY(link_names(of, pid));
     control::AttachRequest own =
-        request_of(before.spec(), share_out(all, true), all.size() - 1, pid);
+        request_of(before.spec(), share_out(all, true), static_cast<size_t>(index), pid);
     own.set_ifname(request.ifname());
     response = SHOAL_TRY(attach_one(std::move(own), deadline));
     for (const common::Endpoint& endpoint : before.status().endpoints()) {
@@ -372,7 +395,10 @@ Result<control::AttachResponse> Containers::connect_now(
   }
   lock.lock();
   of->record.mutable_spec()->mutable_networks()->Assign(all.begin(), all.end());
-  if (response.has_endpoint()) *of->record.mutable_status()->add_endpoints() = response.endpoint();
+  if (response.has_endpoint()) {
+    containers::ContainerStatus& status = *of->record.mutable_status();
+    *(reconnects ? status.mutable_endpoints(index) : status.add_endpoints()) = response.endpoint();
+  }
   lock.unlock();
   note_networks(of);
   lock.lock();
