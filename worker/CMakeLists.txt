@@ -173,7 +173,7 @@ shoal_library(worker_runtime SHELL
   SOURCES runtime/containers.cc runtime/containers_adopt.cc runtime/container_record.cc runtime/health_output.cc
           runtime/containerd.cc runtime/container_spec.cc runtime/host_files.cc
           runtime/apparmor.cc runtime/containers_host.cc runtime/host_devices.cc runtime/mount_namespace.cc
-          runtime/volume_device.cc runtime/volume_size.cc runtime/containers_size.cc runtime/containers_shutdown.cc
+          runtime/volume_device.cc runtime/volume_record.cc runtime/volume_size.cc runtime/containers_size.cc runtime/containers_shutdown.cc
           runtime/containers_logs.cc runtime/given_files.cc runtime/containers_run.cc runtime/containers_networks.cc
           runtime/containers_exec.cc runtime/containers_health.cc runtime/containers_volumes.cc runtime/volumes.cc
           runtime/docker_socket.cc runtime/image_names.cc runtime/image_root.cc

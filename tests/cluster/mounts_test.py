@@ -109,6 +109,15 @@ class Mounts(ContainerdTest):
         self.shoal("rm", "-v", "db")
         self.assertCountEqual(self.volumes(), [kept, shared, "named"])
 
+    def test_restored_files_are_adopted_and_get_none_of_the_images(self):
+        self.shoal("volume", "create", "orders")
+        data = Path(self.inspect("volume", "inspect", "orders")["Mountpoint"])
+        self.shoal("volume", "rm", "orders")
+        data.mkdir(parents=True)
+        (data / "table").write_text("precious")
+        self.assertEqual(self.once("-u", "root", "-v", "orders:/data", image="db",
+                                   script="cat /data/*"), "precious")
+
     def test_rm_flag_covers_a_container_that_exits_without_a_daemon(self):
         self.start("job", "--rm", image="db")
         self.assertEqual(len(self.volumes()), 1)

@@ -1,5 +1,6 @@
 """containerd's limits and events, and the cleanup of what a killed daemon left half-done."""
 import os
+import re
 import signal
 from pathlib import Path
 
@@ -48,6 +49,28 @@ class Restarts(OneHostTest):
         self.assertEqual(self.snapshots(), before)
         left = {path.name for path in self.directory.iterdir()}
         self.assertEqual(left & {kept, orphan, only_directory, "notes"}, {kept, "notes"})
+
+    def test_only_a_marked_removal_deletes_the_files_of_a_container_without_a_record(self):
+        def run_once(name, script):
+            container = self.shoal("create", "--name", name, *NO_NETWORK, "box", "sh", "-c",
+                                   script).stdout.strip()
+            self.shoal("start", name)
+            self.shoal("wait", name)
+            return container
+        lost, removed = run_once("lost", "echo log"), run_once("removed", "echo log")
+        self.lab("kill", "h1")
+        written = "d" * 64
+        self.ctr("snapshots", "prepare", written, self.snapshots()[lost][0])
+        self.addCleanup(self.ctr, "snapshots", "rm", written)
+        upper = re.search("upperdir=([^,]+)", self.ctr("snapshots", "mounts", "/mnt", written))
+        Path(upper[1], "table").write_text("precious")
+        self.ctr("containers", "rm", lost, removed)
+        (self.directory / removed / "removed").touch()
+        self.lab("start", "h1")
+        self.assertEqual(self.names(), [])
+        self.assertTrue((self.directory / lost / "log/log").exists())
+        self.assertIn(written, self.snapshots())
+        self.assertFalse((self.directory / removed).exists())
 
     def test_a_container_that_shoal_cannot_read_keeps_its_directory(self):
         foreign = "c" * 64

@@ -4,6 +4,7 @@ to a container that runs already."""
 import json
 import subprocess
 import sys
+from pathlib import Path
 
 from containers import ContainerdTest, missing, root_file_system
 from lab import SKIPPED, main, wait_until
@@ -75,6 +76,49 @@ class Volumes(ContainerdTest):
         attached.stdin.close()
         attached.stdout.close()
         self.assertIn("hello", self.shoal("logs", "shell").stdout, "its log has it too")
+
+
+class Restore(ContainerdTest):
+    def shoal(self, *words):
+        return self.lab.shoal("h2", *words).stdout.strip()
+
+    def database(self, name):
+        """Returns the file that the service's task has written to its anonymous volume."""
+        self.lab.shoal("h1", "service", "create", "--name", name, "--constraint",
+                       "node.hostname==h2", "--stop-signal", "KILL", "--update-monitor", "100ms",
+                       "--mount", "target=/data", "box", "sh", "-c",
+                       "echo own >/tmp/file; echo precious >/data/table; exec sleep 1000")
+        task = self.lab.json("h2", "inspect", self.shoal("ps", "-qf", f"name={name}"))[0]
+        table = Path(task["Mounts"][0]["Source"], "table")
+        wait_until(table.exists, "the task writes")
+        return table
+
+    def test_what_is_newer_than_the_backup_is_kept(self):
+        root_file_system(self.files / "root.tar")
+        self.shoal("import", self.files / "root.tar", "box")
+        self.lab.shoal("h1", "network", "create", "-d", "overlay", "--attachable", "shop")
+        tables = [self.database("older")]
+        self.lab.shoal("h1", "backup", self.files / "backup")
+        tables.append(self.database("newer"))
+        self.shoal("run", "-d", "--name", "late", "--network", "shop", "--network-alias", "front",
+                   "box", "sleep", "1000")
+        self.lab.shoal("h1", "leave", "--force")
+        self.lab.shoal("h1", "restore", self.files / "backup", "--advertise-addr",
+                       self.lab.env("h1")["ADDRESS"])
+        kept = wait_until(lambda: self.shoal("ps", "-aqf", "is-task=false", "-f", "name=newer"),
+                          "the unknown task is stopped", 60)
+        wait_until(lambda: "eth0" not in self.shoal("exec", "late", "ip", "link"), "it is detached")
+        self.shoal("network", "connect", "shop", "late")
+        self.shoal("exec", "late", "ping", "-c1", "front")
+        again = self.lab.shoal("h2", "network", "connect", "shop", "late", check=False)
+        self.assertIn("already connected", again.stderr)
+
+        self.shoal("leave", "--force")
+        self.shoal("cp", f"{kept}:/tmp/file", self.files / "file")
+        self.assertEqual((self.files / "file").read_text(), "own\n")
+        self.shoal("system", "prune", "-f", "--volumes")
+        self.assertEqual([table.read_text() for table in tables], ["precious\n"] * 2)
+        self.assertEqual(len(self.shoal("volume", "ls", "-qf", "label=shoal.kept-from").split()), 2)
 
 
 if __name__ == "__main__":

@@ -345,6 +345,7 @@ Status Containers::remove_now(const Ptr& of) {
   }
   of->copies.wait_until_idle();
   if (of->made) SHOAL_TRY(end_task(of));  // a process that may still run keeps its files
+  mark_removed(of);
   if (of->spec().auto_remove()) set_volumes_disposable(of, true);
   const auto is_gone = [](const auto& result) {
     return result.ok() || result.error().code == ErrorClass::kNotFound;

@@ -8,6 +8,7 @@
 //                                                        RUN_DIR/names/DEVICE-INODE to it
 //     DIRECTORY/ID/log/     log log.1 ...                written by shoal-log
 //     DIRECTORY/ID/io/      pipes of its input and output (log_pipes.h), and of execs
+//     DIRECTORY/ID/removed  a marker: the container's removal has begun
 //     DIRECTORY/volumes/    see volumes.h
 //
 // Its paths are given to containerd, which must see them as this process does.
@@ -144,6 +145,9 @@ class Containers {
   Result<containers::StopResponse> stop(const containers::StopRequest& request);
   Result<containers::KillResponse> kill(const containers::KillRequest& request);
   Result<containers::RemoveResponse> remove(const containers::RemoveRequest& request);
+  // For the container of a task that no user removed: its anonymous volumes become named ones. The
+  // container is killed and removed or, with `keep_container`, loses only its task's labels.
+  Status abandon_task(const std::string& id, bool keep_container);
   Result<containers::MeasureResponse> measure(const containers::MeasureRequest& request);
   Result<containers::RenameResponse> rename(const containers::RenameRequest& request);
   Result<containers::PauseResponse> pause(const containers::PauseRequest& request);
@@ -265,6 +269,8 @@ class Containers {
 
   // containers_leftovers.cc
   void remove_leftovers(const std::set<std::string>& stored);
+  void remove_leftover(const std::string& id, bool has_snapshot);
+  void mark_removed(const Ptr& of) const;
   void finish_removal(const std::string& id);
   void adopt_execs(const Ptr& of);
   void reap_exec(const Ptr& of, const std::string& exec, Duration waited = {});
@@ -408,6 +414,8 @@ class Containers {
   std::map<std::string, Ptr> containers_;     // by id
   std::map<std::string, Departed> departed_;  // by id
   std::deque<std::string> departures_;        // the keys of departed_, oldest first
+  // The OCI specs of the containers whose records cannot be read, by id. They keep their volumes.
+  std::map<std::string, std::string> unreadable_;
   ExecTable exec_table_;
   std::shared_ptr<const Listener> listener_;
   uint64_t news_ = 0;  // told so far

@@ -81,6 +81,8 @@ Status Containers::adopt() {
 void Containers::adopt_one(const containerd::Container& stored, const containerd::Process* listed) {
   auto record = unpack_record(stored);
   if (!record) {
+    const std::lock_guard lock(mutex_);
+    unreadable_[stored.id()] = stored.spec().value();
     return log::warn(kLog, "ignored a container id={} error={}", stored.id(),
                      record.error().message);
   }

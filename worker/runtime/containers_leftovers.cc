@@ -2,8 +2,9 @@
 // any container can be created.
 //
 // A container is created in the order directory, snapshot, record, and removed in the order task,
-// snapshot, record, directory. So a snapshot or a directory without a record is garbage, and a
-// record without a snapshot belongs to an unfinished removal. containers_adopt.cc handles tasks.
+// snapshot, record, directory. A missing part does not prove that a daemon was killed, because
+// containerd may have lost it. So the other parts are deleted only if the marker "removed" exists,
+// or if they hold no log and no file. containers_adopt.cc handles tasks.
 #include <fcntl.h>
 
 #include <filesystem>
@@ -11,10 +12,12 @@
 #include <string_view>
 #include <vector>
 
+#include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/unique_fd.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containers.h"
+#include "worker/runtime/mount_namespace.h"
 
 namespace shoal::worker {
 namespace {
@@ -36,6 +39,31 @@ std::vector<std::string> file_names_in(const std::string& directory) {
     names.push_back(it->path().filename());
   }
   return names;
+}
+
+constexpr char kRemovedMarker[] = "/removed";
+
+bool is_marked_removed(const std::string& directory) {
+  std::error_code error;
+  return std::filesystem::exists(directory + kRemovedMarker, error);
+}
+
+bool has_log(const std::string& directory) { return !file_names_in(directory + "/log").empty(); }
+
+// Returns false if that cannot be established.
+bool is_snapshot_unchanged(Containerd& client, const std::string& id) {
+  containerd::MountsRequest request;
+  request.set_snapshotter(kSnapshotter);
+  request.set_key(id);
+  const auto snapshot = client.call(kSnapshotMounts, request);
+  if (!snapshot || snapshot->mounts().empty()) return false;
+  constexpr std::string_view kUpper = "upperdir=";
+  for (const std::string& option : snapshot->mounts(0).options()) {
+    std::error_code error;
+    if (!option.starts_with(kUpper)) continue;
+    return std::filesystem::is_empty(option.substr(kUpper.size()), error) && !error;
+  }
+  return false;
 }
 
 bool has_reader(const std::string& pipe) {
@@ -64,31 +92,48 @@ void Containers::remove_leftovers(const std::set<std::string>& stored) {
   // follows from what it does not have.
   if (!any) return;
   for (const std::string& id : stored) {
+    const std::string directory = places_.directory + "/" + id;
+    if (writable.contains(id) || (has_log(directory) && !is_marked_removed(directory))) continue;
     // Not on this thread: the holder of the container's turn may be waiting for the adoption.
-    if (!writable.contains(id)) crew_.post([this, id] { finish_removal(id); });
+    crew_.post([this, id] { finish_removal(id); });
   }
-  for (const std::string& id : writable) {
-    if (!is_container_id(id) || stored.contains(id)) continue;
-    containerd::RemoveSnapshotRequest remove;
-    remove.set_snapshotter(kSnapshotter);
-    remove.set_key(id);
-    if (const auto removed = containerd_.call(kRemoveSnapshot, remove); !removed) {
-      log::warn(kLog, "cannot remove a leftover snapshot id={} error={}", id,
-                removed.error().message);
-    } else {
-      log::info(kLog, "removed a leftover snapshot id={}", id);
-    }
+  std::set<std::string> ids = writable;
+  for (std::string& name : file_names_in(places_.directory)) ids.insert(std::move(name));
+  for (const std::string& id : ids) {
+    if (is_container_id(id) && !stored.contains(id)) remove_leftover(id, writable.contains(id));
   }
-  for (const std::string& id : file_names_in(places_.directory)) {
-    if (!is_container_id(id) || stored.contains(id)) continue;
+}
+
+// Handles the snapshot and the directory of a container that has no record.
+void Containers::remove_leftover(const std::string& id, bool has_snapshot) {
+  const std::string directory = places_.directory + "/" + id;
+  if (!is_marked_removed(directory) &&
+      (has_log(directory) || (has_snapshot && !is_snapshot_unchanged(containerd_, id)))) {
+    return log::warn(kLog,
+                     "kept the files of a container that containerd does not know; delete them if "
+                     "you do not need them id={} directory={} snapshot={} namespace={}",
+                     id, directory, has_snapshot ? id : "-", containerd_.space());
+  }
+  const auto remove_both = [&]() -> Status {
+    containerd::RemoveSnapshotRequest request;
+    request.set_snapshotter(kSnapshotter);
+    request.set_key(id);
+    if (has_snapshot) SHOAL_TRY(containerd_.call(kRemoveSnapshot, request));
+    SHOAL_TRY(check_nothing_mounted(directory));
     std::error_code error;
-    std::filesystem::remove_all(std::filesystem::path(places_.directory) / id, error);
-    if (error) {
-      log::warn(kLog, "cannot remove a leftover directory id={} error={}", id, error.message());
-    } else {
-      log::info(kLog, "removed a leftover directory id={}", id);
-    }
+    std::filesystem::remove_all(directory, error);
+    return error ? Status(internal_error(error.message())) : ok_status();
+  };
+  if (const Status removed = remove_both(); !removed) {
+    return log::warn(kLog, "cannot remove the leftovers of a container id={} error={}", id,
+                     removed.error().message);
   }
+  log::info(kLog, "removed the leftovers of a container id={}", id);
+}
+
+// A full disk must not prevent a removal. Without the marker, a crash only leaves more files.
+void Containers::mark_removed(const Ptr& of) const {
+  (void)write_file_atomic(directory_of(of) + kRemovedMarker, "", 0600, Outlives::kProcess);
 }
 
 void Containers::finish_removal(const std::string& id) {

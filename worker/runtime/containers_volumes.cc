@@ -22,7 +22,6 @@ namespace shoal::worker {
 namespace {
 
 constexpr char kVolume[] = "volume";
-constexpr char kAnonymousLabel[] = "com.docker.volume.anonymous";
 
 // Returns 64 hexadecimal digits, as Docker does.
 std::string new_volume_name() {
@@ -80,7 +79,7 @@ Status Containers::make_volumes(const containers::ContainerSpec& spec,
     if (mount.type() != kVolume) continue;
     std::map<std::string, std::string> labels(mount.volume_labels().begin(),
                                               mount.volume_labels().end());
-    if (mount.anonymous()) labels[kAnonymousLabel] = "";
+    if (mount.anonymous()) labels[Volumes::kAnonymousLabel] = "";
     const VolumeOptions options(mount.volume_options().begin(), mount.volume_options().end());
     {
       const std::lock_guard lock(volumes_turn_);
@@ -134,6 +133,42 @@ void Containers::dispose_of_volumes(const Ptr& of) {
   }
 }
 
+Status Containers::abandon_task(const std::string& id, bool keep_container) {
+  const Ptr of = SHOAL_TRY(find(id));
+  std::unique_lock turn(of->turn);
+  if (!of->is_task()) return ok_status();
+  for (const containers::Mount& mount : of->spec().mounts()) {
+    if (!mount.anonymous()) continue;
+    const std::lock_guard lock(volumes_turn_);
+    const Status kept = volumes_.keep(mount.source(), of->spec().name());
+    log::warn("volumes",
+              "kept the anonymous volume of a task that has left the cluster; remove it if you do "
+              "not need its files name={} container={} target={}{}",
+              mount.source(), of->spec().name(), mount.target(),
+              kept ? "" : " error=" + kept.error().message);
+  }
+  if (!keep_container) {
+    turn.unlock();
+    containers::RemoveRequest request;
+    request.set_container(id);
+    request.set_force(true);
+    SHOAL_TRY(remove(request));
+    return ok_status();
+  }
+  {
+    const std::lock_guard lock(mutex_);
+    auto& labels = *of->record.mutable_spec()->mutable_labels();
+    for (auto label = labels.begin(); label != labels.end();) {
+      label = label->first.starts_with(kTaskLabels) ? labels.erase(label) : std::next(label);
+    }
+  }
+  log::warn("containers",
+            "stopped a task that the managers do not know, and kept its container; remove it if "
+            "you do not need its files id={} name={}",
+            id, of->spec().name());
+  return save(of);
+}
+
 // Runs at the end of the adoption, before any call creates or starts a container.
 void Containers::recover_volumes() {
   std::set<std::string> referenced;
@@ -157,7 +192,7 @@ Result<containers::CreateVolumeResponse> Containers::create_volume(
   std::map<std::string, std::string> labels(request.labels().begin(), request.labels().end());
   if (request.anonymous()) {
     name = new_volume_name();
-    labels[kAnonymousLabel] = "";
+    labels[Volumes::kAnonymousLabel] = "";
   }
   SHOAL_TRY(check_volume_name(name));
   const std::lock_guard lock(volumes_turn_);
@@ -176,6 +211,9 @@ std::vector<std::string> Containers::users_of(const std::string& volume) {
       return mount.type() == kVolume && mount.source() == volume;
     });
     if (uses) out.push_back(id);
+  }
+  for (const auto& [id, oci_spec] : unreadable_) {
+    if (oci_spec.find(volumes_.path_of(volume)) != std::string::npos) out.push_back(id);
   }
   return out;
 }
@@ -212,7 +250,8 @@ Result<containers::RemoveVolumeResponse> Containers::remove_volume(
     if (bytes) response.set_freed_bytes(*bytes);
   }
   const std::lock_guard lock(volumes_turn_);
-  SHOAL_TRY(volumes_.find(request.name()));
+  const Result<containers::Volume> found = volumes_.find(request.name());
+  if (!found && found.error().code != ErrorClass::kDataLoss) return found.error();
   const std::vector<std::string> users = users_of(request.name());
   if (!users.empty()) {
     return conflict("remove " + request.name() + ": volume is in use by container " +

@@ -20,6 +20,10 @@ Status in_mount_namespace_of(const std::string& socket, const std::function<Stat
 // Returns true if a file system is mounted at `path`. It sends no request to that file system.
 bool is_mount_point(const std::string& path);
 
+// Returns kConflict if a file system is mounted at or below `path`. A recursive delete must ask
+// this first, or it would delete that file system's files too.
+Status check_nothing_mounted(const std::string& path);
+
 // Returns kInvalidArgument if a bind mount of `path` with that propagation would not receive or
 // send mount events. If `path` does not exist, its nearest ancestor counts.
 Status check_propagation_source(const std::string& path, const std::string& propagation);

@@ -14,22 +14,40 @@
 #include "base/runtime/events.h"
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/runtime/mirrored_file.h"
 #include "base/runtime/program.h"
 #include "base/runtime/unique_fd.h"
 #include "worker/runtime/host_files.h"
 #include "worker/runtime/image_root.h"
 #include "worker/runtime/mount_namespace.h"
 #include "worker/runtime/volume_device.h"
+#include "worker/runtime/volume_record.h"
 
 namespace shoal::worker {
 namespace {
 
 constexpr std::chrono::minutes kCopyTime{10};
+// No volume's name starts with a dot.
+constexpr char kRemovedPrefix[] = ".removed-";
 
 std::error_code clear(const std::string& directory) {
   std::error_code error;
   std::filesystem::remove_all(directory, error);
   return error;
+}
+
+Status delete_volume_files(const std::string& directory) {
+  SHOAL_TRY(check_nothing_mounted(directory));
+  const std::error_code error = clear(directory);
+  if (!error) return ok_status();
+  return internal_error("cannot remove " + directory + ": " + error.message());
+}
+
+Status set_aside_unless_directory(const std::string& path) {
+  std::error_code error;
+  const bool in_the_way = std::filesystem::exists(std::filesystem::symlink_status(path, error)) &&
+                          !std::filesystem::is_directory(path, error);
+  return in_the_way ? set_aside(path, "a volume needs a directory there") : ok_status();
 }
 
 std::vector<std::string> names_in(const std::string& directory) {
@@ -77,7 +95,8 @@ Status move_into(const std::string& from, const std::string& to, const std::stop
     const std::string target = to / entry.filename();
     const bool moved =
         renameat2(AT_FDCWD, entry.c_str(), AT_FDCWD, target.c_str(), RENAME_NOREPLACE) == 0;
-    if (!moved && errno == EEXIST) (void)clear(entry);
+    // Between file systems the error is EXDEV, and the copy below would overwrite the target.
+    if (!moved && exists(std::filesystem::symlink_status(target, error))) (void)clear(entry);
   }
   // The directory's own owner and mode; and all else, where `to` is another file system.
   SHOAL_TRY(run_program({"cp", "-a", "--", from + "/.", to}, kCopyTime, stop));
@@ -115,59 +134,65 @@ Result<containers::Volume> Volumes::make(const std::string& name,
     // The server's name is resolved when the device is mounted.
     SHOAL_TRY(device_mount_of(options, [](const std::string& host) { return host; }));
   }
-  Result<containers::Volume> found = find(name);
+  const std::lock_guard lock(records_mutex_);
+  Result<containers::Volume> found = load(name, labels);
   if (found && !options.empty() && options != options_of(*found)) {
     return conflict("volume " + name +
                     " already exists with other options: use another name, or omit the options");
   }
-  // The files of a volume whose record is unreadable must not be cleared below.
-  if (found || found.error().code != ErrorClass::kNotFound) return found;
-  std::error_code error;
-  if (std::filesystem::exists(directory_, error)) {
-    const std::filesystem::directory_iterator all(directory_, error);
-    if (std::distance(begin(all), end(all)) >= static_cast<ptrdiff_t>(kMost)) {
-      return resource_exhausted("this host has reached the limit of " + std::to_string(kMost) +
-                                " volumes: remove some with `shoal volume rm`");
-    }
+  if (found) return found;
+  const bool restores_options = found.error().code == ErrorClass::kDataLoss && !options.empty();
+  if (found.error().code != ErrorClass::kNotFound && !restores_options) return found;
+  if (!restores_options && names_in(directory_).size() >= kMost) {
+    return resource_exhausted("this host has reached the limit of " + std::to_string(kMost) +
+                              " volumes: remove some with `shoal volume rm`");
   }
-  const std::string directory = directory_ + "/" + name;
-  SHOAL_TRY(clear_leftovers(name));
-  SHOAL_TRY(make_directories(options.empty() ? path_of(name) : directory));
-  // Whoever the container is, it gets there.
-  for (const std::string& each : {directory_, directory, path_of(name)}) chmod(each.c_str(), 0755);
-  if (disposable) SHOAL_TRY(set_disposable(name, true));
-  containers::Volume volume;
-  volume.set_version(kVersion);
-  volume.set_name(name);
-  volume.mutable_labels()->insert(labels.begin(), labels.end());
+  containers::Volume volume = new_volume_record(name, labels);
   volume.mutable_options()->insert(options.begin(), options.end());
-  volume.set_created_at(wall_now());
-  SHOAL_TRY(write_file_atomic(directory + "/volume", volume.SerializeAsString()));
-  events::emit("volume", "create", name, {{"driver", "local"}});
-  volume.set_path(path_of(name));
+  return create(std::move(volume), disposable);
+}
+
+// With records_mutex_ held.
+Result<containers::Volume> Volumes::create(containers::Volume volume, bool disposable) {
+  const std::string directory = directory_ + "/" + volume.name();
+  const std::string data = path_of(volume.name());
+  const bool has_device = !volume.options().empty();
+  SHOAL_TRY(set_aside_unless_directory(directory));
+  SHOAL_TRY(set_aside_unless_directory(data));
+  const auto write = [&]() -> Status {
+    SHOAL_TRY(make_directories(has_device ? directory : data));
+    // Whoever the container is, it gets there.
+    for (const std::string& each : {directory_, directory}) chmod(each.c_str(), 0755);
+    if (!has_device) chmod(data.c_str(), 0755);
+    SHOAL_TRY(set_disposable(volume.name(), disposable));
+    return write_volume_record(directory, volume);
+  };
+  if (const Status written = write(); !written) {
+    if (!has_device) rmdir(data.c_str());  // The next call would adopt it.
+    rmdir(directory.c_str());
+    return written.error();
+  }
+  events::emit("volume", "create", volume.name(), {{"driver", "local"}});
+  volume.set_path(data);
   return volume;
 }
 
 Result<containers::Volume> Volumes::find(const std::string& name) const {
-  containers::Volume volume;
+  const std::lock_guard lock(records_mutex_);
+  return load(name);
+}
+
+// With records_mutex_ held.
+Result<containers::Volume> Volumes::load(const std::string& name,
+                                         const std::map<std::string, std::string>& labels) const {
   // What is no name may lead out of the directory.
-  const bool named = check_volume_name(name).ok();
-  const std::string path = directory_ + "/" + name + "/volume";
-  const auto record = named ? read_file(path) : Result<std::string>(not_found(name));
-  if (!record && record.error().code == ErrorClass::kNotFound) {
+  Result<containers::Volume> volume =
+      check_volume_name(name) ? load_volume_record(directory_ + "/" + name, name, labels)
+                              : Result<containers::Volume>(not_found(name));
+  if (!volume && volume.error().code == ErrorClass::kNotFound) {
     return not_found("no such volume: " + name.substr(0, 64) + ": see `shoal volume ls`");
   }
-  if (!record) return record.error().wrap("cannot read the record of volume " + name);
-  if (!volume.ParseFromString(*record)) {
-    return data_loss("the record of volume " + name + " is damaged: copy its files from " +
-                     path_of(name) + ", then delete " + path);
-  }
-  if (volume.version() > kVersion) {
-    return unimplemented("volume " + name + " has record version " +
-                         std::to_string(volume.version()) + ", and this shoald reads up to " +
-                         std::to_string(kVersion) + ": upgrade Shoal");
-  }
-  volume.set_path(path_of(name));
+  if (volume) volume->set_path(path_of(name));
   return volume;
 }
 
@@ -188,24 +213,35 @@ std::vector<containers::Volume> Volumes::list() const {
 }
 
 Status Volumes::remove(const std::string& name) {
-  const containers::Volume volume = SHOAL_TRY(find(name));
-  // The record stays until the mount point is gone, so no later call can delete the device's files.
-  if (!volume.options().empty()) SHOAL_TRY(unmount(name));
-  SHOAL_TRY(remove_file(directory_ + "/" + name + "/volume"));
+  const Result<containers::Volume> volume = find(name);
+  if (!volume && volume.error().code != ErrorClass::kDataLoss) return volume.error();
+  if (!volume || !volume->options().empty()) SHOAL_TRY(unmount(name));
+  const Status discarded = discard(name);
+  if (!discarded) return discarded.error().wrap("cannot remove volume " + name);
   events::emit("volume", "destroy", name, {{"driver", "local"}});
-  return clear_leftovers(name);
+  return ok_status();
 }
 
-// Deletes the directory of a volume that has no record. The marker "disposable" outlasts the files.
-Status Volumes::clear_leftovers(const std::string& name) const {
+// The rename commits the removal, so the rest of an interrupted one is never adopted.
+Status Volumes::discard(const std::string& name) const {
   const std::string directory = directory_ + "/" + name;
-  std::error_code error;
-  // An operator may have deleted a damaged record while the device was mounted.
-  if (std::filesystem::exists(directory + "/users", error)) SHOAL_TRY(unmount(name));
-  error = clear(path_of(name));
-  if (!error) error = clear(directory);
-  if (!error) return ok_status();
-  return internal_error("cannot remove the files of volume " + name + ": " + error.message());
+  SHOAL_TRY(check_nothing_mounted(directory));
+  const std::string removed = directory_ + "/" + kRemovedPrefix + std::to_string(wall_now());
+  std::unique_lock lock(records_mutex_);
+  // A full disk may have no room for another name, and must not prevent a removal.
+  if (rename(directory.c_str(), removed.c_str()) != 0) return delete_volume_files(directory);
+  lock.unlock();
+  (void)sync_directory_of(removed);
+  return delete_volume_files(removed);
+}
+
+Status Volumes::keep(const std::string& name, const std::string& container) {
+  const std::lock_guard lock(records_mutex_);
+  containers::Volume volume = SHOAL_TRY(load(name));
+  SHOAL_TRY(set_disposable(name, false));
+  volume.mutable_labels()->erase(std::string(kAnonymousLabel));
+  (*volume.mutable_labels())[std::string(kKeptLabel)] = container;
+  return write_volume_record(directory_ + "/" + name, std::move(volume));
 }
 
 Status Volumes::fill(const std::string& name, const std::vector<containerd::Mount>& rootfs,
@@ -297,6 +333,7 @@ Status Volumes::unmount_if_unused(const std::string& name) const {
 
 Status Volumes::acquire(const std::string& name, const std::string& user) {
   const Result<containers::Volume> volume = find(name);
+  if (!volume && volume.error().code == ErrorClass::kDataLoss) return volume.error();
   // Without a readable record, a plain volume still works, and a device has no mount point.
   if (!volume || volume->options().empty()) return ok_status();
   const VolumeLock lock(*this, name);
@@ -339,10 +376,11 @@ void Volumes::recover(const std::set<std::string>& referenced,
 
 Status Volumes::recover_one(const std::string& name, bool referenced,
                             const std::set<std::string>& active) {
+  if (name.starts_with(kRemovedPrefix)) return delete_volume_files(directory_ + "/" + name);
   if (is_disposable(name) && !referenced) {
     const Status removed = remove(name);
     const bool no_record = !removed && removed.error().code == ErrorClass::kNotFound;
-    return no_record ? clear_leftovers(name) : removed;
+    return no_record ? discard(name) : removed;
   }
   SHOAL_TRY(set_disposable(name, false));
   const std::string users = directory_ + "/" + name + "/users/";

@@ -1,10 +1,14 @@
 // Volumes are named directories of this host that outlive the containers that use them.
 //
-//     DIRECTORY/NAME/volume      The record. A volume exists only if its record does.
+//     DIRECTORY/NAME/volume      The record (volume_record.h), and beside it volume.copy.
 //     DIRECTORY/NAME/_data       The files.
 //     DIRECTORY/NAME/filling     A complete copy of an image's files, on its way into _data.
 //     DIRECTORY/NAME/disposable  A marker: its container is being created or removed with it.
 //     DIRECTORY/NAME/users/ID    A container that needs the volume's device to stay mounted.
+//     DIRECTORY/.removed-TIME    A volume that was removed, until its files are deleted.
+//
+// Only remove() and the marker "disposable" delete a volume's files. Files that are found in _data
+// are adopted, and no deletion crosses a mount point.
 //
 // A volume with options has a device. Its _data exists only as the mount point of that device, and
 // is never deleted recursively. The kernel and users/ hold all state, so a restart loses nothing.
@@ -32,8 +36,10 @@ namespace shoal::worker {
 class Volumes {
  public:
   static constexpr size_t kMost = 10'000;
-  // The version of the record's format. It rises only when older daemons would misread a record.
-  static constexpr uint32_t kVersion = 1;
+  // Docker's label. A prune through the Docker API takes only the volumes that have it.
+  static constexpr char kAnonymousLabel[] = "com.docker.volume.anonymous";
+  // Replaces kAnonymousLabel in keep(). Its value is the name of the task's container.
+  static constexpr char kKeptLabel[] = "shoal.kept-from";
 
   // Devices are mounted where the containerd at `socket` sees them; see mount_namespace.h.
   explicit Volumes(std::string directory, std::string socket = "")
@@ -44,11 +50,14 @@ class Volumes {
   Result<containers::Volume> make(const std::string& name,
                                   const std::map<std::string, std::string>& labels,
                                   const VolumeOptions& options = {}, bool disposable = false);
-  // kNotFound; kDataLoss for a damaged record; kUnimplemented for a record of a later version.
+  // Repairs the record if necessary. The errors are those of load_volume_record().
   Result<containers::Volume> find(const std::string& name) const;
   std::vector<containers::Volume> list() const;  // by name
-  // Deletes the volume's files, but never the files on its device.
+  // Deletes the volume's files, but never the files on its device. Fails with kConflict while
+  // another file system is mounted in the volume's directory.
   Status remove(const std::string& name);
+  // Turns an anonymous volume of `container` into a named one.
+  Status keep(const std::string& name, const std::string& container);
   // Of its files.
   std::string path_of(const std::string& name) const { return directory_ + "/" + name + "/_data"; }
 
@@ -73,10 +82,13 @@ class Volumes {
  private:
   class VolumeLock;
 
+  Result<containers::Volume> load(const std::string& name,
+                                  const std::map<std::string, std::string>& labels = {}) const;
+  Result<containers::Volume> create(containers::Volume volume, bool disposable);
   Status mount(const containers::Volume& volume) const;
   Status unmount(const std::string& name) const;
   Status unmount_if_unused(const std::string& name) const;
-  Status clear_leftovers(const std::string& name) const;
+  Status discard(const std::string& name) const;
   Status fill_device(const containers::Volume& volume, const std::string& source,
                      const std::stop_token& stop) const;
   Status recover_one(const std::string& name, bool referenced, const std::set<std::string>& active);
@@ -84,7 +96,8 @@ class Volumes {
   const std::string directory_;
   const std::string socket_;
 
-  std::mutex mutex_;  // Guards locked_.
+  mutable std::mutex records_mutex_;  // Held to read or write a record, and to rename a directory.
+  std::mutex mutex_;                  // Guards locked_.
   std::condition_variable unlocked_;
   std::set<std::string> locked_;
 };

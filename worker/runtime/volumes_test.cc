@@ -9,7 +9,9 @@
 #include <filesystem>
 #include <fstream>
 
+#include "base/runtime/files.h"
 #include "worker/runtime/image_root.h"
+#include "worker/runtime/volume_record.h"
 
 namespace shoal::worker {
 namespace {
@@ -35,6 +37,7 @@ class VolumesTest : public testing::Test {
   }
 
   const std::string directory_ = testing::TempDir() + "shoal-volumes-" + std::to_string(getpid());
+  const VolumeOptions tmpfs_{{"type", "tmpfs"}, {"device", "tmpfs"}};
   Volumes volumes_{directory_ + "/volumes"};
 };
 
@@ -43,24 +46,92 @@ TEST_F(VolumesTest, ARecordWithoutAVersionOpens) {
   released.set_name("data");
   put("volumes/data/volume", released.SerializeAsString());
   EXPECT_TRUE(volumes_.find("data").ok());
-  EXPECT_EQ(volumes_.make("cache", {})->version(), Volumes::kVersion);
+  EXPECT_EQ(volumes_.make("cache", {})->version(), kVolumeRecordVersion);
 }
 
-TEST_F(VolumesTest, FilesSurviveARecordThatIsDamagedOrOfALaterVersion) {
+TEST_F(VolumesTest, ARecordOfALaterVersionIsRefusedUnchanged) {
   containers::Volume later;
   later.set_name("data");
-  later.set_version(Volumes::kVersion + 1);
-  const std::pair<std::string, ErrorClass> cases[] = {
-      {later.SerializeAsString(), ErrorClass::kUnimplemented}, {"\xff", ErrorClass::kDataLoss}};
-  for (const auto& [record, code] : cases) {
-    put("volumes/data/volume", record);
-    const std::string file = put("volumes/data/_data/file", "kept");
-    const auto made = volumes_.make("data", {});
-    ASSERT_FALSE(made.ok());
-    EXPECT_EQ(made.error().code, code);
-    EXPECT_FALSE(volumes_.remove("data").ok());
-    EXPECT_TRUE(std::filesystem::exists(file));
+  later.set_version(kVolumeRecordVersion + 1);
+  const std::string record = put("volumes/data/volume", later.SerializeAsString());
+  const std::string file = put("volumes/data/_data/file", "kept");
+  EXPECT_EQ(volumes_.make("data", {}).error().code, ErrorClass::kUnimplemented);
+  EXPECT_FALSE(volumes_.remove("data").ok());
+  EXPECT_TRUE(std::filesystem::exists(file));
+  EXPECT_EQ(*read_file(record), later.SerializeAsString());
+}
+
+TEST_F(VolumesTest, FilesWithoutARecordAreAdoptedWhereTheyAre) {
+  const std::string file = put("volumes/data/_data/file", "restored");
+  put("volumes/data/filling/file-of-the-image", "");
+  put("volumes/listed/_data/file", "restored");
+  chmod(volumes_.path_of("data").c_str(), 0700);
+  volumes_.recover({}, {});
+  EXPECT_EQ(volumes_.make("data", {{"team", "shop"}})->labels().at("team"), "shop");
+  ASSERT_TRUE(volumes_.fill("data", rootfs(), "/srv", {}).ok());
+  EXPECT_EQ(*read_file(file), "restored");
+  EXPECT_EQ(std::distance(std::filesystem::directory_iterator(volumes_.path_of("data")), {}), 1);
+  EXPECT_EQ(std::filesystem::status(volumes_.path_of("data")).permissions(),
+            std::filesystem::perms::owner_all);
+  EXPECT_EQ(volumes_.list().size(), 2U);
+}
+
+TEST_F(VolumesTest, ADamagedRecordWithoutACopyIsRebuilt) {
+  const std::string file = put("volumes/data/_data/file", "kept");
+  for (const char* damaged : {"\xff", ""}) {
+    std::filesystem::remove(directory_ + "/volumes/data/volume.copy");
+    put("volumes/data/volume", damaged);
+    EXPECT_EQ(volumes_.find("data")->name(), "data");
+    EXPECT_EQ(*read_file(file), "kept");
   }
+  EXPECT_EQ(*read_file(directory_ + "/volumes/data/volume.damaged"), "\xff");
+}
+
+TEST_F(VolumesTest, ARecordTruncatedAtAnyByteKeepsItsLabelsAndOptions) {
+  ASSERT_TRUE(volumes_.make("data", {{"team", "shop"}}, tmpfs_).ok());
+  const std::string whole = *read_file(directory_ + "/volumes/data/volume");
+  for (size_t size = 0; size < whole.size(); ++size) {
+    put("volumes/data/volume", whole.substr(0, size));
+    const auto found = volumes_.find("data");
+    ASSERT_TRUE(found.ok()) << size;
+    EXPECT_EQ(found->labels().size(), 1U) << size;
+    EXPECT_EQ(found->options().size(), tmpfs_.size()) << size;
+  }
+}
+
+TEST_F(VolumesTest, AVolumeWhoseDeviceIsForgottenDoesNotBecomeAnEmptyOne) {
+  for (const char* name : {"created", "removed"}) {
+    put("volumes/" + std::string(name) + "/volume", "");
+    EXPECT_EQ(volumes_.make(name, {}).error().code, ErrorClass::kDataLoss);
+    EXPECT_FALSE(volumes_.acquire(name, "user").ok());
+  }
+  EXPECT_TRUE(volumes_.make("created", {}, tmpfs_).ok());
+  EXPECT_TRUE(volumes_.remove("removed").ok());
+  EXPECT_EQ(volumes_.list().size(), 1U);
+}
+
+TEST_F(VolumesTest, AFileInTheWayIsMovedAside) {
+  for (const std::string& file : {put("volumes/one", "kept"), put("volumes/two/_data", "kept")}) {
+    EXPECT_TRUE(volumes_.make(file.ends_with("one") ? "one" : "two", {}).ok());
+    EXPECT_EQ(*read_file(file + ".damaged"), "kept");
+  }
+}
+
+TEST_F(VolumesTest, RecoveryDeletesOnlyWhatIsMarked) {
+  put("volumes/.removed-1/_data/file", "");
+  put("volumes/half/disposable", "");
+  put("volumes/unknown/file", "kept");
+  ASSERT_TRUE(volumes_.make("task", {{Volumes::kAnonymousLabel, ""}}, {}, true).ok());
+  ASSERT_TRUE(volumes_.keep("task", "db.1").ok());
+  volumes_.recover({}, {});
+  std::set<std::string> left;
+  for (const auto& entry : std::filesystem::directory_iterator(directory_ + "/volumes")) {
+    left.insert(entry.path().filename());
+  }
+  EXPECT_THAT(left, testing::ElementsAre("task", "unknown"));
+  const containers::Volume kept = *volumes_.find("task");
+  EXPECT_EQ(kept.labels().size(), 1U);
+  EXPECT_EQ(kept.labels().at(std::string(Volumes::kKeptLabel)), "db.1");
 }
 
 TEST_F(VolumesTest, AreMadeOnceFoundAndRemovedWithAllThatIsInThem) {
@@ -78,8 +149,6 @@ TEST_F(VolumesTest, AreMadeOnceFoundAndRemovedWithAllThatIsInThem) {
   ASSERT_TRUE(volumes_.remove("data").ok());
   EXPECT_EQ(volumes_.remove("data").error().code, ErrorClass::kNotFound);
   EXPECT_EQ(volumes_.find("../volumes/cache").error().code, ErrorClass::kNotFound);
-  // What a removal that was cut short left is not in the next one of that name.
-  put("volumes/data/_data/file", "old");
   ASSERT_TRUE(volumes_.make("data", {}).ok());
   EXPECT_TRUE(std::filesystem::is_empty(volumes_.path_of("data")));
 }
@@ -149,6 +218,25 @@ TEST_F(MountedVolumesTest, AFillingThatAFullDiskCutShortIsDoneByTheNext) {
   ASSERT_EQ(stat(data.c_str(), &after), 0);
   EXPECT_EQ(after.st_uid, 33U);
   EXPECT_EQ(after.st_ino, before.st_ino) << "others may have it mounted";
+}
+
+TEST_F(MountedVolumesTest, ARemovalDoesNotCrossAMountPoint) {
+  const std::string file = put("disk/file", "kept");
+  const std::string inside = volumes_.path_of("data") + "/a disk";
+  std::filesystem::create_directory(inside);
+  ASSERT_EQ(mount((directory_ + "/disk").c_str(), inside.c_str(), nullptr, MS_BIND, nullptr), 0);
+  EXPECT_THAT(volumes_.remove("data").error().message, HasSubstr("`umount '" + inside + "'`"));
+  ASSERT_EQ(umount(inside.c_str()), 0);
+  EXPECT_TRUE(volumes_.remove("data").ok());
+  EXPECT_EQ(*read_file(file), "kept");
+}
+
+TEST_F(MountedVolumesTest, FillingDoesNotOverwriteAFileOnAnotherFileSystem) {
+  ASSERT_EQ(mount("test", volumes_.path_of("data").c_str(), "tmpfs", 0, "size=1m"), 0);
+  const std::string file = put("volumes/data/_data/file", "restored");
+  put("volumes/data/filling/file", "from the image");
+  ASSERT_TRUE(volumes_.fill("data", rootfs(), "/srv", {}).ok());
+  EXPECT_EQ(*read_file(file), "restored");
 }
 
 TEST_F(MountedVolumesTest, WhatWasOnItsWayInArrives) {

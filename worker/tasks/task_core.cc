@@ -51,6 +51,11 @@ void TaskCore::assign(const Assignments& news, Moment at) {
   for (const TaskId& id : touched) {
     if (const auto found = held_.find(id); found != held_.end()) found->second.assigned = false;
   }
+  for (const TaskId& id : news.removed_tasks) {
+    if (const auto found = held_.find(id); found != held_.end()) {
+      found->second.disposal = Kind::kRemove;
+    }
+  }
   for (const AssignedTask& task : news.tasks) {
     take(task, news.complete, at);
     touched.push_back(task.task.id);
@@ -64,6 +69,7 @@ void TaskCore::take(const AssignedTask& task, bool complete, Moment at) {
   const TaskId& id = task.task.id;
   Held& held = held_[id];
   held.assigned = true;
+  held.disposal = task.task.desired == TaskState::kRemove ? Kind::kRemove : Kind::kKeepVolumes;
   held.wanted = task.task.desired <= TaskState::kRunning;
   // A new leader asks anew who still sends to it; it is on its way out all the same.
   held.may_stop = held.may_stop || (task.stop && !held.wanted);
@@ -150,7 +156,7 @@ void TaskCore::done(const TaskStep& step, const Result<std::string>& result, Mom
     become(step.task, held, TaskState::kRejected, result.error().message, at);
   } else if (step.kind == Kind::kMake) {
     held.container = TaskContainer{.id = *result};
-  } else if (!begins && (is_gone || (result && step.kind == Kind::kRemove))) {
+  } else if (!begins && (is_gone || (result && step.kind != Kind::kStop))) {
     held.container.reset();
   } else if (!result || held.has(begins ? State::kMade : State::kRuns)) {
     // It failed, or the news of its effect are on their way here.
@@ -297,7 +303,10 @@ void TaskCore::advance(const TaskId& id, Moment at) {
   }
   if (!looked_ || retries_.contains(id)) return;
   const bool runs = held.has(State::kRuns);
-  if (!held.assigned) return step(id, held, runs ? Kind::kStop : Kind::kRemove);
+  if (!held.assigned) {
+    if (runs && held.disposal == Kind::kKeepVolumes) held.disposal = Kind::kKeepContainer;
+    return step(id, held, runs ? Kind::kStop : held.disposal);
+  }
   if (is_over(held.status)) {
     if (runs) step(id, held, Kind::kStop);
   } else if (has_container) {

@@ -9,6 +9,9 @@
 // A state never goes back, and a task that is over stays so: the managers put another one in its
 // place. Its container stays for its log until the task is not assigned any more.
 //
+//   - A task's anonymous volumes are deleted only if the managers said that they removed the task.
+//     A task that a complete assignment merely omits may be newer than their state, as after a
+//     restore. Its volumes are kept, and so is its container if it was still running.
 //   - Until the first assignments, and until it is known which containers there are, nothing is
 //     started, stopped or removed. So tasks go on while the daemon is away, and while managers are.
 //   - A task that is not wanted any more runs until it may stop (AssignedTask::stop): until then
@@ -61,13 +64,15 @@ struct TaskContainer {
 
 struct TaskStep {
   enum class Kind {
-    kLook,    // which containers of tasks there are
-    kFetch,   // an image, unless it is here
-    kFind,    // whether a task can do without a fetch that is late; fails when it cannot
-    kMake,    // the container; answers with its id
-    kStart,   // done when it runs, healthy or not
-    kStop,    // by its signal and in its time
-    kRemove,  // what runs no more
+    kLook,           // which containers of tasks there are
+    kFetch,          // an image, unless it is here
+    kFind,           // whether a task can do without a fetch that is late; fails when it cannot
+    kMake,           // the container; answers with its id
+    kStart,          // done when it runs, healthy or not
+    kStop,           // by its signal and in its time
+    kRemove,         // what runs no more
+    kKeepVolumes,    // as kRemove, but its anonymous volumes stay
+    kKeepContainer,  // it stays, with its volumes, as a container that is no task's
   };
   Kind kind = Kind::kLook;
   TaskId task;          // none: of the first two
@@ -116,7 +121,8 @@ class TaskCore {
 
  private:
   struct Held {
-    bool assigned = false;  // else its container is to go
+    bool assigned = false;                                   // else its container is to go
+    TaskStep::Kind disposal = TaskStep::Kind::kKeepVolumes;  // once it is not assigned
     bool wanted = false;
     bool may_stop = false;
     bool drained = false;      // No node sends it new connections.

@@ -105,7 +105,7 @@ TEST_F(TaskCoreTest, FromItsAssignmentToItsEnd) {
   EXPECT_EQ(ended[0].status.exit_code, 3);
   EXPECT_EQ(ended[0].status.running_at, runs[0].status.running_at);
   EXPECT_THAT(core_.take_steps(), IsEmpty()) << "its log is kept";
-  assign({});
+  core_.assign({.removed_tasks = {id_of('a')}}, at());
   const TaskStep remove = take(Kind::kRemove);
   core_.done(remove, {""}, at());
   EXPECT_THAT(core_.take_steps(), IsEmpty());
@@ -375,7 +375,28 @@ TEST_F(TaskCoreTest, AfterAStartThingsAreAsTheyAre) {
   EXPECT_EQ(stop.subject, "x") << "nobody's";
   change('x', State::kEnded);
   core_.done(stop, {""}, at());
-  EXPECT_EQ(take(Kind::kRemove).subject, "x");
+  core_.done(take(Kind::kKeepContainer), {""}, at());
+  EXPECT_THAT(core_.take_steps(), IsEmpty());
+}
+
+TEST_F(TaskCoreTest, AnEndedTaskThatIsOnlyOmittedKeepsItsVolumes) {
+  run('a');
+  change('a', State::kEnded);
+  assign({});
+  core_.done(take(Kind::kKeepVolumes), {""}, at());
+  EXPECT_EQ(core_.next_deadline(), Instant::max());
+}
+
+TEST_F(TaskCoreTest, ARemovalThatWasAnnouncedSurvivesANewSession) {
+  run('a');
+  AssignedTask removed = task('a', TaskState::kRunning);
+  removed.task.desired = TaskState::kRemove;
+  assign({removed}, false);
+  assign({});
+  const TaskStep stop = take(Kind::kStop);
+  change('a', State::kEnded);
+  core_.done(stop, {""}, at());
+  take(Kind::kRemove);
 }
 
 TEST_F(TaskCoreTest, NothingIsTouchedBeforeTheFirstAssignments) {

@@ -49,6 +49,11 @@ Result<std::string> remove_container(Containers& containers, const std::string& 
   return std::string();
 }
 
+Result<std::string> abandon_container(Containers& containers, const std::string& id, bool keep) {
+  SHOAL_TRY(containers.abandon_task(id, keep));
+  return std::string();
+}
+
 }  // namespace
 
 TaskRunner::TaskRunner(TaskPlace place, Containers& containers, const Catalogue& catalogue,
@@ -177,6 +182,12 @@ void TaskRunner::carry_out(const TaskStep& step) {
     case TaskStep::Kind::kRemove:
       return run_step(ends_, step,
                       [&containers, subject] { return remove_container(containers, subject); });
+    case TaskStep::Kind::kKeepVolumes:
+    case TaskStep::Kind::kKeepContainer:
+      return run_step(ends_, step,
+                      [&containers, subject, keep = step.kind == TaskStep::Kind::kKeepContainer] {
+                        return abandon_container(containers, subject, keep);
+                      });
   }
 }
 
@@ -242,7 +253,7 @@ void remove_tasks(Containers& containers) {
     const auto removed = std::make_shared<std::promise<void>>();
     removals.push_back(removed->get_future());
     const bool taken = containers.crew().post([&containers, id = each.id(), removed] {
-      const auto done = remove_container(containers, id);
+      const Status done = containers.abandon_task(id, false);
       if (!done) {
         log::warn(kLog, "cannot remove a task's container id={} error={}", id,
                   done.error().message);

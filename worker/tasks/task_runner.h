@@ -77,7 +77,7 @@ class TaskRunner {
 };
 
 // Takes the containers of all tasks from this host, without asking them: for a node that leaves its
-// cluster. Blocks.
+// cluster. Their anonymous volumes stay, because leaving is a step of several remedies. Blocks.
 void remove_tasks(Containers& containers);
 
 }  // namespace shoal::worker

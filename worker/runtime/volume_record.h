@@ -1,0 +1,32 @@
+// The record of a volume: the file "volume" in the volume's directory, and its copy.
+//
+// As in Docker, a directory with _data is a volume, even without a record. Only the options of a
+// device cannot be rebuilt.
+//
+// Thread rule: the calls block, and the caller serializes those for one volume.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "base/types/result.h"
+#include "proto/containers.pb.h"
+
+namespace shoal::worker {
+
+// The version of the record's format. It rises only when older daemons would misread a record.
+inline constexpr uint32_t kVolumeRecordVersion = 1;
+
+containers::Volume new_volume_record(const std::string& name,
+                                     const std::map<std::string, std::string>& labels);
+
+Status write_volume_record(const std::string& directory, containers::Volume volume);
+
+// Restores a missing or damaged record from its copy. Otherwise it adopts the files in _data with a
+// new record that has `labels`. Fails with kNotFound if there is no volume, kUnimplemented for a
+// later version, and kDataLoss if the options of a device are lost.
+Result<containers::Volume> load_volume_record(const std::string& directory, const std::string& name,
+                                              const std::map<std::string, std::string>& labels);
+
+}  // namespace shoal::worker
