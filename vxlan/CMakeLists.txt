@@ -12,7 +12,7 @@ shoal_library(vxlan_netlink SHELL
 add_subdirectory(fastpath)
 shoal_library(vxlan_filter_render PURE
   SOURCES filter/dns_table.cc filter/host_table.cc filter/direct_rules.cc filter/ports_table.cc
-          filter/foreign_advice.cc filter/source_table.cc filter/guard_table.cc
+          filter/foreign_advice.cc filter/foreign_samples.cc filter/source_table.cc filter/guard_table.cc
           filter/barrier.cc filter/client_lots.cc filter/untracked.cc filter/nft_rule.cc filter/nft_table.cc
   ALONE filter/ingress_table.cc filter/ingress_return.cc filter/client_aliases.cc filter/reply_routing.cc
   DEPS vxlan_model vxlan_esp base_codec base_types)

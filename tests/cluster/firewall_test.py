@@ -7,6 +7,7 @@ from lab import ClusterTest, wait_until
 from workload import Workload
 
 DROPS, RESTRICTED = "firewall-drops-traffic", "forwarding-restricted"
+BYPASS = "firewall-bypasses-docker"
 
 # These are the rules of Docker 28 for a bridge with one published port.
 DOCKER = """
@@ -17,6 +18,29 @@ iptables -A FORWARD -o docker0 -j DOCKER
 iptables -A FORWARD -i docker0 -j ACCEPT
 iptables -A DOCKER -d 172.17.0.2 ! -i docker0 -o docker0 -p tcp --dport 80 -j ACCEPT
 iptables -A DOCKER ! -i docker0 -o docker0 -j DROP
+"""
+# Docker before 28 leaves unpublished ports to the policy. The operator keeps one client out.
+OLD_DOCKER = """
+iptables -P FORWARD DROP
+for chain in DOCKER-ISOLATION DOCKER-USER; do
+  iptables -N $chain; iptables -I FORWARD -j $chain
+done
+iptables -A DOCKER-ISOLATION ! -s 172.30.2.0/24 -o br-internal -j DROP
+iptables -A DOCKER-USER -i eth0 -s {client} -j DROP
+iptables -A DOCKER-USER -j RETURN
+"""
+DOCKER_BRIDGES = ("docker0", "br-docker", "br-internal")
+DOCKER_CONTAINER = """
+ip link add {bridge} up type bridge; ip address add 172.30.{n}.1/24 dev {bridge}
+ip netns add {bridge}
+ip link add port{n} up master {bridge} type veth peer name eth0 netns {bridge}
+ip -n {bridge} link set eth0 up; ip -n {bridge} address add 172.30.{n}.2/24 dev eth0
+ip -n {bridge} route add default via 172.30.{n}.1
+"""
+ADVICE_OF_0_2_0 = """
+iptables -I DOCKER-USER -i shoal+ -j ACCEPT; iptables -I DOCKER-USER -o shoal+ -j ACCEPT
+iptables -A FORWARD -i br-+ -j ACCEPT
+iptables -A FORWARD -o br-+ -m conntrack --ctstate ESTABLISHED,RELATED,DNAT -j ACCEPT
 """
 # Some cloud images end their chains with a REJECT rule.
 LEGACY = """
@@ -79,7 +103,7 @@ def commands_of(found):
     return re.search("`(.*?)`", found["Remedy"])[1]
 
 
-class OtherFirewalls(ContainerdTest):
+class FirewallTest(ContainerdTest):
     """h1 has the firewall. h2 runs a service's task, and stands for the outside."""
 
     @classmethod
@@ -142,6 +166,32 @@ class OtherFirewalls(ContainerdTest):
         wait_until(lambda: not warning(self.lab, "h1", DROPS), "the warning clears")
         return found
 
+    def beside_old_docker(self):
+        for n, bridge in enumerate(DOCKER_BRIDGES):
+            self.shell(DOCKER_CONTAINER.format(bridge=bridge, n=n))
+            self.addCleanup(self.shell, f"ip link del port{n}; ip link del {bridge}; "
+                                        f"ip netns del {bridge}")
+        self.assertEqual(self.reaches_docker(self.over), list(DOCKER_BRIDGES))
+        self.shell(OLD_DOCKER.format(client=self.outside["ADDRESS"].rpartition(".")[0] + ".99"))
+
+    def reaches_docker(self, workload):
+        pings = [workload.start("busybox", "ping", "-c1", "-W1", f"172.30.{n}.2")
+                 for n in range(len(DOCKER_BRIDGES))]
+        for ping in pings:
+            ping.communicate()
+        return [bridge for bridge, ping in zip(DOCKER_BRIDGES, pings) if ping.returncode == 0]
+
+    def assert_only_the_policy_is_lifted(self, code):
+        self.shell(commands_of(wait_until(lambda: warning(self.lab, "h1", code), code)))
+        self.assertEqual(self.reaches_docker(self.over) + self.reaches_docker(self.near), [])
+        self.assertEqual(self.broken(), ["service port", "bridge port"])
+        wait_until(lambda: not warning(self.lab, "h1", DROPS)
+                   and not warning(self.lab, "h1", BYPASS), "the warnings clear")
+        self.shell("iptables -D DOCKER-USER 1")
+        self.assertEqual(self.broken(), [])
+
+
+class OtherFirewalls(FirewallTest):
     def test_a_forward_policy_in_both_families(self):
         found = self.follow_advice("iptables -P FORWARD DROP; ip6tables -P FORWARD DROP",
                                    ["ip filter", "ip6 filter"])
@@ -159,6 +209,15 @@ class OtherFirewalls(ContainerdTest):
     def test_dockers_rules(self):
         self.follow_advice(DOCKER, ["ip filter"])
 
+    def test_the_operators_rules_and_dockers_isolation_still_apply(self):
+        self.beside_old_docker()
+        self.assert_only_the_policy_is_lifted(DROPS)
+
+    def test_the_rules_that_an_older_release_advised_are_replaced(self):
+        self.beside_old_docker()
+        self.shell(ADVICE_OF_0_2_0)
+        self.assert_only_the_policy_is_lifted(BYPASS)
+
     def test_iptables_legacy_with_a_final_reject(self):
         self.follow_advice(LEGACY, ["ip filter of iptables-legacy", "ip6 filter of"])
 
@@ -170,6 +229,8 @@ class OtherFirewalls(ContainerdTest):
     def test_firewalls_that_admit_shoal_are_not_blamed(self):
         self.shell(ADMITTING)
         self.assertTrue(self.leaves(self.near) and self.opens(8080))
+        self.shell("""iptables-legacy -N DOCKER-USER; iptables-legacy -A FORWARD -j DOCKER-USER
+                      iptables-legacy -A DOCKER-USER -s 198.51.100.0/24 -j DROP""")
         self.shell("ip6tables -P FORWARD DROP")
         cause = wait_until(lambda: warning(self.lab, "h1", DROPS), "a warning")["Cause"]
         self.assertIn("the host firewall (table ip6 filter) drops", cause)

@@ -375,7 +375,7 @@ TEST_F(Gateways, AFirewallThatDropsWhatIsForwardedIsToldAndNotTouched) {
   if (!try_sh("nsenter --net=" + lab_.path("h1") + " iptables-legacy -P FORWARD DROP")) {
     GTEST_SKIP() << "no iptables-legacy here";
   }
-  EXPECT_TRUE(eventually([&] { return told("iptables-legacy -I FORWARD"); }));
+  EXPECT_TRUE(eventually([&] { return told("iptables-legacy -A FORWARD"); }));
   lab_.in("h1", "iptables-legacy -I FORWARD -i " + bridge + " -j ACCEPT");
   lab_.in("h1", "iptables-legacy -I FORWARD -o " + bridge + " -j ACCEPT");
   EXPECT_TRUE(eventually([&] { return !told("legacy"); }));

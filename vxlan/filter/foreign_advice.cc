@@ -8,27 +8,18 @@ namespace {
 using LinkRole = ForwardedLink::Kind;
 using Sentences = std::vector<std::string>;
 
-constexpr uint8_t kSampleTcp = 6;
-constexpr uint8_t kSampleUdp = 17;
-constexpr uint16_t kSampleOutsidePort = 443;
-// These bound the time of a check and the length of the warning.
-constexpr size_t kMaxSampledPeers = 256;
+// This bounds the length of the warning.
 constexpr size_t kMaxNamedLinks = 6;
 // The names of all of Shoal's interfaces begin like this, unless a user has named a bridge.
 constexpr char kFixedStem[] = "shoal";
 constexpr char kNetworkStem[] = "br-";
+// This chain accepts what leaves Shoal's interfaces, unless it goes to a bridge. Docker's bridges
+// are named br-* too, and Docker before 28 relies on the policy to protect unpublished ports.
+constexpr char kEgressChain[] = "SHOAL-EGRESS";
 // A worker needs the default control port once it is promoted.
 constexpr uint16_t kDefaultControlPort = 2377;
 // Encrypted overlays use this port.
 constexpr char kTunnelPortText[] = "7947";
-
-SamplePacket reply_to(SamplePacket packet) {
-  std::swap(packet.in, packet.out);
-  std::swap(packet.source, packet.destination);
-  packet.port.reset();
-  packet.state = SamplePacket::State::kEstablished;
-  return packet;
-}
 
 void add_once(Sentences& out, std::string text) {
   if (std::find(out.begin(), out.end(), text) == out.end()) out.push_back(std::move(text));
@@ -59,6 +50,23 @@ Prefix cluster_subnet(const ClusterTraffic& cluster) {
   return subnet.network();
 }
 
+// These return the words that add a rule directly before `rule`, or else before the policy.
+std::string iptables_place(const ForeignDrop& base, const RulePlace& rule) {
+  if (rule.chain.empty()) return "-A " + shell_safe(base.chain);
+  return "-I " + shell_safe(rule.chain) + " " + std::to_string(rule.position);
+}
+
+std::string nftables_place(const ForeignDrop& base, const RulePlace& rule) {
+  const std::string table = base.family + " " + shell_safe(base.table);
+  if (rule.chain.empty()) return separated({"add rule", table, shell_safe(base.chain)}, " ");
+  return separated(
+      {"insert rule", table, shell_safe(rule.chain), "position", std::to_string(rule.handle)}, " ");
+}
+
+bool is_bridge_name(const std::string& name) {
+  return name.starts_with("docker") || name.starts_with(kNetworkStem);
+}
+
 class Remedy {
  public:
   Remedy(const FirewallNeeds& needs, bool legacy_is_default)
@@ -69,7 +77,8 @@ class Remedy {
         drop.family != "inet" && (drop.chain == "FORWARD" || drop.chain == "INPUT");
     if (drop.table == "firewalld") {
       add_firewalld(drop);
-    } else if (drop.has_ufw) {
+    } else if (drop.has_ufw && (drop.input || !drop.has_docker)) {
+      // ufw's route rules could not keep Docker's bridges closed.
       add_ufw(drop);
     } else if (iptables) {
       add_iptables(drop);
@@ -78,20 +87,34 @@ class Remedy {
     }
   }
 
+  // The rules of 0.2.0 are deleted last, so that traffic is not interrupted.
+  void replace_bypass(const ForeignDrop& drop) {
+    add_iptables(drop);
+    const auto remove = [&](const char* rule, const std::string& name) {
+      run({"while", program_for(drop), "-D", rule, name, "-j ACCEPT 2>/dev/null; do :; done"});
+    };
+    Sentences names = patterns('+');
+    for (const ForwardedLink& link : needs_.links) {
+      if (link.kind == LinkRole::kRoutedBridge) names.push_back(shell_safe(link.name));
+    }
+    for (const std::string& name : names) {
+      for (const char* rule : {"DOCKER-USER -i", "DOCKER-USER -o", "FORWARD -i"})
+        remove(rule, name);
+    }
+  }
+
   std::string general_text() const {
     std::string out = "run `" + separated(commands_, " && ") +
                       (reloads_firewalld_ ? " && firewall-cmd --reload`" : "`");
     if (!saving_.empty()) out += ", and keep the rules after a reboot: " + separated(saving_, "; ");
+    for (const std::string& note : notes_) out.append(". ").append(note);
     return out;
   }
 
   std::string text() const {
     if (exact_.empty()) return general_text();
-    return general_text() +
-           ". These rules cover future networks too, and any other interface whose name matches. "
-           "To "
-           "admit only the current networks, replace the rules that name interfaces with `" +
-           separated(exact_, " && ") + "`";
+    return general_text() + ". To admit only the current networks, use `" +
+           separated(exact_, " && ") + "` for the forwarded packets instead";
   }
 
  private:
@@ -142,6 +165,8 @@ class Remedy {
       words.insert(words.end(), {rule, "protocol value=esp accept'"});
     } else {
       words.emplace_back("--zone=trusted");
+      note_patterns();
+      add_once(notes_, "The zone trusted also lets containers reach every port of this host");
       for (const std::string& name : patterns('+')) words.push_back("--add-interface=" + name);
     }
     run(words);
@@ -154,46 +179,77 @@ class Remedy {
       }
       return run({"ufw allow from", nodes(), "to any proto esp"});
     }
+    note_patterns();
     for (const std::string& name : patterns('+')) {
       for (const char* way : {"in", "out"}) run({"ufw route allow", way, "on", name});
     }
   }
 
-  void add_iptables(const ForeignDrop& drop) {
+  void note_patterns() {
+    add_once(notes_,
+             "These rules cover future networks too, and any other interface whose name matches");
+  }
+
+  void note_place(const ForeignDrop& drop) {
+    if (drop.place.chain.empty()) return;
+    add_once(notes_, "The new rules override " + describe_rule(drop, drop.place) +
+                         ", so do not add them if that rule is meant to block containers");
+  }
+
+  std::string program_for(const ForeignDrop& drop) const {
     std::string program = drop.family == "ip6" ? "ip6tables" : "iptables";
     if (drop.legacy || legacy_is_default_) program += drop.legacy ? "-legacy" : "-nft";
-    if (drop.table != "filter") program += " -t " + shell_safe(drop.table);
-    add_once(saving_, drop.legacy == legacy_is_default_
-                          ? "run `netfilter-persistent save` (package iptables-persistent)"
-                          : "add the commands to the script that loads this firewall");
-    if (drop.input) {
-      for (const char* protocol : {"tcp", "udp"}) {
-        run({program, "-I INPUT -s", nodes(), "-p", protocol, "-m multiport --dports",
-             ports_of(protocol), "-j ACCEPT"});
-      }
-      return run({program, "-I INPUT -s", nodes(), "-p esp -j ACCEPT"});
+    return drop.table == "filter" ? program : program + " -t " + shell_safe(drop.table);
+  }
+
+  void add_iptables(const ForeignDrop& drop) {
+    const std::string program = program_for(drop);
+    if (drop.has_ufw) {
+      // The package iptables-persistent conflicts with ufw.
+      add_once(saving_,
+               "add the commands to the start section of /etc/ufw/after.init, and make that file "
+               "executable");
+    } else {
+      add_once(saving_, drop.legacy == legacy_is_default_
+                            ? "run `netfilter-persistent save` (package iptables-persistent)"
+                            : "add the commands to the script that loads this firewall");
     }
-    const std::string insert = program + (drop.has_docker ? " -I DOCKER-USER" : " -I FORWARD");
-    const auto admit = [&](const std::string& name, Sentences& out) {
-      for (const char* way : {"-i", "-o"}) {
-        add_once(out, separated({insert, way, name, "-j ACCEPT"}, " "));
-      }
+    if (!drop.input) return add_iptables_forward(drop, program);
+    for (const char* protocol : {"tcp", "udp"}) {
+      run({program, "-I INPUT -s", nodes(), "-p", protocol, "-m multiport --dports",
+           ports_of(protocol), "-j ACCEPT"});
+    }
+    run({program, "-I INPUT -s", nodes(), "-p esp -j ACCEPT"});
+  }
+
+  void add_iptables_forward(const ForeignDrop& drop, const std::string& program) {
+    note_patterns();
+    note_place(drop);
+    const std::string add = program + " " + iptables_place(drop, drop.place);
+    const auto put = [](Sentences& out, const Sentences& words) {
+      add_once(out, separated(words, " "));
     };
-    // Docker's bridges are named br-* too, and must stay behind Docker's own rules.
-    const bool after_docker = drop.has_docker && !drop.by_rule;
+    const auto create_chain = [&](Sentences& out) {
+      put(out, {program, "-N", kEgressChain, "2>/dev/null ||", program, "-F", kEgressChain});
+      put(out, {program, "-A", kEgressChain, "-o docker+ -j RETURN"});
+      put(out, {program, "-A", kEgressChain, "-o br-+ -j RETURN"});
+      put(out, {program, "-A", kEgressChain, "-j ACCEPT"});
+    };
+    create_chain(commands_);
     for (const std::string& name : patterns('+')) {
-      if (!after_docker || name != std::string(kNetworkStem) + '+') {
-        admit(name, commands_);
-        continue;
-      }
-      run({program, "-A FORWARD -i", name, "-j ACCEPT"});
-      run({program, "-A FORWARD -o", name,
-           "-m conntrack --ctstate ESTABLISHED,RELATED,DNAT -j ACCEPT"});
+      run({add, "-i", name, "-j", kEgressChain});
+      if (name != "br-+") run({add, "-o", name, "-j ACCEPT"});
     }
+    run({add, "-o br-+ -m conntrack --ctstate ESTABLISHED,RELATED,DNAT -j ACCEPT"});
+    // This match loads br_netfilter, so only a host that already uses the module gets it.
+    if (drop.bridged) run({add, "-o br-+ -m physdev --physdev-is-bridged -j ACCEPT"});
     for (const ForwardedLink& link : needs_.links) {
       const std::string name = shell_safe(link.name);
-      if (after_docker && link.kind == LinkRole::kRoutedBridge) admit(name, commands_);
-      if (needs_.links.size() <= kMaxNamedLinks) admit(name, exact_);
+      if (link.kind == LinkRole::kRoutedBridge) run({add, "-o", name, "-j ACCEPT"});
+      if (needs_.links.size() > kMaxNamedLinks) continue;
+      create_chain(exact_);
+      put(exact_, {add, "-i", name, "-j", kEgressChain});
+      put(exact_, {add, "-o", name, "-j ACCEPT"});
     }
   }
 
@@ -207,16 +263,18 @@ class Remedy {
       }
       rules.push_back(from + " meta l4proto esp");
     } else {
+      // Docker's rules are in another table, where they still apply.
+      note_patterns();
+      note_place(drop);
       for (const std::string& name : patterns('*')) {
         for (const char* way : {"iifname", "oifname"}) rules.push_back(way + (" \"" + name + "\""));
       }
     }
-    const std::string chain =
-        separated({drop.family, shell_safe(drop.table), shell_safe(drop.chain)}, " ");
-    for (const std::string& rule : rules) run({"nft 'insert rule", chain, rule, "accept'"});
+    const std::string add = "nft '" + nftables_place(drop, drop.place);
+    for (const std::string& rule : rules) run({add, rule, "accept'"});
     add_once(saving_,
-             "add the same rules at the top of that chain in /etc/nftables.conf, or in the file "
-             "that defines it");
+             "add the same rules at the same place in /etc/nftables.conf, or in the file that "
+             "defines the chain");
   }
 
   const FirewallNeeds& needs_;
@@ -224,6 +282,7 @@ class Remedy {
   Sentences commands_;
   Sentences saving_;
   Sentences exact_;
+  Sentences notes_;
   bool reloads_firewalld_ = false;
 };
 
@@ -270,10 +329,25 @@ std::string flow_conditions(const SamplePacket& packet, bool iptables) {
   return separated(out, " ");
 }
 
-std::string admitting_command(const ForeignDrop& base, const FirewallQuery& query,
-                              const std::string& iptables) {
+std::string admitting_command(const ForeignDrop& base, const RulePlace& rule,
+                              const FirewallQuery& query, const std::string& iptables) {
   const SamplePacket& packet = query.packet;
   if (base.input && packet.port && query.command_prefix.empty()) {
+    // A port that one host needs must not be opened to all.
+    if (packet.source && *packet.source != outside_sample(packet.family)) {
+      const std::string number = std::to_string(*packet.port);
+      const std::string protocol = packet.protocol == kSampleTcp ? "tcp" : "udp";
+      const std::string source = packet.source->str();
+      if (base.has_ufw) {
+        return "ufw prepend allow from " + source + " to any port " + number + " proto " + protocol;
+      }
+      if (base.table == "firewalld") {
+        return std::string("firewall-cmd --permanent --add-rich-rule='rule family=") +
+               (packet.source->is_v4() ? "ipv4" : "ipv6") + " source address=" + source +
+               " port port=" + number + " protocol=" + protocol +
+               " accept' && firewall-cmd --reload";
+      }
+    }
     const std::string port =
         std::to_string(*packet.port) + (packet.protocol == kSampleTcp ? "/tcp" : "/udp");
     if (base.has_ufw) return "ufw prepend allow " + port;
@@ -282,10 +356,12 @@ std::string admitting_command(const ForeignDrop& base, const FirewallQuery& quer
     }
   }
   if (!iptables.empty()) {
-    return separated({iptables, "-I", base.chain, flow_conditions(packet, true), "-j ACCEPT"}, " ");
+    // An ACCEPT in DOCKER-USER would skip Docker's own rules.
+    const char* const verdict = rule.entry == kDockerUserChain ? "-j RETURN" : "-j ACCEPT";
+    return separated({iptables, iptables_place(base, rule), flow_conditions(packet, true), verdict},
+                     " ");
   }
-  return separated({"nft insert rule", base.family, shell_safe(base.table), shell_safe(base.chain),
-                    flow_conditions(packet, false), "accept"},
+  return separated({"nft", nftables_place(base, rule), flow_conditions(packet, false), "accept"},
                    " ");
 }
 
@@ -311,74 +387,28 @@ std::string advise_on_packet(const ForeignDrop& base, const RulePlace& rule,
       (iptables.empty()
            ? separated({"nft -a list chain", base.family, shell_safe(base.table), chain}, " ")
            : separated({iptables, "-L", chain, "-nv --line-numbers"}, " "));
+  const SamplePacket& packet = query.packet;
+  const bool to_other_bridge = base.has_docker && !query.link.empty() && packet.out != query.link &&
+                               is_bridge_name(packet.out) && !packet.dnat &&
+                               packet.state == SamplePacket::State::kNew;
+  if ((to_other_bridge && rule.chain.empty()) ||
+      (rule.chain.starts_with("DOCKER") && rule.chain != kDockerUserChain)) {
+    return "Docker isolates its networks on purpose (see `" + show +
+           "`): publish the port and connect to the host, or put both containers on one network";
+  }
   // A rule may be aimed at this very flow, so only a policy gets the advice for all of Shoal.
-  const bool managed = base.has_ufw || base.table == "firewalld";
+  const bool managed = (base.has_ufw && !base.has_docker) || base.table == "firewalld";
   if (!query.link.empty() && (rule.chain.empty() || managed)) {
     const FirewallNeeds needs{.links = {{.name = query.link}}};
     Remedy remedy(needs, legacy_is_default);
-    remedy.add(base);
+    ForeignDrop drop = base;
+    drop.bridged = packet.in == packet.out;
+    remedy.add(drop);
     return remedy.general_text();
   }
   return "check the rules with `" + show + "`, and " +
          (rule.chain.empty() ? "" : "delete the rule or ") + "admit this traffic with `" +
-         query.command_prefix + admitting_command(base, query, iptables) + "`";
-}
-
-Ip outside_sample(Family family) {
-  if (family == Family::kV4) return Ip::v4(std::array<uint8_t, 4>{198, 51, 100, 83});
-  return Ip::v6({0x20, 0x01, 0x0d, 0xb8, 0, 0x53, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1});
-}
-
-bool carries(const ForwardedLink& link, Family family) {
-  return link.kind == LinkRole::kIngress ||
-         std::any_of(link.subnets.begin(), link.subnets.end(),
-                     [&](const Prefix& subnet) { return subnet.ip.family() == family; });
-}
-
-std::vector<SamplePacket> forwarded_samples(const ForwardedLink& link, Family family,
-                                            const std::string& uplink, bool bridged) {
-  std::optional<Ip> endpoint;
-  for (const Prefix& subnet : link.subnets) {
-    if (subnet.ip.family() == family) endpoint = subnet.first().plus(2);
-  }
-  const Ip outside = outside_sample(family);
-  std::vector<SamplePacket> out;
-  const auto connect = [&](const SamplePacket& first) {
-    out.push_back(first);
-    out.push_back(reply_to(first));
-  };
-  if (link.kind != LinkRole::kInternalBridge) {
-    connect({family, uplink, link.name, outside, endpoint, {}, kSampleTcp, {}, true});
-  }
-  if (link.kind == LinkRole::kIngress) return out;
-  if (link.kind != LinkRole::kInternalBridge) {
-    connect({family, link.name, uplink, endpoint, outside, kSampleOutsidePort, kSampleTcp});
-  }
-  if (bridged) connect({family, link.name, link.name, endpoint, endpoint, {}, kSampleTcp});
-  return out;
-}
-
-std::vector<SamplePacket> cluster_samples(const ClusterTraffic& cluster, const std::string& link) {
-  std::vector<SamplePacket> out;
-  size_t sampled = 0;
-  for (const Ip& peer : cluster.peers) {
-    if (peer.family() != cluster.local.family()) continue;
-    if (++sampled > kMaxSampledPeers) break;
-    SamplePacket packet{peer.family(), link, "", peer, cluster.local};
-    packet.protocol = kSampleTcp;
-    packet.port = cluster.control_port;
-    if (cluster.control_port != 0) out.push_back(packet);
-    packet.port = cluster.gossip_port;
-    for (const uint8_t protocol : {kSampleTcp, kSampleUdp}) {
-      packet.protocol = protocol;
-      if (cluster.gossip_port != 0) out.push_back(packet);
-    }
-    // Shoal exempts VXLAN from connection tracking (untracked.h).
-    packet.port = cluster.data_path_port;
-    packet.state = SamplePacket::State::kUntracked;
-    out.push_back(packet);
-  }
-  return out;
+         query.command_prefix + admitting_command(base, rule, query, iptables) + "`";
 }
 
 std::optional<HealthWarning> advise(std::span<const ForeignDrop> drops, const FirewallNeeds& needs,
@@ -406,6 +436,16 @@ std::optional<HealthWarning> advise(std::span<const ForeignDrop> drops, const Fi
                        "the host firewall (" + separated(tables, ", ") + ") drops " +
                            separated(losses, ", and it drops "),
                        remedy.text()};
+}
+
+HealthWarning advise_on_bypass(std::span<const ForeignDrop> chains, const FirewallNeeds& needs,
+                               bool legacy_is_default) {
+  Remedy remedy(needs, legacy_is_default);
+  for (const ForeignDrop& chain : chains) remedy.replace_bypass(chain);
+  return {kFirewallBypassCode,
+          "an iptables rule accepts all packets from the interfaces shoal+, so containers can "
+          "bypass DOCKER-USER and reach Docker's isolated networks; Shoal 0.2.0 advised such rules",
+          remedy.general_text()};
 }
 
 }  // namespace shoal::vxlan

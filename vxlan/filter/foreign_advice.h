@@ -1,7 +1,7 @@
 // Another firewall on the host can drop Shoal's traffic, because a drop in any table is final.
 // Shoal does not edit such a firewall, except as worker/kernel/docker_forward.h describes. It works
 // out what the firewall would do with a few typical packets (foreign_check.h), and raises one
-// warning whose remedy admits all of Shoal's traffic.
+// warning whose remedy admits all of Shoal's traffic, after the firewall's own rules.
 // This file describes those packets and words the warning. Pure.
 #pragma once
 
@@ -50,6 +50,10 @@ struct FirewallNeeds {
   bool empty() const { return links.empty() && cluster.peers.empty(); }
 };
 
+// IP protocol numbers.
+inline constexpr uint8_t kSampleTcp = 6;
+inline constexpr uint8_t kSampleUdp = 17;
+
 // A packet that a firewall must accept. It is only imagined, never sent.
 struct SamplePacket {
   enum class State : uint8_t { kNew, kEstablished, kUntracked };
@@ -77,6 +81,18 @@ std::vector<SamplePacket> forwarded_samples(const ForwardedLink& link, Family fa
 std::vector<SamplePacket> cluster_samples(const ClusterTraffic& cluster, const std::string& link);
 bool carries(const ForwardedLink& link, Family family);
 
+// The rule that drops a packet. An empty `chain` stands for the policy of the base chain.
+struct RulePlace {
+  std::string chain;
+  size_t position = 0;  // from 1
+  uint64_t handle = 0;  // nftables only
+  bool rejects = false;
+  std::string entry{};  // the chain through which the base chain reaches the rule, if any
+};
+
+// Docker reserves this chain for the operator's rules, so its drops are intended.
+inline constexpr char kDockerUserChain[] = "DOCKER-USER";
+
 // A base chain of another firewall that drops some of the sample packets.
 struct ForeignDrop {
   std::string family;  // "ip", "ip6" or "inet"
@@ -86,7 +102,9 @@ struct ForeignDrop {
   bool input = false;   // at the input hook instead of the forward hook
   bool has_ufw = false;
   bool has_docker = false;
-  bool by_rule = false;  // A rule drops the packets before they reach the chain's policy.
+  bool bridged = false;  // Through br_netfilter, it also drops packets within one bridge.
+  // The remedy goes directly before this rule or policy, so all earlier rules still apply.
+  RulePlace place{};
   // The interfaces that lose packets now. There are none if the chain drops only an address family
   // that no network uses yet.
   std::set<std::string> links;
@@ -96,6 +114,12 @@ struct ForeignDrop {
 // `iptables` uses on this host.
 std::optional<HealthWarning> advise(std::span<const ForeignDrop> drops, const FirewallNeeds& needs,
                                     bool legacy_is_default);
+// Release 0.2.0 advised rules that accept Shoal's packets before Docker's rules see them. Returns
+// the warning for the base chains that have such rules, whose `place` says what drops other
+// packets.
+HealthWarning advise_on_bypass(std::span<const ForeignDrop> chains, const FirewallNeeds& needs,
+                               bool legacy_is_default);
+inline constexpr char kFirewallBypassCode[] = "firewall-bypasses-docker";
 
 // A packet on its way through the firewalls of one network namespace.
 struct FirewallQuery {
@@ -114,14 +138,6 @@ struct FirewallQuery {
   std::string link;
   // Precedes each suggested command, such as "nsenter --net=/run/netns/a ".
   std::string command_prefix;
-};
-
-// The rule that drops a packet. An empty `chain` stands for the policy of the base chain.
-struct RulePlace {
-  std::string chain;
-  size_t position = 0;  // from 1
-  uint64_t handle = 0;  // nftables only
-  bool rejects = false;
 };
 
 // Returns a phrase such as "rule 2 of chain FORWARD in table ip filter".

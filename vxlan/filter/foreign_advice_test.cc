@@ -28,14 +28,14 @@ TEST(FirewallAdvice, UsesTheCommandsOfTheFirewallThatDrops) {
               HasSubstr("`firewall-cmd --permanent --zone=trusted --add-interface=shoal+ "
                         "--add-interface=br-+ --add-interface=front0 && firewall-cmd --reload`"));
   EXPECT_THAT(advice_for({forward_drop("ip", "filter", "forward")}).remedy,
-              AllOf(HasSubstr("nft 'insert rule ip filter forward oifname \"br-*\" accept'"),
+              AllOf(HasSubstr("nft 'add rule ip filter forward oifname \"br-*\" accept'"),
                     HasSubstr("/etc/nftables.conf")));
   ForeignDrop drop = forward_drop("ip6", "filter", "FORWARD");
   EXPECT_THAT(advice_for({drop}).remedy,
-              AllOf(HasSubstr("ip6tables -I FORWARD -o shoal+ -j ACCEPT"),
+              AllOf(HasSubstr("ip6tables -A FORWARD -o shoal+ -j ACCEPT"),
                     HasSubstr("netfilter-persistent save")));
   EXPECT_THAT(advice_for({drop}, true).remedy,
-              AllOf(HasSubstr("ip6tables-nft -I FORWARD"), Not(HasSubstr("netfilter-persistent"))));
+              AllOf(HasSubstr("ip6tables-nft -A FORWARD"), Not(HasSubstr("netfilter-persistent"))));
   drop.has_ufw = true;
   EXPECT_THAT(advice_for({drop}).remedy, HasSubstr("ufw route allow in on front0"));
 }
@@ -43,10 +43,39 @@ TEST(FirewallAdvice, UsesTheCommandsOfTheFirewallThatDrops) {
 TEST(FirewallAdvice, DockersBridgesStayClosed) {
   ForeignDrop drop = forward_drop("ip", "filter", "FORWARD");
   drop.has_docker = true;
-  EXPECT_THAT(advice_for({drop}).remedy,
-              AllOf(HasSubstr("iptables -I DOCKER-USER -i shoal+ -j ACCEPT"),
-                    HasSubstr("iptables -A FORWARD -o br-+ -m conntrack"),
-                    Not(HasSubstr("-o br-+ -j ACCEPT"))));
+  for (const bool ufw : {false, true}) {
+    drop.has_ufw = ufw;
+    EXPECT_THAT(advice_for({drop}).remedy,
+                AllOf(HasSubstr("iptables -A FORWARD -i shoal+ -j SHOAL-EGRESS"),
+                      HasSubstr("iptables -A SHOAL-EGRESS -o docker+ -j RETURN"),
+                      HasSubstr("iptables -A FORWARD -o br-+ -m conntrack"),
+                      HasSubstr(ufw ? "after.init" : "netfilter-persistent"),
+                      Not(HasSubstr("br-+ -j ACCEPT")), Not(HasSubstr("-I ")),
+                      Not(HasSubstr("physdev")), Not(HasSubstr("ufw route"))));
+  }
+}
+
+TEST(FirewallAdvice, GoesDirectlyBeforeTheRuleThatDrops) {
+  ForeignDrop drop = forward_drop("ip", "filter", "FORWARD");
+  drop.place = {.chain = "last", .position = 4, .handle = 9};
+  EXPECT_THAT(advice_for({drop}).remedy, AllOf(HasSubstr("iptables -I last 4 -o shoal+ -j ACCEPT"),
+                                               HasSubstr("override rule 4")));
+  drop.family = "inet";
+  EXPECT_THAT(advice_for({drop}).remedy, HasSubstr("insert rule inet filter last position 9 "));
+}
+
+TEST(FirewallAdvice, OnePacketIsNeverLetPastDockersIsolation) {
+  ForeignDrop base = forward_drop("ip", "filter", "FORWARD");
+  base.has_docker = true;
+  FirewallQuery query{.path = FirewallQuery::Path::kForward, .link = "shoal0"};
+  query.packet = {.in = "shoal0", .out = "docker0", .port = 80, .protocol = 6};
+  for (const char* chain : {"", "DOCKER-ISOLATION-STAGE-1"}) {
+    EXPECT_THAT(advise_on_packet(base, {.chain = chain}, query, false),
+                AllOf(HasSubstr("Docker isolates"), Not(HasSubstr("ACCEPT"))));
+  }
+  const RulePlace own{.chain = "DOCKER-USER", .position = 2, .entry = "DOCKER-USER"};
+  EXPECT_THAT(advise_on_packet(base, own, query, false),
+              HasSubstr("iptables -I DOCKER-USER 2 -p tcp --dport 80 -j RETURN"));
 }
 
 TEST(FirewallAdvice, OpensTheClusterPortsOnlyToTheNodesSubnet) {
@@ -54,6 +83,10 @@ TEST(FirewallAdvice, OpensTheClusterPortsOnlyToTheNodesSubnet) {
   drop.input = drop.has_ufw = true;
   EXPECT_THAT(advice_for({drop}).remedy,
               HasSubstr("ufw allow from 192.0.2.0/23 to any port 4790,7947,7000 proto udp"));
+  FirewallQuery query;
+  query.packet = {.source = *Ip::parse("192.0.2.7"), .port = 4789, .protocol = kSampleUdp};
+  EXPECT_THAT(advise_on_packet(drop, {}, query, false),
+              HasSubstr("`ufw prepend allow from 192.0.2.7 to any port 4789 proto udp`"));
 }
 
 TEST(FirewallAdvice, AnUnusedFamilyJoinsTheRemedyButRaisesNoWarning) {
@@ -62,12 +95,12 @@ TEST(FirewallAdvice, AnUnusedFamilyJoinsTheRemedyButRaisesNoWarning) {
   EXPECT_EQ(advice_for({unused}).code, "");
   const HealthWarning both = advice_for({forward_drop("ip", "filter", "FORWARD"), unused});
   EXPECT_THAT(both.cause, AllOf(HasSubstr("(table ip filter)"), HasSubstr("front0")));
-  EXPECT_THAT(both.remedy, HasSubstr("ip6tables -I FORWARD -i br-+ -j ACCEPT"));
+  EXPECT_THAT(both.remedy, HasSubstr("ip6tables -A FORWARD -i br-+ -j SHOAL-EGRESS"));
 }
 
 TEST(FirewallAdvice, ANameCannotAddShellCommands) {
   EXPECT_THAT(advice_for({forward_drop("inet", "a';b\n", "$(c)")}).remedy,
-              HasSubstr("nft 'insert rule inet a__b_ __c_ iifname"));
+              HasSubstr("nft 'add rule inet a__b_ __c_ iifname"));
 }
 
 TEST(FirewallWalk, APacketIsDroppedOnlyIfEveryBranchDropsIt) {

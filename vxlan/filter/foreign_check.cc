@@ -110,16 +110,39 @@ std::optional<ForeignDrop> drops_of(const BaseChain& chain, const std::vector<Sa
     if (each.input != drop.input) continue;
     for (const SamplePacket& packet : each.packets) {
       if (drop.family == (packet.family == Family::kV4 ? "ip6" : "ip")) continue;
-      const Fate fate = chain.fate(packet, nullptr);
-      if (fate == Fate::kMayPass) continue;
+      foreign::Culprit culprit;
+      if (chain.fate(packet, &culprit) == Fate::kMayPass) continue;
+      const RulePlace place = culprit.value_or(RulePlace());
+      if (place.entry == kDockerUserChain) continue;
       drops = true;
-      drop.by_rule = drop.by_rule || fate == Fate::kDroppedByRule;
+      drop.bridged = drop.bridged || packet.in == packet.out;
+      const bool earlier = place.chain == drop.place.chain && place.position < drop.place.position;
+      if (drop.place.chain.empty() || earlier) drop.place = place;
       if (each.in_use) drop.links.insert(each.link);
-      break;
     }
   }
   if (!drops) return std::nullopt;
   return drop;
+}
+
+// Returns the chain if it lets any interface named shoal* reach Docker's bridge, but no other.
+std::optional<ForeignDrop> bypass_of(const BaseChain& chain) {
+  ForeignDrop found = chain.about;
+  if (!found.has_docker || found.has_ufw || found.chain != "FORWARD") return std::nullopt;
+  const Family family = found.family == "ip6" ? Family::kV6 : Family::kV4;
+  const Ip outside = outside_sample(family);
+  SamplePacket packet{family, "shoal-sample", "docker0", outside, outside, 1, kSampleTcp};
+  if (chain.fate(packet, nullptr) != Fate::kMayPass) return std::nullopt;
+  packet.in = "other-sample";
+  if (chain.fate(packet, nullptr) == Fate::kMayPass) return std::nullopt;
+  packet.out = "uplink";
+  foreign::Culprit culprit;
+  if (chain.fate(packet, &culprit) == Fate::kDroppedByRule && culprit &&
+      culprit->entry != kDockerUserChain) {
+    found.place = *culprit;
+  }
+  found.bridged = filters_bridges(family);
+  return found;
 }
 
 // A kernel without nftables has no such chains.
@@ -153,10 +176,15 @@ Result<std::string> read_firewalls(const FirewallNeeds& needs) {
   }
   const std::vector<Samples> samples = SHOAL_TRY(samples_for(needs));
   std::vector<ForeignDrop> drops;
+  std::vector<ForeignDrop> bypasses;
   for (const BaseChain& chain : watched(std::move(chains))) {
     if (auto drop = drops_of(chain, samples)) drops.push_back(std::move(*drop));
+    if (auto bypass = bypass_of(chain)) bypasses.push_back(std::move(*bypass));
   }
-  const std::optional<HealthWarning> warning = advise(drops, needs, legacy_is_default());
+  std::optional<HealthWarning> warning = advise(drops, needs, legacy_is_default());
+  if (!warning && !bypasses.empty() && !needs.links.empty()) {
+    warning = advise_on_bypass(bypasses, needs, legacy_is_default());
+  }
   if (!warning) return std::string();
   return warning->code + "\n" + warning->cause + "\n" + warning->remedy;
 }

@@ -186,6 +186,7 @@ Result<std::vector<BaseChain>> read_chains(const std::string& table) {
       if (Culprit& rule = *culprit; rule && !rule->chain.empty()) {
         const size_t offset = std::stoul(rule->chain);
         rule->chain = offset == first ? name : user_chain_at(*entries, offset);
+        if (!rule->entry.empty()) rule->entry = user_chain_at(*entries, std::stoul(rule->entry));
       }
       return result;
     };

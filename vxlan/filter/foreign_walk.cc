@@ -48,8 +48,10 @@ class Walk {
       if (effect.verdict == kAccept) out |= kMayAccept;
       if (effect.verdict == kDrop) {
         out |= kMayDrop;
-        last_drop_ = RulePlace{chain, position, effect.handle, effect.rejects};
+        last_drop_ = RulePlace{chain, position, effect.handle, effect.rejects,
+                               depth == 0 ? std::string() : entry_};
       }
+      if (depth == 0) entry_ = effect.chain;
       if (effect.verdict == kReturn) out |= kMayReturn;
       if (effect.verdict == kGoto) out |= outcomes(effect.chain, depth + 1);
       if (effect.verdict == kJump) {
@@ -65,6 +67,7 @@ class Walk {
   const ChainEffects& effects_;
   std::map<std::string, unsigned> known_;
   Culprit last_drop_;
+  std::string entry_;  // the target of the base chain's current rule
 };
 
 unsigned state_bit(const SamplePacket& packet, unsigned untracked) {

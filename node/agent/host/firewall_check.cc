@@ -186,7 +186,8 @@ Result<std::optional<diagnose::Finding>> check_forward_rules(const NodeView& vie
   }
   const std::optional<HealthWarning> warning = SHOAL_TRY(vxlan::check_foreign_firewalls(needs));
   std::optional<diagnose::Finding> out;
-  if (!warning) return out;
+  // CheckHost reports a bypass through the health warning.
+  if (!warning || warning->code == vxlan::kFirewallBypassCode) return out;
   diagnose::FindingText text{"The firewall of " + view.host + (planned ? " would drop" : " drops") +
                                  " the forwarded traffic of containers.",
                              as_sentence(warning->remedy),

@@ -1,0 +1,81 @@
+// The sample packets that foreign_advice.h declares.
+#include <algorithm>
+#include <utility>
+
+#include "vxlan/filter/foreign_advice.h"
+
+namespace shoal::vxlan {
+namespace {
+
+constexpr uint16_t kSampleOutsidePort = 443;
+// This bounds the time of a check.
+constexpr size_t kMaxSampledPeers = 256;
+
+SamplePacket reply_to(SamplePacket packet) {
+  std::swap(packet.in, packet.out);
+  std::swap(packet.source, packet.destination);
+  packet.port.reset();
+  packet.state = SamplePacket::State::kEstablished;
+  return packet;
+}
+
+}  // namespace
+
+Ip outside_sample(Family family) {
+  if (family == Family::kV4) return Ip::v4(std::array<uint8_t, 4>{198, 51, 100, 83});
+  return Ip::v6({0x20, 0x01, 0x0d, 0xb8, 0, 0x53, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1});
+}
+
+bool carries(const ForwardedLink& link, Family family) {
+  return link.kind == ForwardedLink::Kind::kIngress ||
+         std::any_of(link.subnets.begin(), link.subnets.end(),
+                     [&](const Prefix& subnet) { return subnet.ip.family() == family; });
+}
+
+std::vector<SamplePacket> forwarded_samples(const ForwardedLink& link, Family family,
+                                            const std::string& uplink, bool bridged) {
+  std::optional<Ip> endpoint;
+  for (const Prefix& subnet : link.subnets) {
+    if (subnet.ip.family() == family) endpoint = subnet.first().plus(2);
+  }
+  const Ip outside = outside_sample(family);
+  std::vector<SamplePacket> out;
+  const auto connect = [&](const SamplePacket& first) {
+    out.push_back(first);
+    out.push_back(reply_to(first));
+  };
+  if (link.kind != ForwardedLink::Kind::kInternalBridge) {
+    connect({family, uplink, link.name, outside, endpoint, {}, kSampleTcp, {}, true});
+  }
+  if (link.kind == ForwardedLink::Kind::kIngress) return out;
+  if (link.kind != ForwardedLink::Kind::kInternalBridge) {
+    connect({family, link.name, uplink, endpoint, outside, kSampleOutsidePort, kSampleTcp});
+  }
+  if (bridged) connect({family, link.name, link.name, endpoint, endpoint, {}, kSampleTcp});
+  return out;
+}
+
+std::vector<SamplePacket> cluster_samples(const ClusterTraffic& cluster, const std::string& link) {
+  std::vector<SamplePacket> out;
+  size_t sampled = 0;
+  for (const Ip& peer : cluster.peers) {
+    if (peer.family() != cluster.local.family()) continue;
+    if (++sampled > kMaxSampledPeers) break;
+    SamplePacket packet{peer.family(), link, "", peer, cluster.local};
+    packet.protocol = kSampleTcp;
+    packet.port = cluster.control_port;
+    if (cluster.control_port != 0) out.push_back(packet);
+    packet.port = cluster.gossip_port;
+    for (const uint8_t protocol : {kSampleTcp, kSampleUdp}) {
+      packet.protocol = protocol;
+      if (cluster.gossip_port != 0) out.push_back(packet);
+    }
+    // Shoal exempts VXLAN from connection tracking (untracked.h).
+    packet.port = cluster.data_path_port;
+    packet.state = SamplePacket::State::kUntracked;
+    out.push_back(packet);
+  }
+  return out;
+}
+
+}  // namespace shoal::vxlan
