@@ -232,7 +232,8 @@ class StorageExecutor {
     const auto is_until = [](const auto& each) { return each.key() == "until"; };
     if (command.volumes && std::ranges::any_of(filters, is_until)) {
       return invalid_argument(
-          "cannot use the filter \"until\" with --volumes: run `shoal volume prune` separately");
+          "cannot use the filter \"until\" with --volumes, because volumes are not pruned by age: "
+          "omit --volumes");
     }
     std::string warning =
         "This will remove:\n  - all stopped containers\n  - all custom networks that have no "

@@ -99,7 +99,7 @@ std::optional<diagnose::Finding> judge_subnet(const std::string& host, const Net
                  ", so containers cannot reach other hosts in the overlap.";
   text.remedy = "Remove or narrow the route if it is obsolete. Otherwise ";
   if (network.network == "bridge") {
-    text.remedy += "set bip in shoald's configuration, remove its containers and restart shoald.";
+    text.remedy += "set bip in shoald's configuration, stop its containers and restart shoald.";
   } else if (network.network == "shoal_gwbridge") {
     text.remedy += "drain the node: the bridge gets another subnet after its last container.";
   } else {
