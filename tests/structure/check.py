@@ -14,6 +14,7 @@ import health_codes
 import layering
 import links
 import named_tests
+import remedies
 import text_rules
 import tree as source_tree
 
@@ -23,7 +24,8 @@ def violations(root, cache=None):
     ratchet_file = Path(root) / "tests/structure/ratchet.json"
     ratchet = json.loads(ratchet_file.read_text()) if ratchet_file.exists() else {}
     return [*layering.check(tree), *text_rules.check(tree, ratchet, cache),
-            *named_tests.check(tree), *links.check(tree), *health_codes.check(tree)]
+            *named_tests.check(tree), *links.check(tree), *health_codes.check(tree),
+            *remedies.check(tree)]
 
 
 def main():

@@ -5,6 +5,8 @@ import unittest
 from pathlib import Path
 
 import check
+import remedies
+import tree
 
 GUIDE = """# The guide
 
@@ -77,6 +79,26 @@ class Planted(unittest.TestCase):
             with self.subTest(path):
                 self.assertEqual(self.found(path, "Text.\n"),
                                  [(path, 1, "a README below a top-level folder")])
+
+    def test_a_risky_remedy_needs_a_row_and_a_test(self):
+        def found(message, row):
+            with tempfile.TemporaryDirectory() as root:
+                for name, content in {
+                        "node/a.cc": f"auto text = {message};\n", "tests/remedies.md": row + "\n",
+                        "tests/a_test.py": "class A:\n    def test_a(self):\n"}.items():
+                    Path(root, name).parent.mkdir(exist_ok=True)
+                    Path(root, name).write_text(content)
+                return [each.rule for each in remedies.check(tree.load(root))]
+        risky = '"it is damaged: remove the state "\n  "directory"'
+        row = "| Start over. | `remove the state` | `node/a.cc` | {} |"
+        self.assertEqual(found('"cannot use a tag: remove --all-tags"', ""), [])
+        self.assertEqual(found(risky, row.format("`A.test_a`")), [])
+        self.assertEqual(found(risky, ""),
+                         ["the remedy `remove the state` is not in tests/remedies.md"])
+        self.assertEqual(found(risky, row.format("`A.test_b`")), ["no test A.test_b"])
+        self.assertEqual(found(risky, row.format("")), ["a remedy without a test"])
+        self.assertEqual(found('"it is fine"', row.format("`A.test_a`")),
+                         ["node/a.cc does not have this remedy"])
 
 
 if __name__ == "__main__":
