@@ -182,6 +182,7 @@ shoal_library(worker_runtime SHELL
           runtime/lifecycle_events.cc runtime/container_stopper.cc runtime/host_shutdown.cc
           runtime/containers_events.cc runtime/containers_leftovers.cc runtime/containers_links.cc
           runtime/containers_pause.cc runtime/containers_rename.cc runtime/containers_update.cc runtime/containers_usage.cc
+          runtime/container_project.cc
   ALONE runtime/images.cc runtime/image_pull.cc runtime/image_writer.cc
   LOCAL_NAMES kLostExitCode kLookAgain kLog kPiece kMostName kKill kShortestId
   DEPS base_option_text model_spec worker_oci worker_log_files worker_naming base_rpc base_runtime proto_containerd proto_containers_messages

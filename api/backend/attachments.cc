@@ -89,7 +89,8 @@ Result<std::vector<std::string>> read_ports(
 
 worker::Containers::Networks Attachments::for_containers() {
   return {
-      std::bind_front(&Attachments::attach, this), std::bind_front(&Attachments::detach, this),
+      std::bind_front(&Attachments::attach, this),
+      std::bind_front(&Attachments::detach, this),
       [this](std::string network, Done<worker::Containers::FoundNetwork> done) {
         strand_.post([this, network = std::move(network), done = std::move(done)] {
           const auto found = find_network(network);
@@ -114,6 +115,16 @@ worker::Containers::Networks Attachments::for_containers() {
         strand_.post([this, id = std::move(id), name = std::move(name), done = std::move(done)] {
           if (!parts_.require_running() || parts_.local == nullptr) return done(stopping_error());
           parts_.local->rename_endpoint(EndpointId(id), name, done);
+        });
+      },
+      [this](worker::ProjectMember member) {
+        strand_.post([this, member = std::move(member)] {
+          if (parts_.local == nullptr) return;
+          worker::Sandboxes& sandboxes = parts_.local->sandboxes();
+          sandboxes.names().reserve(member.project, member.container, member.names);
+          for (const std::string& id : member.endpoints) {
+            sandboxes.set_project(EndpointId(id), member.project);
+          }
         });
       }};
 }

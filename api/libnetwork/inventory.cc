@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/backend/project_aliases.h"
 #include "base/types/ip.h"
 
 namespace shoal::api::libnetwork {
@@ -56,12 +57,15 @@ Result<std::map<std::string, external::UpdateExternalRequest::Names>> parse_cont
     const JsonInput& json) {
   std::string name = json["Name"].string();
   if (name.starts_with('/')) name.erase(0, 1);
+  std::map<std::string, std::string> labels;
+  for (const auto& [key, value] : json["Config"]["Labels"].members()) labels[key] = value.string();
   std::map<std::string, external::UpdateExternalRequest::Names> out;
   for (const auto& [network, settings] : json["NetworkSettings"]["Networks"].members()) {
     const std::string endpoint = settings["EndpointID"].string();
     if (endpoint.empty()) continue;
     auto& names = out[endpoint];
     names.set_name(name);
+    for (const std::string& alias : project_aliases(labels)) names.add_aliases(alias);
     // Docker 25 moved the short ID and the hostname from Aliases to DNSNames.
     for (const char* field : {"Aliases", "DNSNames"}) {
       for (const std::string& alias : settings[field].strings()) {

@@ -64,6 +64,17 @@ TEST(Messages, NamesComeFromTheFieldsOfOldAndNewDockers) {
   EXPECT_THAT(names.at("e").aliases(), ElementsAre("web", "0123456789ab"));
 }
 
+TEST(Messages, OnlyAContainerThatComposeCreatedHasAProject) {
+  const auto aliases = [](const std::string& labels) {
+    const std::string text = R"({"NetworkSettings": {"Networks": {"a": {"EndpointID": "e"}}},
+        "Config": {"Labels": {"com.docker.compose.project": "shop")" +
+                             labels + "}}}";
+    return parse_container_names(json(text))->at("e").aliases();
+  };
+  EXPECT_TRUE(aliases("").empty());
+  EXPECT_THAT(aliases(R"(, "com.docker.compose.oneoff": "False")"), ElementsAre(".project.shop"));
+}
+
 TEST(NetworksFile, KeepsEveryFieldAndRefusesANewerVersion) {
   const DockerNetwork network{"n", "/d.sock", "shop", true, "0.0.0.1", "100::1", {"10.0.0.0/24"}};
   const std::string text = encode_networks({{"n", network}});

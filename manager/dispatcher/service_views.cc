@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/container/project.h"
 #include "model/node_conditions.h"
 #include "model/task_conditions.h"
 #include "model/weight.h"
@@ -130,8 +131,10 @@ bool ServiceViews::renew_service(const Service& service, Told& told, News& news)
   ServiceView after{service.id, service.spec.name, ports_of(service, PublishMode::kIngress)};
   after.client_affinity = service.spec.client_affinity;
   const auto vips = store_.vips_of(service.id);
+  const std::string project = project_of(service.spec.labels);
   for (const NetworkUse& use : service.spec.task.networks) {
     ServiceView::Network network{use.network, use.aliases, {}};
+    if (!project.empty()) network.aliases.push_back(project_tag(project));
     for (const Endpoint* vip : vips) {
       if (vip->network_id == use.network) network.vips = ips_of(*vip);
     }

@@ -1,8 +1,11 @@
 #!/usr/bin/env python3
 """What an endpoint wants of names: links, hosts, hostname, upstreams of its own; real questions."""
 import ipaddress
+import json
+import re
 
-from lab import ClusterTest, main, wait_until
+from containers import ContainerdTest, main, root_file_system, saved_image
+from lab import ClusterTest, wait_until
 from workload import Workload
 
 # A name server on port 53 of ADDRESS: every name has the address ANSWER; "silent" answers nothing,
@@ -189,6 +192,100 @@ class Names(ClusterTest):
                                   *flags, check=False)
             self.assertEqual(done.returncode, 2, done.stderr)
             self.assertIn(part, done.stderr)
+
+
+class Projects(ContainerdTest):
+    """The projects live and test have the same names. Their image has the label of live."""
+    PROJECTS = ("live", "test")
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        root_file_system(cls.files / "root.tar")
+        saved_image(cls.files / "box.tar", cls.files / "root.tar", "box:1", Cmd=["sleep", "3600"],
+                    StopSignal="SIGKILL", Labels={"com.docker.compose.project": "live"})
+        for host in cls.hosts:
+            cls.lab.shoal(host, "load", "-i", cls.files / "box.tar")
+
+    def container(self, host, name, network, project=None, *flags, verb=("run", "-d")):
+        label = ["--label", f"com.docker.compose.project={project}"] if project else []
+        self.lab.shoal(host, *verb, "--name", name, "--network", network, *label, *flags, "box:1")
+        self.addCleanup(self.lab.shoal, host, "rm", "-f", name, check=False)
+
+    def resolve(self, client, name):
+        found = set()
+        for kind in ("A", "AAAA"):
+            reply = self.lab.shoal("h1", "exec", client, "nslookup", f"-type={kind}", name + ".",
+                                   check=False).stdout
+            found.update(re.findall(r"^Name:.*\nAddress: (\S+)", reply, re.MULTILINE))
+        return found
+
+    def expect(self, client, name, *same_as):
+        def matches():
+            wanted = [self.resolve(client, each) for each in same_as]
+            return all(len(each) == 2 for each in wanted) and \
+                self.resolve(client, name) == set().union(*wanted)
+        wait_until(matches, f"{name} is {same_as} for {client}")
+
+    def ambiguous(self):
+        report = json.loads(self.lab.shoal("h1", "doctor", "--json", check=False).stdout)
+        return [each for each in report["Findings"] or [] if each["Code"] == "ambiguous-name"]
+
+    def why(self, client):
+        return self.lab.shoal("h1", "why", client, "db", check=False).stdout
+
+    def test_services_of_two_stacks(self):
+        self.network("proxy", "--ipv6")
+        for stack, mode in zip(self.PROJECTS, ("vip", "dnsrr")):
+            for name, host in (("db", "h2"), ("app", "h1")):
+                self.lab.shoal("h1", "service", "create", "--name", f"{stack}_{name}", "--label",
+                               f"com.docker.stack.namespace={stack}", "--endpoint-mode", mode,
+                               "--network", f"name=proxy,alias={name}", "--no-resolve-image",
+                               "--constraint", f"node.hostname=={host}", "box:1")
+                self.addCleanup(self.lab.shoal, "h1", "service", "rm", f"{stack}_{name}")
+        apps = {stack: self.lab.shoal("h1", "ps", "-q", "-f", f"name={stack}_app").stdout.strip()
+                for stack in self.PROJECTS}
+        for stack, app in apps.items():
+            self.expect(app, "db", f"{stack}_db")
+            self.expect(app, "tasks.db", f"tasks.{stack}_db")
+        self.assertEqual(self.ambiguous(), [])
+        self.container("h1", "outsider", "proxy")
+        self.expect("outsider", "db", "live_db", "test_db")
+        found, = self.ambiguous()
+        self.assertIn("db matches live_db (project live) and test_db", " ".join(found["Evidence"]))
+        self.lab.shoal("h1", "service", "scale", "test_db=0")
+        self.expect(apps["test"], "db")
+        report = self.why(apps["test"])
+        self.assertIn("test_db", report)
+        self.assertNotIn("live_db", report)
+
+    def two_projects(self, network, host_of_live):
+        for project in self.PROJECTS:
+            self.container("h1", f"{project}-app", network, project)
+        self.container(host_of_live, "live-db", network, "live", "--network-alias", "db")
+        self.expect("test-app", "db", "live-db")
+        self.container("h1", "test-db", network, "test", "--network-alias", "db", verb=["create"])
+        self.expect("test-app", "db")
+        self.assertIn("project test that is not running", " ".join(self.why("test-app").split()))
+        self.lab.shoal("h1", "start", "test-db")
+        for project in self.PROJECTS:
+            self.expect(f"{project}-app", "db", f"{project}-db")
+
+    def test_containers_on_an_overlay(self):
+        self.two_projects(self.network("shared", "--ipv6"), "h2")
+        self.lab.shoal("h1", "rm", "-f", "test-db")
+        self.expect("test-app", "db", "live-db")
+
+    def test_containers_on_a_bridge_and_after_a_restart(self):
+        self.lab.shoal("h1", "network", "create", "-d", "bridge", "--ipv6", "local")
+        self.addCleanup(self.lab.shoal, "h1", "network", "rm", "local")
+        self.two_projects("local", "h1")
+        self.container("h1", "outsider", "local")
+        self.lab("restart", "h1")
+        self.expect("test-app", "db", "test-db")
+        self.expect("outsider", "db", "live-db", "test-db")
+        self.lab.shoal("h1", "stop", "test-db")
+        self.expect("test-app", "db")
 
 
 if __name__ == "__main__":

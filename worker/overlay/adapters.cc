@@ -82,6 +82,11 @@ Status ResolversAdapter::update(const std::string& sandbox, std::vector<NetworkI
 }
 
 Status ResolversAdapter::configure(const std::string& sandbox, SpaceNames names) {
+  if (!spaces_.contains(sandbox)) {
+    dns::SpaceSettings shared;
+    shared.project = std::move(names.resolver.project);
+    return server_.configure(sandbox, std::move(shared));
+  }
   add_defaults(names, defaults_);
   SHOAL_TRY(server_.configure(sandbox, names.resolver));
   files_.write(spaces_.at(sandbox), std::move(names));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "model/container/project.h"
 #include "vxlan/netlink/ipv6_support.h"
 #include "worker/host/drivers/endpoint_options.h"
 
@@ -17,6 +18,10 @@ EndpointRecord record_of(const Attachment& attachment, const Ip& vtep) {
   EndpointRecord out;
   out.name = attachment.endpoint.spec.name;
   out.aliases = further_names(attachment.endpoint.spec);
+  // The tag comes first, because a record that is too large loses its last aliases.
+  if (!attachment.project.empty()) {
+    out.aliases.insert(out.aliases.begin(), project_tag(attachment.project));
+  }
   for (const Prefix& address : attachment.endpoint.addresses) out.ips.push_back(address.ip);
   for (const Prefix& address : link_local_of(attachment.endpoint.spec)) {
     out.ips.push_back(address.ip);

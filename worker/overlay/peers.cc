@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "model/container/project.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -28,6 +30,7 @@ dns::NameEntry name_entry(const NetworkId& network, const std::string& network_n
   out.key = key;
   out.name = record.name;
   out.aliases = record.aliases;
+  out.project = tagged_project(record.aliases);
   if (is_id(key)) out.short_id = key.substr(0, kShortIdLength);
   out.ips = leased(record.ips);
   return out;

@@ -84,7 +84,8 @@ struct Container {
 
   // Guarded by Containers::mutex_.
   containers::Container record;
-  OciProcess process;  // the first
+  std::string project;  // its stack or Compose project (container_project.h); may be empty
+  OciProcess process;   // the first
   // Of its root file system, as containerd told when it made that; for the first start.
   std::vector<containerd::Mount> rootfs;
   bool made = false;  // containerd knows it

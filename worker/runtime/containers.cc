@@ -10,9 +10,11 @@
 #include "base/runtime/log.h"
 #include "base/runtime/system_ports.h"
 #include "model/container/image_name.h"
+#include "model/container/project.h"
 #include "worker/runtime/accounts.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_names.h"
+#include "worker/runtime/container_project.h"
 #include "worker/runtime/container_record.h"
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/emit_event.h"
@@ -214,6 +216,7 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
 Status Containers::make(const Ptr& of, const Images::Found& image) {
   containers::Container record = of->record;
   containers::ContainerSpec& spec = *record.mutable_spec();
+  const std::string project = project_of(spec.labels());
   inherit(*image.config, spec);
   record.set_image_digest(image.image.id());
   record.mutable_image_ports()->Assign(image.config->exposed.begin(), image.config->exposed.end());
@@ -251,6 +254,7 @@ Status Containers::make(const Ptr& of, const Images::Found& image) {
   made.set_snapshotter(kSnapshotter);
   made.set_snapshot_key(of->id());
   pack_record(record, made);
+  store_project(project, made);
   SHOAL_TRY(containerd_.call(kCreateContainer, create));
 
   const std::lock_guard lock(mutex_);
@@ -258,6 +262,8 @@ Status Containers::make(const Ptr& of, const Images::Found& image) {
   of->process = std::move(process);
   of->rootfs = std::move(rootfs);
   of->made = true;
+  of->project = project;
+  report_project(*of);
   emit_event(of->record, "create");
   return ok_status();
 }
@@ -291,6 +297,7 @@ Status Containers::save(const Ptr& of) {
     if (of->gone) return ok_status();
     request.mutable_container()->set_id(of->id());
     pack_record(of->record, *request.mutable_container());
+    report_project(*of);
   }
   request.mutable_update_mask()->add_paths(std::string("extensions.") + kRecordExtension);
   const auto saved = containerd_.call(kUpdateContainer, request);
@@ -367,6 +374,7 @@ Status Containers::remove_now(const Ptr& of) {
     const std::lock_guard lock(mutex_);
     of->gone = true;
     containers_.erase(of->id());
+    report_project(*of);
     if (of->made) emit_event(of->record, "destroy");
     exec_table_.remove_container(of->id());
     if (of->spec().auto_remove()) {

@@ -46,6 +46,7 @@
 #include "worker/runtime/log_files.h"
 #include "worker/runtime/oci_spec.h"
 #include "worker/runtime/volumes.h"
+#include "worker/sandbox/naming/project_member.h"
 
 namespace shoal::worker {
 
@@ -86,6 +87,8 @@ class Containers {
         find_endpoint;
     // Renames this host's endpoint with that ID.
     std::function<void(std::string id, std::string name, std::function<void(Status)>)> rename{};
+    // Must not block. It takes effect before any later DNS query of the container.
+    std::function<void(ProjectMember)> report_project{};
   };
   struct Places {
     std::string socket;       // containerd's
@@ -363,6 +366,7 @@ class Containers {
 
   // containers_networks.cc
   void note_networks(const Ptr& of);
+  void report_project(const Container& container) const;  // with mutex_ held
   Status attach_all(const Ptr& of, uint32_t pid);
   void detach_all(const Ptr& of);
   Status link_names(const Ptr& of, uint32_t pid) const;

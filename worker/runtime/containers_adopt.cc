@@ -11,6 +11,7 @@
 
 #include "base/runtime/log.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/container_project.h"
 #include "worker/runtime/container_record.h"
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
@@ -89,6 +90,7 @@ void Containers::adopt_one(const containerd::Container& stored, const containerd
   const auto of = std::make_shared<Container>();
   of->record = std::move(*record);
   of->made = true;
+  of->project = stored_project(stored, of->spec());
   of->process = parse_oci_process(stored.spec().value());
   of->run = 1;
   of->settled = false;
@@ -96,6 +98,7 @@ void Containers::adopt_one(const containerd::Container& stored, const containerd
   {
     const std::lock_guard lock(mutex_);
     containers_[of->id()] = of;
+    report_project(*of);
   }
   adopt_execs(of);
   if (of->record.status().renaming()) restore_endpoint_names_later(of);

@@ -10,6 +10,7 @@
 #include "model/container/long_names.h"
 #include "model/container/name_rules.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/container_project.h"
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/lifecycle_events.h"
@@ -270,7 +271,14 @@ Status Containers::attach_all(const Ptr& of, uint32_t pid) {
   note_networks(of);
   const std::lock_guard lock(mutex_);
   of->record.mutable_status()->mutable_endpoints()->Assign(endpoints.begin(), endpoints.end());
+  report_project(*of);
   return ok_status();
+}
+
+void Containers::report_project(const Container& container) const {
+  if (container.project.empty() || !networks_.report_project) return;
+  networks_.report_project(container.gone ? ProjectMember{container.id(), container.project, {}, {}}
+                                          : project_member(container.record, container.project));
 }
 
 void Containers::detach_all(const Ptr& of) {

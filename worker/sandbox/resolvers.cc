@@ -45,6 +45,7 @@ Status SandboxResolvers::sync(const NamespaceRef& space, std::vector<Member> mem
   for (const auto& [endpoint, network] : members) {
     resolver.scopes.at(static_cast<size_t>(endpoint->scope)) = true;
     networks.push_back(endpoint->record.endpoint.network_id);
+    if (names.resolver.project.empty()) names.resolver.project = endpoint->record.project;
     if (network == nullptr) continue;
     may_forward = may_forward || !network->spec.internal;
     add_names(names, endpoint->record.endpoint, *network);
@@ -60,7 +61,8 @@ Status SandboxResolvers::sync(const NamespaceRef& space, std::vector<Member> mem
     const std::lock_guard lock(mutex_);
     resolvers_.insert_or_assign(key, resolver);
   }
-  return shared ? ok_status() : server_.configure(key, std::move(names));
+  if (shared && names.resolver.project.empty()) return ok_status();
+  return server_.configure(key, std::move(names));
 }
 
 SandboxResolvers::Resolver SandboxResolvers::find(const NamespaceRef& space) const {

@@ -25,7 +25,7 @@ class Resolvers {
   virtual ~Resolvers() = default;
   virtual Result<uint16_t> serve(const std::string& sandbox, const NamespaceRef& space,
                                  std::vector<NetworkId> networks, bool may_forward) = 0;
-  // Starts a shared resolver and redirects queries to it. configure() does not apply to it.
+  // Starts a shared resolver and redirects queries to it. configure() sets only its project.
   virtual Result<uint16_t> serve_shared(const std::string& sandbox, const NamespaceRef& space,
                                         std::vector<NetworkId> networks) = 0;
   // Calls `done` on the strand, once the kernel has followed all earlier calls for shared

@@ -46,6 +46,27 @@ void Sandboxes::save(const SandboxEndpoint& endpoint) {
   slot(endpoint.scope).store->save_endpoint(endpoint.record, log_store_error);
 }
 
+void Sandboxes::set_project(const EndpointId& id, const std::string& project) {
+  SandboxEndpoint* const endpoint = find_attached(id);
+  if (endpoint == nullptr) {
+    // The overlay driver of a locked manager starts only after the containers are adopted.
+    if (slot(Scope::kOverlay).driver == nullptr && pending_projects_.size() < kMaxAttachments) {
+      pending_projects_[id] = project;
+    }
+    return;
+  }
+  Attachment& record = endpoint->record;
+  if (record.project == project) return;
+  record.project = project;
+  save(*endpoint);
+  const Status served = record.space.is_host() ? ok_status() : sync_resolver(record.space);
+  if (!served) {
+    log::warn("sandbox", "cannot update a resolver endpoint={} name={} error={}", id.str(),
+              record.endpoint.spec.name, served.error().message);
+  }
+  slot(endpoint->scope).driver->announce(record, [] {});
+}
+
 void Sandboxes::review_names() { registrar_->review(); }
 
 void Sandboxes::add_driver(Scope scope, NetworkDriver& driver, EndpointStore& store) {
@@ -79,10 +100,12 @@ void Sandboxes::remove_driver(Scope scope) {
 
 void Sandboxes::restore(Scope scope, Attachment record) {
   const bool moved = record.handed_over && handovers_->restore(record);
+  const auto project = pending_projects_.extract(record.endpoint.id);
+  if (!project.empty()) record.project = project.mapped();
   SandboxEndpoint& endpoint = table_.insert(scope, std::move(record));
   endpoint.allocated_at = ports_.clock.now();
   table_.set_plumbed(endpoint, true);
-  if (moved) save(endpoint);
+  if (moved || !project.empty()) save(endpoint);
 }
 
 void Sandboxes::resume_removal(Scope scope, Attachment record, bool allocated) {

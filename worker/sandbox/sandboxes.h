@@ -95,6 +95,9 @@ class Sandboxes {
   // Makes this host's links to the endpoint name `from` on that network refer to `to`.
   void redirect_links(Scope scope, const NetworkId& network, const std::string& from,
                       const std::string& to);
+  // Puts an endpoint into a stack or Compose project: on disk, in DNS and in its resolver. If its
+  // driver has not restored it yet, the project is applied then.
+  void set_project(const EndpointId& id, const std::string& project);
   // Removes an endpoint in any phase, after the operations that are queued for its namespace.
   // `done` may be empty, and is not called if the driver is removed first.
   void remove(const EndpointId& id, std::function<void()> done);
@@ -178,6 +181,7 @@ class Sandboxes {
   std::set<OperationPtr> operations_;
   // These attaches wait for a predecessor. The callback checks whether one may continue.
   std::map<OperationPtr, std::function<void()>> waiting_;
+  std::map<EndpointId, std::string> pending_projects_;
   std::unique_ptr<NameRegistrar> registrar_;
   std::unique_ptr<Handovers> handovers_;
   std::unique_ptr<ExternalEndpoints> external_;

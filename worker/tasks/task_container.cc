@@ -3,6 +3,7 @@
 #include <chrono>
 #include <sstream>
 
+#include "model/container/project.h"
 #include "model/port.h"
 #include "model/spec/task_spec.h"
 
@@ -106,6 +107,11 @@ Result<containers::ContainerSpec> container_of_task(const AssignedTask& task,
   labels["com.docker.swarm.service.id"] = task.task.service_id.str();
   labels["com.docker.swarm.service.name"] = task.service_name;
   labels["com.docker.swarm.node.id"] = place.node.str();
+  // A task resolves names as a member of its service's project.
+  for (const char* key : {kStackLabel, kComposeProjectLabel}) {
+    const auto label = task.service_labels.find(key);
+    if (label != task.service_labels.end()) labels.insert({label->first, label->second});
+  }
   add_networks(spec, task, catalogue);
   return spec;
 }

@@ -1,8 +1,10 @@
 #include "api/diagnose/why/destination.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "api/diagnose/why/targets.h"
+#include "model/container/project.h"
 
 namespace shoal::api::why {
 namespace {
@@ -55,12 +57,21 @@ std::vector<Candidate> by_dns_name(const Directory& directory, std::string asked
   return out;
 }
 
+std::string project_of_workload(const agent::Workload& workload) {
+  for (const agent::WorkloadEndpoint& endpoint : workload.endpoints()) {
+    std::string project = tagged_project(endpoint.aliases());
+    if (!project.empty()) return project;
+  }
+  return {};
+}
+
 class Resolver {
  public:
   Resolver(const Directory& directory, const Located& source, const Destination& destination)
       : directory_(directory),
         source_(source),
         from_(party_of(directory, source)),
+        project_(project_of_workload(source.workload)),
         destination_(destination) {}
 
   Result<Resolution> run() {
@@ -118,10 +129,21 @@ class Resolver {
     out_.addresses = std::move(addresses);
   }
 
+  // The resolver hides all other matches if the source's own project has the name.
+  bool is_own_service(const Candidate& candidate) const {
+    if (project_.empty() || candidate.service == nullptr) return false;
+    return shared_network(from_, candidate.party) != nullptr &&
+           std::ranges::any_of(candidate.service->networks(), [this](const auto& network) {
+             return tagged_project(network.aliases()) == project_;
+           });
+  }
+
   Result<std::vector<Candidate>> find_candidates() const {
     std::vector<Candidate> out;
     const bool plain = destination_.is_plain_name();
     if (plain) out = by_dns_name(directory_, destination_.name);
+    const auto is_own = [this](const Candidate& each) { return is_own_service(each); };
+    if (std::ranges::any_of(out, is_own)) std::erase_if(out, std::not_fn(is_own));
     const Catalog::Service* const service = directory_.service(destination_.name);
     if (out.empty() && service != nullptr && destination_.node.empty() &&
         destination_.allows(Reference::Kind::kService)) {
@@ -231,6 +253,13 @@ class Resolver {
         return fail(dns_.hop());
       }
     }
+    const bool reserved = !project_.empty() && dns_.outcome() == agent::NameTrace::NODATA &&
+                          network.name != "bridge" && !is_own_service(to);
+    if (reserved) {
+      text.summary = "The name " + name + " belongs to a container of project " + project_ +
+                     " that is not running, so it does not resolve to " + to.party.label + ".";
+      text.remedy = "Start that container. `shoal ps -a` on " + from_.node + " lists it.";
+    }
     fail(failed_hop("dns", error_finding("unknown-name", std::move(text))));
   }
 
@@ -268,6 +297,7 @@ class Resolver {
   const Directory& directory_;
   const Located& source_;
   const Party from_;
+  const std::string project_;
   const Destination& destination_;
   agent::NameTrace dns_;
   Resolution out_;

@@ -10,6 +10,7 @@
 #include "model/security/x509.h"
 #include "node/agent/agent.h"
 #include "node/agent/host/checks.h"
+#include "node/agent/host/name_check.h"
 #include "node/clock_diagnosis.h"
 #include "node/host.h"
 #include "node/worker_part.h"
@@ -37,6 +38,7 @@ struct Snapshot {
   std::vector<ManagerTarget> known_managers;
   std::vector<std::string> esp_networks;
   std::vector<HealthWarning> warnings;
+  Outcome names{};
 };
 
 void copy_local_networks(HostPart& host, NodeView& view) {
@@ -103,7 +105,10 @@ void copy_cluster(WorkerPart& part, const Identity& identity, Snapshot& out) {
 Snapshot copy_on_strand(const AgentContext& node) {
   Snapshot out{.warnings = node.warnings()};
   const RunningParts parts = node.parts();
-  if (parts.host != nullptr) copy_local_networks(*parts.host, out.view);
+  if (parts.host != nullptr) {
+    copy_local_networks(*parts.host, out.view);
+    out.names = check_ambiguous_names(parts.host->sandboxes());
+  }
   if (parts.identity == nullptr) return out;
   Identity& identity = out.identity.emplace(*parts.identity);
   identity.private_key.clear();
@@ -168,6 +173,7 @@ class Examination {
     }
     start("dns",
           [this, deadline] { return check_upstreams(view_, node_.paths.resolv_conf, deadline); });
+    in_line("names", [this] { return snapshot_.names; });
     for (const ManagerTarget& target : targets) {
       start(
           "manager",

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "model/container/project.h"
 #include "node/host.h"
 #include "node/worker_part.h"
 #include "vxlan/netlink/dump.h"
@@ -26,6 +27,7 @@ struct Member {
   manager::Network network;
   std::string interface;
   bool gateway = false;
+  std::string project{};
 };
 
 std::string label_of(const containers::Container& container, const char* key) {
@@ -84,6 +86,7 @@ Result<std::vector<Member>> members_of(const AgentContext& node, const OpenedNam
     for (const SandboxEndpoint* each : parts.host->sandboxes().table().in_namespace(key)) {
       const manager::Endpoint& endpoint = each->record.endpoint;
       Member member{endpoint, network_of(parts, endpoint.network_id), each->record.ifname};
+      member.project = each->record.project;
       manager::NetworkSpec& spec = member.network.spec;
       if (spec.name.empty()) spec.name = each->record.network_name;
       if (const vxlan::Link* link = vxlan::find_interface(inside, endpoint.id)) {
@@ -112,7 +115,7 @@ Result<OpenedNamespace> namespace_of(const containers::Container& container) {
 Status add_endpoints(const AgentContext& node, const OpenedNamespace& space,
                      agent::Workload& workload) {
   const std::vector<Member> members = SHOAL_TRY(members_of(node, space));
-  for (const auto& [endpoint, network, interface, gateway] : members) {
+  for (const auto& [endpoint, network, interface, gateway, project] : members) {
     agent::WorkloadEndpoint& out = *workload.add_endpoints();
     out.set_id(endpoint.id.str());
     out.set_name(endpoint.spec.name);
@@ -127,6 +130,7 @@ Status add_endpoints(const AgentContext& node, const OpenedNamespace& space,
     out.set_interface(interface);
     for (const Prefix& address : endpoint.addresses) out.add_addresses(address.str());
     for (const std::string& alias : endpoint.spec.aliases) out.add_aliases(alias);
+    if (!project.empty()) out.add_aliases(project_tag(project));
     for (const std::string& port : endpoint.ports) out.add_ports(port);
     for (const manager::Subnet& subnet : network.subnets) out.add_subnets(subnet.prefix.str());
   }

@@ -1,6 +1,7 @@
 #include "worker/dns/names/name_table.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/ports/ports.h"
 
@@ -59,7 +60,7 @@ class AddressSet {
 struct Bucket {
   AddressSet v4;
   AddressSet v6;
-  size_t entries = 0;
+  std::set<const NameEntry*> entries;
 };
 
 std::string lower(std::string_view text) {
@@ -90,28 +91,69 @@ void shuffle(std::vector<Ip>& addresses, uint64_t random) {
     std::swap(addresses[i - 1], addresses[rng.below(i)]);
 }
 
+void add_to_index(TextMap<Bucket>& index, const NameEntry& entry) {
+  for (std::string& name : index_names(entry)) {
+    Bucket& bucket = index[std::move(name)];
+    bucket.entries.insert(&entry);
+    for (const Ip& ip : entry.ips) (ip.is_v4() ? bucket.v4 : bucket.v6).add(ip);
+  }
+}
+
+void remove_from_index(TextMap<Bucket>& index, const NameEntry& entry) {
+  for (const std::string& name : index_names(entry)) {
+    const auto bucket = index.find(name);
+    bucket->second.entries.erase(&entry);
+    if (bucket->second.entries.empty()) {
+      index.erase(bucket);
+      continue;
+    }
+    for (const Ip& ip : entry.ips) (ip.is_v4() ? bucket->second.v4 : bucket->second.v6).remove(ip);
+  }
+}
+
+// Adds the entry's owner to those of a name, as AmbiguousName describes them.
+void add_owner(std::map<std::string, std::string>& owners, const NameEntry& entry) {
+  const std::string& name = entry.service.empty() ? entry.name : entry.service;
+  std::string owner = "no project";
+  if (!entry.project.empty()) {
+    owner = "project " + entry.project;
+  } else if (!entry.service.empty()) {
+    owner = "service " + entry.service;
+  } else if (std::ranges::count(name, '.') >= 2) {
+    return;  // The task SERVICE.SLOT.ID does not compete with its service for its hostname.
+  }
+  std::string& example = owners.try_emplace(owner, name).first->second;
+  example = std::min(example, name);
+}
+
 }  // namespace
 
+// By project, and then by holder. Each holder has pairs of a network and a name, in lower case.
+struct NameTable::Reservations {
+  TextMap<TextMap<std::vector<std::pair<std::string, std::string>>>> projects;
+};
+
 struct NameTable::Network {
+  NetworkId id;
   std::string name;  // as given
   std::string key;   // lower case
   bool by_link_only = false;
   TextMap<NameEntry> entries;
   TextMap<Bucket> by_name;
+  TextMap<TextMap<Bucket>> by_project;                          // and then by name
   std::unordered_map<Ip, std::vector<const NameEntry*>> by_ip;  // sorted by key
 
   void index(const NameEntry& entry);
   void unindex(const NameEntry& entry);
-  void find(std::string_view name, bool v4, bool v6, uint64_t random, bool& exists,
-            std::vector<Ip>& out) const;
+  // With a `project`, these see only that project's entries.
+  const Bucket* bucket_of(std::string_view wanted, std::string_view project) const;
+  void find(std::string_view wanted, std::string_view project, bool v4, bool v6, uint64_t random,
+            bool& exists, std::vector<Ip>& out) const;
 };
 
 void NameTable::Network::index(const NameEntry& entry) {
-  for (std::string& name : index_names(entry)) {
-    Bucket& bucket = by_name[std::move(name)];
-    ++bucket.entries;
-    for (const Ip& ip : entry.ips) (ip.is_v4() ? bucket.v4 : bucket.v6).add(ip);
-  }
+  add_to_index(by_name, entry);
+  if (!entry.project.empty()) add_to_index(by_project[entry.project], entry);
   for (const Ip& ip : entry.ips) {
     auto& owners = by_ip[ip];
     const auto at =
@@ -122,13 +164,10 @@ void NameTable::Network::index(const NameEntry& entry) {
 }
 
 void NameTable::Network::unindex(const NameEntry& entry) {
-  for (const std::string& name : index_names(entry)) {
-    const auto bucket = by_name.find(name);
-    if (--bucket->second.entries == 0) {
-      by_name.erase(bucket);
-      continue;
-    }
-    for (const Ip& ip : entry.ips) (ip.is_v4() ? bucket->second.v4 : bucket->second.v6).remove(ip);
+  remove_from_index(by_name, entry);
+  if (const auto own = by_project.find(entry.project); own != by_project.end()) {
+    remove_from_index(own->second, entry);
+    if (own->second.empty()) by_project.erase(own);
   }
   for (const Ip& ip : entry.ips) {
     const auto owners = by_ip.find(ip);
@@ -137,18 +176,30 @@ void NameTable::Network::unindex(const NameEntry& entry) {
   }
 }
 
-void NameTable::Network::find(std::string_view name, bool v4, bool v6, uint64_t random,
-                              bool& exists, std::vector<Ip>& out) const {
-  const auto bucket = by_name.find(name);
-  if (bucket == by_name.end()) return;
-  exists = true;
-  // Both families together: each keeps a half, so that neither crowds the other out.
-  const size_t room = v4 && v6 ? kMaxAddresses / 2 : kMaxAddresses;
-  if (v4) bucket->second.v4.append_to(out, room, random);
-  if (v6) bucket->second.v6.append_to(out, room, random);
+const Bucket* NameTable::Network::bucket_of(std::string_view wanted,
+                                            std::string_view project) const {
+  const TextMap<Bucket>* names = &by_name;
+  if (!project.empty()) {
+    const auto own = by_project.find(project);
+    if (own == by_project.end()) return nullptr;
+    names = &own->second;
+  }
+  const auto bucket = names->find(wanted);
+  return bucket == names->end() ? nullptr : &bucket->second;
 }
 
-NameTable::NameTable() = default;
+void NameTable::Network::find(std::string_view wanted, std::string_view project, bool v4, bool v6,
+                              uint64_t random, bool& exists, std::vector<Ip>& out) const {
+  exists = exists || by_name.contains(wanted);
+  const Bucket* const bucket = bucket_of(wanted, project);
+  if (bucket == nullptr) return;
+  // Both families together: each keeps a half, so that neither crowds the other out.
+  const size_t room = v4 && v6 ? kMaxAddresses / 2 : kMaxAddresses;
+  if (v4) bucket->v4.append_to(out, room, random);
+  if (v6) bucket->v6.append_to(out, room, random);
+}
+
+NameTable::NameTable() : reservations_(std::make_unique<Reservations>()) {}
 NameTable::~NameTable() = default;
 NameTable::NameTable(NameTable&&) noexcept = default;
 NameTable& NameTable::operator=(NameTable&&) noexcept = default;
@@ -158,6 +209,7 @@ void NameTable::upsert(NameEntry entry) {
   entry.ips.erase(std::unique(entry.ips.begin(), entry.ips.end()), entry.ips.end());
   auto& network = networks_[entry.network];
   if (!network) network = std::make_unique<Network>();
+  network->id = entry.network;
   if (network->name != entry.network_name) {
     network->name = entry.network_name;
     network->key = lower(entry.network_name);
@@ -199,20 +251,47 @@ const NameTable::Network* NameTable::visible(const NetworkId& id) const {
   return network->second.get();
 }
 
+void NameTable::reserve(const std::string& project, const std::string& holder,
+                        const std::map<std::string, std::vector<std::string>>& names) {
+  auto& holders = reservations_->projects[project];
+  holders.erase(holder);
+  for (const auto& [network, list] : names) {
+    for (const std::string& name : list) holders[holder].emplace_back(lower(network), lower(name));
+  }
+  if (holders.empty()) reservations_->projects.erase(project);
+}
+
+bool NameTable::project_has(const Network& network, std::string_view project,
+                            std::string_view name) const {
+  if (project.empty()) return false;
+  if (network.bucket_of(name, project) != nullptr) return true;
+  const auto holders = reservations_->projects.find(project);
+  if (holders == reservations_->projects.end()) return false;
+  for (const auto& [holder, names] : holders->second) {
+    for (const auto& [where, reserved] : names) {
+      if (reserved == name && (where == network.key || where == network.id.str())) return true;
+    }
+  }
+  return false;
+}
+
 Found NameTable::linked(const NetworkId& id, const Name& name, bool want_v4, bool want_v6,
-                        Answer& out) const {
+                        Answer& out, std::string_view project) const {
   out.addresses.clear();
   out.names.clear();
   const auto network = networks_.find(id);
   if (network == networks_.end()) return Found::kUnknown;
   std::array<char, kMaxNameSize> buffer;
   bool exists = false;
-  network->second->find(name.key(buffer), want_v4, want_v6, 0, exists, out.addresses);
+  const std::string_view text = name.key(buffer);
+  if (!project_has(*network->second, project, text)) project = {};
+  network->second->find(text, project, want_v4, want_v6, 0, exists, out.addresses);
   return !out.addresses.empty() ? Found::kAnswer : exists ? Found::kNoData : Found::kUnknown;
 }
 
 Found NameTable::lookup(std::span<const NetworkId> networks, const Name& name, bool want_v4,
-                        bool want_v6, uint64_t random, Answer& out) const {
+                        bool want_v6, uint64_t random, Answer& out,
+                        std::string_view project) const {
   out.addresses.clear();
   out.names.clear();
   std::array<char, kMaxNameSize> buffer;
@@ -223,10 +302,15 @@ Found NameTable::lookup(std::span<const NetworkId> networks, const Name& name, b
     if (out.addresses.size() > 1) shuffle(out.addresses, random);
     return !out.addresses.empty() ? Found::kAnswer : exists ? Found::kNoData : Found::kUnknown;
   };
+  const bool own = !project.empty() && std::ranges::any_of(networks, [&](const NetworkId& id) {
+    const Network* const network = visible(id);
+    return network != nullptr && project_has(*network, project, text);
+  });
   for (const NetworkId& id : networks) {
     const Network* const network = visible(id);
     if (network == nullptr) continue;
-    network->find(text, want_v4, want_v6, random, exists, out.addresses);
+    network->find(text, own ? project : std::string_view(), want_v4, want_v6, random, exists,
+                  out.addresses);
     if (!out.addresses.empty()) return done();
   }
   for (size_t dot = text.rfind('.'); dot != std::string_view::npos && dot > 0;
@@ -235,7 +319,10 @@ Found NameTable::lookup(std::span<const NetworkId> networks, const Name& name, b
     for (const NetworkId& id : networks) {
       const Network* const network = visible(id);
       if (network == nullptr || network->key != suffix) continue;
-      network->find(text.substr(0, dot), want_v4, want_v6, random, exists, out.addresses);
+      const std::string_view host = text.substr(0, dot);
+      const std::string_view only =
+          project_has(*network, project, host) ? project : std::string_view();
+      network->find(host, only, want_v4, want_v6, random, exists, out.addresses);
       if (!out.addresses.empty()) return done();
     }
   }
@@ -260,6 +347,38 @@ Found NameTable::reverse(std::span<const NetworkId> networks, const Ip& ip, Answ
     if (!out.names.empty()) return Found::kAnswer;
   }
   return known ? Found::kNoData : Found::kUnknown;
+}
+
+std::vector<AmbiguousName> NameTable::ambiguous(std::span<const NetworkId> networks,
+                                                std::string_view project) const {
+  std::vector<const Network*> seen;
+  for (const NetworkId& id : networks) {
+    if (const Network* const network = visible(id)) seen.push_back(network);
+  }
+  std::set<std::string_view> shared;
+  for (const Network* network : seen) {
+    for (const auto& [name, bucket] : network->by_name) {
+      const auto also_has = [&wanted = name, network](const Network* other) {
+        return other != network && other->by_name.contains(wanted);
+      };
+      // tasks.NAME is ambiguous exactly if NAME is.
+      if (name.starts_with("tasks.")) continue;
+      if (bucket.entries.size() > 1 || std::ranges::any_of(seen, also_has)) shared.insert(name);
+    }
+  }
+  std::vector<AmbiguousName> out;
+  for (const std::string_view name : shared) {
+    const auto is_own = [&](const Network* each) { return project_has(*each, project, name); };
+    if (std::ranges::any_of(seen, is_own)) continue;
+    AmbiguousName found{std::string(name), {}};
+    for (const Network* network : seen) {
+      const Bucket* const bucket = network->bucket_of(name, {});
+      if (bucket == nullptr) continue;
+      for (const NameEntry* entry : bucket->entries) add_owner(found.owners, *entry);
+    }
+    if (found.owners.size() > 1) out.push_back(std::move(found));
+  }
+  return out;
 }
 
 }  // namespace shoal::worker::dns

@@ -5,10 +5,11 @@
 //   1. the whole name, among endpoint names, aliases and short ids of every attached network;
 //      addresses of the first network that has one of the asked family;
 //   2. `<name>.<network>`, at every split point from the right (dots are legal in both).
+// If the asker's project has the name on one of those networks, only that project's entries count.
 // A name that exists without an address of the family is kNoData: answered empty, never forwarded.
 // Nothing of a network the asker is not attached to is ever told.
 //
-// Case is ignored. A lookup costs one hash probe per network and no allocation once `Answer` has
+// Case is ignored. A lookup costs a few hash probes per network and no allocation once `Answer` has
 // grown. Not thread-safe: the strand owns it.
 #pragma once
 
@@ -16,6 +17,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <vector>
 
@@ -35,6 +37,8 @@ struct NameEntry {
   std::vector<Ip> ips;   // both families
   // Of a network without names (Docker's default bridge): found by linked() alone.
   bool by_link_only = false;
+  std::string project{};  // the stack or Compose project; may be empty
+  std::string service{};  // the name of the service, if the entry is a service's
 
   friend bool operator==(const NameEntry&, const NameEntry&) = default;
 };
@@ -44,6 +48,13 @@ enum class Found { kUnknown, kNoData, kAnswer };
 struct Answer {
   std::vector<Ip> addresses;
   std::vector<Name> names;
+};
+
+// A name that several projects or services have.
+struct AmbiguousName {
+  std::string name;
+  // Maps each owner, such as "project live", to a name that only this owner has.
+  std::map<std::string, std::string> owners;
 };
 
 class NameTable {
@@ -67,25 +78,38 @@ class NameTable {
   // All entries of a network that left this host.
   void remove_network(const NetworkId& network);
   size_t size() const { return size_; }
+  // Replaces the names that `holder` reserves for its project, by the name or ID of each network.
+  // While no entry of the project has a reserved name, other entries with it are hidden from that
+  // project. A stopped container's name therefore does not lead to another project's container.
+  void reserve(const std::string& project, const std::string& holder,
+               const std::map<std::string, std::vector<std::string>>& names);
 
   // Addresses of `name`: `want_v4`, `want_v6` or both, in an order drawn from `random`. `out` is
   // replaced.
   Found lookup(std::span<const NetworkId> networks, const Name& name, bool want_v4, bool want_v6,
-               uint64_t random, Answer& out) const;
+               uint64_t random, Answer& out, std::string_view project = {}) const;
   // The same of one network, by what a link says: also where names are found by links only.
-  Found linked(const NetworkId& network, const Name& name, bool want_v4, bool want_v6,
-               Answer& out) const;
+  Found linked(const NetworkId& network, const Name& name, bool want_v4, bool want_v6, Answer& out,
+               std::string_view project = {}) const;
   // Names `<endpoint>.<network>` of an address known in one of the networks. kNoData: the address
   // is known and its owner has no name.
   Found reverse(std::span<const NetworkId> networks, const Ip& ip, Answer& out) const;
+  // Returns the names that have several owners for that asker, sorted. An owner is a project, or a
+  // service without one. All other endpoints count as one owner, because they share an alias only
+  // if a user asks for round-robin DNS.
+  std::vector<AmbiguousName> ambiguous(std::span<const NetworkId> networks,
+                                       std::string_view project) const;
 
  private:
   struct Network;
+  struct Reservations;
 
   // Null also when its names are found by links only.
   const Network* visible(const NetworkId& id) const;
+  bool project_has(const Network& network, std::string_view project, std::string_view name) const;
 
   std::unordered_map<NetworkId, std::unique_ptr<Network>> networks_;
+  std::unique_ptr<Reservations> reservations_;
   size_t size_ = 0;
 };
 

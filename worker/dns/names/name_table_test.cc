@@ -58,6 +58,76 @@ const Seen kNothing{Found::kUnknown, {}};
 const Seen kEmpty{Found::kNoData, {}};
 Seen is(std::vector<std::string> values) { return {Found::kAnswer, std::move(values)}; }
 
+NameEntry in_project(const std::string& project, NameEntry plain) {
+  plain.project = project;
+  return plain;
+}
+
+Seen look_from(const NameTable& table, const std::string& project, const std::string& name,
+               bool v6 = false) {
+  Answer answer;
+  const std::vector<NetworkId> networks = {net("a"), net("b")};
+  Seen seen{table.lookup(networks, *Name::from_text(name), !v6, v6, 0, answer, project), {}};
+  for (const Ip& ip : answer.addresses) seen.values.push_back(ip.str());
+  return seen;
+}
+
+TEST(NameTable, TheAskersProjectHidesOtherEntriesWithTheName) {
+  NameTable table;
+  table.upsert(in_project("live", entry("a", "1", "live-db", {"10.0.0.1", "fd00::1"}, {"db"})));
+  table.upsert(in_project("test", entry("b", "2", "test-db", {"10.0.1.2"}, {"DB"})));
+  EXPECT_EQ(look_from(table, "test", "db"), is({"10.0.1.2"}));
+  EXPECT_EQ(look_from(table, "test", "db", true), kEmpty);
+  EXPECT_EQ(look_from(table, "test", "db.anet"), is({"10.0.0.1"}));
+  EXPECT_EQ(look_from(table, "test", "live-db"), is({"10.0.0.1"}));
+  EXPECT_EQ(look_from(table, "other", "db"), is({"10.0.0.1"}));
+  table.upsert(in_project("test", entry("a", "3", "test-db", {"10.0.0.3"}, {"db"})));
+  EXPECT_EQ(look_from(table, "test", "db.anet"), is({"10.0.0.3"}));
+  EXPECT_EQ(look_from(table, "live", "db"), is({"10.0.0.1"}));
+  table.remove(net("a"), "3");
+  table.upsert(in_project("test", entry("b", "2", "", {}, {"db"})));
+  EXPECT_EQ(look_from(table, "test", "db"), kEmpty);
+  table.remove(net("b"), "2");
+  EXPECT_EQ(look_from(table, "test", "db"), is({"10.0.0.1"}));
+}
+
+TEST(NameTable, AStoppedContainerKeepsItsNamesForItsProject) {
+  NameTable table;
+  table.upsert(in_project("live", entry("a", "1", "live-db", {"10.0.0.1"}, {"db"})));
+  for (const char* network : {"a", "Anet"}) {
+    table.reserve("test", "c", {{network, {"DB", "cache"}}});
+    EXPECT_EQ(look_from(table, "test", "db"), kEmpty);
+    EXPECT_EQ(look_from(table, "test", "cache"), kNothing);
+    EXPECT_EQ(look_from(table, "", "db"), is({"10.0.0.1"}));
+  }
+  table.reserve("test", "c", {{"elsewhere", {"db"}}});
+  EXPECT_EQ(look_from(table, "test", "db"), is({"10.0.0.1"}));
+  table.reserve("test", "c", {{"a", {"db"}}});
+  table.reserve("test", "c", {});
+  EXPECT_EQ(look_from(table, "test", "db"), is({"10.0.0.1"}));
+}
+
+TEST(NameTable, OnlyANameWithSeveralOwnersIsAmbiguous) {
+  NameTable table;
+  const std::vector<NetworkId> networks = {net("a"), net("b")};
+  table.upsert(in_project("live", entry("a", "1", "live-db-1", {"10.0.0.1"}, {"db"})));
+  table.upsert(in_project("live", entry("a", "2", "live-db-2", {"10.0.0.2"}, {"db"})));
+  table.upsert(entry("a", "3", "one", {"10.0.0.3"}, {"pool"}));
+  table.upsert(entry("a", "4", "two", {"10.0.0.4"}, {"pool"}));
+  NameEntry service = entry("a", "5", "web", {"10.0.0.5"});
+  service.service = "web";
+  table.upsert(service);
+  table.upsert(entry("a", "6", "web.1.task", {"10.0.0.6"}, {"web"}));
+  EXPECT_TRUE(table.ambiguous(networks, "").empty());
+  table.upsert(in_project("test", entry("b", "7", "test-db-1", {"10.0.1.7"}, {"db"})));
+  EXPECT_TRUE(table.ambiguous(networks, "test").empty());
+  const std::vector<AmbiguousName> found = table.ambiguous(networks, "proxy");
+  ASSERT_EQ(found.size(), 1U);
+  EXPECT_EQ(found[0].name, "db");
+  EXPECT_THAT(found[0].owners, ElementsAre(::testing::Pair("project live", "live-db-1"),
+                                           ::testing::Pair("project test", "test-db-1")));
+}
+
 TEST(NameTable, ANetworkWithoutNamesIsSeenByLinksAlone) {
   NameTable table;
   NameEntry silent = entry("a", "key1", "db", {"10.0.0.1"}, {"sql"});

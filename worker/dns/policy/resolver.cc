@@ -50,7 +50,8 @@ Found Resolver::own(const Query& query, const SpaceSettings& settings) {
   for (const LinkedName& link : settings.links) {
     if (!(link.alias == question.name)) continue;
     // An endpoint that is not there has no address; its alias is no name for others to explain.
-    const Found found = names_.linked(link.network, link.endpoint, want_v4, want_v6, answer_);
+    const Found found =
+        names_.linked(link.network, link.endpoint, want_v4, want_v6, answer_, settings.project);
     return found == Found::kUnknown ? Found::kNoData : found;
   }
   return Found::kUnknown;
@@ -69,7 +70,7 @@ Found Resolver::local(const Query& query, const View& view) {
   }
   const bool any = type == rr::kAny;
   return names_.lookup(view.networks, query.question.name, any || type == rr::kA,
-                       any || type == rr::kAaaa, order_.next(), answer_);
+                       any || type == rr::kAaaa, order_.next(), answer_, settings.project);
 }
 
 Disposition Resolver::handle(ByteView packet, Transport transport, const View& view,

@@ -1,6 +1,7 @@
 // What the endpoints of one namespace want of its resolver, beyond the names of their networks.
 #pragma once
 
+#include <string>
 #include <vector>
 
 #include "base/types/id.h"
@@ -33,6 +34,7 @@ struct SpaceSettings {
   // The user chose ndots > 0: a single label is answered empty rather than asked of upstreams, so
   // that the client goes on with its search list.
   bool keeps_single_labels = false;
+  std::string project{};  // The names of this stack or Compose project come first.
 
   friend bool operator==(const SpaceSettings&, const SpaceSettings&) = default;
 };

@@ -67,7 +67,8 @@ class DnsServer::Impl final : public QueryHandler {
     Sandbox* const sandbox = find(key);
     if (sandbox == nullptr) return not_found("sandbox " + key + " has no DNS resolver");
     if (settings.servers.empty()) {
-      sandbox->own.reset();
+      // A shared resolver has no servers of its own, and keeps forwarding to its runtime.
+      if (!sandbox->view.settings.servers.empty()) sandbox->own.reset();
     } else {
       if (!sandbox->own) {
         host_->cancel_sandbox(numbers_.at(key));

@@ -152,7 +152,7 @@ void LocalNetworks::plumb(const Attachment& record, Done<PlumbedInterface> done)
 }
 
 void LocalNetworks::announce(const Attachment& record, std::function<void()> done) {
-  add_dns_records(record.endpoint);
+  add_dns_records(record);
   tell_ways_out(space_key(record.space));
   done();
 }

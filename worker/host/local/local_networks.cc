@@ -70,7 +70,7 @@ Status LocalNetworks::start(const LocalRecords& records, const EndpointRecords& 
     }
     if (gwbridge_.adopt(attachment)) continue;
     ports_.sandboxes.restore(Scope::kLocal, attachment);
-    add_dns_records(attachment.endpoint);
+    add_dns_records(attachment);
     spaces.emplace(space_key(attachment.space), attachment.space);
   }
   for (const auto& [key, space] : spaces) {
@@ -378,7 +378,8 @@ std::vector<std::string> LocalNetworks::problems() const {
   return out;
 }
 
-void LocalNetworks::add_dns_records(const manager::Endpoint& endpoint) {
+void LocalNetworks::add_dns_records(const Attachment& record) {
+  const manager::Endpoint& endpoint = record.endpoint;
   if (endpoint.addresses.empty()) return;
   dns::NameEntry entry;
   entry.by_link_only = endpoint.network_id == default_bridge_;
@@ -387,6 +388,7 @@ void LocalNetworks::add_dns_records(const manager::Endpoint& endpoint) {
   entry.key = endpoint.id.str();
   entry.name = endpoint.spec.name;
   entry.aliases = further_names(endpoint.spec);
+  entry.project = record.project;
   entry.short_id = entry.key.substr(0, kShortId);
   for (const Prefix& address : endpoint.addresses) entry.ips.push_back(address.ip);
   ports_.sandboxes.names().upsert(std::move(entry));

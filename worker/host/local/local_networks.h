@@ -185,7 +185,7 @@ class LocalNetworks final : private NetworkDriver {
   // `here`: all endpoints of its namespace.
   HostEndpoint wanted_of(const SandboxEndpoint& local, const EndpointTable::List& here) const;
   void refresh_kernel(std::function<void(const HostPass&)> done);
-  void add_dns_records(const manager::Endpoint& endpoint);
+  void add_dns_records(const Attachment& record);
   void save_networks(std::function<void(Status)> done);
   template <typename Id>
   Id draw_id() {

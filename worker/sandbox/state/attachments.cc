@@ -214,6 +214,10 @@ bool has_settings(const manager::Endpoint& endpoint) {
 Bytes encode_attachment(const Attachment& attachment) {
   ByteWriter out;
   const bool owned = !attachment.owner.empty();
+  if (!attachment.project.empty()) {
+    out.text(attachment.project);
+    out.u8(owned ? 1 : 0);
+  }
   if (owned) put_owner(out, attachment);
   put_attachment(out, attachment);
   put_ports(out, attachment.endpoint);
@@ -221,16 +225,23 @@ Bytes encode_attachment(const Attachment& attachment) {
   const manager::EndpointSpec& spec = attachment.endpoint.spec;
   if (!spec.link_local.empty() || has_zones(spec)) put_link_local(out, spec);
   if (has_zones(spec)) put_zones(out, spec);
+  if (!attachment.project.empty()) return encode_frame(kProjectEndpointKind, out.view());
   return encode_frame(owned ? kOwnedEndpointKind : kEndpointKind, out.view());
 }
 
 Result<Attachment> decode_attachment(ByteView file, const std::string& path) {
   Result<Bytes> frame = decode_frame(kEndpointKind, file, path);
-  const bool owned = !frame && frame.error().code == ErrorClass::kUnimplemented;
+  bool owned = !frame && frame.error().code == ErrorClass::kUnimplemented;
   if (owned) frame = decode_frame(kOwnedEndpointKind, file, path);
+  const bool has_project = !frame && frame.error().code == ErrorClass::kUnimplemented;
+  if (has_project) frame = decode_frame(kProjectEndpointKind, file, path);
   const Bytes payload = SHOAL_TRY(std::move(frame));
   ByteReader in(payload);
   Attachment out;
+  if (has_project) {
+    out.project = in.text(kMaxText);
+    owned = in.u8() != 0;
+  }
   if (owned) get_owner(in, out);
   get_attachment(in, out);
   get_ports(in, out.endpoint);

@@ -70,6 +70,9 @@ struct Attachment {
   EndpointNames wanted_names;
   bool name_pending = false;  // The driver has not confirmed the name that is in effect.
 
+  // The stack or Compose project of any container (model/container/project.h); may be empty.
+  std::string project{};
+
   // The ingress endpoint has no namespace either, but it is never handed over.
   bool is_gate() const { return space.is_host() && !handed_over; }
 
@@ -95,6 +98,10 @@ inline constexpr FrameKind kEndpointKind{
 // older shoald can read.
 inline constexpr FrameKind kOwnedEndpointKind{kEndpointKind.magic, 2, kEndpointKind.noun,
                                               kEndpointKind.remedy};
+// Format 3 is for a record with a project. It begins with the project and with a byte that says
+// whether the owner's fields follow.
+inline constexpr FrameKind kProjectEndpointKind{kEndpointKind.magic, 3, kEndpointKind.noun,
+                                                kEndpointKind.remedy};
 Bytes encode_attachment(const Attachment& attachment);
 Result<Attachment> decode_attachment(ByteView file, const std::string& path);
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "model/container/project.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -158,6 +160,8 @@ void ServiceMap::put(const ServiceView::Network& network, Known& service) {
                           .key = tasks_key(view.id),
                           .aliases = with_tasks(network.aliases),
                           .ips = tasks.led_to};
+  of_tasks.project = tagged_project(network.aliases);
+  of_tasks.service = view.name;
   of_tasks.aliases.push_back(kTasks + view.name);
   dns::NameEntry own = of_tasks;
   own.key = view.id.str();
