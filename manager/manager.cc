@@ -11,9 +11,6 @@
 namespace shoal::manager {
 namespace {
 
-// There while a state is being forgotten.
-std::string forgotten_path(const std::string& state_dir) { return state_dir + "/forgotten"; }
-
 // A member has applied something only after its raft_member was written.
 Status check_not_lost(const std::string& state_dir) {
   std::error_code error;

@@ -44,5 +44,5 @@ shoal_test(node_test SOURCES addresses_test.cc addressing_test.cc host_record_te
 shoal_test(node_config_test SOURCES config/config_test.cc
   ALONE config/default_bridge_test.cc config/variants_test.cc
   DEPS node_config_file)
-shoal_test(node_gossip_keys_test SOURCES gossip_keys_test.cc DEPS node_inspect)
+shoal_test(node_gossip_keys_test SOURCES gossip_keys_test.cc inspect_test.cc DEPS node_inspect)
 shoal_test(node_clock_test SOURCES clock_diagnosis_test.cc DEPS node_host)

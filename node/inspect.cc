@@ -228,29 +228,52 @@ struct ObjectName {
   }
 };
 
+// Whether the directory holds a member's state, whole or damaged. As in Manager::open(), the empty
+// directory of a former manager and the files of an interrupted promotion or demotion are none.
+bool has_manager_state(const std::string& directory) {
+  std::error_code error;
+  if (std::filesystem::exists(manager::raft_member_path(directory), error)) return true;
+  if (std::filesystem::exists(manager::forgotten_path(directory), error) ||
+      !std::filesystem::exists(manager::tables_path(directory), error)) {
+    return false;
+  }
+  // A manager applies entries only after it has written raft_member, so that file was lost.
+  const auto key = manager::DataKey::load(manager::key_path(directory), "");
+  if (!key) return true;
+  const auto tables = manager::Tables::open_read_only(manager::tables_path(directory),
+                                                      key->for_store(manager::kTablesKey));
+  if (!tables) return tables.error().code == ErrorClass::kDataLoss;
+  const auto applied_index = (*tables)->load([](const manager::Object&) {});
+  return !applied_index || *applied_index != 0;
+}
+
 class Inspector {
  public:
   Inspector(std::string state_dir, bool dump, const AskKey& ask)
       : paths_{.state_dir = std::move(state_dir)}, dump_(dump), ask_(ask) {}
 
   Result<Inspection> run() {
+    const SharedLock lock = SHOAL_TRY(SharedLock::acquire(paths_.lock()));
     std::error_code error;
     const bool node = std::filesystem::exists(paths_.state_dir + "/node.state", error);
-    const bool manager = std::filesystem::exists(paths_.manager_dir(), error);
+    const bool manager = has_manager_state(paths_.manager_dir());
     const bool local = has_local_state(paths_.state_dir);
-    if (!node && !manager && !local) {
+    const bool unfinished = !node && std::filesystem::exists(paths_.unfinished(), error);
+    if (!node && !manager && !local && !unfinished) {
       return not_found("no node state found in " + paths_.state_dir);
     }
-    const SharedLock lock = SHOAL_TRY(SharedLock::acquire(paths_.lock()));
-    if (node || manager) identity();
-    if (manager) {
+    if (unfinished) {
+      line("node: none; shoald will clean up after an interrupted init, join, restore or leave");
+    } else if (manager) {
+      identity();
       raft_member();
       if (const auto key = SHOAL_TRY(data_key())) {
         raft_log(key->for_store(manager::kRaftKey));
         tables(key->for_store(manager::kTablesKey));
       }
     } else if (node) {
-      line("manager: no, this node is a worker");
+      identity();
+      line("manager: no, this node has no copy of the cluster state");
     }
     if (local) inspect_local(paths_.state_dir, dump_, out_);
     return std::move(out_);

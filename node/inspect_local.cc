@@ -58,8 +58,10 @@ void inspect_local(const std::string& state_dir, bool dump, Inspection& out) {
   for (const auto& [id, attachment] : endpoints) {
     if (dump) out.text += "  " + endpoint_text(attachment) + "\n";
     if (attachment.phase != worker::Attachment::Phase::kAttached) continue;
+    // Endpoint records are not synced, so after a power failure they may be older than the
+    // networks.
     if (const Status sound = book.restore(attachment.endpoint); !sound) {
-      out.problems.push_back(sound.error().message);
+      out.text += "  shoald will remove a stale endpoint: " + sound.error().message + "\n";
     }
   }
 }

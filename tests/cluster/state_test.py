@@ -4,7 +4,7 @@ import hashlib
 import os
 from pathlib import Path
 
-from lab import ClusterTest, main
+from lab import ClusterTest, main, wait_until
 from workload import Workload
 
 
@@ -61,6 +61,34 @@ class OfflineState(ClusterTest):
             self.assertIn("PROBLEM: ", damaged.stdout)
         self.assertEqual(contents(state), before)
         self.lab("start", "h1")
+
+    def assert_sound(self, host):
+        self.lab("kill", host)
+        checked = self.tool(host, "check")
+        self.lab("start", host)
+        self.assertEqual(checked.returncode, 0, checked.stdout + checked.stderr)
+        return checked.stdout
+
+    def test_a_demoted_manager_is_sound(self):
+        member = Path(self.lab.env("h2")["STATE_DIR"], "manager/raft_member")
+        self.lab.shoal("h1", "node", "promote", "h2")
+        wait_until(member.exists, "h2 has joined the managers")
+        self.lab.shoal("h1", "node", "demote", "h2")
+        wait_until(lambda: not member.exists(), "h2 has removed its copy of the state")
+        self.assertIn("manager: no", self.assert_sound("h2"))
+
+    def test_an_endpoint_record_that_outlived_its_network_is_no_damage(self):
+        """A power failure can undo the removal of the record, which is not synced."""
+        self.lab.shoal("h2", "network", "create", "-d", "bridge", "front")
+        web = Workload(self, "h2", "web").attach("front")
+        state = Path(self.lab.env("h2")["STATE_DIR"])
+        record = state / "local_endpoints" / web.endpoints["front"]["ID"]
+        content = record.read_bytes()
+        web.detach("front")
+        self.lab.shoal("h2", "network", "rm", "front")
+        record.write_bytes(content)
+        self.assertIn("will remove a stale endpoint", self.assert_sound("h2"))
+        wait_until(lambda: not record.exists(), "shoald removes the record")
 
 
 if __name__ == "__main__":
