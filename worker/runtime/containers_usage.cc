@@ -6,6 +6,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/program.h"
+#include "model/spec/mount_rules.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_spec.h"
 #include "worker/runtime/containers.h"
@@ -109,8 +110,14 @@ Result<containers::StatsResponse> Containers::stats(const containers::StatsReque
     if (!of->is_running()) continue;
     const uint32_t pid = of->record.status().pid();
     const bool on_host = of->spec().network_mode() == "host";
-    const std::string cgroup = cgroup_path_of(of->record, containerd_.space());
+    std::string cgroup = cgroup_path_of(of->record, containerd_.space());
+    const std::string plain = clean_path(of->spec().cgroup_parent() + "/" + of->id());
     lock.unlock();
+    // Version 0.2.0 took a slice for a plain path, and its containers may still be running there.
+    if (cgroup.ends_with(".scope") &&
+        text_of_file("/proc/" + std::to_string(pid) + "/cgroup").find(cgroup) == cgroup.npos) {
+      cgroup = plain;
+    }
     const auto read = [&](std::string_view controller, std::string_view file) {
       std::string path = "/sys/fs/cgroup";
       if (!unified) path.append("/").append(controller);
