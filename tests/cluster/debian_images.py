@@ -146,7 +146,7 @@ class ShopImages:
             Cmd=["httpd", "-f", "-p", "8000", "-h", "/www"],
             Healthcheck=health_check("wget -O - http://127.0.0.1:8000/"))
 
-    def database(self):
+    def database(self, *more_layers):
         with Layer(self.directory / "server.tar") as server:
             server.programs(SERVER, f"{POSTGRES_BIN}/postgres", f"{POSTGRES_BIN}/initdb")
             server.tar.add(SERVER / "usr/share/postgresql", "usr/share/postgresql")
@@ -157,7 +157,7 @@ class ShopImages:
             server.directory("var/lib/postgresql/data", POSTGRES_UID, 0o700)
             server.file("bin/entrypoint", POSTGRES_ENTRYPOINT, 0o755)
         return self.write(
-            "database", [self.client, server], User="postgres", StopSignal="SIGINT",
+            "database", [self.client, server, *more_layers], User="postgres", StopSignal="SIGINT",
             Entrypoint=["entrypoint"], Cmd=["postgres", "-h", "*", "-k", "/tmp"],
             Volumes={"/var/lib/postgresql/data": {}},
             environment=["PGDATA=/var/lib/postgresql/data"],
