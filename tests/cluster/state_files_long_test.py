@@ -4,6 +4,7 @@ import random
 import re
 from pathlib import Path
 
+from advice import follow
 from containers import ContainerdTest, main, root_file_system
 from lab import wait_until
 
@@ -144,10 +145,18 @@ class StateFiles(ContainerdTest):
         self.assertIn("create the volume again with the same options", lose_options())
         self.shoal(*create)
         self.assertEqual(self.shoal(*read), "on the device")
-        command, = re.findall("`([^`]+)`", lose_options())
-        self.lab.on("h2", "sh", "-c", command)
+        follow(self.lab, "h2", lose_options())
         self.assertFalse((self.volumes / "disk").exists())
         self.assertEqual((device / "file").read_text(), "on the device")
+
+    def test_8_the_remedy_for_dockers_networks(self):
+        self.damage_with_copy(self.state / "docker-networks")
+        self.lab("start", "h2")
+        warning, = re.findall("plugin for dockerd is off.*", self.lab.log("h2", 99))
+        follow(self.lab, "h2", warning)
+        Path(self.env["LOG"]).write_text("")
+        self.lab("restart", "h2")
+        self.assertNotIn("plugin for dockerd is off", self.lab.log("h2", 99))
 
 
 if __name__ == "__main__":
