@@ -159,7 +159,9 @@ QuorumView ManagerImpl::quorum() const {
     ++out.voters;
     using Kind = QuorumSurvey::Reply::Kind;
     if (!answers(member, leading)) {
-      out.missing.push_back(member_name(member.member));
+      // This manager has no vote while it recovers from a rollback.
+      const bool self = !leading && member.member.id == raft_id_;
+      (self ? out.unable : out.missing).push_back(member_name(member.member));
     } else if (reply && reply->kind != Kind::kVotes) {
       (reply->kind == Kind::kRejectsUs ? out.rejecting : out.unable)
           .push_back(member_name(member.member));

@@ -32,7 +32,7 @@ Result<control::JoinResponse> Node::do_join(const control::JoinRequest& request)
   const std::stop_token stop = join_work_.token();
   const auto failed = [&](const Error& error) {
     join_interrupted_ = stop.stop_requested() && !stopping_.stop_requested();
-    return join_interrupted_ ? conflict("the join was canceled by `shoal leave --force`") : error;
+    return join_interrupted_ ? conflict("the join was canceled by a forced leave") : error;
   };
   const Result<Issued> requested =
       request_certificate(request.token(), remotes, description_, availability, clock_, stop);

@@ -24,7 +24,7 @@ std::optional<QuorumSurvey::Reply> read_reply(uint64_t raft_id, const grpc::Stat
       return QuorumSurvey::Reply{Kind::kVotes, response.leader_id(), now};
     }
   }
-  return QuorumSurvey::Reply{Kind::kCannotVote, 0, now};
+  return QuorumSurvey::Reply{Kind::kCannotVote, response.leader_id(), now};
 }
 
 }  // namespace

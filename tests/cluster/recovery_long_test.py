@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
-"""Former managers meet a cluster that was forced or restored without them."""
+"""Former managers meet a cluster that was forced or restored without them, and damaged managers
+come back."""
+import os
 import re
+import shutil
 import time
 from pathlib import Path
 
@@ -139,6 +142,15 @@ class NothingNew(SplitTest):
         self.assert_one_cluster("h1", {"common", "new"})
         self.assert_kept("h1", "forced", {"common"})
 
+        # A copy expires by the time in its name, and the operator may delete one earlier.
+        (copy,) = Path(self.lab.env("h1")["STATE_DIR"]).glob("superseded/*")
+        old = copy.with_name("20200101T000000Z-forced")
+        shutil.copytree(copy, old)
+        shutil.rmtree(copy)
+        self.lab("restart", "h1")
+        wait_until(lambda: not old.exists(), "the old copy is removed")
+        self.assertIn("common", self.secrets("h1"))
+
 
 class Restored(SplitTest):
     def test_a_quorum_keeps_what_is_newer_than_the_backup(self):
@@ -154,6 +166,77 @@ class Restored(SplitTest):
         wait_until(lambda: all(self.leader_of(host) == "h1" for host in self.hosts[:4]),
                    "all follow h1", deadline=YIELD_SECONDS)
         self.assert_kept("h1", "left", {"common", "former"})
+
+
+class Damaged(ClusterTest):
+    HOSTS = 2
+    JOIN = False
+
+    def setUp(self):
+        self.address = self.lab.env("h1")["ADDRESS"]
+        self.lab.shoal("h1", "init", "--advertise-addr", self.address)
+        self.lab.shoal("h1", "network", "create", "-d", "overlay", "kept")
+        self.addCleanup(self.lab.shoal, "h1", "leave", "--force")
+
+    def join(self):
+        token = self.lab.shoal("h1", "join-token", "manager", "-q").stdout.strip()
+        return "shoal", "join", "--token", token, self.address
+
+    def damage(self, host):
+        self.lab("stop", host)
+        os.truncate(Path(self.lab.env(host)["STATE_DIR"], "manager/raft/CURRENT"), 4)
+        return self.lab("start", host, check=False)
+
+    def test_one_of_two_managers(self):
+        self.lab.on("h2", *self.join())
+        self.addCleanup(self.lab.shoal, "h2", "leave", "--force")
+        self.damage("h2")
+        follow(self.lab, "h2", self.lab.log("h2", lines=1))
+        self.lab("start", "h2")
+        wait_until(lambda: "answered but cannot vote" in self.lab.shoal("h1", "status").stdout,
+                   "h1 has asked h2")
+        refused = self.lab.shoal("h2", "init", "--force-new-cluster", check=False)
+        self.assertIn("run this command on one of them", refused.stderr)
+        self.lab.shoal("h1", "init", "--force-new-cluster")
+        self.lab.shoal("h1", "node", "promote", "h2")
+        wait_until(lambda: self.lab.json("h2", "raft", "status", "--json")["Voters"] == 2,
+                   "h2 votes again", deadline=YIELD_SECONDS)
+        self.lab.shoal("h2", "network", "inspect", "kept")
+
+    def test_the_only_manager_with_autolock(self):
+        self.lab.shoal("h1", "update", "--autolock=true")
+        key = self.lab.shoal("h1", "unlock-key", "-q").stdout.strip()
+        self.damage("h1")
+        refused = self.lab.on("h1", "sh", "-c", f"echo {key} | shoal unlock", check=False)
+        self.assertIn("stop shoald first",
+                      follow(self.lab, "h1", refused.stderr, check=False).stderr)
+        self.lab("stop", "h1")
+        follow(self.lab, "h1", refused.stderr)
+        self.lab("start", "h1")
+        forced = follow(self.lab, "h1", remedy(self.lab, "h1", "manager-state-lost"), check=False)
+        for command in re.findall(r"`([^`]+)`", forced.stderr):
+            self.lab.on("h1", "sh", "-c", f"echo {key} | {command}")
+        self.lab.shoal("h1", "network", "inspect", "kept")
+
+    def test_leaving_cancels_a_join_that_cannot_succeed(self):
+        join = self.join()
+        self.addCleanup(self.lab, "heal")
+        self.lab("cut", "h1")
+        with self.lab.start("h2", *join) as joining:
+            wait_until(lambda: self.lab.shoal("h2", "leave", "--force"), "h2 leaves", deadline=5)
+            self.assertIn("the join was canceled", joining.communicate()[1])
+
+    def test_a_backup_of_another_cluster_needs_a_leave(self):
+        backup = Path(self.lab.env("h1")["STATE_DIR"]).parent / "other.bak"
+        self.lab.shoal("h1", "backup", backup)
+        self.lab.shoal("h1", "leave", "--force")
+        self.lab.shoal("h1", "init", "--advertise-addr", self.address)
+        self.damage("h1")
+        follow(self.lab, "h1", self.lab.log("h1", lines=1))
+        self.lab("start", "h1")
+        follow(self.lab, "h1", self.lab.shoal("h1", "restore", backup, check=False).stderr)
+        self.lab.shoal("h1", "restore", backup, "--advertise-addr", self.address)
+        self.lab.shoal("h1", "network", "inspect", "kept")
 
 
 if __name__ == "__main__":

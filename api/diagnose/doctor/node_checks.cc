@@ -196,7 +196,14 @@ void check_quorum(const Survey& survey, const PortVerdicts& verdicts,
   const std::string& self = survey.nodes[survey.self].name;
   const std::string absent = listed(missing.names);
   Findings findings;
-  if (is_quorum_lost(survey, verdicts, raft)) {
+  if (is_quorum_lost(survey, verdicts, raft) && missing.names.empty()) {
+    findings.push_back(diagnose::error_finding(
+        "quorum-lost",
+        as_sentences({"The managers have lost their quorum, although all of them answer",
+                      "Run `shoal status` on each manager, and follow its advice",
+                      {raft.lost()},
+                      {self}})));
+  } else if (is_quorum_lost(survey, verdicts, raft)) {
     missing.evidence.insert(missing.evidence.begin(), "As seen from " + self + ": " + detail);
     missing.evidence.emplace_back("Running containers and their networks keep working");
     findings.push_back(diagnose::error_finding(
