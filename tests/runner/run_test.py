@@ -11,7 +11,7 @@ from pathlib import Path
 SOURCE = Path(__file__).resolve().parents[2]
 DEFAULT = {"style", "unit", "netns", "package", "cluster", "vm-short", "lint"}
 LONG = {"mutants", "containerd", "vm", "upgrade", "systemd", "debian13", "install-packages",
-        "clients", "lan", "density", "arm64", "faults", "calm", "soak", "chaos", "load"}
+        "clients", "lan", "data", "density", "arm64", "faults", "calm", "soak", "chaos", "load"}
 PROJECT = """cmake_minimum_required(VERSION 3.25)
 project(sample NONE)
 enable_testing()
