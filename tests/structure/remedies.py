@@ -23,7 +23,7 @@ THINGS = (r"(?:files?|directory|state|\w+\.key|containers?|volumes?|images?|netw
 RISKY = re.compile("|".join([
     r"(?:shoal|swarm) leave\b(?: --force)?", r"--force(?:-new-cluster)?", r"force remove",
     r"shoal (?:\w+ )?(?:rm|rmi|prune|restore)\b(?: --force)?", r"shoald --cleanup",
-    r"shoal raft yield", r"shoal-state reset-manager",
+    r"shoal raft yield", r"shoal-state reset-manager", r"shoal\.release=", r"move without its data",
     r"\brm -[rf]+", r"(?<=`)mv\b", r"backup, or remove", r"remove it, then",
     IMPERATIVE + r"(?:delete|erase|wipe|empty (?:its|the))\b",
     IMPERATIVE + r"remove (?:[\w']+ ){0,3}?" + THINGS,
