@@ -63,11 +63,16 @@ class ThreeManagers(VoterTest):
 
 class CopyOfASoleManager(VoterTest):
     HOSTS = 3
+    JOIN = False
 
     def test_it_diverges_and_the_remedy_replaces_its_state(self):
+        address = self.lab.env("h1")["ADDRESS"]
+        self.lab.shoal("h1", "init", "--advertise-addr", address)
+        token = self.lab.shoal("h1", "join-token", "manager", "-q").stdout.strip()
         roll_back = copy_files(self.lab, "h1")
         create_network(self.lab, "h1", "forgotten")
-        self.lab.shoal("h1", "node", "promote", "h2", "h3")
+        for host in ("h2", "h3"):
+            self.lab.shoal(host, "join", "--token", token, f"{address}:2377")
         wait_until_level(self.lab, "h1", 3)
         roll_back()
         own = self.warning("h1", "manager-diverged")
