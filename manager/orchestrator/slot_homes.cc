@@ -62,6 +62,7 @@ void SlotHomes::find_address_holders(std::span<const Task* const> newest_first) 
 void SlotHomes::find_homes(std::span<const Task* const> newest_first, const ServiceLabels& labels,
                            const std::map<uint64_t, std::string>& volumes) {
   std::set<SlotKey> dropped;  // slots and their released nodes
+  std::set<SlotKey> proven;   // slots and the nodes on which a newer task has certainly run
   for (const Task* task : newest_first) {
     const bool ran = may_have_run(*task, stable_);
     const bool placed = !task->is_over() && task->status.state != TaskState::kPending;
@@ -71,7 +72,9 @@ void SlotHomes::find_homes(std::span<const Task* const> newest_first, const Serv
     if (!ran) continue;
     const auto volume = volumes.find(task->revision);
     const bool is_newest = !homes_.contains(task->slot);
-    if (volume == volumes.end() && !(stable_ && is_newest)) continue;
+    // Without volumes, only the newest node of a stable slot is a home.
+    const bool counts = stable_ && (is_newest || of(task->slot)[0].task->node_id == task->node_id);
+    if (volume == volumes.end() && !counts) continue;
     std::vector<Home>& homes = homes_[task->slot];
     const auto is_there = [task](const Home& home) { return home.task->node_id == task->node_id; };
     const SlotKey place(task->slot, task->node_id);
@@ -84,8 +87,11 @@ void SlotHomes::find_homes(std::span<const Task* const> newest_first, const Serv
         retained_.insert(task);
       }
     }
-    if (dropped.contains(place) && task->is_over() && !retains(*task)) {
-      released_tasks_.push_back(task->id);
+    if (dropped.contains(place)) {
+      if (task->is_over() && !retains(*task)) released_tasks_.push_back(task->id);
+    } else if (task->is_over() || task->status.running_at != WallTime()) {
+      // A newer task can still end without having run, and this one is then the record again.
+      if (proven.insert(place).second) retained_.insert(task);
     }
   }
 }

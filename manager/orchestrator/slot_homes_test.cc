@@ -121,6 +121,22 @@ TEST_F(SlotHomesTest, EveryReplacementStaysWithTheVolume) {
   expect_home("removing the service");
 }
 
+TEST_F(SlotHomesTest, AReplacementThatNeverStartsDoesNotEraseTheHome) {
+  db_.task.container.clear();
+  start(true);
+  const Task task = current().task;
+  apply(ReportTasks{task.node_id, {{task.id, {TaskState::kFailed, now_}}}});
+  now_ = now_ + std::chrono::seconds(1);
+  propose();
+  for (const uint32_t replicas : {0U, 1U}) {
+    db_.replicas = replicas;
+    update(db_);
+    propose();
+    pass(3);
+  }
+  EXPECT_EQ(current().node, "h3");
+}
+
 TEST_F(SlotHomesTest, AMoveIsReportedUntilItIsAccepted) {
   start(false);
   set_availability("h3", Availability::kDrain);
