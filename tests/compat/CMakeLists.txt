@@ -7,10 +7,11 @@ function(shoal_compat_test name label timeout)
 endfunction()
 shoal_compat_test(surface unit 300)
 shoal_compat_test(fixture cluster 900)
-# The first run also builds the release.
-shoal_compat_test(upgrade upgrade 8100)
+shoal_compat_test(responses upgrade 600)
+# The first run also builds the releases, with up to two hours for each.
+shoal_compat_test(upgrade upgrade 16200)
 shoal_compat_test(pinning_upgrade upgrade 8100)
-shoal_compat_test(upgrade_streams upgrade 8100)
+shoal_compat_test(upgrade_streams upgrade 16200)
 shoal_compat_test(docker_upgrade upgrade 8100)
 set_tests_properties(compat_upgrade compat_docker_upgrade compat_pinning_upgrade compat_upgrade_streams
   PROPERTIES RESOURCE_LOCK released_build)

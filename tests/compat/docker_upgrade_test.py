@@ -1,33 +1,20 @@
 #!/usr/bin/env python3
-"""The Docker API's swarm routes on an upgraded manager whose leader runs the release."""
-import os
-import unittest.mock
-
-from releases import BIN, SOURCE
+"""The Docker API's swarm routes on an upgraded manager whose leader runs 0.1.0."""
+from releases import RELEASES
 from docker_api import Api
-from lab import ClusterTest, main, run, wait_until
-from upgrade_test import released_programs
+from lab import ClusterTest, main, wait_until
+from upgrade_test import ReleasedLab
 
 
-class DockerUpgrade(ClusterTest):
+class DockerUpgrade(ReleasedLab, ClusterTest):
+    RELEASE = RELEASES[0]
     HOSTS = 3
     MANAGERS = 3
-
-    @classmethod
-    def setUpClass(cls):
-        cls.enterClassContext(
-            unittest.mock.patch.dict(os.environ, SHOAL_BIN_DIR=str(released_programs())))
-        super().setUpClass()
-
-    def upgrade(self, host):
-        run(self.lab.PROGRAM, "restart", host, cwd=SOURCE,
-            env={**self.lab.environment, "SHOAL_BIN_DIR": str(BIN)})
-        wait_until(lambda: not self.lab.shoal(host, "node", "ls").stderr, "a quorum")
 
     def test_only_new_kinds_of_changes_wait_for_all_managers(self):
         follower = next(node["Hostname"] for node in self.lab.json("h1", "node", "ls", "--json")
                         if node["ManagerStatus"] != "Leader")
-        self.upgrade(follower)
+        self.upgrade_manager(follower)
         api = Api(self.lab.env(follower)["DOCKER_SOCKET"])
         spec = {"Name": "key", "Data": "b25l"}
         api("POST", "/secrets/create", spec)
@@ -59,7 +46,7 @@ class DockerUpgrade(ClusterTest):
         wait_until(label_node, "the released leader updates a node")
 
         for host in set(self.hosts) - {follower}:
-            self.upgrade(host)
+            self.upgrade_manager(host)
         wait_until(lambda: update_secret(Labels={"a": "b"}).status == 200, "labels can change")
         self.assertEqual(update_swarm({"Labels": {"a": "b"}}).status, 200)
 

@@ -4,7 +4,8 @@
 usage (as root): SHOAL_BIN_DIR=RELEASED_PROGRAMS fixture.py data/COMMIT
 
 A loaded fixture looks like a cluster after a power failure, except that the attached namespaces
-exist again. Its keys and tokens were generated for the fixture and protect nothing.
+exist again and the claims to floating addresses are still in /run. Its keys and tokens were
+generated for the fixture and protect nothing.
 """
 import contextlib
 import fcntl
@@ -17,7 +18,7 @@ import tarfile
 import tempfile
 from pathlib import Path
 
-from releases import BIN
+from releases import BIN, version_of
 from containers import Containerd
 from lab import Lab
 from scenario import Scenario
@@ -56,12 +57,25 @@ def relocate(file, identities):
     file.write_bytes(body + crc32c(body).to_bytes(4, "big"))
 
 
+def replace_host_record(state, **values):
+    """Replaces lines of the file in which a daemon records its machine and its boot."""
+    file = state / "host"
+    if file.exists():
+        lines = (line.split(" ", 1) for line in file.read_text().splitlines())
+        file.write_text("".join(f"{key} {values.get(key, value)}\n" for key, value in lines))
+
+
+def this_machine():
+    files = (Path("/etc/machine-id"), Path("/sys/class/dmi/id/product_uuid"))
+    return "/".join(file.read_text().strip() if file.exists() else "" for file in files)
+
+
 class FixtureLab(contextlib.ExitStack):
     """Two hosts that are in no cluster, with their own containerd. Concurrent runs take turns."""
     hosts = ["h1", "h2"]
     addCleanup = contextlib.ExitStack.callback
 
-    def start(self):
+    def start(self, version):
         lock = self.enter_context(open(f"/run/lock/shoal-{LAB_NAME}", "w"))
         fcntl.flock(lock, fcntl.LOCK_EX)
         self.lab = Lab(LAB_NAME)
@@ -73,13 +87,13 @@ class FixtureLab(contextlib.ExitStack):
         self.callback(self.lab.down)
         self.lab.up(len(self.hosts), join=False)
         self.root = Path(self.lab.env("h1")["STATE_DIR"]).parents[1]
-        self.scenario = Scenario(self)
+        self.scenario = Scenario(self, version)
 
     def _directories(self):
         """Returns {name in the archive: path}."""
         found = {name: self.containerd.directory / "root" / name for name in CONTAINERD_DIRECTORIES}
         return found | {f"{host}/{part}": self.root / host / part
-                        for host in self.hosts for part in ("state", "containers")}
+                        for host in self.hosts for part in ("state", "containers", "run/floating")}
 
     def _identities(self):
         return {each.name: IDENTITY.pack(*map(int, self.lab.on(
@@ -100,7 +114,7 @@ class FixtureLab(contextlib.ExitStack):
         shoal("h1", f"init --advertise-addr {scenario.addresses['h1']} --cert-expiry {CERT_EXPIRY}")
         token = shoal("h1", "join-token worker -q")
         shoal("h2", f"join --token {token} {scenario.addresses['h1']}:2377")
-        scenario.fill(Path(self.enter_context(tempfile.TemporaryDirectory())))
+        scenario.fill()
         scenario.check_traffic()
         scenario.check_endpoint_options()
         answers = {query: scenario.ask(query) for query in scenario.queries()}
@@ -110,8 +124,11 @@ class FixtureLab(contextlib.ExitStack):
         self.lab("stop", "h1")
         shoal("h2", "detach --force dual local")
         with self._stopped(), tarfile.open(release / "state.tar.xz", "w:xz") as tar:
+            for host in self.hosts:
+                replace_host_record(self.root / host / "state", machine="none", boot="earlier")
             for name, path in self._directories().items():
-                tar.add(path, name)
+                if path.exists():
+                    tar.add(path, name)
         (release / "namespaces.json").write_text(json.dumps(
             {name: identity.hex() for name, identity in self._identities().items()},
             indent=1) + "\n")
@@ -128,8 +145,12 @@ class FixtureLab(contextlib.ExitStack):
                 path.mkdir(exist_ok=True)
                 for old in path.iterdir():
                     shutil.rmtree(old) if old.is_dir() else old.unlink()
-                for new in (unpacked / name).iterdir():
+                for new in unpacked.glob(f"{name}/*"):
                     shutil.move(new, path)
+        # On another machine, the daemons would take their files for a copy and wait for the leader.
+        for host in self.hosts:
+            replace_host_record(self.root / host / "state", machine=this_machine())
+        self.scenario.loaded = True
         saved = json.loads((release / "namespaces.json").read_text())
         identities = {bytes.fromhex(saved[name]): new for name, new in self._identities().items()}
         for pattern in ("attachments", "*endpoints/*"):
@@ -145,5 +166,5 @@ if __name__ == "__main__":
         sys.exit(f"{target} already has a fixture; a release's fixture must never be regenerated")
     target.mkdir(exist_ok=True)
     with FixtureLab() as fixture:
-        fixture.start()
+        fixture.start(version_of(BIN))
         fixture.save(target)

@@ -1,32 +1,35 @@
 #!/usr/bin/env python3
 """This build opens the state, backup, containers, volumes and logs that every release wrote."""
 import json
+import shutil
 import sys
 import unittest
 
-from releases import BIN, RELEASES
+from releases import BIN, for_each_release
 from fixture import FixtureLab
 from lab import main, run
-from scenario import SECRET, SERVICE_PORT, address, wait_for, write_image
+from part import wait_for
+from scenario import SECRET, SERVICE_PORT, address
 
 
+@for_each_release
 class StoredData(unittest.TestCase):
-    def for_each_release(self, check):
-        for release in RELEASES:
-            with self.subTest(release=release.name), FixtureLab() as fixture:
-                fixture.start()
-                try:
-                    check(fixture, release, json.loads((release / "answers.json").read_text()))
-                except AssertionError:
-                    for host in fixture.hosts:
-                        print(f"--- {host}\n{fixture.lab.log(host)}", file=sys.stderr)
-                    raise
+    def in_a_new_lab(self, check):
+        data = self.RELEASE.data
+        with FixtureLab() as fixture:
+            fixture.start(self.RELEASE.version)
+            try:
+                check(fixture, data, json.loads((data / "answers.json").read_text()))
+            except AssertionError:
+                for host in fixture.hosts:
+                    print(f"--- {host}\n{fixture.lab.log(host)}", file=sys.stderr)
+                raise
 
     def test_the_state_directories_open_whole(self):
-        self.for_each_release(self.check_state)
+        self.in_a_new_lab(self.check_state)
 
     def test_the_backup_restores_whole(self):
-        self.for_each_release(self.check_backup)
+        self.in_a_new_lab(self.check_backup)
 
     def check_state(self, fixture, release, answers):
         lab, scenario = fixture.lab, fixture.scenario
@@ -47,6 +50,11 @@ class StoredData(unittest.TestCase):
         scenario.check_answers(answers)
         scenario.check_endpoint_options()
         scenario.check_traffic()
+        # Without its tables, the manager applies every command of the release again.
+        lab("kill", "h1")
+        shutil.rmtree(fixture.root / "h1/state/manager/tables")
+        lab("start", "h1")
+        scenario.check_answers({q: answer for q, answer in answers.items() if q.startswith("h1")})
         # Endpoints that are detached now must not come back from a file in the old format.
         scenario.check_changes()
         lab("kill", "all")
@@ -57,8 +65,7 @@ class StoredData(unittest.TestCase):
 
     def check_backup(self, fixture, release, answers):
         scenario = fixture.scenario
-        write_image(fixture.root / "image.tar")
-        scenario.shoal("h1", "import", fixture.root / "image.tar", "tiny:1")
+        scenario.import_image(["h1"])
         scenario.shoal("h1", f"restore --advertise-addr {scenario.addresses['h1']}",
                        release / "cluster.backup")
         # The restoring host is a new node, so the nodes and the host's own endpoints differ.

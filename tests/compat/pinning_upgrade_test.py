@@ -1,34 +1,21 @@
 #!/usr/bin/env python3
-"""Pinned images and registry credentials while a released cluster is upgraded."""
+"""Pinned images and registry credentials while a cluster of 0.1.0 is upgraded."""
 import json
-import os
 import tempfile
-import unittest.mock
 from pathlib import Path
 
-from releases import BIN, SOURCE
+from releases import BIN, RELEASES
 from containers import ContainerdTest, root_file_system
-from lab import main, run, wait_until
+from lab import main, wait_until
 from registry import Registry, docker_archive
-from upgrade_test import released_programs
+from upgrade_test import ReleasedLab
 
 
-class PinningUpgrade(ContainerdTest):
+class PinningUpgrade(ReleasedLab, ContainerdTest):
     """h1 and h2 are managers, and h3 is a worker."""
+    RELEASE = RELEASES[0]
     HOSTS = 3
     MANAGERS = 2
-
-    @classmethod
-    def setUpClass(cls):
-        # The lab starts the released daemons, and keeps using the released command line.
-        cls.enterClassContext(
-            unittest.mock.patch.dict(os.environ, SHOAL_BIN_DIR=str(released_programs())))
-        super().setUpClass()
-
-    def upgrade(self, host):
-        run(self.lab.PROGRAM, "restart", host, cwd=SOURCE,
-            env={**self.lab.environment, "SHOAL_BIN_DIR": str(BIN)})
-        wait_until(lambda: not self.lab.shoal(host, "node", "ls").stderr, "a quorum")
 
     def current(self, *words):
         """Runs this build's command line on h1."""
@@ -56,13 +43,13 @@ class PinningUpgrade(ContainerdTest):
         pin = ("service", "update", "-q", "--image", image, "app")
         self.assertIn("does not support --with-registry-auth", self.current(*send_login).stderr)
 
-        self.upgrade("h1")
+        self.upgrade_manager("h1")
         wait_until(lambda: "manager h2 runs an older" in self.current(*send_login).stderr,
                    "only h2 is too old")
         self.assertEqual(self.current(*pin).returncode, 0)
         self.assertEqual(self.image_of("app"), image)
 
-        self.upgrade("h2")
+        self.upgrade_manager("h2")
         wait_until(lambda: "WARNING: node h3 runs an older" in self.current(*send_login).stderr,
                    "the managers store the login")
         # The command waits until the released worker runs the new task.

@@ -1,25 +1,32 @@
 """The objects that a release creates in a lab, and the checks that they still work.
 
 The first host is a manager. The last host is a worker, and it also has the local networks, the
-containers and the volume. Every host has a namespace that is attached to each overlay.
+containers and the volume. Every host has a namespace that is attached to each overlay. The class
+Scenario has the objects of the first release, and PARTS has those of later releases.
 """
 import json
-import tarfile
+import tempfile
+from pathlib import Path
 
-import releases  # noqa: F401 (puts tests/cluster on the module path)
-from containers import BUSYBOX
+import cluster_parts
+import docker_parts
+import network_parts
+from part import ECHO_PORT, HTTPD, WITH_BUSYBOX, wait_for, write_image
+from docker_api import Api
 from lab import Refused, wait_until
 from workload import Workload
 
+PARTS = (cluster_parts.RotatedCa, cluster_parts.ClusterSettings, cluster_parts.PinnedImage,
+         cluster_parts.ReusedAddress, cluster_parts.RetiredNetwork, docker_parts.Stack,
+         docker_parts.DockerContainers, network_parts.CniEndpoint, network_parts.DockerPlugin,
+         network_parts.NetworkPlugin, network_parts.FloatingAddress)
 SECRET, CONFIG, VOLUME_FILE = "open sesame\n", "colour = teal\n", "kept\n"
-SERVICE_PORT, CONTAINER_PORT, BRIDGE_PORT, OVERLAY_PORT, ECHO_PORT = 8080, 8081, 8082, 8083, 7
+SERVICE_PORT, CONTAINER_PORT, BRIDGE_PORT, OVERLAY_PORT = 8080, 8081, 8082, 8083
 OVERLAYS = {"plain": "10.20.0", "encrypted": "10.21.0", "dual": "10.22.0"}
-# The image holds only links to busybox, which is mounted from the host to keep the fixture small.
-WITH_BUSYBOX = f"--mount type=bind,source={BUSYBOX},target=/bin/busybox,readonly --stop-signal KILL"
-HTTPD = "tiny:1 httpd -f -h /www"
 # These fields describe the program, the machine or the moment, and not what was stored.
 VOLATILE = {"Version", "UpdatedAt", "Engine", "EngineVersion", "Kernel", "Features", "Platform",
-            "Leader", "Notes", "Usage", "Containers", "ServiceStatus"}
+            "Leader", "Notes", "Usage", "Containers", "ServiceStatus", "Health", "Peers",
+            "AppArmorProfile", "MaskedPaths"}
 
 
 def steady(value):
@@ -28,51 +35,32 @@ def steady(value):
     return [steady(item) for item in value] if isinstance(value, list) else value
 
 
-def differences(now, before, path):
-    """Yields what `now` lost or changed. A later version may add fields."""
-    if isinstance(now, dict) and isinstance(before, dict):
-        for key in before:
-            yield from differences(now.get(key, "(missing)"), before[key], f"{path}.{key}")
-    elif isinstance(now, list) and isinstance(before, list) and len(now) == len(before):
-        for index, pair in enumerate(zip(now, before)):
-            yield from differences(*pair, f"{path}[{index}]")
-    elif now != before:
-        yield f"{path} is {now!r} but was {before!r}"
-
-
-def wait_for(get, expected, what):
-    def matches():
-        if found := list(differences(get(), expected, "value")):
-            raise Refused("\n".join(found))
-        return True
-    wait_until(matches, what)
-
-
 def address(network, host):
     return f"{OVERLAYS[network]}.1{host[1:]}"
 
 
-def write_image(path):
-    with tarfile.open(path, "w") as tar:
-        for name in ("bin", "www", "bin/sh", "bin/cat", "bin/httpd", "bin/seq"):
-            entry = tarfile.TarInfo(name)
-            entry.mode = 0o755
-            entry.type, entry.linkname = (
-                (tarfile.SYMTYPE, "busybox") if "/" in name else (tarfile.DIRTYPE, ""))
-            tar.addfile(entry)
-
-
 class Scenario:
-    def __init__(self, test):
-        """Creates the namespaces. `test` provides `lab`, `hosts` and `addCleanup`."""
-        self.lab, self.hosts = test.lab, test.hosts
+    def __init__(self, test, version):
+        """Prepares the scenario of a release. `test` provides `lab`, `hosts` and `addCleanup`."""
+        self.test, self.lab, self.hosts = test, test.lab, test.hosts
         self.manager, self.worker = self.hosts[0], self.hosts[-1]
-        self.addresses = {host: self.lab.env(host)["ADDRESS"] for host in self.hosts}
-        self.ends = {host: Workload(test, host, f"end-{host}") for host in self.hosts}
-        self.local = Workload(test, self.worker, "local")
-        self.namespaces = [*self.ends.values(), self.local]
-        for namespace in self.namespaces:
-            namespace.serve("echo", ECHO_PORT)
+        self.settings = {host: self.lab.env(host) for host in self.hosts}
+        self.addresses = {host: self.settings[host]["ADDRESS"] for host in self.hosts}
+        self.apis = {host: Api(self.settings[host]["DOCKER_SOCKET"]) for host in self.hosts}
+        directory = tempfile.TemporaryDirectory()
+        test.addCleanup(directory.cleanup)
+        self.directory = Path(directory.name)
+        self.loaded = False  # The objects come from a fixture, so no process has survived.
+        self.namespaces = []
+        self.ends = {host: self.add_namespace(host, f"end-{host}") for host in self.hosts}
+        self.local = self.add_namespace(self.worker, "local")
+        self.parts = [part(self) for part in PARTS if part.SINCE <= version]
+
+    def add_namespace(self, host, name):
+        namespace = Workload(self.test, host, name)
+        namespace.serve("echo", ECHO_PORT)
+        self.namespaces.append(namespace)
+        return namespace
 
     def shoal(self, host, words, *more):
         return self.lab.shoal(host, *words.split(), *more).stdout
@@ -81,13 +69,18 @@ class Scenario:
         self.shoal(namespace.host, f"attach {network} --netns {namespace.netns} "
                                    f"--name {namespace.name} {flags}")
 
-    def fill(self, directory):
-        write_image(directory / "image.tar")
-        for host in self.hosts:
-            self.shoal(host, "import", directory / "image.tar", "tiny:1")
-        self._create_cluster_objects(directory)
+    def import_image(self, hosts):
+        write_image(self.directory / "image.tar")
+        for host in hosts:
+            self.shoal(host, "import", self.directory / "image.tar", "tiny:1")
+
+    def fill(self):
+        self.import_image(self.hosts)
+        self._create_cluster_objects(self.directory)
         self._create_endpoints()
         self._create_containers()
+        for part in self.parts:
+            part.create()
 
     def _create_cluster_objects(self, directory):
         (directory / "secret").write_text(SECRET)
@@ -147,7 +140,10 @@ class Scenario:
                          f"-p {CONTAINER_PORT}:80 {HTTPD}")
 
     def queries(self):
-        """Returns the commands that show what is stored, each as "HOST COMMAND"."""
+        """Returns the commands that show what is stored, each as "HOST COMMAND".
+
+        The command "GET ROUTE" is a request to the Docker API.
+        """
         cluster = ["service inspect web idle", "secret inspect word", "config inspect site",
                    "network inspect plain encrypted dual ingress", "join-token worker -q",
                    "node inspect " + " ".join(self.hosts)]
@@ -157,9 +153,16 @@ class Scenario:
         return [*(f"{self.manager} {command}" for command in cluster),
                 *(f"{self.worker} {command}" for command in local),
                 *(f"{host} endpoint inspect --network {network} {end.name}"
-                  for host, end in self.ends.items() for network in OVERLAYS)]
+                  for host, end in self.ends.items() for network in OVERLAYS),
+                *(query for part in self.parts for query in part.queries())]
 
     def ask(self, query):
+        host, *words = query.split()
+        if words[0] == "GET":
+            response = self.apis[host].request(*words)
+            if response.status != 200:
+                raise Refused(f"{query}: {response.status} {response.body!r}")
+            return steady(response.json())
         done = self.lab.shoal(*query.split())
         if done.stdout.startswith("["):
             return steady(json.loads(done.stdout))
@@ -195,6 +198,8 @@ class Scenario:
                  "the container serves its volume")
         wait_for(lambda: end.run("curl", "-sSf", "--noproxy", "*", "-m", "5", "front/site").stdout,
                  CONFIG, "the service answers at its alias")
+        for part in self.parts:
+            part.check_traffic()
 
     def check_endpoint_options(self):
         end = self.ends[self.worker]
@@ -209,8 +214,15 @@ class Scenario:
             wait_until(lambda: expected in namespace.run(*command.split()).stdout,
                        f"`{command}` in {namespace.name} shows {expected}")
 
+    def check_redeployment(self, manager):
+        for part in self.parts:
+            if isinstance(part, docker_parts.Stack):
+                part.check_redeployment(manager)
+
     def check_changes(self):
         """Changes the objects that the release created. Call this last."""
+        for part in self.parts:
+            part.check_changes()
         self.shoal(self.worker, "start created")
         wait_for(lambda: self.shoal(self.worker, "logs created"), VOLUME_FILE,
                  "the stored container starts and reads its volume")

@@ -1,5 +1,9 @@
 #!/usr/bin/env python3
-"""Lists the commands, flags, RPCs, proto fields and enum values of a build.
+"""Lists the interfaces of a build that can be read without a daemon.
+
+These are the commands, flags, RPCs, proto fields and enum values, the Docker API's routes and the
+names that it reads from requests, the metrics, the codes of warnings and findings, and CNI's
+versions and error codes. responses.py lists what needs a daemon.
 
 usage: surface.py BIN_DIR SOURCE_DIR > data/COMMIT/surface.txt
 
@@ -11,6 +15,7 @@ Each line is "OWNER: ITEM ITEM...", and a later build must keep every item:
 "$1" is the first positional argument, "=" takes a value, "..." can be repeated, and "{a,b}" lists
 the choices. The item "!NAME" means that NAME is required.
 """
+import json
 import re
 import subprocess
 import sys
@@ -21,6 +26,7 @@ FOREIGN_PROTOS = {"containerd.proto"}  # This file follows containerd's API, not
 # An entry of a help text is indented by two spaces and ends where its description begins.
 HELP_ENTRY = re.compile(r"  (\S+)(.*?)(?:  .*)?")
 CHOICES = re.compile(r"\{(.*?)\}")
+CODE = re.compile(r"`([^`]+)`")
 
 
 def output(*command, stdin=b""):
@@ -116,11 +122,66 @@ def protos(source_dir):
         yield from declarations(file, file["package"][0], file["package"][0])
 
 
+def table_rows(page, start="", end=None):
+    """Returns the cells of the table rows that begin with code, between two marks of a page."""
+    text = page.read_text(encoding="utf-8")
+    text = text[text.index(start):text.index(end) if end else None]
+    return [line.split("|")[1:] for line in text.splitlines() if line.startswith("| `")]
+
+
+def sources(folder):
+    return "".join(path.read_text(encoding="utf-8") for path in sorted(folder.rglob("*.cc"))
+                   if not path.name.endswith("_test.cc"))
+
+
+def docker_api(source_dir):
+    """api/docker/routes_test.cc checks that the reference lists exactly the router's routes."""
+    routes = {}
+    page = source_dir / "docs/reference/docker-api.md"
+    for cells in table_rows(page, "## Routes", "| Not offered"):
+        for method, path in map(str.split, CODE.findall(cells[0])):
+            routes.setdefault(f"docker route {path}", []).append(method)
+    yield from sorted(routes.items())
+    text = sources(source_dir / "api/docker")
+    for owner, pattern in (("query parameters", r'query\w*\(\s*"(\w+)"'),
+                           ("request fields", r'[]\w)]\["([A-Z]\w*)"\]')):
+        yield f"docker {owner}", sorted(set(re.findall(pattern, text)))
+    schema = (source_dir / "api/docker/services/spec_schema.cc").read_text(encoding="utf-8")
+    yield "docker service fields", sorted(set(re.findall(r'\{"([A-Z]\w*)"', schema)))
+
+
+def metrics(source_dir):
+    """tests/cluster/metrics_test.py checks that the reference lists exactly what is exported."""
+    kinds = {name: kind for kind, name in re.findall(
+        r'\b(gauge|counter|histogram)\(\s*"(\w+)"', sources(source_dir / "node/agent/metrics"))}
+    for names, labels, *_ in table_rows(source_dir / "docs/reference/metrics.md"):
+        for name in filter(kinds.__contains__, CODE.findall(names)):
+            yield f"metric {name}", [f"type={kinds[name]}", *re.findall(r"\w+", labels)]
+
+
+def health_codes(source_dir):
+    """tests/structure/health_codes.py checks that the page lists exactly the codes in use."""
+    rows = table_rows(source_dir / "docs/troubleshooting.md", "## Codes")
+    yield "health codes", sorted(code for cells in rows for code in CODE.findall(cells[0]))
+
+
+def cni(bin_dir, source_dir):
+    answer = output("env", "CNI_COMMAND=VERSION", bin_dir / "shoal-cni")
+    yield "cni versions", json.loads(answer)["supportedVersions"]
+    header = (source_dir / "cni/protocol.h").read_text(encoding="utf-8")
+    codes = re.search(r"enum class Code\b.*?\}", header, re.DOTALL)[0]
+    yield "cni error codes", [f"{name}={number}"
+                              for name, number in re.findall(r"k(\w+) = (\d+)", codes)]
+
+
 def describe(bin_dir, source_dir):
-    """Returns {owner: items} for the programs and the proto files."""
+    """Returns {owner: items} for the programs and their sources."""
     surface = dict(protos(source_dir))
     for program in PROGRAMS:
         surface.update(commands(bin_dir, [program]))
+    for listed in (docker_api(source_dir), metrics(source_dir), health_codes(source_dir),
+                   cni(bin_dir, source_dir)):
+        surface.update(listed)
     return surface
 
 

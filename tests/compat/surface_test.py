@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""This build keeps the commands, flags, RPCs, fields and configuration keys of every release."""
+"""This build keeps the interfaces (surface.py) and the configuration keys of every release."""
 import subprocess
 import unittest
 
@@ -10,16 +10,16 @@ from releases import BIN, RELEASES, SOURCE
 class Surface(unittest.TestCase):
     maxDiff = None
 
-    def test_commands_flags_and_protos_are_kept(self):
+    def test_the_interfaces_are_kept(self):
         current = surface.describe(BIN, SOURCE)
         for release in RELEASES:
-            with self.subTest(release=release.name):
-                released = surface.parse((release / "surface.txt").read_text())
+            with self.subTest(release=str(release)):
+                released = surface.parse((release.data / "surface.txt").read_text())
                 self.assertIn("shoal service create", released)
                 self.assertEqual(surface.breaks(released, current), [])
 
     def test_configuration_keys_are_accepted(self):
-        files = [file for release in RELEASES for file in (release / "config").iterdir()]
+        files = [file for release in RELEASES for file in (release.data / "config").iterdir()]
         self.assertTrue(files)
         for file in files:
             with self.subTest(file=file):

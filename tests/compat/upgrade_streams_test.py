@@ -1,25 +1,19 @@
 #!/usr/bin/env python3
-"""Containers that the latest release created keep their input and output after an upgrade."""
+"""Containers that a release created keep their input and output after an upgrade."""
 import os
 import subprocess
 from pathlib import Path
 
-from releases import BIN
-import upgrade_test
+from releases import BIN, for_each_release
 from docker_api import DockerTest
 from lab import COMMAND_SECONDS, main, wait_until
+from upgrade_test import ReleasedLab
 
 TICKS = "while echo tick; do sleep 0.1; done"
 
 
-class UpgradedStreams(DockerTest):
-    replace_daemon = upgrade_test.Upgrade.replace_daemon
-
-    @classmethod
-    def setUpClass(cls):
-        os.environ["SHOAL_BIN_DIR"] = str(upgrade_test.released_programs())
-        super().setUpClass()
-
+@for_each_release
+class UpgradedStreams(ReleasedLab, DockerTest):
     def shoal(self, *arguments):
         return self.lab.shoal("h1", *arguments).stdout
 
@@ -63,9 +57,11 @@ class UpgradedStreams(DockerTest):
             self.assertEqual(client.returncode, 0)
         self.assertEqual(self.shoal("logs", "new"), "echo\necho\n")
 
-        for name in ("created", "direct"):
+        # 0.1.0 did not log the output of a container in the foreground.
+        earlier = "echo\necho\n" if self.RELEASE.version > (0, 1, 0) else ""
+        for name, logged in (("created", ""), ("direct", earlier)):
             self.assert_echoes(self.start_docker("start", "-ai", name))
-            self.assertEqual(self.shoal("logs", name), "echo\n")
+            self.assertEqual(self.shoal("logs", name), logged + "echo\n")
             self.docker("rm", "-f", name)
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""A cluster of the latest release is upgraded to this build node by node, under traffic.
+"""A cluster of each release is upgraded to this build node by node, under traffic.
 
-SHOAL_RELEASE_BIN_DIR names the released programs. Without it they are built from git history.
+SHOAL_RELEASE_BIN_DIR lists the released programs. Without it they are built from git history.
 """
 import contextlib
 import os
@@ -9,36 +9,46 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest import mock
 
-from releases import BIN, RELEASES, SOURCE
+from releases import BIN, RELEASES, SOURCE, for_each_release
 from containers import ContainerdTest
-from lab import main, run
-from scenario import ECHO_PORT, OVERLAYS, SECRET, SERVICE_PORT, Scenario, address, wait_for
+from lab import main, run, wait_until
+from part import ECHO_PORT, wait_for
+from scenario import OVERLAYS, SECRET, SERVICE_PORT, Scenario, address
 from workload import finish
 
-BUILD_SECONDS = 2 * 3600  # The build takes about 45 CPU-minutes without a compiler cache.
 REQUEST_INTERVAL_SECONDS = 0.1
+TASK_FORMAT = "{{.ID}},{{.Node}},{{.DesiredState}}"
 # This daemon also speaks the next versions of the gossip and tunnel protocols.
 NEXT = BIN / "next"
 
 
-def released_programs():
-    if named := os.environ.get("SHOAL_RELEASE_BIN_DIR"):
-        return Path(named).resolve()
-    done = run(SOURCE / "tests/compat/build-release", RELEASES[-1].name, timeout=BUILD_SECONDS)
-    return Path(done.stdout.strip())
-
-
-class Upgrade(ContainerdTest):
-    HOSTS = 3
-    MANAGERS = 2
+class ReleasedLab:
+    """Makes a cluster test start with the daemons of RELEASE, and keep using its command line."""
+    RELEASE = None
 
     @classmethod
     def setUpClass(cls):
-        cls.released = released_programs()
-        # The lab starts the released daemons, and keeps using the released command line.
-        os.environ["SHOAL_BIN_DIR"] = str(cls.released)
+        cls.released = cls.RELEASE.programs()
+        cls.enterClassContext(mock.patch.dict(os.environ, SHOAL_BIN_DIR=str(cls.released)))
         super().setUpClass()
+
+    def replace_daemon(self, host, bin_dir):
+        run(self.lab.PROGRAM, "restart", host, cwd=SOURCE,
+            env={**self.lab.environment, "SHOAL_BIN_DIR": str(bin_dir)})
+        self.assertEqual(Path(f"/proc/{self.lab.env(host)['PID']}/exe").resolve(),
+                         (bin_dir / "shoald").resolve())
+
+    def upgrade_manager(self, host):
+        self.replace_daemon(host, BIN)
+        wait_until(lambda: not self.lab.shoal(host, "node", "ls").stderr, "a quorum")
+
+
+@for_each_release
+class Upgrade(ReleasedLab, ContainerdTest):
+    HOSTS = 3
+    MANAGERS = 2
 
     @contextlib.contextmanager
     def traffic(self, scenario):
@@ -66,12 +76,6 @@ class Upgrade(ContainerdTest):
             stream.terminate()
             self.assertGreater(finish(stream)["lines"], 1)
 
-    def replace_daemon(self, host, bin_dir):
-        run(self.lab.PROGRAM, "restart", host, cwd=SOURCE,
-            env={**self.lab.environment, "SHOAL_BIN_DIR": str(bin_dir)})
-        self.assertEqual(Path(f"/proc/{self.lab.env(host)['PID']}/exe").resolve(),
-                         (bin_dir / "shoald").resolve())
-
     def check_cluster(self, scenario, step):
         for host in self.hosts:
             wait_for(lambda: [member["State"] for member in
@@ -94,12 +98,16 @@ class Upgrade(ContainerdTest):
             self.assertEqual(counters["gossip_dropped_version_total"], 0, end.host)
 
     def test_a_rolling_upgrade_keeps_all_objects_and_all_traffic(self):
-        scenario = Scenario(self)
-        scenario.fill(self.files)
+        scenario = Scenario(self, self.RELEASE.version)
+        scenario.fill()
         scenario.check_traffic()
+        # This gives the stack's services a previous spec, so later deployments change no answer.
+        scenario.check_redeployment("h1")
         # No task and no container may be restarted either.
+        services = scenario.shoal("h1", "service ls --format {{.Name}}").split()
         queries = [*scenario.queries(), "h3 inspect running",
-                   "h1 service ps web --no-trunc --format {{.ID}},{{.Node}},{{.DesiredState}}"]
+                   *(f"h1 service ps {name} --no-trunc --format {TASK_FORMAT}"
+                     for name in services)]
         answers = {query: scenario.ask(query) for query in queries}
         with self.traffic(scenario):
             # After the second step, a released, a current and a later daemon form the cluster.
@@ -107,6 +115,9 @@ class Upgrade(ContainerdTest):
             for number, (host, bin_dir) in enumerate(steps):
                 self.replace_daemon(host, bin_dir)
                 self.check_cluster(scenario, f"step{number}")
+                if number == 0:
+                    for manager in ("h2", "h1"):
+                        scenario.check_redeployment(manager)
         scenario.check_endpoint_options()
         for bin_dir in (BIN, self.released):
             self.lab.environment["SHOAL_BIN_DIR"] = str(bin_dir)
@@ -114,14 +125,10 @@ class Upgrade(ContainerdTest):
         scenario.check_changes()
 
 
-class StoredInvalidTemplate(ContainerdTest):
+class StoredInvalidTemplate(ReleasedLab, ContainerdTest):
+    """Only 0.1.0 accepts such a service."""
+    RELEASE = RELEASES[0]
     HOSTS = 1
-    replace_daemon = Upgrade.replace_daemon
-
-    @classmethod
-    def setUpClass(cls):
-        os.environ["SHOAL_BIN_DIR"] = str(released_programs())
-        super().setUpClass()
 
     def test_the_service_can_be_scaled_corrected_and_removed(self):
         def service(*arguments, check=True):

@@ -1,0 +1,144 @@
+"""The parts of the scenario with other runtimes' endpoints, plugins and floating addresses."""
+import json
+
+from callers import FakeDockerd, call_cni
+from part import ECHO_PORT, HTTPD, WITH_BUSYBOX, Part, wait_for
+from floating import ANNOUNCE
+from lab import SOURCE, Refused, wait_until
+
+
+class CniEndpoint(Part):
+    SINCE = (0, 2, 0)
+    IP, MAC, PORT = "10.20.0.70", "02:00:00:00:00:70", 8086
+
+    def __init__(self, scenario):
+        super().__init__(scenario)
+        self.pod = scenario.add_namespace(self.worker, "pod")
+
+    def _call(self, command, **fields):
+        result = call_cni(self.lab, self.worker, command, "pod", network="plain", **fields)
+        if result and "code" in result:
+            raise Refused(f"shoal-cni {command}: {result}")
+
+    def create(self):
+        self._call("ADD", runtimeConfig={
+            "ips": [self.IP], "mac": self.MAC, "aliases": ["pea"],
+            "portMappings": [{"hostPort": self.PORT, "containerPort": ECHO_PORT}]})
+
+    def queries(self):
+        return [f"{self.worker} endpoint inspect --network plain pod"]
+
+    def check_traffic(self):
+        end = self.scenario.ends[self.manager]
+        end.wait_for_name("pea", [self.IP])
+        for target in ((self.IP, ECHO_PORT), (self.scenario.addresses[self.worker], self.PORT)):
+            wait_for(lambda: end.probe(*target), "open", f"the pod answers at {target}")
+
+    def check_changes(self):
+        """DEL finds the endpoint only by its stored owner."""
+        self._call("DEL")
+        wait_for(lambda: "pod" in self.lab.endpoint_names(self.manager, "plain"), False,
+                 "the pod's address is released")
+
+
+class DockerPlugin(Part):
+    """A network of dockerd, with a container on it."""
+    SINCE = (0, 2, 0)
+    POOL, IP = "0.0.0.7", "10.20.0.80"
+
+    def __init__(self, scenario):
+        super().__init__(scenario)
+        self.dockerd = FakeDockerd(scenario.test, self.worker)
+        self.namespace = scenario.add_namespace(self.worker, "docked")
+
+    def create(self):
+        self.dockerd.create_network(self.POOL, "plain")
+        self.dockerd.connect(self.POOL, self.namespace, self.IP)
+        self._check_container()
+
+    def _check_container(self):
+        end = self.scenario.ends[self.manager]
+        wait_for(lambda: end.probe(self.IP, ECHO_PORT), "open", "Docker's container answers")
+        end.wait_for_name("moored", [self.IP])
+
+    def check_traffic(self):
+        # Only dockerd could give the container its interface again after a fixture was loaded.
+        if not self.scenario.loaded:
+            self._check_container()
+
+    def check_changes(self):
+        """The container restarts. Only the stored network says which overlay the pool is for."""
+        self.dockerd.disconnect(self.POOL, self.IP)
+        wait_until(lambda: "eth0" not in self.namespace.run("ip", "link").stdout,
+                   "the container's interface is removed")
+        self.dockerd.connect(self.POOL, self.namespace, self.IP)
+        self._check_container()
+
+
+class NetworkPlugin(Part):
+    """A network whose driver and IPAM driver are a plugin, with a container."""
+    SINCE = (0, 2, 0)
+
+    def __init__(self, scenario):
+        super().__init__(scenario)
+        self.calls = scenario.directory / "calls"
+        self._allocate("10.88.0.9/24")
+        plugin = self.lab.start(self.worker, "python3", "-B",
+                                SOURCE / "tests/cluster/scripted_plugin.py",
+                                "/run/docker/plugins/scripted.sock", scenario.directory)
+        scenario.test.addCleanup(plugin.communicate)
+        scenario.test.addCleanup(plugin.kill)
+        if plugin.stdout.readline() != "ready\n":
+            raise Refused(f"the plugin did not start: {plugin.stderr.read()}")
+
+    def _allocate(self, address):
+        """Fixes the plugin's answers, because its own pools do not outlive its process."""
+        (self.scenario.directory / "script").write_text(json.dumps({
+            "NetworkDriver.Join": {"DisableGatewayService": True},
+            "IpamDriver.RequestPool": {"PoolID": "the-pool"},
+            "IpamDriver.RequestAddress": {"Error": "", "Address": address}}))
+
+    def create(self):
+        self._allocate("10.88.0.1/24")
+        self.shoal(self.worker, "network create -d scripted --ipam-driver scripted --internal "
+                                "--subnet 10.88.0.0/24 -o colour=teal scripted")
+        self._allocate("10.88.0.9/24")
+        self.shoal(self.worker, "run -d --name plugged --network scripted --restart always "
+                                f"{WITH_BUSYBOX} {HTTPD}")
+
+    def queries(self):
+        return [f"{self.worker} network inspect scripted"]
+
+    def check_traffic(self):
+        wait_for(lambda: self.lab.endpoint_names(self.worker, "scripted"), ["plugged"],
+                 "the container is on the plugin's network")
+
+    def check_changes(self):
+        """Only the journal says what the plugin has to release."""
+        self.shoal(self.worker, "rm -f plugged")
+        self.shoal(self.worker, "network rm scripted")
+
+        def released():
+            calls = [json.loads(line) for line in self.calls.read_text().splitlines()]
+            return {method: request.get("PoolID") for method, request in calls}
+        wait_for(released, {"NetworkDriver.DeleteEndpoint": None,
+                            "NetworkDriver.DeleteNetwork": None,
+                            "IpamDriver.ReleaseAddress": "the-pool",
+                            "IpamDriver.ReleasePool": "the-pool"}, "the plugin has released all")
+
+
+class FloatingAddress(Part):
+    """An endpoint has announced an address once, so only the saved claim shows the holder."""
+    SINCE = (0, 2, 0)
+    IP = "10.20.0.3"
+
+    def create(self):
+        holder = self.scenario.ends[self.worker]
+        mac = json.loads(holder.run("ip", "-j", "link", "show", "eth0").stdout)[0]["address"]
+        holder.run("python3", "-SBc", ANNOUNCE, "eth0", mac, 1, self.IP)
+
+    def check_traffic(self):
+        for host in (self.manager, self.worker):
+            wait_until(lambda: f"{self.IP} (a) is held by end-{self.worker}" in
+                       self.shoal(host, "network inspect plain"),
+                       f"{host} knows the holder of {self.IP}")

@@ -1,0 +1,70 @@
+"""The base of the scenario's parts, with the image and the comparison that all of them use."""
+import tarfile
+
+import releases  # noqa: F401 (puts tests/cluster on the module path)
+from containers import BUSYBOX
+from lab import Refused, wait_until
+
+ECHO_PORT = 7
+# The image holds only links to busybox, which is mounted from the host to keep the fixture small.
+BUSYBOX_MOUNT = f"--mount type=bind,source={BUSYBOX},target=/bin/busybox,readonly"
+WITH_BUSYBOX = f"{BUSYBOX_MOUNT} --stop-signal KILL"
+HTTPD = "tiny:1 httpd -f -h /www"
+
+
+def differences(now, before, path):
+    """Yields what `now` lost or changed. A later version may add fields."""
+    if isinstance(now, dict) and isinstance(before, dict):
+        for key in before:
+            yield from differences(now.get(key, "(missing)"), before[key], f"{path}.{key}")
+    elif isinstance(now, list) and isinstance(before, list) and len(now) == len(before):
+        for index, pair in enumerate(zip(now, before)):
+            yield from differences(*pair, f"{path}[{index}]")
+    elif now != before:
+        yield f"{path} is {now!r} but was {before!r}"
+
+
+def wait_for(get, expected, what):
+    def matches():
+        if found := list(differences(get(), expected, "value")):
+            raise Refused("\n".join(found))
+        return True
+    wait_until(matches, what)
+
+
+def write_image(path):
+    with tarfile.open(path, "w") as tar:
+        for name in ("bin", "www", "bin/sh", "bin/cat", "bin/httpd", "bin/seq"):
+            entry = tarfile.TarInfo(name)
+            entry.mode = 0o755
+            entry.type, entry.linkname = (
+                (tarfile.SYMTYPE, "busybox") if "/" in name else (tarfile.DIRTYPE, ""))
+            tar.addfile(entry)
+
+
+class Part:
+    """A kind of stored data that came after the first release.
+
+    The constructor starts what the part needs beside Shoal. It also runs before a fixture is
+    loaded, when create() does not, so the checks cannot rely on anything that create() remembers.
+    A recorded release has exactly what create() made at the time: add a part instead of changing
+    one.
+    """
+    SINCE = None  # the version of the first release that has this data
+
+    def __init__(self, scenario):
+        self.scenario, self.lab, self.shoal = scenario, scenario.lab, scenario.shoal
+        self.manager, self.worker = scenario.manager, scenario.worker
+
+    def create(self):
+        raise NotImplementedError
+
+    def queries(self):
+        """Returns the queries that show the part's data, as Scenario.queries() does."""
+        return []
+
+    def check_traffic(self):
+        """Checks that the data has its effect, and changes nothing."""
+
+    def check_changes(self):
+        """Changes or removes what create() made. It runs once, with the upgraded daemons."""
