@@ -17,7 +17,7 @@ def node(number):
             "role": "manager" if number <= 3 else "worker", "state": "down" if down else "ready",
             "gossip": "failed" if down else "alive", "availability": "active",
             "message": "heartbeat failure" if down else "", "address": f"192.0.2.{number}",
-            "version": "0.2.0", "labels": [], "warnings": []}
+            "version": "0.3.0", "labels": [], "warnings": []}
 
 
 def network(number, name, used):

@@ -243,7 +243,7 @@ class FakeBuild(Case):
 
     def commit(self):
         self.git("commit", "--allow-empty", "-m", "empty")
-        run("cmake", f"-DSOURCE_DIR={self.scratch}", "-DVERSION=0.2.0",
+        run("cmake", f"-DSOURCE_DIR={self.scratch}", "-DVERSION=0.3.0",
             f"-DOUTPUT={self.build}/base/version.cc", "-P", ROOT / "cmake/ShoalVersion.cmake")
 
     def package(self, *arguments):
@@ -271,7 +271,7 @@ class DockerPackage(FakeBuild):
         run("lintian", "--allow-root", "--fail-on", "error", self.deb)
         self.assertEqual(run("dpkg-deb", "--field", self.deb, "Conflicts", "Breaks", "Replaces",
                              "Provides"), "")
-        self.assertRegex(run("dpkg-deb", "--field", self.deb, "Depends"), r"^shoal \(>= 0\.2\.0")
+        self.assertRegex(run("dpkg-deb", "--field", self.deb, "Depends"), r"^shoal \(>= 0\.3\.0")
 
     def test_the_link_comes_and_goes_with_the_package(self):
         for _ in range(2):
@@ -309,10 +309,10 @@ class Script(FakeBuild):
         first = self.version()
         self.commit()
         second = self.version()
-        self.git("tag", "v0.2.0")
-        self.assertEqual(self.version(), "0.2.0")
-        self.assertRegex(f"{first} {second}", r"^0\.2\.0~git1\.\w+ 0\.2\.0~git2\.\w+$")
-        for lower, higher in [("0.1.0", first), (first, second), (second, "0.2.0")]:
+        self.git("tag", "v0.3.0")
+        self.assertEqual(self.version(), "0.3.0")
+        self.assertRegex(f"{first} {second}", r"^0\.3\.0~git1\.\w+ 0\.3\.0~git2\.\w+$")
+        for lower, higher in [("0.2.0", first), (first, second), (second, "0.3.0")]:
             run("dpkg", "--compare-versions", lower, "lt", higher)
 
     def test_bad_arguments(self):
