@@ -175,11 +175,9 @@ class FirewallTest(ContainerdTest):
         self.shell(OLD_DOCKER.format(client=self.outside["ADDRESS"].rpartition(".")[0] + ".99"))
 
     def reaches_docker(self, workload):
-        pings = [workload.start("busybox", "ping", "-c1", "-W1", f"172.30.{n}.2")
-                 for n in range(len(DOCKER_BRIDGES))]
-        for ping in pings:
-            ping.communicate()
-        return [bridge for bridge, ping in zip(DOCKER_BRIDGES, pings) if ping.returncode == 0]
+        # This uses TCP, because ufw forwards every ping by default.
+        return [bridge for n, bridge in enumerate(DOCKER_BRIDGES)
+                if workload.reaches(f"172.30.{n}.2")]
 
     def assert_only_the_policy_is_lifted(self, code):
         self.shell(commands_of(wait_until(lambda: warning(self.lab, "h1", code), code)))

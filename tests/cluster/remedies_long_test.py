@@ -63,7 +63,7 @@ class Firewalls(FirewallTest):
         self.enable_ufw()
         self.shell("ufw default allow incoming; ufw deny 4789/udp")
         report = wait_until(lambda: re.search("`(ufw prepend allow from .*?)`", self.lab.shoal(
-            "h1", "why", "caller", "over:7", "--json", check=False).stdout), "why gives a command")
+            "h1", "doctor", "--json", check=False).stdout), "doctor gives a command")
         self.shell(report[1])
         client.wait_to_reach(self.over.ip4())
 

@@ -152,6 +152,13 @@ std::vector<BaseChain> chains_of(Result<NetlinkSocket>& socket) {
   return chains ? std::move(*chains) : std::vector<BaseChain>();
 }
 
+// ufw's commands open both address families, even if Docker has rules in only one.
+void mark_ufw_beside_docker(std::vector<BaseChain>& chains) {
+  const auto has_docker = [](const BaseChain& chain) { return chain.about.has_docker; };
+  if (std::ranges::none_of(chains, has_docker)) return;
+  for (BaseChain& chain : chains) chain.about.has_docker |= chain.about.has_ufw;
+}
+
 bool is_shoals(const BaseChain& chain) {
   return chain.about.table == "shoal" || chain.about.table.starts_with("shoal-");
 }
@@ -174,6 +181,7 @@ Result<std::string> read_firewalls(const FirewallNeeds& needs) {
     const std::vector<BaseChain> legacy = SHOAL_TRY(foreign::legacy_chains(family));
     chains.insert(chains.end(), legacy.begin(), legacy.end());
   }
+  mark_ufw_beside_docker(chains);
   const std::vector<Samples> samples = SHOAL_TRY(samples_for(needs));
   std::vector<ForeignDrop> drops;
   std::vector<ForeignDrop> bypasses;
@@ -255,6 +263,7 @@ Result<std::string> answer_queries(std::span<const FirewallQuery> queries) {
       chains.insert(chains.end(), legacy.begin(), legacy.end());
     }
   }
+  mark_ufw_beside_docker(chains);
   std::ranges::stable_sort(chains, {}, [](const BaseChain& chain) {
     return std::tuple(chain.hook != ChainHook::kIngress, chain.hook, chain.priority);
   });
