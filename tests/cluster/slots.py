@@ -78,7 +78,7 @@ class SlotsTest(DockerTest):
 
     def warnings(self):
         return {warning["Code"]: warning["Remedy"]
-                for warning in self.lab.json("h1", "status", "--json")["Warnings"]}
+                for warning in self.lab.json("h1", "status", "--json")["Health"]}
 
     def warning(self, code):
         """Waits for the warning, and returns its remedy."""
