@@ -31,7 +31,7 @@ class ManagersTest(ClusterTest):
         def follows(host):
             status = self.raft(host)
             return status["Voters"] == 3 and all(
-                member["Role"] in ("leader", "follower") for member in status["Members"])
+                member.get("Role") in ("leader", "follower") for member in status["Members"])
         wait_until(lambda: all(map(follows, MANAGERS)), "three managers vote")
 
     def roles(self, host):
