@@ -21,6 +21,7 @@ namespace {
 constexpr auto kFailoverBound = seconds(3);
 constexpr auto kTroubles = seconds(60);
 constexpr int kRollbacks = 2;
+constexpr auto kLongestDelay = seconds(8);  // of a message other than a snapshot
 
 }  // namespace
 
@@ -28,7 +29,7 @@ Duration Network::draw_delay(Rng& rng, raft::MessageType type) const {
   const auto up_to = [&](Duration bound) {
     return Duration(static_cast<int64_t>(rng.below(static_cast<uint64_t>(bound.count())) + 1));
   };
-  if (late_permille > 0 && rng.below(1000) < late_permille) return up_to(seconds(8));
+  if (late_permille > 0 && rng.below(1000) < late_permille) return up_to(kLongestDelay);
   if (slow_hand_over && type == raft::MessageType::kTimeoutNow) return milliseconds(1500);
   if (type != raft::MessageType::kSnapshot) return up_to(max_delay);
   if (endless_snapshots) return seconds(20);
@@ -363,6 +364,9 @@ std::optional<std::string> Cluster::run() {
   }
   settle("healing");
   for (int i = 0; i < kRollbacks && !violation_; ++i) Rollbacks(*this).run();
+  // Delayed messages from the lost leader would postpone the election.
+  if (!violation_) run_for(kLongestDelay);
+  settle("the last delayed message");
   if (!violation_) lose_leader();
   settle("the loss of the leader");
   // Every deadline of a proposal has passed by now.
