@@ -201,7 +201,8 @@ class LocalVolume(PostgresCluster, transcripts.TranscriptTest):
         for directory, subdirectories, names in os.walk(self.disk):
             subdirectories[:] = set(subdirectories) - {"_data", "superseded"}
             for path in (Path(directory, name) for name in names):
-                kind = re.sub(r"\w{25,}|\d{6,}", "*", str(path.relative_to(self.disk)))
+                kind = re.sub(r"\w{25,}|\d{6,}|(?<=snapshot-)\d+", "*",
+                              str(path.relative_to(self.disk)))
                 if ".damaged" not in kind and path.is_file() and (size := path.stat().st_size):
                     files[kind] = max(files.get(kind, (0, path)), (size, path))
         return {kind: path for kind, (_, path) in files.items()}
