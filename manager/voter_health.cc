@@ -4,10 +4,12 @@ namespace shoal::manager {
 namespace {
 
 // A node deletes its copy of the state when it becomes a worker, and gets a new raft id when it is
-// promoted.
+// promoted. A copy of a sole manager knows no other manager, so it never hears of its demotion.
 std::string replacement_steps(const std::string& name) {
   return "run `shoal node demote " + name + "` on another manager, wait until `shoal status` on " +
-         name + " shows a worker, and run `shoal node promote " + name + "`";
+         name + " shows a worker, and run `shoal node promote " + name +
+         "`. If it is still a manager after 30 seconds, run `shoal leave --force` on " + name +
+         ", which stops its tasks and keeps its volumes, and join it again";
 }
 
 }  // namespace

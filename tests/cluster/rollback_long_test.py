@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Managers that were rolled back or make no progress are healed, or shown with a working remedy."""
 import re
+import time
 
 from lab import ClusterTest, main, wait_until
 from rollbacks import copy_files, create_network, wait_until_level, warning_codes
@@ -83,11 +84,19 @@ class CopyOfASoleManager(VoterTest):
 
         steps = re.findall(r"`shoal ([^`]+)`", stalled["Remedy"])
         self.assertEqual(steps, re.findall(r"`shoal ([^`]+)`", own["Remedy"]))
-        demote, status, promote = map(str.split, steps)
+        demote, status, promote, leave = map(str.split, steps)
         self.lab.shoal(leader, *demote)
-        wait_until(lambda: "(h1, worker)" in self.lab.shoal("h1", *status).stdout,
-                   "h1 shows a worker")
-        self.lab.shoal(leader, *promote)
+        deadline = time.monotonic() + 30
+
+        def is_worker():
+            return "(h1, worker)" in self.lab.shoal("h1", *status).stdout
+        wait_until(lambda: is_worker() or time.monotonic() > deadline, "30 s have passed", 60)
+        if is_worker():
+            self.lab.shoal(leader, *promote)
+        else:
+            self.lab.shoal("h1", *leave)
+            self.lab.shoal("h1", "join", "--token", token,
+                           f"{self.lab.env(leader)['ADDRESS']}:2377")
         wait_until_level(self.lab, leader, 3)
         self.lab("stop", leader)
         create_network(self.lab, "h1", "later")
