@@ -14,7 +14,7 @@ from pathlib import Path
 import postgres
 import transcripts
 from debian_images import POSTGRES_UID
-from lab import SOURCE
+from lab import SOURCE, wait_until
 from postgres_cluster import SERVICE, PostgresCluster
 
 
@@ -222,12 +222,17 @@ class LocalVolume(PostgresCluster, transcripts.TranscriptTest):
             self.follow_remedy(self.lab.log("h3", 1))
             self.lab("start", "h3")
 
+    def restart_with_all_files(self):
+        """A restart creates the databases' table files, and a change then fills the raft log."""
+        self.lab("restart", "h3")
+        self.wait_for_cluster()
+        self.lab.shoal("h1", "node", "update", "--label-add", f"change={os.urandom(4).hex()}", "h3")
+        wait_until(lambda: "state/manager/raft/*.log" in self.state_files(), "h3 stores the change")
+
     def truncate_in_turn(self, kinds):
         for kind in sorted(kinds):
-            # After a manager has started from scratch, only a restart creates table files.
             if kind not in self.state_files():
-                self.lab("restart", "h3")
-                self.wait_for_cluster()
+                self.restart_with_all_files()
             self.truncate(kind)
             self.assert_safe()
 
@@ -238,8 +243,7 @@ class LocalVolume(PostgresCluster, transcripts.TranscriptTest):
         self.truncate_in_turn(kinds)
 
     def test_truncated_manager_files(self):
-        self.lab("restart", "h3")  # The databases now have table files too.
-        self.wait_for_cluster()
+        self.restart_with_all_files()
         kinds = {kind for kind in self.state_files() if kind.startswith("state/manager/")}
         self.assertLessEqual({"state/manager/raft_member", "state/manager/raft/*.log",
                               "state/manager/tables/*.sst"}, kinds)
