@@ -174,10 +174,13 @@ Status Succession::answer(const Caller& caller, const ca::CompareGenerationsRequ
     return permission_denied("node " + caller.node.str() + " belongs to another cluster");
   }
   const ca::Successor& news = request.successor();
+  // This store may not know a manager of an earlier generation, which may therefore only ask.
+  const bool only_asks =
+      request.generation() < cluster->generation && news.generation() <= cluster->generation;
+  if (!only_asks && !may_announce(caller)) {
+    return permission_denied("node " + caller.node.str() + " is not a manager of this cluster");
+  }
   if (news.generation() > cluster->generation) {
-    if (!may_announce(caller)) {
-      return permission_denied("node " + caller.node.str() + " is not a manager of this cluster");
-    }
     SHOAL_TRY(HostPort::parse(news.address()));
     learn(news);
   }
