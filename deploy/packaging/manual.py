@@ -232,13 +232,23 @@ def only_names_an_object(argument: Option) -> bool:
     return re.fullmatch(pattern, argument.text, re.IGNORECASE) is not None
 
 
+def irregular_aliases(command: Command) -> list[str]:
+    """Returns the aliases that the rule in the introduction does not cover."""
+    aliases = [alias.partition(" ")[2] for alias in command.aliases]
+    name = command.name.partition(" ")[2]
+    names = {name, *(f"{group} {name}" for group in ("container", "image", "swarm"))}
+    spelled_out = {re.sub(r" rm$", " remove", re.sub(r" ls$", " list", each))
+                   for each in [*names, *aliases] if each.endswith((" ls", " rm"))}
+    return [alias for alias in aliases if alias not in names | spelled_out]
+
+
 def reference_section(command: Command, owners: dict[Option, Command],
                       arguments: dict[str, str]) -> list[str]:
     """`arguments` holds the latest description of each positional argument, and is updated."""
     heading = "#" * min(command.name.count(" ") + 2, 3)
     syntax = command.usage.removeprefix("[OPTIONS]").strip()
     usage = f"`{syntax}`: " if syntax else ""
-    aliases = ", ".join(f"`{alias.partition(' ')[2]}`" for alias in command.aliases)
+    aliases = ", ".join(f"`{alias}`" for alias in irregular_aliases(command))
     summary = markdown(command.summary.replace("one or more ", ""))
     blocks = [f"{heading} {title(command)}",
               f"{usage}{summary}." + (f" Also {aliases}." if aliases else "")]
@@ -266,7 +276,9 @@ def reference(roots: list[Command]) -> str:
               "starts with the command's arguments. An argument without a description is an "
               "object's name or ID, or is described above. A shared flag links to the command "
               "that describes it, and `...` means that a flag may be repeated. Every command "
-              "takes `--help`."]
+              "takes `--help`. As in Docker, `ls` is also `list`, `rm` is also `remove`, and the "
+              "top-level commands for containers, images and the cluster also exist under "
+              "`container`, `image` and `swarm`."]
     arguments: dict[str, str] = {}
     for root in roots:
         # A group of commands needs no entry, because each of its commands has one.
