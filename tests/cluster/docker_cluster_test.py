@@ -242,14 +242,15 @@ class ThreeHosts(ClusterRoutesTest):
         self.docker(*self.deploy({}))
         new = self.api("GET", "/networks/s_front")
         self.assertNotEqual(new["IPAM"]["Config"], old["IPAM"]["Config"])
-        wait_until(lambda: len(self.tasks_on_worker()) == 2, "the new task runs beside the old")
-        new_tasks = set(self.tasks_on_worker()) - set(old_tasks)
+        errors = ("service", "ps", "--no-trunc", "--format", "{{.Error}}", "s_web")
+        wait_until(lambda: "waiting for task" in self.lab.shoal("h1", *errors).stdout,
+                   "the new task waits for the old one, which has the same slot")
+        self.assertEqual(self.tasks_on_worker(), old_tasks)
         self.docker("stack", "rm", "s")
         events = self.docker("events", "--since", since, "--until", int(time.time()) + 1,
                              "--filter", f"network={old['Id']}", "--filter", "scope=swarm",
                              "--format", "{{.Action}} {{.Actor.Attributes.name}}").stdout
         self.assertEqual(events.splitlines()[-1], "remove s_front")
-        self.docker("kill", *new_tasks, host="h3")
 
         # The next leader still holds the subnet, and the deployment waits for it.
         self.lab("restart", "h1")
