@@ -22,8 +22,8 @@
 #include "vxlan/netlink/dump.h"
 #include "worker/host/hostnet/forwarding.h"
 #include "worker/kernel/docker_forward.h"
+#include "worker/runtime/containerd/host_shutdown.h"
 #include "worker/runtime/containers.h"
-#include "worker/runtime/host_shutdown.h"
 #include "worker/service/balance/engine.h"
 
 namespace shoal::node {

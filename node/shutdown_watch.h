@@ -1,6 +1,6 @@
-// ShutdownWatch is the daemon's part in a shutdown of the host (worker/runtime/host_shutdown.h). It
-// raises the warning from which the leader takes the node's tasks out of load balancing, and
-// records when the leader has confirmed that.
+// ShutdownWatch is the daemon's part in a shutdown of the host
+// (worker/runtime/containerd/host_shutdown.h). It raises the warning from which the leader takes
+// the node's tasks out of load balancing, and records when the leader has confirmed that.
 //
 // Thread rule: the strand owns it. The task runner outlives it.
 #pragma once
@@ -10,7 +10,7 @@
 
 #include "base/runtime/health.h"
 #include "base/runtime/strand.h"
-#include "worker/runtime/host_shutdown.h"
+#include "worker/runtime/containerd/host_shutdown.h"
 #include "worker/tasks/task_runner.h"
 
 namespace shoal::node {

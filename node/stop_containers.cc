@@ -7,8 +7,8 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "worker/runtime/containerd/host_shutdown.h"
 #include "worker/runtime/containers.h"
-#include "worker/runtime/host_shutdown.h"
 
 namespace shoal::node {
 namespace {

@@ -148,56 +148,56 @@ shoal_test(worker_sandbox_test SOURCES sandbox/endpoint_directory_test.cc sandbo
   sandbox/external/external_test.cc DEPS worker_local)
 
 shoal_library(worker_oci PURE
-  SOURCES runtime/oci_spec.cc runtime/restart.cc runtime/container_names.cc runtime/seccomp.cc runtime/image_config.cc
-          runtime/accounts.cc runtime/image_platform.cc runtime/image_removal.cc runtime/seccomp_file.cc
-          runtime/systemd_slice.cc
+  SOURCES runtime/containerd/oci_spec.cc runtime/lifecycle/restart.cc runtime/container_names.cc runtime/containerd/seccomp.cc runtime/images/image_config.cc
+          runtime/containerd/accounts.cc runtime/images/image_platform.cc runtime/images/image_removal.cc runtime/containerd/seccomp_file.cc
+          runtime/containerd/systemd_slice.cc
   DEPS model_container base_types base_codec base_json base_crypto)
 shoal_library(worker_link_variables PURE SOURCES runtime/link_variables.cc DEPS model_port base_types)
 shoal_test(worker_link_variables_test SOURCES runtime/link_variables_test.cc DEPS worker_link_variables)
-shoal_library(worker_log_line PURE SOURCES runtime/log_line.cc DEPS base_types)
-shoal_library(worker_log_files SHELL SOURCES runtime/log_files.cc runtime/log_clients.cc runtime/log_pipes.cc
+shoal_library(worker_log_line PURE SOURCES runtime/logs/log_line.cc DEPS base_types)
+shoal_library(worker_log_files SHELL SOURCES runtime/logs/log_files.cc runtime/logs/log_clients.cc runtime/logs/log_pipes.cc
   DEPS worker_log_line)
 shoal_library(worker_registry SHELL
-  SOURCES runtime/registry.cc runtime/registry_errors.cc runtime/registry_settings.cc runtime/image_policy.cc
+  SOURCES runtime/images/registry.cc runtime/images/registry_errors.cc runtime/images/registry_settings.cc runtime/images/image_policy.cc
   DEPS base_program worker_oci base_runtime proto_containers_messages)
-shoal_library(worker_archive SHELL SOURCES runtime/archive_files.cc runtime/archive_images.cc runtime/archive_writer.cc
+shoal_library(worker_archive SHELL SOURCES runtime/images/archive_files.cc runtime/images/archive_images.cc runtime/images/archive_writer.cc
   DEPS worker_oci base_runtime shoal_libarchive)
 shoal_test(worker_images_test
-  SOURCES runtime/archive_test.cc runtime/image_removal_test.cc runtime/registry_test.cc
+  SOURCES runtime/images/archive_test.cc runtime/images/image_removal_test.cc runtime/images/registry_test.cc
   DEPS worker_archive worker_registry)
 shoal_library(worker_container_control SHELL
-  SOURCES runtime/process_table.cc runtime/resource_update.cc runtime/usage_reader.cc
+  SOURCES runtime/containerd/process_table.cc runtime/containerd/resource_update.cc runtime/containerd/usage_reader.cc
   DEPS base_json model_spec proto_container_control)
-shoal_test(worker_container_control_test SOURCES runtime/container_control_test.cc DEPS worker_container_control)
+shoal_test(worker_container_control_test SOURCES runtime/containerd/container_control_test.cc DEPS worker_container_control)
 shoal_library(worker_runtime SHELL
-  SOURCES runtime/containers.cc runtime/containers_adopt.cc runtime/container_record.cc runtime/health_output.cc
-          runtime/containerd.cc runtime/container_spec.cc runtime/host_files.cc
-          runtime/apparmor.cc runtime/containers_host.cc runtime/host_devices.cc runtime/mount_namespace.cc
-          runtime/volume_device.cc runtime/volume_record.cc runtime/volume_size.cc runtime/containers_size.cc runtime/containers_shutdown.cc
-          runtime/containers_logs.cc runtime/given_files.cc runtime/containers_run.cc runtime/containers_networks.cc
-          runtime/containers_exec.cc runtime/containers_health.cc runtime/containers_volumes.cc runtime/volumes.cc
-          runtime/docker_socket.cc runtime/image_names.cc runtime/image_root.cc
-          runtime/containers_attach.cc runtime/containers_user_execs.cc runtime/containers_wait.cc runtime/exec_table.cc
-          runtime/container_files.cc runtime/container_mounts.cc runtime/containers_files.cc runtime/layer_changes.cc
-          runtime/lifecycle_events.cc runtime/container_stopper.cc runtime/host_shutdown.cc
+  SOURCES runtime/containers.cc runtime/containers_adopt.cc runtime/containerd/container_record.cc runtime/exec/health_output.cc
+          runtime/containerd/containerd.cc runtime/containerd/container_spec.cc runtime/containerd/host_files.cc
+          runtime/containerd/apparmor.cc runtime/containers_host.cc runtime/containerd/host_devices.cc runtime/files/mount_namespace.cc
+          runtime/volumes/volume_device.cc runtime/volumes/volume_record.cc runtime/volumes/volume_size.cc runtime/containers_size.cc runtime/containers_shutdown.cc
+          runtime/containers_logs.cc runtime/files/given_files.cc runtime/containers_run.cc runtime/containers_networks.cc
+          runtime/containers_exec.cc runtime/containers_health.cc runtime/containers_volumes.cc runtime/volumes/volumes.cc
+          runtime/containerd/docker_socket.cc runtime/images/image_names.cc runtime/images/image_root.cc
+          runtime/containers_attach.cc runtime/containers_user_execs.cc runtime/containers_wait.cc runtime/exec/exec_table.cc
+          runtime/files/container_files.cc runtime/files/container_mounts.cc runtime/containers_files.cc runtime/files/layer_changes.cc
+          runtime/lifecycle_events.cc runtime/containerd/container_stopper.cc runtime/containerd/host_shutdown.cc
           runtime/containers_events.cc runtime/containers_leftovers.cc runtime/containers_links.cc
           runtime/containers_pause.cc runtime/containers_rename.cc runtime/containers_update.cc runtime/containers_usage.cc
           runtime/container_project.cc
-  ALONE runtime/images.cc runtime/image_pull.cc runtime/image_writer.cc
+  ALONE runtime/images/images.cc runtime/images/image_pull.cc runtime/images/image_writer.cc
   LOCAL_NAMES kLostExitCode kLookAgain kLog kPiece kMostName kKill kShortestId
   DEPS base_option_text model_spec worker_oci worker_log_files worker_naming base_rpc base_runtime proto_containerd proto_containers_messages
        proto_control_messages proto_streams worker_archive worker_registry base_tar proto_archives worker_link_variables worker_container_control)
 shoal_library(worker_image_transfers SHELL
-  SOURCES runtime/image_catalog.cc runtime/image_export.cc
+  SOURCES runtime/images/image_catalog.cc runtime/images/image_export.cc
   DEPS worker_runtime base_time_text proto_images)
 shoal_test(worker_runtime_test
-  SOURCES runtime/container_record_test.cc runtime/exec_table_test.cc
-          runtime/restart_test.cc runtime/image_test.cc runtime/host_shutdown_test.cc runtime/systemd_slice_test.cc
-  ALONE runtime/oci_spec_test.cc runtime/container_spec_test.cc runtime/log_files_test.cc
-        runtime/program_test.cc runtime/volumes_test.cc
+  SOURCES runtime/containerd/container_record_test.cc runtime/exec/exec_table_test.cc
+          runtime/lifecycle/restart_test.cc runtime/images/image_test.cc runtime/containerd/host_shutdown_test.cc runtime/containerd/systemd_slice_test.cc
+  ALONE runtime/containerd/oci_spec_test.cc runtime/containerd/container_spec_test.cc runtime/logs/log_files_test.cc
+        runtime/program_test.cc runtime/volumes/volumes_test.cc
   DEPS worker_runtime)
 shoal_test(worker_mounts_test
-  SOURCES runtime/apparmor_test.cc runtime/host_access_test.cc runtime/mounts_test.cc
+  SOURCES runtime/containerd/apparmor_test.cc runtime/containerd/host_access_test.cc runtime/containerd/mounts_test.cc
   DEPS worker_runtime)
 shoal_library(worker_tasks PURE SOURCES tasks/pull_backoff.cc tasks/task_core.cc
   DEPS model_container worker_session model base_types)
@@ -207,7 +207,7 @@ shoal_library(worker_task_runner SHELL
 shoal_test(worker_tasks_test SOURCES tasks/task_core_test.cc tasks/task_container_test.cc tasks/pull_backoff_test.cc
   DEPS worker_task_runner)
 # What every container has beside it: small, and soon there.
-shoal_executable(shoal-log SOURCES runtime/log_main.cc DEPS worker_log_files)
+shoal_executable(shoal-log SOURCES runtime/logs/log_main.cc DEPS worker_log_files)
 if(NOT SHOAL_SANITIZE)
   target_link_options(shoal-log PRIVATE -static)
 endif()

@@ -6,8 +6,8 @@
 
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
-#include "worker/runtime/container_files.h"
 #include "worker/runtime/containers.h"
+#include "worker/runtime/files/container_files.h"
 
 namespace shoal::api {
 namespace {

@@ -3,9 +3,9 @@
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
 #include "model/spec/limits.h"
-#include "worker/runtime/container_spec.h"
+#include "worker/runtime/containerd/container_spec.h"
+#include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containers.h"
-#include "worker/runtime/host_files.h"
 
 namespace shoal::api {
 namespace {

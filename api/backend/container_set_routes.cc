@@ -9,8 +9,8 @@
 #include "api/backend/routes.h"
 #include "api/view/container_view.h"
 #include "base/runtime/events.h"
+#include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containers.h"
-#include "worker/runtime/host_files.h"
 
 namespace shoal::api {
 namespace {

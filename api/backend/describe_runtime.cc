@@ -5,8 +5,8 @@
 #include "base/crypto/crypto.h"
 #include "base/runtime/files.h"
 #include "proto/resources.pb.h"
+#include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containers.h"
-#include "worker/runtime/host_files.h"
 
 namespace shoal::api {
 namespace {

@@ -7,10 +7,10 @@
 #include "api/backend/routes.h"
 #include "api/backend/stream_senders.h"
 #include "base/runtime/events.h"
+#include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containers.h"
-#include "worker/runtime/host_files.h"
-#include "worker/runtime/image_catalog.h"
-#include "worker/runtime/volume_size.h"
+#include "worker/runtime/images/image_catalog.h"
+#include "worker/runtime/volumes/volume_size.h"
 
 namespace shoal::api {
 namespace {

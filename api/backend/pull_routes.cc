@@ -7,8 +7,8 @@
 #include "api/backend/stream_senders.h"
 #include "model/container/image_name.h"
 #include "worker/runtime/containers.h"
-#include "worker/runtime/image_export.h"
-#include "worker/runtime/image_platform.h"
+#include "worker/runtime/images/image_export.h"
+#include "worker/runtime/images/image_platform.h"
 
 namespace shoal::api {
 namespace {

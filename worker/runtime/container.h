@@ -13,9 +13,9 @@
 #include "base/runtime/unique_fd.h"
 #include "base/types/backoff.h"
 #include "proto/containers.pb.h"
-#include "worker/runtime/containerd.h"
-#include "worker/runtime/copy_gate.h"
-#include "worker/runtime/oci_spec.h"
+#include "worker/runtime/containerd/containerd.h"
+#include "worker/runtime/containerd/oci_spec.h"
+#include "worker/runtime/files/copy_gate.h"
 
 namespace shoal::worker {
 

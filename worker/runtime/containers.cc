@@ -11,15 +11,15 @@
 #include "base/runtime/system_ports.h"
 #include "model/container/image_name.h"
 #include "model/container/project.h"
-#include "worker/runtime/accounts.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_names.h"
 #include "worker/runtime/container_project.h"
-#include "worker/runtime/container_record.h"
-#include "worker/runtime/container_spec.h"
+#include "worker/runtime/containerd/accounts.h"
+#include "worker/runtime/containerd/container_record.h"
+#include "worker/runtime/containerd/container_spec.h"
+#include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/emit_event.h"
-#include "worker/runtime/host_files.h"
-#include "worker/runtime/image_root.h"
+#include "worker/runtime/images/image_root.h"
 
 namespace shoal::worker {
 namespace {

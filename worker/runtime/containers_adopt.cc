@@ -12,11 +12,11 @@
 #include "base/runtime/log.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_project.h"
-#include "worker/runtime/container_record.h"
-#include "worker/runtime/container_spec.h"
+#include "worker/runtime/containerd/container_record.h"
+#include "worker/runtime/containerd/container_spec.h"
+#include "worker/runtime/containerd/docker_socket.h"
+#include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containers.h"
-#include "worker/runtime/docker_socket.h"
-#include "worker/runtime/host_files.h"
 
 namespace shoal::worker {
 namespace {

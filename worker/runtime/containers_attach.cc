@@ -7,10 +7,10 @@
 
 #include "base/runtime/files.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/emit_event.h"
-#include "worker/runtime/host_files.h"
-#include "worker/runtime/log_pipes.h"
+#include "worker/runtime/logs/log_pipes.h"
 #include "worker/runtime/paused.h"
 
 namespace shoal::worker {

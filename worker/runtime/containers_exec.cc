@@ -4,12 +4,12 @@
 #include <algorithm>
 #include <atomic>
 
-#include "worker/runtime/accounts.h"
 #include "worker/runtime/container.h"
-#include "worker/runtime/container_spec.h"
+#include "worker/runtime/containerd/accounts.h"
+#include "worker/runtime/containerd/container_spec.h"
+#include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/emit_event.h"
-#include "worker/runtime/host_files.h"
 #include "worker/runtime/paused.h"
 
 namespace shoal::worker {

@@ -4,11 +4,11 @@
 #include <filesystem>
 
 #include "worker/runtime/container.h"
-#include "worker/runtime/container_files.h"
-#include "worker/runtime/container_mounts.h"
-#include "worker/runtime/container_spec.h"
+#include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/emit_event.h"
+#include "worker/runtime/files/container_files.h"
+#include "worker/runtime/files/container_mounts.h"
 
 namespace shoal::worker {
 

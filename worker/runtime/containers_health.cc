@@ -3,10 +3,10 @@
 #include <atomic>
 
 #include "worker/runtime/container.h"
+#include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/emit_event.h"
-#include "worker/runtime/health_output.h"
-#include "worker/runtime/host_files.h"
+#include "worker/runtime/exec/health_output.h"
 
 namespace shoal::worker {
 namespace {

@@ -11,15 +11,15 @@
 
 #include "model/spec/security_options.h"
 #include "worker/runtime/container.h"
-#include "worker/runtime/container_spec.h"
+#include "worker/runtime/containerd/container_spec.h"
+#include "worker/runtime/containerd/docker_socket.h"
+#include "worker/runtime/containerd/host_devices.h"
+#include "worker/runtime/containerd/host_files.h"
+#include "worker/runtime/containerd/seccomp_file.h"
+#include "worker/runtime/containerd/systemd_slice.h"
 #include "worker/runtime/containers.h"
-#include "worker/runtime/docker_socket.h"
-#include "worker/runtime/file_placeholder.h"
-#include "worker/runtime/host_devices.h"
-#include "worker/runtime/host_files.h"
-#include "worker/runtime/mount_namespace.h"
-#include "worker/runtime/seccomp_file.h"
-#include "worker/runtime/systemd_slice.h"
+#include "worker/runtime/files/file_placeholder.h"
+#include "worker/runtime/files/mount_namespace.h"
 
 namespace shoal::worker {
 namespace {

@@ -17,7 +17,7 @@
 #include "base/runtime/unique_fd.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containers.h"
-#include "worker/runtime/mount_namespace.h"
+#include "worker/runtime/files/mount_namespace.h"
 
 namespace shoal::worker {
 namespace {

@@ -11,7 +11,7 @@
 #include "model/container/name_rules.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_project.h"
-#include "worker/runtime/container_spec.h"
+#include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/lifecycle_events.h"
 

@@ -6,10 +6,10 @@
 
 #include "base/runtime/log.h"
 #include "worker/runtime/container.h"
-#include "worker/runtime/container_spec.h"
+#include "worker/runtime/containerd/container_spec.h"
+#include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/emit_event.h"
-#include "worker/runtime/host_files.h"
 
 namespace shoal::worker {
 namespace {

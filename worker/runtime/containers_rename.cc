@@ -9,7 +9,7 @@
 #include "base/runtime/log.h"
 #include "model/container/name_rules.h"
 #include "worker/runtime/container.h"
-#include "worker/runtime/container_spec.h"
+#include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/emit_event.h"
 

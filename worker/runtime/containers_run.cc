@@ -9,13 +9,13 @@
 
 #include "base/runtime/log.h"
 #include "worker/runtime/container.h"
-#include "worker/runtime/container_spec.h"
+#include "worker/runtime/containerd/container_spec.h"
+#include "worker/runtime/containerd/docker_socket.h"
+#include "worker/runtime/containerd/host_files.h"
+#include "worker/runtime/containerd/host_shutdown.h"
 #include "worker/runtime/containers.h"
-#include "worker/runtime/docker_socket.h"
-#include "worker/runtime/host_files.h"
-#include "worker/runtime/host_shutdown.h"
 #include "worker/runtime/lifecycle_events.h"
-#include "worker/runtime/log_pipes.h"
+#include "worker/runtime/logs/log_pipes.h"
 
 namespace shoal::worker {
 namespace {

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "worker/runtime/container.h"
-#include "worker/runtime/container_stopper.h"
+#include "worker/runtime/containerd/container_stopper.h"
 #include "worker/runtime/containers.h"
-#include "worker/runtime/log_pipes.h"
+#include "worker/runtime/logs/log_pipes.h"
 
 namespace shoal::worker {
 namespace {

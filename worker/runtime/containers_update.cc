@@ -1,8 +1,8 @@
 // Changes the limits and the restart policy of a container; see containers.h.
 #include "worker/runtime/container.h"
+#include "worker/runtime/containerd/resource_update.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/emit_event.h"
-#include "worker/runtime/resource_update.h"
 
 namespace shoal::worker {
 

@@ -8,12 +8,12 @@
 #include "base/runtime/program.h"
 #include "model/spec/mount_rules.h"
 #include "worker/runtime/container.h"
-#include "worker/runtime/container_spec.h"
+#include "worker/runtime/containerd/container_spec.h"
+#include "worker/runtime/containerd/host_files.h"
+#include "worker/runtime/containerd/process_table.h"
+#include "worker/runtime/containerd/usage_reader.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/emit_event.h"
-#include "worker/runtime/host_files.h"
-#include "worker/runtime/process_table.h"
-#include "worker/runtime/usage_reader.h"
 
 namespace shoal::worker {
 namespace {

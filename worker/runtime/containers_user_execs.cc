@@ -8,7 +8,7 @@
 #include "worker/runtime/container.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/emit_event.h"
-#include "worker/runtime/log_pipes.h"
+#include "worker/runtime/logs/log_pipes.h"
 
 namespace shoal::worker {
 namespace {

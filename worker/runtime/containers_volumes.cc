@@ -13,10 +13,10 @@
 #include "base/runtime/system_ports.h"
 #include "model/quote.h"
 #include "worker/runtime/container.h"
-#include "worker/runtime/container_spec.h"
+#include "worker/runtime/containerd/container_spec.h"
+#include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containers.h"
-#include "worker/runtime/host_files.h"
-#include "worker/runtime/volume_size.h"
+#include "worker/runtime/volumes/volume_size.h"
 
 namespace shoal::worker {
 namespace {

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "worker/runtime/images.h"
+#include "worker/runtime/images/images.h"
 #include "worker/session/catalogue.h"
 
 namespace shoal::worker {

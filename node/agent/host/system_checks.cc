@@ -19,7 +19,7 @@
 #include "vxlan/crypt/node_tunnel.h"
 #include "worker/host/hostnet/port_owner.h"
 #include "worker/overlay/attach/data_path_port.h"
-#include "worker/runtime/containerd.h"
+#include "worker/runtime/containerd/containerd.h"
 
 namespace shoal::node::host_check {
 namespace {

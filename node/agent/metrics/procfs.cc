@@ -12,8 +12,8 @@
 #include "base/runtime/files.h"
 #include "worker/host/local/book.h"
 #include "worker/kernel/namespace_check.h"
-#include "worker/runtime/kernel_text.h"
-#include "worker/runtime/usage_reader.h"
+#include "worker/runtime/containerd/kernel_text.h"
+#include "worker/runtime/containerd/usage_reader.h"
 
 namespace shoal::node::metrics {
 namespace {

@@ -1,0 +1,37 @@
+#include "worker/runtime/containerd/container_record.h"
+
+#include <gtest/gtest.h>
+
+namespace shoal::worker {
+namespace {
+
+// Field 1 (the id) is "a1". Field 6 is the version, and field 15 is unknown to this daemon.
+constexpr char kId[] = "\x0a\x02\x61\x31";
+constexpr char kVersionTwo[] = "\x30\x02";
+constexpr char kUnknownField[] = "\x78\x07";
+
+containerd::Container stored_with(const std::string& bytes) {
+  containerd::Container stored;
+  stored.set_id("a1");
+  (*stored.mutable_extensions())[kRecordExtension].set_value(bytes);
+  return stored;
+}
+
+TEST(ContainerRecordTest, ARecordWithoutAVersionOpensAndKeepsUnknownFieldsWhenSaved) {
+  containerd::Container stored = stored_with(std::string(kId) + kUnknownField);
+  const auto record = unpack_record(stored);
+  ASSERT_TRUE(record.ok());
+  pack_record(*record, stored);
+  EXPECT_EQ(unpack_record(stored)->version(), kContainerRecordVersion);
+  EXPECT_TRUE(stored.extensions().at(kRecordExtension).value().ends_with(kUnknownField));
+}
+
+TEST(ContainerRecordTest, LaterDamagedAndForeignRecordsAreToldApart) {
+  EXPECT_EQ(unpack_record(stored_with(std::string(kId) + kVersionTwo)).error().code,
+            ErrorClass::kUnimplemented);
+  EXPECT_EQ(unpack_record(stored_with("\xff")).error().code, ErrorClass::kDataLoss);
+  EXPECT_EQ(unpack_record({}).error().code, ErrorClass::kNotFound);
+}
+
+}  // namespace
+}  // namespace shoal::worker

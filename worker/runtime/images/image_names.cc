@@ -1,0 +1,223 @@
+#include "worker/runtime/images/image_names.h"
+
+#include <algorithm>
+#include <set>
+
+#include "model/container/image_name.h"
+#include "worker/runtime/images/image_writer.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr std::string_view kImageIdPrefix = "sha256:";
+constexpr size_t kMinIdDigits = 4;
+
+bool has_repository_digest(const containerd::Image& image, const ImageReference& wanted) {
+  if (wanted.digest.empty()) return false;
+  if (image.target().digest() != wanted.digest &&
+      record_label(image, image_label::kDigest) != wanted.digest &&
+      !image.name().ends_with("@" + wanted.digest)) {
+    return false;
+  }
+  const auto own = parse_image_reference(image.name());
+  return own && own->repository == wanted.repository;
+}
+
+// Returns null if there is no such record.
+const containerd::Image* record_named(const ImageRecords& all, const std::string& name) {
+  const auto found = std::ranges::find(all, name, &containerd::Image::name);
+  return found == all.end() ? nullptr : &*found;
+}
+
+std::vector<std::string> names_of_image(const ImageRecords& all, const std::string& id) {
+  std::vector<std::string> names;
+  for (const containerd::Image& record : all) {
+    if (record_id(record) == id) names.push_back(record.name());
+  }
+  return names;
+}
+
+// The registry that an image came from need not have it under the new name.
+containerd::Image renamed_record(containerd::Image record, const std::string& name) {
+  record.set_name(name);
+  record.mutable_labels()->erase(image_label::kOrigin);
+  return record;
+}
+
+// Returns the record that keeps an image whose last name is about to move.
+containerd::Image record_to_keep(containerd::Image record, const ImageRecords& all) {
+  const std::string by_digest = record_digest_name(record);
+  if (by_digest.empty() || record_named(all, by_digest) != nullptr) {
+    return renamed_record(record, dangling_name(record_id(record)));
+  }
+  record.set_name(by_digest);
+  return record;
+}
+
+}  // namespace
+
+std::string record_label(const containerd::Image& record, const char* name) {
+  const auto found = record.labels().find(name);
+  return found == record.labels().end() ? std::string() : found->second;
+}
+
+std::string record_id(const containerd::Image& record) {
+  return record_label(record, image_label::kConfig);
+}
+
+std::string record_digest(const containerd::Image& record) {
+  const std::string digest = record_label(record, image_label::kDigest);
+  return digest.empty() ? record.target().digest() : digest;
+}
+
+std::string record_tag_name(const containerd::Image& record) {
+  const bool tagged =
+      !is_dangling_name(record.name()) && record.name().find('@') == std::string::npos;
+  return tagged ? record.name() : "";
+}
+
+std::string record_digest_name(const containerd::Image& record) {
+  const auto name = parse_image_reference(record.name());
+  if (!name) return "";
+  if (!name->digest.empty()) return name->repository + "@" + name->digest;
+  if (record_label(record, image_label::kOrigin).empty()) return "";
+  return name->repository + "@" + record_digest(record);
+}
+
+Result<containerd::Image> find_record(const ImageRecords& all, const std::string& reference) {
+  const std::string name = SHOAL_TRY(whole_image_name(reference));
+  const ImageReference parts = SHOAL_TRY(parse_image_reference(reference));
+  const std::string id =
+      reference.starts_with(kImageIdPrefix) ? reference : std::string(kImageIdPrefix) + reference;
+  const bool may_be_id = id.size() >= kImageIdPrefix.size() + kMinIdDigits;
+  // An exact name wins over a digest or an ID.
+  const containerd::Image* found = record_named(all, name);
+  if (found == nullptr) {
+    std::set<std::string> ids;
+    for (const containerd::Image& record : all) {
+      if (may_be_id && record_id(record).starts_with(id)) {
+        ids.insert(record_id(record));
+        found = &record;
+      } else if (has_repository_digest(record, parts)) {
+        found = &record;
+      }
+    }
+    if (ids.size() > 1) {
+      return invalid_argument("several images have an ID that starts with " + reference +
+                              ": give more digits");
+    }
+  }
+  if (found == nullptr) {
+    return not_found("No such image: " + short_image_name(name) +
+                     ": add it with `shoal pull`, `shoal load` or `shoal import`");
+  }
+  if (!record_id(*found).empty()) return *found;
+  return conflict("image " + short_image_name(found->name()) +
+                  " was added to containerd by another program: add it again with `shoal load` "
+                  "or `shoal pull`");
+}
+
+const char* registry_origin(const std::string& name, bool insecure) {
+  return insecure || is_of_local_registry(name) ? image_label::kFromInsecureRegistry
+                                                : image_label::kFromRegistry;
+}
+
+Result<std::string> new_image_name(const std::string& text) {
+  std::string name = SHOAL_TRY(whole_image_name(text));
+  if (!name.starts_with(dangling_name(std::string(kImageIdPrefix)))) return name;
+  return invalid_argument(
+      "refusing to create an ambiguous tag using digest algorithm as name: choose a repository "
+      "other than sha256");
+}
+
+Result<ImageRecords> ImageNames::list() const {
+  auto response = SHOAL_TRY(containerd_.call(kListImages, containerd::ListImagesRequest()));
+  return std::move(*response.mutable_images());
+}
+
+Status ImageNames::put(const containerd::Image& record) {
+  containerd::CreateImageRequest create;
+  *create.mutable_image() = record;
+  const auto created = containerd_.call(kCreateImage, create);
+  if (created) return ok_status();
+  if (created.error().code != ErrorClass::kAlreadyExists) return created.error();
+  containerd::UpdateImageRequest update;
+  *update.mutable_image() = record;
+  SHOAL_TRY(containerd_.call(kUpdateImage, update));
+  return ok_status();
+}
+
+Status ImageNames::erase(const std::string& name, bool collect) {
+  containerd::DeleteImageRequest request;
+  request.set_name(name);
+  request.set_sync(collect);
+  SHOAL_TRY(containerd_.call(kDeleteImage, request));
+  return ok_status();
+}
+
+Status ImageNames::bind(const containerd::Image& record) {
+  const std::lock_guard lock(mutex_);
+  const ImageRecords all = SHOAL_TRY(list());
+  return bind_locked(record, all);
+}
+
+Status ImageNames::bind_locked(const containerd::Image& record, const ImageRecords& all) {
+  const std::string id = record_id(record);
+  if (is_dangling_name(record.name())) {
+    return names_of_image(all, id).empty() ? put(record) : ok_status();
+  }
+  if (const containerd::Image* const old = record_named(all, record.name())) {
+    const std::string old_id = record_id(*old);
+    if (!old_id.empty() && old_id != id && names_of_image(all, old_id).size() == 1) {
+      SHOAL_TRY(put(record_to_keep(*old, all)));
+    }
+  }
+  SHOAL_TRY(put(record));
+  if (record_named(all, dangling_name(id)) == nullptr) return ok_status();
+  return erase(dangling_name(id), false);
+}
+
+Result<std::string> ImageNames::tag(const std::string& reference, const std::string& name) {
+  const std::lock_guard lock(mutex_);
+  const ImageRecords all = SHOAL_TRY(list());
+  const containerd::Image source = SHOAL_TRY(find_record(all, reference));
+  const containerd::Image* const old = record_named(all, name);
+  if (old == nullptr || record_id(*old) != record_id(source)) {
+    SHOAL_TRY(bind_locked(renamed_record(source, name), all));
+  }
+  return record_id(source);
+}
+
+Status ImageNames::note_push(const containerd::Image& record, const std::string& digest,
+                             const char* origin) {
+  const std::lock_guard lock(mutex_);
+  const ImageRecords all = SHOAL_TRY(list());
+  const containerd::Image* const current = record_named(all, record.name());
+  if (current == nullptr || record_id(*current) != record_id(record)) return ok_status();
+  containerd::Image pushed = *current;
+  (*pushed.mutable_labels())[image_label::kDigest] = digest;
+  (*pushed.mutable_labels())[image_label::kOrigin] = origin;
+  return put(pushed);
+}
+
+Result<ImageNames::Removed> ImageNames::remove(const ImageRemoval& request,
+                                               const std::vector<ImageUser>& users) {
+  const std::lock_guard lock(mutex_);
+  const ImageRecords all = SHOAL_TRY(list());
+  const containerd::Image matched = SHOAL_TRY(find_record(all, request.reference));
+  const std::string id = record_id(matched);
+  RemovalPlan plan =
+      SHOAL_TRY(plan_removal(request, id, names_of_image(all, id), matched.name(), users));
+  if (plan.keep_dangling) {
+    SHOAL_TRY(put(renamed_record(matched, dangling_name(id))));
+    std::erase(plan.names, dangling_name(id));
+  }
+  Removed removed{.image_deleted = plan.deletes_image};
+  for (const std::string& name : plan.names) {
+    SHOAL_TRY(erase(name, plan.deletes_image && name == plan.names.back()));
+    removed.records.push_back(*record_named(all, name));
+  }
+  return removed;
+}
+
+}  // namespace shoal::worker

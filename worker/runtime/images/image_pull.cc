@@ -1,0 +1,240 @@
+#include "worker/runtime/images/image_pull.h"
+
+#include <algorithm>
+#include <condition_variable>
+#include <filesystem>
+#include <map>
+#include <mutex>
+#include <set>
+
+#include "base/runtime/files.h"
+#include "model/container/image_name.h"
+#include "worker/runtime/images/image_platform.h"
+#include "worker/runtime/images/registry_errors.h"
+
+namespace shoal::worker {
+namespace {
+
+using containers::PullProgress;
+
+// Docker also tries five times.
+constexpr int kMaxPullAttempts = 5;
+// The delay doubles with each attempt.
+constexpr std::chrono::milliseconds kFirstPullDelay{500};
+// A download that receives nothing for this long is ended and retried.
+constexpr std::chrono::minutes kStallTime{2};
+// This is well within the life of the writer's lease.
+constexpr std::chrono::hours kMaxDownloadTime{12};
+// A pull starts over if its tag is pushed again meanwhile.
+constexpr int kMaxPullRounds = 3;
+
+Error no_matching_manifest(const std::vector<IndexEntry>& entries, const ImagePlatform& wanted) {
+  std::string offered;
+  for (const IndexEntry& entry : entries) {
+    offered += (offered.empty() ? "" : ", ") + platform_text(entry.platform);
+  }
+  return not_found("no matching manifest for " + platform_text(wanted) +
+                   " in the manifest list entries (" + offered + ")");
+}
+
+class ImagePull {
+ public:
+  ImagePull(const Registries& registries, const RegistryAccess& access,
+            const std::string& reference, ImageWriter& writer, const PullReport& report)
+      : registries_(registries),
+        access_(access),
+        reference_(reference),
+        writer_(writer),
+        report_(report),
+        directory_(writer.directory() + "/download") {}
+
+  Result<ImageDocuments> run() {
+    std::string downloaded;
+    for (int round = 0; round < kMaxPullRounds; ++round) {
+      ImageDocuments image = SHOAL_TRY(fetch_documents(downloaded));
+      SHOAL_TRY(plan(image));
+      downloaded = SHOAL_TRY(with_retries([this] { return download(); }, true));
+      if (downloaded != digest_of(image.manifest_text)) continue;
+      SHOAL_TRY(unpack(image));
+      return image;
+    }
+    return unavailable("the tag kept changing during the pull: try again, or pull by digest");
+  }
+
+ private:
+  // Before the registry has answered, only a broken connection is retried, so that a wrong address
+  // fails quickly. Afterwards (`answered`), the registry may also be restarting.
+  Result<std::string> with_retries(const std::function<Result<std::string>()>& request,
+                                   bool answered) const {
+    for (int attempt = 1;; ++attempt) {
+      auto result = request();
+      if (result || attempt == kMaxPullAttempts || access_.stop.stop_requested()) return result;
+      const Error& error = result.error();
+      if (answered ? error.code != ErrorClass::kUnavailable : !is_transient_registry_error(error)) {
+        return result;
+      }
+      PullProgress progress;
+      progress.set_step(PullProgress::RETRYING);
+      progress.set_reason(error.message);
+      report_(progress);
+      std::mutex mutex;
+      std::unique_lock lock(mutex);
+      std::condition_variable_any().wait_for(
+          lock, access_.stop, kFirstPullDelay * (1 << (attempt - 1)), [] { return false; });
+    }
+  }
+
+  // `preferred` is the manifest that skopeo chose from a list in the previous round, if any.
+  Result<ImageDocuments> fetch_documents(const std::string& preferred) const {
+    const std::string by_digest = SHOAL_TRY(parse_image_reference(reference_)).repository + "@";
+    std::string manifest =
+        SHOAL_TRY(with_retries([&] { return registries_.manifest(reference_, access_); }, false));
+    const std::string digest = digest_of(manifest);
+    std::string own = by_digest + digest;
+    if (is_image_index(manifest)) {
+      const auto entries = SHOAL_TRY(parse_image_index(manifest));
+      const ImagePlatform wanted = access_.platform.value_or(host_platform());
+      std::optional<IndexEntry> entry = choose_entry(entries, wanted);
+      for (const IndexEntry& each : entries) {
+        if (each.manifest.digest == preferred) entry = each;
+      }
+      if (!entry) return no_matching_manifest(entries, wanted);
+      own = by_digest + entry->manifest.digest;
+      manifest = SHOAL_TRY(with_retries([&] { return registries_.manifest(own, access_); }, true));
+    }
+    SHOAL_TRY(parse_image_manifest(manifest));
+    const std::string config =
+        SHOAL_TRY(with_retries([&] { return registries_.config(own, access_); }, true));
+    ImageDocuments image = SHOAL_TRY(parse_image_documents(manifest, config));
+    if (access_.platform && !suits_platform(image.config.platform, *access_.platform)) {
+      return not_found("the image was found but does not match the specified platform: wanted " +
+                       platform_text(*access_.platform) + ", actual " +
+                       platform_text(image.config.platform));
+    }
+    image.digest = digest;
+    return image;
+  }
+
+  // Fills unpacked_ and missing_, and creates the files that make skopeo skip the other layers.
+  Status plan(const ImageDocuments& image) {
+    const std::vector<Blob>& layers = image.manifest.layers;
+    const auto chains = chain_ids(image.config.diff_ids);
+    unpacked_.clear();
+    missing_.clear();
+    downloaded_.clear();
+    for (size_t i = 0; i < layers.size(); ++i) {
+      const bool stored = SHOAL_TRY(writer_.hold_blob(layers[i].digest));
+      const bool unpacked = SHOAL_TRY(writer_.hold_snapshot(chains[i]));
+      unpacked_.push_back(unpacked);
+      if (!stored) missing_[layers[i].digest] = layers[i].size;
+      report_layer(stored && unpacked ? PullProgress::LAYER_EXISTS : PullProgress::LAYER_WAITING,
+                   layers[i].digest);
+    }
+    std::error_code error;
+    std::filesystem::remove_all(directory_, error);
+    SHOAL_TRY(make_directories(directory_ + "/blobs/sha256"));
+    for (const Blob& layer : layers) {
+      if (missing_.contains(layer.digest)) continue;
+      const std::string path = path_of(layer.digest);
+      SHOAL_TRY(write_file_atomic(path, "", 0600, Outlives::kProcess));
+      std::filesystem::resize_file(path, static_cast<uintmax_t>(layer.size), error);
+      if (error) return internal_error("cannot resize " + path + ": " + error.message());
+    }
+    return ok_status();
+  }
+
+  // Returns the digest of the manifest that skopeo copied. Layers that an earlier attempt completed
+  // are not downloaded again.
+  Result<std::string> download() {
+    std::error_code ignored;
+    std::filesystem::remove_all(directory_ + "/layout", ignored);
+    RegistryAccess access = access_;
+    access.timeout = kMaxDownloadTime;
+    last_change_ = std::chrono::steady_clock::now();
+    SHOAL_TRY(registries_.download(reference_, directory_, access, [this] {
+      report_download();
+      return std::chrono::steady_clock::now() - last_change_ < kStallTime;
+    }));
+    report_download();
+    const std::string index = SHOAL_TRY(read_file(directory_ + "/layout/index.json"));
+    const auto entries = SHOAL_TRY(parse_image_index(index));
+    return entries.empty() ? std::string() : entries.front().manifest.digest;
+  }
+
+  void report_download() {
+    uint64_t current = 0;
+    uint64_t total = 0;
+    std::error_code error;
+    for (const auto& [digest, size] : missing_) {
+      total += static_cast<uint64_t>(size);
+      if (!std::filesystem::exists(path_of(digest), error)) continue;
+      current += static_cast<uint64_t>(size);
+      if (downloaded_.insert(digest).second) report_layer(PullProgress::LAYER_DOWNLOADED, digest);
+    }
+    for (std::filesystem::directory_iterator each(directory_ + "/layout", error), end;
+         !error && each != end; each.increment(error)) {
+      std::error_code gone;
+      const uintmax_t size = each->file_size(gone);
+      if (!gone) current += size;
+    }
+    if (std::exchange(last_bytes_, current) == current) return;
+    last_change_ = std::chrono::steady_clock::now();
+    if (total == 0) return;
+    PullProgress progress;
+    progress.set_step(PullProgress::DOWNLOADING);
+    progress.set_current_bytes(std::min(current, total));
+    progress.set_total_bytes(total);
+    report_(progress);
+  }
+
+  Status unpack(const ImageDocuments& image) {
+    const auto chains = chain_ids(image.config.diff_ids);
+    for (size_t i = 0; i < chains.size(); ++i) {
+      const Blob& layer = image.manifest.layers[i];
+      if (unpacked_[i] && !missing_.contains(layer.digest)) continue;
+      if (access_.stop.stop_requested()) return unavailable("the pull was cancelled");
+      if (missing_.erase(layer.digest) != 0) {
+        SHOAL_TRY(writer_.store({path_of(layer.digest), layer}));
+        SHOAL_TRY(remove_file(path_of(layer.digest)));
+      }
+      if (!unpacked_[i]) {
+        SHOAL_TRY(writer_.unpack(layer, image.config.diff_ids[i], i == 0 ? "" : chains[i - 1]));
+      }
+      report_layer(PullProgress::LAYER_UNPACKED, layer.digest);
+    }
+    return ok_status();
+  }
+
+  void report_layer(PullProgress::Step step, const std::string& digest) const {
+    PullProgress progress;
+    progress.set_step(step);
+    progress.set_layer(digest);
+    report_(progress);
+  }
+
+  std::string path_of(const std::string& digest) const {
+    return directory_ + "/" + blob_path(digest);
+  }
+
+  const Registries& registries_;
+  const RegistryAccess& access_;
+  const std::string& reference_;
+  ImageWriter& writer_;
+  const PullReport& report_;
+  const std::string directory_;
+  std::vector<bool> unpacked_;              // for each layer: whether its snapshot exists
+  std::map<std::string, int64_t> missing_;  // the sizes of the blobs to download, by digest
+  std::set<std::string> downloaded_;
+  uint64_t last_bytes_ = 0;
+  std::chrono::steady_clock::time_point last_change_;
+};
+
+}  // namespace
+
+Result<ImageDocuments> pull_layers(const Registries& registries, const RegistryAccess& access,
+                                   const std::string& reference, ImageWriter& writer,
+                                   const PullReport& report) {
+  return ImagePull(registries, access, reference, writer, report).run();
+}
+
+}  // namespace shoal::worker

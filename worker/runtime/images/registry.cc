@@ -1,0 +1,210 @@
+#include "worker/runtime/images/registry.h"
+
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <boost/json/serialize.hpp>
+
+#include "base/codec/json.h"
+#include "base/codec/text.h"
+#include "base/runtime/files.h"
+#include "base/runtime/program.h"
+#include "model/container/image_name.h"
+#include "worker/runtime/images/image_platform.h"
+#include "worker/runtime/images/image_policy.h"
+#include "worker/runtime/images/registry_errors.h"
+
+namespace shoal::worker {
+namespace {
+
+// A request for this repository shows whether a registry answers. It need not exist.
+constexpr char kProbeRepository[] = "/shoal/login-check";
+
+bool has_credentials(const containers::RegistryAuth& auth) {
+  return !auth.username().empty() || !auth.identity_token().empty();
+}
+
+// Returns a file in the format of containers-auth.json(5).
+std::string auth_file(const std::string& host, const containers::RegistryAuth& auth) {
+  boost::json::object entry;
+  entry["auth"] = to_base64(as_bytes(auth.username() + ":" + auth.password()));
+  if (!auth.identity_token().empty()) entry["identitytoken"] = auth.identity_token();
+  boost::json::object file;
+  file["auths"].emplace_object()[host] = std::move(entry);
+  return boost::json::serialize(file);
+}
+
+// skopeo takes a tag or a digest, but not both.
+std::string skopeo_source(const ImageReference& image) {
+  return "docker://" + image.repository +
+         (image.digest.empty() ? ":" + image.tag : "@" + image.digest);
+}
+
+// Returns `access` with the time that is left of a call that began at `start`.
+RegistryAccess remaining_access(RegistryAccess access,
+                                std::chrono::steady_clock::time_point start) {
+  access.timeout -= std::chrono::steady_clock::now() - start;
+  return access;
+}
+
+}  // namespace
+
+Result<std::string> Registries::skopeo(const std::string& host, std::vector<std::string> arguments,
+                                       const RegistryAccess& access,
+                                       const std::function<bool()>& keep_going) const {
+  ProgramOptions options{.inputs = {}, .keep_going = keep_going};
+  // setpriv makes the kernel end skopeo if the daemon is killed.
+  std::vector<std::string> command = {"setpriv", "--pdeathsig", "KILL", "skopeo"};
+  const bool copy = arguments.front() == "copy";
+  // The policy judges where images come from, and a pushed image is already on this host.
+  const bool push = copy && arguments.back().starts_with("docker://");
+  if (push || image_policy_path().empty()) command.emplace_back("--insecure-policy");
+  if (access.platform) {
+    command.push_back("--override-arch=" + access.platform->architecture);
+    const std::string& variant = access.platform->variant;
+    if (!variant.empty()) command.push_back("--override-variant=" + variant);
+  }
+  if (!push && host == kDockerHub && !settings_.registry_mirrors.empty()) {
+    command.push_back("--registries-conf=" + options.add_input(mirrors_conf(settings_)));
+  }
+  command.push_back(arguments.front());
+  const bool for_host = access.auth.server().empty() || registry_host(access.auth.server()) == host;
+  const containers::RegistryAuth auth = for_host ? access.auth : containers::RegistryAuth();
+  if (has_credentials(auth)) {
+    command.push_back("--authfile=" + options.add_input(auth_file(host, auth)));
+  }
+  if (access.insecure || is_insecure_registry(settings_, host)) {
+    const char* const side = push ? "--dest-" : copy ? "--src-" : "--";
+    command.push_back(std::string(side) + "tls-verify=false");
+  }
+  command.insert(command.end(), arguments.begin() + 1, arguments.end());
+  auto output = run_program(command, access.timeout, access.stop, options);
+  if (output) return output;
+  const Error& error = output.error();
+  if (error.code == ErrorClass::kDeadlineExceeded) {
+    return unavailable("registry " + host + " is unreachable (it did not answer in time)");
+  }
+  if (error.code != ErrorClass::kInternal) return error;
+  if (error.message.find("failed to execute skopeo") != std::string::npos) {
+    return unimplemented("skopeo is not installed: `apt-get install skopeo`");
+  }
+  // The message starts with the program's name.
+  return registry_error(error.message.substr(error.message.find(' ') + 1), host, auth);
+}
+
+Status Registries::check_login(const std::string& server, const RegistryAccess& access) const {
+  const auto start = std::chrono::steady_clock::now();
+  const std::string host = registry_host(server);
+  const auto probe = parse_image_reference(host + kProbeRepository);
+  if (!probe || probe->registry != host) {
+    return invalid_argument("invalid registry: expected HOST[:PORT], such as example.com:5000");
+  }
+  RegistryAccess login = access;
+  login.auth.clear_server();
+  const bool by_token = !login.auth.identity_token().empty();
+  if (!by_token && (login.auth.username().empty() || login.auth.password().empty())) {
+    return invalid_argument("a login needs a user name and a password");
+  }
+  // With valid credentials in its file, `skopeo login` only checks them. It cannot check a token.
+  if (!by_token && skopeo(host, {"login", host}, login)) return ok_status();
+  // `skopeo login` does not say why it failed.
+  const auto answer = manifest(probe->repository, remaining_access(login, start));
+  if (!answer && answer.error().code != ErrorClass::kNotFound) {
+    const Error& error = answer.error();
+    if (error.code != ErrorClass::kUnauthenticated) return error;
+    // A valid token is denied access to a repository that is not its owner's.
+    if (by_token && error.message.find("denied access") != std::string::npos) return ok_status();
+  } else if (by_token) {
+    return ok_status();
+  }
+  return unauthenticated("registry " + host + " rejected the credentials: " +
+                         (by_token ? "log in again" : "incorrect username or password"));
+}
+
+Result<std::string> Registries::manifest(const std::string& reference,
+                                         const RegistryAccess& access) const {
+  const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
+  std::string text =
+      SHOAL_TRY(skopeo(image.registry, {"inspect", "--raw", skopeo_source(image)}, access));
+  if (image.digest.empty() || digest_of(text) == image.digest) return text;
+  return data_loss("registry " + image.registry + " sent a manifest that does not match " +
+                   image.digest);
+}
+
+Result<std::string> Registries::config(const std::string& reference,
+                                       const RegistryAccess& access) const {
+  const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
+  return skopeo(image.registry, {"inspect", "--config", "--raw", skopeo_source(image)}, access);
+}
+
+Result<ResolvedImage> Registries::resolve(const std::string& reference,
+                                          const RegistryAccess& access) const {
+  const auto start = std::chrono::steady_clock::now();
+  const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
+  const std::string text = SHOAL_TRY(manifest(reference, access));
+  ResolvedImage resolved{digest_of(text), {}, manifest_media_type(text), text.size()};
+  if (is_image_index(text)) {
+    for (const IndexEntry& entry : SHOAL_TRY(parse_image_index(text))) {
+      if (!entry.platform.architecture.empty()) resolved.platforms.push_back(entry.platform);
+    }
+    return resolved;
+  }
+  const std::string config_text =
+      SHOAL_TRY(config(image.repository + "@" + resolved.digest, remaining_access(access, start)));
+  const ImagePlatform platform = SHOAL_TRY(parse_image_config(config_text)).platform;
+  if (!platform.architecture.empty()) resolved.platforms.push_back(platform);
+  return resolved;
+}
+
+Status Registries::download(const std::string& reference, const std::string& directory,
+                            const RegistryAccess& access,
+                            const std::function<bool()>& keep_going) const {
+  const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
+  // Without --preserve-digests, skopeo would convert a Docker image to OCI, which changes its ID
+  // and drops its health check. Signatures are verified, but the layout cannot store them.
+  SHOAL_TRY(skopeo(image.registry,
+                   {"copy", "--quiet", "--preserve-digests", "--remove-signatures",
+                    "--dest-shared-blob-dir=" + directory + "/blobs", skopeo_source(image),
+                    "oci:" + directory + "/layout:image"},
+                   access, keep_going));
+  return ok_status();
+}
+
+Result<Blob> Registries::upload(const std::string& directory, const std::string& reference,
+                                const RegistryAccess& access) const {
+  const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
+  const std::string digest_file = directory + "/pushed";
+  SHOAL_TRY(skopeo(
+      image.registry,
+      {"copy", "--quiet", "--digestfile=" + digest_file, "dir:" + directory, skopeo_source(image)},
+      access));
+  Blob pushed;
+  pushed.digest = SHOAL_TRY(read_file(digest_file));
+  // The push has succeeded, so an account that may not read the manifest only loses its size.
+  RegistryAccess brief = access;
+  brief.timeout = RegistryAccess().timeout;
+  if (const auto text = manifest(image.repository + "@" + pushed.digest, brief)) {
+    pushed.type = manifest_media_type(*text);
+    pushed.size = std::ssize(*text);
+  }
+  return pushed;
+}
+
+Result<std::vector<std::string>> Registries::tags(const std::string& reference,
+                                                  const RegistryAccess& access) const {
+  const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
+  const std::string text =
+      SHOAL_TRY(skopeo(image.registry, {"list-tags", "docker://" + image.repository}, access));
+  const auto list = parse_json(text);
+  const boost::json::value* const found =
+      list && list->is_object() ? find_json(list->get_object(), "Tags") : nullptr;
+  std::vector<std::string> tags;
+  if (found != nullptr && found->is_array()) {
+    for (const boost::json::value& tag : found->get_array()) {
+      if (tag.is_string()) tags.emplace_back(tag.get_string());
+    }
+  }
+  if (!tags.empty()) return tags;
+  return not_found("not found in registry " + image.registry + ": the repository has no tags");
+}
+
+}  // namespace shoal::worker

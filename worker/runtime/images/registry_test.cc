@@ -1,0 +1,127 @@
+// Tests the rules around registries. tests/cluster/pull_images_test.py uses real ones.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "base/runtime/program.h"
+#include "model/container/image_name.h"
+#include "worker/runtime/images/image_platform.h"
+#include "worker/runtime/images/image_policy.h"
+#include "worker/runtime/images/registry_errors.h"
+#include "worker/runtime/images/registry_settings.h"
+
+namespace shoal::worker {
+namespace {
+
+TEST(RegistryErrors, AreClassifiedByWhatSkopeoSays) {
+  struct Case {
+    const char* complaint;
+    ErrorClass code;
+    bool transient;
+  };
+  for (const Case& each : std::vector<Case>{
+           {"reading manifest 2 in r/unauthorized: manifest unknown: manifest unknown",
+            ErrorClass::kNotFound, false},
+           {"reading manifest 1 in r/denied: manifest unknown", ErrorClass::kNotFound, false},
+           {"reading manifest 1 in r/a: unauthorized: authentication required",
+            ErrorClass::kUnauthenticated, false},
+           {"unable to retrieve auth token: invalid username/password",
+            ErrorClass::kUnauthenticated, false},
+           {"errors:\\ndenied: requested access to the resource is denied",
+            ErrorClass::kUnauthenticated, false},
+           {"pinging container registry r: dial tcp: connect: connection refused",
+            ErrorClass::kUnavailable, false},
+           {"(Mirrors also failed: [m/a: manifest unknown]): r/a: pinging container registry r",
+            ErrorClass::kUnavailable, false},
+           {"x509: certificate signed by unknown authority", ErrorClass::kUnavailable, false},
+           {"writing blob: happened during read: unexpected EOF", ErrorClass::kUnavailable, true},
+           {"received unexpected HTTP status: 503 Service Unavailable", ErrorClass::kUnavailable,
+            true},
+           {"Source image rejected: A signature was required", ErrorClass::kPermissionDenied,
+            false},
+           {"Digest did not match, expected sha256:1", ErrorClass::kDataLoss, false},
+           {"no space left on device", ErrorClass::kInternal, false}}) {
+    const Error error = registry_error(each.complaint, "r", {});
+    EXPECT_EQ(error.code, each.code) << each.complaint;
+    EXPECT_EQ(is_transient_registry_error(error), each.transient) << each.complaint;
+  }
+}
+
+TEST(RegistryErrors, ShowNoCredentialsAndNoControlCharacters) {
+  containers::RegistryAuth auth;
+  auth.set_username("alice");
+  auth.set_password("sesame");
+  EXPECT_EQ(registry_error("Get \"http://r/token?account=alice\": \x1b EOF", "r", auth).message,
+            "registry r is unreachable (Get \"http://r/token\": ? EOF)");
+  for (const char* echo : {"you sent sesame", "Basic YWxpY2U6c2VzYW1l"}) {
+    EXPECT_EQ(registry_error(echo, "r", auth).message, "the request to registry r failed");
+  }
+}
+
+TEST(RegistrySettings, InsecureRegistriesMatchByNameOrSubnet) {
+  const RegistrySettings by_name{{"hub.example:5000"}, {}};
+  EXPECT_TRUE(is_insecure_registry(by_name, "hub.example:5000"));
+  EXPECT_FALSE(is_insecure_registry(by_name, "hub.example"));
+  EXPECT_TRUE(is_insecure_registry({}, "localhost:5000"));
+  const RegistrySettings by_subnet{{"192.0.2.0/24", "fd00::/64"}, {}};
+  EXPECT_TRUE(is_insecure_registry(by_subnet, "192.0.2.7:5000"));
+  EXPECT_TRUE(is_insecure_registry(by_subnet, "[fd00::7]:5000"));
+  EXPECT_FALSE(is_insecure_registry(by_subnet, "198.51.100.7"));
+  EXPECT_EQ(registry_host("https://index.docker.io/v1/"), "docker.io");
+}
+
+TEST(RegistrySettings, OnlyAPlainHttpMirrorIsInsecure) {
+  EXPECT_EQ(mirrors_conf({{}, {"https://one.example/hub/", "http://two.example"}}),
+            "[[registry]]\nlocation = \"docker.io\"\n"
+            "[[registry.mirror]]\nlocation = \"one.example/hub\"\n"
+            "[[registry.mirror]]\nlocation = \"two.example\"\ninsecure = true\n");
+}
+
+TEST(ImageReference, IsSplitIntoItsParts) {
+  const std::string digest = digest_of("");
+  const ImageReference both = *parse_image_reference("[::1]:5000/team/app:1@" + digest);
+  EXPECT_EQ(both.registry, "[::1]:5000");
+  EXPECT_EQ(both.repository, "[::1]:5000/team/app");
+  EXPECT_EQ(both.tag, "1");
+  EXPECT_EQ(both.digest, digest);
+  EXPECT_EQ(parse_image_reference("app")->tag, "latest");
+  EXPECT_EQ(parse_image_reference("app@" + digest)->tag, "");
+}
+
+TEST(ImagePlatform, TheBaselineVariantOfTheHostIsChosen) {
+  const std::vector<IndexEntry> entries = {{{"", "arm", 0}, {"linux", "arm64", "v8"}, {}},
+                                           {{"", "windows", 0}, {"windows", "amd64", ""}, {}},
+                                           {{"", "v3", 0}, {"linux", "amd64", "v3"}, {}},
+                                           {{"", "baseline", 0}, {"linux", "amd64", ""}, {}}};
+  const auto chosen = [&](const char* architecture) {
+    return choose_entry(entries, {"linux", architecture, ""})
+        .value_or(IndexEntry())
+        .manifest.digest;
+  };
+  EXPECT_EQ(chosen("amd64"), "baseline");
+  EXPECT_EQ(chosen("arm64"), "arm");
+  EXPECT_EQ(chosen("s390x"), "");
+  EXPECT_EQ(platform_warning(platform_text(host_platform())), "");
+  EXPECT_THAT(platform_warning("linux/s390x"), testing::HasSubstr("(linux/s390x)"));
+}
+
+TEST(ImagePolicy, ATransportsRuleWinsOverTheDefault) {
+  const char* policy = R"({"default": [{"type": "reject"}], "transports": {
+      "docker-archive": {"": [{"type": "insecureAcceptAnything"}]}}})";
+  EXPECT_TRUE(check_unsigned_allowed(policy, "docker-archive"));
+  EXPECT_FALSE(check_unsigned_allowed(policy, "oci-archive"));
+  EXPECT_FALSE(check_unsigned_allowed("{", "docker-archive"));
+}
+
+TEST(ProgramOptions, InputsAreReadableAndTheCallerCanEndTheProgram) {
+  ProgramOptions options;
+  const std::string first = options.add_input("one ");
+  const std::string second = options.add_input("two ");
+  constexpr std::chrono::seconds kLong{600};
+  EXPECT_EQ(*run_program({"cat", first, second, first}, kLong, {}, options), "one two one ");
+  options.keep_going = [] { return false; };
+  EXPECT_EQ(run_program({"sleep", "60"}, kLong, {}, options).error().code,
+            ErrorClass::kDeadlineExceeded);
+}
+
+}  // namespace
+}  // namespace shoal::worker
