@@ -34,9 +34,54 @@ std::string_view to_string(ErrorClass error_class) {
   return "internal";
 }
 
+Error::Error() = default;
+Error::Error(ErrorClass error_class, std::string text)
+    : code(error_class), message(std::move(text)) {}
+Error::Error(const Error&) = default;
+Error::Error(Error&&) noexcept = default;
+Error& Error::operator=(const Error&) = default;
+Error& Error::operator=(Error&&) noexcept = default;
+Error::~Error() = default;
+
 Error Error::wrap(std::string_view context) const {
-  return {code, std::string(context) + ": " + message};
+  Error wrapped = *this;
+  wrapped.message = std::string(context) + ": " + message;
+  return wrapped;
 }
+
+Error Error::because(ErrorReason why, std::string about) const {
+  Error explained = *this;
+  explained.reason = why;
+  explained.subject = std::move(about);
+  return explained;
+}
+
+Error invalid_argument(std::string message) {
+  return {ErrorClass::kInvalidArgument, std::move(message)};
+}
+Error not_found(std::string message) { return {ErrorClass::kNotFound, std::move(message)}; }
+Error already_exists(std::string message) {
+  return {ErrorClass::kAlreadyExists, std::move(message)};
+}
+Error conflict(std::string message) { return {ErrorClass::kConflict, std::move(message)}; }
+Error unauthenticated(std::string message) {
+  return {ErrorClass::kUnauthenticated, std::move(message)};
+}
+Error permission_denied(std::string message) {
+  return {ErrorClass::kPermissionDenied, std::move(message)};
+}
+Error resource_exhausted(std::string message) {
+  return {ErrorClass::kResourceExhausted, std::move(message)};
+}
+Error unavailable(std::string message) { return {ErrorClass::kUnavailable, std::move(message)}; }
+Error deadline_exceeded(std::string message) {
+  return {ErrorClass::kDeadlineExceeded, std::move(message)};
+}
+Error data_loss(std::string message) { return {ErrorClass::kDataLoss, std::move(message)}; }
+Error unimplemented(std::string message) {
+  return {ErrorClass::kUnimplemented, std::move(message)};
+}
+Error internal_error(std::string message) { return {ErrorClass::kInternal, std::move(message)}; }
 
 Error ErrorList::join() const {
   SHOAL_CHECK(!errors_.empty(), "join of an empty error list");

@@ -5,6 +5,7 @@
 // person that says what to do.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -29,46 +30,47 @@ enum class ErrorClass {
 // The word used in JSON output and logs, e.g. "not_found".
 std::string_view to_string(ErrorClass error_class);
 
+// Defined in error_reason.h, so that a new reason recompiles only the code that names reasons.
+enum class ErrorReason : uint16_t;
+
+// The special members are not inline, because nearly every function returns errors: inline copies
+// would lengthen the build, and speed up only the failures.
 struct Error {
+  Error();
+  Error(ErrorClass error_class, std::string text);
+  Error(const Error&);
+  Error(Error&&) noexcept;
+  Error& operator=(const Error&);
+  Error& operator=(Error&&) noexcept;
+  ~Error();
+
   ErrorClass code = ErrorClass::kInternal;
   std::string message;
+  // For callers that must tell errors of one class apart. Most errors have none.
+  ErrorReason reason{};
+  // The name or value that the reason is about, where error_reason.h says so.
+  std::string subject;
 
   // The same class with `context` put before the message: "context: message".
   Error wrap(std::string_view context) const;
+  // The same error with a reason.
+  Error because(ErrorReason why, std::string about = {}) const;
 
   friend bool operator==(const Error&, const Error&) = default;
 };
 
-inline Error invalid_argument(std::string message) {
-  return {ErrorClass::kInvalidArgument, std::move(message)};
-}
-inline Error not_found(std::string message) { return {ErrorClass::kNotFound, std::move(message)}; }
-inline Error already_exists(std::string message) {
-  return {ErrorClass::kAlreadyExists, std::move(message)};
-}
-inline Error conflict(std::string message) { return {ErrorClass::kConflict, std::move(message)}; }
-inline Error unauthenticated(std::string message) {
-  return {ErrorClass::kUnauthenticated, std::move(message)};
-}
-inline Error permission_denied(std::string message) {
-  return {ErrorClass::kPermissionDenied, std::move(message)};
-}
-inline Error resource_exhausted(std::string message) {
-  return {ErrorClass::kResourceExhausted, std::move(message)};
-}
-inline Error unavailable(std::string message) {
-  return {ErrorClass::kUnavailable, std::move(message)};
-}
-inline Error deadline_exceeded(std::string message) {
-  return {ErrorClass::kDeadlineExceeded, std::move(message)};
-}
-inline Error data_loss(std::string message) { return {ErrorClass::kDataLoss, std::move(message)}; }
-inline Error unimplemented(std::string message) {
-  return {ErrorClass::kUnimplemented, std::move(message)};
-}
-inline Error internal_error(std::string message) {
-  return {ErrorClass::kInternal, std::move(message)};
-}
+Error invalid_argument(std::string message);
+Error not_found(std::string message);
+Error already_exists(std::string message);
+Error conflict(std::string message);
+Error unauthenticated(std::string message);
+Error permission_denied(std::string message);
+Error resource_exhausted(std::string message);
+Error unavailable(std::string message);
+Error deadline_exceeded(std::string message);
+Error data_loss(std::string message);
+Error unimplemented(std::string message);
+Error internal_error(std::string message);
 
 // Several failures of one teardown or validation, kept in order.
 class ErrorList {
