@@ -25,7 +25,7 @@
 #include "base/runtime/log_output.h"
 #include "base/types/check_output.h"
 #include "base/version/version.h"
-#include "node/agent/bugreport/settings.h"
+#include "node/bugreport.h"
 #include "node/cleanup.h"
 #include "node/client_group.h"
 #include "node/config/load.h"

@@ -6,9 +6,9 @@
 #include <future>
 
 #include "base/runtime/log.h"
+#include "diagnose/verdict/trace/subject.h"
 #include "node/host.h"
 #include "raft/transport/link.h"
-#include "worker/diagnose/subject.h"
 
 namespace shoal::node {
 namespace {

@@ -3,6 +3,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "diagnose/verdict/trace/subject.h"
 #include "manager/backup/backup.h"
 #include "manager/recovery/salvage.h"
 #include "manager/security/data_key.h"
@@ -12,7 +13,6 @@
 #include "node/host.h"
 #include "node/host_watch.h"
 #include "node/node.h"
-#include "worker/diagnose/subject.h"
 
 namespace shoal::node {
 namespace {

@@ -5,7 +5,7 @@
 #include "api/backend/cluster_router.h"
 #include "api/backend/event_streams.h"
 #include "api/backend/registry_routes.h"
-#include "api/diagnose/routes.h"
+#include "diagnose/routes.h"
 #include "manager/backup/backup.h"
 #include "proto/resources.pb.h"
 #include "worker/runtime/containers.h"

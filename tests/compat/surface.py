@@ -152,8 +152,9 @@ def docker_api(source_dir):
 
 def metrics(source_dir):
     """tests/cluster/metrics_test.py checks that the reference lists exactly what is exported."""
+    text = sources(source_dir / "diagnose/observe/metrics")
     kinds = {name: kind for kind, name in re.findall(
-        r'\b(gauge|counter|histogram)\(\s*"(\w+)"', sources(source_dir / "node/agent/metrics"))}
+        r'\b(gauge|counter|histogram)\(\s*"(\w+)"', text)}
     for names, labels, *_ in table_rows(source_dir / "docs/reference/metrics.md"):
         for name in filter(kinds.__contains__, CODE.findall(names)):
             yield f"metric {name}", [f"type={kinds[name]}", *re.findall(r"\w+", labels)]

@@ -1,3 +1,0 @@
-add_subdirectory(doctor)
-add_subdirectory(overview)
-add_subdirectory(why)

@@ -1,1 +1,0 @@
-shoal_library(cli_ui SHELL SOURCES command.cc DEPS api_web cli_client)

@@ -1,0 +1,76 @@
+// The checks of CheckHost that read the kernel, files or the network. Each one gathers facts, and
+// leaves the decision to verdicts.h or manager_verdict.h. They block, and never run on the strand.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/ports/ports.h"
+#include "diagnose/observe/host/probes.h"
+#include "vxlan/filter/foreign_advice.h"
+
+namespace shoal::node::host_check {
+
+struct ManagerTarget {
+  std::string address;   // HOST[:PORT]
+  std::string hostname;  // empty if unknown
+  std::optional<uint16_t> gossip_port;
+};
+
+// The addresses from which another node sends cluster traffic and overlay traffic.
+struct PeerAddresses {
+  Ip cluster;
+  Ip data_path;
+};
+
+// What the checks need from the daemon's parts, copied on the strand.
+struct NodeView {
+  std::string host;
+  bool member = false;
+  bool manager = false;
+  std::string cluster_id;
+  HostPort listen{Ip(), kDefaultClusterPort};
+  Ip advertise;
+  Ip data_path;
+  uint16_t gossip_port = kDefaultGossipPort;
+  uint16_t data_path_port = kDefaultDataPathPort;
+  std::vector<PeerAddresses> peers;
+  bool encrypts = false;     // The cluster has an encrypted network.
+  bool holds_vxlan = false;  // Overlays work on this node, so its VXLAN socket is Shoal's.
+  std::vector<NetworkSubnet> subnets;
+  std::vector<Prefix> local_pools;
+  std::vector<Prefix> default_bridge;  // its subnets
+  std::vector<ZonedIp> configured_upstreams;
+  vxlan::FirewallNeeds needs;
+};
+
+// `expected` is the caller's reason to expect containerd, or empty.
+RuntimeFacts examine_runtime(const std::string& socket, std::string expected, Moment deadline);
+std::optional<DiskFacts> examine_disk(std::string purpose, const std::string& path);
+std::string describe_limits();
+bool is_clock_synchronized();
+
+Outcome check_ports(const NodeView& view);
+Outcome check_routes(const NodeView& view);
+Outcome check_forwarding(const NodeView& view, bool may_enable);
+Outcome check_upstreams(const NodeView& view, const std::string& resolv_conf, Moment deadline);
+// `managers` are the addresses that this host is about to join, as far as they are known.
+Outcome check_firewall(const NodeView& view, const std::vector<Ip>& managers);
+// The probes end at `deadline`, and the TLS handshake may take a little longer.
+Outcome check_manager(const NodeView& view, const ManagerTarget& target, const Clock& clock,
+                      Moment deadline);
+
+// Looks in this host's firewall for the rule that drops the probe of `port`, or its reply.
+void find_local_rule(const Ip& source, const Ip& destination, PortFacts& port);
+
+// The interface and the next hop of the route to an address.
+struct NextHop {
+  std::string link;
+  int index = 0;
+  Ip address;
+};
+std::optional<NextHop> next_hop(const Ip& destination);
+bool is_unresolved(const NextHop& hop);
+
+}  // namespace shoal::node::host_check

@@ -1,0 +1,184 @@
+// Examines the host's routes, forwarding and DNS upstreams; see checks.h.
+#include <linux/neighbour.h>
+#include <linux/rtnetlink.h>
+#include <net/if.h>
+
+#include <map>
+#include <set>
+#include <thread>
+
+#include "base/codec/unicode.h"
+#include "base/runtime/files.h"
+#include "diagnose/observe/host/checks.h"
+#include "model/ipam/subnet_plan.h"
+#include "node/config/config.h"
+#include "vxlan/filter/ingress_table.h"
+#include "vxlan/netlink/dump.h"
+#include "worker/dns/policy/resolv_conf.h"
+
+namespace shoal::node::host_check {
+namespace {
+
+// shoald creates a bridge a moment before it enables forwarding.
+constexpr std::chrono::milliseconds kForwardingGrace{300};
+constexpr size_t kMaxResolvConf = size_t{64} << 10;
+// A router with a full table would otherwise cost much memory.
+constexpr size_t kMaxRoutes = 16'384;
+
+Result<std::vector<HostRoute>> read_main_routes(const NodeView& view) {
+  vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open_here());
+  std::map<int, HostRoute> by_link;
+  for (const vxlan::Link& link : SHOAL_TRY(vxlan::dump_links(socket))) {
+    const bool own = vxlan::carries_mark(link) ||
+                     std::ranges::count(view.needs.links, link.name, &vxlan::ForwardedLink::name);
+    by_link[link.index] = {.link = escape_line(link.name), .own_link = own};
+  }
+  std::vector<HostRoute> out;
+  const auto take = [&](const nlmsghdr* part) {
+    if (part->nlmsg_type != RTM_NEWROUTE || out.size() == kMaxRoutes) return;
+    const auto& header = *static_cast<const rtmsg*>(nlmsg_data(part));
+    const auto attributes = vxlan::Attributes::of<rtmsg>(part);
+    const std::optional<Ip> destination = attributes.ip(RTA_DST);
+    if (!destination || header.rtm_table != RT_TABLE_MAIN || header.rtm_type != RTN_UNICAST ||
+        (header.rtm_flags & RTM_F_CLONED) != 0) {
+      return;
+    }
+    HostRoute route = by_link[attributes.number<int>(RTA_OIF).value_or(0)];
+    route.destination = {*destination, header.rtm_dst_len};
+    route.gateway = attributes.ip(RTA_GATEWAY);
+    if (route.link != vxlan::kIngressLink) out.push_back(std::move(route));
+  };
+  vxlan::Message request(RTM_GETROUTE, 0, rtmsg{});
+  SHOAL_TRY(socket.dump(request, "list routes", take, [&] { out.clear(); }));
+  return out;
+}
+
+bool is_zero(const std::string& sysctl) {
+  const Result<std::string> value = read_file("/proc/sys/" + sysctl, 64);
+  return value && value->starts_with('0');
+}
+
+std::vector<std::string> disabled_forwarding(const NodeView& view) {
+  Result<vxlan::NetlinkSocket> socket = vxlan::NetlinkSocket::open_here();
+  if (!socket) return {};
+  const auto addresses = vxlan::dump_addresses(*socket);
+  if (!addresses) return {};
+  std::set<std::string> links;
+  bool v6 = false;
+  for (const vxlan::ForwardedLink& link : view.needs.links) {
+    using Kind = vxlan::ForwardedLink::Kind;
+    if (link.kind == Kind::kInternalBridge) continue;
+    if (link.kind == Kind::kIngress) links.insert(link.name);
+    // The host does not route for a bridge on which it has no address.
+    const auto index =
+        static_cast<int>(link.subnets.empty() ? 0 : if_nametoindex(link.name.c_str()));
+    for (const auto& [holder, address] : *addresses) {
+      if (holder != index || address.ip.is_link_local()) continue;
+      if (address.ip.is_v4()) links.insert(link.name);
+      v6 = v6 || address.ip.is_v6();
+    }
+  }
+  std::vector<std::string> out;
+  if (!links.empty() && is_zero("net/ipv4/ip_forward")) {
+    out.emplace_back("net/ipv4/ip_forward");
+  } else if (!links.empty()) {
+    // IPv4 is forwarded only if the interface on which it arrives allows that.
+    if (const auto uplink = next_hop(vxlan::outside_sample(Family::kV4)))
+      links.insert(uplink->link);
+    if (const auto hop = view.peers.empty() ? std::nullopt : next_hop(view.peers[0].cluster)) {
+      if (hop->address.is_v4()) links.insert(hop->link);
+    }
+    for (const std::string& link : links) {
+      const std::string key = "net/ipv4/conf/" + link + "/forwarding";
+      if (is_zero(key)) out.push_back(escape_line(key));
+    }
+  }
+  const std::string key6 = "net/ipv6/conf/all/forwarding";
+  if (v6 && is_zero(key6) && next_hop(vxlan::outside_sample(Family::kV6))) out.push_back(key6);
+  return out;
+}
+
+}  // namespace
+
+std::optional<NextHop> next_hop(const Ip& destination) {
+  Result<vxlan::NetlinkSocket> socket = vxlan::NetlinkSocket::open_here();
+  if (!socket) return std::nullopt;
+  rtmsg header{};
+  header.rtm_family = destination.is_v4() ? AF_INET : AF_INET6;
+  header.rtm_dst_len = static_cast<uint8_t>(destination.bits());
+  vxlan::Message request(RTM_GETROUTE, 0, header);
+  request.put_ip(RTA_DST, destination);
+  NextHop out;
+  const Status routed = socket->get(request, "look up a route", [&](const nlmsghdr* message) {
+    const auto attributes = vxlan::Attributes::of<rtmsg>(message);
+    out.index = attributes.number<int>(RTA_OIF).value_or(0);
+    out.address = attributes.ip(RTA_GATEWAY).value_or(destination);
+  });
+  std::array<char, IF_NAMESIZE> name{};
+  if (!routed || if_indextoname(static_cast<unsigned>(out.index), name.data()) == nullptr) {
+    return std::nullopt;
+  }
+  out.link = name.data();
+  return out;
+}
+
+bool is_unresolved(const NextHop& hop) {
+  Result<vxlan::NetlinkSocket> socket = vxlan::NetlinkSocket::open_here();
+  if (!socket) return false;
+  ndmsg header{};
+  header.ndm_family = hop.address.is_v4() ? AF_INET : AF_INET6;
+  header.ndm_ifindex = hop.index;
+  vxlan::Message request(RTM_GETNEIGH, 0, header);
+  request.put_ip(NDA_DST, hop.address);
+  uint16_t state = NUD_NONE;
+  const Status found = socket->get(request, "look up a neighbor", [&](const nlmsghdr* message) {
+    state = static_cast<const ndmsg*>(nlmsg_data(message))->ndm_state;
+  });
+  return found && (state & (NUD_INCOMPLETE | NUD_FAILED)) != 0;
+}
+
+Outcome check_routes(const NodeView& view) {
+  Result<std::vector<HostRoute>> routes = read_main_routes(view);
+  if (!routes) return incomplete(view.host, "routes", routes.error().message);
+  RouteFacts facts{std::move(*routes), view.subnets, view.local_pools};
+  if (!view.member) facts.overlay_pool = manager::default_pool_v4();
+  return judge_routes(view.host, facts);
+}
+
+Outcome check_forwarding(const NodeView& view, bool may_enable) {
+  std::vector<std::string> disabled = disabled_forwarding(view);
+  if (!disabled.empty()) {
+    std::this_thread::sleep_for(kForwardingGrace);
+    disabled = disabled_forwarding(view);
+    // shoald also disables forwarding when it removes its last bridge.
+    const auto exists = [](const vxlan::ForwardedLink& link) {
+      return if_nametoindex(link.name.c_str()) != 0;
+    };
+    if (!std::ranges::all_of(view.needs.links, exists)) disabled.clear();
+  }
+  return judge_forwarding(view.host, {!is_zero("net/ipv4/ip_forward"), may_enable, disabled});
+}
+
+Outcome check_upstreams(const NodeView& view, const std::string& resolv_conf, Moment deadline) {
+  std::vector<worker::dns::UpstreamAddress> upstreams(view.configured_upstreams.begin(),
+                                                      view.configured_upstreams.end());
+  const std::string source = upstreams.empty() ? resolv_conf : "the configuration key dns";
+  if (upstreams.empty()) {
+    const Result<std::string> text = read_file(resolv_conf, kMaxResolvConf);
+    if (text) upstreams = worker::dns::upstreams_of_resolv_conf(*text);
+  }
+  upstreams.resize(std::min(upstreams.size(), kMaxUpstreams));
+  std::vector<std::future<UpstreamFacts>> probes;
+  probes.reserve(upstreams.size());
+  for (const auto& upstream : upstreams) {
+    probes.push_back(concurrently([&] { return probe_upstream(upstream, deadline); }));
+  }
+  std::vector<UpstreamFacts> facts;
+  facts.reserve(probes.size());
+  for (auto& probe : probes) facts.push_back(probe.get());
+  const bool has_default_route =
+      next_hop(vxlan::outside_sample(Family::kV4)) || next_hop(vxlan::outside_sample(Family::kV6));
+  return judge_upstreams(view.host, facts, source, has_default_route);
+}
+
+}  // namespace shoal::node::host_check

@@ -1,0 +1,345 @@
+// Serves CheckHost: copies the node's state on the strand, runs the checks of checks.h
+// concurrently, and merges their findings with the node's health warnings.
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include <atomic>
+
+#include "base/codec/unicode.h"
+#include "base/version/version.h"
+#include "diagnose/observe/agent.h"
+#include "diagnose/observe/host/checks.h"
+#include "diagnose/observe/host/name_check.h"
+#include "model/security/x509.h"
+#include "node/clock_diagnosis.h"
+#include "node/host.h"
+#include "node/worker_part.h"
+#include "proto/agent_host.pb.h"
+#include "vxlan/crypt/node_tunnel.h"
+#include "worker/kernel/firewall_watch.h"
+
+namespace shoal::node {
+namespace host_check {
+namespace {
+
+// TCP repeats a lost SYN after one second, and the answer to that one still counts.
+constexpr std::chrono::milliseconds kProbeTime{1600};
+constexpr std::chrono::milliseconds kRuntimeTime{2000};
+// A check that takes longer is reported as skipped.
+constexpr std::chrono::milliseconds kAnswerTime{2300};
+// A CA rotation must reach every node before the root expires.
+constexpr Duration kRootNotice = std::chrono::hours(24 * 30);
+
+struct Snapshot {
+  NodeView view;
+  std::optional<Identity> identity;  // without the private key
+  bool has_session = false;
+  bool has_tasks = false;
+  std::vector<ManagerTarget> known_managers;
+  std::vector<std::string> esp_networks;
+  std::vector<HealthWarning> warnings;
+  Outcome names{};
+};
+
+void copy_local_networks(HostPart& host, NodeView& view) {
+  const worker::Book& book = host.networks().book();
+  view.configured_upstreams = host.configured_upstreams();
+  for (const worker::LocalPool& pool : book.pools()) view.local_pools.push_back(pool.base);
+  for (const manager::Network* network : book.networks()) {
+    // The subnets of macvlan, ipvlan and plugin networks may be the host's own.
+    if (network->spec.driver != "bridge" || network->spec.config_only) continue;
+    const bool is_default = network->spec.name == worker::kDefaultBridge;
+    for (const manager::Subnet& subnet : network->subnets) {
+      if (is_default) view.default_bridge.push_back(subnet.prefix);
+      // The default bridge moves out of the way of new routes while it is unused.
+      if (is_default && !book.in_use(network->id)) continue;
+      view.subnets.push_back({network->spec.name, subnet.prefix, false});
+    }
+  }
+}
+
+void copy_known_managers(WorkerPart& part, const Identity& identity, Snapshot& out) {
+  for (const HostPort& address : part.session().managers()) {
+    if (address == identity.advertise || out.known_managers.size() == kMaxManagers) continue;
+    ManagerTarget target{address.str()};
+    if (const auto& cluster = part.worker().cluster()) {
+      for (const manager::Node& node : cluster->managers) {
+        if (node.addresses.control != address) continue;
+        target.hostname = node.description.hostname;
+        if (const auto& gossip = node.addresses.gossip) target.gossip_port = gossip->port;
+      }
+    }
+    out.known_managers.push_back(std::move(target));
+  }
+}
+
+void copy_cluster(WorkerPart& part, const Identity& identity, Snapshot& out) {
+  const worker::Catalogue& catalogue = part.worker().catalogue();
+  NodeView& view = out.view;
+  out.has_session = part.session().reachable();
+  out.has_tasks = !catalogue.tasks().empty();
+  for (const auto& [id, network] : catalogue.networks()) {
+    if (network->is_removed() || network->spec.driver != "overlay") continue;
+    view.encrypts = view.encrypts || manager::is_encrypted(network->spec);
+    if (manager::is_by_esp(network->spec)) out.esp_networks.push_back(network->spec.name);
+    for (const manager::Subnet& subnet : network->subnets) {
+      view.subnets.push_back({network->spec.name, subnet.prefix, true});
+    }
+  }
+  for (const auto& [id, node] : catalogue.nodes()) {
+    const std::optional<HostPort>& gossip = node.addresses.gossip;
+    if (id == identity.node || !gossip) continue;
+    view.peers.push_back({gossip->ip, node.addresses.data_path.value_or(gossip->ip)});
+  }
+  view.holds_vxlan = !part.worker().endpoint_table().all(worker::Scope::kOverlay).empty() &&
+                     std::ranges::count(out.warnings, "overlay-network", &HealthWarning::code) == 0;
+  if (!out.has_session) return copy_known_managers(part, identity, out);
+  // The leader's warnings are current only while the session lasts.
+  if (const auto& cluster = part.worker().cluster()) {
+    for (const HealthWarning& warning : cluster->warnings) {
+      if (warning.code != "other-nodes") out.warnings.push_back(warning);
+    }
+  }
+}
+
+Snapshot copy_on_strand(const AgentContext& node) {
+  Snapshot out{.warnings = node.warnings()};
+  const RunningParts parts = node.parts();
+  if (parts.host != nullptr) {
+    copy_local_networks(*parts.host, out.view);
+    out.names = check_ambiguous_names(parts.host->sandboxes());
+  }
+  if (parts.identity == nullptr) return out;
+  Identity& identity = out.identity.emplace(*parts.identity);
+  identity.private_key.clear();
+  NodeView& view = out.view;
+  view.member = true;
+  view.manager = identity.role == manager::Role::kManager;
+  view.cluster_id = identity.cluster.str();
+  view.listen = identity.listen;
+  view.advertise = identity.advertise.ip;
+  view.data_path = identity.data_path;
+  view.gossip_port = identity.gossip_port;
+  view.data_path_port = identity.data_path_port;
+  if (parts.worker != nullptr) copy_cluster(*parts.worker, identity, out);
+  return out;
+}
+
+Snapshot take_snapshot(const AgentContext& node) {
+  Snapshot out = node.strand.call([&node] { return copy_on_strand(node); });
+  out.view.host = read_hostname();
+  if (const Result<vxlan::NamespaceFd> own = vxlan::NamespaceFd::open_own()) {
+    out.view.needs = worker::FirewallWatch::of(*own)->needs();
+  }
+  return out;
+}
+
+int64_t microseconds_of(WallTime time) { return time.nanoseconds / 1000; }
+
+// One call. Its destructor waits for the checks that overran, so the answer must be sent before.
+class Examination {
+ public:
+  // `runtime_seen` records that containerd has listened during this daemon's life.
+  Examination(const AgentContext& node, std::atomic<bool>& runtime_seen,
+              const std::vector<std::string>& managers)
+      : node_(node), snapshot_(take_snapshot(node)), view_(snapshot_.view) {
+    std::vector<ManagerTarget> targets;
+    std::vector<Ip> numeric;
+    for (const std::string& text : managers) {
+      if (std::ranges::count(targets, text, &ManagerTarget::address) > 0) continue;
+      targets.push_back({text});
+      if (const Result<Ip> ip = Ip::parse(text)) {
+        numeric.push_back(*ip);
+      } else if (const Result<HostPort> both = HostPort::parse(text, kDefaultClusterPort)) {
+        numeric.push_back(both->ip);
+      }
+    }
+    if (targets.empty()) targets = snapshot_.known_managers;
+    const std::shared_future<RuntimeFacts> runtime =
+        concurrently([this, &runtime_seen] { return find_runtime(runtime_seen); });
+    const Moment deadline = started_ + kProbeTime;
+    in_line("kernel", [this] { return check_kernel(); });
+    in_line("limits", [] { return Outcome{describe_limits()}; });
+    start("containerd", [this, runtime] { return judge_runtime(view_.host, runtime.get()); });
+    start("firewall", [this, numeric] { return check_firewall(view_, numeric); });
+    start("forwarding",
+          [this] { return check_forwarding(view_, node_.config.ip_forward.value_or(true)); });
+    start("routes", [this] { return check_routes(view_); });
+    in_line("clock", [this] { return judge_clock(view_.host, node_.clock.wall(), synchronized_); });
+    start("ports", [this] { return check_ports(view_); });
+    start("disk", [this, runtime] { return check_disks(runtime.get().root); });
+    if (const std::optional<Identity>& identity = snapshot_.identity) {
+      in_line("certificate", [this, own = &*identity] { return check_certificate(*own); });
+    }
+    start("dns",
+          [this, deadline] { return check_upstreams(view_, node_.paths.resolv_conf, deadline); });
+    in_line("names", [this] { return snapshot_.names; });
+    for (const ManagerTarget& target : targets) {
+      start(
+          "manager",
+          [this, target, deadline] { return check_manager(view_, target, node_.clock, deadline); },
+          "the check of " + target.address + " took too long; its name may resolve slowly");
+    }
+    in_line("health", [] { return Outcome{"no other warnings"}; });
+  }
+
+  agent::CheckHostResponse finish(WallTime received) {
+    std::vector<Outcome> outcomes;
+    outcomes.reserve(checks_.size());
+    for (Check& check : checks_) {
+      const auto state = check.outcome.wait_until(started_ + kAnswerTime);
+      outcomes.push_back(state == std::future_status::timeout
+                             ? incomplete(view_.host, check.name, check.if_late)
+                             : check.outcome.get());
+    }
+    add_warnings(outcomes);
+    agent::CheckHostResponse out;
+    for (size_t i = 0; i < checks_.size(); ++i) {
+      agent::HostCheck& check = *out.add_checks();
+      check.set_name(checks_[i].name);
+      check.set_detail(escape_line(outcomes[i].detail));
+      check.set_passed(true);
+      for (diagnose::Finding& finding : outcomes[i].findings) {
+        if (finding.severity() != diagnose::Finding::NOTE) check.set_passed(false);
+        if (finding.nodes().empty()) finding.add_nodes(view_.host);
+        *out.add_findings() = std::move(finding);
+      }
+    }
+    std::stable_sort(out.mutable_findings()->pointer_begin(), out.mutable_findings()->pointer_end(),
+                     [](const auto* a, const auto* b) { return a->severity() < b->severity(); });
+    add_facts(out);
+    out.set_received_unix_us(microseconds_of(received));
+    out.set_answered_unix_us(microseconds_of(node_.clock.wall()));
+    return out;
+  }
+
+ private:
+  struct Check {
+    std::string name;
+    std::future<Outcome> outcome;
+    std::string if_late;
+  };
+
+  void start(std::string name, std::function<Outcome()> work,
+             std::string if_late = "it did not finish in time") {
+    checks_.push_back({std::move(name), concurrently(std::move(work)), std::move(if_late)});
+  }
+  // These checks never wait, so they need no thread.
+  void in_line(std::string name, std::function<Outcome()> work) {
+    checks_.push_back({std::move(name), std::async(std::launch::deferred, std::move(work))});
+  }
+
+  RuntimeFacts find_runtime(std::atomic<bool>& seen) const {
+    std::string expected;
+    if (seen) expected = "containerd has listened on it since shoald started";
+    if (snapshot_.has_tasks) expected = "the managers have assigned tasks to this node";
+    RuntimeFacts facts =
+        examine_runtime(node_.paths.containerd, std::move(expected), started_ + kRuntimeTime);
+    if (!facts.version.empty()) seen = true;
+    return facts;
+  }
+
+  Outcome check_kernel() const {
+    utsname kernel{};
+    uname(&kernel);
+    return judge_kernel(view_.host, kernel.release, node_.missing_features, snapshot_.esp_networks);
+  }
+
+  Outcome check_disks(const std::string& runtime_root) const {
+    std::vector<DiskFacts> disks;
+    for (const auto& disk : {examine_disk("the state directory", node_.paths.state_dir),
+                             examine_disk("the containers' files", node_.paths.containers_dir),
+                             examine_disk("containerd's root", runtime_root)}) {
+      if (disk) disks.push_back(*disk);
+    }
+    if (disks.empty()) return incomplete(view_.host, "disk", "the state directory is unreadable");
+    return judge_disks(view_.host, disks);
+  }
+
+  Outcome check_certificate(const Identity& identity) const {
+    const auto info = manager::read_certificate(identity.certificate);
+    if (!info) return incomplete(view_.host, "certificate", info.error().message);
+    const WallTime now = node_.clock.wall();
+    Outcome out = judge_renewal(view_.host, info->issued_at, info->not_after, now);
+    const std::string& roots = identity.root_certificate;
+    if (const auto expired = diagnose_own_dates(identity.certificate, roots, now)) {
+      out.findings = {finding_of_warning(view_.host, *expired)};
+    } else if (!manager::check_dates(roots, "", now + kRootNotice)) {
+      out.findings.push_back(diagnose::warning_finding(
+          "certificate-expiring",
+          {"The root CA certificate that " + view_.host + " trusts expires within 30 days.",
+           "Run `shoal ca --rotate` on a manager.",
+           {"It is no longer valid at " + manager::date_text(now + kRootNotice) + "."}}));
+    }
+    return out;
+  }
+
+  // A warning joins the check of its subject, unless a check has just found the same.
+  void add_warnings(std::vector<Outcome>& outcomes) const {
+    std::vector<HealthWarning> warnings = snapshot_.warnings;
+    for (const Outcome& outcome : outcomes) {
+      for (const diagnose::Finding& fresh : outcome.findings) {
+        std::erase_if(warnings, [&](const HealthWarning& each) { return repeats(each, fresh); });
+      }
+    }
+    for (const HealthWarning& warning : warnings) {
+      const auto check = std::ranges::find(checks_, check_of_warning(warning.code), &Check::name);
+      Outcome& outcome = check == checks_.end()
+                             ? outcomes.back()
+                             : outcomes[static_cast<size_t>(check - checks_.begin())];
+      outcome.detail = "health warning " + warning.code;
+      outcome.findings.push_back(finding_of_warning(view_.host, warning));
+    }
+  }
+
+  void add_facts(agent::CheckHostResponse& out) const {
+    out.set_hostname(view_.host);
+    out.set_version(shoal::version());
+    out.set_clock_synchronized(synchronized_);
+    const std::optional<Identity>& identity = snapshot_.identity;
+    if (!identity) return;
+    out.set_node_id(identity->node.str());
+    out.set_manager(view_.manager);
+    out.set_has_session(snapshot_.has_session);
+    if (const auto info = manager::read_certificate(identity->certificate)) {
+      out.set_certificate_expires_unix(info->not_after.nanoseconds / std::nano::den);
+    }
+    out.set_advertise_address(view_.advertise.str());
+    out.set_data_path_address(view_.data_path.str());
+    out.set_cluster_port(identity->advertise.port);
+    out.set_gossip_port(view_.gossip_port);
+    out.set_data_path_port(view_.data_path_port);
+    out.set_tunnel_port(vxlan::kTunnelPort);
+  }
+
+  const AgentContext& node_;
+  const Snapshot snapshot_;
+  const NodeView& view_;
+  const Moment started_ = std::chrono::steady_clock::now();
+  const bool synchronized_ = is_clock_synchronized();
+  std::vector<Check> checks_;  // last, because the checks use the other members
+};
+
+}  // namespace
+}  // namespace host_check
+
+void add_host_check_routes(api::BlockingRoutes& routes, const AgentContext& node) {
+  const auto runtime_seen =
+      std::make_shared<std::atomic<bool>>(access(node.paths.containerd.c_str(), F_OK) == 0);
+  routes.routes().add(rpc::kCheckHost, [&routes, node, runtime_seen](
+                                           const agent::CheckHostRequest& request,
+                                           const api::Reply<agent::CheckHostResponse>& reply) {
+    const WallTime received = node.clock.wall();
+    const std::vector<std::string> managers(request.managers().begin(), request.managers().end());
+    Status accepted = host_check::check_manager_arguments(managers);
+    if (accepted) {
+      accepted = routes.post([node, runtime_seen, managers, received, reply](api::Caller&) {
+        host_check::Examination examination(node, *runtime_seen, managers);
+        reply(examination.finish(received));
+      });
+    }
+    if (!accepted) reply(accepted.error());
+  });
+}
+
+}  // namespace shoal::node

@@ -1,0 +1,114 @@
+#include "diagnose/observe/trace/kernel_lookups.h"
+
+#include <netinet/in.h>
+//
+#include <linux/neighbour.h>
+#include <linux/rtnetlink.h>
+
+#include <map>
+#include <sstream>
+
+#include "base/runtime/files.h"
+#include "vxlan/filter/host_table.h"
+#include "vxlan/filter/netfilter_writer.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr size_t kMaxProcFile = 65536;
+
+std::istringstream proc_file(const std::string& path) {
+  const Result<std::string> text = read_file(path, kMaxProcFile);
+  return std::istringstream(text ? *text : "");
+}
+
+// Returns counters under the names that nstat shows, such as "TcpInSegs".
+std::map<std::string, uint64_t> read_snmp() {
+  std::map<std::string, uint64_t> out;
+  std::istringstream v4 = proc_file("/proc/thread-self/net/snmp");
+  for (std::string names, values; std::getline(v4, names) && std::getline(v4, values);) {
+    std::istringstream name_words(names);
+    std::istringstream value_words(values);
+    const std::string group = names.substr(0, names.find(':'));
+    for (std::string name, value; name_words >> name && value_words >> value;) {
+      out[group + name] = std::strtoull(value.c_str(), nullptr, 10);
+    }
+  }
+  std::istringstream v6 = proc_file("/proc/thread-self/net/snmp6");
+  uint64_t value = 0;
+  for (std::string name; v6 >> name >> value;) out[name] = value;
+  return out;
+}
+
+}  // namespace
+
+Result<RouteAnswer> look_up_route(vxlan::NetlinkSocket& socket, const RouteQuery& query) {
+  rtmsg header{};
+  header.rtm_family = query.destination.is_v4() ? AF_INET : AF_INET6;
+  header.rtm_dst_len = static_cast<uint8_t>(query.destination.bits());
+  header.rtm_src_len = query.source ? header.rtm_dst_len : 0;
+  vxlan::Message request(RTM_GETROUTE, 0, header);
+  request.put_ip(RTA_DST, query.destination);
+  if (query.source) request.put_ip(RTA_SRC, *query.source);
+  if (query.arrives_on != 0) request.put_u32(RTA_IIF, static_cast<uint32_t>(query.arrives_on));
+  RouteAnswer out;
+  SHOAL_TRY(socket.get(request, "route to " + query.destination.str(), [&](const nlmsghdr* answer) {
+    const auto attributes = vxlan::Attributes::of<rtmsg>(answer);
+    out.local = static_cast<const rtmsg*>(nlmsg_data(answer))->rtm_type == RTN_LOCAL;
+    out.link = attributes.number<int32_t>(RTA_OIF).value_or(0);
+    out.gateway = attributes.ip(RTA_GATEWAY);
+    out.source = query.source ? query.source : attributes.ip(RTA_PREFSRC);
+    out.mtu = attributes.nested(RTA_METRICS).number<uint32_t>(RTAX_MTU).value_or(0);
+  }));
+  return out;
+}
+
+std::optional<CachedNeighbor> look_up_neighbor(vxlan::NetlinkSocket& socket, int link,
+                                               const Ip& address) {
+  ndmsg header{};
+  header.ndm_family = address.is_v4() ? AF_INET : AF_INET6;
+  header.ndm_ifindex = link;
+  vxlan::Message request(RTM_GETNEIGH, 0, header);
+  request.put_ip(NDA_DST, address);
+  std::optional<CachedNeighbor> out;
+  const Status found = socket.get(request, "look up a neighbor", [&](const nlmsghdr* answer) {
+    const uint16_t state = static_cast<const ndmsg*>(nlmsg_data(answer))->ndm_state;
+    if (state == NUD_NONE || (state & NUD_NOARP) != 0) return;
+    out = CachedNeighbor{vxlan::Attributes::of<ndmsg>(answer).mac(NDA_LLADDR),
+                         (state & NUD_PERMANENT) != 0};
+  });
+  return found ? out : std::nullopt;
+}
+
+std::optional<bool> is_sysctl_set(const std::string& key) {
+  int value = 0;
+  if (!(proc_file("/proc/sys/net/" + key) >> value)) return std::nullopt;
+  return value != 0;
+}
+
+bool is_masqueraded(const Ip& source) {
+  Result<vxlan::NetlinkSocket> socket = vxlan::NetlinkSocket::open_here(NETLINK_NETFILTER);
+  if (!socket) return false;
+  vxlan::Message request(vxlan::netfilter_table_type(NFT_MSG_GETSETELEM), 0,
+                         nfgenmsg{NFPROTO_INET, NFNETLINK_V0, 0});
+  request.put_string(NFTA_SET_ELEM_LIST_TABLE, vxlan::kHostTable);
+  request.put_string(NFTA_SET_ELEM_LIST_SET, source.is_v4() ? "masquerade4" : "masquerade6");
+  request.nest(NFTA_SET_ELEM_LIST_ELEMENTS, [&] {
+    request.nest(NFTA_LIST_ELEM, [&] {
+      request.nest(NFTA_SET_ELEM_KEY, [&] { request.put_ip(NFTA_DATA_VALUE, source); });
+    });
+  });
+  return socket->get(request, "read a set", [](const nlmsghdr*) {}).ok();
+}
+
+agent::ReceiveCounters read_receive_counters() {
+  std::map<std::string, uint64_t> snmp = read_snmp();
+  agent::ReceiveCounters out;
+  out.set_tcp_checksum_errors(snmp["TcpInCsumErrors"]);
+  out.set_host_udp_checksum_errors(snmp["UdpInCsumErrors"] + snmp["Udp6InCsumErrors"]);
+  out.set_echo_requests(snmp["IcmpInEchos"] + snmp["Icmp6InEchos"]);
+  out.set_tcp_segments(snmp["TcpInSegs"]);
+  return out;
+}
+
+}  // namespace shoal::worker

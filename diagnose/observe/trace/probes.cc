@@ -1,0 +1,200 @@
+#include "diagnose/observe/trace/probes.h"
+
+#include <linux/errqueue.h>
+#include <netinet/icmp6.h>
+#include <netinet/in.h>
+#include <netinet/ip_icmp.h>
+#include <poll.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <random>
+#include <system_error>
+#include <vector>
+
+#include "base/codec/bytes.h"
+#include "base/runtime/unique_fd.h"
+
+namespace shoal::worker {
+namespace {
+
+using agent::ProbeResult;
+using ProbeClock = std::chrono::steady_clock;
+
+constexpr int kProbeAttempts = 3;
+constexpr std::chrono::milliseconds kProbeInterval{350};
+constexpr size_t kEchoHeaderSize = 8;
+// A flood of other ICMP packets must not keep a probe reading past its deadline.
+constexpr int kMaxReadsAtOnce = 64;
+
+ProbeResult::Outcome outcome_of(int error) {
+  if (error == 0) return ProbeResult::ANSWERED;
+  if (error == ECONNREFUSED || error == ECONNRESET) return ProbeResult::REFUSED;
+  if (error == EMSGSIZE) return ProbeResult::TOO_BIG;
+  if (error == EPERM) return ProbeResult::BLOCKED;
+  return error == ETIMEDOUT ? ProbeResult::TIMED_OUT : ProbeResult::UNREACHABLE;
+}
+
+void set_socket_option(int fd, int level, int name, int value) {
+  setsockopt(fd, level, name, &value, sizeof value);
+}
+
+// One packet or one handshake. Each attempt has its own socket, and stays open to the end, so that
+// a slow answer still counts.
+class ProbeAttempt {
+ public:
+  ProbeAttempt(const LiveProbe& probe, uint32_t token) : probe_(&probe), token_(token) {}
+
+  bool pending() const {
+    return fd_.valid() && probe_->result->outcome() == ProbeResult::TIMED_OUT;
+  }
+  pollfd awaited() const {
+    return {pending() ? fd_.get() : -1, static_cast<short>(is_echo() ? POLLIN : POLLOUT), 0};
+  }
+
+  void start() {
+    const int protocol = is_v4() ? int{IPPROTO_ICMP} : int{IPPROTO_ICMPV6};
+    fd_ = UniqueFd(socket(is_v4() ? AF_INET : AF_INET6,
+                          (is_echo() ? SOCK_RAW : SOCK_STREAM) | SOCK_NONBLOCK | SOCK_CLOEXEC,
+                          is_echo() ? protocol : 0));
+    if (!fd_.valid()) {
+      const int error = errno;
+      probe_->result->set_outcome(ProbeResult::NOT_SENT);
+      probe_->result->set_detail("cannot open a socket: " + std::generic_category().message(error));
+      return;
+    }
+    int error = connect_socket(fd_.get(), probe_->destination);
+    if (error == 0 && is_echo()) error = send_echo();
+    // A full queue loses the packet, like any other place on the path.
+    if (error != 0 && error != EINPROGRESS && error != ENOBUFS && error != EAGAIN) finish(error);
+  }
+
+  void on_ready() {
+    if (is_echo()) return read_icmp();
+    int error = 0;
+    socklen_t size = sizeof error;
+    getsockopt(fd_.get(), SOL_SOCKET, SO_ERROR, &error, &size);
+    finish(error);
+  }
+
+ private:
+  bool is_echo() const { return probe_->destination.port == 0; }
+  bool is_v4() const { return probe_->destination.ip.is_v4(); }
+
+  int send_echo() {
+    const int level = is_v4() ? SOL_IP : SOL_IPV6;
+    set_socket_option(fd_.get(), level, is_v4() ? IP_RECVERR : IPV6_RECVERR, 1);
+    static_assert(IP_PMTUDISC_DO == IPV6_PMTUDISC_DO);
+    set_socket_option(fd_.get(), level, is_v4() ? IP_MTU_DISCOVER : IPV6_MTU_DISCOVER,
+                      IP_PMTUDISC_DO);
+    const size_t ip_header = is_v4() ? 20 : 40;
+    Bytes echo(std::max<size_t>(probe_->size, ip_header + kEchoHeaderSize) - ip_header);
+    echo[0] = is_v4() ? ICMP_ECHO : ICMP6_ECHO_REQUEST;
+    std::memcpy(&echo[4], &token_, sizeof token_);
+    // The payload is zero, so only the header counts. The kernel computes the checksum of ICMPv6.
+    uint32_t sum = 0;
+    for (size_t at = 0; at < kEchoHeaderSize; at += 2) sum += echo[at] * 256U + echo[at + 1];
+    while (sum > UINT16_MAX) sum = (sum & UINT16_MAX) + (sum >> 16U);
+    echo[2] = static_cast<uint8_t>(~sum >> 8U);
+    echo[3] = static_cast<uint8_t>(~sum);
+    return send(fd_.get(), echo.data(), echo.size(), 0) < 0 ? errno : 0;
+  }
+
+  bool has_token(const uint8_t* icmp) const {
+    return std::memcmp(icmp + 4, &token_, sizeof token_) == 0;
+  }
+
+  // A raw socket also receives the answers and the errors of all other probes to its destination.
+  void read_icmp() {
+    for (int reads = 0; reads < kMaxReadsAtOnce && pending(); ++reads) {
+      if (read_error()) continue;
+      std::array<uint8_t, 128> packet{};
+      if (recv(fd_.get(), packet.data(), packet.size(), 0) < 0) return;
+      const uint8_t* icmp = packet.data() + (is_v4() ? size_t{packet[0] & 0x0fU} * 4 : 0);
+      if (icmp[0] == (is_v4() ? ICMP_ECHOREPLY : ICMP6_ECHO_REPLY) && has_token(icmp)) finish(0);
+    }
+  }
+
+  // Returns false if no error is queued.
+  bool read_error() {
+    std::array<uint8_t, kEchoHeaderSize> quoted{};
+    alignas(cmsghdr) std::array<uint8_t, 256> control{};
+    iovec data{quoted.data(), quoted.size()};
+    msghdr message{.msg_iov = &data,
+                   .msg_iovlen = 1,
+                   .msg_control = control.data(),
+                   .msg_controllen = control.size()};
+    if (recvmsg(fd_.get(), &message, MSG_ERRQUEUE) < 0) return false;
+    const cmsghdr* header = CMSG_FIRSTHDR(&message);
+    if (header == nullptr || !has_token(quoted.data())) return true;
+    sock_extended_err error{};
+    std::memcpy(&error, CMSG_DATA(header), sizeof error);
+    finish(error.ee_errno != 0 ? static_cast<int>(error.ee_errno) : EHOSTUNREACH);
+    if (error.ee_errno == EMSGSIZE) {
+      probe_->result->set_detail("the path's MTU is " + std::to_string(error.ee_info));
+    }
+    return true;
+  }
+
+  void finish(int error) {
+    ProbeResult& result = *probe_->result;
+    result.set_outcome(outcome_of(error));
+    result.set_detail(error == 0 ? "" : std::generic_category().message(error));
+    const auto elapsed = ProbeClock::now() - started_;
+    result.set_round_trip_us(static_cast<uint32_t>(elapsed / std::chrono::microseconds(1)));
+    fd_ = UniqueFd();
+  }
+
+  const LiveProbe* probe_;
+  uint32_t token_;  // the identifier and the sequence number of an echo
+  UniqueFd fd_;
+  ProbeClock::time_point started_ = ProbeClock::now();
+};
+
+// Polls at least once, so that a thread that was not scheduled in time still sees the answers.
+void await_attempts(std::vector<ProbeAttempt>& attempts, ProbeClock::time_point until) {
+  for (bool last = false; !last && std::ranges::any_of(attempts, &ProbeAttempt::pending);) {
+    std::vector<pollfd> fds(attempts.size());
+    std::ranges::transform(attempts, fds.begin(), &ProbeAttempt::awaited);
+    const int64_t left = (until - ProbeClock::now()) / std::chrono::milliseconds(1);
+    last = left <= 0;
+    poll(fds.data(), fds.size(), last ? 0 : static_cast<int>(left));
+    for (size_t i = 0; i < fds.size(); ++i) {
+      if (fds[i].revents != 0 && attempts[i].pending()) attempts[i].on_ready();
+    }
+  }
+}
+
+}  // namespace
+
+int connect_socket(int fd, const HostPort& destination, uint32_t scope) {
+  sockaddr_in v4{.sin_family = AF_INET, .sin_port = htons(destination.port)};
+  sockaddr_in6 v6{.sin6_family = AF_INET6, .sin6_port = v4.sin_port, .sin6_scope_id = scope};
+  const auto bytes = destination.ip.bytes();
+  const bool is_v4 = destination.ip.is_v4();
+  std::memcpy(is_v4 ? static_cast<void*>(&v4.sin_addr) : &v6.sin6_addr, bytes.data(), bytes.size());
+  const int failed = is_v4 ? connect(fd, reinterpret_cast<const sockaddr*>(&v4), sizeof v4)
+                           : connect(fd, reinterpret_cast<const sockaddr*>(&v6), sizeof v6);
+  return failed != 0 ? errno : 0;
+}
+
+void run_probes(std::span<const LiveProbe> probes) {
+  for (const LiveProbe& probe : probes) {
+    probe.result->set_outcome(ProbeResult::TIMED_OUT);
+    probe.result->set_size(probe.size);
+  }
+  const ProbeClock::time_point start = ProbeClock::now();
+  uint32_t token = std::random_device()();
+  std::vector<ProbeAttempt> attempts;
+  for (int round = 1; round <= kProbeAttempts; ++round) {
+    for (const LiveProbe& probe : probes) {
+      if (probe.result->outcome() != ProbeResult::TIMED_OUT) continue;
+      attempts.emplace_back(probe, ++token).start();
+    }
+    await_attempts(attempts,
+                   start + (round == kProbeAttempts ? kProbeTimeout : round * kProbeInterval));
+  }
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,30 @@
+// The two ends of a flow on this host, as proto/agent_trace.proto describes them. Call these from
+// the host's network namespace. They block while they probe or sample.
+#pragma once
+
+#include <span>
+
+#include "base/types/result.h"
+#include "diagnose/verdict/trace/subject.h"
+#include "proto/agent_trace.pb.h"
+#include "vxlan/netlink/namespace.h"
+
+namespace shoal::worker {
+
+// Validates the flow. The port is 0 for ICMP.
+Result<HostPort> parse_flow(const agent::TraceFlow& flow);
+
+// Fills in all of `out` except the name.
+Status trace_destinations(const TraceSubject& subject, vxlan::NamespaceFd space,
+                          const agent::TraceSourceRequest& request,
+                          agent::TraceSourceResponse& out);
+
+Result<agent::TraceTargetResponse> trace_target(const TraceSubject& subject,
+                                                vxlan::NamespaceFd space,
+                                                const agent::TraceTargetRequest& request);
+
+// The rules and tables are only a model of what the kernel does, and shoald may have repaired them
+// since they were read. An answered probe therefore overrules a failed hop. No IO.
+void overrule_by_probes(agent::DestinationTrace& trace);
+
+}  // namespace shoal::worker

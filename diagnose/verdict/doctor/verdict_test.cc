@@ -1,0 +1,272 @@
+#include "diagnose/verdict/doctor/verdict.h"
+
+#include <gtest/gtest.h>
+
+#include <functional>
+#include <set>
+
+#include "diagnose/verdict/doctor/object_checks.h"
+#include "diagnose/verdict/doctor/wording.h"
+#include "model/services.h"
+
+namespace shoal::api::doctor {
+namespace {
+
+using agent::SentProbe;
+using diagnose::Finding;
+using manager::TaskState;
+using Access = SurveyNode::Access;
+
+constexpr int64_t kSecondUs = 1'000'000;
+
+// A cluster of h1, h2, ... in which h1 is the only manager, and everything works.
+class DoctorVerdict : public testing::Test {
+ protected:
+  void cluster(size_t count, const std::set<size_t>& silent = {}) {
+    all_ = {};
+    for (size_t i = 0; i < count; ++i) {
+      SurveyNode& node = all_.survey.nodes.emplace_back();
+      node.id = node.name = node.reference = "h" + std::to_string(i + 1);
+      node.manager = i == 0;
+      node.access = silent.contains(i) ? Access::kSilent : Access::kAnswers;
+      all_.hosts.emplace_back();
+      all_.paths.emplace_back();
+      if (!node.answers()) continue;
+      node.listening.set_serves_control_port(node.manager);
+      node.listening.set_serves_gossip_port(true);
+      node.clock = {-1000, 1000};
+      all_.hosts.back().emplace();
+      all_.paths.back().emplace();
+    }
+    control::GetRaftStatusResponse& raft = all_.raft.emplace();
+    raft.set_voters(1);
+    raft.set_quorum(1);
+    raft.set_leader_id(1);
+    plan_flows(all_.survey);
+    for (Flow& flow : all_.survey.flows) {
+      const std::vector<std::string> ports{"2377", "7946", "7946", "4789", "7947", "", "7946"};
+      flow.last.set_address("192.0.2." + std::to_string(flow.to + 1) + ":" + ports[flow.kind]);
+      flow.passed = true;
+      flow.attempts = 1;
+    }
+  }
+
+  void block(const std::function<bool(const Flow&)>& matches, uint32_t attempts = 4) {
+    for (Flow& flow : all_.survey.flows) {
+      if (!matches(flow)) continue;
+      flow.passed = false;
+      flow.attempts = attempts;
+      flow.last.set_outcome(flow.is_udp() ? SentProbe::SENT : SentProbe::TIMED_OUT);
+    }
+  }
+
+  void add_broken_path(size_t node, const std::string& peer, const std::string& port) {
+    agent::PathCheck& check = *all_.paths[node].emplace().add_checks();
+    check.mutable_path()->set_peer_id(peer);
+    check.mutable_path()->set_port(port);
+    *check.mutable_finding() = diagnose::error_finding("path-broken", {"Lost."});
+  }
+
+  Words problems() const {
+    Words out;
+    const diagnose::RunDoctorResponse response = judge_cluster(all_);
+    for (const Finding& finding : response.findings()) {
+      if (finding.severity() != Finding::NOTE)
+        out.push_back(finding.code() + ": " + finding.summary());
+    }
+    return out;
+  }
+
+  Examination all_;
+};
+
+TEST_F(DoctorVerdict, AProbeThatWasNotRetriedAccusesNobody) {
+  cluster(3);
+  EXPECT_EQ(problems(), Words{});
+  block([](const Flow& flow) { return flow.from == 1; }, 2);
+  EXPECT_EQ(problems(), Words{});
+}
+
+TEST_F(DoctorVerdict, OneCauseGivesOneFinding) {
+  const auto vxlan = [](const Flow& flow) { return flow.kind == agent::DATA_PATH_UDP; };
+  const std::vector<std::pair<std::function<bool(const Flow&)>, std::string>> cases{
+      {[&](const Flow& f) { return vxlan(f) && f.from == 2 && f.to == 1; },
+       "4789/udp is blocked from h3 to h2."},
+      {[&](const Flow& f) { return vxlan(f) && f.to == 3; },
+       "4789/udp is blocked from h1, h2 and h3 to h4."},
+      {[&](const Flow& f) { return vxlan(f) && f.from == 3; },
+       "4789/udp is blocked from h4 to h1, h2 and h3."},
+      {[&](const Flow& f) { return vxlan(f) && (f.from == 3 || f.to == 3); },
+       "4789/udp is blocked between h4 and each of h1, h2 and h3 in both directions."},
+      {vxlan, "4789/udp is blocked between h1, h2, h3 and h4 in both directions."},
+      {[](const Flow& f) { return f.from + f.to == 1; },
+       "2377/tcp, 7946/tcp, 7946/udp, 4789/udp and 7947/udp are blocked between h1 and h2 in both "
+       "directions."}};
+  for (const auto& [matches, summary] : cases) {
+    cluster(4);
+    block(matches);
+    EXPECT_EQ(problems(), Words{"port-blocked: " + summary});
+  }
+}
+
+TEST_F(DoctorVerdict, ABlockedPortReplacesOnlyThePathsThatItExplains) {
+  cluster(3);
+  block([](const Flow& f) { return f.kind == agent::DATA_PATH_UDP && f.from == 1 && f.to == 2; });
+  add_broken_path(2, "h2", "4789/udp");
+  EXPECT_EQ(problems().size(), 1U);
+  add_broken_path(2, "h2", "7947/udp");
+  add_broken_path(1, "h3", "7947/udp");
+  EXPECT_EQ(problems(),
+            (Words{"port-blocked: 4789/udp is blocked from h2 to h3.", "path-broken: Lost."}));
+}
+
+TEST_F(DoctorVerdict, ASilentNodeIsJudgedByEvidence) {
+  cluster(3, {2});
+  EXPECT_EQ(problems(),
+            Words{"no-session: Node h3 runs, but has no working session with the leader."});
+  block([](const Flow& flow) { return flow.kind == agent::FROM_CONTROL_PORT; });
+  EXPECT_EQ(problems(), Words{"port-blocked: 2377/tcp is blocked from h3 to h1."});
+  block([](const Flow& flow) { return flow.to == 2; });
+  add_broken_path(0, "h3", "4789/udp");
+  EXPECT_EQ(problems(), Words{"node-down: Node h3 is down or unreachable."});
+}
+
+TEST_F(DoctorVerdict, TheMinorityHasTheWrongClockEvenIfItIsThisNode) {
+  cluster(3);
+  all_.survey.nodes[1].clock = all_.survey.nodes[2].clock = {89 * kSecondUs, 90 * kSecondUs};
+  EXPECT_EQ(problems(), Words{"clock-skew: The clock of h1 is 90 s behind the other nodes."});
+}
+
+TEST_F(DoctorVerdict, ASlowAnswerIsNoClockSkew) {
+  cluster(3);
+  all_.survey.nodes[1].clock = {};
+  all_.survey.nodes[1].clock.narrow(100 * kSecondUs, 108 * kSecondUs, 109 * kSecondUs);
+  EXPECT_EQ(problems(), Words{});
+}
+
+TEST_F(DoctorVerdict, ALargeClusterIsSampledAndEveryNodeIsCovered) {
+  cluster(kMaxFullMesh);
+  EXPECT_FALSE(all_.survey.sampled);
+  cluster(400);
+  EXPECT_TRUE(all_.survey.sampled);
+  std::set<size_t> senders, receivers;
+  size_t pairs = 0;
+  for (const Flow& flow : all_.survey.flows) {
+    if (flow.kind != agent::DATA_PATH_UDP) continue;
+    senders.insert(flow.from);
+    receivers.insert(flow.to);
+    ++pairs;
+  }
+  EXPECT_EQ(senders.size(), 400U);
+  EXPECT_EQ(receivers.size(), 400U);
+  EXPECT_LE(pairs, kMaxFullMesh * kMaxFullMesh);
+}
+
+TEST(DoctorSizes, ThreeAttemptsFindTheExactSize) {
+  for (const uint32_t mtu : {576U, 1300U, 1499U, 1500U, 8999U}) {
+    Flow flow{.kind = agent::DATA_PATH_UDP, .passed = true, .largest = 92};
+    flow.last.set_full_size(9000);
+    for (int attempt = 0; attempt < 3; ++attempt) {
+      const std::vector<uint32_t> sizes = sizes_to_try(flow);
+      ASSERT_LE(sizes.size(), 32U);
+      const auto lost = std::ranges::upper_bound(sizes, mtu);
+      if (lost != sizes.begin()) flow.largest = lost[-1];
+      if (lost != sizes.end()) flow.smallest_lost = *lost;
+    }
+    EXPECT_EQ(flow.largest, mtu);
+  }
+}
+
+Words codes_of(const Findings& findings) {
+  Words out;
+  for (const Finding& finding : findings) {
+    out.push_back(Finding::Severity_Name(finding.severity()) + " " + finding.code());
+  }
+  return out;
+}
+
+TEST(DoctorSubnets, AFamilyIsFullOnlyWhenAllOfItsSubnetsAre) {
+  control::InspectNetworkResponse network;
+  const auto add = [&](const char* subnet, uint64_t used) {
+    common::SubnetUsage& usage = *network.add_usage();
+    usage.set_subnet(subnet);
+    usage.set_size(100);
+    usage.set_used(used);
+    return codes_of(judge_subnets(network));
+  };
+  EXPECT_EQ(add("fd00::/64", 89), Words{});
+  EXPECT_EQ(add("10.0.0.0/25", 100), Words{"ERROR subnet-full"});
+  EXPECT_EQ(add("10.0.1.0/25", 80), Words{"WARNING subnet-full"});
+  EXPECT_EQ(add("10.0.2.0/25", 0), Words{});
+}
+
+TEST(DoctorSubnets, ThePoolsCountSubnetsOfTheDefaultSize) {
+  control::InspectClusterResponse cluster;
+  cluster.add_address_pools("10.0.0.0/22");
+  cluster.set_mask_length_v4(24);
+  control::ListNetworksResponse networks;
+  const auto add = [&](const char* subnet) {
+    common::Network& network = *networks.add_networks();
+    network.mutable_spec()->set_driver("overlay");
+    network.add_subnets()->set_subnet(subnet);
+    return codes_of(judge_pools(cluster, networks));
+  };
+  for (const char* subnet : {"10.0.0.0/23", "10.0.2.0/28", "10.0.2.16/28", "10.9.0.0/16"}) {
+    EXPECT_EQ(add(subnet), Words{}) << subnet;
+  }
+  EXPECT_EQ(add("10.0.3.0/24"), Words{"WARNING pool-full"});
+}
+
+// One service with one replica. Times are seconds, and it is now second 1000.
+class DoctorTasks : public testing::Test {
+ protected:
+  services::Task& add(TaskState state, int64_t from, int64_t until = 0) {
+    constexpr int64_t kSecond = 1'000'000'000;
+    services::Task& task = *tasks_.add_tasks()->mutable_task();
+    task.set_slot(1);
+    task.set_created_at(from * kSecond);
+    task.set_desired(
+        static_cast<uint32_t>(until == 0 ? TaskState::kRunning : TaskState::kShutdown));
+    task.mutable_status()->set_state(static_cast<uint32_t>(state));
+    task.mutable_status()->set_running_at(from * kSecond);
+    task.mutable_status()->set_at(std::max(from, until) * kSecond);
+    task.mutable_status()->set_message("a reason");
+    return task;
+  }
+
+  Words codes(uint32_t running, uint64_t revision = 0) const {
+    control::ListServicesResponse services;
+    control::ServiceState& state = *services.add_services();
+    state.set_wanted(1);
+    state.set_running(running);
+    state.mutable_service()->set_revision(revision);
+    return codes_of(judge_services(services, tasks_, WallTime{} + std::chrono::seconds(1000)));
+  }
+
+  control::ListTasksResponse tasks_;
+};
+
+TEST_F(DoctorTasks, AFailureCountsUntilATaskRunsOrTheServiceIsUpdated) {
+  add(TaskState::kFailed, 100, 990);
+  EXPECT_EQ(codes(0), Words{"ERROR task-failing"});
+  EXPECT_EQ(codes(0, 1), Words{});
+  add(TaskState::kRunning, 999);
+  EXPECT_EQ(codes(1), Words{});
+}
+
+TEST_F(DoctorTasks, ACrashLoopCountsWhileItsTaskRuns) {
+  add(TaskState::kFailed, 985, 987);
+  add(TaskState::kFailed, 992, 994);
+  add(TaskState::kRunning, 999);
+  EXPECT_EQ(codes(1), Words{"WARNING task-failing"});
+}
+
+TEST_F(DoctorTasks, APendingTaskMayWaitForOneThatIsStopping) {
+  add(TaskState::kPending, 995);
+  EXPECT_EQ(codes(0), Words{"ERROR task-unschedulable"});
+  add(TaskState::kRunning, 100, 995);
+  EXPECT_EQ(codes(0), Words{});
+}
+
+}  // namespace
+}  // namespace shoal::api::doctor

@@ -1,0 +1,423 @@
+#include "diagnose/verdict/host/verdicts.h"
+
+#include <algorithm>
+#include <cctype>
+#include <map>
+#include <set>
+
+#include "base/codec/shell_word.h"
+#include "model/ipam/subnet_index.h"
+
+namespace shoal::node::host_check {
+namespace {
+
+using diagnose::error_finding;
+using diagnose::FindingText;
+using diagnose::note_finding;
+using diagnose::warning_finding;
+
+constexpr uint64_t kMiB = uint64_t{1} << 20;
+// A manager's snapshot or an image layer no longer fits.
+constexpr uint64_t kFullBytes = 16 * kMiB;
+constexpr uint64_t kFullInodes = 64;
+// A disk is low when less than a twentieth is free, unless that is still more than these.
+constexpr uint64_t kLowFraction = 20;
+constexpr uint64_t kLowBytes = 2048 * kMiB;
+constexpr uint64_t kLowInodes = 100'000;
+// Shoal did not exist before 2025. A clock outside these years was never set.
+constexpr WallTime kEarliestPlausible{int64_t{1'735'689'600} * 1'000'000'000};
+constexpr WallTime kLatestPlausible{int64_t{4'102'444'800} * 1'000'000'000};  // 2100
+// These bound the size of the answer.
+constexpr size_t kMaxRouteFindings = 16;
+constexpr size_t kMaxRouteLines = 8;
+
+bool is_one_of(const std::string& code, std::initializer_list<std::string_view> codes) {
+  return std::ranges::find(codes, code) != codes.end();
+}
+
+std::string size_text(uint64_t bytes) {
+  if (bytes >= 10'240 * kMiB) return std::to_string(bytes >> 30) + " GiB";
+  return std::to_string(bytes / kMiB) + " MiB";
+}
+
+std::string second_text(WallTime time) { return to_rfc3339(time).substr(0, 19) + "Z"; }
+
+std::optional<diagnose::Finding> judge_disk(const std::string& host, const DiskFacts& disk) {
+  const std::string subject = "The file system of " + disk.purpose + " on " + host;
+  FindingText text;
+  text.evidence = {disk.path + " has " + size_text(disk.free_bytes) + " of " +
+                   size_text(disk.bytes) + " free."};
+  if (disk.inodes != 0) {
+    text.evidence.push_back(std::to_string(disk.free_inodes) + " of " +
+                            std::to_string(disk.inodes) + " inodes are free.");
+  }
+  if (disk.read_only) {
+    text.summary = subject + " is read-only.";
+    text.remedy = "Look for disk errors with `dmesg`, then repair and remount the file system.";
+    return error_finding("disk-full", std::move(text));
+  }
+  const bool no_bytes = disk.bytes != 0 && disk.free_bytes < kFullBytes;
+  const bool no_inodes = disk.inodes != 0 && disk.free_inodes < kFullInodes;
+  const bool few_bytes = disk.free_bytes < std::min(kLowBytes, disk.bytes / kLowFraction);
+  const bool few_inodes = disk.free_inodes < std::min(kLowInodes, disk.inodes / kLowFraction);
+  if (!no_bytes && !no_inodes && !few_bytes && !few_inodes) return std::nullopt;
+  const bool inodes = !no_bytes && (no_inodes || !few_bytes);
+  const bool full = no_bytes || no_inodes;
+  text.summary = subject + (full ? " has run out of " : " is nearly out of ") +
+                 (inodes ? "inodes." : "space.");
+  text.remedy = std::string("Remove files that are no longer needed, or enlarge the file system ") +
+                "that `df " + (inodes ? "-i " : "-h ") + as_shell_word(disk.path) + "` shows.";
+  return full ? error_finding("disk-full", std::move(text))
+              : warning_finding("disk-full", std::move(text));
+}
+
+std::string route_line(const HostRoute& route) {
+  return "Route " + route.destination.str() +
+         (route.gateway ? " via " + route.gateway->str() : "") +
+         (route.link.empty() ? "" : " dev " + route.link) + ".";
+}
+
+bool collides(const HostRoute& route, const NetworkSubnet& network) {
+  if (!route.destination.overlaps(network.subnet)) return false;
+  // A route through a container is deliberate, and a bridge has a route to its own subnet.
+  return !route.own_link || (network.overlay && !route.gateway);
+}
+
+std::optional<diagnose::Finding> judge_subnet(const std::string& host, const NetworkSubnet& network,
+                                              const std::vector<HostRoute>& routes) {
+  FindingText text;
+  bool conflict = network.overlay;
+  for (const HostRoute& route : routes) {
+    if (!collides(route, network)) continue;
+    // A bridge's own route wins over a summary route, and only hides a part of that range.
+    conflict = conflict || !route.gateway || route.destination.length >= network.subnet.length;
+    if (text.evidence.size() < kMaxRouteLines) text.evidence.push_back(route_line(route));
+  }
+  if (text.evidence.empty()) return std::nullopt;
+  text.summary = "Subnet " + network.subnet.str() + " of network \"" + network.network +
+                 "\" overlaps a route of " + host +
+                 ", so containers cannot reach other hosts in the overlap.";
+  text.remedy = "Remove or narrow the route if it is obsolete. Otherwise ";
+  if (network.network == "bridge") {
+    text.remedy += "set bip in shoald's configuration, stop its containers and restart shoald.";
+  } else if (network.network == "shoal_gwbridge") {
+    text.remedy += "drain the node: the bridge gets another subnet after its last container.";
+  } else {
+    text.remedy += "recreate the network with another `--subnet`.";
+  }
+  return conflict ? warning_finding("route-overlap", std::move(text))
+                  : note_finding("route-overlap", std::move(text));
+}
+
+// Says whether the routes together leave no address of the pool.
+bool covers(std::vector<Prefix> routes, const Prefix& pool) {
+  std::ranges::sort(routes);
+  Ip next = pool.first();
+  for (const Prefix& route : routes) {
+    if (!route.contains(next)) continue;
+    if (route.last() >= pool.last()) return true;
+    next = route.last().plus(1);
+  }
+  return false;
+}
+
+void judge_pools(const std::string& host, const RouteFacts& facts,
+                 const std::vector<HostRoute>& routes, Outcome& out) {
+  std::vector<Prefix> foreign;
+  for (const HostRoute& route : routes) {
+    if (!route.own_link) foreign.push_back(route.destination.network());
+  }
+  const auto evidence = [&routes](const std::vector<Prefix>& pools) {
+    std::vector<std::string> lines;
+    for (const HostRoute& route : routes) {
+      const auto overlaps = [&](const Prefix& pool) { return pool.overlaps(route.destination); };
+      if (route.own_link || std::ranges::none_of(pools, overlaps)) continue;
+      if (lines.size() < kMaxRouteLines) lines.push_back(route_line(route));
+    }
+    return lines;
+  };
+  std::vector<Prefix> local = facts.local_pools;
+  std::erase_if(local, [](const Prefix& pool) { return pool.ip.is_v6(); });
+  const auto covered = [&foreign](const Prefix& pool) { return covers(foreign, pool); };
+  if (!local.empty() && std::ranges::all_of(local, covered)) {
+    out.findings.push_back(warning_finding(
+        "route-overlap",
+        {"The routes of " + host + " cover every address pool for bridge networks.",
+         "Set default-address-pools in shoald's configuration to a range that this host does not "
+         "route, and run `systemctl reload shoald`.",
+         evidence(local)}));
+  }
+  if (!facts.overlay_pool) return;
+  FindingText text{
+      "",
+      "Create the cluster with `shoal init --default-addr-pool CIDR`, and name an unused range.",
+      evidence({*facts.overlay_pool})};
+  if (text.evidence.empty()) return;
+  const std::string pool = facts.overlay_pool->str() + ", the default address pool for overlays";
+  if (covered(*facts.overlay_pool)) {
+    text.summary = "The routes of " + host + " cover " + pool + ".";
+    return out.findings.push_back(warning_finding("route-overlap", std::move(text)));
+  }
+  text.summary = "Routes of " + host + " overlap " + pool + ".";
+  text.remedy =
+      "New networks avoid these routes. Before joining a cluster, check that none of its networks "
+      "uses them: run `shoal network inspect NETWORK` on a manager.";
+  out.findings.push_back(note_finding("route-overlap", std::move(text)));
+}
+
+}  // namespace
+
+std::string as_sentence(std::string text) {
+  if (text.empty()) return text;
+  // These names begin a sentence in lower case.
+  if (!text.starts_with("shoal") && !text.starts_with("containerd")) {
+    text[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(text[0])));
+  }
+  return text.ends_with('.') ? text : text + ".";
+}
+
+std::string and_list(const std::vector<std::string>& items) {
+  std::string out;
+  for (size_t i = 0; i < items.size(); ++i) {
+    if (i > 0) out += i + 1 == items.size() ? " and " : ", ";
+    out += items[i];
+  }
+  return out;
+}
+
+Outcome incomplete(const std::string& host, const std::string& check, const std::string& reason) {
+  return {"not checked",
+          {note_finding("check-incomplete", {"The " + check + " check on " + host + " was skipped.",
+                                             "Run `shoal doctor` again.",
+                                             {as_sentence(reason)}})}};
+}
+
+std::string check_of_warning(const std::string& code) {
+  if (code == "kernel-feature-missing") return "kernel";
+  if (code.ends_with("-table-full") || code.ends_with("-limit")) return "limits";
+  if (code == "containerd-unreachable") return "containerd";
+  if (code.starts_with("firewall-")) return "firewall";
+  if (code == "forwarding-restricted") return "forwarding";
+  if (code == "clock-skew") return "clock";
+  if (code == "manager-disk") return "disk";
+  if (code.starts_with("certificate-") || code == "root-ca-expired") return "certificate";
+  return "health";
+}
+
+diagnose::Finding finding_of_warning(const std::string& host, const HealthWarning& warning) {
+  const bool broken =
+      warning.code.ends_with("-expired") ||
+      is_one_of(warning.code, {"cluster-split", "leader-unreachable", "manager-state-lost"}) ||
+      is_one_of(warning.code, {"manager-diverged", "manager-halted", "manager-stalled"}) ||
+      is_one_of(warning.code,
+                {"address-missing", "clock-skew", "clone-refused", "containerd-unreachable",
+                 "firewall-drops-traffic", "kernel-feature-missing", "local-network",
+                 "manager-disk", "mtu-black-hole", "no-leader", "no-manager", "node-rejected",
+                 "overlay-network", "path-broken", "port-blocked", "quorum-lost", "root-ca-unknown",
+                 "routing-mesh", "tcp-corrupted"});
+  return diagnose::make_finding(broken ? diagnose::Finding::ERROR : diagnose::Finding::WARNING,
+                                warning.code,
+                                {as_sentence("On " + host + ", " + warning.cause),
+                                 as_sentence(warning.remedy),
+                                 {"`shoal status` on " + host + " shows this warning."}});
+}
+
+bool repeats(const HealthWarning& warning, const diagnose::Finding& fresh) {
+  return warning.code == fresh.code() && fresh.severity() != diagnose::Finding::NOTE &&
+         is_one_of(warning.code, {"certificate-expired", "clock-skew", "containerd-unreachable",
+                                  "firewall-drops-traffic", "root-ca-expired"});
+}
+
+Outcome judge_kernel(const std::string& host, const std::string& release,
+                     const std::vector<std::string>& missing,
+                     const std::vector<std::string>& esp_networks) {
+  Outcome out{"Linux " + release + (missing.empty() ? "" : " without " + and_list(missing))};
+  if (esp_networks.empty() || std::ranges::count(missing, "esp") == 0) return out;
+  out.findings.push_back(warning_finding(
+      "kernel-feature-missing",
+      {"The kernel of " + host + " lacks ESP, which network \"" + esp_networks.front() + "\" uses.",
+       "Run `modprobe -a xfrm_user esp4 esp6`, and restart shoald.",
+       {"shoald could not create an ESP state when it started."}}));
+  return out;
+}
+
+Outcome judge_runtime(const std::string& host, const RuntimeFacts& facts) {
+  if (!facts.version.empty()) {
+    Outcome out{"containerd " + facts.version};
+    if (facts.snapshotter_error.empty()) return out;
+    out.findings.push_back(error_finding(
+        "containerd-unreachable",
+        {"containerd on " + host + " has no overlayfs snapshotter, so containers cannot start.",
+         "Run `modprobe overlay`, check that containerd's root is on ext4 or XFS, and run "
+         "`systemctl restart containerd`.",
+         {as_sentence(facts.snapshotter_error)}}));
+    return out;
+  }
+  FindingText text{.evidence = {facts.socket + ": " + facts.error + "."}};
+  if (facts.hangs) {
+    text.summary = "containerd on " + host + " does not answer, so containers cannot start.";
+    text.remedy =
+        "Read `journalctl -u containerd`, then run `systemctl restart containerd`. Containers keep "
+        "running.";
+    return {"no answer", {error_finding("containerd-unreachable", std::move(text))}};
+  }
+  if (facts.expected.empty()) {
+    text.summary = host + " has no containerd, so it can attach namespaces but run no containers.";
+    text.remedy =
+        "To run containers, run `apt-get install containerd runc skopeo` and `systemctl start "
+        "containerd`.";
+    return {"not in use", {note_finding("containerd-unreachable", std::move(text))}};
+  }
+  text.summary = "containerd is not running on " + host + ", so containers cannot start.";
+  text.evidence.push_back(as_sentence(facts.expected));
+  text.remedy =
+      "Run `systemctl start containerd`. If it uses another socket, name that with `shoald "
+      "--containerd`.";
+  return {"not running", {error_finding("containerd-unreachable", std::move(text))}};
+}
+
+Outcome judge_disks(const std::string& host, const std::vector<DiskFacts>& disks) {
+  Outcome out;
+  std::set<uint64_t> reported;
+  const DiskFacts* fullest = nullptr;
+  for (const DiskFacts& disk : disks) {
+    if (fullest == nullptr || disk.free_bytes < fullest->free_bytes) fullest = &disk;
+    std::optional<diagnose::Finding> finding = judge_disk(host, disk);
+    if (finding && reported.insert(disk.device).second) out.findings.push_back(std::move(*finding));
+  }
+  if (fullest != nullptr) out.detail = size_text(fullest->free_bytes) + " free";
+  return out;
+}
+
+Outcome judge_clock(const std::string& host, WallTime now, bool synchronized) {
+  Outcome out{second_text(now) + (synchronized ? ", synchronized" : ", not synchronized by NTP")};
+  if (now >= kEarliestPlausible && now < kLatestPlausible) return out;
+  out.findings.push_back(
+      note_finding("clock-skew", {"The clock of " + host + " shows an implausible date.",
+                                  "Set the clock, for example with `timedatectl set-ntp true`.",
+                                  {"The clock reads " + out.detail + "."}}));
+  return out;
+}
+
+Outcome judge_renewal(const std::string& host, WallTime issued, WallTime expires, WallTime now) {
+  Outcome out{"valid until " + second_text(expires)};
+  // Renewal begins after 80 percent of the validity at the latest.
+  if (now > expires || expires - now > (expires - issued) / 10) return out;
+  out.findings.push_back(warning_finding(
+      "certificate-expiring",
+      {"The certificate of " + host + " expires soon, and its renewal is overdue.",
+       "Check this host's clock and its connection to the managers. shoald then renews the "
+       "certificate by itself.",
+       {"It was issued at " + second_text(issued) + " and expires at " + second_text(expires) + ".",
+        "The clock of " + host + " reads " + second_text(now) + "."}}));
+  return out;
+}
+
+Outcome judge_ports(const std::string& host, const std::vector<HeldPort>& held, bool member) {
+  Outcome out{held.empty() ? "no other program holds a cluster port" : "held by another program"};
+  std::map<std::string, std::vector<HeldPort>> by_holder;
+  for (const HeldPort& port : held) by_holder[port.holder].push_back(port);
+  for (const auto& [holder, ports] : by_holder) {
+    std::vector<std::string> names;
+    FindingText text;
+    for (const HeldPort& port : ports) {
+      names.push_back(port.port);
+      text.evidence.push_back(port.port + " is bound by " + holder + ".");
+    }
+    const bool needed = std::ranges::any_of(ports, &HeldPort::needed);
+    text.summary.append("On ").append(host).append(", ").append(holder).append(" holds ");
+    text.summary += and_list(names) + ", which Shoal needs";
+    text.summary += needed ? "." : " on managers or for encrypted networks.";
+    text.remedy = holder.starts_with("dockerd ")
+                      ? "Docker is in swarm mode. Move its tasks to other hosts, then run `docker "
+                        "swarm leave`."
+                      : "Stop that program, or move it to another port. `ss -tulpn` lists the "
+                        "sockets, and `ip -d link show type vxlan` the VXLAN devices.";
+    if (!member && needed) {
+      text.remedy +=
+          " Alternatively, give Shoal other ports with `--listen-addr`, `--gossip-port` and "
+          "`--data-path-port` of `shoal init`.";
+    }
+    const auto make = needed ? error_finding : member ? note_finding : warning_finding;
+    out.findings.push_back(make("port-in-use", std::move(text)));
+  }
+  return out;
+}
+
+Outcome judge_routes(const std::string& host, const RouteFacts& facts) {
+  std::vector<HostRoute> routes = facts.routes;
+  std::erase_if(routes, [](const HostRoute& route) {
+    return !manager::route_takes_addresses(route.destination);
+  });
+  Outcome out;
+  for (const NetworkSubnet& network : facts.subnets) {
+    if (out.findings.size() == kMaxRouteFindings) break;
+    if (auto found = judge_subnet(host, network, routes)) out.findings.push_back(std::move(*found));
+  }
+  judge_pools(host, facts, routes, out);
+  out.detail = out.findings.empty() ? "no route conflicts with a network" : "routes overlap";
+  return out;
+}
+
+Outcome judge_forwarding(const std::string& host, const ForwardingFacts& facts) {
+  if (!facts.disabled.empty()) {
+    FindingText text{"IP forwarding is disabled on " + host +
+                         ", so containers lose external connectivity and published ports.",
+                     "Run `sysctl -w"};
+    for (const std::string& key : facts.disabled) {
+      text.evidence.push_back("/proc/sys/" + key + " is 0.");
+      text.remedy += " " + as_shell_word(key + "=1");
+    }
+    text.remedy += "`, and correct the file in /etc/sysctl.d or the program that disabled it.";
+    return {"disabled", {error_finding("forwarding-disabled", std::move(text))}};
+  }
+  if (facts.enabled) return {"enabled"};
+  if (facts.may_enable) return {"off until a network needs it"};
+  return {
+      "disabled",
+      {warning_finding(
+          "forwarding-disabled",
+          {"IP forwarding is disabled on " + host + ", and shoald may not enable it.",
+           "Run `sysctl -w net.ipv4.ip_forward=1`, or remove ip-forward from the configuration.",
+           {"/proc/sys/net/ipv4/ip_forward is 0.", "shoald runs with ip-forward = false."}})}};
+}
+
+Outcome judge_upstreams(const std::string& host, const std::vector<UpstreamFacts>& upstreams,
+                        const std::string& source, bool has_default_route) {
+  FindingText text{.remedy =
+                       "Repair the server or the path to its port 53/udp, or name a working "
+                       "server in " +
+                       source + "."};
+  if (upstreams.empty()) {
+    Outcome out{"no upstream is configured"};
+    if (!has_default_route) return out;
+    out.findings.push_back(note_finding(
+        "dns-upstream-dead", {host + " has no DNS upstream, so external names do not resolve.",
+                              "Add a nameserver line to " + source + ".",
+                              {source + " names no usable server."}}));
+    return out;
+  }
+  std::vector<std::string> dead;
+  bool only_unrouted = true;
+  for (const UpstreamFacts& upstream : upstreams) {
+    text.evidence.push_back(upstream.address + ": " +
+                            (upstream.answered ? "answered" : upstream.failure) + ".");
+    if (upstream.answered) continue;
+    dead.push_back(upstream.address);
+    only_unrouted = only_unrouted && upstream.no_route;
+  }
+  const size_t alive = upstreams.size() - dead.size();
+  Outcome out{std::to_string(alive) + " of " + std::to_string(upstreams.size()) +
+              " upstreams answered"};
+  if (dead.empty()) return out;
+  text.summary = (dead.size() == 1 ? "DNS upstream " : "DNS upstreams ") + and_list(dead) + " of " +
+                 host + (dead.size() == 1 ? " does" : " do") + " not answer" +
+                 (alive == 0 ? ", so containers cannot resolve external names." : ".");
+  // An isolated host has no use for upstreams. A server without a route also delays no query.
+  const bool harmless = only_unrouted && (alive > 0 || !has_default_route);
+  const auto make = harmless ? note_finding : alive == 0 ? error_finding : warning_finding;
+  out.findings.push_back(make("dns-upstream-dead", std::move(text)));
+  return out;
+}
+
+}  // namespace shoal::node::host_check

@@ -1,0 +1,227 @@
+#include "diagnose/why/targets.h"
+
+#include <algorithm>
+#include <future>
+#include <set>
+
+#include "diagnose/doctor/port_probe.h"
+#include "diagnose/why/party.h"
+
+namespace shoal::api::why {
+namespace {
+
+uint64_t growth(uint64_t before, uint64_t after) { return after > before ? after - before : 0; }
+
+// Returns the transport of the workload's endpoint that has `address`, or "" if it is unknown.
+std::string transport_at(const std::optional<Located>& located, const std::string& address) {
+  if (!located || !located->unexamined.empty()) return "";
+  for (const agent::WorkloadEndpoint& endpoint : located->workload.endpoints()) {
+    for (const std::string& each : endpoint.addresses()) {
+      if (without_length(each) != address) continue;
+      return endpoint.encryption().empty() ? "vxlan" : endpoint.encryption();
+    }
+  }
+  return "";
+}
+
+std::optional<Finding> probe_between(const Directory& directory, const std::string& one,
+                                     const std::string& other, agent::ProbeKind kind) {
+  if (!directory.has_leader() || !directory.down_evidence(other).empty()) return std::nullopt;
+  Caller caller = directory.caller();
+  const Result<PortVerdict> verdict =
+      probe_port(caller, {one, directory.hostname(one)}, {other, directory.hostname(other)}, kind);
+  return verdict ? verdict->finding : std::nullopt;
+}
+
+}  // namespace
+
+std::vector<std::string> choose_backends(const Directory& directory,
+                                         std::vector<std::string> addresses) {
+  std::ranges::sort(addresses);
+  addresses.erase(std::unique(addresses.begin(), addresses.end()), addresses.end());
+  if (addresses.size() <= kMaxBackends) return addresses;
+  std::map<std::string, std::string> nodes;  // by address
+  for (const Catalog::Service& service : directory.catalog().services()) {
+    for (const Catalog::Backend& backend : service.backends()) {
+      for (const std::string& each : backend.addresses()) nodes[each] = backend.node_id();
+    }
+  }
+  std::map<std::string, size_t> seen;  // by node
+  std::multimap<size_t, std::string> ranked;
+  for (const std::string& address : addresses) ranked.emplace(seen[nodes[address]]++, address);
+  addresses.clear();
+  for (const auto& [rank, address] : ranked) {
+    if (addresses.size() < kMaxBackends) addresses.push_back(address);
+  }
+  return addresses;
+}
+
+std::optional<Finding> find_gossip_fault(const Directory& directory, const std::string& one,
+                                         const std::string& other) {
+  const auto probe = [&](agent::ProbeKind kind) {
+    return probe_between(directory, one, other, kind);
+  };
+  auto tcp = std::async(std::launch::async, probe, agent::GOSSIP_TCP);
+  std::optional<Finding> fault = probe(agent::GOSSIP_UDP);
+  std::optional<Finding> tcp_fault = tcp.get();
+  if (!fault) return tcp_fault;
+  if (tcp_fault) fault->add_evidence(tcp_fault->summary());
+  return fault;
+}
+
+void Targets::add(const agent::DestinationTrace& trace, bool on_overlay, std::string endpoint_id) {
+  End end{from_node_, std::move(endpoint_id)};
+  if (on_overlay) {
+    const Catalog::Node* const vtep = directory_.node_at(trace.vtep());
+    end.node_id = directory_.node_of_endpoint(trace.flow().address())
+                      .value_or(vtep != nullptr ? vtep->id() : from_node_);
+  }
+  legs_.push_back({.source_node = directory_.hostname(from_node_),
+                   .trace = trace,
+                   .crosses_underlay = end.node_id != from_node_});
+  ends_.push_back(std::move(end));
+}
+
+void Targets::start(const std::string& transport) {
+  agent::CheckPathsRequest request;
+  request.set_transport(transport);
+  std::set<std::string> peers;
+  for (const End& end : ends_) {
+    if (end.node_id != from_node_) peers.insert(end.node_id);
+  }
+  request.mutable_peer_ids()->Add(peers.begin(), peers.end());
+  if (!peers.empty()) paths_ = directory_.ask(from_node_, rpc::kCheckPaths, request, kProbeTimeout);
+
+  describe();
+  std::vector<size_t> running;
+  for (size_t i = 0; i < legs_.size(); ++i) {
+    const std::optional<Located>& located = ends_[i].workload;
+    if (located && located->runs()) running.push_back(i);
+  }
+  for (auto& [i, answer] : trace(running)) {
+    if (answer) {
+      legs_[i].arrival = std::move(*answer);
+    } else {
+      legs_[i].unexamined = answer.error().message;
+    }
+  }
+  probe_control_ports();
+}
+
+// Only the first failing leg becomes the cause, so one probe is enough.
+void Targets::probe_control_ports() {
+  for (size_t i = 0; i < legs_.size(); ++i) {
+    Leg& leg = legs_[i];
+    const bool entry = lacks_peer_entry(leg);
+    if (!entry && !lacks_keys(leg)) continue;
+    leg.blocked_control_port =
+        entry ? find_gossip_fault(directory_, from_node_, ends_[i].node_id)
+              : probe_between(directory_, from_node_, ends_[i].node_id, agent::TUNNEL_UDP);
+    if (leg.blocked_control_port) {
+      leg.blocked_control_port->add_evidence(
+          entry ? "Gossip carries the neighbor and FDB entries, and one of them is missing."
+                : "The nodes agree on their ESP keys over that port, and the keys are missing.");
+    }
+    return;
+  }
+}
+
+void Targets::describe() {
+  std::vector<Pending<agent::DescribeWorkloadResponse>> answers;
+  for (size_t i = 0; i < legs_.size(); ++i) {
+    agent::DescribeWorkloadRequest request;
+    request.set_reference(ends_[i].endpoint_id);
+    if (request.reference().empty()) request.set_address(legs_[i].trace.flow().address());
+    answers.push_back(
+        directory_.ask(ends_[i].node_id, rpc::kDescribeWorkload, request, kReadTimeout));
+  }
+  for (size_t i = 0; i < legs_.size(); ++i) {
+    Leg& leg = legs_[i];
+    End& end = ends_[i];
+    const auto answer = answers[i].get();
+    if (answer && !answer->workloads().empty()) {
+      const Located located{end.node_id, answer->workloads(0)};
+      leg.target = label_of(located.workload);
+      if (!located.runs()) leg.stopped = not_running(directory_, located, "destination");
+      end.workload = located;
+    } else if (!answer) {
+      leg.unexamined = answer.error().message;
+      leg.node_silent = directory_.means_silence(answer.error());
+    } else if (leg.crosses_underlay) {
+      leg.unexamined = "no workload on that node has the address at present";
+    } else {
+      continue;
+    }
+    leg.target_node = directory_.hostname(end.node_id);
+    const std::string down = directory_.down_evidence(end.node_id);
+    if (!down.empty()) leg.if_silent = node_down(leg.target_node, leg.trace.flow().address(), down);
+  }
+}
+
+std::map<size_t, Result<agent::TraceTargetResponse>> Targets::trace(
+    const std::vector<size_t>& wanted) const {
+  std::map<size_t, Pending<agent::TraceTargetResponse>> pending;
+  for (const size_t i : wanted) {
+    const std::optional<Located>& located = ends_[i].workload;
+    if (!located) continue;
+    agent::TraceTargetRequest request;
+    request.set_handle(located->workload.handle());
+    *request.mutable_flow() = legs_[i].trace.flow();
+    request.set_source_address(legs_[i].trace.source_address());
+    pending.emplace(i, directory_.ask(ends_[i].node_id, rpc::kTraceTarget, request, kReadTimeout));
+  }
+  std::map<size_t, Result<agent::TraceTargetResponse>> out;
+  for (auto& [i, answer] : pending) out.emplace(i, answer.get());
+  return out;
+}
+
+void Targets::finish(const std::vector<agent::DestinationTrace>& probes) {
+  for (size_t i = 0; i < probes.size() && i < legs_.size(); ++i) legs_[i].trace = probes[i];
+  count_arrivals();
+  add_paths();
+}
+
+// A target's counters tell whether the packets of a silent probe arrived.
+void Targets::count_arrivals() {
+  std::vector<size_t> silent;
+  for (size_t i = 0; i < legs_.size(); ++i) {
+    const agent::DestinationTrace& probes = legs_[i].trace;
+    if (legs_[i].arrival && (probes.connect().outcome() == agent::ProbeResult::TIMED_OUT ||
+                             probes.ping().outcome() == agent::ProbeResult::TIMED_OUT)) {
+      silent.push_back(i);
+    }
+  }
+  for (const auto& [i, answer] : trace(silent)) {
+    Leg& leg = legs_[i];
+    if (!answer || !leg.arrival) continue;
+    const agent::ReceiveCounters& before = leg.arrival->totals();
+    const agent::ReceiveCounters& after = answer->totals();
+    leg.checksum_errors += growth(before.tcp_checksum_errors(), after.tcp_checksum_errors());
+    if (leg.crosses_underlay) {
+      leg.checksum_errors +=
+          growth(before.host_udp_checksum_errors(), after.host_udp_checksum_errors());
+    }
+    leg.echo_arrived = after.echo_requests() > before.echo_requests();
+  }
+}
+
+void Targets::add_paths() {
+  if (!paths_) return;
+  const Result<agent::CheckPathsResponse> paths = paths_->get();
+  for (size_t i = 0; i < legs_.size(); ++i) {
+    Leg& leg = legs_[i];
+    if (!leg.crosses_underlay) continue;
+    leg.path_unknown =
+        paths ? leg.source_node + " has no endpoint of " + leg.target_node + " to probe"
+              : paths.error().message;
+    if (!paths) continue;
+    const std::string transport = transport_at(ends_[i].workload, leg.trace.flow().address());
+    for (const agent::PathCheck& check : paths->checks()) {
+      if (check.path().peer_id() != ends_[i].node_id) continue;
+      const bool guess = transport.empty() && (!leg.path || check.path().transport() == "vxlan");
+      if (guess || check.path().transport() == transport) leg.path = check;
+    }
+  }
+}
+
+}  // namespace shoal::api::why

@@ -1,0 +1,219 @@
+#include "diagnose/why/walk.h"
+
+#include <algorithm>
+#include <set>
+
+#include "diagnose/why/destination.h"
+#include "diagnose/why/targets.h"
+
+namespace shoal::api::why {
+namespace {
+
+using agent::DestinationTrace;
+using agent::TraceSourceResponse;
+
+class Walk {
+ public:
+  Walk(const Directory& directory, const Located& source, const Destination& destination)
+      : directory_(directory),
+        source_(source),
+        from_(party_of(directory, source)),
+        destination_(destination) {}
+
+  Result<Report> run() {
+    if (!source_.runs()) {
+      add_hop(out_, not_running(directory_, source_, "source"));
+      return std::move(out_);
+    }
+    Resolution resolution = SHOAL_TRY(resolve_destination(directory_, source_, destination_));
+    if (resolution.report.has_cause()) return std::move(resolution.report);
+    if (resolution.addresses.empty()) {
+      add_hop(out_, at_node(unknown_name(directory_, destination_.name,
+                                         {"The destination has no address at present."}),
+                            from_.node));
+      return std::move(out_);
+    }
+    total_ = resolution.addresses.size();
+    addresses_ = choose_backends(directory_, std::move(resolution.addresses));
+    TraceSourceResponse state = SHOAL_TRY(trace(addresses_, false).get());
+    if (state.destinations().empty()) return data_loss("the source's node traced no destination");
+    add_network_hop(state.destinations(0));
+    append_report(out_, resolution.report);
+
+    const Catalog::Service* const service = directory_.service_with_vip(addresses_.front());
+    const bool unserved = service != nullptr && service->backends().empty() &&
+                          membership(addresses_.front()) != nullptr;
+    if (state.destinations(0).vip() || unserved) {
+      if (!enter_vip(state.destinations(0))) return std::move(out_);
+      state = SHOAL_TRY(trace(addresses_, false).get());
+    } else if (membership(addresses_.front()) == nullptr) {
+      // A client needs only one of an external name's addresses.
+      addresses_.resize(1);
+      total_ = 1;
+    }
+    SHOAL_TRY(probe(state));
+    return std::move(out_);
+  }
+
+ private:
+  Pending<TraceSourceResponse> trace(const std::vector<std::string>& addresses, bool probes) const {
+    agent::TraceSourceRequest request;
+    request.set_handle(source_.workload.handle());
+    request.set_skip_probes(!probes);
+    for (const std::string& address : addresses) {
+      *request.add_destinations() = make_flow(address, destination_.port, destination_.udp);
+    }
+    return directory_.ask(source_.node_id, rpc::kTraceSource, request, kSourceTimeout);
+  }
+
+  // Returns the source's network whose subnets hold the address.
+  const Membership* membership(const std::string& address) const {
+    const auto found = std::ranges::find_if(
+        from_.networks, [&](const Membership& each) { return is_within(each.subnets, address); });
+    return found == from_.networks.end() ? nullptr : &*found;
+  }
+
+  std::string transport(const Membership* network) const {
+    for (const agent::WorkloadEndpoint& endpoint : source_.workload.endpoints()) {
+      if (network == nullptr || endpoint.network_id() != network->id) continue;
+      return endpoint.encryption().empty() ? "vxlan" : endpoint.encryption();
+    }
+    return "";
+  }
+
+  void add_network_hop(const DestinationTrace& first) {
+    const std::string& address = first.flow().address();
+    const Catalog::Service* const service = directory_.service_with_vip(address);
+    if (service != nullptr) out_.set_destination("service " + service->name());
+    const Membership* const network = membership(address);
+    if (network == nullptr) return;
+    add_hop(out_, at_node(passed_hop("network", address + " is on the source's " + network->driver +
+                                                    " network " + network->name),
+                          from_.node));
+  }
+
+  // Replaces the addresses with the VIP's backends. Returns false if the path ends here.
+  bool enter_vip(const DestinationTrace& vip) {
+    vip_ = vip.flow().address();
+    const Catalog::Service* const service = directory_.service_with_vip(vip_);
+    const bool unhealthy =
+        vip.backends().empty() && service != nullptr && service->backends().empty();
+    for (const Hop& hop : vip.hops()) {
+      if (!unhealthy || hop.name() != "vip") add_hop(out_, hop);
+    }
+    if (unhealthy) add_hop(out_, at_node(no_healthy_task(directory_, *service), from_.node));
+    if (vip.backends().empty() && !out_.has_cause()) {
+      add_hop(out_, at_node(failed_hop("backends",
+                                       unexplained("The VIP " + vip_ + " has no backend.",
+                                                   {"Its nftables map is empty."}, {from_.node})),
+                            from_.node));
+    }
+    total_ = std::set(vip.backends().begin(), vip.backends().end()).size();
+    addresses_ = choose_backends(directory_, {vip.backends().begin(), vip.backends().end()});
+    return !out_.has_cause();
+  }
+
+  Status probe(const TraceSourceResponse& state) {
+    std::vector<std::string> probed = addresses_;
+    // A VIP answers no ping.
+    const bool connects_to_vip = !vip_.empty() && destination_.port != 0 && !destination_.udp;
+    if (connects_to_vip) probed.push_back(vip_);
+    Pending<TraceSourceResponse> pending = trace(probed, true);
+
+    const Membership* const network = membership(addresses_.front());
+    Targets targets(directory_, source_.node_id);
+    for (const DestinationTrace& each : state.destinations()) {
+      if (targets.legs().size() == addresses_.size()) break;
+      const Membership* const on = membership(each.flow().address());
+      targets.add(each, on != nullptr && on->driver == "overlay");
+    }
+    targets.start(transport(network));
+    const TraceSourceResponse probes = SHOAL_TRY(pending.get());
+    if (static_cast<size_t>(probes.destinations_size()) != probed.size()) {
+      return data_loss("the source's node probed too few destinations");
+    }
+    targets.finish({probes.destinations().begin(), probes.destinations().end()});
+
+    std::vector<Leg>& legs = targets.legs();
+    for (size_t i = 0; i < legs.size(); ++i) {
+      legs[i].checksum_errors += probes.tcp_checksum_errors();
+      if (legs[i].crosses_underlay) legs[i].checksum_errors += probes.host_udp_checksum_errors();
+      if (!legs[i].if_silent) legs[i].if_silent = explain_silence(legs[i], targets.workload(i));
+    }
+    if (total_ > legs.size()) {
+      add_hop(out_, at_node(skipped_hop("backends", "only " + std::to_string(legs.size()) + " of " +
+                                                        std::to_string(total_) + " are examined"),
+                            from_.node));
+    }
+    append_report(out_, judge_backends(legs));
+    if (connects_to_vip) add_vip_connection(*probes.destinations().rbegin());
+    if (out_.destination().empty() && legs.size() == 1 && !legs[0].target.empty()) {
+      out_.set_destination(legs[0].target + " on " + legs[0].target_node);
+    }
+    if (legs.size() == 1 && legs[0].target_node.empty()) explain_external(legs[0]);
+    return ok_status();
+  }
+
+  // Returns the hop that explains why an address may not answer at all.
+  std::optional<Hop> explain_silence(const Leg& leg, const std::optional<Located>& target) const {
+    const std::string& address = leg.trace.flow().address();
+    if (membership(address) != nullptr) return std::nullopt;
+    if (!target) return known_elsewhere(directory_, from_, address);
+    // The host itself is on all of its bridges.
+    if (from_.network_mode == "host") return std::nullopt;
+    return unreachable_address(from_, party_of(directory_, *target), address);
+  }
+
+  void add_vip_connection(const DestinationTrace& vip) {
+    const std::string outcome = flow_text(vip.flow()) + " " + outcome_text(vip.connect());
+    Hop hop = at_node(passed_hop("connection", "TCP to the VIP " + outcome), from_.node);
+    if (vip.connect().outcome() != agent::ProbeResult::ANSWERED) {
+      hop.set_result(Hop::FAILED);
+      *hop.mutable_finding() =
+          unexplained("The connection to the VIP " + outcome + ", and no examined hop explains it.",
+                      {std::to_string(addresses_.size()) + " of " + std::to_string(total_) +
+                       " backends were examined, and they accept direct connections."},
+                      {from_.node});
+    }
+    add_hop(out_, std::move(hop));
+  }
+
+  // A failed address without a workload may be a node's, or an upstream server's wildcard answer.
+  void explain_external(const Leg& leg) {
+    const std::string code = out_.cause().code();
+    if (code != "connection-failed" && code != "nothing-listening") return;
+    const std::string& address = leg.trace.flow().address();
+    if (destination_.port != 0 && directory_.node_at(address) != nullptr) {
+      Destination published = destination_;
+      static_cast<Reference&>(published) = {.name = address, .address = *Ip::parse(address)};
+      const Result<Report> beyond = walk_from_outside(directory_, std::nullopt, published);
+      if (!beyond || !beyond->has_cause()) return;
+      out_.clear_cause();
+      append_report(out_, *beyond);
+    } else if (!destination_.address) {
+      std::optional<Hop> elsewhere = known_elsewhere(directory_, from_, destination_.name);
+      if (!elsewhere) return;
+      elsewhere->mutable_finding()->add_evidence("The name resolves to " + address + " instead.");
+      out_.clear_cause();
+      add_hop(out_, std::move(*elsewhere));
+    }
+  }
+
+  const Directory& directory_;
+  const Located& source_;
+  const Party from_;
+  const Destination& destination_;
+  std::string vip_;
+  std::vector<std::string> addresses_;  // those that are examined
+  size_t total_ = 0;                    // including the others
+  Report out_;
+};
+
+}  // namespace
+
+Result<Report> walk_from_workload(const Directory& directory, const Located& source,
+                                  const Destination& destination) {
+  return Walk(directory, source, destination).run();
+}
+
+}  // namespace shoal::api::why
