@@ -72,33 +72,33 @@ TEST_F(DatagramsTest, WhatIsRefusedIsCountedAndHoldsNothingUp) {
   EXPECT_EQ(received[1].packet.size(), kMaxDatagram);
 }
 
-TEST(RateLimit, EachAddressHasItsOwnShare) {
-  RateLimit limit(7);
+TEST(SourceRateLimit, EachAddressHasItsOwnShare) {
+  SourceRateLimit limit(7);
   Instant now{1'000'000'000};
   const auto admitted = [&](uint32_t from, size_t packets) {
     size_t count = 0;
     for (size_t i = 0; i < packets; ++i) count += limit.admit(Ip::v4(from), now) ? 1 : 0;
     return count;
   };
-  EXPECT_EQ(admitted(1, 10'000), RateLimit::kBurst);
+  EXPECT_EQ(admitted(1, 10'000), SourceRateLimit::kBurst);
   EXPECT_EQ(admitted(2, 100), 100U) << "a flood is its sender's alone";
   size_t in_a_second = 0;
   for (int i = 0; i < 10'000; ++i) {
     now = now + std::chrono::microseconds(100);
     in_a_second += admitted(1, 1);
   }
-  EXPECT_NEAR(static_cast<double>(in_a_second), RateLimit::kPerSecond, 2);
+  EXPECT_NEAR(static_cast<double>(in_a_second), SourceRateLimit::kPerSecond, 2);
   now = now + std::chrono::seconds(60);
-  EXPECT_EQ(admitted(1, 10'000), RateLimit::kBurst) << "and never more than that";
+  EXPECT_EQ(admitted(1, 10'000), SourceRateLimit::kBurst) << "and never more than that";
 }
 
-TEST(RateLimit, ManyForgedAddressesShareOne) {
-  RateLimit limit(7);
+TEST(SourceRateLimit, ManyForgedAddressesShareOne) {
+  SourceRateLimit limit(7);
   Instant now{1'000'000'000};
   size_t count = 0;
   for (uint32_t from = 0; from < 200'000; ++from) count += limit.admit(Ip::v4(from), now) ? 1 : 0;
-  EXPECT_LE(count, RateLimit::kPlaces + RateLimit::kSharedPerSecond);
-  EXPECT_GT(count, RateLimit::kPlaces / 2);
+  EXPECT_LE(count, SourceRateLimit::kPlaces + SourceRateLimit::kSharedPerSecond);
+  EXPECT_GT(count, SourceRateLimit::kPlaces / 2);
   now = now + std::chrono::seconds(3);
   EXPECT_TRUE(limit.admit(Ip::v4(0xc0000201), now)) << "places come free again";
 }

@@ -147,7 +147,7 @@ class Driver : public std::enable_shared_from_this<Driver> {
   HostPort bound_;
   HostPort advertised_;
   Datagrams datagrams_;
-  RateLimit rate_limit_;
+  SourceRateLimit rate_limit_;
   Streams streams_;
   std::unique_ptr<Timer> timer_;
   std::function<void()> left_;

@@ -413,7 +413,7 @@ TEST(Gossip, OneAddressCannotTakeAllTheWork) {
   }
   EXPECT_GT(limited(), 0U);
   EXPECT_GE(target.on([&] { return target.gossip_->counters().drops(DropReason::kForged); }),
-            RateLimit::kBurst);
+            SourceRateLimit::kBurst);
   nodes[1]->put("during", "x");
   EXPECT_TRUE(target.eventually([&] { return target.seen_.entries.size() == 1; }, seconds(1)));
   EXPECT_EQ(target.on([&] { return target.gossip_->counters().failures; }), 0U);

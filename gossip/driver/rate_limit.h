@@ -1,5 +1,5 @@
-// RateLimit: how many datagrams of one source address are worth opening. A token bucket each, in a
-// fixed table: what a flood costs is one hash and one subtraction per packet, and no memory.
+// SourceRateLimit: how many datagrams of one source address are worth opening. A token bucket each,
+// in a fixed table: what a flood costs is one hash and one subtraction per packet, and no memory.
 //
 // Addresses that share a place share its bucket only when the one there is in use: a bucket that
 // has filled up again says nothing and is taken over. So a flood from one address does not touch
@@ -9,11 +9,11 @@
 #include <vector>
 
 #include "base/types/ip.h"
-#include "base/types/time.h"
+#include "base/types/rate_limit.h"
 
 namespace shoal::gossip {
 
-class RateLimit {
+class SourceRateLimit {
  public:
   // A mass change of a cluster sends one node some hundreds per second of each peer.
   static constexpr uint64_t kPerSecond = 2000;
@@ -25,7 +25,7 @@ class RateLimit {
   static constexpr size_t kProbes = 4;
 
   // `seed`: of the places, so that nobody outside can aim at an address's.
-  explicit RateLimit(uint64_t seed) : seed_(seed), buckets_(kPlaces) {}
+  explicit SourceRateLimit(uint64_t seed) : seed_(seed), buckets_(kPlaces) {}
 
   bool admit(const Ip& from, Instant now);
 
@@ -33,16 +33,14 @@ class RateLimit {
   struct Bucket {
     Ip ip;
     bool used = false;
-    Instant since;
-    uint64_t tokens = 0;  // at `since`
+    RateLimit limit{kPerSecond, kBurst};
   };
 
   Bucket* find(const Ip& from, Instant now);
-  static bool take(Bucket& bucket, uint64_t per_second, uint64_t burst, Instant now);
 
   uint64_t seed_;
   std::vector<Bucket> buckets_;
-  Bucket shared_{{}, true, {}, kSharedPerSecond};
+  RateLimit shared_{kSharedPerSecond, kSharedPerSecond};
 };
 
 }  // namespace shoal::gossip

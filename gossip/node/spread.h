@@ -29,9 +29,9 @@
 #include <vector>
 
 #include "base/types/deadlines.h"
+#include "base/types/rate_limit.h"
 #include "gossip/node/recent_events.h"
 #include "gossip/node/send_queue.h"
-#include "gossip/node/token_bucket.h"
 #include "gossip/wire/codec.h"
 
 namespace shoal::gossip {
@@ -192,9 +192,9 @@ class Spread : public Seen {
   size_t packet_room_;
 
   SendQueue queue_;
-  TokenBucket packets_;
-  TokenBucket bytes_;
-  TokenBucket broadcasts_;
+  RateLimit packets_;
+  RateLimit bytes_;
+  RateLimit broadcasts_;
   Instant last_flush_{INT64_MIN / 2};
 
   RecentEvents recent_;

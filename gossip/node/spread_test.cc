@@ -31,18 +31,6 @@ EntryEvent event_of(const NodeId& owner, uint64_t sequence, size_t size = 20) {
   return {kNet, owner, 1, sequence, false, "key" + std::to_string(sequence), Bytes(size)};
 }
 
-TEST(TokenBucket, GivesTheRateAndTheBurstAndIsReadyWhenItSays) {
-  TokenBucket bucket(1000, 50);
-  Instant now = kBegin;
-  double taken = 0;
-  for (; now < kBegin + seconds(10); now = std::max(now + milliseconds(1), bucket.ready())) {
-    bucket.refill(now);
-    ASSERT_FALSE(bucket.empty());
-    for (; !bucket.empty(); taken += 7) bucket.take(7);
-  }
-  EXPECT_NEAR(taken, 10'050, 20);
-}
-
 // Peers that do not exist, in the numbers a test likes.
 class Crowd final : public Spread::Audience {
  public:

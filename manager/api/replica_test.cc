@@ -4,7 +4,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/types/rate_limit.h"
 #include "manager/control/commands.h"
 
 namespace shoal::manager {
@@ -164,19 +163,6 @@ TEST_F(ReplicaTest, ARetryIsRefusedOnlyBehindItsFirstTry) {
       },
       [&](Result<Answer> result) { answer = std::move(result); });
   EXPECT_EQ(answer.error().code, ErrorClass::kNotFound);
-}
-
-TEST(RateLimit, ABurstAndThenTheRate) {
-  RateLimit limit(10, 3);
-  Instant now{1'000'000'000};
-  for (int i = 0; i < 3; ++i) EXPECT_TRUE(limit.allow(now));
-  EXPECT_FALSE(limit.allow(now));
-  now = now + std::chrono::milliseconds(100);
-  EXPECT_TRUE(limit.allow(now));
-  EXPECT_FALSE(limit.allow(now));
-  now = now + std::chrono::hours(1);
-  for (int i = 0; i < 3; ++i) EXPECT_TRUE(limit.allow(now));
-  EXPECT_FALSE(limit.allow(now)) << "never more than the burst";
 }
 
 }  // namespace

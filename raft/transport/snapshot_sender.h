@@ -17,8 +17,8 @@
 #include <thread>
 
 #include "base/runtime/strand.h"
+#include "base/types/rate_limit.h"
 #include "proto/raft.grpc.pb.h"
-#include "raft/transport/token_bucket.h"
 #include "raft/types.h"
 
 namespace shoal::raft {
@@ -34,13 +34,13 @@ class SendRate {
   explicit SendRate(Clock& clock) : clock_(clock) {}
   Duration take(uint64_t bytes) {
     const std::lock_guard lock(mutex_);
-    return bucket_.take(clock_.now(), bytes);
+    return bucket_.reserve(clock_.now(), static_cast<double>(bytes));
   }
 
  private:
   Clock& clock_;
   std::mutex mutex_;  // guards bucket_
-  TokenBucket bucket_{kSnapshotBytesPerSecond, kSnapshotBurstBytes};
+  RateLimit bucket_{kSnapshotBytesPerSecond, kSnapshotBurstBytes};
 };
 
 class SnapshotSender {

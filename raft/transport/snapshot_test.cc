@@ -3,7 +3,6 @@
 
 #include "proto/raft.grpc.pb.h"
 #include "raft/transport/test_members.h"
-#include "raft/transport/token_bucket.h"
 #include "raft/transport/wire.h"
 
 namespace shoal::raft {
@@ -197,18 +196,6 @@ TEST(Transport, AVersionInCommonIsEnough) {
   EXPECT_EQ(sender.send({offer}), grpc::StatusCode::UNIMPLEMENTED) << "it speaks nothing older";
   offer.mutable_offer()->mutable_hello()->set_oldest_version(kProtocolVersion);
   EXPECT_EQ(sender.send({offer}), grpc::StatusCode::OK);
-}
-
-TEST(TokenBucket, LetsABurstGoAndThenKeepsTheRate) {
-  TokenBucket bucket(1000, 500);
-  Instant now = Instant() + std::chrono::seconds(1);
-  EXPECT_EQ(bucket.take(now, 500), Duration::zero());
-  EXPECT_EQ(bucket.take(now, 250), std::chrono::milliseconds(250));
-  now = now + std::chrono::milliseconds(250);
-  EXPECT_EQ(bucket.take(now, 100), std::chrono::milliseconds(100));
-  now = now + std::chrono::hours(1);
-  EXPECT_EQ(bucket.take(now, 500), Duration::zero()) << "no more than a burst is saved up";
-  EXPECT_EQ(bucket.take(now, 1), std::chrono::milliseconds(1));
 }
 
 }  // namespace
