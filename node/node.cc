@@ -9,6 +9,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "diagnose/observe/agent.h"
+#include "diagnose/routes.h"
 #include "manager/security/data_key.h"
 #include "model/ingress.h"
 #include "model/security/x509.h"
@@ -102,12 +103,15 @@ void Node::start_containers() {
       std::make_unique<worker::Containers>(std::move(places), attachments_.for_containers());
   backend_ = std::make_unique<api::Backend>(
       *this, router_, *containers_, api::ExternalContext{strand_, clock_, parts_, paths_.run_dir},
-      [this](api::BlockingRoutes& routes) {
+      [this](api::BlockingRoutes& routes, api::BlockingRoutes& diagnoses) {
         const auto parts = [this] {
           return RunningParts{view_ ? &*view_ : nullptr, host_view_, worker_view_, manager_view_};
         };
         add_agent_routes(routes, {paths_, config_, strand_, clock_, rng_, *containers_, parts,
                                   [this] { return health_warnings(); }, missing_.names});
+        api::add_doctor_route(diagnoses);
+        api::add_why_route(diagnoses);
+        api::add_overview_route(diagnoses);
       });
 }
 

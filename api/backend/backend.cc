@@ -5,7 +5,6 @@
 #include "api/backend/cluster_router.h"
 #include "api/backend/event_streams.h"
 #include "api/backend/registry_routes.h"
-#include "diagnose/routes.h"
 #include "manager/backup/backup.h"
 #include "proto/resources.pb.h"
 #include "worker/runtime/containers.h"
@@ -13,8 +12,7 @@
 namespace shoal::api {
 
 Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& runtime,
-                 const ExternalContext& external,
-                 const std::function<void(BlockingRoutes&)>& add_agent_routes)
+                 const ExternalContext& external, const AddDiagnostics& add_diagnostics)
     : cluster_(cluster) {
   add_lifecycle_routes(routes_, node);
   add_container_routes(routes_, runtime);
@@ -34,10 +32,7 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
                       std::bind_front(&ClusterRouter::stored_credentials, &cluster)});
   add_system_routes(routes_, *this, describe_runtime(runtime));
   add_describe_image_route(routes_, runtime);
-  add_agent_routes(agents_);
-  add_doctor_route(diagnoses_);
-  add_why_route(diagnoses_);
-  add_overview_route(diagnoses_);
+  add_diagnostics(agents_, diagnoses_);
   for (const rpc::MethodInfo& method : rpc::kMethods) {
     const Routes::Route& route = routes_[method.id];
     const bool for_cluster = std::string_view(method.name).starts_with(rpc::kClusterPrefix);
