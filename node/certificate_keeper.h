@@ -18,8 +18,8 @@
 
 #include "base/runtime/health.h"
 #include "base/types/backoff.h"
+#include "diagnose/verdict/host/clock_diagnosis.h"
 #include "node/certificates.h"
-#include "node/clock_diagnosis.h"
 #include "node/identity.h"
 
 namespace shoal::node {

@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "base/ports/ports.h"
+#include "diagnose/verdict/host/clock_diagnosis.h"
 #include "model/objects.h"
 #include "model/security/credentials.h"
 #include "model/security/x509.h"
-#include "node/clock_diagnosis.h"
 
 namespace shoal::node {
 

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/runtime/log.h"
-#include "node/host.h"
+#include "diagnose/observe/host.h"
 #include "vxlan/netlink/dump.h"
 #include "worker/host/hostnet/forwarding_claim.h"
 

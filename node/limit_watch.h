@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/runtime/health.h"
-#include "node/kernel_limits.h"
+#include "diagnose/verdict/host/kernel_limits.h"
 
 namespace shoal::node {
 

@@ -6,8 +6,8 @@
 #include <future>
 
 #include "base/runtime/log.h"
+#include "diagnose/observe/host.h"
 #include "diagnose/verdict/trace/subject.h"
-#include "node/host.h"
 #include "raft/transport/link.h"
 
 namespace shoal::node {

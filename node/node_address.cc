@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "base/runtime/log.h"
-#include "node/host.h"
+#include "diagnose/observe/host.h"
 #include "node/host_watch.h"
 #include "node/node.h"
 

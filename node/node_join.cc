@@ -3,10 +3,10 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "diagnose/observe/host.h"
 #include "manager/security/token.h"
 #include "model/wire/common_wire.h"
 #include "node/certificates.h"
-#include "node/host.h"
 #include "node/node.h"
 
 namespace shoal::node {

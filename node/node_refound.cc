@@ -3,6 +3,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "diagnose/observe/host.h"
 #include "diagnose/verdict/trace/subject.h"
 #include "manager/backup/backup.h"
 #include "manager/recovery/salvage.h"
@@ -10,7 +11,6 @@
 #include "manager/wire/store_wire.h"
 #include "model/security/x509.h"
 #include "model/wire/common_wire.h"
-#include "node/host.h"
 #include "node/host_watch.h"
 #include "node/node.h"
 

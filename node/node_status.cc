@@ -1,8 +1,8 @@
 // status: what this node knows of itself and the cluster; see node.h.
 #include "base/version/version.h"
+#include "diagnose/observe/dropped_frames.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/health_wire.h"
-#include "node/dropped_frames.h"
 #include "node/node.h"
 #include "worker/kernel/guard.h"
 

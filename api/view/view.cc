@@ -22,7 +22,8 @@ std::string join(const Value& array, const char* separator) {
   return out;
 }
 
-// Returns a line for each endpoint whose frames the node has dropped (node/dropped_frames.h).
+// Returns a line for each endpoint whose frames the node has dropped
+// (diagnose/observe/dropped_frames.h).
 std::string dropped_frames_text(const control::StatusResponse& status) {
   const std::map<std::string, uint64_t> sorted(status.counters().begin(), status.counters().end());
   std::string out;

@@ -3,8 +3,8 @@
 #include <netinet/tcp.h>
 
 #include "base/codec/unicode.h"
+#include "diagnose/observe/host.h"
 #include "diagnose/observe/host/checks.h"
-#include "node/host.h"
 #include "vxlan/crypt/node_tunnel.h"
 #include "vxlan/filter/foreign_check.h"
 #include "worker/host/local/book.h"

@@ -2,9 +2,9 @@
 #include <stop_token>
 
 #include "base/codec/unicode.h"
+#include "diagnose/observe/host.h"
 #include "diagnose/observe/host/checks.h"
 #include "node/certificates.h"
-#include "node/host.h"
 #include "vxlan/crypt/node_tunnel.h"
 
 namespace shoal::node::host_check {

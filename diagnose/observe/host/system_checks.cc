@@ -12,9 +12,9 @@
 #include <sstream>
 
 #include "base/codec/unicode.h"
+#include "diagnose/observe/host.h"
 #include "diagnose/observe/host/checks.h"
-#include "node/host.h"
-#include "node/kernel_limits.h"
+#include "diagnose/verdict/host/kernel_limits.h"
 #include "node/paths.h"
 #include "vxlan/crypt/node_tunnel.h"
 #include "worker/host/hostnet/port_owner.h"

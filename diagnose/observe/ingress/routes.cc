@@ -2,8 +2,8 @@
 
 #include "base/runtime/strand.h"
 #include "diagnose/observe/agent.h"
+#include "diagnose/observe/host.h"
 #include "diagnose/observe/ingress/port_rules.h"
-#include "node/host.h"
 #include "node/worker_part.h"
 #include "worker/host/local/published.h"
 

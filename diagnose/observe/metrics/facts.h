@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "base/types/health_warning.h"
+#include "diagnose/observe/dropped_frames.h"
 #include "gossip/swim/member.h"
 #include "manager/manager_metrics.h"
-#include "node/dropped_frames.h"
 #include "worker/dns/server/dns_server.h"
 #include "worker/overlay/paths/path_status.h"
 #include "worker/overlay/reconcile/state.h"

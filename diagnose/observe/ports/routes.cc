@@ -3,9 +3,9 @@
 #include <memory>
 
 #include "diagnose/observe/agent.h"
+#include "diagnose/observe/host.h"
 #include "diagnose/observe/ports/listeners.h"
 #include "diagnose/observe/ports/sender.h"
-#include "node/host.h"
 #include "node/worker_part.h"
 #include "vxlan/crypt/node_tunnel.h"
 

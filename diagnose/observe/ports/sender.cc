@@ -12,8 +12,8 @@
 #include <system_error>
 
 #include "base/runtime/unique_fd.h"
+#include "diagnose/observe/host.h"
 #include "diagnose/observe/ports/datagram.h"
-#include "node/host.h"
 #include "vxlan/crypt/udp.h"
 #include "vxlan/filter/foreign_check.h"
 

@@ -9,8 +9,8 @@
 #include <memory>
 #include <string>
 
+#include "diagnose/observe/kernel_lookups.h"
 #include "diagnose/observe/trace/firewall_hops.h"
-#include "diagnose/observe/trace/kernel_lookups.h"
 #include "diagnose/verdict/trace/overlay_hops.h"
 
 namespace shoal::worker {

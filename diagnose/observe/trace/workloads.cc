@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "diagnose/observe/host.h"
 #include "model/container/project.h"
-#include "node/host.h"
 #include "node/worker_part.h"
 #include "vxlan/netlink/dump.h"
 #include "vxlan/plan/plan_handover.h"

@@ -1,4 +1,4 @@
-#include "node/kernel_limits.h"
+#include "diagnose/verdict/host/kernel_limits.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "node/host.h"
+#include "diagnose/observe/host.h"
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>

@@ -1,4 +1,4 @@
-#include "node/dropped_frames.h"
+#include "diagnose/observe/dropped_frames.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "node/clock_diagnosis.h"
+#include "diagnose/verdict/host/clock_diagnosis.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

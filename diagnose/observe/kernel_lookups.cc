@@ -1,4 +1,4 @@
-#include "diagnose/observe/trace/kernel_lookups.h"
+#include "diagnose/observe/kernel_lookups.h"
 
 #include <netinet/in.h>
 //
