@@ -95,7 +95,7 @@ struct RemoveService {
   ServiceId id;
 };
 
-// The version of commands that keep the addresses of a stable slot (model/service_labels.h).
+// The version of commands that keep the addresses of a stable slot (the label shoal.stable).
 inline constexpr uint32_t kStableSlotsVersion = 10;
 
 struct PlacedTask {

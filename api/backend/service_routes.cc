@@ -5,7 +5,7 @@
 #include "model/command.h"
 #include "model/container/image_name.h"
 #include "model/registry.h"
-#include "model/service_labels.h"
+#include "model/settings/service_labels.h"
 #include "model/wire/registry_wire.h"
 #include "proto/containers.pb.h"
 #include "proto/control.pb.h"

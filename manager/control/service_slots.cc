@@ -6,7 +6,7 @@
 
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_homes.h"
-#include "model/service_labels.h"
+#include "model/settings/service_labels.h"
 
 namespace shoal::manager::control {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "manager/orchestrator/restart_policy.h"
 #include "manager/orchestrator/slots.h"
-#include "model/service_labels.h"
+#include "model/settings/service_labels.h"
 
 namespace shoal::manager {
 namespace {

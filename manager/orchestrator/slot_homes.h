@@ -18,7 +18,7 @@
 #include "manager/orchestrator/slots.h"
 #include "manager/store/store.h"
 #include "model/container_summary.h"
-#include "model/service_labels.h"
+#include "model/settings/service_labels.h"
 
 namespace shoal::manager {
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "manager/store/store.h"
-#include "model/service_labels.h"
+#include "model/settings/service_labels.h"
 
 namespace shoal::manager {
 

@@ -1,4 +1,4 @@
-#include "model/service_labels.h"
+#include "model/settings/service_labels.h"
 
 #include <algorithm>
 #include <optional>
