@@ -28,12 +28,13 @@ bool is_job_spec(const ServiceSpec& spec) {
   return spec.mode == ServiceMode::kReplicatedJob || spec.mode == ServiceMode::kGlobalJob;
 }
 
-std::optional<LabelProblem> stable_problem(const ServiceSpec& spec, const std::string& value) {
+bool read_stable(const std::string& value, const ServiceSpec& spec, ServiceLabels& out) {
+  out.stable = value == "true" && !is_job_spec(spec);
+  return value == "true" || value == "false";
+}
+
+std::optional<LabelProblem> check_stable(const std::string& value, const ServiceSpec& spec) {
   if (value == "false") return std::nullopt;
-  if (value != "true") {
-    return LabelProblem{"invalid value \"" + printable(value) + "\" for label shoal.stable",
-                        "use true or false"};
-  }
   if (is_job_spec(spec)) {
     return LabelProblem{"label shoal.stable does not apply to a job", "remove the label"};
   }
@@ -47,11 +48,50 @@ std::optional<LabelProblem> stable_problem(const ServiceSpec& spec, const std::s
       "use stop-first for updates and rollbacks, or remove the label"};
 }
 
+bool read_release(const std::string& value, const ServiceSpec&, ServiceLabels& out) {
+  out.released = parse_task_prefixes(value).value_or(std::vector<std::string>());
+  return !out.released.empty();
+}
+
+struct LabelRow {
+  const char* key;
+  const char* valid_values;
+  // Returns false for an invalid value, which must have no effect.
+  bool (*read)(const std::string& value, const ServiceSpec& spec, ServiceLabels& out);
+  // Compares a valid value with the rest of the spec.
+  std::optional<LabelProblem> (*check)(const std::string& value, const ServiceSpec& spec) = nullptr;
+};
+
+constexpr LabelRow kLabelRows[] = {
+    {kStableLabel, "true or false", read_stable, check_stable},
+    {kReleaseLabel, "task IDs of at least 12 characters, separated by commas", read_release},
+};
+
+const LabelRow* find_label_row(const std::string& key) {
+  for (const LabelRow& row : kLabelRows) {
+    if (key == row.key) return &row;
+  }
+  return nullptr;
+}
+
 // These keys are reserved for network policy. A service must not look protected when it is open.
 LabelProblem unknown_label(const std::string& key) {
   const bool reserved = key.starts_with("shoal.allow") || key.starts_with("shoal.policy");
-  return {"unknown label " + printable(key),
-          "remove or correct it; valid labels: shoal.stable, shoal.release", reserved};
+  std::string valid;
+  for (const LabelRow& row : kLabelRows) valid.append(valid.empty() ? "" : ", ").append(row.key);
+  return {"unknown label " + printable(key), "remove or correct it; valid labels: " + valid,
+          reserved};
+}
+
+std::optional<LabelProblem> label_problem(const std::string& key, const std::string& value,
+                                          const ServiceSpec& spec) {
+  const LabelRow* const row = find_label_row(key);
+  if (row == nullptr) return unknown_label(key);
+  if (ServiceLabels unused; !row->read(value, spec, unused)) {
+    return LabelProblem{"invalid value \"" + printable(value) + "\" for label " + key,
+                        std::string("use ") + row->valid_values};
+  }
+  return row->check == nullptr ? std::nullopt : row->check(value, spec);
 }
 
 }  // namespace
@@ -63,11 +103,9 @@ bool ServiceLabels::releases(const TaskId& task) const {
 
 ServiceLabels parse_service_labels(const ServiceSpec& spec) {
   ServiceLabels out;
-  if (const auto label = spec.labels.find(kStableLabel); label != spec.labels.end()) {
-    out.stable = label->second == "true" && !is_job_spec(spec);
-  }
-  if (const auto label = spec.labels.find(kReleaseLabel); label != spec.labels.end()) {
-    out.released = parse_task_prefixes(label->second).value_or(std::vector<std::string>());
+  for (const LabelRow& row : kLabelRows) {
+    const auto label = spec.labels.find(row.key);
+    if (label != spec.labels.end()) row.read(label->second, spec, out);
   }
   return out;
 }
@@ -76,21 +114,14 @@ std::vector<LabelProblem> find_label_problems(const ServiceSpec& spec,
                                               const Labels& container_labels) {
   std::vector<LabelProblem> out;
   for (const auto& [key, value] : spec.labels) {
-    if (key == kStableLabel) {
-      if (auto problem = stable_problem(spec, value)) out.push_back(*std::move(problem));
-    } else if (key == kReleaseLabel) {
-      if (parse_task_prefixes(value)) continue;
-      out.push_back({"invalid value \"" + printable(value) + "\" for label shoal.release",
-                     "use task IDs of at least 12 characters, separated by commas"});
-    } else if (key.starts_with(kLabelPrefix)) {
-      out.push_back(unknown_label(key));
-    }
+    if (!key.starts_with(kLabelPrefix)) continue;
+    if (auto problem = label_problem(key, value, spec)) out.push_back(*std::move(problem));
   }
   for (const auto& [key, value] : container_labels) {
     const auto own = spec.labels.find(key);
     const bool repeated = own != spec.labels.end() && own->second == value;
     if (!key.starts_with(kLabelPrefix) || repeated) continue;
-    if (key == kStableLabel || key == kReleaseLabel) {
+    if (find_label_row(key) != nullptr) {
       out.push_back({"label " + key + " has no effect on a container",
                      "set it on the service, with --label or under deploy.labels in a stack file"});
     } else {

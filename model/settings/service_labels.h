@@ -1,4 +1,5 @@
-// The `shoal.*` labels of a service, as typed values. No other code reads these labels.
+// The `shoal.*` labels of a service, as typed values. A table in service_labels.cc has one row for
+// each label, and no other code reads these labels.
 //
 // A request with an invalid label is refused. A stored service always loads, because earlier
 // versions accepted any label: an invalid one has no effect, and raises a health warning.
