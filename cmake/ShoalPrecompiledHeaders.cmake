@@ -1,10 +1,10 @@
 # Precompiled headers. A few are built once and shared by all targets, because each takes seconds to
 # build and about 100 MB. They hold only headers of other projects, so no edit invalidates them.
 #
-#   pure            the standard library
-#   shell           the same, with Protobuf
-#   test            the same, with GoogleMock, not optimized
-#   optimized_test  the same at -O1
+#   pure, hot_pure     the standard library, at -O1 and at the build type's level
+#   shell, hot_shell   the same, with Protobuf
+#   test               the same, with GoogleMock, not optimized
+#   optimized_test     the same at -O1
 #
 # gRPC, Asio and fmt are left out: they slow down the sources that do not use them.
 # If a header is rebuilt in place, after its options changed, ccache does not share it or the objects
@@ -20,14 +20,18 @@ set(SHOAL_HEADERS_shell ${SHOAL_HEADERS_pure}
   google/protobuf/map.h google/protobuf/map_entry.h google/protobuf/map_field_inl.h
   google/protobuf/message.h google/protobuf/repeated_field.h google/protobuf/unknown_field_set.h)
 set(SHOAL_HEADERS_test ${SHOAL_HEADERS_shell} fstream future gmock/gmock.h gtest/gtest.h)
+set(SHOAL_HEADERS_hot_pure ${SHOAL_HEADERS_pure})
+set(SHOAL_HEADERS_hot_shell ${SHOAL_HEADERS_shell})
 set(SHOAL_HEADERS_optimized_test ${SHOAL_HEADERS_test})
 
 # GCC accepts a precompiled header only with the options that it was built with.
+set(SHOAL_OPTIONS_pure -O1)
+set(SHOAL_OPTIONS_shell -O1)
 set(SHOAL_OPTIONS_test -O0)
 set(SHOAL_OPTIONS_optimized_test -O1)
 
 file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/empty.cc CONTENT "")
-foreach(kind IN ITEMS pure shell test optimized_test)
+foreach(kind IN ITEMS pure shell hot_pure hot_shell test optimized_test)
   if(CMAKE_DISABLE_PRECOMPILE_HEADERS)
     break()
   endif()
@@ -35,7 +39,6 @@ foreach(kind IN ITEMS pure shell test optimized_test)
     continue()
   endif()
   add_library(headers_${kind} OBJECT EXCLUDE_FROM_ALL ${CMAKE_BINARY_DIR}/empty.cc)
-  set_target_properties(headers_${kind} PROPERTIES UNITY_BUILD OFF)
   list(TRANSFORM SHOAL_HEADERS_${kind} REPLACE "(.+)" "<\\1>" OUTPUT_VARIABLE headers)
   target_precompile_headers(headers_${kind} PRIVATE ${headers})
   target_compile_options(headers_${kind} PRIVATE ${SHOAL_OPTIONS_${kind}})

@@ -1,28 +1,29 @@
-# How every target of Shoal is declared.
+# How every target of Shoal is declared. ShoalSources.cmake explains how a target gets its sources.
 #
-#   shoal_library(base_types PURE SOURCES a.cc DEPS other_pure)   a [P] target
-#   shoal_library(base_runtime SHELL SOURCES b.cc DEPS base_types Boost::headers)   a [S] target
-#   shoal_test(base_types_test SOURCES a_test.cc DEPS base_types [LABELS netns] [ROOT] [OPTIMIZED])
+#   shoal_library(base_types PURE HOT FOLDERS types DEPS other_pure)
+#   shoal_library(base_runtime SHELL FOLDERS runtime DEPS base_types Boost::headers)
+#   shoal_test(base_test FOLDERS . DEPS base_runtime [LABELS netns] [ROOT] [OPTIMIZED])
 #   shoal_benchmark(dns_bench SOURCES a.cc DEPS base_types)   built by the target `benchmarks` only
 #
 # PURE targets may depend on PURE targets (and on libsodium and zstd, which compute without IO) only. That is
 # checked here at configure time for what is declared and by the layer link test for what is used: every
 # PURE archive is linked whole with an empty main against nothing but its declared PURE dependencies.
-# A test's label is the part of tests/run that runs it (docs/TESTING.md). The default is unit.
 #
+# A HOT library handles packets, log entries or stored objects, and is fully optimized. Other code
+# mostly waits for the kernel or the network, and is compiled at -O1.
+#
+# Each source of a test program is one ctest test, and runs in a process of its own. Its label is the
+# part of tests/run that runs it (docs/TESTING.md). The default is unit.
 # Tests are compiled at -O0, which takes less than half the time, and link the optimized libraries.
 # A test that spends its time in its own code or in templates says OPTIMIZED.
-# A test that says EMULATED is also built for arm64 and run under qemu-user (`tests/run arm64`).
-#
-# All presets but dev use unity builds, which compile several sources of a target as one. When two
-# sources define the same file-local name, list that name after LOCAL_NAMES: a macro then makes it
-# unique in each source. If a header uses the name too, list one of the sources after ALONE instead.
-# ALONE also keeps a source in its own object file, so that a test can link a replacement for it.
+# The tests whose paths match EMULATED are also built for arm64 and run under qemu-user.
 
 include(${CMAKE_CURRENT_LIST_DIR}/ShoalPrecompiledHeaders.cmake)
+include(${CMAKE_CURRENT_LIST_DIR}/ShoalSources.cmake)
 
 set(SHOAL_PURE_EXTERNALS shoal_sodium shoal_zstd)
 define_property(GLOBAL PROPERTY SHOAL_PURE_TARGETS BRIEF_DOCS "names of all PURE targets")
+set(SHOAL_TARGET_LISTS SOURCES FOLDERS EXCEPT ALONE DEPS)
 
 # Seconds after which a test counts as hung. ThreadSanitizer makes the simulators ten times slower.
 set(SHOAL_TEST_TIMEOUT 300)
@@ -33,41 +34,24 @@ endif()
 add_custom_target(benchmarks)
 add_custom_target(emulated_tests)
 
-# Applies the caller's ALONE and LOCAL_NAMES arguments to a target.
-function(shoal_unity target)
-  set_source_files_properties(${arg_ALONE} PROPERTIES SKIP_UNITY_BUILD_INCLUSION TRUE)
-  if(NOT arg_LOCAL_NAMES)
-    return()
-  endif()
-  list(TRANSFORM arg_LOCAL_NAMES REPLACE "(.+)" "#define \\1 SHOAL_LOCAL(\\1_, SHOAL_SOURCE_ID)"
-    OUTPUT_VARIABLE macros)
-  list(JOIN macros "\n" macros)
-  set_target_properties(${target} PROPERTIES UNITY_BUILD_UNIQUE_ID SHOAL_SOURCE_ID
-    UNITY_BUILD_CODE_BEFORE_INCLUDE
-    "#define SHOAL_PASTE(a, b) a##b\n#define SHOAL_LOCAL(a, b) SHOAL_PASTE(a, b)\n${macros}")
-endfunction()
-
 function(shoal_library name)
-  cmake_parse_arguments(arg "PURE;SHELL" "" "SOURCES;ALONE;LOCAL_NAMES;DEPS" ${ARGN})
-  list(APPEND arg_SOURCES ${arg_ALONE})
+  cmake_parse_arguments(arg "PURE;SHELL;HOT" "" "${SHOAL_TARGET_LISTS}" ${ARGN})
   if(arg_PURE EQUAL arg_SHELL)
     message(FATAL_ERROR "${name}: say PURE or SHELL")
   endif()
-  if(arg_SOURCES)
-    add_library(${name} STATIC ${arg_SOURCES})
-    shoal_unity(${name})
-    if(arg_PURE)
-      shoal_precompiled_headers(${name} pure)
-    else()
-      shoal_precompiled_headers(${name} shell)
-    endif()
-    set(scope PUBLIC)
-  else()
-    add_library(${name} INTERFACE)
-    set(scope INTERFACE)
+  shoal_select_sources(EXCLUDE)
+  add_library(${name} STATIC ${alone})
+  shoal_add_units(${name} ${sources})
+  set(kind shell)
+  if(arg_PURE)
+    set(kind pure)
   endif()
-  target_include_directories(${name} ${scope} ${CMAKE_SOURCE_DIR})
-  target_link_libraries(${name} ${scope} ${arg_DEPS})
+  if(arg_HOT)
+    set(kind hot_${kind})
+  endif()
+  shoal_precompiled_headers(${name} ${kind})
+  target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR})
+  target_link_libraries(${name} PUBLIC ${arg_DEPS})
   if(arg_PURE)
     set_property(TARGET ${name} PROPERTY SHOAL_PURE TRUE)
     foreach(dep IN LISTS arg_DEPS)
@@ -82,58 +66,73 @@ function(shoal_library name)
         message(FATAL_ERROR "${name} is PURE and may not depend on ${dep}, which is not")
       endif()
     endforeach()
-    if(arg_SOURCES)
-      set_property(GLOBAL APPEND PROPERTY SHOAL_PURE_TARGETS ${name})
-    endif()
+    set_property(GLOBAL APPEND PROPERTY SHOAL_PURE_TARGETS ${name})
   endif()
 endfunction()
 
 function(shoal_executable name)
-  cmake_parse_arguments(arg "" "" "SOURCES;ALONE;LOCAL_NAMES;DEPS" ${ARGN})
-  add_executable(${name} ${arg_SOURCES} ${arg_ALONE})
+  cmake_parse_arguments(arg "HOT" "" "${SHOAL_TARGET_LISTS};OBJECTS" ${ARGN})
+  shoal_select_sources(EXCLUDE)
+  add_executable(${name} ${alone} ${arg_OBJECTS})
+  shoal_add_units(${name} ${sources})
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR})
   target_link_libraries(${name} PRIVATE ${arg_DEPS})
-  shoal_unity(${name})
-  shoal_precompiled_headers(${name} shell)
+  if(arg_HOT)
+    shoal_precompiled_headers(${name} hot_shell)
+  else()
+    shoal_precompiled_headers(${name} shell)
+  endif()
 endfunction()
 
 function(shoal_benchmark name)
-  shoal_executable(${name} ${ARGN})
+  shoal_executable(${name} HOT ${ARGN})
   set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL TRUE)
   add_dependencies(benchmarks ${name})
 endfunction()
+
+if(SHOAL_TESTS)
+  add_library(test_main OBJECT ${CMAKE_SOURCE_DIR}/tests/test_main.cc)
+  target_link_libraries(test_main PUBLIC GTest::gmock)
+  shoal_precompiled_headers(test_main test)
+endif()
 
 function(shoal_test name)
   if(NOT SHOAL_TESTS)
     return()
   endif()
-  cmake_parse_arguments(arg "ROOT;OPTIMIZED;EMULATED" "TIMEOUT" "SOURCES;ALONE;LOCAL_NAMES;DEPS;LABELS;ARGS" ${ARGN})
+  cmake_parse_arguments(arg "ROOT;OPTIMIZED" "EMULATED" "${SHOAL_TARGET_LISTS};LABELS" ${ARGN})
   if(NOT arg_LABELS)
     set(arg_LABELS unit)
   endif()
-  if(NOT arg_TIMEOUT)
-    set(arg_TIMEOUT ${SHOAL_TEST_TIMEOUT})
+  set(timeout ${SHOAL_TEST_TIMEOUT})
+  shoal_select_sources(INCLUDE)
+  if(arg_EMULATED AND CMAKE_CROSSCOMPILING)
+    list(FILTER sources INCLUDE REGEX "/(${arg_EMULATED})[^/]*$")
+    list(FILTER alone INCLUDE REGEX "/(${arg_EMULATED})[^/]*$")
+    add_dependencies(emulated_tests ${name})
+    set(arg_LABELS arm64)
+    math(EXPR timeout "${timeout} * 5")
   endif()
-  add_executable(${name} ${arg_SOURCES} ${arg_ALONE})
+  add_executable(${name} ${alone})
+  shoal_add_units(${name} ${sources})
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR})
-  shoal_unity(${name})
   if(arg_OPTIMIZED)
     shoal_precompiled_headers(${name} optimized_test)
   else()
     shoal_precompiled_headers(${name} test)
   endif()
-  target_link_libraries(${name} PRIVATE ${arg_DEPS} GTest::gmock GTest::gtest_main)
-  if(arg_EMULATED AND CMAKE_CROSSCOMPILING)
-    add_dependencies(emulated_tests ${name})
-    set(arg_LABELS arm64)
-    math(EXPR arg_TIMEOUT "${arg_TIMEOUT} * 5")
-  endif()
-  add_test(NAME ${name} COMMAND ${name} ${arg_ARGS})
-  set_tests_properties(${name} PROPERTIES LABELS "${arg_LABELS}" TIMEOUT ${arg_TIMEOUT})
-  if(arg_ROOT)
-    # These tests run one at a time. The cost starts them first, so that other tests overlap them.
-    set_tests_properties(${name} PROPERTIES RESOURCE_LOCK kernel COST 1000)
-  endif()
+  target_link_libraries(${name} PRIVATE ${arg_DEPS} test_main)
+  set(tests ${sources} ${alone})
+  list(FILTER tests INCLUDE REGEX "_test\\.cc$")
+  foreach(test IN LISTS tests)
+    file(RELATIVE_PATH test ${CMAKE_SOURCE_DIR} ${test})
+    add_test(NAME ${test} COMMAND ${name} --source=${test} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    set_tests_properties(${test} PROPERTIES LABELS "${arg_LABELS}" TIMEOUT ${timeout})
+    if(arg_ROOT)
+      # These tests run one at a time. The cost starts them first, so that other tests overlap them.
+      set_tests_properties(${test} PROPERTIES RESOURCE_LOCK kernel COST 1000)
+    endif()
+  endforeach()
 endfunction()
 
 # The link test of every PURE target; called once, after all targets are declared.

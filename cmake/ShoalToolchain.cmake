@@ -23,7 +23,6 @@ set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g1" CACHE STRING "" FORCE)
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "Release or Dev" FORCE)
 endif()
-option(CMAKE_UNITY_BUILD "Compile several sources of a target as one" ON)
 
 add_compile_options(-Wall -Wextra -Wno-maybe-uninitialized -Wno-missing-field-initializers)
 if(SHOAL_WERROR)

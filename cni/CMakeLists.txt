@@ -10,11 +10,10 @@ target_include_directories(cni_messages SYSTEM PUBLIC ${lite})
 target_compile_options(cni_messages PRIVATE -w)
 target_link_libraries(cni_messages PUBLIC shoal_protobuf)
 
-shoal_library(cni_plugin SHELL SOURCES commands.cc netns.cc protocol.cc result.cc settings.cc
-  DEPS base_codec base_json base_types cni_messages proto_deferred_release proto_local_call)
-shoal_executable(shoal-cni SOURCES main.cc DEPS cni_plugin base_version)
+shoal_library(cni_plugin SHELL FOLDERS . EXCEPT main.cc DEPS cni_messages proto_local_call)
+shoal_executable(shoal-cni SOURCES main.cc DEPS cni_plugin base_process)
 # Runtimes copy plugins to other directories and hosts, so this one needs no library.
 if(NOT SHOAL_SANITIZE)
   target_link_options(shoal-cni PRIVATE -static -Wl,--gc-sections)
 endif()
-shoal_test(cni_plugin_test SOURCES plugin_test.cc DEPS cni_plugin)
+shoal_test(cni_test FOLDERS . DEPS cni_plugin)

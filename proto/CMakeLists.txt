@@ -1,36 +1,24 @@
-shoal_proto(proto_common FILES common.proto)
-shoal_proto(proto_services FILES services.proto)
-shoal_proto(proto_control_ca FILES control_ca.proto DEPS proto_common)
-shoal_proto(proto_control_cluster FILES control_cluster.proto DEPS proto_control_ca)
-shoal_proto(proto_control GRPC FILES control.proto DEPS proto_common proto_control_cluster proto_services)
-shoal_proto(proto_dispatch GRPC FILES dispatch.proto DEPS proto_common proto_services)
-shoal_proto(proto_ca GRPC FILES ca.proto DEPS proto_common)
-shoal_proto(proto_store FILES store.proto DEPS proto_common proto_services)
-shoal_proto(proto_raft FILES raft.proto GRPC)
-shoal_proto(proto_containerd FILES containerd.proto)
-shoal_proto(proto_containers GRPC FILES containers.proto DEPS proto_common)
-shoal_proto(proto_streams FILES streams.proto DEPS proto_containers_messages)
-shoal_proto(proto_container_control FILES container_control.proto DEPS proto_containers_messages)
-shoal_proto(proto_resources FILES resources.proto DEPS proto_control_messages proto_containers_messages)
-shoal_proto(proto_images FILES images.proto DEPS proto_resources)
-shoal_proto(proto_events FILES events.proto DEPS proto_resources)
-shoal_proto(proto_archives FILES archives.proto)
-shoal_proto(proto_external FILES external.proto)
-shoal_proto(proto_finding FILES finding.proto)
-set(diagnostics doctor why overview metrics bugreport agent_host agent_ports agent_paths agent_trace agent_ingress)
-shoal_proto(proto_agent_paths FILES agent_paths.proto DEPS proto_finding)
-shoal_proto(proto_agent_trace FILES agent_trace.proto DEPS proto_common proto_finding)
-foreach(name IN ITEMS doctor why overview metrics bugreport agent_host agent_ports agent_ingress)
-  shoal_proto(proto_${name} FILES ${name}.proto DEPS proto_agent_paths proto_agent_trace)
-endforeach()
-list(TRANSFORM diagnostics PREPEND proto_)
-add_library(proto_diagnostics INTERFACE)
-target_link_libraries(proto_diagnostics INTERFACE ${diagnostics})
+# What raft and the store encode and decode.
+shoal_proto(proto_objects HOT FILES common services)
+shoal_proto(proto_store HOT FILES raft store DEPS proto_objects)
+# The calls of the command line.
+shoal_proto(proto_calls
+  FILES archives container_control containers control control_ca control_cluster events external
+        images resources streams
+  DEPS proto_objects)
+shoal_proto(proto_diagnostics
+  FILES agent_host agent_ingress agent_paths agent_ports agent_trace bugreport doctor finding metrics
+        overview why
+  DEPS proto_objects)
+# What only daemons send.
+shoal_proto(proto_daemon FILES ca containerd dispatch DEPS proto_objects)
+shoal_proto(proto_stubs GRPC FILES ca dispatch raft DEPS proto_daemon proto_store)
+if(SHOAL_TESTS)
+  shoal_proto(proto_control_stubs GRPC FILES control DEPS proto_calls)
+endif()
 
-shoal_library(proto_local_call SHELL SOURCES rpc/local_call.cc DEPS base_codec base_types shoal_protobuf)
-shoal_library(proto_deferred_release SHELL SOURCES rpc/deferred_release.cc DEPS base_types)
-shoal_library(proto_rpc SHELL SOURCES rpc/call.cc DEPS base_types shoal_protobuf)
-shoal_library(proto_rpc_service SHELL SOURCES rpc/service.cc rpc/call_stream.cc rpc/invalid_text.cc
-  DEPS base_codec proto_rpc proto_control_messages base_rpc)
-shoal_test(proto_rpc_test SOURCES rpc/table_test.cc DEPS proto_rpc proto_archives proto_events proto_images proto_container_control proto_streams proto_resources
-  proto_diagnostics proto_external)
+# The CNI plugin links this library too, so it may use only Protobuf's lite runtime.
+shoal_library(proto_local_call SHELL SOURCES rpc/deferred_release.cc rpc/local_call.cc
+  DEPS base_types shoal_protobuf)
+shoal_library(proto_rpc SHELL FOLDERS .
+  DEPS base_rpc proto_calls proto_diagnostics proto_local_call)

@@ -19,4 +19,7 @@ add_subdirectory(bench/vip)
 add_subdirectory(property)
 add_subdirectory(scripts)
 add_subdirectory(vm)
-add_subdirectory(wireshark)
+
+# The tests of the tools, and those that need the command line and the daemon in one program.
+shoal_test(tools_test FOLDERS . DEPS api_docker cli gossip_core raft_script_engine)
+target_compile_definitions(tools_test PRIVATE SHOAL_SOURCE_DIR=".")

@@ -2,8 +2,7 @@
 add_subdirectory(load)
 add_subdirectory(web)
 # A daemon of the next version: it knows one command more.
-shoal_executable(shoald_next SOURCES next_version.cc ${CMAKE_SOURCE_DIR}/node/main.cc ${CMAKE_SOURCE_DIR}/node/options.cc
-  DEPS node_node node_config_file api_grpc api_docker api_libnetwork api_metrics node_state_main)
+shoal_executable(shoald_next ALONE next_version.cc ${CMAKE_SOURCE_DIR}/node/main.cc DEPS node)
 set_target_properties(shoald_next PROPERTIES OUTPUT_NAME shoald RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin/next)
 # Shifts the wall clock of a daemon (clocks.py).
 add_library(clock_shim MODULE clock_shim.cc)

@@ -1,6 +1,6 @@
 #include "tests/lin/history_file.h"
 
-#include <boost/json/src.hpp>
+#include <boost/json.hpp>
 
 namespace shoal::lin {
 namespace {

@@ -1,39 +1,18 @@
-shoal_library(netns_lab SHELL
-  SOURCES lab.cc probe.cc intruder.cc
-  DEPS worker_attach worker_reconcile vxlan_netlink base_runtime GTest::gtest)
-shoal_test(netns_traffic_test SOURCES traffic_test.cc DEPS netns_lab LABELS netns ROOT)
-shoal_test(netns_repair_test SOURCES repair_test.cc handover_test.cc crowded_overlay_test.cc DEPS netns_lab LABELS netns ROOT)
-shoal_test(netns_lifecycle_test SOURCES lifecycle_test.cc DEPS netns_lab LABELS netns ROOT)
-shoal_test(netns_path_mtu_test SOURCES path_mtu_test.cc DEPS netns_lab LABELS netns ROOT)
-shoal_test(gossip_mtu_test SOURCES gossip_mtu_test.cc DEPS netns_lab gossip_driver LABELS netns ROOT)
-shoal_test(netns_bridge_test SOURCES bridge_test.cc crowded_host_test.cc allocated_bytes.cc DEPS netns_lab worker_hostnet worker_drivers LABELS netns ROOT)
-shoal_test(netns_endpoint_test SOURCES endpoint_test.cc DEPS netns_lab worker_hostnet worker_drivers LABELS netns ROOT)
-shoal_test(netns_gateway_test SOURCES gateway_test.cc DEPS netns_lab worker_hostnet worker_drivers LABELS netns ROOT)
-shoal_test(netns_publish_test SOURCES publish_test.cc allocated_bytes.cc DEPS netns_lab worker_hostnet worker_drivers LABELS netns ROOT)
-shoal_test(netns_ingress_test SOURCES ingress_choice_test.cc ingress_return_test.cc ingress_test.cc allocated_bytes.cc DEPS netns_lab worker_hostnet worker_ingress_plane LABELS netns ROOT)
+shoal_test(netns_test ROOT LABELS netns
+  SOURCES intruder.cc lab.cc probe.cc ${CMAKE_SOURCE_DIR}/worker/dns/server/test_net.cc
+  FOLDERS . ${CMAKE_SOURCE_DIR}/worker/dns/server ALONE allocated_bytes.cc
+  DEPS worker_runtime)
+target_compile_definitions(netns_test PRIVATE
+  SHOAL_LOG_PROGRAM="$<TARGET_FILE:shoal-log>" SHOAL_TUNNEL_NODE="$<TARGET_FILE:tunnel_node>")
+add_dependencies(netns_test no_egress_hook shoal-log tunnel_node)
+
 # The ingress tests run again as on a kernel without the netdev egress hook. The library is also
 # preloaded into shells and tools, so it must not depend on a sanitizer's runtime.
 add_library(no_egress_hook MODULE no_egress_hook.cc)
 target_compile_options(no_egress_hook PRIVATE -fno-sanitize=all)
 target_link_options(no_egress_hook PRIVATE -fno-sanitize=all)
 set_target_properties(no_egress_hook PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
-add_dependencies(netns_ingress_test no_egress_hook)
-add_test(NAME netns_ingress_old_kernel_test COMMAND netns_ingress_test --gtest_filter=Ingress*)
+add_test(NAME netns_ingress_old_kernel_test COMMAND netns_test --gtest_filter=Ingress*)
 set_tests_properties(netns_ingress_old_kernel_test PROPERTIES LABELS netns TIMEOUT 300 RESOURCE_LOCK kernel COST 1000
   ENVIRONMENT "LD_PRELOAD=$<TARGET_FILE:no_egress_hook>"
   ENVIRONMENT_MODIFICATION "ASAN_OPTIONS=string_append::verify_asan_link_order=0")
-shoal_test(netns_dns_table_test SOURCES dns_table_test.cc DEPS netns_lab vxlan_filter LABELS netns ROOT)
-shoal_test(netns_nft_test SOURCES nft_test.cc DEPS netns_lab vxlan_filter LABELS netns ROOT)
-shoal_test(netns_barrier_test SOURCES barrier_test.cc DEPS netns_lab vxlan_filter LABELS netns ROOT)
-shoal_test(netns_encrypted_test SOURCES encrypted_test.cc DEPS netns_lab vxlan_tunnel vxlan_filter LABELS netns ROOT)
-shoal_test(netns_esp_test SOURCES esp_test.cc DEPS netns_lab vxlan_esp LABELS netns ROOT)
-shoal_test(netns_tunnel_test SOURCES tunnel_test.cc DEPS netns_lab vxlan_tunnel LABELS netns ROOT)
-shoal_test(netns_node_tunnel_test SOURCES node_tunnel_test.cc DEPS netns_lab vxlan_tunnel LABELS netns ROOT)
-target_compile_definitions(netns_node_tunnel_test PRIVATE SHOAL_TUNNEL_NODE="$<TARGET_FILE:tunnel_node>")
-add_dependencies(netns_node_tunnel_test tunnel_node)
-shoal_test(netns_macvlan_test SOURCES macvlan_test.cc DEPS netns_lab worker_hostnet worker_drivers LABELS netns ROOT)
-shoal_test(netns_vip_test SOURCES vip_test.cc DEPS netns_lab worker_balancer LABELS netns ROOT)
-shoal_test(netns_given_files_test SOURCES given_files_test.cc DEPS worker_runtime LABELS netns ROOT)
-shoal_test(netns_tasks_test SOURCES tasks_test.cc DEPS worker_task_runner LABELS netns ROOT)
-target_compile_definitions(netns_tasks_test PRIVATE SHOAL_LOG_PROGRAM="$<TARGET_FILE:shoal-log>")
-add_dependencies(netns_tasks_test shoal-log)

@@ -1,19 +1,18 @@
-shoal_test(store_property_test OPTIMIZED
-  SOURCES store_property_test.cc store_oracle.cc
-  DEPS manager_store)
-
-shoal_test(gossip_merkle_property_test OPTIMIZED SOURCES gossip_merkle_property_test.cc DEPS gossip_merkle)
-
 # The store once more, with a hook in every basic block; nothing of the plain archives may be linked, or its
 # template instances would be taken instead.
 file(GLOB counted_sources ${CMAKE_SOURCE_DIR}/manager/allocator/*.cc ${CMAKE_SOURCE_DIR}/model/ipam/*.cc
   ${CMAKE_SOURCE_DIR}/model/rules/*.cc
   ${CMAKE_SOURCE_DIR}/manager/store/*.cc ${CMAKE_SOURCE_DIR}/model/services.cc ${CMAKE_SOURCE_DIR}/model/registry.cc)
 list(FILTER counted_sources EXCLUDE REGEX _test\\.cc$)
-shoal_test(store_scale_test OPTIMIZED
-  SOURCES store_scale_test.cc edge_counter.cc ${counted_sources}
-  DEPS base_types)
-set_source_files_properties(store_scale_test.cc ${counted_sources}
-  PROPERTIES COMPILE_OPTIONS -fsanitize-coverage=trace-pc)
-# The test headers declare std::quoted, which would be chosen over the model's own quoted().
-set_source_files_properties(${counted_sources} PROPERTIES SKIP_PRECOMPILE_HEADERS TRUE)
+add_library(counted_store OBJECT)
+shoal_add_units(counted_store ${counted_sources})
+shoal_precompiled_headers(counted_store pure)
+target_link_libraries(counted_store PUBLIC base_types)
+target_compile_options(counted_store PRIVATE -fsanitize-coverage=trace-pc)
+shoal_test(store_scale_test OPTIMIZED ALONE store_scale_test.cc edge_counter.cc DEPS counted_store)
+set_source_files_properties(store_scale_test.cc PROPERTIES COMPILE_OPTIONS -fsanitize-coverage=trace-pc)
+
+# Randomized tests and simulations, which spend their time in their own code.
+shoal_test(property_test OPTIMIZED SOURCES store_oracle.cc ../lin/oracle.cc
+  FOLDERS . ../lin ../sim ../../gossip ../../worker/overlay/paths
+  DEPS gossip_sim_world lin_history_file manager_store worker_runtime_core)

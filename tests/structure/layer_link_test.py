@@ -22,6 +22,7 @@ add_library(elsewhere STATIC elsewhere.cc)
 shoal_library(below PURE SOURCES below.cc)
 shoal_library(core PURE SOURCES core.cc DEPS below)
 shoal_layer_link_tests()
+shoal_write_units()
 """
 SOUND = {"elsewhere.cc": "int elsewhere() { return 1; }\n",
          "below.cc": "int below() { return 2; }\n",

@@ -8,6 +8,7 @@ SKIPPED_DIRECTORIES = {"build", ".git", "__pycache__", "third_party"}
 CPP = {".h", ".cc", ".c"}
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]')
 LIBRARY = re.compile(r"shoal_library\(\s*(\w+)\s+(PURE|SHELL)\b([^)]*)\)")
+KEYWORDS = ("HOT", "SOURCES", "FOLDERS", "EXCEPT", "ALONE", "DEPS")
 
 
 @dataclass(frozen=True)
@@ -63,16 +64,25 @@ def load(root):
 
 
 def _read_libraries(tree, folder):
+    """Selects each library's sources as cmake/ShoalSources.cmake does."""
     text = re.sub(r"#[^\n]*", "", tree.text(os.path.join(folder, "CMakeLists.txt")))
     for _, kind, rest in LIBRARY.findall(text):
-        words = rest.split()
-        if "SOURCES" not in words:
-            continue
-        for word in words[words.index("SOURCES") + 1:]:
-            if word in ("LOCAL_NAMES", "DEPS"):
-                break
-            stem = os.path.join(folder, os.path.splitext(word)[0])
-            (tree.pure if kind == "PURE" else tree.shell).update((stem + ".h", stem + ".cc"))
+        lists = {keyword: [] for keyword in KEYWORDS}
+        for word in rest.split():
+            if word in lists:
+                current = lists[word]
+            else:
+                current.append(os.path.normpath(os.path.join(folder, word)))
+        found = [path for path in tree.files
+                 if path.endswith(".cc") and not path.endswith("_test.cc")
+                 and _is_in(path, lists["FOLDERS"]) and not _is_in(path, lists["EXCEPT"])
+                 and path not in tree.pure and path not in tree.shell]
+        for path in found + lists["SOURCES"] + lists["ALONE"]:
+            (tree.pure if kind == "PURE" else tree.shell).update((path[:-3] + ".h", path))
+
+
+def _is_in(path, places):
+    return any(path == place or path.startswith(place + "/") for place in places)
 
 
 def _sort_headers(tree):

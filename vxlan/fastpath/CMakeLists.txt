@@ -10,4 +10,4 @@ add_custom_command(OUTPUT ${embedded} BYPRODUCTS ${object} DEPENDS programs.c la
   COMMAND ${CMAKE_COMMAND} -DOBJECT=${object} -DOUTPUT=${embedded}
           -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake
   VERBATIM)
-shoal_library(vxlan_fastpath SHELL SOURCES loader.cc tc.cc ALONE ${embedded} DEPS vxlan_netlink)
+shoal_library(vxlan_fastpath SHELL FOLDERS . ALONE ${embedded} DEPS vxlan_kernel)

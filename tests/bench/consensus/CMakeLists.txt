@@ -9,5 +9,4 @@ target_compile_options(bench_etcd_proto PRIVATE -w)
 target_link_libraries(bench_etcd_proto PUBLIC shoal_grpc)
 
 shoal_benchmark(consensus_load SOURCES api.cc unary.cc shoal_stream.cc load.cc consensus_load.cc
-  DEPS bench_etcd_proto proto_control)
-shoal_test(bench_histogram_test SOURCES histogram_test.cc)
+  DEPS bench_etcd_proto proto_control_stubs)

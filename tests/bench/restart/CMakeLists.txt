@@ -1,3 +1,3 @@
 # By hand: restart_bench --objects=1000000. compare.py runs two builds of it in turns.
 shoal_benchmark(restart_bench SOURCES restart_bench.cc
-  DEPS manager_tables manager_control manager_wire raft_storage raft_driver base_runtime)
+  DEPS manager_tables manager_core raft_storage raft_core base_runtime)

@@ -1,3 +1,3 @@
 # Used by tests/bench/run --only tasks.
 shoal_benchmark(tasks_bench SOURCES tasks_bench.cc simulated_worker.cc
-  DEPS manager_manager proto_control base_listener manager_token model_x509 GTest::gmock)
+  DEPS manager_server proto_control_stubs base_rpc manager_core model_security GTest::gmock)

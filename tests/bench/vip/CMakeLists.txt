@@ -1,2 +1,2 @@
 # Used by tests/bench/run --only vip.
-shoal_benchmark(vip_tables SOURCES vip_tables.cc DEPS worker_balancer)
+shoal_benchmark(vip_tables SOURCES vip_tables.cc DEPS worker_network)

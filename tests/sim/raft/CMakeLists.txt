@@ -1,19 +1,21 @@
-add_library(raft_sim_objects OBJECT
+add_library(raft_sim_objects OBJECT)
+shoal_add_units(raft_sim_objects
   main.cc clients.cc cluster.cc faults.cc machine.cc more_faults.cc node.cc rollbacks.cc safety.cc)
 target_include_directories(raft_sim_objects PRIVATE ${CMAKE_SOURCE_DIR})
-set(raft_sim_deps raft_driver manager_store manager_wire lin_checker base_codec)
+set(raft_sim_deps raft_core manager_store manager_tables lin_checker base_types)
 target_compile_definitions(raft_sim_objects PRIVATE SHOAL_MARKS)
 target_link_libraries(raft_sim_objects PUBLIC ${raft_sim_deps})
 # Raft once more, with its marks (base/types/mark.h); nothing of the plain archives may be linked.
 file(GLOB raft_marked_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/raft/*.cc ${CMAKE_SOURCE_DIR}/raft/quorum/*.cc
   ${CMAKE_SOURCE_DIR}/raft/log/*.cc ${CMAKE_SOURCE_DIR}/raft/core/*.cc ${CMAKE_SOURCE_DIR}/raft/driver/*.cc)
 list(FILTER raft_marked_sources EXCLUDE REGEX _test\\.cc$)
-add_library(raft_marked OBJECT ${raft_marked_sources})
+add_library(raft_marked OBJECT)
+shoal_add_units(raft_marked ${raft_marked_sources})
 target_include_directories(raft_marked PRIVATE ${CMAKE_SOURCE_DIR})
 target_compile_definitions(raft_marked PRIVATE SHOAL_MARKS)
-shoal_precompiled_headers(raft_sim_objects shell)
-shoal_precompiled_headers(raft_marked pure)
-shoal_executable(raft_sim SOURCES $<TARGET_OBJECTS:raft_marked> $<TARGET_OBJECTS:raft_sim_objects> DEPS ${raft_sim_deps})
+shoal_precompiled_headers(raft_sim_objects hot_shell)
+shoal_precompiled_headers(raft_marked hot_pure)
+shoal_executable(raft_sim OBJECTS $<TARGET_OBJECTS:raft_marked> $<TARGET_OBJECTS:raft_sim_objects> DEPS ${raft_sim_deps})
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME raft_sim COMMAND raft_sim --seeds=1-200 --require-marks)
 add_test(NAME raft_sim_replay
@@ -24,12 +26,11 @@ set_tests_properties(raft_sim raft_sim_replay PROPERTIES LABELS "unit;sim" TIMEO
 # and replaces the one in raft_unmutated, which therefore has one object file per source.
 # Only the target `mutants` builds these programs.
 add_library(raft_unmutated STATIC EXCLUDE_FROM_ALL ${raft_marked_sources})
-get_target_property(store_sources manager_store SOURCES)
-list(TRANSFORM store_sources PREPEND ${CMAKE_SOURCE_DIR}/manager/)
+file(GLOB store_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/manager/allocator/*.cc ${CMAKE_SOURCE_DIR}/manager/store/*.cc)
+list(FILTER store_sources EXCLUDE REGEX _test\\.cc$)
 target_sources(raft_unmutated PRIVATE ${store_sources})
 target_include_directories(raft_unmutated PRIVATE ${CMAKE_SOURCE_DIR})
-set_target_properties(raft_unmutated PROPERTIES UNITY_BUILD OFF)
-shoal_precompiled_headers(raft_unmutated pure)
+shoal_precompiled_headers(raft_unmutated hot_pure)
 file(GLOB patches CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/mutants/*.patch)
 foreach(patch IN LISTS patches)
   get_filename_component(mutant ${patch} NAME_WE)
@@ -41,9 +42,9 @@ foreach(patch IN LISTS patches)
     COMMAND patch --silent --fuzz=0 --output=${copy} ${CMAKE_SOURCE_DIR}/${source} ${patch}
     DEPENDS ${CMAKE_SOURCE_DIR}/${source} ${patch}
     COMMENT "Breaking ${source}: ${mutant}" VERBATIM)
-  shoal_executable(raft_mutant_${mutant}
-    SOURCES ${copy} $<TARGET_OBJECTS:raft_sim_objects>
-    DEPS raft_unmutated manager_allocator model_rules manager_wire lin_checker base_crypto base_codec)
+  shoal_executable(raft_mutant_${mutant} HOT
+    SOURCES ${copy} OBJECTS $<TARGET_OBJECTS:raft_sim_objects>
+    DEPS raft_unmutated model manager_tables lin_checker base_crypto base_types)
   set_target_properties(raft_mutant_${mutant} PROPERTIES EXCLUDE_FROM_ALL TRUE
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/mutants)
   set_property(DIRECTORY APPEND PROPERTY SHOAL_MUTANTS raft_mutant_${mutant})

@@ -1,1 +1,0 @@
-shoal_library(api_docker_archives SHELL SOURCES routes.cc DEPS api_docker_containers proto_archives)

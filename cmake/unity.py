@@ -1,0 +1,117 @@
+#!/usr/bin/env python3
+"""Writes the files that compile several sources as one unit.
+
+usage: unity.py ROOT MANIFEST DEPFILE
+
+Each line of MANIFEST names a unit and its sources, separated by tabs. Sources that share a unit
+also share their anonymous namespaces, so a macro renames each file-local name that another source
+uses too. All headers are included first, where no macro can reach them. The scan relies on the
+project's format, in which only declarations at namespace scope start in the first column.
+"""
+import re
+import sys
+from functools import cache
+from pathlib import Path
+from typing import NamedTuple
+
+NOT_CODE = re.compile(r"""R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|(?<!\w)'(?:\\.|[^'\\\n])+'"""
+                      r"|//[^\n]*|/\*.*?\*/", re.DOTALL)
+DIRECTIVE = re.compile(r'^#\s*(if|endif|include)\w*\s*(?:[<"]([^>"\n]+)[>"])?', re.MULTILINE)
+ANONYMOUS = re.compile(r"^namespace \{$.*?^\}  // namespace$|^static [^\n]*",
+                       re.MULTILINE | re.DOTALL)
+ALIAS = re.compile(r"^namespace (\w+) =", re.MULTILINE)
+TYPE = re.compile(r"^(?:struct|class|union|enum class|enum|concept) (\w+)(?![\w:<]*::)|"
+                  r"^using (\w+) =", re.MULTILINE)
+TEMPLATE_ARGUMENTS = re.compile(r"<[^<>;{}\n]*>")
+# A function or a variable. A member's definition has "::" before its name.
+VALUE = re.compile(r"^(?!using |namespace |struct |class |union |enum |template |typedef )"
+                   r"(?:\[\[\w+\]\] )?[A-Za-z_][\w:&* ]*?[ &*](\w+)(?:[({\[;]| =)", re.MULTILINE)
+WORD = re.compile(r"(\.|->|::)?\s*\b([A-Za-z_]\w*)")
+
+
+class Scan(NamedTuple):
+    includes: list[str]  # those that no #if guards
+    declared: set[str]  # at namespace scope
+    local: set[str]
+    unqualified: set[str]
+    qualified: set[str]  # after ".", "->" or "::", where a macro would do harm
+
+
+def declarations(text: str) -> set[str]:
+    code = NOT_CODE.sub('""', text)
+    names = {kind or alias for kind, alias in TYPE.findall(code)}
+    count = 1
+    while count:
+        code, count = TEMPLATE_ARGUMENTS.subn("", code)
+    return (names | set(VALUE.findall(code))) - {"operator"}
+
+
+@cache
+def scan(path: Path) -> Scan:
+    text = path.read_text(encoding="utf-8")
+    includes, depth = [], 0
+    for directive, name in DIRECTIVE.findall(text):
+        depth += {"if": 1, "endif": -1}.get(directive, 0)
+        if name and depth == 0:
+            includes.append(name)
+    if path.suffix == ".h":
+        return Scan(includes, declarations(text), set(), set(), set())
+    local = declarations("\n".join(ANONYMOUS.findall(text))) | set(ALIAS.findall(text))
+    words = set(WORD.findall(NOT_CODE.sub('""', text)))
+    return Scan(includes, set(), local, {word for before, word in words if not before},
+                {word for before, word in words if before})
+
+
+@cache
+def included(root: Path, path: Path) -> list[Path]:
+    return [root / name for name in scan(path).includes if (root / name).is_file()]
+
+
+def headers(root: Path, source: Path) -> set[Path]:
+    """Returns the project's headers that the source includes, directly or not."""
+    found: set[Path] = set()
+    pending = list(included(root, source))
+    while pending:
+        if (header := pending.pop()) not in found:
+            found.add(header)
+            pending += included(root, header)
+    return found
+
+
+def unit_text(root: Path, sources: list[Path]) -> str:
+    names = dict.fromkeys(name for source in sources for name in scan(source).includes)
+    lines = [f"#include <{name}>" for name in names]
+    visible = [set().union(*(scan(header).declared for header in headers(root, source)))
+               for source in sources]
+    in_headers = set().union(*visible)
+    for index, source in enumerate(sources):
+        own = scan(source)
+        later = set().union(*(scan(other).unqualified for other in sources[index + 1:]))
+        earlier = set().union(*(scan(other).local for other in sources[:index]))
+        # A name that the source's own headers declare is an overload, and must stay one.
+        renamed = sorted(own.local & (later | earlier | in_headers)
+                         - own.qualified - visible[index])
+        lines += [f"#define {name} {name}_{index}" for name in renamed]
+        lines.append(f'#include "{source}"')
+        lines += [f"#undef {name}" for name in renamed]
+    return "\n".join(lines) + "\n"
+
+
+def main() -> None:
+    root, manifest, depfile = map(Path, sys.argv[1:])
+    read: set[Path] = set()
+    for line in manifest.read_text(encoding="utf-8").splitlines():
+        unit, *sources = map(Path, line.split("\t"))
+        text = unit_text(root, sources)
+        if not unit.exists() or unit.read_text(encoding="utf-8") != text:
+            unit.parent.mkdir(parents=True, exist_ok=True)
+            unit.write_text(text, encoding="utf-8")
+        read.update(sources, *(headers(root, source) for source in sources))
+    target, *paths = (str(path).replace(" ", "\\ ")
+                      for path in [depfile.with_suffix(".stamp"), *sorted(read)])
+    depfile.write_text(f"{target}: {' '.join(paths)}\n", encoding="utf-8")
+    depfile.with_suffix(".stamp").touch()
+
+
+if __name__ == "__main__":
+    main()

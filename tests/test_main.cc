@@ -1,0 +1,46 @@
+// The main function of all GoogleTest programs. --source=PATH runs only the tests that the file
+// PATH defines, so that ctest can give each file of a large program a process of its own.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <cstdio>
+#include <string>
+#include <string_view>
+
+namespace {
+
+// Adds the tests of all other files to the filter's exclusions. Returns whether any test remains.
+bool keep_only(std::string_view source) {
+  std::string filter = GTEST_FLAG_GET(filter);
+  if (filter.find('-') == std::string::npos) filter += '-';
+  bool found = false;
+  const testing::UnitTest& all = *testing::UnitTest::GetInstance();
+  for (int i = 0; i < all.total_test_suite_count(); ++i) {
+    const testing::TestSuite& suite = *all.GetTestSuite(i);
+    for (int j = 0; j < suite.total_test_count(); ++j) {
+      const testing::TestInfo& test = *suite.GetTestInfo(j);
+      if (std::string_view(test.file()).ends_with(source)) {
+        found = true;
+      } else {
+        filter.append(":").append(suite.name()).append(".").append(test.name());
+      }
+    }
+  }
+  GTEST_FLAG_SET(filter, filter);
+  return found;
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  testing::InitGoogleMock(&argc, argv);
+  constexpr std::string_view kSource = "--source=";
+  for (int i = 1; i < argc; ++i) {
+    const std::string_view argument = argv[i];
+    if (argument.starts_with(kSource) && !keep_only(argument.substr(kSource.size()))) {
+      (void)std::fprintf(stderr, "%s: this program has no test from that file\n", argv[i]);
+      return 2;
+    }
+  }
+  return RUN_ALL_TESTS();
+}
