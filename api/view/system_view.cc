@@ -6,7 +6,7 @@
 
 #include "api/view/container_settings.h"
 #include "api/view/container_view.h"
-#include "api/view/view.h"
+#include "api/view/status_view.h"
 #include "base/types/time.h"
 
 namespace shoal::cli {

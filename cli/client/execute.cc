@@ -3,7 +3,7 @@
 #include <iostream>
 #include <map>
 
-#include "api/view/view.h"
+#include "api/view/status_view.h"
 #include "base/codec/unicode.h"
 #include "base/runtime/prompt.h"
 #include "base/types/time.h"

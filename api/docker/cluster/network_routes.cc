@@ -1,10 +1,10 @@
 // The routes under /networks.
 #include "api/docker/cluster/common.h"
-#include "api/docker/cluster/network_view.h"
 #include "api/docker/cluster/on_manager.h"
 #include "api/docker/containers/lookup.h"
 #include "api/docker/containers/spec_input.h"
-#include "api/view/view.h"
+#include "api/view/network_view.h"
+#include "api/view/status_view.h"
 
 namespace shoal::api::docker {
 namespace {

@@ -2,10 +2,10 @@
 #include <algorithm>
 
 #include "api/docker/cluster/common.h"
-#include "api/docker/cluster/documents.h"
 #include "api/docker/cluster/on_manager.h"
 #include "api/docker/cluster/swarm_input.h"
-#include "api/view/view.h"
+#include "api/view/status_view.h"
+#include "api/view/swarm_view.h"
 
 namespace shoal::api::docker {
 namespace {

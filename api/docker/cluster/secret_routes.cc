@@ -2,9 +2,9 @@
 #include <limits>
 
 #include "api/docker/cluster/common.h"
-#include "api/docker/cluster/documents.h"
 #include "api/docker/cluster/on_manager.h"
 #include "api/view/container_settings.h"
+#include "api/view/swarm_view.h"
 #include "base/codec/text.h"
 
 namespace shoal::api::docker {

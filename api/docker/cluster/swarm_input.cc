@@ -5,7 +5,7 @@
 #include <limits>
 
 #include "api/docker/cluster/common.h"
-#include "api/docker/cluster/documents.h"
+#include "api/view/swarm_view.h"
 #include "base/types/ip.h"
 
 namespace shoal::api::docker {

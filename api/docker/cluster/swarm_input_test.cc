@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "api/docker/cluster/common.h"
-#include "api/docker/cluster/documents.h"
+#include "api/view/swarm_view.h"
 
 namespace shoal::api::docker {
 namespace {

@@ -2,9 +2,9 @@
 #include <google/protobuf/util/message_differencer.h>
 
 #include "api/docker/cluster/common.h"
-#include "api/docker/cluster/documents.h"
 #include "api/docker/cluster/on_manager.h"
 #include "api/docker/cluster/swarm_input.h"
+#include "api/view/swarm_view.h"
 #include "base/runtime/log.h"
 
 namespace shoal::api::docker {

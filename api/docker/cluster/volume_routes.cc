@@ -1,7 +1,7 @@
 // The routes under /volumes.
 #include "api/docker/cluster/common.h"
-#include "api/docker/cluster/documents.h"
 #include "api/docker/cluster/on_manager.h"
+#include "api/view/swarm_view.h"
 
 namespace shoal::api::docker {
 namespace {

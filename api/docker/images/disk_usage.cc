@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "api/docker/cluster/documents.h"
 #include "api/docker/containers/documents.h"
-#include "api/docker/images/documents.h"
+#include "api/view/image_view.h"
+#include "api/view/swarm_view.h"
 
 namespace shoal::api::docker {
 namespace {

@@ -1,9 +1,9 @@
 #include "api/docker/images/routes.h"
 
 #include "api/docker/images/disk_usage.h"
-#include "api/docker/images/documents.h"
 #include "api/docker/images/names.h"
 #include "api/docker/images/transfers.h"
+#include "api/view/image_view.h"
 
 namespace shoal::api::docker {
 namespace {

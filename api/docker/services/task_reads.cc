@@ -5,12 +5,12 @@
 #include <map>
 #include <set>
 
-#include "api/docker/cluster/documents.h"
 #include "api/docker/services/handlers.h"
 #include "api/docker/services/network_directory.h"
 #include "api/docker/services/spec_form.h"
 #include "api/docker/services/spec_schema.h"
 #include "api/view/service_view.h"
+#include "api/view/swarm_view.h"
 
 namespace shoal::api::docker::swarm_services {
 namespace {

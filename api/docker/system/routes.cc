@@ -1,8 +1,8 @@
 #include "api/docker/system/routes.h"
 
-#include "api/docker/cluster/documents.h"
 #include "api/docker/http/text.h"
 #include "api/docker/system/info.h"
+#include "api/view/swarm_view.h"
 
 namespace shoal::api::docker {
 namespace {

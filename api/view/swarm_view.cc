@@ -1,4 +1,4 @@
-#include "api/docker/cluster/documents.h"
+#include "api/view/swarm_view.h"
 
 #include <algorithm>
 

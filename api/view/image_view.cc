@@ -1,4 +1,4 @@
-#include "api/docker/images/documents.h"
+#include "api/view/image_view.h"
 
 #include <algorithm>
 

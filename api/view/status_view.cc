@@ -1,4 +1,4 @@
-#include "api/view/view.h"
+#include "api/view/status_view.h"
 
 #include <algorithm>
 

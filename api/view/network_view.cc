@@ -1,8 +1,8 @@
-#include "api/docker/cluster/network_view.h"
+#include "api/view/network_view.h"
 
 #include "api/docker/cluster/common.h"
-#include "api/docker/cluster/documents.h"
-#include "api/view/view.h"
+#include "api/view/status_view.h"
+#include "api/view/swarm_view.h"
 
 namespace shoal::api::docker {
 namespace {
