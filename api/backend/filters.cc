@@ -13,8 +13,9 @@
 
 #include "api/view/container_ports.h"
 #include "api/view/container_view.h"
+#include "api/view/image_view.h"
+#include "api/view/network_view.h"
 #include "api/view/service_view.h"
-#include "api/view/status_view.h"
 #include "base/runtime/until.h"
 #include "model/port.h"
 

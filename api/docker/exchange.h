@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "api/docker/json_input.h"
+#include "api/view/api_version.h"
 #include "base/types/time.h"
 #include "proto/rpc/call.h"
 
@@ -27,13 +28,6 @@ class RegistryAuth;
 }
 
 namespace shoal::api::docker {
-
-// The minor numbers of the API versions 1.N that are accepted. The newest is advertised.
-inline constexpr int kOldestApiVersion = 24;
-inline constexpr int kNewestApiVersion = 44;
-// The Docker release that introduced the newest API version. Clients compare the engine's version
-// with Docker's releases, and some would refuse Shoal's own number as too old.
-inline constexpr char kEngineVersion[] = "25.0.0";
 
 // A temporary file in the state directory, which is removed with its last reference.
 struct SpooledBody {

@@ -2,28 +2,12 @@
 // Every field of a ContainerSpec that a flag can set appears here.
 #pragma once
 
-#include <map>
 #include <string>
 
-#include "api/view/value.h"
+#include "api/view/values.h"
 #include "proto/containers.pb.h"
 
 namespace shoal::cli {
-
-template <typename List>
-Value list_value(const List& list) {
-  Value out = Value::array();
-  for (const auto& item : list) out.push(std::string(item));
-  return out;
-}
-
-template <typename Map>
-Value map_value(const Map& map) {
-  const std::map<std::string, std::string> sorted(map.begin(), map.end());
-  Value out = Value::object({});
-  for (const auto& [key, value] : sorted) out.set(key, value);
-  return out;
-}
 
 // These return a container's Config, its HostConfig and one entry of NetworkSettings.Networks.
 Value container_config(const containers::Container& container);

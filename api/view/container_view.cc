@@ -153,22 +153,6 @@ Value container_row(const containers::Container& container, WallTime now, bool f
        {"Networks", joined(networks, ",")}});
 }
 
-Value image_row(const containers::Image& image, WallTime now, bool full) {
-  const size_t at = image.name().find('@');
-  const size_t colon = image.name().rfind(':', at);
-  const bool named = image.name() != image.id();
-  const bool tagged = named && colon != image.name().npos && image.name().find('/', colon) >= at;
-  const std::string id = image.id().substr(std::min<size_t>(7, image.id().size()));
-  return Value::object(
-      {{"Repository", named ? image.name().substr(0, tagged ? colon : at) : "<none>"},
-       {"Tag", tagged ? image.name().substr(colon + 1, at - colon - 1) : "<none>"},
-       {"ID", full ? image.id() : id.substr(0, kShortId)},
-       {"Digest", image.digest()},
-       {"CreatedAt", to_rfc3339({image.created_at()})},
-       {"CreatedSince", rough_duration(now - WallTime{image.created_at()}) + " ago"},
-       {"Size", rough_size(image.bytes())}});
-}
-
 Value container_state(const containers::Container& container) {
   const ContainerStatus& status = container.status();
   Value state = Value::object({{"Status", state_text(container)},

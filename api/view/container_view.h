@@ -1,4 +1,4 @@
-// Containers and images as output values, with Docker's field names.
+// Containers as output values, with Docker's field names.
 #pragma once
 
 #include "api/view/value.h"
@@ -7,9 +7,8 @@
 
 namespace shoal::cli {
 
-// Rows of `ps` and `images`. `full` keeps ids and commands whole.
+// A row of `ps`. `full` keeps ids and commands whole.
 Value container_row(const containers::Container& container, WallTime now, bool full);
-Value image_row(const containers::Image& image, WallTime now, bool full);
 // Of `inspect`.
 Value container_document(const containers::Container& container);
 Value container_state(const containers::Container& container);  // its member State

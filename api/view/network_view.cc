@@ -1,11 +1,65 @@
 #include "api/view/network_view.h"
 
-#include "api/docker/cluster/common.h"
-#include "api/view/status_view.h"
-#include "api/view/swarm_view.h"
+#include <algorithm>
 
-namespace shoal::api::docker {
+#include "api/view/values.h"
+#include "base/types/time.h"
+
+namespace shoal::cli {
 namespace {
+
+// A template has none of its own, but those that it gives.
+const google::protobuf::RepeatedPtrField<common::Subnet>& subnets_of(
+    const common::Network& network) {
+  return network.spec().config_only() ? network.spec().subnets() : network.subnets();
+}
+
+bool has_ipv6(const common::Network& network) {
+  const auto& subnets = subnets_of(network);
+  return (network.spec().config_only() && network.spec().ipv6()) ||
+         std::any_of(subnets.begin(), subnets.end(), [](const auto& subnet) {
+           return subnet.subnet().find(':') != std::string::npos;
+         });
+}
+
+Value ipam_config(const common::Network& network) {
+  Value configs = Value::array();
+  for (const auto& subnet : subnets_of(network)) {
+    Value config = Value::object({{"Subnet", subnet.subnet()}});
+    // A network plugin may decline a gateway, which leaves the unspecified address.
+    const std::string& gateway = subnet.gateway();
+    if (!gateway.empty() && gateway != "0.0.0.0" && gateway != "::") config.set("Gateway", gateway);
+    if (!subnet.ip_range().empty()) config.set("IPRange", subnet.ip_range());
+    if (!subnet.aux_addresses().empty()) {
+      config.set("AuxiliaryAddresses", map_value(subnet.aux_addresses()));
+    }
+    configs.push(config);
+  }
+  return configs;
+}
+
+Value swarm_ipam_document(const google::protobuf::RepeatedPtrField<common::Subnet>& subnets) {
+  Value ipam = Value::object({{"Driver", Value::object({{"Name", "default"}})}});
+  Value configs = Value::array();
+  for (const common::Subnet& subnet : subnets) {
+    Value config = Value::object({{"Subnet", subnet.subnet()}});
+    if (!subnet.ip_range().empty()) config.set("Range", subnet.ip_range());
+    if (!subnet.gateway().empty()) config.set("Gateway", subnet.gateway());
+    configs.push(std::move(config));
+  }
+  if (!subnets.empty()) ipam.set("Configs", std::move(configs));
+  return ipam;
+}
+
+// Returns the driver options, with the VNI of an overlay network.
+Value network_options(const common::Network& network) {
+  std::map<std::string, std::string> options(network.spec().options().begin(),
+                                             network.spec().options().end());
+  if (network.vni() != 0) {
+    options["com.docker.network.driver.overlay.vxlanid_list"] = std::to_string(network.vni());
+  }
+  return map_value(options);
+}
 
 using Endpoints = google::protobuf::RepeatedPtrField<common::Endpoint>;
 
@@ -43,11 +97,7 @@ Value local_containers(const Endpoints& endpoints, bool overlay, const EndpointC
     if (overlay && endpoint.node_id() != context.status.node().id()) continue;
     const auto container = context.container_ids.find(endpoint.id());
     out.set(container == context.container_ids.end() ? "ep-" + endpoint.id() : container->second,
-            Value::object({{"Name", endpoint.spec().name()},
-                           {"EndpointID", endpoint.id()},
-                           {"MacAddress", endpoint.mac()},
-                           {"IPv4Address", endpoint_address(endpoint, false)},
-                           {"IPv6Address", endpoint_address(endpoint, true)}}));
+            network_member(endpoint));
   }
   return out;
 }
@@ -101,25 +151,89 @@ Value network_services(const Endpoints& endpoints, const std::map<std::string, P
 
 }  // namespace
 
-Value docker_network_document(const control::InspectNetworkResponse& network,
+const char* scope_of(const common::NetworkSpec& spec) {
+  return spec.driver() == "overlay" ? "swarm" : "local";
+}
+
+Value network_row(const common::Network& network, bool full) {
+  const auto& spec = network.spec();
+  std::string subnets;
+  for (const auto& subnet : subnets_of(network))
+    subnets += (subnets.empty() ? "" : ",") + subnet.subnet();
+  return Value::object({{"ID", shown_id(network.id(), full)},
+                        {"Name", spec.name()},
+                        {"Driver", spec.driver()},
+                        {"Scope", scope_of(spec)},
+                        {"Subnets", subnets},
+                        {"VNI", network.vni()},
+                        {"Attachable", spec.attachable()},
+                        {"Internal", spec.internal()},
+                        {"IPv6", has_ipv6(network)},
+                        {"CreatedAt", to_rfc3339({network.created_at()})},
+                        {"Labels", map_value(spec.labels())}});
+}
+
+Value network_member(const common::Endpoint& endpoint) {
+  return Value::object({{"Name", endpoint.spec().name()},
+                        {"EndpointID", endpoint.id()},
+                        {"MacAddress", endpoint.mac()},
+                        {"IPv4Address", endpoint_address(endpoint, false)},
+                        {"IPv6Address", endpoint_address(endpoint, true)}});
+}
+
+Value docker_network_document(const common::Network& network, const Endpoints& endpoints,
                               const EndpointContext& context) {
-  control::InspectNetworkResponse without_endpoints;
-  *without_endpoints.mutable_network() = network.network();
-  const Value shown = cli::network_document(without_endpoints);
-  Value out = Value::object({});
-  for (const char* key : {"Name", "Id", "Created", "Scope", "Driver", "EnableIPv6", "IPAM",
-                          "Internal", "Attachable", "Ingress", "ConfigFrom", "ConfigOnly"}) {
-    out.set(key, *shown.find(key));
-  }
-  const bool overlay = network.network().spec().driver() == "overlay";
-  out.set("Containers", local_containers(network.endpoints(), overlay, context));
-  out.set("Options", network_options(network.network()));
-  out.set("Labels", *shown.find("Labels"));
-  if (!overlay || network.endpoints().empty()) return out;
+  const common::NetworkSpec& spec = network.spec();
+  const bool overlay = spec.driver() == "overlay";
+  Value out = Value::object(
+      {{"Name", spec.name()},
+       {"Id", network.id()},
+       {"Created", to_rfc3339({network.created_at()})},
+       {"Scope", scope_of(spec)},
+       {"Driver", spec.driver()},
+       {"EnableIPv4", !spec.no_ipv4()},
+       {"EnableIPv6", has_ipv6(network)},
+       {"IPAM",
+        Value::object({{"Driver", spec.ipam_driver().empty() ? "default" : spec.ipam_driver()},
+                       {"Options", map_or_null(spec.ipam_options())},
+                       {"Config", ipam_config(network)}})},
+       {"Internal", spec.internal()},
+       {"Attachable", spec.attachable()},
+       {"Ingress", spec.ingress()},
+       {"ConfigFrom", Value::object({{"Network", spec.config_from()}})},
+       {"ConfigOnly", spec.config_only()}});
+  out.set("Containers", local_containers(endpoints, overlay, context));
+  out.set("Options", network_options(network));
+  out.set("Labels", map_value(spec.labels()));
+  if (!overlay || endpoints.empty()) return out;
   const std::map<std::string, Peer> peers = peers_by_node(context.status);
-  out.set("Peers", network_peers(network.endpoints(), peers));
-  if (context.verbose) out.set("Services", network_services(network.endpoints(), peers));
+  out.set("Peers", network_peers(endpoints, peers));
+  if (context.verbose) out.set("Services", network_services(endpoints, peers));
   return out;
 }
 
-}  // namespace shoal::api::docker
+Value swarm_network_document(const common::Network& network) {
+  const common::NetworkSpec& spec = network.spec();
+  Value driver = Value::object({{"Name", spec.driver()}});
+  if (!spec.options().empty()) driver.set("Options", map_value(spec.options()));
+  const std::string& name = network.removed_name().empty() ? spec.name() : network.removed_name();
+  Value asked = Value::object({{"Name", name},
+                               {"Labels", map_value(spec.labels())},
+                               {"DriverConfiguration", std::move(driver)}});
+  if (spec.ipv6()) asked.set("IPv6Enabled", true);
+  if (spec.internal()) asked.set("Internal", true);
+  if (spec.attachable()) asked.set("Attachable", true);
+  if (spec.ingress()) asked.set("Ingress", true);
+  asked.set("IPAMOptions", swarm_ipam_document(spec.subnets()));
+  asked.set("Scope", "swarm");
+
+  Value out =
+      swarm_object(network.id(), network.version(), network.created_at(), network.updated_at());
+  out.set("Spec", std::move(asked));
+  out.set("DriverState",
+          Value::object({{"Name", spec.driver()}, {"Options", network_options(network)}}));
+  out.set("IPAMOptions", swarm_ipam_document(network.subnets()));
+  return out;
+}
+
+}  // namespace shoal::cli

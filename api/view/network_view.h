@@ -1,13 +1,13 @@
-// The document of GET /networks and GET /networks/ID.
+// Networks: Docker's documents and the row of `network ls`.
 #pragma once
 
 #include <map>
 #include <string>
 
-#include "api/docker/json_input.h"
+#include "api/view/value.h"
 #include "proto/control.pb.h"
 
-namespace shoal::api::docker {
+namespace shoal::cli {
 
 // What this host knows about the endpoints of a network.
 struct EndpointContext {
@@ -16,8 +16,20 @@ struct EndpointContext {
   bool verbose = false;                              // adds Services
 };
 
-// As in Docker, Containers has only the endpoints of this host.
-Value docker_network_document(const control::InspectNetworkResponse& network,
-                              const EndpointContext& context = {});
+// Returns the document of GET /networks/ID. As in Docker, Containers has only the endpoints of this
+// host, and an entry of GET /networks has none.
+Value docker_network_document(
+    const common::Network& network,
+    const google::protobuf::RepeatedPtrField<common::Endpoint>& endpoints = {},
+    const EndpointContext& context = {});
+// Returns one member of that document's Containers.
+Value network_member(const common::Endpoint& endpoint);
+// Returns the Network of a task's NetworksAttachments. Its shape is not that of GET /networks.
+Value swarm_network_document(const common::Network& network);
 
-}  // namespace shoal::api::docker
+Value network_row(const common::Network& network, bool full);
+
+// Returns Docker's scope: "swarm" for the whole cluster, or "local" for this host.
+const char* scope_of(const common::NetworkSpec& spec);
+
+}  // namespace shoal::cli

@@ -1,4 +1,5 @@
-// A row of `shoal stats`, with the field names and the arithmetic of `docker stats`.
+// The statistics of a container: Docker's document, and a row of `shoal stats` with the field names
+// and the arithmetic of `docker stats`.
 #pragma once
 
 #include <string>
@@ -7,6 +8,11 @@
 #include "proto/container_control.pb.h"
 
 namespace shoal::cli {
+
+// Returns the document of GET /containers/ID/stats. `previous` gives `preread` and `precpu_stats`.
+// It is empty for the first sample.
+Value stats_document(const containers::ContainerStats& sample,
+                     const containers::ContainerStats& previous);
 
 // CPUPerc covers the time since `previous`, and 100% is one CPU. `reference` is what the user typed
 // for the container, or empty.

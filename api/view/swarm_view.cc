@@ -1,11 +1,10 @@
 #include "api/view/swarm_view.h"
 
-#include <algorithm>
-
-#include "api/view/container_settings.h"
+#include "api/view/values.h"
 #include "base/codec/text.h"
+#include "base/types/time.h"
 
-namespace shoal::api::docker {
+namespace shoal::cli {
 namespace {
 
 Value swarm_spec_document(const control::InspectClusterResponse& cluster) {
@@ -16,7 +15,7 @@ Value swarm_spec_document(const control::InspectClusterResponse& cluster) {
   if (settings.force_rotate() != 0) ca.set("ForceRotate", settings.force_rotate());
   return Value::object(
       {{"Name", kSwarmName},
-       {"Labels", cli::map_value(settings.labels())},
+       {"Labels", map_value(settings.labels())},
        {"Orchestration", Value::object({{"TaskHistoryRetentionLimit", settings.task_history()}})},
        {"Raft", Value::object({{"SnapshotInterval", settings.snapshot_interval()},
                                {"KeepOldSnapshots", 0},
@@ -29,27 +28,19 @@ Value swarm_spec_document(const control::InspectClusterResponse& cluster) {
        {"EncryptionConfig", Value::object({{"AutoLockManagers", cluster.autolock()}})}});
 }
 
-Value swarm_ipam_document(const google::protobuf::RepeatedPtrField<common::Subnet>& subnets) {
-  Value ipam = Value::object({{"Driver", Value::object({{"Name", "default"}})}});
-  Value configs = Value::array();
-  for (const common::Subnet& subnet : subnets) {
-    Value config = Value::object({{"Subnet", subnet.subnet()}});
-    if (!subnet.ip_range().empty()) config.set("Range", subnet.ip_range());
-    if (!subnet.gateway().empty()) config.set("Gateway", subnet.gateway());
-    configs.push(std::move(config));
-  }
-  if (!subnets.empty()) ipam.set("Configs", std::move(configs));
-  return ipam;
-}
-
 }  // namespace
 
-Value swarm_object(const std::string& id, uint64_t version, int64_t created_at,
-                   int64_t updated_at) {
-  return Value::object({{"ID", id},
-                        {"Version", Value::object({{"Index", version}})},
-                        {"CreatedAt", to_rfc3339({created_at})},
-                        {"UpdatedAt", to_rfc3339({std::max(created_at, updated_at)})}});
+std::string membership_text(const control::StatusResponse& status) {
+  switch (status.membership()) {
+    case control::StatusResponse::ACTIVE:
+      return "active";
+    case control::StatusResponse::LOCKED:
+      return "locked";
+    case control::StatusResponse::PENDING:
+      return "pending";
+    default:
+      return "inactive";
+  }
 }
 
 Value tls_info_document(const control::InspectClusterResponse& cluster) {
@@ -75,50 +66,11 @@ Value cluster_info_document(const control::InspectClusterResponse& cluster) {
   return out;
 }
 
-Value network_options(const common::Network& network) {
-  std::map<std::string, std::string> options(network.spec().options().begin(),
-                                             network.spec().options().end());
-  if (network.vni() != 0) {
-    options["com.docker.network.driver.overlay.vxlanid_list"] = std::to_string(network.vni());
-  }
-  return cli::map_value(options);
+Value docker_swarm_document(const control::InspectClusterResponse& cluster) {
+  Value document = cluster_info_document(cluster);
+  document.set("JoinTokens", Value::object({{"Worker", cluster.worker_token()},
+                                            {"Manager", cluster.manager_token()}}));
+  return document;
 }
 
-Value swarm_network_document(const common::Network& network) {
-  const common::NetworkSpec& spec = network.spec();
-  Value driver = Value::object({{"Name", spec.driver()}});
-  if (!spec.options().empty()) driver.set("Options", cli::map_value(spec.options()));
-  const std::string& name = network.removed_name().empty() ? spec.name() : network.removed_name();
-  Value asked = Value::object({{"Name", name},
-                               {"Labels", cli::map_value(spec.labels())},
-                               {"DriverConfiguration", std::move(driver)}});
-  if (spec.ipv6()) asked.set("IPv6Enabled", true);
-  if (spec.internal()) asked.set("Internal", true);
-  if (spec.attachable()) asked.set("Attachable", true);
-  if (spec.ingress()) asked.set("Ingress", true);
-  asked.set("IPAMOptions", swarm_ipam_document(spec.subnets()));
-  asked.set("Scope", "swarm");
-
-  Value out =
-      swarm_object(network.id(), network.version(), network.created_at(), network.updated_at());
-  out.set("Spec", std::move(asked));
-  out.set("DriverState",
-          Value::object({{"Name", spec.driver()}, {"Options", network_options(network)}}));
-  out.set("IPAMOptions", swarm_ipam_document(network.subnets()));
-  return out;
-}
-
-Value docker_volume_document(const containers::Volume& volume) {
-  const auto map_or_null = [](const auto& map) {
-    return map.empty() ? Value() : cli::map_value(map);
-  };
-  return Value::object({{"CreatedAt", to_rfc3339({volume.created_at()})},
-                        {"Driver", "local"},
-                        {"Labels", map_or_null(volume.labels())},
-                        {"Mountpoint", volume.path()},
-                        {"Name", volume.name()},
-                        {"Options", map_or_null(volume.options())},
-                        {"Scope", "local"}});
-}
-
-}  // namespace shoal::api::docker
+}  // namespace shoal::cli

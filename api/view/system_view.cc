@@ -1,103 +1,179 @@
 #include "api/view/system_view.h"
 
-#include <array>
-#include <cstdio>
-#include <set>
+#include <sys/utsname.h>
 
-#include "api/view/container_settings.h"
-#include "api/view/container_view.h"
-#include "api/view/status_view.h"
+#include "api/view/api_version.h"
+#include "api/view/node_view.h"
+#include "api/view/swarm_view.h"
+#include "api/view/values.h"
+#include "base/types/ip.h"
 #include "base/types/time.h"
+#include "base/version/version.h"
 
 namespace shoal::cli {
 namespace {
 
 std::string member_text(const Value& object, const char* key) { return object.find(key)->text(); }
 
-std::string gibibytes(uint64_t bytes) {
-  std::array<char, 32> text{};
-  std::snprintf(text.data(), text.size(), "%.4gGiB", static_cast<double>(bytes) / (1U << 30));
-  return text.data();
+Value registry_index(const std::string& name, Value mirrors, bool official) {
+  return Value::object({{"Name", name},
+                        {"Mirrors", std::move(mirrors)},
+                        {"Secure", official},
+                        {"Official", official}});
 }
 
-// Returns the address of "HOST:PORT" or "[HOST]:PORT".
-std::string without_port(const std::string& address) {
-  const std::string host = address.substr(0, address.rfind(':'));
-  return host.starts_with('[') ? host.substr(1, host.size() - 2) : host;
+Value registry_config(const resources::SystemDescription& system) {
+  Value mirrors = Value::array();
+  for (const std::string& url : system.registry_mirrors()) {
+    mirrors.push(url.ends_with('/') ? url : url + "/");
+  }
+  Value subnets = Value::array({"127.0.0.0/8", "::1/128"});
+  Value indexes = Value::object({{"docker.io", registry_index("docker.io", mirrors, true)}});
+  for (const std::string& registry : system.insecure_registries()) {
+    if (Prefix::parse(registry)) {
+      subnets.push(registry);
+    } else if (indexes.find(registry) == nullptr) {
+      indexes.set(registry, registry_index(registry, Value::array(), false));
+    }
+  }
+  return Value::object({{"AllowNondistributableArtifactsCIDRs", Value::array()},
+                        {"AllowNondistributableArtifactsHostnames", Value::array()},
+                        {"InsecureRegistryCIDRs", std::move(subnets)},
+                        {"IndexConfigs", std::move(indexes)},
+                        {"Mirrors", std::move(mirrors)}});
 }
 
-Value swarm_document(const resources::SystemDescription& system) {
+Value security_options(const resources::SystemDescription& system, int api_version) {
+  const bool only_names = api_version < 25;
+  Value options = Value::array();
+  if (system.apparmor()) options.push(only_names ? "apparmor" : "name=apparmor");
+  options.push(only_names ? "seccomp" : "name=seccomp,profile=builtin");
+  if (system.cgroup_version() == 2) options.push(only_names ? "cgroupns" : "name=cgroupns");
+  return options;
+}
+
+Value swarm_info(const resources::SystemDescription& system, const Value& cluster) {
   const control::StatusResponse& status = system.status();
   Value managers;  // Docker shows null, not an empty list
   for (const auto& manager : status.managers()) {
-    if (managers.as_array() == nullptr) managers = Value::array();
     managers.push(Value::object({{"NodeID", manager.node_id()}, {"Addr", manager.address()}}));
   }
   Value swarm =
       Value::object({{"NodeID", status.node().id()},
-                     {"NodeAddr", without_port(status.node().addresses().gossip())},
-                     {"LocalNodeState", member_text(status_document(status), "Membership")},
+                     {"NodeAddr", address_without_port(status.node().addresses().gossip())},
+                     {"LocalNodeState", membership_text(status)},
                      {"ControlAvailable", status.has_raft()},
-                     {"RemoteManagers", std::move(managers)},
-                     {"Nodes", system.nodes()},
-                     {"Managers", system.managers()}});
-  if (!status.cluster_id().empty()) {
-    swarm.set("Cluster", Value::object({{"ID", status.cluster_id()}}));
+                     {"Error", ""},
+                     {"RemoteManagers", std::move(managers)}});
+  if (system.nodes() > 0) {
+    swarm.set("Nodes", system.nodes());
+    swarm.set("Managers", system.managers());
   }
+  if (!cluster.is_null()) swarm.set("Cluster", cluster);
   return swarm;
-}
-
-// Docker writes a set as an object whose members are empty objects.
-Value set_value(const google::protobuf::RepeatedPtrField<std::string>& items) {
-  Value out = Value::object({});
-  for (const std::string& item : items) out.set(item, Value::object({}));
-  return out;
-}
-
-Value image_config(const resources::ImageDescription& image) {
-  Value config = Value::object({{"User", image.user()},
-                                {"ExposedPorts", set_value(image.exposed_ports())},
-                                {"Env", list_value(image.env())},
-                                {"Cmd", list_value(image.command())},
-                                {"Volumes", set_value(image.volumes())},
-                                {"WorkingDir", image.working_dir()},
-                                {"Entrypoint", list_value(image.entrypoint())},
-                                {"Labels", map_value(image.labels())},
-                                {"StopSignal", image.stop_signal()}});
-  if (image.has_health()) config.set("Healthcheck", health_value(image.health()));
-  return config;
 }
 
 }  // namespace
 
-Value info_document(const resources::SystemDescription& system) {
+std::string go_architecture_name(const std::string& machine) {
+  if (machine == "x86_64") return "amd64";
+  if (machine == "aarch64") return "arm64";
+  return machine.starts_with("armv") ? "arm" : machine;
+}
+
+Value engine_info_document(const resources::SystemDescription& system, const Value& cluster,
+                           int api_version, bool debug) {
   Value warnings = list_value(system.status().warnings());
   for (const std::string& warning : system.warnings()) warnings.push(warning);
-  return Value::object({{"Containers", system.containers()},
+  const Value unknown_commit = Value::object({{"ID", "N/A"}, {"Expected", "N/A"}});
+  const WallTime now = WallTime{} + std::chrono::system_clock::now().time_since_epoch();
+  const Value snapshotter = Value::array({"driver-type", "io.containerd.snapshotter.v1"});
+  return Value::object({{"ID", system.engine_id()},
+                        {"Containers", system.containers()},
                         {"ContainersRunning", system.containers_running()},
                         {"ContainersPaused", system.containers_paused()},
                         {"ContainersStopped", system.containers() - system.containers_running() -
                                                   system.containers_paused()},
                         {"Images", system.images()},
                         {"Driver", "overlayfs"},
-                        {"LoggingDriver", "local"},
+                        {"DriverStatus", Value(Value::Array(1, snapshotter))},
+                        {"Plugins", driver_names()},
+                        {"MemoryLimit", true},
+                        {"SwapLimit", system.swap_limit()},
+                        {"CpuCfsPeriod", true},
+                        {"CpuCfsQuota", true},
+                        {"CPUShares", true},
+                        {"CPUSet", true},
+                        {"PidsLimit", true},
+                        {"OomKillDisable", false},
+                        {"IPv4Forwarding", system.ipv4_forwarding()},
+                        {"BridgeNfIptables", system.bridge_netfilter_v4()},
+                        {"BridgeNfIp6tables", system.bridge_netfilter_v6()},
+                        {"Debug", debug},
+                        // Docker fills in these three for its own debugging.
+                        {"NFd", 0},
+                        {"NGoroutines", 0},
+                        {"NEventsListener", 0},
+                        {"SystemTime", to_rfc3339(now)},
+                        {"LoggingDriver", "json-file"},
+                        {"CgroupDriver", "cgroupfs"},
                         {"CgroupVersion", std::to_string(system.cgroup_version())},
                         {"KernelVersion", system.kernel_version()},
                         {"OperatingSystem", system.operating_system()},
+                        {"OSVersion", system.os_version()},
                         {"OSType", "linux"},
                         {"Architecture", system.architecture()},
                         {"NCPU", system.cpus()},
                         {"MemTotal", system.memory_bytes()},
+                        {"IndexServerAddress", "https://index.docker.io/v1/"},
+                        {"RegistryConfig", registry_config(system)},
+                        {"GenericResources", Value::array()},
+                        {"DockerRootDir", system.containers_directory()},
+                        {"HttpProxy", ""},
+                        {"HttpsProxy", ""},
+                        {"NoProxy", ""},
                         {"Name", system.hostname()},
-                        {"ServerVersion", system.status().version()},
+                        {"Labels", Value::array()},
+                        {"ExperimentalBuild", false},
+                        {"ServerVersion", api::docker::kEngineVersion},
+                        {"Runtimes", Value::object({{"runc", Value::object({{"path", "runc"}})}})},
                         {"DefaultRuntime", "runc"},
-                        {"Swarm", swarm_document(system)},
+                        {"Swarm", swarm_info(system, cluster)},
                         {"LiveRestoreEnabled", true},
+                        {"Isolation", ""},
+                        {"InitBinary", "docker-init"},
+                        {"ContainerdCommit", unknown_commit},
+                        {"RuncCommit", unknown_commit},
+                        {"InitCommit", unknown_commit},
+                        {"SecurityOptions", security_options(system, api_version)},
+                        {"CDISpecDirs", Value::array()},
                         {"Warnings", std::move(warnings)}});
 }
 
-std::string info_text(const resources::SystemDescription& system) {
-  const Value info = info_document(system);
+Value engine_version_document() {
+  utsname kernel{};
+  uname(&kernel);
+  const Value::Object shared = {
+      {"ApiVersion", "1." + std::to_string(api::docker::kNewestApiVersion)},
+      {"MinAPIVersion", "1." + std::to_string(api::docker::kOldestApiVersion)},
+      {"GitCommit", commit()},
+      {"GoVersion", ""},
+      {"Os", "linux"},
+      {"Arch", go_architecture_name(kernel.machine)},
+      {"KernelVersion", std::string(kernel.release)},
+      {"BuildTime", ""}};
+  const Value engine = Value::object({{"Name", "Engine"},
+                                      {"Version", api::docker::kEngineVersion},
+                                      {"Details", reshaped(shared, {{"Experimental", "false"}})}});
+  const Value shoal = Value::object({{"Name", "Shoal"},
+                                     {"Version", version()},
+                                     {"Details", Value::object({{"GitCommit", commit()}})}});
+  return reshaped(shared, {{"Platform", Value::object({{"Name", "Shoal " + version()}})},
+                           {"Components", Value::array({engine, shoal})},
+                           {"Version", api::docker::kEngineVersion}});
+}
+
+std::string info_text(const Value& info) {
   const Value& swarm = *info.find("Swarm");
   std::string out = "Server:\n";
   const auto line = [&out](const char* label, const Value& object, const char* key) {
@@ -117,13 +193,15 @@ std::string info_text(const resources::SystemDescription& system) {
     line(" NodeID", swarm, "NodeID");
     line(" Is Manager", swarm, "ControlAvailable");
     line(" ClusterID", *cluster, "ID");
-    if (system.nodes() > 0) {
+    if (member_text(swarm, "Nodes") != "0") {
       line(" Managers", swarm, "Managers");
       line(" Nodes", swarm, "Nodes");
     }
     line(" Node Address", swarm, "NodeAddr");
     out += "  Manager Addresses:\n";
-    for (const auto& manager : system.status().managers()) out += "   " + manager.address() + "\n";
+    if (const Value::Array* managers = swarm.find("RemoteManagers")->as_array()) {
+      for (const Value& manager : *managers) out += "   " + member_text(manager, "Addr") + "\n";
+    }
   }
   line("Default Runtime", info, "DefaultRuntime");
   line("Kernel Version", info, "KernelVersion");
@@ -131,76 +209,12 @@ std::string info_text(const resources::SystemDescription& system) {
   line("OSType", info, "OSType");
   line("Architecture", info, "Architecture");
   line("CPUs", info, "NCPU");
-  out += " Total Memory: " + gibibytes(system.memory_bytes()) + "\n";
+  out += " Total Memory: " + gibibytes(*info.find("MemTotal")->as<uint64_t>()) + "\n";
   line("Name", info, "Name");
   line("Live Restore Enabled", info, "LiveRestoreEnabled");
   for (const Value& warning : *info.find("Warnings")->as_array()) {
     out += "WARNING: " + warning.text() + "\n";
   }
-  return out;
-}
-
-Value image_document(const resources::ImageDescription& image) {
-  Value tags = Value::array();
-  Value digests = Value::array();
-  std::set<std::string> seen;
-  for (const containers::Image& name : image.names()) {
-    if (name.name() == name.id()) continue;
-    const Value row = image_row(name, {}, true);
-    if (member_text(row, "Tag") != "<none>") tags.push(name.name());
-    const std::string digest = member_text(row, "Repository") + "@" + name.digest();
-    if (seen.insert(digest).second) digests.push(digest);
-  }
-  const std::string& platform = image.image().platform();
-  const size_t variant = platform.find('/', platform.find('/') + 1);
-  return Value::object(
-      {{"Id", image.image().id()},
-       {"RepoTags", std::move(tags)},
-       {"RepoDigests", std::move(digests)},
-       {"Created", to_rfc3339({image.image().created_at()})},
-       {"Config", image_config(image)},
-       {"Architecture", image.architecture()},
-       {"Variant", variant == std::string::npos ? "" : platform.substr(variant + 1)},
-       {"Os", image.os()},
-       {"Size", image.image().bytes()},
-       {"RootFS", Value::object({{"Type", "layers"}, {"Layers", list_value(image.layers())}})}});
-}
-
-std::string node_text(const common::Node& node) {
-  constexpr size_t kLabelWidth = 24;
-  constexpr int64_t kNanoCpus = 1'000'000'000;
-  const Value row = node_row(node, true);
-  const common::NodeDescription& host = node.description();
-  std::string out;
-  const auto line = [&out](const std::string& label, const std::string& value) {
-    out.append(label).append(":").append(kLabelWidth - label.size(), ' ').append(value + "\n");
-  };
-  line("ID", node.id());
-  const Value labels = map_value(node.spec().labels());
-  if (!labels.as_object()->empty()) out += "Labels:\n";
-  for (const auto& [key, value] : *labels.as_object()) {
-    out.append(" - ").append(key).append(value.text().empty() ? "" : "=" + value.text()) += "\n";
-  }
-  line("Hostname", host.hostname());
-  line("Joined at", to_rfc3339({node.created_at()}));
-  out += "Status:\n";
-  line(" State", member_text(row, "Status"));
-  if (!node.status().message().empty()) line(" Message", node.status().message());
-  line(" Availability", member_text(row, "Availability"));
-  line(" Address", member_text(row, "Address"));
-  if (!member_text(row, "ManagerStatus").empty()) {
-    out += "Manager Status:\n";
-    line(" Address", node.addresses().control());
-    line(" Raft Status", node.manager().reachable() ? "Reachable" : "Unreachable");
-    line(" Leader", node.manager().leader() ? "Yes" : "No");
-  }
-  out += "Platform:\n";
-  line(" Operating System", host.os());
-  line(" Architecture", host.architecture());
-  out += "Resources:\n";
-  line(" CPUs", std::to_string(host.nano_cpus() / kNanoCpus));
-  line(" Memory", gibibytes(static_cast<uint64_t>(host.memory())));
-  line("Engine Version", host.version());
   return out;
 }
 

@@ -9,6 +9,7 @@
 #include <iostream>
 
 #include "api/view/container_view.h"
+#include "api/view/image_view.h"
 #include "base/runtime/until.h"
 #include "cli/client/container_spec.h"
 #include "cli/client/filters.h"

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "api/view/container_view.h"
+#include "api/view/image_view.h"
 #include "cli/render/render.h"
 
 namespace shoal::cli {

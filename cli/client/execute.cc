@@ -3,6 +3,10 @@
 #include <iostream>
 #include <map>
 
+#include "api/view/endpoint_view.h"
+#include "api/view/network_view.h"
+#include "api/view/node_view.h"
+#include "api/view/released_shapes.h"
 #include "api/view/status_view.h"
 #include "base/codec/unicode.h"
 #include "base/runtime/prompt.h"

@@ -4,9 +4,8 @@
 #include <fstream>
 #include <iostream>
 
-#include "api/view/container_view.h"
-#include "base/codec/text.h"
-#include "base/codec/unicode.h"
+#include "api/view/file_view.h"
+#include "api/view/released_shapes.h"
 #include "cli/client/filters.h"
 #include "cli/render/render.h"
 
@@ -39,27 +38,6 @@ Result<std::string> read_content(const std::string& path) {
       path + " is too large: the limit is 500 KiB for a secret and 1000 KiB for a config");
 }
 
-Value labels_value(const services::File& file) {
-  const std::map<std::string, std::string> sorted(file.labels().begin(), file.labels().end());
-  Value out = Value::object({});
-  for (const auto& [key, value] : sorted) out.set(key, value);
-  return out;
-}
-
-Value row_of(const services::File& file, WallTime now) {
-  const std::string age = rough_duration(now - WallTime{file.created_at()}) + " ago";
-  std::string labels;
-  for (const auto& [key, value] :
-       std::map<std::string, std::string>(file.labels().begin(), file.labels().end())) {
-    labels += (labels.empty() ? "" : ",") + key + "=" + value;
-  }
-  return Value::object({{"ID", file.id()},
-                        {"Name", file.name()},
-                        {"CreatedAt", age},
-                        {"UpdatedAt", age},
-                        {"Labels", labels}});
-}
-
 class Executor {
  public:
   Executor(Client& client, const Output& output, std::string& out)
@@ -83,7 +61,7 @@ class Executor {
         SHOAL_TRY(list_filtered(client_, kListFiles, kFindFiles, request, command.filters));
     const WallTime now = wall_now();
     Value::Array rows;
-    for (const services::File& file : response.files()) rows.push_back(row_of(file, now));
+    for (const services::File& file : response.files()) rows.push_back(file_row(file, now));
     if (output_.json) {
       out_ += Value(rows).json(4) + "\n";
     } else {
@@ -132,28 +110,6 @@ class Executor {
 };
 
 }  // namespace
-
-Value file_document(const services::File& file) {
-  Value spec = Value::object({{"Name", file.name()}, {"Labels", labels_value(file)}});
-  if (file.kind() == services::CONFIG) spec.set("Data", to_base64(as_bytes(file.data())));
-  const std::string made = to_rfc3339({file.created_at()});
-  return Value::object({{"ID", file.id()},
-                        {"Version", Value::object({{"Index", file.version()}})},
-                        {"CreatedAt", made},
-                        {"UpdatedAt", made},
-                        {"Spec", std::move(spec)}});
-}
-
-std::string file_text(const services::File& file) {
-  std::string out = "ID:              " + file.id() + "\nName:            " + file.name() + "\n";
-  const std::map<std::string, std::string> labels(file.labels().begin(), file.labels().end());
-  for (const auto& [key, value] : labels) {
-    out += "Label:           " + escape_line(key) + "=" + escape_line(value) + "\n";
-  }
-  out += "Created at:      " + to_rfc3339({file.created_at()}) + "\n";
-  if (file.kind() != services::CONFIG) return out;
-  return out + "Data:\n" + file.data() + (file.data().ends_with('\n') ? "" : "\n");
-}
 
 Status execute_file_command(Client& client, const Output& output, const FileCommand& command,
                             std::string& out) {

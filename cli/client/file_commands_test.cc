@@ -4,6 +4,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "api/view/file_view.h"
+#include "api/view/released_shapes.h"
 #include "cli/client/file_uses.h"
 
 namespace shoal::cli {

@@ -1,7 +1,7 @@
 #include "cli/client/node_commands.h"
 
-#include "api/view/status_view.h"
-#include "api/view/system_view.h"
+#include "api/view/node_view.h"
+#include "api/view/released_shapes.h"
 #include "cli/render/render.h"
 
 namespace shoal::cli {

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <tuple>
 
+#include "api/view/image_view.h"
+#include "api/view/released_shapes.h"
 #include "api/view/system_view.h"
 #include "cli/client/copy_command.h"
 #include "cli/client/events_command.h"
@@ -14,13 +16,6 @@
 
 namespace shoal::cli {
 namespace {
-
-// Docker reports architectures under Go's names.
-std::string go_architecture_name(const std::string& machine) {
-  if (machine == "x86_64") return "amd64";
-  if (machine == "aarch64") return "arm64";
-  return machine.starts_with("armv") ? "arm" : machine;
-}
 
 class Executor {
  public:
@@ -33,8 +28,8 @@ class Executor {
   Status operator()(const CopyCommand& command) { return execute_copy_command(client_, command); }
 
   Status operator()(const InfoCommand&) {
-    const auto system = SHOAL_TRY(client_.call(kDescribeSystem, {}));
-    return print(info_document(system), info_text(system));
+    const Value info = info_document(SHOAL_TRY(client_.call(kDescribeSystem, {})));
+    return print(info, info_text(info));
   }
 
   // As in Docker, the client's version is printed even if the daemon does not answer. The daemon

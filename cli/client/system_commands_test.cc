@@ -8,6 +8,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "api/view/image_view.h"
+#include "api/view/released_shapes.h"
 #include "api/view/system_view.h"
 #include "base/runtime/unique_fd.h"
 #include "base/version/version.h"

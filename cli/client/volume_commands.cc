@@ -3,8 +3,7 @@
 #include <map>
 #include <vector>
 
-#include "api/view/container_settings.h"
-#include "base/types/time.h"
+#include "api/view/released_shapes.h"
 #include "cli/client/filters.h"
 #include "cli/render/render.h"
 
@@ -13,16 +12,6 @@ namespace {
 
 const std::vector<Column> kVolumeColumns = {{"DRIVER", "{{.Driver}}"},
                                             {"VOLUME NAME", "{{.Name}}"}};
-
-Value volume_value(const containers::Volume& volume) {
-  return Value::object({{"CreatedAt", to_rfc3339({volume.created_at()})},
-                        {"Driver", "local"},
-                        {"Labels", map_value(volume.labels())},
-                        {"Mountpoint", volume.path()},
-                        {"Name", volume.name()},
-                        {"Options", map_value(volume.options())},
-                        {"Scope", "local"}});
-}
 
 class Executor {
  public:
@@ -42,7 +31,7 @@ class Executor {
     const auto response = SHOAL_TRY(filtered(command.filters));
     Value::Array rows;
     for (const containers::Volume& volume : response.volumes()) {
-      rows.push_back(volume_value(volume));
+      rows.push_back(volume_document(volume));
     }
     const std::string format = output_.quiet ? "{{.Name}}" : output_.format;
     out_ += SHOAL_TRY(render_list(format, kVolumeColumns, rows));
@@ -55,7 +44,7 @@ class Executor {
       containers::ListVolumesRequest request;
       request.set_name(name);
       const auto response = SHOAL_TRY(client_.call(kListVolumes, request));
-      for (const auto& volume : response.volumes()) items.push_back(volume_value(volume));
+      for (const auto& volume : response.volumes()) items.push_back(volume_document(volume));
     }
     out_ += SHOAL_TRY(render_inspect(output_.format, items));
     return ok_status();

@@ -103,7 +103,7 @@ class Planted(unittest.TestCase):
 
     def test_layers(self):
         for path, include in (("worker/a.h", "manager/wire/store_wire.h"),
-                              ("worker/a.h", "api/view/status_view.h"),
+                              ("worker/a.h", "api/view/node_view.h"),
                               ("worker/overlay/a.h", "model/ipam/address_space.h"),
                               ("worker/kernel/a.h", "worker/host/drivers/driver.h"),
                               ("worker/sandbox/a.h", "worker/overlay/worker.h"),
@@ -111,7 +111,7 @@ class Planted(unittest.TestCase):
                               ("proto/a.h", "model/objects.h"),
                               ("model/a.h", "manager/store/store.h"),
                               ("raft/a.h", "model/objects.h"),
-                              ("manager/a.h", "api/view/status_view.h"),
+                              ("manager/a.h", "api/view/node_view.h"),
                               ("api/a.h", "node/node.h"),
                               ("api/view/a.h", "api/backend/backend.h"),
                               ("cli/a.h", "api/backend/backend.h")):

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "api/docker/cluster/on_manager.h"
-#include "base/types/ip.h"
 
 namespace shoal::api::docker {
 
@@ -37,11 +36,6 @@ Status read_prune_filters(const Exchange& exchange, std::initializer_list<std::s
 void read_string_map(const JsonInput& in, google::protobuf::Map<std::string, std::string>& out) {
   out.clear();
   for (const auto& [key, value] : in.string_map()) out[key] = value;
-}
-
-std::string address_without_port(const std::string& host_port) {
-  const Result<HostPort> parsed = HostPort::parse(host_port);
-  return parsed ? parsed->ip.str() : std::string();
 }
 
 }  // namespace shoal::api::docker

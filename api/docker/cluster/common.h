@@ -30,7 +30,4 @@ Status read_prune_filters(const Exchange& exchange, std::initializer_list<std::s
 
 void read_string_map(const JsonInput& in, google::protobuf::Map<std::string, std::string>& out);
 
-// Returns the address of "ADDRESS:PORT", or an empty string if the text is something else.
-std::string address_without_port(const std::string& host_port);
-
 }  // namespace shoal::api::docker

@@ -4,7 +4,6 @@
 #include "api/docker/containers/lookup.h"
 #include "api/docker/containers/spec_input.h"
 #include "api/view/network_view.h"
-#include "api/view/status_view.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -56,19 +55,17 @@ Result<control::InspectNetworkResponse> find_network(Exchange& exchange,
 Status list_networks(Exchange& exchange) {
   resources::FindNetworksRequest request;
   SHOAL_TRY(exchange.filters(*request.mutable_filters()));
-  auto found = SHOAL_TRY(exchange.call(rpc::kFindNetworks, request));
+  const auto found = SHOAL_TRY(exchange.call(rpc::kFindNetworks, request));
   Value list = Value::array();
-  control::InspectNetworkResponse one;
-  for (common::Network& network : *found.mutable_networks()) {
-    *one.mutable_network() = std::move(network);
-    list.push(docker_network_document(one));
+  for (const common::Network& network : found.networks()) {
+    list.push(cli::docker_network_document(network));
   }
   return exchange.respond(200, list);
 }
 
 Status inspect_network(Exchange& exchange) {
   const auto network = SHOAL_TRY(find_network(exchange, exchange.query("scope")));
-  EndpointContext context;
+  cli::EndpointContext context;
   context.verbose = exchange.query_bool("verbose");
   if (!network.endpoints().empty()) {
     if (network.network().spec().driver() == "overlay") {
@@ -83,7 +80,8 @@ Status inspect_network(Exchange& exchange) {
       }
     }
   }
-  return exchange.respond(200, docker_network_document(network, context));
+  return exchange.respond(
+      200, cli::docker_network_document(network.network(), network.endpoints(), context));
 }
 
 void read_network_spec(const JsonInput& body, common::NetworkSpec& spec) {

@@ -1,66 +1,13 @@
 // The routes under /nodes.
-#include <algorithm>
+#include <cctype>
 
 #include "api/docker/cluster/common.h"
 #include "api/docker/cluster/on_manager.h"
 #include "api/docker/cluster/swarm_input.h"
-#include "api/view/status_view.h"
-#include "api/view/swarm_view.h"
+#include "api/view/node_view.h"
 
 namespace shoal::api::docker {
 namespace {
-
-Value built_in_plugins() {
-  Value plugins = Value::array();
-  const auto add = [&plugins](const char* type, const char* name) {
-    plugins.push(Value::object({{"Type", type}, {"Name", name}}));
-  };
-  for (const char* driver : {"json-file", "local"}) add("Log", driver);
-  for (const char* driver : {"bridge", "host", "ipvlan", "macvlan", "null", "overlay"}) {
-    add("Network", driver);
-  }
-  add("Volume", "local");
-  return plugins;
-}
-
-// `docker swarm ca --rotate` waits until every node has the TLSInfo of the swarm.
-Value node_tls_info(const common::Node& node, const control::InspectClusterResponse& cluster) {
-  const bool pending = std::ranges::any_of(
-      cluster.ca().pending(), [&node](const auto& each) { return each.id() == node.id(); });
-  const bool rotating = !cluster.ca().next_root_certificate().empty();
-  if (rotating) {
-    if (pending) return tls_info_document(cluster);
-    return Value::object(
-        {{"TrustRoot", cluster.ca().root_certificate() + cluster.ca().next_root_certificate()}});
-  }
-  return pending ? Value::object({}) : tls_info_document(cluster);
-}
-
-Value docker_node_document(const common::Node& node,
-                           const control::InspectClusterResponse& cluster) {
-  const Value shown = cli::node_document(node);
-  const common::NodeDescription& description = node.description();
-  Value out = swarm_object(node.id(), node.version(), node.created_at(), node.created_at());
-  Value spec = *shown.find("Spec");
-  if (!node.spec().name().empty()) spec.set("Name", node.spec().name());
-  out.set("Spec", std::move(spec));
-  out.set("Description",
-          Value::object({{"Hostname", description.hostname()},
-                         {"Platform", *shown.find("Description")->find("Platform")},
-                         {"Resources", Value::object({{"NanoCPUs", description.nano_cpus()},
-                                                      {"MemoryBytes", description.memory()}})},
-                         {"Engine", Value::object({{"EngineVersion", description.version()},
-                                                   {"Plugins", built_in_plugins()}})},
-                         {"TLSInfo", node_tls_info(node, cluster)}}));
-  Value status = Value::object({{"State", *shown.find("Status")->find("State")}});
-  if (!node.status().message().empty()) status.set("Message", node.status().message());
-  // Gossip uses the advertised address, which workers have too.
-  const std::string address = address_without_port(node.addresses().gossip());
-  status.set("Addr", address.empty() ? node.addresses().data_path() : address);
-  out.set("Status", std::move(status));
-  if (const Value* manager = shown.find("ManagerStatus")) out.set("ManagerStatus", *manager);
-  return out;
-}
 
 // The root CA changes rarely, so this manager's own copy is recent enough.
 Result<control::InspectClusterResponse> local_cluster_view(Exchange& exchange) {
@@ -84,14 +31,15 @@ Status list_nodes(Exchange& exchange) {
   const auto found = SHOAL_TRY(exchange.call(rpc::kFindNodes, request));
   const auto cluster = SHOAL_TRY(local_cluster_view(exchange));
   Value list = Value::array();
-  for (const common::Node& node : found.nodes()) list.push(docker_node_document(node, cluster));
+  for (const common::Node& node : found.nodes())
+    list.push(cli::docker_node_document(node, cluster));
   return exchange.respond(200, list);
 }
 
 Status inspect_node(Exchange& exchange) {
   const common::Node node = SHOAL_TRY(find_node(exchange));
   const auto cluster = SHOAL_TRY(local_cluster_view(exchange));
-  return exchange.respond(200, docker_node_document(node, cluster));
+  return exchange.respond(200, cli::docker_node_document(node, cluster));
 }
 
 Status update_node(Exchange& exchange) {

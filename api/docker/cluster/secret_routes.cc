@@ -3,9 +3,7 @@
 
 #include "api/docker/cluster/common.h"
 #include "api/docker/cluster/on_manager.h"
-#include "api/view/container_settings.h"
-#include "api/view/swarm_view.h"
-#include "base/codec/text.h"
+#include "api/view/file_view.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -30,14 +28,6 @@ struct FileRoutes {
     return not_found(noun + " " + reference + " not found");
   }
 };
-
-Value docker_file_document(const services::File& file) {
-  Value spec = Value::object({{"Name", file.name()}, {"Labels", cli::map_value(file.labels())}});
-  if (!file.data().empty()) spec.set("Data", to_base64(as_bytes(file.data())));
-  Value out = swarm_object(file.id(), file.version(), file.created_at(), file.updated_at());
-  out.set("Spec", std::move(spec));
-  return out;
-}
 
 Result<services::File> FileRoutes::find(Exchange& exchange, const std::string& reference) const {
   control::InspectFileRequest request;
@@ -79,14 +69,14 @@ Status FileRoutes::list(Exchange& exchange) const {
     if (!file && file.error().code == ErrorClass::kNotFound) continue;
     if (!file) return file.error();
     data_bytes += file->data().size();
-    documents.push(docker_file_document(*file));
+    documents.push(cli::docker_file_document(*file));
   }
   return exchange.respond(200, documents);
 }
 
 Status FileRoutes::inspect(Exchange& exchange) const {
   const services::File file = SHOAL_TRY(find(exchange, exchange.id()));
-  return exchange.respond(200, docker_file_document(file));
+  return exchange.respond(200, cli::docker_file_document(file));
 }
 
 Status FileRoutes::create(Exchange& exchange) const {

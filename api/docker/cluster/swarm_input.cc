@@ -30,8 +30,8 @@ void read_raft_config(const JsonInput& in, common::ClusterSettings& out) {
   if (in["KeepOldSnapshots"].uint64() != 0) {
     in["KeepOldSnapshots"].reject("Shoal keeps no old snapshots; use `shoal backup` instead");
   }
-  for (const auto& [key, usual] :
-       {std::pair("ElectionTick", kElectionTick), std::pair("HeartbeatTick", kHeartbeatTick)}) {
+  for (const auto& [key, usual] : {std::pair("ElectionTick", cli::kElectionTick),
+                                   std::pair("HeartbeatTick", cli::kHeartbeatTick)}) {
     if (const int64_t ticks = in[key].int64(); ticks != 0 && ticks != usual) {
       in[key].reject("Shoal's raft timers cannot be changed; expected " + std::to_string(usual));
     }
@@ -69,7 +69,7 @@ common::ClusterSettings SwarmSpec::applied_to(common::ClusterSettings current) c
 
 SwarmSpec read_swarm_spec(const JsonInput& in) {
   SwarmSpec out;
-  if (const std::string name = in["Name"].string(); !name.empty() && name != kSwarmName) {
+  if (const std::string name = in["Name"].string(); !name.empty() && name != cli::kSwarmName) {
     in["Name"].reject("swarm spec must be named \"default\"");
   }
   out.has_labels = in["Labels"].present();

@@ -35,7 +35,8 @@ TEST(SwarmInput, TheSpecOfAnInspectChangesNothing) {
   (*settings.mutable_labels())["a"] = "b";
   cluster.set_dispatcher_heartbeat_ms(1500);
   cluster.mutable_ca()->set_cert_expiry_seconds(7200);
-  const JsonInput body = *JsonInput::parse(cluster_info_document(cluster).find("Spec")->json());
+  const JsonInput body =
+      *JsonInput::parse(cli::cluster_info_document(cluster).find("Spec")->json());
   const SwarmSpec spec = read_swarm_spec(body);
   EXPECT_TRUE(refuse_unread(body).ok());
   EXPECT_EQ(spec.settings.SerializeAsString(), settings.SerializeAsString());

@@ -130,10 +130,7 @@ Status leave_swarm(Exchange& exchange) {
 
 Status inspect_swarm(Exchange& exchange) {
   const auto cluster = SHOAL_TRY(exchange.call(rpc::kInspectCluster, {}));
-  Value document = cluster_info_document(cluster);
-  document.set("JoinTokens", Value::object({{"Worker", cluster.worker_token()},
-                                            {"Manager", cluster.manager_token()}}));
-  return exchange.respond(200, document);
+  return exchange.respond(200, cli::docker_swarm_document(cluster));
 }
 
 // This call also makes a concurrent update from the same version fail. While older managers are in

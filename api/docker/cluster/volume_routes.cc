@@ -1,7 +1,7 @@
 // The routes under /volumes.
 #include "api/docker/cluster/common.h"
 #include "api/docker/cluster/on_manager.h"
-#include "api/view/swarm_view.h"
+#include "api/view/volume_view.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -19,7 +19,7 @@ Status list_volumes(Exchange& exchange) {
   const auto found = SHOAL_TRY(exchange.call(rpc::kFindVolumes, request));
   Value list = Value::array();
   for (const containers::Volume& volume : found.volumes()) {
-    list.push(docker_volume_document(volume));
+    list.push(cli::docker_volume_document(volume));
   }
   return exchange.respond(200,
                           Value::object({{"Volumes", std::move(list)}, {"Warnings", Value()}}));
@@ -30,7 +30,7 @@ Status inspect_volume(Exchange& exchange) {
   request.set_name(exchange.id());
   const auto found = exchange.call(rpc::kListVolumes, request);
   if (!found) return volume_error(found.error(), exchange.id());
-  return exchange.respond(200, docker_volume_document(found->volumes(0)));
+  return exchange.respond(200, cli::docker_volume_document(found->volumes(0)));
 }
 
 Status create_volume(Exchange& exchange) {
@@ -52,7 +52,7 @@ Status create_volume(Exchange& exchange) {
                      "options type, device and o can mount NFS and CIFS");
   }
   const auto created = SHOAL_TRY(exchange.call(rpc::kCreateVolume, request));
-  return exchange.respond(201, docker_volume_document(created.volume()));
+  return exchange.respond(201, cli::docker_volume_document(created.volume()));
 }
 
 Status update_volume(Exchange& exchange) {

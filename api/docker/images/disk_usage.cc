@@ -4,7 +4,7 @@
 
 #include "api/docker/containers/documents.h"
 #include "api/view/image_view.h"
-#include "api/view/swarm_view.h"
+#include "api/view/volume_view.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -12,7 +12,7 @@ namespace {
 Value image_usage_list(const images::DiskUsage& usage, int api_version) {
   Value list = Value::array();
   for (const images::ImageSummary& image : usage.images()) {
-    list.push(image_list_entry(image, api_version, {.shared_size = true, .containers = true}));
+    list.push(cli::image_list_entry(image, api_version, {.shared_size = true, .containers = true}));
   }
   return list;
 }
@@ -31,7 +31,7 @@ Value container_usage_list(const images::DiskUsage& usage) {
 Value volume_usage_list(const images::DiskUsage& usage) {
   Value list = Value::array();
   for (const auto& each : usage.volumes()) {
-    Value entry = docker_volume_document(each.volume());
+    Value entry = cli::docker_volume_document(each.volume());
     entry.set("UsageData", Value::object({{"RefCount", each.volume().containers_size()},
                                           {"Size", each.bytes()}}));
     list.push(std::move(entry));

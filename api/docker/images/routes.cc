@@ -20,10 +20,10 @@ Status handle_image_list(Exchange& exchange) {
   }
   const auto found =
       SHOAL_TRY(with_image_error(exchange.call(rpc::kListImageSummaries, std::move(request))));
-  const ImageCounts counts{.shared_size = exchange.query_bool("shared-size")};
+  const cli::ImageCounts counts{.shared_size = exchange.query_bool("shared-size")};
   Value list = Value::array();
   for (const images::ImageSummary& image : found.images()) {
-    list.push(image_list_entry(image, exchange.api_version(), counts));
+    list.push(cli::image_list_entry(image, exchange.api_version(), counts));
   }
   return exchange.respond(200, list);
 }
@@ -34,14 +34,23 @@ Result<images::ImageDetails> requested_image(Exchange& exchange) {
   return with_image_error(exchange.call(rpc::kInspectImage, std::move(request)));
 }
 
+Result<Value> parse_stored_config(const images::ImageDetails& image) {
+  const Result<JsonInput> config = JsonInput::parse(image.config());
+  if (config) return config->value();
+  return data_loss("cannot read the image's configuration: " + config.error().message);
+}
+
 Status handle_image_inspect(Exchange& exchange) {
   const images::ImageDetails image = SHOAL_TRY(requested_image(exchange));
-  return exchange.respond(200, SHOAL_TRY(image_inspect_document(image, exchange.api_version())));
+  const Value config = SHOAL_TRY(parse_stored_config(image));
+  return exchange.respond(
+      200, cli::image_inspect_document(image.summary(), config, exchange.api_version()));
 }
 
 Status handle_image_history(Exchange& exchange) {
   const images::ImageDetails image = SHOAL_TRY(requested_image(exchange));
-  return exchange.respond(200, SHOAL_TRY(image_history_document(image)));
+  const Value config = SHOAL_TRY(parse_stored_config(image));
+  return exchange.respond(200, cli::image_history_document(image.summary(), config));
 }
 
 Status handle_image_tag(Exchange& exchange) {
@@ -61,7 +70,7 @@ Status handle_image_delete(Exchange& exchange) {
   const auto removal = SHOAL_TRY(
       with_image_error(exchange.call(rpc::kRemoveImage, std::move(request), rpc::kNoDeadline)));
   Value items = Value::array();
-  add_removal_items(removal, items);
+  cli::add_removal_items(removal, items);
   return exchange.respond(200, items);
 }
 
@@ -71,7 +80,7 @@ Status handle_image_prune(Exchange& exchange) {
   Value items = Value::array();
   uint64_t reclaimed = 0;
   SHOAL_TRY(exchange.stream(rpc::kPruneImages, std::move(request), [&](const auto& removal) {
-    add_removal_items(removal, items);
+    cli::add_removal_items(removal, items);
     reclaimed += removal.bytes();
     return ok_status();
   }));
@@ -113,16 +122,7 @@ Status handle_distribution(Exchange& exchange) {
     return error.code == ErrorClass::kUnauthenticated ? image_error(error)
                                                       : registry_failure(error);
   }
-  Value platforms = Value::array();
-  for (const auto& each : image->platforms()) {
-    Value platform = Value::object({{"architecture", each.architecture()}, {"os", each.os()}});
-    if (!each.variant().empty()) platform.set("variant", each.variant());
-    platforms.push(std::move(platform));
-  }
-  Value descriptor = Value::object(
-      {{"mediaType", image->media_type()}, {"digest", image->digest()}, {"size", image->bytes()}});
-  return exchange.respond(200, Value::object({{"Descriptor", std::move(descriptor)},
-                                              {"Platforms", std::move(platforms)}}));
+  return exchange.respond(200, cli::distribution_document(*image));
 }
 
 }  // namespace

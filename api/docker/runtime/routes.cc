@@ -2,7 +2,7 @@
 
 #include "api/docker/containers/lookup.h"
 #include "api/docker/containers/spec_input.h"
-#include "api/docker/runtime/stats_document.h"
+#include "api/view/stats_view.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -95,7 +95,7 @@ Status stream_stats(Exchange& exchange, containers::ContainerStats sample) {
   SHOAL_TRY(exchange.begin_stream("application/json"));
   containers::ContainerStats previous;
   while (true) {
-    SHOAL_TRY(exchange.write_json_line(stats_document(sample, previous)));
+    SHOAL_TRY(exchange.write_json_line(cli::stats_document(sample, previous)));
     SHOAL_TRY(exchange.sleep(kStatsInterval));
     auto next = sample_stats(exchange, sample.id());
     if (!next) return next.error().code == ErrorClass::kNotFound ? ok_status() : next.error();
@@ -112,11 +112,12 @@ Status get_container_stats(Exchange& exchange) {
       SHOAL_TRY(sample_stats(exchange, without_slash(exchange.id())));
   if (stream && one_shot) return invalid_argument("cannot have stream=true and one-shot=true");
   if (stream) return stream_stats(exchange, std::move(first));
-  if (one_shot || first.read_at() == 0) return exchange.respond(200, stats_document(first, {}));
+  if (one_shot || first.read_at() == 0)
+    return exchange.respond(200, cli::stats_document(first, {}));
   SHOAL_TRY(exchange.sleep(kStatsInterval));
   const containers::ContainerStats second = SHOAL_TRY(sample_stats(exchange, first.id()));
   if (second.cpu().total() < first.cpu().total()) first.Clear();
-  return exchange.respond(200, stats_document(second, first));
+  return exchange.respond(200, cli::stats_document(second, first));
 }
 
 }  // namespace

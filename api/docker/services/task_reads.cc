@@ -9,8 +9,8 @@
 #include "api/docker/services/network_directory.h"
 #include "api/docker/services/spec_form.h"
 #include "api/docker/services/spec_schema.h"
+#include "api/view/network_view.h"
 #include "api/view/service_view.h"
-#include "api/view/swarm_view.h"
 
 namespace shoal::api::docker::swarm_services {
 namespace {
@@ -197,7 +197,7 @@ class TaskDocuments {
       }
       Value attachment;
       attachment.set("Network", network == nullptr ? Value::object({{"ID", endpoint.network_id()}})
-                                                   : swarm_network_document(*network));
+                                                   : cli::swarm_network_document(*network));
       attachment.set("Addresses", std::move(addresses));
       out.push(std::move(attachment));
     }

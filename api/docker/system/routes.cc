@@ -1,8 +1,9 @@
 #include "api/docker/system/routes.h"
 
 #include "api/docker/http/text.h"
-#include "api/docker/system/info.h"
 #include "api/view/swarm_view.h"
+#include "api/view/system_view.h"
+#include "base/runtime/log.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -21,16 +22,8 @@ constexpr char kNoCheckpoints[] =
     "state in a volume";
 
 std::string swarm_header(const control::StatusResponse& status) {
-  switch (status.membership()) {
-    case control::StatusResponse::ACTIVE:
-      return status.has_raft() ? "active/manager" : "active/worker";
-    case control::StatusResponse::PENDING:
-      return "pending";
-    case control::StatusResponse::LOCKED:
-      return "locked";
-    default:
-      return "inactive";
-  }
+  if (status.membership() != control::StatusResponse::ACTIVE) return cli::membership_text(status);
+  return status.has_raft() ? "active/manager" : "active/worker";
 }
 
 Status ping(Exchange& exchange) {
@@ -47,7 +40,7 @@ Status ping(Exchange& exchange) {
 }
 
 Status describe_version(Exchange& exchange) {
-  return exchange.respond(200, engine_version_document());
+  return exchange.respond(200, cli::engine_version_document());
 }
 
 Status describe_engine(Exchange& exchange) {
@@ -58,9 +51,11 @@ Status describe_engine(Exchange& exchange) {
     control::InspectClusterRequest request;
     request.set_local(true);
     const auto inspected = exchange.call(rpc::kInspectCluster, request);
-    if (inspected) cluster = cluster_info_document(*inspected);
+    if (inspected) cluster = cli::cluster_info_document(*inspected);
   }
-  return exchange.respond(200, engine_info_document(system, cluster, exchange.api_version()));
+  const bool debug = log::enabled(log::Level::kDebug);
+  return exchange.respond(
+      200, cli::engine_info_document(system, cluster, exchange.api_version(), debug));
 }
 
 Status list_plugins(Exchange& exchange) {

@@ -1,0 +1,45 @@
+#include "api/view/file_view.h"
+
+#include "api/view/container_view.h"
+#include "api/view/values.h"
+#include "base/codec/text.h"
+#include "base/codec/unicode.h"
+
+namespace shoal::cli {
+
+Value docker_file_document(const services::File& file) {
+  Value spec = Value::object({{"Name", file.name()}, {"Labels", map_value(file.labels())}});
+  if (file.kind() == services::CONFIG && !file.data().empty()) {
+    spec.set("Data", to_base64(as_bytes(file.data())));
+  }
+  Value out = swarm_object(file.id(), file.version(), file.created_at(), file.updated_at());
+  out.set("Spec", std::move(spec));
+  return out;
+}
+
+Value file_row(const services::File& file, WallTime now) {
+  const std::string age = rough_duration(now - WallTime{file.created_at()}) + " ago";
+  std::string labels;
+  for (const auto& [key, value] :
+       std::map<std::string, std::string>(file.labels().begin(), file.labels().end())) {
+    labels += (labels.empty() ? "" : ",") + key + "=" + value;
+  }
+  return Value::object({{"ID", file.id()},
+                        {"Name", file.name()},
+                        {"CreatedAt", age},
+                        {"UpdatedAt", age},
+                        {"Labels", labels}});
+}
+
+std::string file_text(const services::File& file) {
+  std::string out = "ID:              " + file.id() + "\nName:            " + file.name() + "\n";
+  const std::map<std::string, std::string> labels(file.labels().begin(), file.labels().end());
+  for (const auto& [key, value] : labels) {
+    out += "Label:           " + escape_line(key) + "=" + escape_line(value) + "\n";
+  }
+  out += "Created at:      " + to_rfc3339({file.created_at()}) + "\n";
+  if (file.kind() != services::CONFIG) return out;
+  return out + "Data:\n" + file.data() + (file.data().ends_with('\n') ? "" : "\n");
+}
+
+}  // namespace shoal::cli

@@ -1,0 +1,186 @@
+#include "api/view/node_view.h"
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <cstdio>
+
+#include "api/view/swarm_view.h"
+#include "api/view/values.h"
+#include "base/types/time.h"
+
+namespace shoal::cli {
+namespace {
+
+const char* availability_text(common::Availability availability) {
+  switch (availability) {
+    case common::AVAILABILITY_PAUSE:
+      return "pause";
+    case common::AVAILABILITY_DRAIN:
+      return "drain";
+    default:
+      return "active";
+  }
+}
+
+const char* state_text(common::NodeState state) {
+  switch (state) {
+    case common::NODE_STATE_READY:
+      return "ready";
+    case common::NODE_STATE_DOWN:
+      return "down";
+    default:
+      return "unknown";
+  }
+}
+
+std::string manager_text(const common::Node& node) {
+  if (!node.has_manager() || node.manager().raft_id() == 0) return "";
+  if (node.manager().leader()) return "Leader";
+  return node.manager().reachable() ? "Reachable" : "Unreachable";
+}
+
+std::string with_capital(std::string text) {
+  if (!text.empty()) text[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(text[0])));
+  return text;
+}
+
+Value built_in_plugins() {
+  const Value drivers = driver_names();
+  Value plugins = Value::array();
+  for (const char* type : {"Log", "Network", "Volume"}) {
+    for (const Value& name : *drivers.find(type)->as_array()) {
+      plugins.push(Value::object({{"Type", type}, {"Name", name}}));
+    }
+  }
+  return plugins;
+}
+
+// `docker swarm ca --rotate` waits until every node has the TLSInfo of the swarm.
+Value node_tls_info(const common::Node& node, const control::InspectClusterResponse& cluster) {
+  const bool pending = std::ranges::any_of(
+      cluster.ca().pending(), [&node](const auto& each) { return each.id() == node.id(); });
+  const bool rotating = !cluster.ca().next_root_certificate().empty();
+  if (rotating) {
+    if (pending) return tls_info_document(cluster);
+    return Value::object(
+        {{"TrustRoot", cluster.ca().root_certificate() + cluster.ca().next_root_certificate()}});
+  }
+  return pending ? Value::object({}) : tls_info_document(cluster);
+}
+
+}  // namespace
+
+const char* role_text(common::Role role) {
+  return role == common::ROLE_MANAGER ? "manager" : "worker";
+}
+
+Value warnings_value(const google::protobuf::RepeatedPtrField<common::HealthWarning>& warnings) {
+  Value list = Value::array();
+  for (const common::HealthWarning& warning : warnings) {
+    list.push(Value::object(
+        {{"Code", warning.code()}, {"Cause", warning.cause()}, {"Remedy", warning.remedy()}}));
+  }
+  return list;
+}
+
+Value driver_names() {
+  return Value::object(
+      {{"Volume", Value::array({"local"})},
+       {"Network", Value::array({"bridge", "host", "ipvlan", "macvlan", "null", "overlay"})},
+       {"Authorization", Value()},
+       {"Log", Value::array({"json-file", "local"})}});
+}
+
+std::string gibibytes(uint64_t bytes) {
+  std::array<char, 32> text{};
+  std::snprintf(text.data(), text.size(), "%.4gGiB", static_cast<double>(bytes) / (1U << 30));
+  return text.data();
+}
+
+Value docker_node_document(const common::Node& node,
+                           const control::InspectClusterResponse& cluster) {
+  const common::NodeDescription& description = node.description();
+  Value out = swarm_object(node.id(), node.version(), node.created_at(), node.created_at());
+  Value spec = Value::object({{"Labels", map_value(node.spec().labels())},
+                              {"Role", role_text(node.spec().role())},
+                              {"Availability", availability_text(node.spec().availability())}});
+  if (!node.spec().name().empty()) spec.set("Name", node.spec().name());
+  out.set("Spec", std::move(spec));
+  out.set("Description",
+          Value::object({{"Hostname", description.hostname()},
+                         {"Platform", Value::object({{"Architecture", description.architecture()},
+                                                     {"OS", description.os()}})},
+                         {"Resources", Value::object({{"NanoCPUs", description.nano_cpus()},
+                                                      {"MemoryBytes", description.memory()}})},
+                         {"Engine", Value::object({{"EngineVersion", description.version()},
+                                                   {"Plugins", built_in_plugins()}})},
+                         {"TLSInfo", node_tls_info(node, cluster)}}));
+  Value status = Value::object({{"State", state_text(node.status().state())}});
+  if (!node.status().message().empty()) status.set("Message", node.status().message());
+  // Gossip uses the advertised address, which workers have too.
+  const std::string address = address_without_port(node.addresses().gossip());
+  status.set("Addr", address.empty() ? node.addresses().data_path() : address);
+  out.set("Status", std::move(status));
+  if (node.manager().raft_id() != 0) {
+    out.set(
+        "ManagerStatus",
+        Value::object({{"Leader", node.manager().leader()},
+                       {"Reachability", node.manager().reachable() ? "reachable" : "unreachable"},
+                       {"Addr", node.addresses().control()}}));
+  }
+  return out;
+}
+
+Value node_row(const common::Node& node, bool full) {
+  return Value::object(
+      {{"ID", shown_id(node.id(), full)},
+       {"Hostname", node.description().hostname()},
+       {"Status", with_capital(state_text(node.status().state()))},
+       {"Availability", with_capital(availability_text(node.spec().availability()))},
+       {"ManagerStatus", manager_text(node)},
+       {"Role", role_text(node.spec().role())},
+       {"Address", node.addresses().data_path()},
+       {"EngineVersion", node.description().version()},
+       {"Health", warnings_value(node.health())}});
+}
+
+std::string node_text(const common::Node& node) {
+  constexpr size_t kLabelWidth = 24;
+  constexpr int64_t kNanoCpus = 1'000'000'000;
+  const Value row = node_row(node, true);
+  const common::NodeDescription& host = node.description();
+  std::string out;
+  const auto line = [&out](const std::string& label, const std::string& value) {
+    out.append(label).append(":").append(kLabelWidth - label.size(), ' ').append(value + "\n");
+  };
+  line("ID", node.id());
+  const Value labels = map_value(node.spec().labels());
+  if (!labels.as_object()->empty()) out += "Labels:\n";
+  for (const auto& [key, value] : *labels.as_object()) {
+    out.append(" - ").append(key).append(value.text().empty() ? "" : "=" + value.text()) += "\n";
+  }
+  line("Hostname", host.hostname());
+  line("Joined at", to_rfc3339({node.created_at()}));
+  out += "Status:\n";
+  line(" State", row.find("Status")->text());
+  if (!node.status().message().empty()) line(" Message", node.status().message());
+  line(" Availability", row.find("Availability")->text());
+  line(" Address", row.find("Address")->text());
+  if (!row.find("ManagerStatus")->text().empty()) {
+    out += "Manager Status:\n";
+    line(" Address", node.addresses().control());
+    line(" Raft Status", node.manager().reachable() ? "Reachable" : "Unreachable");
+    line(" Leader", node.manager().leader() ? "Yes" : "No");
+  }
+  out += "Platform:\n";
+  line(" Operating System", host.os());
+  line(" Architecture", host.architecture());
+  out += "Resources:\n";
+  line(" CPUs", std::to_string(host.nano_cpus() / kNanoCpus));
+  line(" Memory", gibibytes(static_cast<uint64_t>(host.memory())));
+  line("Engine Version", host.version());
+  return out;
+}
+
+}  // namespace shoal::cli

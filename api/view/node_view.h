@@ -1,0 +1,24 @@
+// Nodes: Docker's document, the row of `node ls` and the text of `node inspect --pretty`.
+#pragma once
+
+#include <string>
+
+#include "api/view/value.h"
+#include "proto/control.pb.h"
+
+namespace shoal::cli {
+
+// Returns the document of GET /nodes/ID. `cluster` is needed only for Description.TLSInfo.
+Value docker_node_document(const common::Node& node,
+                           const control::InspectClusterResponse& cluster);
+Value node_row(const common::Node& node, bool full);
+std::string node_text(const common::Node& node);
+
+const char* role_text(common::Role role);
+// Returns a list of {Code, Cause, Remedy}.
+Value warnings_value(const google::protobuf::RepeatedPtrField<common::HealthWarning>& warnings);
+// Returns the built-in drivers of every node, in the shape of Plugins in GET /info.
+Value driver_names();
+std::string gibibytes(uint64_t bytes);  // "7.75GiB"
+
+}  // namespace shoal::cli
