@@ -4,9 +4,9 @@
 #include <gtest/gtest.h>
 
 #include "api/view/container_view.h"
-#include "cli/commands/mount_flags.h"
-#include "cli/commands/option_values.h"
 #include "cli/commands/test_flags.h"
+#include "model/settings/mount_flags.h"
+#include "model/settings/option_values.h"
 
 namespace shoal::cli {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "cli/commands/option_values.h"
+#include "model/settings/option_values.h"
 
 namespace shoal::cli {
 namespace {

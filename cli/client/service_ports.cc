@@ -4,8 +4,8 @@
 #include <tuple>
 
 #include "cli/client/service_spec.h"
-#include "cli/commands/option_values.h"
 #include "model/port.h"
+#include "model/settings/option_values.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/service_wire.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/runtime/duration.h"
 #include "cli/client/file_uses.h"
-#include "cli/commands/option_values.h"
+#include "model/settings/option_values.h"
 #include "model/spec/service_defaults.h"
 
 namespace shoal::cli {

@@ -10,9 +10,9 @@
 #include "api/view/system_view.h"
 #include "cli/client/copy_command.h"
 #include "cli/client/events_command.h"
-#include "cli/commands/option_values.h"
 #include "cli/render/render.h"
 #include "model/port.h"
+#include "model/settings/option_values.h"
 
 namespace shoal::cli {
 namespace {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/codec/json.h"
-#include "cli/commands/option_values.h"
+#include "model/settings/option_values.h"
 #include "model/spec/security_options.h"
 
 namespace shoal::cli {

@@ -8,7 +8,7 @@
 #include <span>
 
 #include "base/codec/unicode.h"
-#include "cli/commands/option_values.h"
+#include "model/settings/option_values.h"
 
 namespace shoal::cli {
 namespace {

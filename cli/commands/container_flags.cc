@@ -6,8 +6,8 @@
 #include "base/runtime/duration.h"
 #include "cli/commands/access_flags.h"
 #include "cli/commands/container_values.h"
-#include "cli/commands/mount_flags.h"
-#include "cli/commands/option_values.h"
+#include "model/settings/mount_flags.h"
+#include "model/settings/option_values.h"
 #include "model/spec/mount_rules.h"
 
 namespace shoal::cli {

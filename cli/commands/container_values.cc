@@ -5,8 +5,8 @@
 #include <unordered_set>
 
 #include "base/codec/unicode.h"
-#include "cli/commands/option_values.h"
-#include "cli/commands/pair_file.h"
+#include "model/settings/option_values.h"
+#include "model/settings/pair_file.h"
 
 namespace shoal::cli {
 

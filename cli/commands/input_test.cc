@@ -8,10 +8,10 @@
 #include "cli/client/container_spec.h"
 #include "cli/client/service_spec.h"
 #include "cli/client/terminal.h"
-#include "cli/commands/option_values.h"
-#include "cli/commands/pair_file.h"
 #include "cli/commands/test_flags.h"
 #include "cli/render/render.h"
+#include "model/settings/option_values.h"
+#include "model/settings/pair_file.h"
 #include "tests/text/saved_forms.h"
 
 namespace shoal::cli {

@@ -1,4 +1,4 @@
-#include "cli/commands/mount_flags.h"
+#include "model/settings/mount_flags.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

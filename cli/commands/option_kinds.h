@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "cli/commands/option_values.h"
-#include "cli/commands/pair_file.h"
+#include "model/settings/option_values.h"
+#include "model/settings/pair_file.h"
 
 namespace shoal::cli {
 

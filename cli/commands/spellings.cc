@@ -5,8 +5,8 @@
 #include <cctype>
 #include <string_view>
 
-#include "cli/commands/option_values.h"
 #include "cli/commands/suggestions.h"
+#include "model/settings/option_values.h"
 
 namespace shoal::cli {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "cli/client/container_spec.h"
 #include "cli/commands/invocation.h"
-#include "cli/commands/option_values.h"
+#include "model/settings/option_values.h"
 
 namespace shoal::cli {
 namespace {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/codec/nearest.h"
-#include "cli/commands/option_values.h"
+#include "model/settings/option_values.h"
 
 namespace shoal::cli {
 namespace {

@@ -1,9 +1,9 @@
-#include "cli/commands/mount_flags.h"
+#include "model/settings/mount_flags.h"
 
 #include <filesystem>
 #include <vector>
 
-#include "cli/commands/option_values.h"
+#include "model/settings/option_values.h"
 #include "model/spec/mount_rules.h"
 #include "model/spec/mount_text.h"
 

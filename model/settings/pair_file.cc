@@ -1,4 +1,4 @@
-#include "cli/commands/pair_file.h"
+#include "model/settings/pair_file.h"
 
 #include <array>
 #include <cerrno>
@@ -6,8 +6,8 @@
 #include <fstream>
 
 #include "base/codec/unicode.h"
-#include "cli/commands/option_values.h"
 #include "model/quote.h"
+#include "model/settings/option_values.h"
 
 namespace shoal::cli {
 namespace {

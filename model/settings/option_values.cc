@@ -1,4 +1,4 @@
-#include "cli/commands/option_values.h"
+#include "model/settings/option_values.h"
 
 #include <algorithm>
 #include <cmath>
