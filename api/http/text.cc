@@ -11,19 +11,7 @@ namespace {
 // `docker save` sends one parameter for each image.
 constexpr size_t kMaxQueryParameters = 4096;
 
-char ascii_lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
-
 }  // namespace
-
-bool equal_ignoring_case(std::string_view a, std::string_view b) {
-  return std::ranges::equal(a, b, {}, ascii_lower, ascii_lower);
-}
-
-std::string excerpt(std::string_view text) {
-  constexpr size_t kMaxBytes = 128;
-  const std::string_view start = utf8_prefix(text, kMaxBytes);
-  return escape_line(start) + (start.size() < text.size() ? "..." : "");
-}
 
 std::string_view take_until(std::string_view& text, char separator) {
   const std::string_view first = text.substr(0, text.find(separator));

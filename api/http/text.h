@@ -6,16 +6,12 @@
 #include <utility>
 #include <vector>
 
+#include "base/codec/text.h"
 #include "base/types/result.h"
 
 namespace shoal::api::http {
 
 using Pairs = std::vector<std::pair<std::string, std::string>>;
-
-bool equal_ignoring_case(std::string_view a, std::string_view b);
-
-// Shortens and escapes a client's text for an error message.
-std::string excerpt(std::string_view text);
 
 // Removes the text up to the first `separator`, and the separator, from `text` and returns it.
 std::string_view take_until(std::string_view& text, char separator);

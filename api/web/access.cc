@@ -35,7 +35,7 @@ bool is_own_host(const Access& access, const std::string& host) {
       ip && (ip->is_loopback() || *ip == access.listen_ip || access.listen_ip.is_unspecified())) {
     return true;
   }
-  const auto matches = [&](std::string_view name) { return http::equal_ignoring_case(name, host); };
+  const auto matches = [&](std::string_view name) { return equal_ignoring_case(name, host); };
   return matches("localhost") || std::ranges::any_of(access.allowed_hosts, matches);
 }
 
@@ -43,7 +43,7 @@ bool is_own_host(const Access& access, const std::string& host) {
 
 Status Access::check_site(const http::RequestHead& head) const {
   const auto is_host = [](const auto& header) {
-    return http::equal_ignoring_case(header.first, "Host");
+    return equal_ignoring_case(header.first, "Host");
   };
   const std::string authority(head.header("Host"));
   const std::optional<std::string> host = host_of(authority);
@@ -51,16 +51,16 @@ Status Access::check_site(const http::RequestHead& head) const {
     return permission_denied("the request needs exactly one valid Host header");
   }
   if (!is_own_host(*this, *host)) {
-    return permission_denied("the host \"" + http::excerpt(*host) +
+    return permission_denied("the host \"" + excerpt(*host) +
                              "\" is not allowed: open the URL that `shoal ui` printed, or start it "
                              "with --allow-host if this name is yours");
   }
   for (const auto& [name, value] : head.headers) {
     // A reverse proxy may add TLS.
-    if (http::equal_ignoring_case(name, "Origin") &&
-        !http::equal_ignoring_case(value, "http://" + authority) &&
-        !http::equal_ignoring_case(value, "https://" + authority)) {
-      return permission_denied("requests from the origin \"" + http::excerpt(value) +
+    if (equal_ignoring_case(name, "Origin") &&
+        !equal_ignoring_case(value, "http://" + authority) &&
+        !equal_ignoring_case(value, "https://" + authority)) {
+      return permission_denied("requests from the origin \"" + excerpt(value) +
                                "\" are not allowed");
     }
   }
@@ -69,14 +69,14 @@ Status Access::check_site(const http::RequestHead& head) const {
 
 Status Access::check_token(const http::RequestHead& head) const {
   std::string_view given = head.header("Authorization");
-  const bool is_bearer = http::equal_ignoring_case(http::take_until(given, ' '), "Bearer");
+  const bool is_bearer = equal_ignoring_case(http::take_until(given, ' '), "Bearer");
   if (is_bearer && !token.empty() && equal_in_constant_time(given, token)) return ok_status();
   return unauthenticated("the token is missing or wrong: open the URL that `shoal ui` printed");
 }
 
 Result<std::string> parse_allowed_host(std::string_view text) {
   if (std::optional<std::string> host = host_of(text)) return std::move(*host);
-  return invalid_argument("invalid --allow-host \"" + http::excerpt(text) +
+  return invalid_argument("invalid --allow-host \"" + excerpt(text) +
                           "\": expected a name such as shoal.example.com, or an IP address");
 }
 

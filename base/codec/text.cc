@@ -1,5 +1,8 @@
 #include "base/codec/text.h"
 
+#include <algorithm>
+
+#include "base/codec/unicode.h"
 #include "base/types/check.h"
 
 namespace shoal {
@@ -9,6 +12,16 @@ constexpr std::string_view kDigits = "0123456789abcdefghijklmnopqrstuvwxyz";
 
 constexpr std::string_view kBase64 =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+
+int base64_digit(char c) {
+  if (c >= 'A' && c <= 'Z') return c - 'A';
+  if (c >= 'a' && c <= 'z') return c - 'a' + 26;
+  if (c >= '0' && c <= '9') return c - '0' + 52;
+  if (c == '+' || c == '-') return 62;
+  return c == '/' || c == '_' ? 63 : -1;
+}
+
+char ascii_lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
 
 }  // namespace
 
@@ -78,6 +91,39 @@ Result<Bytes> from_base36(std::string_view text, size_t size) {
     if (carry != 0) return invalid_argument("base36 number is too large");
   }
   return number;
+}
+
+std::optional<std::string> decode_base64(std::string_view text) {
+  std::string out;
+  uint32_t pending = 0;
+  unsigned bits = 0;
+  bool padded = false;
+  for (const char c : text) {
+    if (c == '\r' || c == '\n') continue;  // Go's decoder ignores line breaks too.
+    if (c == '=') {
+      padded = true;
+      continue;
+    }
+    const int digit = base64_digit(c);
+    if (digit < 0 || padded) return std::nullopt;
+    pending = pending << 6U | static_cast<uint32_t>(digit);
+    bits += 6;
+    if (bits < 8) continue;
+    bits -= 8;
+    out.push_back(static_cast<char>(pending >> bits));
+  }
+  if (bits == 6) return std::nullopt;
+  return out;
+}
+
+bool equal_ignoring_case(std::string_view a, std::string_view b) {
+  return std::ranges::equal(a, b, {}, ascii_lower, ascii_lower);
+}
+
+std::string excerpt(std::string_view text) {
+  constexpr size_t kMaxBytes = 128;
+  const std::string_view start = utf8_prefix(text, kMaxBytes);
+  return escape_line(start) + (start.size() < text.size() ? "..." : "");
 }
 
 }  // namespace shoal

@@ -1,14 +1,14 @@
-#include "api/docker/json_input.h"
+#include "model/settings/json_input.h"
 
 #include <algorithm>
 #include <cmath>
 #include <optional>
 #include <unordered_set>
 
-#include "api/docker/http/text.h"
+#include "base/codec/text.h"
 #include "base/codec/json.h"
 
-namespace shoal::api::docker {
+namespace shoal {
 namespace {
 
 using Json = boost::json::value;
@@ -55,16 +55,16 @@ bool is_nonzero(const Json& json) {
   return json.is_number() && json.to_number<double>() != 0;
 }
 
-Value copy_json(const Json& json) {
+gotemplate::Value copy_json(const Json& json) {
   if (const auto* object = json.if_object()) {
-    Value::Object members;
+    gotemplate::Value::Object members;
     for (const auto& member : *object) {
       members.emplace_back(std::string(member.key()), copy_json(member.value()));
     }
     return members;
   }
   if (const auto* array = json.if_array()) {
-    Value::Array items;
+    gotemplate::Value::Array items;
     for (const Json& item : *array) items.push_back(copy_json(item));
     return items;
   }
@@ -258,7 +258,7 @@ std::vector<std::pair<std::string, JsonInput>> JsonInput::members() const {
   return out;
 }
 
-Value JsonInput::value() const {
+gotemplate::Value JsonInput::value() const {
   if (!present()) return {};
   document_->copied.insert(non_null(value_));
   return copy_json(*non_null(value_));
@@ -278,4 +278,4 @@ std::vector<std::string> JsonInput::unread() const {
   return out;
 }
 
-}  // namespace shoal::api::docker
+}  // namespace shoal

@@ -7,7 +7,7 @@
 #include "model/spec/mount_rules.h"
 #include "model/spec/mount_text.h"
 
-namespace shoal::cli {
+namespace shoal {
 namespace {
 
 Status make_source_absolute(containers::Mount& mount) {
@@ -111,4 +111,4 @@ Result<containers::Mount> parse_tmpfs(const std::string& text) {
   return parse_tmpfs_text(text.substr(0, colon), colon == text.npos ? "" : text.substr(colon + 1));
 }
 
-}  // namespace shoal::cli
+}  // namespace shoal

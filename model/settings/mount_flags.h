@@ -8,7 +8,7 @@
 #include "base/types/result.h"
 #include "proto/containers.pb.h"
 
-namespace shoal::cli {
+namespace shoal {
 
 // --mount type=bind,source=PATH,target=PATH[,readonly]
 Result<containers::Mount> parse_mount(const std::string& text);
@@ -17,4 +17,4 @@ Result<containers::Mount> parse_volume(const std::string& text);
 // --tmpfs TARGET[:size=64m,mode=1770,ro,exec]
 Result<containers::Mount> parse_tmpfs(const std::string& text);
 
-}  // namespace shoal::cli
+}  // namespace shoal

@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <optional>
 
-namespace shoal::cli {
+namespace shoal {
 namespace {
 
 constexpr double kNanosPerCpu = 1e9;
@@ -65,4 +65,4 @@ Status for_each_field(std::string_view text, std::string_view expected, const Ta
   return ok_status();
 }
 
-}  // namespace shoal::cli
+}  // namespace shoal

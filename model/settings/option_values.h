@@ -12,7 +12,7 @@
 #include "base/codec/option_text.h"
 #include "base/types/result.h"
 
-namespace shoal::cli {
+namespace shoal {
 
 // Converts a number of CPUs such as "1.5" to billionths of a CPU. Errors name `flag`.
 Result<int64_t> parse_cpus(const std::string& flag, const std::string& text);
@@ -26,4 +26,4 @@ using TakeField = std::function<Result<bool>(const std::string& key, const std::
 Status for_each_field(std::string_view text, std::string_view expected, const TakeField& take,
                       std::initializer_list<std::string_view> switches = {});
 
-}  // namespace shoal::cli
+}  // namespace shoal

@@ -9,7 +9,7 @@
 #include "model/quote.h"
 #include "model/settings/option_values.h"
 
-namespace shoal::cli {
+namespace shoal {
 namespace {
 
 // The daemon accepts no larger request.
@@ -62,4 +62,4 @@ Result<std::vector<std::string>> read_pair_file(const std::string& kind, const s
   return pairs;
 }
 
-}  // namespace shoal::cli
+}  // namespace shoal

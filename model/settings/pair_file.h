@@ -10,7 +10,7 @@
 
 #include "base/types/result.h"
 
-namespace shoal::cli {
+namespace shoal {
 
 // Accepts the encodings of decode_text_file(). Errors name the line, but never show a value.
 Result<std::vector<std::string>> parse_pair_file(std::string_view bytes);
@@ -19,4 +19,4 @@ Result<std::vector<std::string>> parse_pair_file(std::string_view bytes);
 // opened.
 Result<std::vector<std::string>> read_pair_file(const std::string& kind, const std::string& path);
 
-}  // namespace shoal::cli
+}  // namespace shoal

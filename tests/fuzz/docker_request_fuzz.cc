@@ -4,7 +4,7 @@
 
 #include "api/docker/http/parameters.h"
 #include "api/docker/http/target.h"
-#include "api/docker/http/text.h"
+#include "api/http/text.h"
 #include "api/docker/json_input.h"
 #include "api/http/request_parser.h"
 #include "base/codec/text.h"

@@ -33,7 +33,7 @@ FORBIDDEN = [
      "the command line links the views, so they may not depend on the daemon"),
     (r"api/grpc/", r"(?!(base|proto|api/(backend|view|grpc))/)",
      "a front door only translates: the backend decides, so that no two doors can disagree"),
-    (r"api/docker/", r"(?!(base|proto|api/(backend|view|docker|http))/)",
+    (r"api/docker/", r"(?!(base|proto|model/settings|api/(backend|view|docker|http))/)",
      "a front door only translates: the backend decides, so that no two doors can disagree"),
     (r"api/libnetwork/", r"(?!(base|proto|api/(backend|view|docker|http|libnetwork))/)",
      "a front door only translates: the backend decides, so that no two doors can disagree"),

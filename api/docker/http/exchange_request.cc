@@ -9,7 +9,7 @@
 
 #include "api/docker/http/exchange_state.h"
 #include "api/docker/http/parameters.h"
-#include "api/docker/http/text.h"
+#include "api/http/text.h"
 #include "base/codec/unicode.h"
 #include "base/runtime/files.h"
 #include "proto/resources.pb.h"

@@ -5,7 +5,7 @@
 #include <ctime>
 
 #include "api/docker/http/exchange_state.h"
-#include "api/docker/http/text.h"
+#include "api/http/text.h"
 #include "api/http/status_codes.h"
 
 namespace shoal::api::docker {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "api/docker/http/text.h"
+#include "api/http/text.h"
 #include "api/docker/json_input.h"
 #include "base/codec/unicode.h"
 

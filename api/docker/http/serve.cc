@@ -6,7 +6,7 @@
 #include <exception>
 
 #include "api/docker/http/exchange_state.h"
-#include "api/docker/http/text.h"
+#include "api/http/text.h"
 #include "api/http/status_codes.h"
 #include "base/runtime/log.h"
 

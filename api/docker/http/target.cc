@@ -5,7 +5,7 @@
 #include <climits>
 
 #include "api/docker/exchange.h"
-#include "api/docker/http/text.h"
+#include "api/http/text.h"
 
 namespace shoal::api::docker {
 namespace {

@@ -1,6 +1,6 @@
 #include "api/docker/system/routes.h"
 
-#include "api/docker/http/text.h"
+#include "api/http/text.h"
 #include "api/view/swarm_view.h"
 #include "api/view/system_view.h"
 #include "base/runtime/log.h"
