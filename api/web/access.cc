@@ -42,9 +42,7 @@ bool is_own_host(const Access& access, const std::string& host) {
 }  // namespace
 
 Status Access::check_site(const http::RequestHead& head) const {
-  const auto is_host = [](const auto& header) {
-    return equal_ignoring_case(header.first, "Host");
-  };
+  const auto is_host = [](const auto& header) { return equal_ignoring_case(header.first, "Host"); };
   const std::string authority(head.header("Host"));
   const std::optional<std::string> host = host_of(authority);
   if (!host || std::ranges::count_if(head.headers, is_host) != 1) {
@@ -57,8 +55,7 @@ Status Access::check_site(const http::RequestHead& head) const {
   }
   for (const auto& [name, value] : head.headers) {
     // A reverse proxy may add TLS.
-    if (equal_ignoring_case(name, "Origin") &&
-        !equal_ignoring_case(value, "http://" + authority) &&
+    if (equal_ignoring_case(name, "Origin") && !equal_ignoring_case(value, "http://" + authority) &&
         !equal_ignoring_case(value, "https://" + authority)) {
       return permission_denied("requests from the origin \"" + excerpt(value) +
                                "\" are not allowed");

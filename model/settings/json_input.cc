@@ -5,8 +5,8 @@
 #include <optional>
 #include <unordered_set>
 
-#include "base/codec/text.h"
 #include "base/codec/json.h"
+#include "base/codec/text.h"
 
 namespace shoal {
 namespace {

@@ -62,7 +62,8 @@ Status add_flag_pair(const FlagValue& value) {
 
 Status remove_flag_pair(const FlagValue& value) {
   Value pairs = value.field.get(value.message);
-  std::erase_if(*pairs.mutable_object(), [&](const auto& each) { return each.first == value.text; });
+  std::erase_if(*pairs.mutable_object(),
+                [&](const auto& each) { return each.first == value.text; });
   return store_flag(value, pairs);
 }
 
@@ -154,7 +155,8 @@ Status add_flag_entry(const FlagValue& value) {
 
 Status remove_flag_entry(const FlagValue& value) {
   Value items = value.field.get(value.message);
-  std::erase_if(*items.mutable_array(), [&](const Value& item) { return item.text() == value.text; });
+  std::erase_if(*items.mutable_array(),
+                [&](const Value& item) { return item.text() == value.text; });
   return store_flag(value, items);
 }
 

@@ -131,7 +131,8 @@ void put_at(Value& document, std::string_view path, Value value) {
   Value::Object& members = *document.mutable_object();
   const size_t dot = path.find('.');
   const std::string_view key = path.substr(0, dot);
-  auto member = std::ranges::find_if(members, [key](const auto& each) { return each.first == key; });
+  auto member =
+      std::ranges::find_if(members, [key](const auto& each) { return each.first == key; });
   if (member == members.end()) member = members.emplace(member, std::string(key), Value());
   if (dot != std::string_view::npos) {
     return put_at(member->second, path.substr(dot + 1), std::move(value));

@@ -4,9 +4,9 @@
 
 #include "api/docker/http/parameters.h"
 #include "api/docker/http/target.h"
-#include "api/http/text.h"
 #include "api/docker/json_input.h"
 #include "api/http/request_parser.h"
+#include "api/http/text.h"
 #include "base/codec/text.h"
 #include "base/codec/unicode.h"
 #include "base/types/check.h"

@@ -5,8 +5,8 @@
 #include <ctime>
 
 #include "api/docker/http/exchange_state.h"
-#include "api/http/text.h"
 #include "api/http/status_codes.h"
+#include "api/http/text.h"
 
 namespace shoal::api::docker {
 namespace {

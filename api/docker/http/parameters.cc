@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
-#include "api/http/text.h"
 #include "api/docker/json_input.h"
+#include "api/http/text.h"
 #include "base/codec/unicode.h"
 
 namespace shoal::api::docker {

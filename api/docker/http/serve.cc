@@ -6,8 +6,8 @@
 #include <exception>
 
 #include "api/docker/http/exchange_state.h"
-#include "api/http/text.h"
 #include "api/http/status_codes.h"
+#include "api/http/text.h"
 #include "base/runtime/log.h"
 
 namespace shoal::api::docker {
