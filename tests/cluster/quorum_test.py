@@ -28,10 +28,13 @@ class ManagersTest(ClusterTest):
             self.raft(host)["Leader"]), "there is a leader")
 
     def whole(self):
+        """Roles do not show that a link has healed: each direction of Raft reconnects by itself,
+        so a manager may follow a leader that does not hear it yet."""
         def follows(host):
             status = self.raft(host)
-            return status["Voters"] == 3 and all(
-                member.get("Role") in ("leader", "follower") for member in status["Members"])
+            return status["Voters"] == 3 and not status["Missing"] and all(
+                member.get("Role") in ("leader", "follower")
+                and member.get("Progress") == "replicate" for member in status["Members"])
         wait_until(lambda: all(map(follows, MANAGERS)), "three managers vote")
 
     def roles(self, host):
@@ -58,6 +61,9 @@ class ManagersTest(ClusterTest):
 
 
 class RaftStatus(ManagersTest):
+    def setUp(self):
+        self.whole()
+
     def test_each_manager_tells_of_all(self):
         leader = self.leader()
         for host in MANAGERS:
@@ -109,7 +115,6 @@ class RaftStatus(ManagersTest):
         self.lab.shoal(victim, "network", "inspect", "forgotten", "later")
 
     def test_a_follower_that_lost_only_the_leader_knows_of_the_quorum(self):
-        self.whole()
         leader = self.leader()
         lonely, other = [host for host in MANAGERS if host != leader]
         self.addCleanup(self.whole)
