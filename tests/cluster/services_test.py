@@ -13,7 +13,8 @@ from shop import ShopTest
 
 REASON_SECONDS = 2  # until `service ps` says why, but for what else the machine has to do
 BUSY_SECONDS = 10   # with that
-
+# The second check hangs, so the number of failures stays at 1 until the test has seen it.
+FAIL_ONCE = "mkdir /tmp/checked || sleep 1000; false"
 
 SILENT = "127.0.0.1:5999"
 # Takes connections and says nothing.
@@ -96,7 +97,7 @@ class Services(ShopTest):
             "unhealthy": (["--health-cmd", "false", "--health-interval", "200ms",
                            "--health-retries", "1"], "shop", "health check is failing"),
             "sick": (["--health-cmd", "false"], "shop", "health check has not passed yet"),
-            "worse": (["--health-cmd", "false", "--health-interval", "500ms", "--health-retries",
+            "worse": (["--health-cmd", FAIL_ONCE, "--health-interval", "500ms", "--health-retries",
                        "1000"], "shop", "health check failed 1 of 1000 times"),
             "addressless": (["--network", "small", "--replicas", "9"], "shop", '"small"'),
             "portless": (["--replicas", "2", "--constraint", "node.hostname==h2", "--publish",
@@ -151,7 +152,6 @@ class Services(ShopTest):
         self.lab("start", "h3")
         wait_until(lambda: self.lab.shoal("h3", "ps", "-q").stdout == "", "h3 stopped its own")
         self.assertEqual(self.running("web"), ["h2"] * 4)
-
 
     def test_a_shorter_heartbeat_replaces_them_sooner(self):
         self.service("web", "--replicas", "2", "--constraint", "node.role==worker",

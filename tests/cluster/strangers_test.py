@@ -8,7 +8,7 @@ import threading
 import time
 from pathlib import Path
 
-from lab import SOURCE, ClusterTest, main
+from lab import SOURCE, ClusterTest, main, wait_until
 
 STRANGER = SOURCE / "tests/cluster/stranger.py"
 PYTHON = "/usr/bin/python3"  # the one that python3-grpcio is for
@@ -90,6 +90,10 @@ class Strangers(ClusterTest):
         self.lab.shoal("h1", "network", "create", "-d", "overlay", "after")
         self.lab.shoal("h1", "network", "rm", "after")
 
+    def nodes_not_down(self):
+        rows = self.lab.shoal("h1", "node", "ls", "--format", "{{.Hostname}} {{.Status}}").stdout
+        return sorted(row.split()[0] for row in rows.splitlines() if not row.endswith(" Down"))
+
     def join_and_leave(self):
         """Seconds that h4 takes to join."""
         begun = time.monotonic()
@@ -108,6 +112,7 @@ class Strangers(ClusterTest):
                 self.assertEqual(status, wanted)
 
     def test_a_worker_may_dispatch_renew_and_join(self):
+        wait_until(lambda: self.nodes_not_down() == ["h1", "h2"], "the nodes that left are down")
         members = self.lab.shoal("h1", "node", "ls").stdout
         for method, status in self.statuses(*self.files("h2")).items():
             with self.subTest(method=method):
