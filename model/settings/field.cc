@@ -99,11 +99,16 @@ Value Field::get(const Message& root) const {
   }
 }
 
-void Field::set(Message& root, const Value& value) const {
+Message& Field::mutable_holder(Message& root) const {
   Message* message = &root;
   for (size_t i = 0; i + 1 < path_.size(); ++i) {
     message = message->GetReflection()->MutableMessage(message, path_[i]);
   }
+  return *message;
+}
+
+void Field::set(Message& root, const Value& value) const {
+  Message* const message = &mutable_holder(root);
   const Reflection& reflection = *message->GetReflection();
   const FieldDescriptor* const field = path_.back();
   if (field->is_repeated()) return set_repeated_field(*message, field, value);

@@ -32,10 +32,11 @@ class Field {
   Value get(const Message& root) const;
   // `value` has the type that get() returns. Any integer type is accepted for an integer.
   void set(Message& root, const Value& value) const;
+  // These return the message that has the field. The second one creates it.
+  const Message& holder(const Message& root) const;
+  Message& mutable_holder(Message& root) const;
 
  private:
-  const Message& holder(const Message& root) const;
-
   std::vector<const google::protobuf::FieldDescriptor*> path_;
 };
 

@@ -37,7 +37,8 @@ std::string_view Setting::path(Form form) const {
 }
 
 std::string Setting::flag_names(FlagScope scope) const {
-  if (scope == FlagScope::kServiceUpdate && codec->flag_kind == FlagKind::kCreateList) return "";
+  const bool fixed = create_only || codec->flag_kind == FlagKind::kCreateList;
+  if (scope == FlagScope::kServiceUpdate && fixed) return "";
   const char* const names = scope == FlagScope::kRun ? flag : service_flag;
   return names == nullptr ? "" : names;
 }
@@ -81,6 +82,10 @@ Status Table::apply_flags(const TypedFlags& flags, Message& message, Warnings& w
     const auto typed = flags.values.find(row.long_flag(flags.scope));
     if (typed == flags.values.end()) continue;
     const auto& [name, values] = *typed;
+    if (row.codec->edit != nullptr) {
+      SHOAL_TRY(row.codec->edit(values, message));
+      continue;
+    }
     for (const std::string& text : values.remove) {
       SHOAL_TRY(row.codec->remove({row, field_of(row), name, text, flags, message, warnings}));
     }

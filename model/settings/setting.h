@@ -16,6 +16,7 @@
 #include "model/settings/field.h"
 #include "model/settings/flags.h"
 #include "model/settings/json_input.h"
+#include "model/settings/shape.h"
 
 namespace shoal::settings {
 
@@ -66,6 +67,8 @@ struct Codec {
   // Returns the value as Docker would store it, or null if there is nothing to keep. A container
   // keeps this value if write() does not reproduce it.
   Value (*sent)(const JsonInput&) = nullptr;
+  // Applies all values of a flag together, in place of add() and remove().
+  Status (*edit)(const ListFlag&, Message&) = nullptr;
 };
 
 // How a document shows a value that is null, false, 0, "", [] or {}.
@@ -95,6 +98,8 @@ struct Setting {
   bool updatable = false;              // Form::kUpdate has the setting.
   FromImage from_image = FromImage::kNever;
   Status (*check)(const Message&) = nullptr;
+  const Shape* shape = nullptr;  // It applies to `service_json` only.
+  bool create_only = false;      // `service update` lacks the flag.
 
   // These return an empty string if the document or the command lacks the setting.
   std::string_view path(Form form) const;
