@@ -5,14 +5,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/types/ip.h"
+#include "base/types/interface_address.h"
 
 namespace shoal::node {
-
-struct InterfaceAddress {
-  std::string interface;
-  Ip address;
-};
 
 // An address of this host named by itself or by its interface; empty: the only global one (IPv4
 // before IPv6). kInvalidArgument listing the candidates when that is not clear. `option` is what

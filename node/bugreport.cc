@@ -5,7 +5,6 @@
 #include "base/codec/unicode.h"
 #include "base/runtime/log_output.h"
 #include "base/version/version.h"
-#include "diagnose/observe/agent.h"
 #include "proto/bugreport.pb.h"
 
 namespace shoal::node {
@@ -107,8 +106,8 @@ void record_settings(const Paths& paths, const Config& started, const Config& cu
   recorded_settings = out.SerializeAsString();
 }
 
-void add_bugreport_routes(api::BlockingRoutes& routes, const AgentContext& node) {
-  routes.routes().add_stream(rpc::kCollectReport, [run_dir = escape_line(node.paths.run_dir)](
+void add_bugreport_routes(api::BlockingRoutes& routes, const Paths& paths) {
+  routes.routes().add_stream(rpc::kCollectReport, [run_dir = escape_line(paths.run_dir)](
                                                       const auto&, const api::StreamPtr& stream) {
     diagnose::CollectReportResponse report;
     {

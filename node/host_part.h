@@ -7,6 +7,7 @@
 
 #include <memory>
 
+#include "diagnose/observe/parts.h"
 #include "node/config/config.h"
 #include "node/paths.h"
 #include "worker/host/local/adapters.h"
@@ -17,7 +18,7 @@
 
 namespace shoal::node {
 
-class HostPart {
+class HostPart final : public ObservedHost {
  public:
   // What the cluster knows, while this node is in one; null when it is not. Asked on the strand.
   using CatalogueView = std::function<const worker::Catalogue*()>;
@@ -25,7 +26,7 @@ class HostPart {
   static Result<std::unique_ptr<HostPart>> start(const Paths& paths, const Config& config,
                                                  Strand& strand, Clock& clock, Rng& rng,
                                                  CatalogueView catalogue);
-  ~HostPart();
+  ~HostPart() override;
   HostPart(const HostPart&) = delete;
   HostPart& operator=(const HostPart&) = delete;
 
@@ -36,15 +37,16 @@ class HostPart {
   // not on the strand.
   void close_gwbridge();
 
-  worker::LocalNetworks& networks() { return *networks_; }
-  worker::Sandboxes& sandboxes() { return *sandboxes_; }
+  worker::LocalNetworks& networks() override { return *networks_; }
+  worker::Sandboxes& sandboxes() override { return *sandboxes_; }
   // Calls `done`, on any thread, once the names' files are as the resolvers were told to be.
   void after_name_files(std::function<void()> done) { name_files_->after(std::move(done)); }
   // The daemon ends, and workloads go on with their files.
   void keep_name_files() { name_files_->keep(); }
-  worker::dns::DnsCounters dns_counters() const { return dns_->counters(); }
-  // The upstreams that the configuration names now. If there are none, resolv.conf's are used.
-  const std::vector<ZonedIp>& configured_upstreams() const { return configured_upstreams_; }
+  worker::dns::DnsCounters dns_counters() const override { return dns_->counters(); }
+  const std::vector<ZonedIp>& configured_upstreams() const override {
+    return configured_upstreams_;
+  }
   // Whether the configuration says where "host-gateway" is.
   bool host_gateway_known() const { return host_gateway_known_; }
   // Whether a network of this host needs the namespace's resolver. From any thread.

@@ -5,9 +5,9 @@
 
 #include <future>
 
+#include "base/codec/shell_word.h"
 #include "base/runtime/log.h"
 #include "diagnose/observe/host.h"
-#include "diagnose/verdict/trace/subject.h"
 #include "raft/transport/link.h"
 
 namespace shoal::node {
@@ -31,7 +31,7 @@ constexpr double kRaftLinksPerSecond = 100;
 Error with_remedy(Error error, const std::string& state_dir) {
   if (error.code != ErrorClass::kDataLoss) return error;
   error.message += ". While shoald is stopped, run `shoal-state reset-manager " +
-                   worker::shell_word(state_dir) + "`, which keeps the damaged files for " +
+                   as_shell_word(state_dir) + "`, which keeps the damaged files for " +
                    std::to_string(manager::kSupersededDays) +
                    " days and touches no container or volume. Then start shoald";
   return error;

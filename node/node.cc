@@ -15,6 +15,7 @@
 #include "model/ingress.h"
 #include "model/security/x509.h"
 #include "model/wire/common_wire.h"
+#include "node/bugreport.h"
 #include "node/certificate_keeper.h"
 #include "node/host_watch.h"
 #include "proto/resources.pb.h"
@@ -34,6 +35,31 @@ void warn_if_attachments_lost(const Paths& paths) {
             "the overlay endpoint records are missing: this host's overlay endpoints will be "
             "detached and their addresses released, so attach them again path={}",
             worker::overlay_files::endpoints_path(paths.state_dir));
+}
+
+AgentSettings agent_settings(const Paths& paths, const Config& config) {
+  return {.state_dir = paths.state_dir,
+          .run_dir = paths.run_dir,
+          .containers_dir = paths.containers_dir,
+          .resolv_conf = paths.resolv_conf,
+          .containerd = paths.containerd,
+          .default_containerd = Paths().containerd,
+          .ip_forward = config.ip_forward.value_or(true),
+          .max_upstreams = kMaxUpstreams};
+}
+
+std::optional<NodeIdentity> public_identity(const std::optional<Identity>& own) {
+  if (!own) return std::nullopt;
+  return NodeIdentity{.node = own->node,
+                      .cluster = own->cluster,
+                      .role = own->role,
+                      .advertise = own->advertise,
+                      .listen = own->listen,
+                      .data_path = own->data_path,
+                      .data_path_port = own->data_path_port,
+                      .gossip_port = own->gossip_port,
+                      .certificate = own->certificate,
+                      .root_certificate = own->root_certificate};
 }
 
 AddressSettings address_settings(const Config& config) {
@@ -105,13 +131,21 @@ void Node::start_containers() {
       *this, router_, *containers_, api::ExternalContext{strand_, clock_, parts_, paths_.run_dir},
       [this](api::BlockingRoutes& routes, api::BlockingRoutes& diagnoses) {
         const auto parts = [this] {
-          return RunningParts{view_ ? &*view_ : nullptr, host_view_, worker_view_, manager_view_};
+          return RunningParts{public_identity(view_), host_view_, worker_view_, manager_view_};
         };
-        add_agent_routes(routes, {paths_, config_, strand_, clock_, rng_, *containers_, parts,
-                                  [this] { return health_warnings(); }, missing_.names});
+        const AgentContext context{
+            agent_settings(paths_, config_),      strand_,       clock_,        *containers_, parts,
+            [this] { return health_warnings(); }, probe_manager, missing_.names};
+        add_host_check_routes(routes, context);
+        add_port_probe_routes(routes, context);
+        add_path_routes(routes, context);
+        add_trace_routes(routes, context);
+        add_ingress_trace_routes(routes, context);
+        add_metrics_routes(routes, context);
+        add_bugreport_routes(routes, paths_);
         api::add_doctor_route(diagnoses);
         api::add_why_route(diagnoses);
-        api::add_overview_route(diagnoses);
+        api::add_overview_route(diagnoses, read_hostname);
       });
 }
 

@@ -1,10 +1,10 @@
 // Going on from what is left: force-new-cluster on a manager, restore from a backup; see node.h.
 #include <algorithm>
 
+#include "base/codec/shell_word.h"
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "diagnose/observe/host.h"
-#include "diagnose/verdict/trace/subject.h"
 #include "manager/backup/backup.h"
 #include "manager/recovery/salvage.h"
 #include "manager/security/data_key.h"
@@ -111,10 +111,10 @@ Result<manager::Restoration> Node::salvage_own_state() {
       manager::newest_superseded(paths_.manager_dir(), manager::Superseded::kDamaged);
   if (!damaged) return data_loss("this manager has no state, and no damaged files" + remedy);
   if (manager::Manager::is_locked(*damaged)) {
-    const std::string file = worker::shell_word(*damaged + "/cluster.bak");
+    const std::string file = as_shell_word(*damaged + "/cluster.bak");
     return conflict("the damaged state is locked: run `shoal-state backup " +
-                    worker::shell_word(*damaged) + " " + file + "` and then `shoal restore " +
-                    file + "`, which both ask for the unlock key");
+                    as_shell_word(*damaged) + " " + file + "` and then `shoal restore " + file +
+                    "`, which both ask for the unlock key");
   }
   Result<manager::Restoration> state = manager::salvage_state(*damaged, "");
   if (!state && state.error().code != ErrorClass::kDataLoss) return state;

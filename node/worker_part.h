@@ -27,13 +27,9 @@
 #include "worker/tasks/task_logs.h"
 #include "worker/tasks/task_runner.h"
 
-namespace shoal::worker {
-class PathMonitor;
-}
-
 namespace shoal::node {
 
-class WorkerPart final : public worker::SessionObserver {
+class WorkerPart final : public worker::SessionObserver, public ObservedWorker {
  public:
   // These are called on the strand.
   struct Hooks {
@@ -50,12 +46,11 @@ class WorkerPart final : public worker::SessionObserver {
       worker::Containers& containers, Hooks hooks);
   ~WorkerPart() override;
 
-  worker::Worker& worker() { return *worker_; }
-  worker::SessionClient& session() { return *session_; }
-  const IngressPart& ingress() const { return *ingress_; }
-  worker::PathSnapshot path_checks() const;
-  // Is null while the worker stops.
-  worker::PathMonitor* path_monitor() { return paths_.get(); }
+  worker::Worker& worker() override { return *worker_; }
+  worker::SessionClient& session() override { return *session_; }
+  std::vector<std::string> ingress_problems() const override { return ingress_->problems(); }
+  worker::PathSnapshot path_checks() const override;
+  worker::PathMonitor* path_monitor() override { return paths_.get(); }
   // Worker::leave(), and nothing is attached anew for published ports.
   void leave(std::function<void(Status)> done) {
     ingress_->stop();

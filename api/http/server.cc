@@ -9,13 +9,13 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
-#include <cstring>
 #include <list>
 #include <map>
 #include <system_error>
 #include <thread>
 
 #include "api/http/status_codes.h"
+#include "base/runtime/socket_address.h"
 #include "base/runtime/unique_fd.h"
 
 namespace shoal::api::http {
@@ -50,30 +50,6 @@ Result<Request> parse_request(std::string_view head) {
   request.path = SHOAL_TRY(percent_decode(take_until(target, '?'), false));
   request.query = SHOAL_TRY(parse_query(target));
   return request;
-}
-
-socklen_t to_sockaddr(const HostPort& address, sockaddr_storage& out) {
-  if (address.ip.is_v4()) {
-    auto& v4 = reinterpret_cast<sockaddr_in&>(out);
-    v4.sin_family = AF_INET;
-    v4.sin_port = htons(address.port);
-    std::memcpy(&v4.sin_addr, address.ip.bytes().data(), sizeof v4.sin_addr);
-    return sizeof v4;
-  }
-  auto& v6 = reinterpret_cast<sockaddr_in6&>(out);
-  v6.sin6_family = AF_INET6;
-  v6.sin6_port = htons(address.port);
-  std::memcpy(&v6.sin6_addr, address.ip.bytes().data(), sizeof v6.sin6_addr);
-  return sizeof v6;
-}
-
-HostPort from_sockaddr(const sockaddr_storage& address) {
-  if (address.ss_family == AF_INET) {
-    const auto& v4 = reinterpret_cast<const sockaddr_in&>(address);
-    return {Ip::v4(ntohl(v4.sin_addr.s_addr)), ntohs(v4.sin_port)};
-  }
-  const auto& v6 = reinterpret_cast<const sockaddr_in6&>(address);
-  return {Ip::v6(std::to_array(v6.sin6_addr.s6_addr)), ntohs(v6.sin6_port)};
 }
 
 Error listen_error(const HostPort& address, int number) {
@@ -238,10 +214,8 @@ class Server::Impl {
   }
 
   void accept_one() {
-    sockaddr_storage peer{};
-    socklen_t size = sizeof peer;
-    UniqueFd socket(accept4(listener_.get(), reinterpret_cast<sockaddr*>(&peer), &size,
-                            SOCK_CLOEXEC | SOCK_NONBLOCK));
+    SocketAddress peer{.size = sizeof peer.storage};
+    UniqueFd socket(accept4(listener_.get(), peer.get(), &peer.size, SOCK_CLOEXEC | SOCK_NONBLOCK));
     if (!socket.valid()) {
       if (errno != EAGAIN && errno != ECONNABORTED) accept_after_ = Clock::now() + kAcceptPause;
       return;
@@ -249,7 +223,7 @@ class Server::Impl {
     if (connections_.size() == kMaxConnections) evict_one();
     Connection& added = connections_.emplace_back();
     added.socket = std::move(socket);
-    added.peer = from_sockaddr(peer).ip;
+    added.peer = peer.host_port().ip;
     added.deadline = Clock::now() + timeouts_.request;
   }
 
@@ -300,9 +274,9 @@ Result<HostPort> parse_listen_address(std::string_view text) {
 }
 
 Result<std::unique_ptr<Server>> Server::open(const HostPort& address) {
-  sockaddr_storage storage{};
-  socklen_t size = to_sockaddr(address, storage);
-  UniqueFd listener(socket(storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  SocketAddress name = SocketAddress::of(address);
+  UniqueFd listener(
+      socket(name.storage.sin6_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (!listener.valid()) {
     // "All addresses" must also work on a kernel without IPv6.
     if (errno == EAFNOSUPPORT && address.ip.is_v6() && address.ip.is_unspecified()) {
@@ -314,14 +288,13 @@ Result<std::unique_ptr<Server>> Server::open(const HostPort& address) {
   const int off = 0;
   setsockopt(listener.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   if (address.ip.is_v6()) setsockopt(listener.get(), IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
-  auto* const name = reinterpret_cast<sockaddr*>(&storage);
-  if (bind(listener.get(), name, size) != 0 || listen(listener.get(), SOMAXCONN) != 0 ||
-      getsockname(listener.get(), name, &size) != 0) {
+  if (bind(listener.get(), name.get(), name.size) != 0 || listen(listener.get(), SOMAXCONN) != 0 ||
+      getsockname(listener.get(), name.get(), &name.size) != 0) {
     return listen_error(address, errno);
   }
   UniqueFd wake(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   if (!wake.valid()) return listen_error(address, errno);
-  auto impl = std::make_unique<Impl>(std::move(listener), std::move(wake), from_sockaddr(storage));
+  auto impl = std::make_unique<Impl>(std::move(listener), std::move(wake), name.host_port());
   return std::unique_ptr<Server>(new Server(std::move(impl)));
 }
 

@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
-#include "node/host_part.h"
+#include "diagnose/observe/parts.h"
 #include "worker/kernel/guard.h"
 
 namespace shoal::node {
 
-DroppedFrames name_dropped_frames(const worker::GuardDrops& drops, HostPart& host) {
+DroppedFrames name_dropped_frames(const worker::GuardDrops& drops, ObservedHost& host) {
   DroppedFrames out;
   const auto add_sender = [&](const EndpointId& id, const std::string& network,
                               const std::string& name) {

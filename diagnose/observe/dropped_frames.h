@@ -14,7 +14,7 @@ struct GuardDrops;
 
 namespace shoal::node {
 
-class HostPart;
+class ObservedHost;
 
 struct DroppedFrames {
   // This bounds the size of a status and of a scrape.
@@ -32,7 +32,7 @@ struct DroppedFrames {
 };
 
 // Runs on the strand. Read `drops` on another thread, because that takes a request to the kernel.
-DroppedFrames name_dropped_frames(const worker::GuardDrops& drops, HostPart& host);
+DroppedFrames name_dropped_frames(const worker::GuardDrops& drops, ObservedHost& host);
 
 // Returns the counters of `shoal status`.
 std::map<std::string, uint64_t> status_counters(const DroppedFrames& frames);

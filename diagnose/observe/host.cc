@@ -16,6 +16,8 @@
 #include <set>
 
 #include "base/codec/unicode.h"
+#include "base/runtime/socket_address.h"
+#include "base/runtime/unique_fd.h"
 #include "base/version/version.h"
 #include "manager/scheduler/scheduler.h"
 #include "model/command.h"
@@ -34,64 +36,20 @@ constexpr const char* kFeatures[] = {"netns",
                                      manager::kEspFeature,
                                      manager::kSctpFeature};
 
-struct SocketAddress {
-  sockaddr_storage storage{};
-  socklen_t size = 0;
-  const sockaddr* get() const { return reinterpret_cast<const sockaddr*>(&storage); }
-};
-
-SocketAddress socket_address(const HostPort& address) {
-  SocketAddress out;
-  if (address.ip.is_v4()) {
-    auto* in = reinterpret_cast<sockaddr_in*>(&out.storage);
-    in->sin_family = AF_INET;
-    in->sin_port = htons(address.port);
-    std::memcpy(&in->sin_addr, address.ip.bytes().data(), 4);
-    out.size = sizeof *in;
-  } else {
-    auto* in = reinterpret_cast<sockaddr_in6*>(&out.storage);
-    in->sin6_family = AF_INET6;
-    in->sin6_port = htons(address.port);
-    std::memcpy(&in->sin6_addr, address.ip.bytes().data(), 16);
-    out.size = sizeof *in;
-  }
-  return out;
-}
-
 Result<HostPort> host_port(const sockaddr* address) {
-  HostPort out;
-  if (address->sa_family == AF_INET) {
-    const auto* in = reinterpret_cast<const sockaddr_in*>(address);
-    out.ip = SHOAL_TRY(Ip::from_bytes({reinterpret_cast<const uint8_t*>(&in->sin_addr), 4}));
-    out.port = ntohs(in->sin_port);
-    return out;
-  }
-  if (address->sa_family == AF_INET6) {
-    const auto* in = reinterpret_cast<const sockaddr_in6*>(address);
-    out.ip = SHOAL_TRY(Ip::from_bytes({reinterpret_cast<const uint8_t*>(&in->sin6_addr), 16}));
-    out.port = ntohs(in->sin6_port);
-    return out;
-  }
-  return invalid_argument("not an IP address");
+  const bool v4 = address->sa_family == AF_INET;
+  if (!v4 && address->sa_family != AF_INET6) return invalid_argument("not an IP address");
+  SocketAddress copy;
+  std::memcpy(&copy.storage, address, v4 ? sizeof(sockaddr_in) : sizeof(sockaddr_in6));
+  return copy.host_port();
 }
 
-class Socket {
- public:
-  Socket(const HostPort& address, int type)
-      : fd_(socket(address.ip.is_v4() ? AF_INET : AF_INET6, type | SOCK_CLOEXEC, 0)) {}
-  ~Socket() {
-    if (fd_ >= 0) close(fd_);
-  }
-  Socket(const Socket&) = delete;
-  Socket& operator=(const Socket&) = delete;
-  int get() const { return fd_; }
-
- private:
-  int fd_;
-};
+UniqueFd socket_for(const HostPort& address, int type) {
+  return UniqueFd(socket(address.ip.is_v4() ? AF_INET : AF_INET6, type | SOCK_CLOEXEC, 0));
+}
 
 Status check_bind(const HostPort& address, int type, std::string_view what) {
-  const Socket socket(address, type);
+  const UniqueFd socket = socket_for(address, type);
   if (socket.get() < 0 && errno == EAFNOSUPPORT) {
     return invalid_argument("cannot listen on " + address.str() + " (" + std::string(what) +
                             "), because IPv6 is disabled in this host's kernel: use an IPv4 "
@@ -100,7 +58,7 @@ Status check_bind(const HostPort& address, int type, std::string_view what) {
   const int on = 1;
   // Connections of an earlier daemon in TIME_WAIT are no reason to refuse.
   if (type == SOCK_STREAM) setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  const SocketAddress bound = socket_address(address);
+  SocketAddress bound = SocketAddress::of(address);
   bool free = bind(socket.get(), bound.get(), bound.size) == 0;
   if (free && type == SOCK_STREAM) free = listen(socket.get(), 1) == 0;
   if (free) return ok_status();
@@ -210,20 +168,19 @@ Result<std::vector<HostPort>> resolve_remote(const std::string& text, uint16_t d
 }
 
 Result<Ip> address_towards(const HostPort& remote) {
-  const Socket socket(remote, SOCK_DGRAM);
+  const UniqueFd socket = socket_for(remote, SOCK_DGRAM);
   if (socket.get() < 0 && errno == EAFNOSUPPORT) {
     return unavailable("cannot reach the manager at " + remote.str() +
                        ", because IPv6 is disabled in this host's kernel: use an IPv4 address");
   }
-  const SocketAddress to = socket_address(remote);
-  sockaddr_storage from{};
-  socklen_t size = sizeof from;
+  SocketAddress to = SocketAddress::of(remote);
+  SocketAddress from = to;
   // Connecting a UDP socket sends nothing: the kernel only chooses route and source.
   if (connect(socket.get(), to.get(), to.size) != 0 ||
-      getsockname(socket.get(), reinterpret_cast<sockaddr*>(&from), &size) != 0) {
+      getsockname(socket.get(), from.get(), &from.size) != 0) {
     return unavailable("no route to the manager at " + remote.str() + ": " + std::strerror(errno));
   }
-  return SHOAL_TRY(host_port(reinterpret_cast<const sockaddr*>(&from))).ip;
+  return from.host_port().ip;
 }
 
 }  // namespace shoal::node

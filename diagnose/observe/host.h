@@ -5,9 +5,9 @@
 #include <string_view>
 #include <vector>
 
+#include "base/types/interface_address.h"
 #include "base/types/result.h"
 #include "model/objects.h"
-#include "node/addresses.h"
 
 namespace shoal::node {
 

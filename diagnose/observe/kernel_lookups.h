@@ -1,4 +1,4 @@
-// Small read-only questions to the kernel, for traces.
+// Small read-only questions to the kernel.
 #pragma once
 
 #include <optional>

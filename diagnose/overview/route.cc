@@ -1,9 +1,5 @@
 // Serves GetOverview. It makes the calls, and compose.h combines their answers.
-#include <unistd.h>
-
 #include <algorithm>
-#include <array>
-#include <climits>
 
 #include "diagnose/overview/compose.h"
 #include "diagnose/routes.h"
@@ -20,12 +16,6 @@ constexpr std::chrono::milliseconds kStatusTimeout{3000};
 // covers still appears as a warning of its nodes.
 constexpr size_t kMaxInspectedNetworks = 64;
 constexpr size_t kMaxPathReports = 32;
-
-std::string own_hostname() {
-  std::array<char, HOST_NAME_MAX + 1> name{};
-  gethostname(name.data(), name.size() - 1);
-  return name.data();
-}
 
 // Returns the networks whose address usage matters most: those with the most endpoints.
 std::vector<std::string> busiest_networks(const OverviewFacts& facts) {
@@ -88,10 +78,9 @@ void gather_details(Caller& caller, OverviewFacts& facts) {
   }
 }
 
-Result<diagnose::GetOverviewResponse> get_overview(const diagnose::GetOverviewRequest&,
-                                                   Caller& caller) {
+Result<diagnose::GetOverviewResponse> get_overview(std::string hostname, Caller& caller) {
   OverviewFacts facts;
-  facts.hostname = own_hostname();
+  facts.hostname = std::move(hostname);
   auto status = caller.start(rpc::kStatus, {}, kStatusTimeout);
   const Status listed = gather_lists(caller, facts);
   facts.status = SHOAL_TRY(status.get());
@@ -119,6 +108,10 @@ Result<diagnose::GetOverviewResponse> get_overview(const diagnose::GetOverviewRe
 
 }  // namespace
 
-void add_overview_route(BlockingRoutes& routes) { routes.add(rpc::kGetOverview, get_overview); }
+void add_overview_route(BlockingRoutes& routes, std::string (*own_hostname)()) {
+  routes.add(rpc::kGetOverview, [own_hostname](const auto&, Caller& caller) {
+    return get_overview(own_hostname(), caller);
+  });
+}
 
 }  // namespace shoal::api

@@ -62,37 +62,6 @@ Result<UniqueFd> open_socket(SocketAddress& local, bool first) {
 
 }  // namespace
 
-SocketAddress SocketAddress::of(const HostPort& address) {
-  SocketAddress made;
-  if (address.ip.is_v4()) {
-    auto& v4 = reinterpret_cast<sockaddr_in&>(made.storage);
-    v4.sin_family = AF_INET;
-    v4.sin_port = htons(address.port);
-    std::memcpy(&v4.sin_addr, address.ip.bytes().data(), 4);
-    made.size = sizeof v4;
-  } else {
-    made.storage.sin6_family = AF_INET6;
-    made.storage.sin6_port = htons(address.port);
-    std::memcpy(&made.storage.sin6_addr, address.ip.bytes().data(), 16);
-    made.size = sizeof made.storage;
-  }
-  return made;
-}
-
-HostPort SocketAddress::host_port() const {
-  if (storage.sin6_family == AF_INET6) {
-    std::array<uint8_t, 16> bytes;
-    std::memcpy(bytes.data(), &storage.sin6_addr, 16);
-    return {Ip::v6(bytes), ntohs(storage.sin6_port)};
-  }
-  const auto& v4 = reinterpret_cast<const sockaddr_in&>(storage);
-  return {Ip::v4(ntohl(v4.sin_addr.s_addr)), ntohs(v4.sin_port)};
-}
-
-bool operator==(const SocketAddress& a, const SocketAddress& b) {
-  return a.size == b.size && std::memcmp(&a.storage, &b.storage, a.size) == 0;
-}
-
 Result<std::vector<UniqueFd>> open_tunnel_port(const NamespaceFd& space, const HostPort& local,
                                                size_t count) {
   std::vector<UniqueFd> sockets;

@@ -1,7 +1,6 @@
 // The UDP side of the tunnel: one port, a socket for each lane, many records in one system call.
 #pragma once
 
-#include <netinet/in.h>
 #include <sys/socket.h>
 
 #include <array>
@@ -9,19 +8,12 @@
 #include <vector>
 
 #include "base/codec/bytes.h"
+#include "base/runtime/socket_address.h"
 #include "vxlan/netlink/namespace.h"
 
 namespace shoal::vxlan {
 
-struct SocketAddress {
-  sockaddr_in6 storage{};  // or a sockaddr_in at its beginning
-  socklen_t size = 0;
-
-  static SocketAddress of(const HostPort& address);
-  HostPort host_port() const;
-  sockaddr* get() { return reinterpret_cast<sockaddr*>(&storage); }
-  friend bool operator==(const SocketAddress& a, const SocketAddress& b);
-};
+using shoal::SocketAddress;
 
 // `count` sockets inside `space` that share the port. A record goes to the socket whose number is
 // that of the sender's lane, modulo `count`: one lane of a peer is always served by one of ours,

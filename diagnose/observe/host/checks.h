@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "base/ports/ports.h"
+#include "diagnose/observe/agent.h"
 #include "diagnose/observe/host/probes.h"
 #include "vxlan/filter/foreign_advice.h"
 
@@ -46,7 +46,7 @@ struct NodeView {
 };
 
 // `expected` is the caller's reason to expect containerd, or empty.
-RuntimeFacts examine_runtime(const std::string& socket, std::string expected, Moment deadline);
+RuntimeFacts examine_runtime(const AgentSettings& settings, std::string expected, Moment deadline);
 std::optional<DiskFacts> examine_disk(std::string purpose, const std::string& path);
 std::string describe_limits();
 bool is_clock_synchronized();
@@ -54,11 +54,11 @@ bool is_clock_synchronized();
 Outcome check_ports(const NodeView& view);
 Outcome check_routes(const NodeView& view);
 Outcome check_forwarding(const NodeView& view, bool may_enable);
-Outcome check_upstreams(const NodeView& view, const std::string& resolv_conf, Moment deadline);
+Outcome check_upstreams(const NodeView& view, const AgentSettings& settings, Moment deadline);
 // `managers` are the addresses that this host is about to join, as far as they are known.
 Outcome check_firewall(const NodeView& view, const std::vector<Ip>& managers);
 // The probes end at `deadline`, and the TLS handshake may take a little longer.
-Outcome check_manager(const NodeView& view, const ManagerTarget& target, const Clock& clock,
+Outcome check_manager(const NodeView& view, const ManagerTarget& target, const AgentContext& node,
                       Moment deadline);
 
 // Looks in this host's firewall for the rule that drops the probe of `port`, or its reply.

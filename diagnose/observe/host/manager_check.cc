@@ -4,7 +4,6 @@
 #include "base/codec/unicode.h"
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/host/checks.h"
-#include "node/certificates.h"
 #include "vxlan/crypt/node_tunnel.h"
 
 namespace shoal::node::host_check {
@@ -14,14 +13,15 @@ namespace {
 constexpr std::chrono::milliseconds kHandshakeGrace{400};
 constexpr size_t kMaxHandshakeError = 256;
 
-void shake_hands(const NodeView& view, const Clock& clock, Moment deadline, ManagerFacts& facts) {
+void shake_hands(const NodeView& view, const AgentContext& node, Moment deadline,
+                 ManagerFacts& facts) {
   const std::stop_source timeout;
   WallTime before;
   WallTime after;
   auto call = concurrently([&] {
-    before = clock.wall();
-    Result<ManagerProbe> probe = probe_manager(facts.address, timeout.get_token());
-    after = clock.wall();
+    before = node.clock.wall();
+    Result<ManagerProbe> probe = node.probe_manager(facts.address, timeout.get_token());
+    after = node.clock.wall();
     return probe;
   });
   if (call.wait_until(deadline) == std::future_status::timeout) timeout.request_stop();
@@ -48,7 +48,7 @@ void shake_hands(const NodeView& view, const Clock& clock, Moment deadline, Mana
 }
 
 Outcome check_address(const NodeView& view, const ManagerTarget& target, const HostPort& address,
-                      const Clock& clock, Moment deadline) {
+                      const AgentContext& node, Moment deadline) {
   ManagerFacts facts{target.hostname.empty() ? address.ip.str() : target.hostname, address};
   facts.gossip_port_known = target.gossip_port.has_value();
   const HostPort gossip{address.ip, target.gossip_port.value_or(kDefaultGossipPort)};
@@ -56,7 +56,7 @@ Outcome check_address(const NodeView& view, const ManagerTarget& target, const H
   auto echo_probe = concurrently([&] { return probe_path_mtu(address.ip, deadline); });
   facts.cluster = probe_tcp(address, deadline);
   if (facts.cluster.reaction == Reaction::kAccepted) {
-    shake_hands(view, clock, deadline + kHandshakeGrace, facts);
+    shake_hands(view, node, deadline + kHandshakeGrace, facts);
   }
   // Datagrams go only to a host that has shown itself to be a manager.
   if (facts.cluster.reaction == Reaction::kAccepted && !facts.handshake_error) {
@@ -90,7 +90,7 @@ bool has_error(const Outcome& outcome) {
 
 }  // namespace
 
-Outcome check_manager(const NodeView& view, const ManagerTarget& target, const Clock& clock,
+Outcome check_manager(const NodeView& view, const ManagerTarget& target, const AgentContext& node,
                       Moment deadline) {
   const Result<std::vector<HostPort>> addresses =
       resolve_remote(target.address, kDefaultClusterPort);
@@ -105,9 +105,9 @@ Outcome check_manager(const NodeView& view, const ManagerTarget& target, const C
       *addresses, [&best](const HostPort& each) { return each.ip.family() != best.ip.family(); });
   std::future<Outcome> fallback;
   if (other != addresses->end()) {
-    fallback = concurrently([&] { return check_address(view, target, *other, clock, deadline); });
+    fallback = concurrently([&] { return check_address(view, target, *other, node, deadline); });
   }
-  Outcome out = check_address(view, target, best, clock, deadline);
+  Outcome out = check_address(view, target, best, node, deadline);
   if (!fallback.valid() || !has_error(out)) return out;
   Outcome second = fallback.get();
   return has_error(second) ? out : second;

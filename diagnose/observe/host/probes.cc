@@ -17,9 +17,9 @@
 #include <set>
 
 #include "base/codec/bytes.h"
+#include "base/runtime/socket_address.h"
 #include "base/runtime/system_ports.h"
 #include "base/runtime/unique_fd.h"
-#include "vxlan/crypt/udp.h"
 
 namespace shoal::node::host_check {
 namespace {
@@ -68,7 +68,7 @@ Connection connect_to(const HostPort& address, int type, int protocol = 0, bool 
   if (!fd.valid()) return {UniqueFd(), errno};
   const int on = icmp_errors ? 1 : 0;
   setsockopt(fd.get(), ip_level(address.ip), v4 ? IP_RECVERR : IPV6_RECVERR, &on, sizeof on);
-  vxlan::SocketAddress to = vxlan::SocketAddress::of(address);
+  SocketAddress to = SocketAddress::of(address);
   if (!v4) to.storage.sin6_scope_id = scope;
   const int error = connect(fd.get(), to.get(), to.size) == 0 ? 0 : errno;
   return {std::move(fd), error};

@@ -10,8 +10,8 @@
 #include "base/codec/unicode.h"
 #include "base/runtime/files.h"
 #include "diagnose/observe/host/checks.h"
+#include "diagnose/observe/kernel_lookups.h"
 #include "model/ipam/subnet_plan.h"
-#include "node/config/config.h"
 #include "vxlan/filter/ingress_table.h"
 #include "vxlan/netlink/dump.h"
 #include "worker/dns/policy/resolv_conf.h"
@@ -103,23 +103,12 @@ std::vector<std::string> disabled_forwarding(const NodeView& view) {
 std::optional<NextHop> next_hop(const Ip& destination) {
   Result<vxlan::NetlinkSocket> socket = vxlan::NetlinkSocket::open_here();
   if (!socket) return std::nullopt;
-  rtmsg header{};
-  header.rtm_family = destination.is_v4() ? AF_INET : AF_INET6;
-  header.rtm_dst_len = static_cast<uint8_t>(destination.bits());
-  vxlan::Message request(RTM_GETROUTE, 0, header);
-  request.put_ip(RTA_DST, destination);
-  NextHop out;
-  const Status routed = socket->get(request, "look up a route", [&](const nlmsghdr* message) {
-    const auto attributes = vxlan::Attributes::of<rtmsg>(message);
-    out.index = attributes.number<int>(RTA_OIF).value_or(0);
-    out.address = attributes.ip(RTA_GATEWAY).value_or(destination);
-  });
+  const Result<worker::RouteAnswer> route = worker::look_up_route(*socket, {destination});
   std::array<char, IF_NAMESIZE> name{};
-  if (!routed || if_indextoname(static_cast<unsigned>(out.index), name.data()) == nullptr) {
+  if (!route || if_indextoname(static_cast<unsigned>(route->link), name.data()) == nullptr) {
     return std::nullopt;
   }
-  out.link = name.data();
-  return out;
+  return NextHop{name.data(), route->link, route->gateway.value_or(destination)};
 }
 
 bool is_unresolved(const NextHop& hop) {
@@ -159,7 +148,8 @@ Outcome check_forwarding(const NodeView& view, bool may_enable) {
   return judge_forwarding(view.host, {!is_zero("net/ipv4/ip_forward"), may_enable, disabled});
 }
 
-Outcome check_upstreams(const NodeView& view, const std::string& resolv_conf, Moment deadline) {
+Outcome check_upstreams(const NodeView& view, const AgentSettings& settings, Moment deadline) {
+  const std::string& resolv_conf = settings.resolv_conf;
   std::vector<worker::dns::UpstreamAddress> upstreams(view.configured_upstreams.begin(),
                                                       view.configured_upstreams.end());
   const std::string source = upstreams.empty() ? resolv_conf : "the configuration key dns";
@@ -167,7 +157,7 @@ Outcome check_upstreams(const NodeView& view, const std::string& resolv_conf, Mo
     const Result<std::string> text = read_file(resolv_conf, kMaxResolvConf);
     if (text) upstreams = worker::dns::upstreams_of_resolv_conf(*text);
   }
-  upstreams.resize(std::min(upstreams.size(), kMaxUpstreams));
+  upstreams.resize(std::min(upstreams.size(), settings.max_upstreams));
   std::vector<std::future<UpstreamFacts>> probes;
   probes.reserve(upstreams.size());
   for (const auto& upstream : upstreams) {

@@ -13,7 +13,6 @@
 #include "diagnose/observe/host/name_check.h"
 #include "diagnose/verdict/host/clock_diagnosis.h"
 #include "model/security/x509.h"
-#include "node/worker_part.h"
 #include "proto/agent_host.pb.h"
 #include "vxlan/crypt/node_tunnel.h"
 #include "worker/kernel/firewall_watch.h"
@@ -32,7 +31,7 @@ constexpr Duration kRootNotice = std::chrono::hours(24 * 30);
 
 struct Snapshot {
   NodeView view;
-  std::optional<Identity> identity;  // without the private key
+  std::optional<NodeIdentity> identity;
   bool has_session = false;
   bool has_tasks = false;
   std::vector<ManagerTarget> known_managers;
@@ -41,7 +40,7 @@ struct Snapshot {
   Outcome names{};
 };
 
-void copy_local_networks(HostPart& host, NodeView& view) {
+void copy_local_networks(ObservedHost& host, NodeView& view) {
   const worker::Book& book = host.networks().book();
   view.configured_upstreams = host.configured_upstreams();
   for (const worker::LocalPool& pool : book.pools()) view.local_pools.push_back(pool.base);
@@ -58,7 +57,7 @@ void copy_local_networks(HostPart& host, NodeView& view) {
   }
 }
 
-void copy_known_managers(WorkerPart& part, const Identity& identity, Snapshot& out) {
+void copy_known_managers(ObservedWorker& part, const NodeIdentity& identity, Snapshot& out) {
   for (const HostPort& address : part.session().managers()) {
     if (address == identity.advertise || out.known_managers.size() == kMaxManagers) continue;
     ManagerTarget target{address.str()};
@@ -73,7 +72,7 @@ void copy_known_managers(WorkerPart& part, const Identity& identity, Snapshot& o
   }
 }
 
-void copy_cluster(WorkerPart& part, const Identity& identity, Snapshot& out) {
+void copy_cluster(ObservedWorker& part, const NodeIdentity& identity, Snapshot& out) {
   const worker::Catalogue& catalogue = part.worker().catalogue();
   NodeView& view = out.view;
   out.has_session = part.session().reachable();
@@ -109,9 +108,8 @@ Snapshot copy_on_strand(const AgentContext& node) {
     copy_local_networks(*parts.host, out.view);
     out.names = check_ambiguous_names(parts.host->sandboxes());
   }
-  if (parts.identity == nullptr) return out;
-  Identity& identity = out.identity.emplace(*parts.identity);
-  identity.private_key.clear();
+  if (!parts.identity) return out;
+  const NodeIdentity& identity = out.identity.emplace(*parts.identity);
   NodeView& view = out.view;
   view.member = true;
   view.manager = identity.role == manager::Role::kManager;
@@ -162,22 +160,20 @@ class Examination {
     in_line("limits", [] { return Outcome{describe_limits()}; });
     start("containerd", [this, runtime] { return judge_runtime(view_.host, runtime.get()); });
     start("firewall", [this, numeric] { return check_firewall(view_, numeric); });
-    start("forwarding",
-          [this] { return check_forwarding(view_, node_.config.ip_forward.value_or(true)); });
+    start("forwarding", [this] { return check_forwarding(view_, node_.settings.ip_forward); });
     start("routes", [this] { return check_routes(view_); });
     in_line("clock", [this] { return judge_clock(view_.host, node_.clock.wall(), synchronized_); });
     start("ports", [this] { return check_ports(view_); });
     start("disk", [this, runtime] { return check_disks(runtime.get().root); });
-    if (const std::optional<Identity>& identity = snapshot_.identity) {
+    if (const std::optional<NodeIdentity>& identity = snapshot_.identity) {
       in_line("certificate", [this, own = &*identity] { return check_certificate(*own); });
     }
-    start("dns",
-          [this, deadline] { return check_upstreams(view_, node_.paths.resolv_conf, deadline); });
+    start("dns", [this, deadline] { return check_upstreams(view_, node_.settings, deadline); });
     in_line("names", [this] { return snapshot_.names; });
     for (const ManagerTarget& target : targets) {
       start(
           "manager",
-          [this, target, deadline] { return check_manager(view_, target, node_.clock, deadline); },
+          [this, target, deadline] { return check_manager(view_, target, node_, deadline); },
           "the check of " + target.address + " took too long; its name may resolve slowly");
     }
     in_line("health", [] { return Outcome{"no other warnings"}; });
@@ -234,7 +230,7 @@ class Examination {
     if (seen) expected = "containerd has listened on it since shoald started";
     if (snapshot_.has_tasks) expected = "the managers have assigned tasks to this node";
     RuntimeFacts facts =
-        examine_runtime(node_.paths.containerd, std::move(expected), started_ + kRuntimeTime);
+        examine_runtime(node_.settings, std::move(expected), started_ + kRuntimeTime);
     if (!facts.version.empty()) seen = true;
     return facts;
   }
@@ -247,8 +243,8 @@ class Examination {
 
   Outcome check_disks(const std::string& runtime_root) const {
     std::vector<DiskFacts> disks;
-    for (const auto& disk : {examine_disk("the state directory", node_.paths.state_dir),
-                             examine_disk("the containers' files", node_.paths.containers_dir),
+    for (const auto& disk : {examine_disk("the state directory", node_.settings.state_dir),
+                             examine_disk("the containers' files", node_.settings.containers_dir),
                              examine_disk("containerd's root", runtime_root)}) {
       if (disk) disks.push_back(*disk);
     }
@@ -256,7 +252,7 @@ class Examination {
     return judge_disks(view_.host, disks);
   }
 
-  Outcome check_certificate(const Identity& identity) const {
+  Outcome check_certificate(const NodeIdentity& identity) const {
     const auto info = manager::read_certificate(identity.certificate);
     if (!info) return incomplete(view_.host, "certificate", info.error().message);
     const WallTime now = node_.clock.wall();
@@ -296,7 +292,7 @@ class Examination {
     out.set_hostname(view_.host);
     out.set_version(shoal::version());
     out.set_clock_synchronized(synchronized_);
-    const std::optional<Identity>& identity = snapshot_.identity;
+    const std::optional<NodeIdentity>& identity = snapshot_.identity;
     if (!identity) return;
     out.set_node_id(identity->node.str());
     out.set_manager(view_.manager);
@@ -325,7 +321,7 @@ class Examination {
 
 void add_host_check_routes(api::BlockingRoutes& routes, const AgentContext& node) {
   const auto runtime_seen =
-      std::make_shared<std::atomic<bool>>(access(node.paths.containerd.c_str(), F_OK) == 0);
+      std::make_shared<std::atomic<bool>>(access(node.settings.containerd.c_str(), F_OK) == 0);
   routes.routes().add(rpc::kCheckHost, [&routes, node, runtime_seen](
                                            const agent::CheckHostRequest& request,
                                            const api::Reply<agent::CheckHostResponse>& reply) {

@@ -15,7 +15,6 @@
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/host/checks.h"
 #include "diagnose/verdict/host/kernel_limits.h"
-#include "node/paths.h"
 #include "vxlan/crypt/node_tunnel.h"
 #include "worker/host/hostnet/port_owner.h"
 #include "worker/overlay/attach/data_path_port.h"
@@ -33,12 +32,13 @@ std::string remote_text(const std::string& text) {
 }
 
 // Returns what the host itself suggests about containerd.
-std::string reason_to_expect_runtime(const std::string& socket) {
+std::string reason_to_expect_runtime(const AgentSettings& settings) {
+  const std::string& socket = settings.containerd;
   if (path_exists(socket)) return "the socket exists, so containerd has run here";
   std::error_code error;
   const std::string target = std::filesystem::read_symlink(socket, error).string();
   // A daemon in another mount namespace reaches the default socket through /proc/1/root.
-  if (!(error ? socket : target).ends_with(Paths().containerd)) {
+  if (!(error ? socket : target).ends_with(settings.default_containerd)) {
     return "shoald is configured to use this socket";
   }
   if (path_exists("/run/systemd/system") && path_exists("/lib/systemd/system/containerd.service")) {
@@ -138,9 +138,10 @@ class PortSurvey {
 
 }  // namespace
 
-RuntimeFacts examine_runtime(const std::string& socket, std::string expected, Moment deadline) {
+RuntimeFacts examine_runtime(const AgentSettings& settings, std::string expected, Moment deadline) {
+  const std::string& socket = settings.containerd;
   RuntimeFacts out{.socket = socket, .expected = std::move(expected)};
-  if (out.expected.empty()) out.expected = reason_to_expect_runtime(socket);
+  if (out.expected.empty()) out.expected = reason_to_expect_runtime(settings);
   if (!path_exists(socket)) {
     out.error = "the socket does not exist";
     return out;

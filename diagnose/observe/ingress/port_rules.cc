@@ -1,6 +1,5 @@
 #include "diagnose/observe/ingress/port_rules.h"
 
-#include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -10,11 +9,12 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
-#include <cstring>
 #include <set>
 #include <system_error>
 
 #include "base/runtime/files.h"
+#include "base/runtime/socket_address.h"
+#include "diagnose/observe/kernel_lookups.h"
 #include "proto/findings.h"
 #include "vxlan/filter/elements.h"
 #include "vxlan/filter/foreign_check.h"
@@ -102,16 +102,8 @@ std::string interface_name(uint32_t index) {
 
 // Returns 0 if there is no route.
 uint32_t interface_towards(vxlan::NetlinkSocket& routes, const Ip& address) {
-  rtmsg header{};
-  header.rtm_family = address.is_v4() ? AF_INET : AF_INET6;
-  header.rtm_dst_len = static_cast<uint8_t>(address.bits());
-  vxlan::Message request(RTM_GETROUTE, 0, header);
-  request.put_ip(RTA_DST, address);
-  uint32_t index = 0;
-  const Status routed = routes.get(request, "look up a route", [&](const nlmsghdr* message) {
-    index = vxlan::Attributes::of<rtmsg>(message).number<uint32_t>(RTA_OIF).value_or(0);
-  });
-  return routed ? index : 0;
+  const Result<worker::RouteAnswer> route = worker::look_up_route(routes, {address});
+  return route ? static_cast<uint32_t>(route->link) : 0;
 }
 
 // Returns the interface that has `address`, or "". It replaces an unspecified address with the one
@@ -228,17 +220,11 @@ Hop inbound_firewall_hop(const std::vector<FirewallQuery>& queries, const Inboun
 
 // Returns 0 or an errno value.
 int connect_error(const HostPort& to) {
-  sockaddr_in v4{.sin_family = AF_INET, .sin_port = htons(to.port)};
-  sockaddr_in6 v6{.sin6_family = AF_INET6, .sin6_port = htons(to.port)};
-  const bool is_v4 = to.ip.is_v4();
-  std::memcpy(is_v4 ? static_cast<void*>(&v4.sin_addr) : &v6.sin6_addr, to.ip.bytes().data(),
-              to.ip.bytes().size());
+  SocketAddress address = SocketAddress::of(to);
   const UniqueFd fd(
-      ::socket(is_v4 ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+      ::socket(address.storage.sin6_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!fd.valid()) return errno;
-  const int started = is_v4 ? ::connect(fd.get(), reinterpret_cast<sockaddr*>(&v4), sizeof v4)
-                            : ::connect(fd.get(), reinterpret_cast<sockaddr*>(&v6), sizeof v6);
-  if (started == 0) return 0;
+  if (::connect(fd.get(), address.get(), address.size) == 0) return 0;
   if (errno != EINPROGRESS) return errno;
   pollfd wait{fd.get(), POLLOUT, 0};
   const int ready = ::poll(&wait, 1, kConnectTimeoutMs);

@@ -4,7 +4,6 @@
 #include "diagnose/observe/agent.h"
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/ingress/port_rules.h"
-#include "node/worker_part.h"
 #include "worker/host/local/published.h"
 
 namespace shoal::node {
@@ -72,7 +71,7 @@ void add_publications(const RunningParts& parts, const InboundFlow& flow,
   std::vector<manager::Endpoint> endpoints;
   if (parts.worker != nullptr) {
     endpoints = parts.worker->worker().endpoints();
-    for (const std::string& text : parts.worker->ingress().problems()) out.add_mesh_problems(text);
+    for (const std::string& text : parts.worker->ingress_problems()) out.add_mesh_problems(text);
   }
   if (parts.host != nullptr) {
     std::ranges::move(parts.host->networks().endpoints({}), std::back_inserter(endpoints));
@@ -101,7 +100,7 @@ Result<TracePublishedPortResponse> trace_published_port(const AgentContext& node
   if (request.part() == TracePublishedPortRequest::CATALOG) {
     out.mutable_catalog()->set_hostname(read_hostname());
     node.strand.call([&] {
-      WorkerPart* const part = node.parts().worker;
+      ObservedWorker* const part = node.parts().worker;
       if (part != nullptr) fill_catalog(part->worker(), *out.mutable_catalog());
     });
     return out;

@@ -4,14 +4,13 @@
 
 #include "diagnose/observe/agent.h"
 #include "manager/manager.h"
-#include "node/worker_part.h"
 
 namespace shoal::node::metrics {
 namespace {
 
 using ServicesByTask = std::map<std::string, std::string, std::less<>>;
 
-void gather_worker(WorkerPart& part, NodeFacts& out) {
+void gather_worker(ObservedWorker& part, NodeFacts& out) {
   worker::WorkerSnapshot snapshot = part.worker().snapshot();
   const bool has_session = part.session().reachable();
   if (snapshot.cluster) {
@@ -33,7 +32,7 @@ std::string_view task_of(const manager::Endpoint& endpoint) {
   return name.substr(name.rfind('.') + 1);
 }
 
-void gather_host(HostPart& host, const ServicesByTask& services, NodeFacts& out) {
+void gather_host(ObservedHost& host, const ServicesByTask& services, NodeFacts& out) {
   out.dns = host.dns_counters();
   for (const manager::Network* network : host.networks().book().networks()) {
     out.networks.insert(network->spec.name);
@@ -59,7 +58,7 @@ NodeFacts gather_facts(const AgentContext& node, const worker::GuardDrops& drops
   NodeFacts out;
   out.warnings = node.warnings();
   if (utsname names{}; uname(&names) == 0) out.hostname = names.nodename;
-  if (parts.identity != nullptr) {
+  if (parts.identity) {
     out.role = parts.identity->role == manager::Role::kManager ? "manager" : "worker";
     out.cluster_id = parts.identity->cluster.str();
     out.certificate = parts.identity->certificate;

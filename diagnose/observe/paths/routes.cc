@@ -4,7 +4,6 @@
 #include <set>
 
 #include "diagnose/observe/agent.h"
-#include "node/worker_part.h"
 #include "proto/agent_paths.pb.h"
 #include "proto/findings.h"
 #include "worker/overlay/paths/path_monitor.h"
@@ -101,7 +100,7 @@ void fill_check(const std::string& self, const worker::PathCheck& check, const C
 agent::ListPathsResponse list_paths(const AgentContext& node) {
   agent::ListPathsResponse out;
   const RunningParts parts = node.parts();
-  if (parts.worker == nullptr || parts.identity == nullptr) return out;
+  if (parts.worker == nullptr || !parts.identity) return out;
   const worker::PathSnapshot snapshot = parts.worker->path_checks();
   out.set_node_id(parts.identity->node.str());
   out.set_hostname(snapshot.hostname);
@@ -126,7 +125,7 @@ void check_paths(const AgentContext& node, const agent::CheckPathsRequest& reque
     if (!id) return reply(id.error());
     peers.insert(*id);
   }
-  WorkerPart* const part = node.parts().worker;
+  ObservedWorker* const part = node.parts().worker;
   worker::PathMonitor* const monitor = part != nullptr ? part->path_monitor() : nullptr;
   if (monitor == nullptr) return reply(agent::CheckPathsResponse());
   monitor->check(

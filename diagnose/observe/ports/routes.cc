@@ -6,7 +6,6 @@
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/ports/listeners.h"
 #include "diagnose/observe/ports/sender.h"
-#include "node/worker_part.h"
 #include "vxlan/crypt/node_tunnel.h"
 
 namespace shoal::node {
@@ -42,7 +41,7 @@ Status validate(const agent::SendProbesRequest& request) {
 
 // Returns the probe at the addresses that the real traffic uses.
 std::optional<PortProbe> probe_of(agent::ProbeKind kind, const manager::NodeAddresses& peer,
-                                  const Identity& self) {
+                                  const NodeIdentity& self) {
   if (kind == agent::CONTROL_TCP) {
     // A worker has no cluster port, but this node may be a manager that explains inbound probes.
     if (peer.control) return PortProbe{kind, *peer.control, {}, self.listen.port};
@@ -71,7 +70,7 @@ struct PlannedProbes {
 Result<PlannedProbes> plan_probes(const RunningParts& parts,
                                   const agent::SendProbesRequest& request,
                                   agent::SendProbesResponse& response) {
-  if (parts.identity == nullptr || parts.worker == nullptr) {
+  if (!parts.identity || parts.worker == nullptr) {
     return conflict("this node is not part of a cluster");
   }
   const auto& members = parts.worker->worker().catalogue().nodes();

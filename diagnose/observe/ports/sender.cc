@@ -11,17 +11,16 @@
 #include <cerrno>
 #include <system_error>
 
+#include "base/runtime/socket_address.h"
 #include "base/runtime/unique_fd.h"
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/ports/datagram.h"
-#include "vxlan/crypt/udp.h"
 #include "vxlan/filter/foreign_check.h"
 
 namespace shoal::node {
 namespace {
 
 using agent::SentProbe;
-using vxlan::SocketAddress;
 
 constexpr uint32_t kSmallPayload = 64;
 constexpr int kSmallDatagrams = 3;

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/codec/bytes.h"
+#include "base/runtime/socket_address.h"
 #include "base/runtime/unique_fd.h"
 
 namespace shoal::worker {
@@ -169,14 +170,9 @@ void await_attempts(std::vector<ProbeAttempt>& attempts, ProbeClock::time_point 
 }  // namespace
 
 int connect_socket(int fd, const HostPort& destination, uint32_t scope) {
-  sockaddr_in v4{.sin_family = AF_INET, .sin_port = htons(destination.port)};
-  sockaddr_in6 v6{.sin6_family = AF_INET6, .sin6_port = v4.sin_port, .sin6_scope_id = scope};
-  const auto bytes = destination.ip.bytes();
-  const bool is_v4 = destination.ip.is_v4();
-  std::memcpy(is_v4 ? static_cast<void*>(&v4.sin_addr) : &v6.sin6_addr, bytes.data(), bytes.size());
-  const int failed = is_v4 ? connect(fd, reinterpret_cast<const sockaddr*>(&v4), sizeof v4)
-                           : connect(fd, reinterpret_cast<const sockaddr*>(&v6), sizeof v6);
-  return failed != 0 ? errno : 0;
+  SocketAddress to = SocketAddress::of(destination);
+  if (destination.ip.is_v6()) to.storage.sin6_scope_id = scope;
+  return connect(fd, to.get(), to.size) != 0 ? errno : 0;
 }
 
 void run_probes(std::span<const LiveProbe> probes) {

@@ -7,7 +7,6 @@
 #include "base/runtime/files.h"
 #include "diagnose/observe/trace/trace.h"
 #include "diagnose/observe/trace/workloads.h"
-#include "node/paths.h"
 #include "worker/dns/policy/resolv_conf.h"
 
 namespace shoal::node {
@@ -40,12 +39,12 @@ std::string read_name_file(const AgentContext& node, const OpenedWorkload& workl
   if (workload.is_container) {
     text = read_in_container(space.pid, "/etc/" + name);
   } else if (workload.subject.command_prefix.empty()) {
-    text = read_file(name == "hosts" ? "/etc/hosts" : node.paths.resolv_conf, kMaxNameFile);
+    text = read_file(name == "hosts" ? "/etc/hosts" : node.settings.resolv_conf, kMaxNameFile);
   } else if (constexpr std::string_view kNamed = "/run/netns/"; space.path.starts_with(kNamed)) {
     text = read_file("/etc/netns/" + space.path.substr(kNamed.size()) + "/" + name, kMaxNameFile);
   }
   if (!text) {
-    text = read_file(node.paths.run_dir + "/names/" + std::to_string(space.device) + "-" +
+    text = read_file(node.settings.run_dir + "/names/" + std::to_string(space.device) + "-" +
                          std::to_string(space.inode) + "/" + name,
                      kMaxNameFile);
   }
@@ -60,7 +59,7 @@ Result<agent::NameTrace> trace_workloads_name(const AgentContext& node, OpenedWo
   // The file of a namespace that was attached a moment ago may not be written yet.
   if (setup.resolv_conf.empty() && setup.resolver_port != 0)
     setup.resolv_conf = "nameserver 127.0.0.11";
-  const Result<std::string> hosts_own = read_file(node.paths.resolv_conf, kMaxNameFile);
+  const Result<std::string> hosts_own = read_file(node.settings.resolv_conf, kMaxNameFile);
   if (setup.host_upstreams.empty() && hosts_own) {
     for (const auto& upstream : worker::dns::upstreams_of_resolv_conf(*hosts_own)) {
       setup.host_upstreams.emplace_back(upstream.socket.ip, upstream.zone);

@@ -5,7 +5,6 @@
 
 #include "diagnose/observe/host.h"
 #include "model/container/project.h"
-#include "node/worker_part.h"
 #include "vxlan/netlink/dump.h"
 #include "vxlan/plan/plan_handover.h"
 #include "worker/host/publish/publish.h"
@@ -386,7 +385,7 @@ Result<OpenedWorkload> open_workload(const AgentContext& node, const std::string
   worker::TraceSubject& subject = out.subject;
   const worker::NamespaceRef& ref = out.space.ref;
   subject.hostname = read_hostname();
-  subject.run_dir = node.paths.run_dir;
+  subject.run_dir = node.settings.run_dir;
   if (!is_hosts(out.space)) {
     const std::string path =
         ref.path.empty() ? "/proc/" + std::to_string(ref.pid) + "/ns/net" : ref.path;
