@@ -105,7 +105,8 @@ class Encrypted(MachineTest):
 
     def test_esp_on_one_machine(self):
         """The cases of tests/netns that a kernel without ESP passes over."""
-        done = self.lab.on("h2", "netns_esp_test", check=False, timeout=UP_SECONDS)
+        done = self.lab.on("h2", "netns_test", "--source=esp_test.cc", check=False,
+                           timeout=UP_SECONDS)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertNotIn("SKIPPED", done.stdout)
 

@@ -94,8 +94,8 @@ class Parents(MachineTest):
 
     def test_every_mode_on_one_machine(self):
         """The cases of tests/netns that a kernel without ipvlan and 802.1q passes over."""
-        done = self.lab.on("h2", "netns_macvlan_test", "--gtest_filter=*Ipvlan*:*Tagged*",
-                           check=False, timeout=UP_SECONDS)
+        done = self.lab.on("h2", "netns_test", "--source=macvlan_test.cc",
+                           "--gtest_filter=*Ipvlan*:*Tagged*", check=False, timeout=UP_SECONDS)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertNotIn("SKIPPED", done.stdout)
 

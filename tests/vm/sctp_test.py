@@ -42,17 +42,16 @@ class Sctp(MachineTest):
 
     def test_on_one_machine(self):
         """The cases of tests/netns that a kernel without SCTP passes over."""
-        for program in ("netns_vip_test", "netns_ingress_test"):
-            done = self.lab.on("h2", program, "--gtest_filter=*Sctp*", check=False,
+        for suite in ("Vips", "Ingress"):
+            done = self.lab.on("h2", "netns_test", f"--gtest_filter={suite}.*Sctp*", check=False,
                                timeout=UP_SECONDS)
             self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
             self.assertIn("[  PASSED  ] 1 test.", done.stdout)
             self.assertNotIn("SKIPPED", done.stdout)
 
     def test_flows_are_forgotten_by_a_kernel_that_takes_no_filter_for_it(self):
-        for program, case in (("netns_publish_test", "*WhatIsNoLongerPublished*"),
-                              ("netns_ingress_test", "*WhoNeverStopsSending*")):
-            done = self.lab.on("h2", program, f"--gtest_filter={case}", check=False,
+        for case in ("Published.WhatIsNoLongerPublished*", "Ingress.WhoNeverStopsSending*"):
+            done = self.lab.on("h2", "netns_test", f"--gtest_filter={case}", check=False,
                                timeout=UP_SECONDS)
             self.assertIn("[  PASSED  ] 1 test.", done.stdout, done.stdout + done.stderr)
 
