@@ -1,13 +1,17 @@
 # Libraries of generated code. Each is compiled as one unit.
 #
-#   shoal_proto(proto_cluster FILES raft store [HOT] [DEPS proto_messages])   messages
+#   shoal_proto(proto_cluster FILES raft store [HOT | SMALL] [DEPS proto_messages])   messages
 #   shoal_proto(proto_stubs GRPC FILES raft DEPS proto_cluster)               gRPC stubs and services
+#
+# SMALL messages are parsed and copied by reflection, which halves their code but is slower.
 function(shoal_proto name)
-  cmake_parse_arguments(arg "GRPC;HOT" "" "FILES;DEPS" ${ARGN})
+  cmake_parse_arguments(arg "GRPC;HOT;SMALL" "" "FILES;DEPS" ${ARGN})
   set(suffix pb)
   set(generator --cpp_out=${CMAKE_BINARY_DIR})
   set(runtime shoal_protobuf)
-  if(arg_GRPC)
+  if(arg_SMALL)
+    set(generator --cpp_out=code_size:${CMAKE_BINARY_DIR})
+  elseif(arg_GRPC)
     set(suffix grpc.pb)
     set(generator --grpc_out=${CMAKE_BINARY_DIR} --plugin=protoc-gen-grpc=${SHOAL_GRPC_PLUGIN})
     set(runtime shoal_grpc)

@@ -1,5 +1,5 @@
 # A test links a replacement for version.cc.
-shoal_library(model PURE HOT SOURCES security/policy.cc
+shoal_library(model PURE HOT SOURCES security/policy.cc settings/service_labels.cc
   FOLDERS . EXCEPT security settings spec wire ALONE version.cc
   DEPS base_template base_types)
 # The command line does not link service_messages.cc, which needs the daemons' messages.

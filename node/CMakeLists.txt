@@ -1,4 +1,4 @@
-shoal_library(node_core PURE SOURCES addresses.cc addressing.cc kernel_limits.cc
+shoal_library(node_core PURE SOURCES addresses.cc addressing.cc
   FOLDERS config EXCEPT config/load.cc config/syntax.cc
   DEPS worker_network_core)
 shoal_library(node SHELL FOLDERS . EXCEPT main.cc monotonic_waits.cc ALONE config/syntax.cc

@@ -6,7 +6,7 @@ shoal_proto(proto_calls
   FILES archives container_control containers control control_ca control_cluster events external
         images resources streams
   DEPS proto_objects)
-shoal_proto(proto_diagnostics
+shoal_proto(proto_diagnostics SMALL
   FILES agent_host agent_ingress agent_paths agent_ports agent_trace bugreport doctor finding metrics
         overview why
   DEPS proto_objects)

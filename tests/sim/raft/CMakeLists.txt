@@ -43,7 +43,7 @@ foreach(patch IN LISTS patches)
     DEPENDS ${CMAKE_SOURCE_DIR}/${source} ${patch}
     COMMENT "Breaking ${source}: ${mutant}" VERBATIM)
   shoal_executable(raft_mutant_${mutant} HOT
-    SOURCES ${copy} OBJECTS $<TARGET_OBJECTS:raft_sim_objects>
+    ALONE ${copy} OBJECTS $<TARGET_OBJECTS:raft_sim_objects>
     DEPS raft_unmutated model manager_tables lin_checker base_crypto base_types)
   set_target_properties(raft_mutant_${mutant} PROPERTIES EXCLUDE_FROM_ALL TRUE
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/mutants)
