@@ -7,6 +7,7 @@
 #include <functional>
 #include <stop_token>
 
+#include "base/types/error_reason.h"
 #include "base/types/result.h"
 #include "model/services.h"
 
@@ -22,7 +23,8 @@ namespace shoal::api {
 
 inline Error stopping_error() { return unavailable("shoald is stopping: try again when it runs"); }
 inline Error no_cluster() {
-  return conflict("this node is not part of a cluster: use `shoal init` or `shoal join` first");
+  return conflict("this node is not part of a cluster: use `shoal init` or `shoal join` first")
+      .because(ErrorReason::kNotInCluster);
 }
 
 struct Parts {

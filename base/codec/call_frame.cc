@@ -29,6 +29,7 @@ std::optional<CallFrameHeader> decode_call_frame_header(
     case CallFrameKind::kMessage:
     case CallFrameKind::kEnd:
     case CallFrameKind::kStatus:
+    case CallFrameKind::kReason:
     case CallFrameKind::kCall:
       return CallFrameHeader{kind, in.u32()};
   }

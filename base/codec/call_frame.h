@@ -19,6 +19,7 @@ enum class CallFrameKind : uint8_t {
   kMessage = 1,  // a serialized message, either way
   kEnd = 2,      // the caller has no more messages; empty
   kStatus = 3,   // of the daemon, the last: CallStatus
+  kReason = 4,   // follows a status with an error: base/codec/reason_codec.h
   kCall = 0x53,  // the first of a caller: CallHead. No connection of gRPC begins with this byte
 };
 

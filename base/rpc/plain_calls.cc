@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "base/codec/call_frame.h"
+#include "base/codec/reason_codec.h"
 #include "base/rpc/status.h"
 
 namespace shoal {
@@ -118,7 +119,8 @@ class PlainCalls::Call final : public grpc::ClientBidiReactor<grpc::ByteBuffer, 
   void take_header() {
     const auto header = decode_call_frame_header(header_);
     const bool expected = header && (header->kind == CallFrameKind::kCall) == !called_ &&
-                          header->kind != CallFrameKind::kStatus;
+                          header->kind != CallFrameKind::kStatus &&
+                          header->kind != CallFrameKind::kReason;
     const size_t most = called_ ? shared_.max_message : kMaxCallText;
     if (!expected || header->size > most) return gone();
     kind_ = header->kind;
@@ -212,7 +214,13 @@ class PlainCalls::Call final : public grpc::ClientBidiReactor<grpc::ByteBuffer, 
   // The caller reads it and hangs up.
   void tell(const CallStatus& status) {
     ended_ = true;
-    write(frame(CallFrameKind::kStatus, encode_call_status(status)), [] {});
+    Bytes frames = frame(CallFrameKind::kStatus, encode_call_status(status));
+    if (status.error) {
+      // Callers before 0.3.0 stop reading at the status, so they never see this frame.
+      const Bytes reason = frame(CallFrameKind::kReason, as_bytes(encode_reason(*status.error)));
+      frames.insert(frames.end(), reason.begin(), reason.end());
+    }
+    write(std::move(frames), [] {});
   }
 
   // `then` also when the caller is gone: the call ends by itself, being cancelled.

@@ -2,6 +2,7 @@
 
 #include <thread>
 
+#include "base/types/error_reason.h"
 #include "cli/client/painter.h"
 
 namespace shoal::cli {
@@ -12,8 +13,7 @@ constexpr int kMaxPendingShown = 10;
 
 // An older daemon or leader does not know the call, and says nothing useful about it.
 Error explain_ca_error(const Error& error) {
-  if (error.code != ErrorClass::kUnimplemented ||
-      error.message.find("older shoald") != std::string::npos) {
+  if (error.code != ErrorClass::kUnimplemented || error.reason == ErrorReason::kOlderNodes) {
     return error;
   }
   return unimplemented(

@@ -11,6 +11,7 @@
 #include "api/view/container_view.h"
 #include "api/view/image_view.h"
 #include "base/runtime/until.h"
+#include "base/types/error_reason.h"
 #include "cli/client/container_spec.h"
 #include "cli/client/filters.h"
 #include "cli/client/image_pull.h"
@@ -38,14 +39,10 @@ const std::vector<Column> kImageColumns = {{"REPOSITORY", "{{.Repository}}"},
                                            {"CREATED", "{{.CreatedSince}}"},
                                            {"SIZE", "{{.Size}}"}};
 
-// As Docker's command line: by what is said.
+// The exit codes are those of Docker's command line.
 int code_of(const Error& error) {
-  const auto says = [&](const char* words) {
-    return error.message.find(words) != std::string::npos;
-  };
-  if (says("executable file not found") || says("no such file or directory")) return kNoSuchCommand;
-  if (says("permission denied") && says("exec")) return kCannotRun;
-  return kNotStarted;
+  if (error.reason == ErrorReason::kCommandNotFound) return kNoSuchCommand;
+  return error.reason == ErrorReason::kCommandNotExecutable ? kCannotRun : kNotStarted;
 }
 
 // The daemon opens what this process has open, wherever it lies and whatever it is.
@@ -284,8 +281,7 @@ class Executor {
     *request.mutable_spec() = spec;
     if (pull_when == "always") SHOAL_TRY(pull(spec.image(), false));
     auto created = client_.call(kCreateContainer, request);
-    const bool missing = !created && created.error().code == ErrorClass::kNotFound &&
-                         created.error().message.starts_with("No such image");
+    const bool missing = !created && created.error().reason == ErrorReason::kNoSuchImage;
     if (missing && pull_when == "missing") {
       std::cerr << "Unable to find image '" << spec.image() << "' locally\n";
       SHOAL_TRY(pull(spec.image(), false));

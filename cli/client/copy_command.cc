@@ -12,6 +12,7 @@
 #include "base/tar/confined.h"
 #include "base/tar/extract.h"
 #include "base/tar/pack.h"
+#include "base/types/error_reason.h"
 #include "proto/archives.pb.h"
 
 namespace shoal::cli {
@@ -178,7 +179,7 @@ Status copy_to_container(Client& client, const CopyCommand& command, const std::
     destination.clean = found->link_target();
     found = client.call(kStatPath, path_request_of(to.container, destination.clean), kForEver);
   }
-  const bool is_new = !found && found.error().message.starts_with("Could not find the file");
+  const bool is_new = !found && found.error().reason == ErrorReason::kNoSuchFile;
   if (!found && (!is_new || from == "-")) return found.error();
   archives::PutArchiveRequest request;
   request.set_container(to.container);

@@ -3,6 +3,7 @@
 
 #include "api/view/finding_view.h"
 #include "base/codec/unicode.h"
+#include "base/types/error_reason.h"
 #include "cli/diagnose/commands.h"
 #include "proto/doctor.pb.h"
 #include "proto/findings.h"
@@ -18,13 +19,16 @@ constexpr uint32_t kDoctorSeconds = 120;
 
 // The daemon does the checks, so its absence is all that can be reported.
 RunDoctorResponse report_without_daemon(const Error& error) {
+  // The finding has a remedy of its own.
+  const std::string& failure =
+      error.reason == ErrorReason::kDaemonUnreachable ? error.subject : error.message;
   RunDoctorResponse report;
   *report.add_checks() = diagnose::make_hop(diagnose::Hop::FAILED, "daemon", "no answer");
   *report.add_findings() = diagnose::error_finding(
       "daemon-unreachable",
       {"The Shoal daemon does not answer, so nothing else could be checked.",
        "Start it with `systemctl start shoald`. If it fails or hangs, see `journalctl -u shoald`.",
-       {"The client reports: " + error.message.substr(0, error.message.find("; ")) + "."}});
+       {"The client reports: " + failure + "."}});
   return report;
 }
 

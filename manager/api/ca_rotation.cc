@@ -4,6 +4,7 @@
 
 #include "base/codec/bytes.h"
 #include "base/runtime/log.h"
+#include "base/types/error_reason.h"
 #include "manager/control/commands.h"
 #include "manager/security/token.h"
 #include "model/security/x509.h"
@@ -56,7 +57,8 @@ Result<Command> start_rotation(Replica& replica, uint64_t cert_expiry_seconds) {
   std::erase_if(older, follows_rotation);
   if (!older.empty()) {
     return unimplemented("cannot rotate the root CA, because an older shoald runs on " +
-                         node_names(store, older) + ": upgrade or remove these nodes first");
+                         node_names(store, older) + ": upgrade or remove these nodes first")
+        .because(ErrorReason::kOlderNodes);
   }
   start.rotation =
       SHOAL_TRY(make_next_root({cluster->root_certificate, cluster->root_key}, replica.wall()));

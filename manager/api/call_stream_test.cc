@@ -135,7 +135,7 @@ TEST_F(CallStreamTest, ARefusalIsTheStatusThatTheCallWouldEndWith) {
   const control::Answer refused = answers(1).at(1);
   EXPECT_EQ(refused.code(), static_cast<uint32_t>(grpc::StatusCode::NOT_FOUND));
   EXPECT_EQ(refused.message(), "no such network: n1");
-  EXPECT_EQ(refused.details(), "shoal");
+  EXPECT_EQ(refused.details(), "shoal reason=0");
   EXPECT_FALSE(refused.has_inspect_network());
 }
 

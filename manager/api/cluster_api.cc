@@ -3,6 +3,7 @@
 #include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/impl/codegen/proto_utils.h>
 
+#include "base/types/error_reason.h"
 #include "manager/api/ca_rotation.h"
 #include "manager/api/raft_status.h"
 #include "manager/control/down_nodes.h"
@@ -100,8 +101,8 @@ void ClusterApi::start(const CallPtr& call) {
   leader_call.outlived = true;
   leader_call.done = [call](Status status) {
     if (call->running) call->detach();
-    if (!status && status.error().code == ErrorClass::kUnimplemented &&
-        call->method == ClusterMethod::kCallNode && status.error().message.empty()) {
+    if (!status && status.error().reason == ErrorReason::kUnknownMethod &&
+        call->method == ClusterMethod::kCallNode) {
       status = unimplemented("the leader is too old to relay calls to nodes: upgrade it");
     }
     call->done(std::move(status));

@@ -1,5 +1,6 @@
 #include "manager/control/commands.h"
 
+#include "base/types/error_reason.h"
 #include "manager/control/queries.h"
 #include "manager/store/store_fixture.h"
 
@@ -122,8 +123,9 @@ TEST_F(ControlTest, ANetworkAvoidsHostRoutes) {
 
 TEST_F(ControlTest, RefusesAtOnceWithTheWordsOfApply) {
   accept(create_network(store_, spec("shop"), {}, draw()));
-  EXPECT_EQ(create_network(store_, spec("shop"), {}, draw()).error(),
-            already_exists("network \"shop\" already exists"));
+  EXPECT_EQ(
+      create_network(store_, spec("shop"), {}, draw()).error(),
+      already_exists("network \"shop\" already exists").because(ErrorReason::kNameInUse, "shop"));
   EXPECT_EQ(remove_network(store_, "nope", draw()).error(), not_found("no such network: nope"));
   accept(attach_endpoint(store_, {}, "shop", h2_, {"web", {}, {}}, draw()));
   EXPECT_THAT(remove_network(store_, "shop", draw()).error().message,

@@ -5,6 +5,7 @@
 #include <charconv>
 
 #include "base/codec/nearest.h"
+#include "base/types/error_reason.h"
 #include "manager/control/encryption.h"
 #include "model/ipam/ipam_driver.h"
 #include "model/ipam/subnet_index.h"
@@ -31,7 +32,8 @@ Status check_driver(std::string_view driver) {
     return unimplemented("driver \"" + std::string(driver) +
                          "\" is not supported yet: use \"overlay\"");
   }
-  return invalid_argument("unknown driver \"" + printable(driver) + "\": use \"overlay\"");
+  return invalid_argument("unknown driver \"" + printable(driver) + "\": use \"overlay\"")
+      .because(ErrorReason::kUnknownDriver);
 }
 
 Status bad_value(std::string_view key, const std::string& value, const std::string& possible) {

@@ -19,7 +19,12 @@ Result<std::string> chunk_of(const dispatch::CallAnswer& answer) {
   const auto code = answer.error_code() <= grpc::UNAUTHENTICATED
                         ? static_cast<grpc::StatusCode>(answer.error_code())
                         : grpc::UNKNOWN;
-  return from_grpc({code, escape_line(answer.chunk().substr(0, kMaxRelayedError)), kOurStatus});
+  const auto cleaned = [](const std::string& text) {
+    return escape_line(text.substr(0, kMaxRelayedError));
+  };
+  const bool has_details = answer.error_details().starts_with(kOurStatus);
+  return from_grpc(
+      {code, cleaned(answer.chunk()), has_details ? cleaned(answer.error_details()) : kOurStatus});
 }
 
 Status check_generation(const dispatch::Register& node, const Cluster* cluster) {

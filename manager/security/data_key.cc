@@ -10,6 +10,7 @@
 #include "base/crypto/sealer.h"
 #include "base/runtime/files.h"
 #include "base/runtime/system_ports.h"
+#include "base/types/error_reason.h"
 
 namespace shoal::manager {
 namespace {
@@ -136,8 +137,10 @@ Result<DataKey> DataKey::load(const std::string& path, const std::string& unlock
   auto body = sealer(unlock_key).open(place(file.since), file.body);
   if (!body) {
     return invalid_argument(
-        "invalid unlock key for this manager. If the key was rotated while the manager was down, "
-        "use the previous key");
+               "invalid unlock key for this manager. If the key was rotated while the manager was "
+               "down, "
+               "use the previous key")
+        .because(ErrorReason::kWrongUnlockKey);
   }
   DataKey out(path, to_key(*body), file.since);
   crypto::wipe({reinterpret_cast<uint8_t*>(body->data()), body->size()});

@@ -1,6 +1,7 @@
 // Secrets and configs: made, removed, and who holds them.
 #include <algorithm>
 
+#include "base/types/error_reason.h"
 #include "manager/store/store.h"
 #include "model/rules/file_rules.h"
 #include "model/rules/rules.h"
@@ -135,7 +136,8 @@ Result<const TaskFile*> Store::find_file(FileKind kind, std::string_view text) c
     if (it->second.kind != kind) continue;
     if (found != nullptr) {
       return conflict(noun + " prefix " + printable(text) + " is ambiguous: " + found->id.str() +
-                      ", " + it->first.str() + ": use a longer ID prefix, or the name");
+                      ", " + it->first.str() + ": use a longer ID prefix, or the name")
+          .because(ErrorReason::kAmbiguousPrefix);
     }
     found = &it->second;
   }

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/types/error_reason.h"
 #include "manager/store/store.h"
 #include "model/ingress.h"
 #include "model/ipam/subnet_plan.h"
@@ -17,7 +18,8 @@ Result<Store::Plan> Store::plan(const CreateNetwork& op, const Context& context)
   }
   SHOAL_TRY(check_network_spec(op.spec));
   if (network_names_.contains(op.spec.name)) {
-    return already_exists("network \"" + op.spec.name + "\" already exists");
+    return already_exists("network \"" + op.spec.name + "\" already exists")
+        .because(ErrorReason::kNameInUse, op.spec.name);
   }
   if (const Network* other = network(ingress_); op.spec.ingress && other != nullptr) {
     return conflict("network \"" + other->spec.name +

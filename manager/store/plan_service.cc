@@ -2,6 +2,7 @@
 #include <map>
 #include <tuple>
 
+#include "base/types/error_reason.h"
 #include "manager/store/name_holder.h"
 #include "manager/store/store.h"
 #include "model/registry.h"
@@ -83,7 +84,8 @@ Result<std::vector<ServicePort>> Store::publish(const ServiceSpec& spec,
     if (other == nullptr) continue;
     return conflict("port " + text_of(port) + " is already in use by service \"" +
                     other->spec.name +
-                    "\": choose another published port, or omit it to have one assigned");
+                    "\": choose another published port, or omit it to have one assigned")
+        .because(ErrorReason::kPortInUse);
   }
   std::multimap<PortKey, uint16_t> earlier;
   if (before != nullptr) {
@@ -146,7 +148,8 @@ Result<Store::Plan> Store::plan(const CreateService& op, const Context& context)
   if (const Service* made = service(op.id)) return Plan{*made, {}};
   SHOAL_TRY(check_service_spec(op.spec));
   if (service_names_.contains(op.spec.name)) {
-    return already_exists("service \"" + op.spec.name + "\" already exists");
+    return already_exists("service \"" + op.spec.name + "\" already exists")
+        .because(ErrorReason::kNameInUse, op.spec.name);
   }
   SHOAL_TRY(check_networks(op.spec));
   SHOAL_TRY(check_files(op.spec));
@@ -166,11 +169,14 @@ Result<Store::Plan> Store::plan(const CreateService& op, const Context& context)
 
 Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context) const {
   const Service* before = service(op.id);
-  if (before == nullptr) return not_found("no such service: " + printable(op.id.str()));
+  if (before == nullptr)
+    return not_found("no such service: " + printable(op.id.str()))
+        .because(ErrorReason::kNoSuchService);
   const std::string name = "service \"" + before->spec.name + "\"";
   if (op.spec_version != 0 && op.spec_version != before->spec_version) {
     return conflict("update out of sequence: " + name +
-                    " was changed by another request; inspect it and try again");
+                    " was changed by another request; inspect it and try again")
+        .because(ErrorReason::kOutOfSequence);
   }
   if (op.rollback && !before->previous) {
     return conflict(name + " does not have a previous spec to roll back to");
@@ -226,7 +232,9 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
 
 Result<Store::Plan> Store::plan(const RemoveService& op, const Context& context) const {
   const Service* found = service(op.id);
-  if (found == nullptr) return not_found("no such service: " + printable(op.id.str()));
+  if (found == nullptr)
+    return not_found("no such service: " + printable(op.id.str()))
+        .because(ErrorReason::kNoSuchService);
   Plan result{*found, {}};
   for (const Endpoint* vip : vips_of(op.id)) plan_release(*vip, context.now, result.changes);
   for (const Task* task : tasks_of(op.id)) {

@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "base/types/error_reason.h"
 #include "manager/store/store.h"
 #include "model/rules/rules.h"
 
@@ -29,7 +30,8 @@ Error ambiguous_prefix(const std::string& noun, std::string_view text, const Ite
     names += (names.empty() ? "" : ", ") + hits[i]->first.str();
   }
   return conflict(noun + " prefix " + printable(text) + " is ambiguous: " + names +
-                  (hits.size() > kNamedInRefusal ? " and more" : ""));
+                  (hits.size() > kNamedInRefusal ? " and more" : ""))
+      .because(ErrorReason::kAmbiguousPrefix);
 }
 
 // What an index says of `key`, by id.
@@ -152,7 +154,8 @@ Result<const Service*> Store::find_service(std::string_view text) const {
   if (named != service_names_.end()) return service(named->second);
   if (const Service* exact = service(ServiceId(text))) return exact;
   const auto hits = with_prefix(services_, text, kNamedInRefusal + 1);
-  if (hits.empty()) return not_found("no such service: " + printable(text));
+  if (hits.empty())
+    return not_found("no such service: " + printable(text)).because(ErrorReason::kNoSuchService);
   if (hits.size() > 1) return ambiguous_prefix("service", text, hits);
   return &hits.front()->second;
 }

@@ -1,13 +1,15 @@
 #include "manager/store/store.h"
 
 #include "base/types/check.h"
+#include "base/types/error_reason.h"
 
 namespace shoal::manager {
 
 Status check_sequence(uint64_t expected, uint64_t version, const std::string& object) {
   if (expected == 0 || expected == version) return ok_status();
   return conflict("update out of sequence: " + object +
-                  " was changed by another request; inspect it and try again");
+                  " was changed by another request; inspect it and try again")
+      .because(ErrorReason::kOutOfSequence);
 }
 
 Outcome Store::apply(uint64_t index, const Command& command) {

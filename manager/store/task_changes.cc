@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <map>
 
+#include "base/types/error_reason.h"
 #include "manager/store/store.h"
 #include "model/rules/rules.h"
 
@@ -10,7 +11,9 @@ namespace shoal::manager {
 Result<Store::Plan> Store::plan(const ChangeTasks& op, const Context& /*context*/) const {
   const Service* found = service(op.service);
   if (op.create.empty() && !op.update) return Plan{};
-  if (found == nullptr) return not_found("no such service: " + printable(op.service.str()));
+  if (found == nullptr)
+    return not_found("no such service: " + printable(op.service.str()))
+        .because(ErrorReason::kNoSuchService);
   if (found->revision == op.revision) return Plan{};
   return conflict("service \"" + found->spec.name + "\" is now at revision " +
                   std::to_string(found->revision) + " of its task spec, not " +

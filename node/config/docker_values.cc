@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/types/error_reason.h"
 #include "model/container/name_rules.h"
 #include "model/rules/rules.h"
 #include "node/config/address_pools.h"
@@ -159,7 +160,7 @@ void drop_unknown_bridge_options(Table& options, Config& out) {
   std::erase_if(options, [&](const auto& option) {
     const auto parsed = worker::parse_bridge_options({{option.first, ""}});
     const bool unknown = !parsed && (parsed.error().code == ErrorClass::kUnimplemented ||
-                                     parsed.error().message.starts_with("unknown option"));
+                                     parsed.error().reason == ErrorReason::kUnknownBridgeOption);
     if (unknown) {
       out.notes.push_back("unsupported bridge option " + told(option.first) +
                           " in default-network-opts is ignored");

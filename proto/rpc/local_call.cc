@@ -11,6 +11,9 @@
 #include <chrono>
 #include <cstring>
 
+#include "base/codec/reason_codec.h"
+#include "base/types/error_reason.h"
+
 namespace shoal::rpc {
 namespace {
 
@@ -22,7 +25,8 @@ constexpr size_t kFlushAt = 1U << 20;
 constexpr uint32_t kMaxMessage = 1U << 30;
 // The daemon closes the connection without an answer when a request is larger.
 constexpr size_t kMaxRequestBytes = 4U << 20;
-constexpr char kLate[] = "Deadline Exceeded";  // gRPC's word
+// The reason follows the status in the same write, so this only bounds a daemon that hangs.
+constexpr Duration kReasonTimeout = std::chrono::seconds(1);
 
 Instant now() {
   return Instant{} +
@@ -32,6 +36,9 @@ Instant now() {
 Error refusal(const std::string& socket, int code, const Remedies& remedies) {
   const std::string failure =
       "cannot connect to the Shoal daemon at " + socket + ": " + std::strerror(code);
+  const auto unreachable = [&failure](const std::string& remedy) {
+    return unavailable(failure + remedy).because(ErrorReason::kDaemonUnreachable, failure);
+  };
   switch (code) {
     case EACCES:
     case EPERM:
@@ -40,16 +47,15 @@ Error refusal(const std::string& socket, int code, const Remedies& remedies) {
                                "access) and log in again");
     case ENOENT:
     case ENOTDIR:
-      return unavailable(failure + "; start the daemon with `systemctl start shoald`" +
+      return unreachable(std::string("; start the daemon with `systemctl start shoald`") +
                          remedies.socket);
     case ECONNREFUSED:
-      return unavailable(failure + "; start the daemon with `systemctl start shoald`");
+      return unreachable("; start the daemon with `systemctl start shoald`");
     case EAGAIN:
-      return unavailable(
-          failure +
+      return unreachable(
           "; the daemon is not accepting connections: try again, or check `journalctl -u shoald`");
     default:
-      return unavailable(failure);
+      return unreachable("");
   }
 }
 
@@ -166,15 +172,29 @@ Result<bool> LocalCall::receive(google::protobuf::MessageLite& message) {
   }
   notice_ = std::move(status->notice);
   if (!status->error) return false;
-  // gRPC gives no message when the server lacks the method.
-  if (status->error->code == ErrorClass::kUnimplemented && status->error->message.empty()) {
+  const Error error = read_reason(std::move(*status->error));
+  if (error.reason == ErrorReason::kUnknownMethod) {
     return unimplemented("the daemon at " + socket_ +
                          " is older than this command and does not support the request: finish the "
                          "upgrade with `systemctl restart shoald`");
   }
-  const bool is_late =
-      status->error->code == ErrorClass::kDeadlineExceeded && status->error->message == kLate;
-  return is_late ? late() : std::move(*status->error);
+  return error.reason == ErrorReason::kCallTimedOut ? late() : error;
+}
+
+Error LocalCall::read_reason(Error error) {
+  // A daemon before 0.3.0 sends no reason. It closes the connection when this side is shut down.
+  (void)shutdown(connection_.get(), SHUT_WR);
+  until_ = now() + kReasonTimeout;
+  std::array<uint8_t, kCallFrameHeader> bytes{};
+  const auto header =
+      read(bytes.data(), bytes.size()) ? decode_call_frame_header(bytes) : std::nullopt;
+  if (header && header->kind == CallFrameKind::kReason && header->size <= kMaxCallText) {
+    Bytes payload(header->size);
+    if (read(payload.data(), payload.size())) {
+      return with_encoded_reason(std::move(error), std::string(payload.begin(), payload.end()));
+    }
+  }
+  return with_released_reason(std::move(error));
 }
 
 }  // namespace shoal::rpc

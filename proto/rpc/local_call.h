@@ -44,6 +44,8 @@ class LocalCall {
   void append(CallFrameKind kind, ByteView payload);
   void flush();
   Status read(uint8_t* to, size_t size);
+  // Adds the reason that follows the status of a failed call.
+  Error read_reason(Error error);
   Error late() const;
   Error lost(const std::string& why) const;
 

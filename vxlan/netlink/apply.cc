@@ -15,6 +15,7 @@
 #include <map>
 #include <system_error>
 
+#include "base/types/error_reason.h"
 #include "vxlan/model/groups.h"
 #include "vxlan/netlink/child_link.h"
 #include "vxlan/netlink/dump.h"
@@ -250,8 +251,7 @@ class Applier {
   }
 
   Error explain_link(Place place, const SetLink& op, const Error& error) {
-    if (op.port &&
-        error.message.find(std::generic_category().message(EXFULL)) != std::string::npos) {
+    if (op.port && error.reason == ErrorReason::kBridgeFull) {
       return resource_exhausted(
           "the network has too many endpoints on this host, because a Linux bridge has at most "
           "1023 ports: use another node or another network");

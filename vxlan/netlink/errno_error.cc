@@ -3,6 +3,8 @@
 #include <cerrno>
 #include <system_error>
 
+#include "base/types/error_reason.h"
+
 namespace shoal::vxlan {
 namespace {
 
@@ -52,7 +54,9 @@ Error errno_error(int error_number, const std::string& action, const std::string
   if (error_number == EMFILE) {
     message += "; raise shoald's limit of open files (LimitNOFILE in its systemd unit)";
   }
-  return {class_of(error_number), std::move(message)};
+  Error error{class_of(error_number), std::move(message)};
+  if (error_number == EXFULL) error.reason = ErrorReason::kBridgeFull;
+  return error;
 }
 
 }  // namespace shoal::vxlan

@@ -9,6 +9,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/system_ports.h"
+#include "base/types/error_reason.h"
 #include "model/container/image_name.h"
 #include "model/container/project.h"
 #include "worker/runtime/container.h"
@@ -137,7 +138,8 @@ Result<Containers::Ptr> Containers::find(const std::string& reference) {
                               ": use a longer prefix");
     }
   }
-  return not_found("No such container: " + reference.substr(0, 128) + ": see `shoal ps -a`");
+  return not_found("No such container: " + reference.substr(0, 128) + ": see `shoal ps -a`")
+      .because(ErrorReason::kNoSuchContainer, reference.substr(0, 128));
 }
 
 Result<Containers::Ptr> Containers::running(const std::string& reference) {
@@ -145,7 +147,8 @@ Result<Containers::Ptr> Containers::running(const std::string& reference) {
   const std::lock_guard lock(mutex_);
   if (of->is_running()) return of;
   return conflict("container " + of->spec().name() +
-                  " is not running: start it with `shoal start " + of->spec().name() + "`");
+                  " is not running: start it with `shoal start " + of->spec().name() + "`")
+      .because(ErrorReason::kContainerNotRunning);
 }
 
 // The name is taken from now on, and given back when the container cannot be made.

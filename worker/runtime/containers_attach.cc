@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "base/runtime/files.h"
+#include "base/types/error_reason.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containers.h"
@@ -156,7 +157,9 @@ Result<streams::OpenAttachResponse> Containers::open_attach(
   SHOAL_TRY(settle(of));
   {
     const std::lock_guard lock(mutex_);
-    if (of->gone) return not_found("No such container: " + request.container());
+    if (of->gone)
+      return not_found("No such container: " + request.container())
+          .because(ErrorReason::kNoSuchContainer, request.container());
     SHOAL_TRY(check_responsive(*of, "attach"));
   }
   streams::OpenAttachResponse response;

@@ -3,6 +3,7 @@
 
 #include <filesystem>
 
+#include "base/types/error_reason.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containers.h"
@@ -26,7 +27,9 @@ Result<std::unique_ptr<ContainerFiles>> Containers::open_files(const std::string
     std::unique_lock turn(of->turn);
     SHOAL_TRY(settle(of));
     std::unique_lock lock(mutex_);
-    if (of->gone) return not_found("No such container: " + reference);
+    if (of->gone)
+      return not_found("No such container: " + reference)
+          .because(ErrorReason::kNoSuchContainer, reference);
     if (!of->spec().user().empty()) context.user = {of->process.user.uid, of->process.user.gid};
     const uint32_t pid = of->is_running() ? of->record.status().pid() : 0;
     const uint64_t run = of->run;

@@ -7,6 +7,7 @@
 #include <future>
 
 #include "base/runtime/log.h"
+#include "base/types/error_reason.h"
 #include "model/container/long_names.h"
 #include "model/container/name_rules.h"
 #include "worker/runtime/container.h"
@@ -367,9 +368,9 @@ Result<control::AttachResponse> Containers::connect_now(
                             " network: create a new container with `shoal run --network " +
                             request.network() + "`");
   }
-  const Error already =
-      already_exists("container " + before.spec().name() +
-                     " is already connected to that network: see `shoal inspect`");
+  const Error already = already_exists("container " + before.spec().name() +
+                                       " is already connected to that network: see `shoal inspect`")
+                            .because(ErrorReason::kAlreadyConnected);
   Attachments all = attachments_of(before.spec());
   if (before.status().pid() == 0) SHOAL_TRY(find_network(request.network()));
   const auto same = std::ranges::find_if(all, [&](const containers::Attachment& each) {

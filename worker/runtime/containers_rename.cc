@@ -7,6 +7,7 @@
 #include <future>
 
 #include "base/runtime/log.h"
+#include "base/types/error_reason.h"
 #include "model/container/name_rules.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/container_spec.h"
@@ -61,7 +62,9 @@ Status check_name_is_free(const std::map<std::string, std::shared_ptr<Container>
 
 Status check_rename(const Container& container, const std::string& name) {
   const containers::ContainerSpec& spec = container.spec();
-  if (container.gone) return not_found("No such container: " + spec.name());
+  if (container.gone)
+    return not_found("No such container: " + spec.name())
+        .because(ErrorReason::kNoSuchContainer, spec.name());
   if (spec.name() == name) {
     return invalid_argument("Renaming a container with the same name as its current name");
   }

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/runtime/log.h"
+#include "base/types/error_reason.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/docker_socket.h"
@@ -30,11 +31,11 @@ constexpr uint32_t kKill = 9;
 
 // Docker's exit code for a container whose start failed.
 int32_t exit_code_of_failure(const Error& error) {
-  const auto says = [&](const char* words) {
-    return error.message.find(words) != std::string::npos;
-  };
-  if (says("executable file not found") || says("no such file or directory")) return 127;
-  return says("permission denied") || says("is a directory") ? 126 : 128;
+  if (error.reason == ErrorReason::kCommandNotFound) return 127;
+  const bool cannot_run = error.reason == ErrorReason::kCommandNotExecutable ||
+                          error.reason == ErrorReason::kCommandIsDirectory ||
+                          error.reason == ErrorReason::kStartDenied;
+  return cannot_run ? 126 : 128;
 }
 
 }  // namespace
@@ -47,7 +48,9 @@ Result<containers::StartResponse> Containers::start(const containers::StartReque
   const Status allowed = HostShutdown(places_.run_dir).allow_start();
   {
     const std::lock_guard lock(mutex_);
-    if (of->gone) return not_found("No such container: " + request.container());
+    if (of->gone)
+      return not_found("No such container: " + request.container())
+          .because(ErrorReason::kNoSuchContainer, request.container());
     if (of->record.status().paused()) {
       return conflict("cannot start a paused container, try unpause instead");
     }

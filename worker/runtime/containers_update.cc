@@ -1,4 +1,5 @@
 // Changes the limits and the restart policy of a container; see containers.h.
+#include "base/types/error_reason.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/resource_update.h"
 #include "worker/runtime/containers.h"
@@ -11,7 +12,9 @@ Result<containers::UpdateResponse> Containers::update(const containers::UpdateRe
   const std::lock_guard turn(of->turn);
   SHOAL_TRY(settle(of));
   std::unique_lock lock(mutex_);
-  if (of->gone) return not_found("No such container: " + request.container());
+  if (of->gone)
+    return not_found("No such container: " + request.container())
+        .because(ErrorReason::kNoSuchContainer, request.container());
   containers::Container record = of->record;
   const bool runs = of->is_running();
   lock.unlock();

@@ -1,5 +1,7 @@
 #include "worker/session/catalogue.h"
 
+#include "base/types/error_reason.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -70,10 +72,12 @@ Result<manager::Network> Catalogue::find_network(std::string_view reference) con
   const std::string quoted = "\"" + std::string(reference.substr(0, 64)) + "\"";
   if (prefixes > 1) {
     return invalid_argument("network " + quoted + " is ambiguous: " + std::to_string(prefixes) +
-                            " IDs match this prefix; use a longer prefix or the name");
+                            " IDs match this prefix; use a longer prefix or the name")
+        .because(ErrorReason::kAmbiguousPrefix);
   }
   if (by_prefix == nullptr) {
-    return not_found("network " + quoted + " not found: see `shoal network ls`");
+    return not_found("network " + quoted + " not found: see `shoal network ls`")
+        .because(ErrorReason::kNetworkNotOnHost);
   }
   return *by_prefix;
 }

@@ -86,7 +86,9 @@ void Stream::send_answer(uint64_t call, Result<std::string> answer) {
   if (answer) {
     due.set_chunk(std::move(*answer));
   } else {
-    due.set_error_code(to_grpc(answer.error()).error_code());
+    const grpc::Status status = to_grpc(answer.error());
+    due.set_error_code(status.error_code());
+    due.set_error_details(status.error_details());
     due.set_chunk(answer.error().message.substr(0, manager::kMaxRelayedError));
   }
   write_due();

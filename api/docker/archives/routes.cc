@@ -4,6 +4,7 @@
 
 #include "api/docker/containers/lookup.h"
 #include "base/codec/text.h"
+#include "base/types/error_reason.h"
 #include "proto/archives.pb.h"
 
 namespace shoal::api::docker {
@@ -38,7 +39,7 @@ std::string container_name(const Exchange& exchange) {
 
 // A missing file is kNotFound too, and keeps its message.
 Status with_docker_words(const Exchange& exchange, const Status& status) {
-  if (status || !status.error().message.starts_with("No such container")) return status;
+  if (status || status.error().reason != ErrorReason::kNoSuchContainer) return status;
   return no_such_container(exchange.id());
 }
 

@@ -4,6 +4,7 @@
 #include "api/docker/containers/lookup.h"
 #include "api/docker/containers/spec_input.h"
 #include "api/view/network_view.h"
+#include "base/types/error_reason.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -35,9 +36,7 @@ Result<control::InspectNetworkResponse> find_network(Exchange& exchange,
   auto found = inspect_reference(exchange, reference);
   if (!found) {
     const Error& error = found.error();
-    if (error.message.find(" is ambiguous") != std::string::npos) {
-      return invalid_argument(error.message);
-    }
+    if (error.reason == ErrorReason::kAmbiguousPrefix) return invalid_argument(error.message);
     // A host without a cluster, or a locked one, has only its own networks.
     const bool absent = error.code == ErrorClass::kNotFound || error.code == ErrorClass::kConflict;
     return absent ? missing : error;
@@ -122,10 +121,10 @@ Error network_name_in_use(const std::string& name) {
 Error network_create_error(Exchange& exchange, const common::NetworkSpec& spec,
                            const Error& error) {
   const bool overlay = spec.driver() == "overlay";
-  if (error.message.starts_with("network \"" + spec.name() + "\" already exists")) {
+  if (error.reason == ErrorReason::kNameInUse && error.subject == spec.name()) {
     return network_name_in_use(spec.name());
   }
-  if (error.message.starts_with("unknown driver ")) return not_found(error.message);
+  if (error.reason == ErrorReason::kUnknownDriver) return not_found(error.message);
   if (error.code == ErrorClass::kUnimplemented) return invalid_argument(error.message);
   if (spec.driver() == "host" || spec.driver() == "null") return permission_denied(error.message);
   if (error.code != ErrorClass::kConflict && error.code != ErrorClass::kAlreadyExists) return error;
@@ -202,9 +201,7 @@ Status connect_container(Exchange& exchange) {
   request.set_netns("endpoint:" + container.spec().name());
   const auto attached = exchange.call(rpc::kAttach, request);
   if (attached) return exchange.respond(200);
-  if (attached.error().message.find(" is already connected ") == std::string::npos) {
-    return attached.error();
-  }
+  if (attached.error().reason != ErrorReason::kAlreadyConnected) return attached.error();
   return permission_denied("endpoint with name " + container.spec().name() +
                            " already exists in network " + request.network());
 }

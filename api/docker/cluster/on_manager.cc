@@ -2,12 +2,11 @@
 
 #include <charconv>
 
+#include "base/types/error_reason.h"
 #include "proto/control.pb.h"
 
 namespace shoal::api::docker {
 namespace {
-
-constexpr std::string_view kOutOfSequence = "update out of sequence";
 
 Status manager_state(const control::StatusResponse& status) {
   if (status.membership() == control::StatusResponse::LOCKED) {
@@ -40,7 +39,7 @@ Handler on_manager(Handler handler) {
     if (result || exchange.has_responded() || result.error().code != ErrorClass::kConflict) {
       return result;
     }
-    if (result.error().message.starts_with(kOutOfSequence)) {
+    if (result.error().reason == ErrorReason::kOutOfSequence) {
       return internal_error(result.error().message);
     }
     SHOAL_TRY(require_manager(exchange));
@@ -59,8 +58,9 @@ Result<uint64_t> version_in_query(const Exchange& exchange, std::string_view nou
 }
 
 Error out_of_sequence(std::string_view noun) {
-  return conflict(std::string(kOutOfSequence) + ": the " + std::string(noun) +
-                  " was changed by another request; inspect it and try again");
+  return conflict("update out of sequence: the " + std::string(noun) +
+                  " was changed by another request; inspect it and try again")
+      .because(ErrorReason::kOutOfSequence);
 }
 
 }  // namespace shoal::api::docker

@@ -6,6 +6,7 @@
 #include "api/docker/cluster/swarm_input.h"
 #include "api/view/swarm_view.h"
 #include "base/runtime/log.h"
+#include "base/types/error_reason.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -213,7 +214,7 @@ Status unlock_swarm(Exchange& exchange) {
   if (unlocked) return exchange.respond(200);
   const Error& error = unlocked.error();
   if (error.code == ErrorClass::kConflict) return conflict("swarm is not locked");
-  if (!error.message.starts_with("invalid unlock key for this manager")) return error;
+  if (error.reason != ErrorReason::kWrongUnlockKey) return error;
   return unauthenticated("swarm could not be unlocked: invalid key provided: " + error.message);
 }
 

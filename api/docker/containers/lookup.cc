@@ -1,11 +1,11 @@
 #include "api/docker/containers/lookup.h"
 
+#include "base/types/error_reason.h"
 #include "proto/rpc/table.h"
 
 namespace shoal::api::docker {
 namespace {
 
-constexpr std::string_view kNoSuchContainer = "No such container: ";
 constexpr size_t kMaxReferenceBytes = 512;
 
 }  // namespace
@@ -23,13 +23,12 @@ Result<containers::Container> find_container(Exchange& exchange) {
 }
 
 Error no_such_container(std::string_view reference) {
-  return not_found(std::string(kNoSuchContainer).append(reference.substr(0, kMaxReferenceBytes)));
+  const std::string shown(reference.substr(0, kMaxReferenceBytes));
+  return not_found("No such container: " + shown).because(ErrorReason::kNoSuchContainer, shown);
 }
 
 Error container_error(const Error& error, std::string_view reference) {
-  const bool missing =
-      error.code == ErrorClass::kNotFound && error.message.starts_with(kNoSuchContainer);
-  return missing ? no_such_container(reference) : error;
+  return error.reason == ErrorReason::kNoSuchContainer ? no_such_container(reference) : error;
 }
 
 }  // namespace shoal::api::docker

@@ -10,6 +10,7 @@
 #include "api/view/container_settings.h"
 #include "api/view/container_view.h"
 #include "base/codec/option_text.h"
+#include "base/types/error_reason.h"
 #include "proto/resources.pb.h"
 
 namespace shoal::api::docker {
@@ -17,22 +18,16 @@ namespace {
 
 constexpr uint32_t kMaxStartBodyBytes = 7;  // As in Docker, "{}" and "null" are accepted.
 
-bool mentions(const Error& error, std::string_view text) {
-  return error.message.find(text) != std::string::npos;
-}
-
 bool is_active(const containers::Container& container) {
   return container.status().state() == containers::ContainerStatus::RUNNING ||
          container.status().state() == containers::ContainerStatus::RESTARTING;
 }
 
 Error create_error(Exchange& exchange, const Error& error, const std::string& name) {
-  constexpr std::string_view kNoImage = "No such image: ";
-  if (error.code == ErrorClass::kNotFound && error.message.starts_with(kNoImage)) {
-    return not_found(error.message.substr(0, error.message.find(": ", kNoImage.size())));
-  }
+  if (error.reason == ErrorReason::kNoSuchImage)
+    return not_found("No such image: " + error.subject);
   // A 404 makes the client pull the image, which helps only if its platform is wrong.
-  if (error.code == ErrorClass::kNotFound && !mentions(error, "specified platform")) {
+  if (error.code == ErrorClass::kNotFound && error.reason != ErrorReason::kWrongPlatform) {
     return invalid_argument(error.message);
   }
   if (error.code != ErrorClass::kAlreadyExists) return error;
@@ -133,20 +128,20 @@ std::string missing_network(Exchange& exchange,
 
 // Answers a start or restart that failed. The docker client derives its exit code from the words.
 Status fail_start(Exchange& exchange, const containers::Container& container, const Error& error) {
-  if (error.code == ErrorClass::kAlreadyExists && error.message.starts_with("port ")) {
+  if (error.reason == ErrorReason::kPortInUse) {
     return exchange.fail(500, "port is already allocated: " + error.message);
   }
   // The backend takes a network that this host lacks for an overlay network.
-  if (mentions(error, "not part of a cluster") ||
-      (error.code == ErrorClass::kNotFound && mentions(error, "network "))) {
+  if (error.reason == ErrorReason::kNotInCluster ||
+      error.reason == ErrorReason::kNetworkNotOnHost) {
     const std::string name = missing_network(exchange, container.spec().networks());
     if (!name.empty()) return not_found("network " + name + " not found");
   }
-  if (mentions(error, "is a directory") && !mentions(error, "permission denied")) {
+  if (error.reason == ErrorReason::kCommandIsDirectory) {
     return invalid_argument(error.message + ": permission denied");
   }
   // The missing container may also be one whose namespace this container joins.
-  if (!mentions(error, container.id())) return error;
+  if (error.subject != container.id()) return error;
   return container_error(error, exchange.id());
 }
 
@@ -208,7 +203,7 @@ Status post_container_kill(Exchange& exchange) {
   if (killed) return exchange.respond(204);
   Error error = killed.error();
   // containerd reports a process that has just exited as missing.
-  if (error.code == ErrorClass::kNotFound || mentions(error, "is not running")) {
+  if (error.code == ErrorClass::kNotFound || error.reason == ErrorReason::kContainerNotRunning) {
     error = conflict("container " + container.id() + " is not running");
   }
   return error.wrap("cannot kill container: " + exchange.id());

@@ -1,10 +1,20 @@
 #include "api/docker/images/names.h"
 
+#include "base/types/error_reason.h"
+
 namespace shoal::api::docker {
 namespace {
 
 std::string without_tag_or_digest(const std::string& name) {
   return name.substr(0, name.find_first_of(":@", name.rfind('/') + 1));
+}
+
+// A Docker client's credentials come from `docker login`, so the remedy must name that command.
+std::string with_docker_login(std::string message, const std::string& registry) {
+  const std::string command = "`shoal login " + registry + "`";
+  const size_t at = message.rfind(command);
+  if (at != message.npos) message.replace(at, command.size(), "`docker login " + registry + "`");
+  return message;
 }
 
 }  // namespace
@@ -22,10 +32,10 @@ Result<std::string> name_with_tag(const std::string& name, const std::string& ta
 }
 
 Error image_error(Error error) {
-  std::string& message = error.message;
-  if (message.starts_with("No such image: ")) message = message.substr(0, message.find(": add it"));
-  if (const size_t at = message.find("`shoal login"); at != message.npos) {
-    message.replace(at, std::string_view("`shoal").size(), "`docker");
+  if (error.reason == ErrorReason::kNoSuchImage) error.message = "No such image: " + error.subject;
+  if (error.reason == ErrorReason::kRegistryDeniedAccess ||
+      error.reason == ErrorReason::kRegistryNeedsLogin) {
+    error.message = with_docker_login(std::move(error.message), error.subject);
   }
   return error;
 }
@@ -40,14 +50,11 @@ Error registry_failure(Error error) {
 }
 
 Error pull_failure(const Error& error, const std::string& name) {
-  const auto says = [&error](const char* text) {
-    return error.message.find(text) != std::string::npos;
-  };
-  if (error.code == ErrorClass::kUnauthenticated && says("denied access")) {
+  if (error.reason == ErrorReason::kRegistryDeniedAccess) {
     return not_found("pull access denied for " + without_tag_or_digest(name) +
                      ", repository does not exist or may require 'docker login'");
   }
-  if (error.code == ErrorClass::kNotFound && says("not found in registry")) {
+  if (error.reason == ErrorReason::kNotInRegistry) {
     return error.wrap("manifest for " + name + " not found");
   }
   return registry_failure(error);

@@ -5,6 +5,7 @@
 #include "api/docker/services/spec_form.h"
 #include "api/docker/services/spec_merge.h"
 #include "api/docker/services/spec_schema.h"
+#include "base/types/error_reason.h"
 
 namespace shoal::api::docker::swarm_services {
 namespace {
@@ -66,9 +67,9 @@ Status complete_request(const Exchange& exchange, SentSpec& sent, Request& reque
 
 // In Docker, a port that is taken and a secret that is missing make the spec invalid.
 Error write_error(const Error& error) {
-  const bool port_taken = error.code == ErrorClass::kConflict && error.message.starts_with("port ");
+  const bool port_taken = error.reason == ErrorReason::kPortInUse;
   const bool file_missing =
-      error.code == ErrorClass::kNotFound && !error.message.starts_with("no such service");
+      error.code == ErrorClass::kNotFound && error.reason != ErrorReason::kNoSuchService;
   return port_taken || file_missing ? invalid_argument(error.message) : error;
 }
 
@@ -117,7 +118,7 @@ Status create_service(Exchange& exchange) {
   SHOAL_TRY(complete_request(exchange, sent, request));
   const std::string name = request.spec().name();
   const auto created = exchange.call(rpc::kCreateService, std::move(request));
-  if (!created && created.error().message == "service \"" + name + "\" already exists") {
+  if (!created && created.error().reason == ErrorReason::kNameInUse) {
     return already_exists("name conflicts with an existing object: service " + name +
                           " already exists");
   }

@@ -11,6 +11,7 @@
 #include "api/docker/services/spec_schema.h"
 #include "api/view/network_view.h"
 #include "api/view/service_view.h"
+#include "base/types/error_reason.h"
 
 namespace shoal::api::docker::swarm_services {
 namespace {
@@ -248,7 +249,7 @@ Status list_tasks(Exchange& exchange) {
   const auto service = std::ranges::find_if(filters, is_service);
   const std::string service_name = service == filters.end() ? "" : service->value().substr(0, 128);
   const auto list = exchange.call(rpc::kFindTasks, std::move(request));
-  if (!list && list.error().message.starts_with("no such service")) {
+  if (!list && list.error().reason == ErrorReason::kNoSuchService) {
     return not_found("service " + service_name + " not found");
   }
   if (!list) return list.error();

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/codec/nearest.h"
+#include "base/types/error_reason.h"
 #include "model/lan_options.h"
 #include "worker/host/drivers/option_values.h"
 
@@ -74,7 +75,8 @@ Error unknown(std::string_view key) {
   for (const Known& known : kKnown) names.push_back(known.key);
   return invalid_argument("unknown option " + told_option(key) +
                           " for a bridge network: did you mean \"" +
-                          std::string(nearest(key, names)) + "\"?");
+                          std::string(nearest(key, names)) + "\"?")
+      .because(ErrorReason::kUnknownBridgeOption);
 }
 
 }  // namespace

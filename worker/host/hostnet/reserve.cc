@@ -10,6 +10,7 @@
 #include <tuple>
 
 #include "base/runtime/system_ports.h"
+#include "base/types/error_reason.h"
 #include "vxlan/netlink/errno_error.h"
 
 namespace shoal::worker {
@@ -23,7 +24,8 @@ std::string told(const PortBinding& binding, uint16_t port) {
 }
 
 Error already_published(const std::string& port, const std::string& holder) {
-  return already_exists(port + " is already published by " + holder + ": choose another port");
+  return already_exists(port + " is already published by " + holder + ": choose another port")
+      .because(ErrorReason::kPortInUse);
 }
 
 Error refused(int error, const PortBinding& binding, uint16_t port, bool find_owner) {
@@ -37,7 +39,8 @@ Error refused(int error, const PortBinding& binding, uint16_t port, bool find_ow
       const std::string owner =
           find_owner ? find_port_owner(binding.protocol, binding.host_ip, port) : "";
       return already_exists(what + " is already in use" + (owner.empty() ? "" : " by " + owner) +
-                            ": choose another port");
+                            ": choose another port")
+          .because(ErrorReason::kPortInUse);
     }
     case EADDRNOTAVAIL:
       return invalid_argument(what + " cannot be published: this host has no address " +

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/types/check.h"
+#include "base/types/error_reason.h"
 #include "model/ipam/ipam_driver.h"
 #include "model/ipam/subnet_plan.h"
 #include "model/rules/rules.h"
@@ -68,7 +69,8 @@ Status Book::check_new(const manager::NetworkSpec& spec, const Driver& driver, M
   for (const auto& [id, entry] : networks_) {
     if (entry.network.spec.name != spec.name) continue;
     return already_exists("network " + told(spec.name) +
-                          " already exists on this host: choose another name");
+                          " already exists on this host: choose another name")
+        .because(ErrorReason::kNameInUse, spec.name);
   }
   return ok_status();
 }
@@ -186,7 +188,9 @@ Status Book::check_unused(const Entry& entry) const {
 
 Status Book::remove(const NetworkId& id) {
   const auto found = networks_.find(id);
-  if (found == networks_.end()) return not_found("this host has no network " + id.str());
+  if (found == networks_.end())
+    return not_found("this host has no network " + id.str())
+        .because(ErrorReason::kNetworkNotOnHost);
   const Entry& entry = found->second;
   SHOAL_TRY(check_unused(entry));
   for (const manager::Subnet& subnet : entry.network.subnets) index_.remove(subnet.prefix);
@@ -223,7 +227,9 @@ Result<manager::Endpoint> Book::lease(const NetworkId& network, const EndpointId
                                       const manager::EndpointSpec& spec, const Mac& mac,
                                       WallTime now) {
   const auto found = networks_.find(network);
-  if (found == networks_.end()) return not_found("this host has no network " + network.str());
+  if (found == networks_.end())
+    return not_found("this host has no network " + network.str())
+        .because(ErrorReason::kNetworkNotOnHost);
   Entry& entry = found->second;
   SHOAL_TRY(manager::check_endpoint_spec(spec));
   SHOAL_TRY(check_attachable(entry.network.spec));
@@ -375,9 +381,11 @@ Result<const manager::Network*> Book::find_network(std::string_view reference) c
   if (matches == 1) return found;
   if (matches > 1) {
     return invalid_argument("network ID prefix " + told(reference) +
-                            " is ambiguous on this host: use a longer prefix");
+                            " is ambiguous on this host: use a longer prefix")
+        .because(ErrorReason::kAmbiguousPrefix);
   }
-  return not_found("this host has no network " + told(reference));
+  return not_found("this host has no network " + told(reference))
+      .because(ErrorReason::kNetworkNotOnHost);
 }
 
 std::vector<const manager::Network*> Book::networks() const {

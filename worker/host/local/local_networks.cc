@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/runtime/log.h"
+#include "base/types/error_reason.h"
 #include "vxlan/netlink/ipv6_support.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/local/published.h"
@@ -162,7 +163,8 @@ void LocalNetworks::create_at(const NetworkId& id, const manager::NetworkSpec& s
                               std::function<void(Result<manager::Network>)> done) {
   if (ports_.cluster_has_network(spec.name)) {
     return done(already_exists("network \"" + spec.name.substr(0, kToldText) +
-                               "\" already exists in the cluster: choose another name"));
+                               "\" already exists in the cluster: choose another name")
+                    .because(ErrorReason::kNameInUse, spec.name));
   }
   std::vector<Prefix> avoid = ports_.cluster_subnets();
   avoid.insert(avoid.end(), routes.begin(), routes.end());

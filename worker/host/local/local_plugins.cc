@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/runtime/log.h"
+#include "base/types/error_reason.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/local/local_networks.h"
 #include "worker/host/local/published.h"
@@ -17,7 +18,8 @@ Error no_driver(const std::string& driver, const Error& error) {
   return invalid_argument("unknown driver \"" + driver.substr(0, kToldText) +
                           "\": use \"overlay\", \"bridge\", \"macvlan\" or \"ipvlan\", or start "
                           "the network plugin of that name (" +
-                          error.message + ")");
+                          error.message + ")")
+      .because(ErrorReason::kUnknownDriver);
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "base/types/error_reason.h"
 #include "worker/overlay/reconcile/replication.h"
 
 namespace shoal::worker {
@@ -131,7 +132,8 @@ void OverlayModel::place_touched(const TunnelKeys& keys) {
       continue;
     }
     const std::string why = " is not an overlay network known to this node";
-    set_placement(*local, {.errors = {not_found("network " + devices_.network.str() + why)}});
+    set_placement(*local, {.errors = {not_found("network " + devices_.network.str() + why)
+                                          .because(ErrorReason::kNetworkNotOnHost)}});
   }
   for (const auto& [spec, remote] : remotes) {
     set_placement(spec, *remote, known_ ? place(spec.get(), settings_, keys, taken) : Placement());

@@ -7,6 +7,7 @@
 #include <unordered_map>
 
 #include "base/codec/option_text.h"
+#include "base/types/error_reason.h"
 #include "model/port.h"
 #include "model/quote.h"
 #include "model/spec/mount_rules.h"
@@ -285,7 +286,8 @@ Status check_platform(const containers::ContainerSpec& spec, const ImageConfig& 
   }
   return not_found("image with reference " + spec.image() +
                    " was found but does not match the specified platform: wanted " +
-                   platform_text(wanted) + ", actual: " + platform_text(found));
+                   platform_text(wanted) + ", actual: " + platform_text(found))
+      .because(ErrorReason::kWrongPlatform);
 }
 
 void inherit_mounts(const containers::ContainerSpec& source, bool read_only,
@@ -395,7 +397,16 @@ Error start_error(const Error& error) {
   }
   if (text.ends_with(": unknown")) text.resize(text.size() - std::string_view(": unknown").size());
   const bool users = text.starts_with("exec") || text.find("no such file") != text.npos;
-  return {users ? ErrorClass::kInvalidArgument : error.code, text};
+  const Error out{users ? ErrorClass::kInvalidArgument : error.code, text};
+  const auto says = [&text](const char* words) { return text.find(words) != text.npos; };
+  if (says("executable file not found") || says("no such file or directory")) {
+    return out.because(ErrorReason::kCommandNotFound);
+  }
+  if (says("permission denied")) {
+    return out.because(says("exec") ? ErrorReason::kCommandNotExecutable
+                                    : ErrorReason::kStartDenied);
+  }
+  return out.because(says("is a directory") ? ErrorReason::kCommandIsDirectory : error.reason);
 }
 
 }  // namespace shoal::worker

@@ -10,6 +10,7 @@
 #include "base/codec/unicode.h"
 #include "base/tar/confined.h"
 #include "base/tar/decompress.h"
+#include "base/types/error_reason.h"
 #include "worker/runtime/container.h"
 
 namespace shoal::worker {
@@ -89,7 +90,8 @@ Result<UniqueFd> ContainerFiles::open_path(const std::string& path, bool directo
   }
   if (errno != ENOENT) return tar::file_error("open", path);
   return not_found("Could not find the file " + escape_line(path) + " in container " +
-                   context_.reference);
+                   context_.reference)
+      .because(ErrorReason::kNoSuchFile);
 }
 
 Result<archives::PathStat> ContainerFiles::stat_of(const UniqueFd& file,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/types/error_reason.h"
 #include "model/container/image_name.h"
 #include "worker/runtime/images/image_writer.h"
 
@@ -109,7 +110,8 @@ Result<containerd::Image> find_record(const ImageRecords& all, const std::string
   }
   if (found == nullptr) {
     return not_found("No such image: " + short_image_name(name) +
-                     ": add it with `shoal pull`, `shoal load` or `shoal import`");
+                     ": add it with `shoal pull`, `shoal load` or `shoal import`")
+        .because(ErrorReason::kNoSuchImage, short_image_name(name));
   }
   if (!record_id(*found).empty()) return *found;
   return conflict("image " + short_image_name(found->name()) +

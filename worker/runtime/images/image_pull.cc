@@ -8,6 +8,7 @@
 #include <set>
 
 #include "base/runtime/files.h"
+#include "base/types/error_reason.h"
 #include "model/container/image_name.h"
 #include "worker/runtime/images/image_platform.h"
 #include "worker/runtime/images/registry_errors.h"
@@ -109,7 +110,8 @@ class ImagePull {
     if (access_.platform && !suits_platform(image.config.platform, *access_.platform)) {
       return not_found("the image was found but does not match the specified platform: wanted " +
                        platform_text(*access_.platform) + ", actual " +
-                       platform_text(image.config.platform));
+                       platform_text(image.config.platform))
+          .because(ErrorReason::kWrongPlatform);
     }
     image.digest = digest;
     return image;

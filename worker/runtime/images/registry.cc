@@ -8,6 +8,7 @@
 #include "base/codec/text.h"
 #include "base/runtime/files.h"
 #include "base/runtime/program.h"
+#include "base/types/error_reason.h"
 #include "model/container/image_name.h"
 #include "worker/runtime/images/image_platform.h"
 #include "worker/runtime/images/image_policy.h"
@@ -112,7 +113,7 @@ Status Registries::check_login(const std::string& server, const RegistryAccess& 
     const Error& error = answer.error();
     if (error.code != ErrorClass::kUnauthenticated) return error;
     // A valid token is denied access to a repository that is not its owner's.
-    if (by_token && error.message.find("denied access") != std::string::npos) return ok_status();
+    if (by_token && error.reason == ErrorReason::kRegistryDeniedAccess) return ok_status();
   } else if (by_token) {
     return ok_status();
   }

@@ -4,6 +4,7 @@
 #include <initializer_list>
 
 #include "base/codec/text.h"
+#include "base/types/error_reason.h"
 
 namespace shoal::worker {
 namespace {
@@ -47,6 +48,8 @@ Error registry_error(std::string_view complaint, const std::string& host,
     complaint.remove_prefix(end + 3);
   }
   const std::string detail = safe_detail(complaint, auth);
+  const ErrorReason broken =
+      is_broken_connection(complaint) ? ErrorReason::kRegistryConnectionBroken : ErrorReason::kNone;
   // The errors of mirrors come first, in brackets. The registry's own error decides.
   if (const size_t end = complaint.rfind("]): "); end != complaint.npos)
     complaint.remove_prefix(end);
@@ -57,32 +60,37 @@ Error registry_error(std::string_view complaint, const std::string& host,
   if (has_phrase(complaint, {"x509: ", "HTTP response to HTTPS client"})) {
     return unavailable(registry + " is unreachable over verified TLS" + detail +
                        ": put its CA certificate in /etc/docker/certs.d/" + host +
-                       "/ca.crt, or add the registry to insecure-registries");
+                       "/ca.crt, or add the registry to insecure-registries")
+        .because(broken);
   }
   if (has_phrase(complaint, {"toomanyrequests: ", "too many requests", "Too Many Requests"})) {
-    return unavailable(registry + " limits the rate of requests" + detail + ": try again later");
+    return unavailable(registry + " limits the rate of requests" + detail + ": try again later")
+        .because(broken);
   }
   if (has_phrase(complaint, {"access to the resource is denied", " denied: ", "(Forbidden)"})) {
     return unauthenticated("authentication required: " + registry +
                            " denied access, so the repository does not exist or requires "
                            "`shoal login " +
-                           host + "`");
+                           host + "`")
+        .because(ErrorReason::kRegistryDeniedAccess, host);
   }
   if (has_phrase(complaint, {" unauthorized: ", "authentication required", "Unauthorized",
                              "invalid username/password"})) {
     const bool sent = !auth.username().empty() || !auth.identity_token().empty();
     return unauthenticated("authentication required: " + registry +
                            (sent ? " rejected the credentials" : " needs credentials") +
-                           ": run `shoal login " + host + "`");
+                           ": run `shoal login " + host + "`")
+        .because(ErrorReason::kRegistryNeedsLogin, host);
   }
   if (has_phrase(complaint, {"manifest unknown", "name unknown", "not known to registry",
                              "blob unknown", " not found", "Not Found", "StatusCode: 404"})) {
-    return not_found("not found in " + registry + detail + ": check the name and the tag");
+    return not_found("not found in " + registry + detail + ": check the name and the tag")
+        .because(ErrorReason::kNotInRegistry);
   }
   if (is_broken_connection(complaint) ||
       has_phrase(complaint, {"pinging container registry", "dial tcp", "i/o timeout",
                              "handshake timeout", "timed out", "proxyconnect "})) {
-    return unavailable(registry + " is unreachable" + detail);
+    return unavailable(registry + " is unreachable" + detail).because(broken);
   }
   if (has_phrase(complaint, {"Digest did not match", "does not match"})) {
     return data_loss(registry + " sent a damaged image" + detail);
@@ -91,7 +99,7 @@ Error registry_error(std::string_view complaint, const std::string& host,
 }
 
 bool is_transient_registry_error(const Error& error) {
-  return error.code == ErrorClass::kUnavailable && is_broken_connection(error.message);
+  return error.reason == ErrorReason::kRegistryConnectionBroken;
 }
 
 }  // namespace shoal::worker
