@@ -1,7 +1,5 @@
 #include "api/view/image_view.h"
 
-#include <strings.h>
-
 #include <algorithm>
 #include <set>
 
@@ -9,6 +7,7 @@
 #include "api/view/container_view.h"
 #include "api/view/values.h"
 #include "base/runtime/until.h"
+#include "model/settings/json_input.h"
 
 namespace shoal::cli {
 namespace {
@@ -16,25 +15,8 @@ namespace {
 constexpr int64_t kNanosecondsPerSecond = 1'000'000'000;
 constexpr char kGoZeroTime[] = "0001-01-01T00:00:00Z";
 
-// Reads as Go does: keys match in any case, and the last one wins. A missing member is null.
-const Value& config_member(const Value& object, const std::string& key) {
-  static const Value missing;
-  const Value* found = &missing;
-  if (const Value::Object* members = object.as_object()) {
-    for (const auto& [name, value] : *members) {
-      if (name.size() == key.size() && strcasecmp(name.c_str(), key.c_str()) == 0) found = &value;
-    }
-  }
-  return *found;
-}
-
-std::string config_text(const Value& object, const std::string& key) {
-  const auto* text = config_member(object, key).as<std::string>();
-  return text == nullptr ? "" : *text;
-}
-
 // Returns the image's own settings, with the zero values that Docker adds for those that it lacks.
-Value image_settings(const Value& settings) {
+Value image_settings(const JsonInput& settings) {
   const Value::Object defaults = {
       {"Hostname", ""},       {"Domainname", ""},      {"User", ""},
       {"AttachStdin", false}, {"AttachStdout", false}, {"AttachStderr", false},
@@ -44,14 +26,19 @@ Value image_settings(const Value& settings) {
       {"OnBuild", Value()},   {"Labels", Value()}};
   Value out = Value::object({});
   for (const auto& [key, zero] : defaults) {
-    const Value& value = config_member(settings, key);
-    out.set(key, value.is_null() ? zero : value);
+    out.set(key, settings[key].present() ? settings[key].value() : zero);
   }
   for (const char* key :
        {"ExposedPorts", "Healthcheck", "ArgsEscaped", "StopSignal", "StopTimeout", "Shell"}) {
-    if (const Value& value = config_member(settings, key); !value.is_null()) out.set(key, value);
+    if (settings[key].present()) out.set(key, settings[key].value());
   }
   return out;
+}
+
+Result<JsonInput> parse_stored_config(const images::ImageDetails& image) {
+  Result<JsonInput> config = JsonInput::parse(image.config());
+  if (config) return config;
+  return data_loss("cannot read the image's configuration: " + config.error().message);
 }
 
 // Docker writes a set as an object whose members are empty objects.
@@ -98,17 +85,17 @@ Value image_list_entry(const images::ImageSummary& image, int api_version, Image
   return entry;
 }
 
-Value image_inspect_document(const images::ImageSummary& summary, const Value& config,
-                             int api_version) {
-  std::string comment = config_text(config, "comment");
-  const Value::Array* history = config_member(config, "history").as_array();
-  if (comment.empty() && history != nullptr && !history->empty()) {
-    comment = config_text(history->back(), "comment");
+Result<Value> image_inspect_document(const images::ImageDetails& image, int api_version) {
+  const images::ImageSummary& summary = image.summary();
+  const JsonInput config = SHOAL_TRY(parse_stored_config(image));
+  std::string comment = config["comment"].string();
+  if (const auto history = config["history"].items(); comment.empty() && !history.empty()) {
+    comment = history.back()["comment"].string();
   }
   Value layers = Value::array();
   for (const auto& layer : summary.layers()) layers.push(layer.diff_id());
-  const std::string created = config_text(config, "created");
-  const std::string os = config_text(config, "os");
+  const std::string created = config["created"].string();
+  const std::string os = config["os"].string();
   const int64_t tagged = summary.tagged_at();
   Value document = Value::object(
       {{"Id", summary.id()},
@@ -117,43 +104,42 @@ Value image_inspect_document(const images::ImageSummary& summary, const Value& c
        {"Parent", ""},
        {"Comment", comment},
        {"Created", created.empty() ? kGoZeroTime : created},
-       {"Container", config_text(config, "container")},
-       {"ContainerConfig", image_settings(config_member(config, "container_config"))},
-       {"DockerVersion", config_text(config, "docker_version")},
-       {"Author", config_text(config, "author")},
-       {"Config", image_settings(config_member(config, "config"))},
-       {"Architecture", config_text(config, "architecture")},
+       {"Container", config["container"].string()},
+       {"ContainerConfig", image_settings(config["container_config"])},
+       {"DockerVersion", config["docker_version"].string()},
+       {"Author", config["author"].string()},
+       {"Config", image_settings(config["config"])},
+       {"Architecture", config["architecture"].string()},
        {"Os", os.empty() ? "linux" : os},
        {"Size", summary.bytes()},
        {"GraphDriver", Value::object({{"Data", Value()}, {"Name", "overlayfs"}})},
        {"RootFS", Value::object({{"Type", "layers"}, {"Layers", std::move(layers)}})},
        {"Metadata",
         Value::object({{"LastTagTime", tagged == 0 ? kGoZeroTime : to_rfc3339({tagged})}})}});
-  if (const std::string variant = config_text(config, "variant"); !variant.empty()) {
-    document.set("Variant", variant);
-  }
+  if (config["variant"].has_value()) document.set("Variant", config["variant"].string());
   if (api_version < 44) document.set("VirtualSize", summary.bytes());
   return document;
 }
 
-Value image_history_document(const images::ImageSummary& summary, const Value& config) {
+Result<Value> image_history_document(const images::ImageDetails& image) {
+  const images::ImageSummary& summary = image.summary();
+  const std::vector<JsonInput> history = SHOAL_TRY(parse_stored_config(image))["history"].items();
   Value::Array steps;  // oldest first
   int layer = 0;
-  const auto add_step = [&](const Value& step) {
-    const bool* empty = config_member(step, "empty_layer").as<bool>();
-    const bool has_layer = layer < summary.layers_size() && (empty == nullptr || !*empty);
-    const auto created = parse_until(config_text(step, "created"), {});
+  const auto add_step = [&](const JsonInput* step) {
+    const auto text = [step](const char* key) { return step ? (*step)[key].string() : ""; };
+    const bool has_layer =
+        layer < summary.layers_size() && (step == nullptr || !(*step)["empty_layer"].boolean());
+    const auto created = parse_until(text("created"), {});
     steps.push_back(
-        Value::object({{"Comment", config_text(step, "comment")},
+        Value::object({{"Comment", text("comment")},
                        {"Created", created ? created->nanoseconds / kNanosecondsPerSecond : 0},
-                       {"CreatedBy", config_text(step, "created_by")},
+                       {"CreatedBy", text("created_by")},
                        {"Size", has_layer ? summary.layers(layer++).bytes() : 0}}));
   };
-  if (const Value::Array* history = config_member(config, "history").as_array()) {
-    for (const Value& step : *history) add_step(step);
-  }
+  for (const JsonInput& step : history) add_step(&step);
   // An image need not describe its layers.
-  while (layer < summary.layers_size()) add_step({});
+  while (layer < summary.layers_size()) add_step(nullptr);
   std::ranges::reverse(steps);
   for (Value& step : steps) {
     const bool newest = &step == &steps.front();

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "api/view/value.h"
+#include "base/types/result.h"
 #include "base/types/time.h"
 #include "proto/images.pb.h"
 #include "proto/resources.pb.h"
@@ -15,10 +16,8 @@ struct ImageCounts {
 };
 
 Value image_list_entry(const images::ImageSummary& image, int api_version, ImageCounts counts);
-// `config` is the parsed JSON of the image's configuration.
-Value image_inspect_document(const images::ImageSummary& summary, const Value& config,
-                             int api_version);
-Value image_history_document(const images::ImageSummary& summary, const Value& config);
+Result<Value> image_inspect_document(const images::ImageDetails& image, int api_version);
+Result<Value> image_history_document(const images::ImageDetails& image);
 // Appends the Untagged and Deleted items of one removal.
 void add_removal_items(const containers::RemoveImageResponse& removal, Value& items);
 // Returns the document of GET /distribution/NAME/json.

@@ -165,6 +165,24 @@ class OneHost(ClusterRoutesTest):
         self.assertEqual(self.api("POST", "/networks/prune", filters={"label": ["a=b"]}),
                          {"NetworksDeleted": ["my net"]})
 
+    def test_networks_read_back_as_they_were_sent(self):
+        self.init()
+        v4 = {"Subnet": "172.29.0.0/16", "Gateway": "172.29.0.9", "IPRange": "172.29.5.0/24"}
+        v6 = {"Subnet": "fd00:29::/64", "Gateway": "fd00:29::9"}
+        for driver, pools, more in (
+                ("bridge", [v6], {"EnableIPv4": False, "Attachable": True}),
+                ("bridge", [v6, v4], {"Options": {"com.docker.network.bridge.enable_icc": "0"}}),
+                ("overlay", [v4, v6], {"Internal": True, "Attachable": False, "Scope": "swarm"})):
+            sent = {"Name": "again", "Driver": driver, "EnableIPv4": True, "EnableIPv6": True,
+                    "IPAM": {"Driver": "default", "Options": None, "Config": pools},
+                    "Labels": {"empty": "", "Case": " é"}, **more}
+            self.api("POST", "/networks/create", sent)
+            documents = [self.api("GET", "/networks/again"),
+                         *self.lab.json("h1", "network", "inspect", "again")]
+            self.api("DELETE", "/networks/again")
+            for document in documents:
+                self.assertEqual({key: document.get(key) for key in sent}, sent)
+
     def test_volumes(self):
         named = self.api("POST", "/volumes/create", {"Name": "data"})
         anonymous = self.api("POST", "/volumes/create", {})

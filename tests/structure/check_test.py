@@ -114,6 +114,7 @@ class Planted(unittest.TestCase):
                               ("manager/a.h", "api/view/node_view.h"),
                               ("api/a.h", "node/node.h"),
                               ("api/view/a.h", "api/backend/backend.h"),
+                              ("api/docker/a.h", "api/view/released_shapes.h"),
                               ("cli/a.h", "api/backend/backend.h")):
             with self.subTest(path=path, include=include):
                 self.plant(path, f'#pragma once\n\n#include "{include}"\n')

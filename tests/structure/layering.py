@@ -31,6 +31,8 @@ FORBIDDEN = [
     (r"api/", r"(node|cli)/", "a request moves downwards and never climbs back through node/"),
     (r"api/view/", r"(?!(base|proto|model|api/view)/)",
      "the command line links the views, so they may not depend on the daemon"),
+    (r"api/(?!view/)", r"api/view/released_shapes\.h",
+     "the shapes of `shoal inspect` derive from Docker's documents, and never the reverse"),
     (r"api/grpc/", r"(?!(base|proto|api/(backend|view|grpc))/)",
      "a front door only translates: the backend decides, so that no two doors can disagree"),
     (r"api/docker/", r"(?!(base|proto|model/settings|api/(backend|view|docker|http))/)",

@@ -34,23 +34,15 @@ Result<images::ImageDetails> requested_image(Exchange& exchange) {
   return with_image_error(exchange.call(rpc::kInspectImage, std::move(request)));
 }
 
-Result<Value> parse_stored_config(const images::ImageDetails& image) {
-  const Result<JsonInput> config = JsonInput::parse(image.config());
-  if (config) return config->value();
-  return data_loss("cannot read the image's configuration: " + config.error().message);
-}
-
 Status handle_image_inspect(Exchange& exchange) {
   const images::ImageDetails image = SHOAL_TRY(requested_image(exchange));
-  const Value config = SHOAL_TRY(parse_stored_config(image));
-  return exchange.respond(
-      200, cli::image_inspect_document(image.summary(), config, exchange.api_version()));
+  return exchange.respond(200,
+                          SHOAL_TRY(cli::image_inspect_document(image, exchange.api_version())));
 }
 
 Status handle_image_history(Exchange& exchange) {
   const images::ImageDetails image = SHOAL_TRY(requested_image(exchange));
-  const Value config = SHOAL_TRY(parse_stored_config(image));
-  return exchange.respond(200, cli::image_history_document(image.summary(), config));
+  return exchange.respond(200, SHOAL_TRY(cli::image_history_document(image)));
 }
 
 Status handle_image_tag(Exchange& exchange) {
