@@ -140,6 +140,17 @@ struct FirewallQuery {
   std::string command_prefix;
 };
 
+// What drops the packet of a FirewallQuery.
+struct FirewallDrop {
+  // False: The rule has conditions that are not understood, so the packet may also pass.
+  bool certain = false;
+  bool rejects = false;  // The sender gets a reset or an ICMP error.
+  // "shoal" is Shoal's own table, whose drops isolate bridge networks.
+  std::string table;
+  std::string rule;  // see describe_rule()
+  std::string remedy;
+};
+
 // Returns a phrase such as "rule 2 of chain FORWARD in table ip filter".
 std::string describe_rule(const ForeignDrop& base, const RulePlace& rule);
 // Returns the commands that admit the packet, and that show the rule.

@@ -18,17 +18,6 @@ Result<std::optional<HealthWarning>> check_foreign_firewalls(const FirewallNeeds
 // The kernel sends no notification when such a firewall changes.
 bool has_legacy_firewall();
 
-// What drops the packet of a FirewallQuery.
-struct FirewallDrop {
-  // False: The rule has conditions that are not understood, so the packet may also pass.
-  bool certain = false;
-  bool rejects = false;  // The sender gets a reset or an ICMP error.
-  // "shoal" is Shoal's own table, whose drops isolate bridge networks.
-  std::string table;
-  std::string rule;  // see describe_rule()
-  std::string remedy;
-};
-
 // Returns an answer for each query, which is empty if the packet passes. It reads nftables,
 // iptables-nft and iptables-legacy in the calling thread's network namespace. Of Shoal's tables, it
 // reads only "shoal" and "shoal-user". It blocks for some milliseconds, and for at most 2 seconds.

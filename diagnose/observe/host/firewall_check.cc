@@ -5,6 +5,7 @@
 #include "base/codec/unicode.h"
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/host/checks.h"
+#include "diagnose/verdict/host/firewall_verdict.h"
 #include "vxlan/crypt/node_tunnel.h"
 #include "vxlan/filter/foreign_check.h"
 #include "worker/host/local/book.h"
@@ -97,31 +98,16 @@ class InputCheck {
     std::optional<diagnose::Finding> out;
     if (queries_.empty()) return out;
     const auto drops = SHOAL_TRY(vxlan::find_firewall_drops(queries_));
-    diagnose::FindingText text;
-    std::vector<std::string> ports;
-    const SamplePacket* example = nullptr;
+    std::vector<DroppedPort> dropped;
     for (const PortNeed& need : needed_ports(view_)) {
       const std::optional<size_t> index = dropped_query(need, drops);
       if (!index) continue;
-      const vxlan::FirewallDrop drop = drops[*index].value_or(vxlan::FirewallDrop());
-      const SamplePacket& packet = queries_[*index].packet;
-      ports.push_back(need.name());
-      text.evidence.push_back(escape_line(
-          need.name() + (packet.source ? " from " + packet.source->str() : "") + " on " +
-          packet.in + " is " + (drop.rejects ? "rejected" : "dropped") + " by " + drop.rule + "."));
-      const std::string remedy = as_sentence(escape_line(drop.remedy));
-      if (text.remedy.find(remedy) == std::string::npos) {
-        text.remedy += (text.remedy.empty() ? "" : " ") + remedy;
-      }
-      if (example == nullptr) example = &packet;
+      dropped.push_back(
+          {need.name(), queries_[*index].packet, drops[*index].value_or(vxlan::FirewallDrop())});
     }
-    if (example == nullptr) return out;
-    if (std::string all = remedy_for_all_ports(*example); !all.empty())
-      text.remedy = std::move(all);
-    text.summary = "The firewall of " + view_.host + (view_.member ? " drops " : " would drop ") +
-                   and_list(ports) + " from other nodes.";
-    out = view_.member ? diagnose::error_finding("firewall-drops-traffic", std::move(text))
-                       : diagnose::warning_finding("firewall-drops-traffic", std::move(text));
+    if (dropped.empty()) return out;
+    out = judge_dropped_ports(view_.host, view_.member, dropped,
+                              remedy_for_all_ports(dropped.front().packet));
     return out;
   }
 
@@ -188,12 +174,7 @@ Result<std::optional<diagnose::Finding>> check_forward_rules(const NodeView& vie
   std::optional<diagnose::Finding> out;
   // CheckHost reports a bypass through the health warning.
   if (!warning || warning->code == vxlan::kFirewallBypassCode) return out;
-  diagnose::FindingText text{"The firewall of " + view.host + (planned ? " would drop" : " drops") +
-                                 " the forwarded traffic of containers.",
-                             as_sentence(warning->remedy),
-                             {as_sentence(warning->cause)}};
-  out = planned ? diagnose::warning_finding("firewall-drops-traffic", std::move(text))
-                : diagnose::error_finding("firewall-drops-traffic", std::move(text));
+  out = judge_dropped_forwarding(view.host, planned, *warning);
   return out;
 }
 

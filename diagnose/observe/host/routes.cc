@@ -11,7 +11,6 @@
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/host/checks.h"
 #include "diagnose/observe/host/name_check.h"
-#include "diagnose/verdict/host/clock_diagnosis.h"
 #include "model/security/x509.h"
 #include "proto/agent_host.pb.h"
 #include "vxlan/crypt/node_tunnel.h"
@@ -26,8 +25,6 @@ constexpr std::chrono::milliseconds kProbeTime{1600};
 constexpr std::chrono::milliseconds kRuntimeTime{2000};
 // A check that takes longer is reported as skipped.
 constexpr std::chrono::milliseconds kAnswerTime{2300};
-// A CA rotation must reach every node before the root expires.
-constexpr Duration kRootNotice = std::chrono::hours(24 * 30);
 
 struct Snapshot {
   NodeView view;
@@ -166,7 +163,10 @@ class Examination {
     start("ports", [this] { return check_ports(view_); });
     start("disk", [this, runtime] { return check_disks(runtime.get().root); });
     if (const std::optional<NodeIdentity>& identity = snapshot_.identity) {
-      in_line("certificate", [this, own = &*identity] { return check_certificate(*own); });
+      in_line("certificate", [this, own = &*identity] {
+        return judge_certificate(view_.host, own->certificate, own->root_certificate,
+                                 node_.clock.wall());
+      });
     }
     start("dns", [this, deadline] { return check_upstreams(view_, node_.settings, deadline); });
     in_line("names", [this] { return snapshot_.names; });
@@ -250,24 +250,6 @@ class Examination {
     }
     if (disks.empty()) return incomplete(view_.host, "disk", "the state directory is unreadable");
     return judge_disks(view_.host, disks);
-  }
-
-  Outcome check_certificate(const NodeIdentity& identity) const {
-    const auto info = manager::read_certificate(identity.certificate);
-    if (!info) return incomplete(view_.host, "certificate", info.error().message);
-    const WallTime now = node_.clock.wall();
-    Outcome out = judge_renewal(view_.host, info->issued_at, info->not_after, now);
-    const std::string& roots = identity.root_certificate;
-    if (const auto expired = diagnose_own_dates(identity.certificate, roots, now)) {
-      out.findings = {finding_of_warning(view_.host, *expired)};
-    } else if (!manager::check_dates(roots, "", now + kRootNotice)) {
-      out.findings.push_back(diagnose::warning_finding(
-          "certificate-expiring",
-          {"The root CA certificate that " + view_.host + " trusts expires within 30 days.",
-           "Run `shoal ca --rotate` on a manager.",
-           {"It is no longer valid at " + manager::date_text(now + kRootNotice) + "."}}));
-    }
-    return out;
   }
 
   // A warning joins the check of its subject, unless a check has just found the same.

@@ -15,7 +15,8 @@
 #include "base/runtime/files.h"
 #include "base/runtime/socket_address.h"
 #include "diagnose/observe/kernel_lookups.h"
-#include "proto/findings.h"
+#include "diagnose/verdict/trace/firewall_verdict.h"
+#include "diagnose/verdict/trace/path_hops.h"
 #include "vxlan/filter/elements.h"
 #include "vxlan/filter/foreign_check.h"
 #include "vxlan/filter/ingress_table.h"
@@ -138,15 +139,7 @@ Hop inbound_forwarding_hop(const std::string& in, const std::string& out, Family
   if (!value->starts_with('0')) return diagnose::passed_hop("forwarding", in + " to " + out);
   const Result<std::string> global = read_file("/proc/sys/net/ipv4/ip_forward", 64);
   const bool everywhere = v4 && global && global->starts_with('0');
-  return diagnose::failed_hop(
-      "forwarding",
-      diagnose::error_finding(
-          "forwarding-disabled",
-          {.summary = hostname + " does not forward packets that arrive on " + in + ".",
-           .remedy = "Run `sysctl -w " + (everywhere ? "net.ipv4.ip_forward" : key) + "=1` on " +
-                     hostname + ".",
-           .evidence = {"/proc/sys/" + key + " is 0."},
-           .nodes = {hostname}}));
+  return worker::inbound_forwarding_disabled(hostname, in, key, everywhere);
 }
 
 // Returns the first packet of the connection and the reply to it. Without a backend, the packet is
@@ -182,40 +175,6 @@ std::array<FirewallQuery, 2> inbound_queries(const InboundFlow& flow, const std:
     reply.packet.tcp_flags = kSynAckFlags;
   }
   return {first, reply};
-}
-
-// A rule that only may match gives a skipped hop with a finding. The caller can use that finding if
-// the connection really fails.
-Hop inbound_firewall_hop(const std::vector<FirewallQuery>& queries, const InboundFlow& flow,
-                         const std::string& hostname) {
-  const auto drops = vxlan::find_firewall_drops(queries);
-  if (!drops) return diagnose::skipped_hop("host firewall", drops.error().message);
-  Hop hop = diagnose::passed_hop("host firewall", "no rule drops the connection");
-  for (size_t i = 0; i < drops->size(); ++i) {
-    const std::optional<vxlan::FirewallDrop>& drop = (*drops)[i];
-    if (!drop || (!drop->certain && (hop.has_finding() || drop->table == "shoal"))) continue;
-    std::string summary = "The firewall of " + hostname;
-    summary += drop->certain ? "" : " probably";
-    summary += drop->rejects ? " rejects " : " drops ";
-    summary += i % 2 == 0 ? "connections" : "the replies to connections";
-    if (flow.client) summary += " from " + flow.client->str();
-    summary += " to " + flow.to.str() + ".";
-    const vxlan::SamplePacket& packet = queries[i].packet;
-    hop = diagnose::failed_hop(
-        "host firewall",
-        diagnose::error_finding(
-            "firewall-drops-traffic",
-            {.summary = summary,
-             .remedy = "On " + hostname + ", " + drop->remedy,
-             .evidence = {"The packet from " + (packet.in.empty() ? "the host" : packet.in) +
-                          " to " + (packet.out.empty() ? "the host" : packet.out) +
-                          (drop->certain ? " meets " : " may meet ") + drop->rule + "."},
-             .nodes = {hostname}}));
-    if (drop->certain) break;
-    hop.set_result(Hop::SKIPPED);
-    hop.set_detail(drop->rule + " may drop some clients' connections");
-  }
-  return hop;
 }
 
 // Returns 0 or an errno value.
@@ -278,7 +237,8 @@ Status trace_port_rules(InboundFlow flow, const std::string& hostname,
   for (const HostPort& backend : backends) {
     if (queries.size() < 2 * kMaxFirewallBackends) ask(backend);
   }
-  *out.add_hops() = inbound_firewall_hop(queries, flow, hostname);
+  *out.add_hops() = worker::inbound_firewall_hop(queries, vxlan::find_firewall_drops(queries),
+                                                 flow.client, flow.to, hostname);
   for (Hop& hop : *out.mutable_hops()) hop.set_node(hostname);
   return ok_status();
 }

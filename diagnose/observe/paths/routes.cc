@@ -1,13 +1,11 @@
 // ListPaths and CheckPaths: translates the state of the path checks.
 #include <algorithm>
-#include <cctype>
 #include <set>
 
 #include "diagnose/observe/agent.h"
+#include "diagnose/verdict/host/path_verdict.h"
 #include "proto/agent_paths.pb.h"
-#include "proto/findings.h"
 #include "worker/overlay/paths/path_monitor.h"
-#include "worker/overlay/paths/path_warnings.h"
 
 namespace shoal::node {
 namespace {
@@ -33,53 +31,6 @@ void fill_path(const PathStatus& path, const Clock& clock, agent::Path& out) {
   out.set_lowered_by_black_hole(path.lowered_by_black_hole);
 }
 
-std::vector<std::string> probe_evidence(const std::string& self, const worker::PathCheck& check) {
-  const PathStatus& path = check.status;
-  std::vector<std::string> out{self + " probed " + path.hostname + " (" + path.address.str() +
-                               ") through network " + path.network + ": " + path.detail + "."};
-  const auto add = [&](ProbeKind kind, const std::string& what) {
-    const worker::ProbeCount& count = check.counts.of(kind);
-    if (count.sent == 0) return;
-    out.push_back(std::to_string(count.answered) + " of " + std::to_string(count.sent) + " " +
-                  what + " were answered.");
-  };
-  add(ProbeKind::kSmall, "small probes");
-  add(ProbeKind::kFull, "probes of " + std::to_string(path.mtu) + " bytes");
-  add(ProbeKind::kTcp, "TCP probes");
-  return out;
-}
-
-// A health warning is made of clauses, and a finding of sentences. No clause begins with a name.
-std::string sentence_of(std::string clause) {
-  clause[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(clause[0])));
-  return clause + ".";
-}
-
-diagnose::Finding fault_finding(const std::string& self, const worker::PathCheck& check) {
-  HealthWarning warning = worker::path_warning(self, check.status);
-  return diagnose::error_finding(std::move(warning.code),
-                                 {sentence_of(warning.cause), sentence_of(warning.remedy),
-                                  probe_evidence(self, check), path_ends(self, check.status)});
-}
-
-diagnose::Finding lowered_mtu_finding(const std::string& self, const PathStatus& path) {
-  const std::vector<std::string> ends = path_ends(self, path);
-  const std::string size = std::to_string(path.lowered_underlay_mtu);
-  return diagnose::warning_finding(
-      "mtu-black-hole",
-      {"Large packets between " + ends[0] + " and " + ends[1] +
-           " are dropped without an ICMP error, so Shoal has lowered the MTU of their overlays.",
-       "Give the hosts' interfaces the MTU that the network between them carries (`ip link set dev "
-       "INTERFACE mtu " +
-           size + "`), or raise that network's MTU.",
-       {"The interface of " + self + " has the MTU " + std::to_string(path.interface_mtu) +
-            ", but the largest echo request that " + path.hostname + " answered had " + size +
-            " bytes.",
-        "Network " + path.network + " now has the MTU " + std::to_string(path.mtu) + " on " + self +
-            "."},
-       ends});
-}
-
 void fill_check(const std::string& self, const worker::PathCheck& check, const Clock& clock,
                 agent::PathCheck& out) {
   fill_path(check.status, clock, *out.mutable_path());
@@ -90,11 +41,7 @@ void fill_check(const std::string& self, const worker::PathCheck& check, const C
   fill(ProbeKind::kSmall, out.mutable_small());
   fill(ProbeKind::kFull, out.mutable_full_size());
   fill(ProbeKind::kTcp, out.mutable_tcp());
-  if (is_faulty(check.status.state)) {
-    *out.mutable_finding() = fault_finding(self, check);
-  } else if (check.status.lowered_by_black_hole) {
-    *out.mutable_finding() = lowered_mtu_finding(self, check.status);
-  }
+  if (auto finding = judge_path(self, check)) *out.mutable_finding() = std::move(*finding);
 }
 
 agent::ListPathsResponse list_paths(const AgentContext& node) {

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 
+#include "diagnose/verdict/trace/path_hops.h"
 #include "vxlan/crypt/node_tunnel.h"
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/xfrm.h"
@@ -35,7 +36,7 @@ std::string traffic_text(const SamplePacket& packet) {
   return port ? out + " port " + port_text(*port, packet.protocol == IPPROTO_UDP) : out;
 }
 
-diagnose::Hop judge_esp(const TraceSubject& subject, const vxlan::NamespaceFd& host,
+diagnose::Hop trace_esp(const TraceSubject& subject, const vxlan::NamespaceFd& host,
                         const Ip& vtep) {
   Result<vxlan::EspSocket> socket = vxlan::EspSocket::open(host);
   const Result<vxlan::EspSeen> seen = socket ? socket->list() : socket.error();
@@ -46,22 +47,8 @@ diagnose::Hop judge_esp(const TraceSubject& subject, const vxlan::NamespaceFd& h
     sends = sends || id.destination == vtep;
     receives = receives || state.source == vtep;
   }
-  const std::string peer = subject.node_at(vtep);
-  if (!seen->policies.contains({vtep.family(), vxlan::EspDirection::kOut})) {
-    return subject.damaged("encryption", subject.hostname + " has no IPsec policy for its overlays",
-                           "Shoal's outbound policy is missing or was changed");
-  }
-  if (sends && receives) {
-    return diagnose::passed_hop("encryption", "ESP has keys to and from " + peer);
-  }
-  return diagnose::failed_hop(
-      "encryption",
-      diagnose::error_finding(
-          "path-broken", {subject.hostname + " has no ESP keys for " + peer,
-                          "the nodes agree on keys over 7947/udp: run `shoal doctor` to test it",
-                          {std::string("the kernel has no ESP state for packets ") +
-                           (sends ? "from " : "to ") + vtep.str()},
-                          {subject.hostname, peer}}));
+  const bool has_policy = seen->policies.contains({vtep.family(), vxlan::EspDirection::kOut});
+  return judge_esp(subject, vtep, {has_policy, sends, receives});
 }
 
 // Returns the packet that carries an overlay's frame, without addresses.
@@ -141,54 +128,12 @@ Result<NamespaceView*> PathWalk::overlay_of(const TracedEndpoint& endpoint) {
   return &overlays_.emplace(endpoint.network, std::move(view)).first->second;
 }
 
-diagnose::Hop PathWalk::no_route(const Ip& destination, const Error& error) {
-  for (const TracedEndpoint& endpoint : subject_.endpoints) {
-    const vxlan::Link* link = vxlan::find_interface(inside_.state, endpoint.id);
-    const auto covers = [&](const Prefix& own) { return own.network().contains(destination); };
-    if (std::ranges::none_of(endpoint.addresses, covers) || (link != nullptr && link->up)) continue;
-    return subject_.damaged("route",
-                            "the interface of " + subject_.quoted() + " on network " +
-                                quote_input(endpoint.network_name) + " is down or missing",
-                            error.message);
-  }
-  const std::string show = std::string("ip ") + (destination.is_v4() ? "" : "-6 ") + "route";
-  diagnose::FindingText text{subject_.quoted() + " has no route to " + destination.str(),
-                             "on " + subject_.hostname + ", check its routes and rules with `" +
-                                 subject_.command_prefix + show + " show table all`",
-                             {error.message},
-                             {subject_.hostname}};
-  const auto has_family = [&](const TracedEndpoint& endpoint) {
-    return std::ranges::any_of(endpoint.addresses, [&](const Prefix& own) {
-      return own.ip.family() == destination.family();
-    });
-  };
-  const auto leads_there = [&](const TracedEndpoint& endpoint) {
-    return !endpoint.internal || std::ranges::any_of(endpoint.addresses, [&](const Prefix& own) {
-      return own.network().contains(destination);
-    });
-  };
-  if (subject_.command_prefix.empty()) {
-    text.summary += ", because its host " + subject_.hostname + " has none";
-  } else if (subject_.endpoints.empty()) {
-    text.summary += ", because it is on no network";
-    text.remedy = "connect it to a network with `shoal network connect`";
-  } else if (std::ranges::none_of(subject_.endpoints, leads_there)) {
-    text.summary += ", because it is only on internal networks";
-    text.remedy = "connect it to a network that was created without --internal";
-  } else if (std::ranges::none_of(subject_.endpoints, has_family)) {
-    text.summary += ", because it has no address of that family";
-    text.remedy = destination.is_v4() ? "connect it to a network that has IPv4"
-                                      : "connect it to a network that was created with --ipv6";
-  }
-  return diagnose::failed_hop("route", diagnose::error_finding("no-route", std::move(text)));
-}
-
 std::optional<RouteAnswer> PathWalk::route(const RouteQuery& query, agent::DestinationTrace& out) {
   const Result<RouteAnswer> route = look_up_route(inside_.socket, query);
   const vxlan::Link* link = route ? inside_.state.find_index(route->link) : nullptr;
   if (link == nullptr) {
     *out.add_hops() = route ? diagnose::skipped_hop("route", "the interfaces have just changed")
-                            : no_route(query.destination, route.error());
+                            : no_route(subject_, inside_.state, query.destination, route.error());
     return std::nullopt;
   }
   const TracedEndpoint* endpoint = endpoint_of(*link);
@@ -209,7 +154,7 @@ std::optional<RouteAnswer> PathWalk::route(const RouteQuery& query, agent::Desti
     const bool on_subnet = subject_.owner_of(own.network, query.destination) != nullptr;
     if (!on_subnet || route->local || !route->gateway || endpoint == nullptr) continue;
     if (endpoint->network == own.network) continue;
-    *out.add_hops() = no_route(query.destination, not_found(detail));
+    *out.add_hops() = no_route(subject_, inside_.state, query.destination, not_found(detail));
     return std::nullopt;
   }
   *out.add_hops() = diagnose::passed_hop("route", detail);
@@ -311,16 +256,8 @@ bool PathWalk::own_neighbor_entry(const RouteAnswer& route, const Ip& address, c
       look_up_neighbor(inside_.socket, route.link, address);
   const vxlan::Link* link = inside_.state.find_index(route.link);
   if (!cached || !cached->mac || *cached->mac == mac || link == nullptr) return true;
-  diagnose::FindingText text{
-      subject_.quoted() + " has a wrong neighbor entry for " + address.str(),
-      "on " + subject_.hostname + ", run `" + subject_.command_prefix + "ip neigh del " +
-          address.str() + " dev " + shell_word(link->name) + "`",
-      {std::string(cached->permanent ? "its permanent" : "its cached") + " entry has " +
-       cached->mac->str() + ", but the address is at " + mac.str()},
-      {subject_.hostname}};
   return append_hop(
-      out, diagnose::failed_hop("neighbor",
-                                diagnose::error_finding("kernel-state-wrong", std::move(text))));
+      out, wrong_neighbor(subject_, link->name, address, mac, *cached->mac, cached->permanent));
 }
 
 void PathWalk::beyond_interface(const RouteAnswer& route, const SamplePacket& packet,
@@ -358,7 +295,7 @@ void PathWalk::through_underlay(const TracedEndpoint& endpoint, const OverlayHop
   const std::string port = packet.port ? port_text(*packet.port, true) : "ESP";
   out.set_vtep(vtep.str());
   out.set_underlay_port(packet.port.value_or(0));
-  if (endpoint.encryption == "esp") *out.add_hops() = judge_esp(subject_, host_.space, vtep);
+  if (endpoint.encryption == "esp") *out.add_hops() = trace_esp(subject_, host_.space, vtep);
   if (endpoint.encryption == "tunnel") {
     *out.add_hops() = diagnose::passed_hop(
         "encryption", "shoald holds tunnel0, and encrypts its frames for " + peer + " on " + port);
@@ -369,14 +306,7 @@ void PathWalk::through_underlay(const TracedEndpoint& endpoint, const OverlayHop
   }
   const Result<RouteAnswer> route = look_up_route(host_.socket, query);
   if (!route) {
-    *out.add_hops() = diagnose::failed_hop(
-        "underlay route",
-        diagnose::error_finding(
-            "no-route", {subject_.hostname + " has no route to " + peer + " at " + vtep.str(),
-                         "on " + subject_.hostname + ", check the routes with `ip route get " +
-                             vtep.str() + "`",
-                         {route.error().message},
-                         {subject_.hostname, peer}}));
+    *out.add_hops() = no_underlay_route(subject_, vtep, route.error());
     return;
   }
   const vxlan::Link* uplink = host_.state.find_index(route->link);
@@ -403,15 +333,7 @@ void PathWalk::across_bridge(const TracedEndpoint& endpoint, const AddressOwner&
     return link != nullptr && link->port && link->port->isolated;
   };
   if (isolated(from) && isolated(to)) {
-    diagnose::FindingText text{"network " + quote_input(endpoint.network_name) + " on " +
-                                   subject_.hostname +
-                                   " does not let its endpoints reach each other",
-                               "put both ends on a network that was created without "
-                               "com.docker.network.bridge.enable_icc=false",
-                               {"the bridge ports " + from + " and " + to + " are isolated"},
-                               {subject_.hostname}};
-    *out.Add() =
-        diagnose::failed_hop("icc", diagnose::error_finding("icc-disabled", std::move(text)));
+    *out.Add() = isolated_ports(subject_, endpoint, from, to);
     return;
   }
   Checks checks;
@@ -447,31 +369,12 @@ void PathWalk::through_host(const TracedEndpoint& endpoint, const RouteAnswer& r
       v4 ? "ipv4/conf/" + bridge->name + "/forwarding" : "ipv6/conf/all/forwarding";
   if (!is_sysctl_set(key).value_or(true)) {
     const bool everywhere = !v4 || !is_sysctl_set("ipv4/ip_forward").value_or(true);
-    const std::string setting = !everywhere ? shell_word("net/" + key)
-                                : v4        ? "net.ipv4.ip_forward"
-                                            : "net.ipv6.conf.all.forwarding";
-    append_hop(out,
-               diagnose::failed_hop(
-                   "forwarding",
-                   diagnose::error_finding(
-                       "forwarding-disabled",
-                       {subject_.hostname + " does not forward the packets of " + subject_.quoted(),
-                        "on " + subject_.hostname + ", run `sysctl -w " + setting + "=1`",
-                        {setting + " is 0"},
-                        {subject_.hostname}})));
+    append_hop(out, forwarding_disabled(subject_, key, v4, everywhere));
     return;
   }
   const auto onward = look_up_route(host_.socket, {destination, packet.source, bridge->index});
   if (!onward) {
-    append_hop(out,
-               diagnose::failed_hop(
-                   "forwarding",
-                   diagnose::error_finding(
-                       "no-route", {subject_.hostname + " has no route to " + destination.str(),
-                                    "check the address, and the routes of " + subject_.hostname +
-                                        " with `ip route get " + destination.str() + "`",
-                                    {onward.error().message},
-                                    {subject_.hostname}})));
+    append_hop(out, no_onward_route(subject_, destination, onward.error()));
     return;
   }
   const vxlan::Link* uplink = host_.state.find_index(onward->link);

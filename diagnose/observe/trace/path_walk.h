@@ -57,7 +57,6 @@ class PathWalk {
   using Checks = std::vector<FirewallCheck>;
 
   Result<NamespaceView*> overlay_of(const TracedEndpoint& endpoint);
-  diagnose::Hop no_route(const Ip& destination, const Error& error);
   bool own_neighbor_entry(const RouteAnswer& route, const Ip& address, const Mac& mac,
                           HopList& out);
   void through_overlay(const TracedEndpoint& endpoint, const RouteAnswer& route,

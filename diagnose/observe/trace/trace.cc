@@ -1,12 +1,13 @@
 #include "diagnose/observe/trace/trace.h"
 
 #include <algorithm>
-#include <set>
 #include <thread>
 
 #include "diagnose/observe/trace/listeners.h"
 #include "diagnose/observe/trace/path_walk.h"
 #include "diagnose/observe/trace/probes.h"
+#include "diagnose/verdict/trace/listener_verdict.h"
+#include "diagnose/verdict/trace/path_hops.h"
 #include "vxlan/filter/elements.h"
 #include "vxlan/netlink/dump.h"
 
@@ -15,13 +16,11 @@ namespace {
 
 using agent::DestinationTrace;
 using diagnose::Hop;
-using VipBackends = std::map<Ip, std::vector<Ip>>;
 
 constexpr uint32_t kSmallPingSize = 84;
 // Loopback has an MTU beyond the largest IPv4 packet.
 constexpr uint32_t kLargestPingSize = 65000;
 constexpr int kMaxReturnedListeners = 64;
-constexpr int kMaxReturnedBackends = 1024;
 constexpr uint32_t kMaxSampleMs = 2000;
 
 bool has_failed(const HopList& hops) {
@@ -42,46 +41,6 @@ Result<VipBackends> read_vips(const vxlan::NamespaceFd& space) {
     Result<VipBackends> vips = vxlan::parse_vips(elements);
     if (vips || attempts_left == 0) return vips;
   }
-}
-
-// Returns false if the address is no VIP.
-bool trace_vip(const TraceSubject& subject, const Result<VipBackends>& vips, const Ip& address,
-               DestinationTrace& out) {
-  const auto service = subject.services.find(address);
-  const bool expected = service != subject.services.end();
-  const std::string name =
-      expected ? "service " + quote_input(service->second) : "the VIP " + address.str();
-  if (!vips || !vips->contains(address)) {
-    if (!expected) return false;
-    *out.add_hops() =
-        !vips ? diagnose::skipped_hop("vip", vips.error().message)
-              : subject.damaged("vip", subject.quoted() + " has no load-balancing rule for " + name,
-                                "its table inet shoal-vip has no entry for " + address.str());
-    return true;
-  }
-  out.set_vip(true);
-  const std::vector<Ip>& listed = vips->at(address);
-  const std::set<Ip> backends(listed.begin(), listed.end());
-  for (const Ip& backend : backends) {
-    if (out.backends_size() < kMaxReturnedBackends) out.add_backends(backend.str());
-  }
-  if (!backends.empty()) {
-    *out.add_hops() = diagnose::passed_hop(
-        "vip",
-        address.str() + (backends.size() == 1
-                             ? " forwards to " + out.backends(0)
-                             : " balances over " + std::to_string(backends.size()) + " tasks"));
-    return true;
-  }
-  *out.add_hops() = diagnose::failed_hop(
-      "vip", diagnose::error_finding(
-                 "no-healthy-task",
-                 {name + " has no healthy task that " + subject.hostname + " can use",
-                  "see why with `shoal service ps" +
-                      (expected ? " " + shell_word(service->second) : "") + "`",
-                  {"the VIP " + address.str() + " has no backend in " + subject.quoted()},
-                  {subject.hostname}}));
-  return true;
 }
 
 void trace_destination(const TraceSubject& subject, const NamespaceView& inside, PathWalk& walk,
@@ -112,14 +71,7 @@ void explain_silent_neighbor(const TraceSubject& subject, NamespaceView& inside,
   if (!cached || cached->mac) return;
   // A known endpoint that does not answer has a fault of its own, which its trace shows.
   if (subject.owner_of(NetworkId(trace.network_id()), *next_hop) != nullptr) return;
-  diagnose::FindingText text{
-      (is_gateway ? "the gateway " : "the address ") + next_hop->str() + " does not answer " +
-          subject.quoted() + " on its link " + link->name,
-      "check that a running machine or container on that link has the address",
-      {std::string(next_hop->is_v4() ? "ARP" : "neighbor discovery") + " got no reply"},
-      {subject.hostname}};
-  *trace.add_hops() =
-      diagnose::failed_hop("neighbor", diagnose::error_finding("unknown-address", std::move(text)));
+  *trace.add_hops() = silent_neighbor(subject, link->name, *next_hop, is_gateway);
 }
 
 Result<agent::ReceiveCounters> counters_of(const vxlan::NamespaceFd& space) {
@@ -154,29 +106,6 @@ void sign_hops(const TraceSubject& subject, HopList& hops) {
   }
 }
 
-// Returns the link that holds the address.
-std::optional<vxlan::Link> trace_interface(const TraceSubject& subject, NamespaceView& inside,
-                                           const Ip& address, HopList& out) {
-  const Result<vxlan::Link> link = vxlan::find_link_with_address(inside.socket, address);
-  if (link && link->running) {
-    *out.Add() = diagnose::passed_hop("interface", link->name + " is up with " + address.str() +
-                                                       ", MTU " + std::to_string(link->mtu));
-    return *link;
-  }
-  if (link) {
-    *out.Add() = subject.damaged(
-        "interface", "the interface " + link->name + " of " + subject.quoted() + " is down",
-        link->name + (link->up ? " has no carrier" : " is administratively down"));
-  } else if (link.error().code == ErrorClass::kNotFound) {
-    *out.Add() = subject.damaged("interface",
-                                 subject.quoted() + " does not have the address " + address.str(),
-                                 "no interface in its network namespace has the address");
-  } else {
-    *out.Add() = diagnose::skipped_hop("interface", link.error().message);
-  }
-  return std::nullopt;
-}
-
 // Runs inside the target's namespace.
 void trace_listeners(const TraceSubject& subject, const HostPort& destination, bool udp,
                      agent::TraceTargetResponse& out) {
@@ -204,11 +133,7 @@ void trace_echo_sysctl(const TraceSubject& subject, const HostPort& destination,
       destination.ip.is_v4() ? "ipv4/icmp_echo_ignore_all" : "ipv6/icmp/echo_ignore_all";
   out.set_ignores_ping(is_sysctl_set(key).value_or(false));
   if (!out.ignores_ping() || destination.port != 0) return;
-  *out.add_hops() = diagnose::failed_hop(
-      "listener", diagnose::error_finding("nothing-listening",
-                                          {subject.quoted() + " is configured to ignore ping",
-                                           "name a TCP port in the destination to test the path",
-                                           {"the sysctl net/" + key + " is 1"}}));
+  *out.add_hops() = ping_ignored(subject, key);
 }
 
 }  // namespace
@@ -223,24 +148,6 @@ Result<HostPort> parse_flow(const agent::TraceFlow& flow) {
                             ": expected 1 to 65535");
   }
   return HostPort{address, static_cast<uint16_t>(flow.port())};
-}
-
-void overrule_by_probes(DestinationTrace& trace) {
-  const bool pinged = trace.ping().outcome() == agent::ProbeResult::ANSWERED;
-  const bool connected = trace.connect().outcome() == agent::ProbeResult::ANSWERED;
-  for (Hop& hop : *trace.mutable_hops()) {
-    // A rule can drop one port and admit ping. The underlay's ports carry both alike.
-    const bool per_flow =
-        hop.name().ends_with("firewall") && hop.finding().code() != "port-blocked";
-    const bool answered = connected || (pinged && (!per_flow || trace.flow().port() == 0));
-    if (!answered || hop.result() == Hop::PASSED) continue;
-    if (hop.result() == Hop::FAILED) {
-      hop = diagnose::skipped_hop(hop.name(),
-                                  "the probe passed, although it seemed that " + hop.detail());
-    } else if (per_flow) {
-      hop = diagnose::passed_hop(hop.name(), "the rules admitted the probe");
-    }
-  }
 }
 
 Status trace_destinations(const TraceSubject& subject, vxlan::NamespaceFd space,
@@ -305,7 +212,9 @@ Result<agent::TraceTargetResponse> trace_target(const TraceSubject& subject,
   HopList& hops = *out.mutable_hops();
   HopList ping_firewall;
   DestinationTrace back;
-  const auto link = trace_interface(subject, inside, destination.ip, hops);
+  const Result<vxlan::Link> found = vxlan::find_link_with_address(inside.socket, destination.ip);
+  *hops.Add() = judge_interface(subject, found, destination.ip);
+  const vxlan::Link* link = found && found->running ? &*found : nullptr;
   const TracedEndpoint* endpoint = link ? walk.endpoint_of(*link) : nullptr;
   const bool attached = link && (endpoint == nullptr || walk.bridge_port(*endpoint, hops));
   vxlan::SamplePacket packet = first_packet(source, destination, request.flow().udp());

@@ -23,8 +23,4 @@ Result<agent::TraceTargetResponse> trace_target(const TraceSubject& subject,
                                                 vxlan::NamespaceFd space,
                                                 const agent::TraceTargetRequest& request);
 
-// The rules and tables are only a model of what the kernel does, and shoald may have repaired them
-// since they were read. An answered probe therefore overrules a failed hop. No IO.
-void overrule_by_probes(agent::DestinationTrace& trace);
-
 }  // namespace shoal::worker

@@ -6,7 +6,9 @@
 #include <set>
 
 #include "base/codec/shell_word.h"
+#include "diagnose/verdict/host/clock_diagnosis.h"
 #include "model/ipam/subnet_index.h"
+#include "model/security/x509.h"
 
 namespace shoal::node::host_check {
 namespace {
@@ -30,6 +32,10 @@ constexpr WallTime kLatestPlausible{int64_t{4'102'444'800} * 1'000'000'000};  //
 // These bound the size of the answer.
 constexpr size_t kMaxRouteFindings = 16;
 constexpr size_t kMaxRouteLines = 8;
+constexpr size_t kMaxReportedNames = 8;
+constexpr size_t kMaxReportedOwners = 5;
+// A CA rotation must reach every node before the root expires.
+constexpr Duration kRootNotice = std::chrono::hours(24 * 30);
 
 bool is_one_of(const std::string& code, std::initializer_list<std::string_view> codes) {
   return std::ranges::find(codes, code) != codes.end();
@@ -41,6 +47,16 @@ std::string size_text(uint64_t bytes) {
 }
 
 std::string second_text(WallTime time) { return to_rfc3339(time).substr(0, 19) + "Z"; }
+
+std::string describe_ambiguity(const std::string& name, const Ambiguity& found) {
+  std::vector<std::string> owners;
+  for (const auto& [owner, unique_name] : found.owners) {
+    if (owners.size() == kMaxReportedOwners) break;
+    owners.push_back(std::string(unique_name).append(" (").append(owner).append(")"));
+  }
+  if (owners.size() < found.owners.size()) owners.emplace_back("others");
+  return "For " + found.workload + ", the name " + name + " matches " + and_list(owners) + ".";
+}
 
 std::optional<diagnose::Finding> judge_disk(const std::string& host, const DiskFacts& disk) {
   const std::string subject = "The file system of " + disk.purpose + " on " + host;
@@ -417,6 +433,42 @@ Outcome judge_upstreams(const std::string& host, const std::vector<UpstreamFacts
   const bool harmless = only_unrouted && (alive > 0 || !has_default_route);
   const auto make = harmless ? note_finding : alive == 0 ? error_finding : warning_finding;
   out.findings.push_back(make("dns-upstream-dead", std::move(text)));
+  return out;
+}
+
+Outcome judge_names(const std::map<std::string, Ambiguity>& ambiguous) {
+  if (ambiguous.empty()) return {"no ambiguous names", {}};
+  FindingText text;
+  std::vector<std::string> names;
+  for (const auto& [name, found] : ambiguous) {
+    if (names.size() == kMaxReportedNames) break;
+    names.push_back(name);
+    text.evidence.push_back(describe_ambiguity(name, found));
+  }
+  if (names.size() < ambiguous.size()) names.emplace_back("others");
+  text.summary = (ambiguous.size() == 1 ? "The DNS name " + names.front() + " is"
+                                        : "The DNS names " + and_list(names) + " are") +
+                 " ambiguous, so clients may reach the wrong service.";
+  text.remedy =
+      "Make those clients use the full name of the service or container. To end the ambiguity, "
+      "keep only one of the matches on the clients' networks, or give them different aliases.";
+  return {"ambiguous: " + and_list(names), {warning_finding("ambiguous-name", std::move(text))}};
+}
+
+Outcome judge_certificate(const std::string& host, const std::string& certificate,
+                          const std::string& roots, WallTime now) {
+  const auto info = manager::read_certificate(certificate);
+  if (!info) return incomplete(host, "certificate", info.error().message);
+  Outcome out = judge_renewal(host, info->issued_at, info->not_after, now);
+  if (const auto expired = diagnose_own_dates(certificate, roots, now)) {
+    out.findings = {finding_of_warning(host, *expired)};
+  } else if (!manager::check_dates(roots, "", now + kRootNotice)) {
+    out.findings.push_back(warning_finding(
+        "certificate-expiring",
+        {"The root CA certificate that " + host + " trusts expires within 30 days.",
+         "Run `shoal ca --rotate` on a manager.",
+         {"It is no longer valid at " + manager::date_text(now + kRootNotice) + "."}}));
+  }
   return out;
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -67,6 +68,8 @@ Outcome judge_disks(const std::string& host, const std::vector<DiskFacts>& disks
 Outcome judge_clock(const std::string& host, WallTime now, bool synchronized);
 // This only reports an overdue renewal. diagnose_own_dates() reports an expired certificate.
 Outcome judge_renewal(const std::string& host, WallTime issued, WallTime expires, WallTime now);
+Outcome judge_certificate(const std::string& host, const std::string& certificate,
+                          const std::string& roots, WallTime now);
 
 struct HeldPort {
   std::string port;    // such as "7946/udp"
@@ -111,5 +114,12 @@ struct UpstreamFacts {
 // `source` names where the upstreams are configured.
 Outcome judge_upstreams(const std::string& host, const std::vector<UpstreamFacts>& upstreams,
                         const std::string& source, bool has_default_route);
+
+// A DNS name that leads `workload` to one of several projects or services.
+struct Ambiguity {
+  std::string workload;
+  std::map<std::string, std::string> owners;  // Each maps to a name that only this owner has.
+};
+Outcome judge_names(const std::map<std::string, Ambiguity>& ambiguous);
 
 }  // namespace shoal::node::host_check

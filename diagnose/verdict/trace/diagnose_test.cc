@@ -3,10 +3,10 @@
 
 #include <cerrno>
 
-#include "diagnose/observe/trace/listeners.h"
-#include "diagnose/observe/trace/trace.h"
+#include "diagnose/verdict/trace/listener_verdict.h"
 #include "diagnose/verdict/trace/name_verdict.h"
 #include "diagnose/verdict/trace/overlay_hops.h"
+#include "diagnose/verdict/trace/path_hops.h"
 
 namespace shoal::worker {
 namespace {

@@ -1,0 +1,26 @@
+// Words the findings about another firewall that drops Shoal's traffic on this host. No IO.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "diagnose/verdict/host/verdicts.h"
+#include "vxlan/filter/foreign_advice.h"
+
+namespace shoal::node::host_check {
+
+struct DroppedPort {
+  std::string port;  // such as "7946/udp"
+  vxlan::SamplePacket packet;
+  vxlan::FirewallDrop drop;
+};
+
+// `remedy_for_all` opens all ports at once. If it is empty, the drops' own remedies are used.
+diagnose::Finding judge_dropped_ports(const std::string& host, bool member,
+                                      const std::vector<DroppedPort>& dropped,
+                                      std::string remedy_for_all);
+// `planned` says that the host has no network yet.
+diagnose::Finding judge_dropped_forwarding(const std::string& host, bool planned,
+                                           const HealthWarning& warning);
+
+}  // namespace shoal::node::host_check

@@ -1,0 +1,69 @@
+#include "diagnose/verdict/host/path_verdict.h"
+
+#include <cctype>
+
+#include "worker/overlay/paths/path_warnings.h"
+
+namespace shoal::node {
+namespace {
+
+using worker::PathStatus;
+using worker::ProbeKind;
+
+std::vector<std::string> probe_evidence(const std::string& self, const worker::PathCheck& check) {
+  const PathStatus& path = check.status;
+  std::vector<std::string> out{self + " probed " + path.hostname + " (" + path.address.str() +
+                               ") through network " + path.network + ": " + path.detail + "."};
+  const auto add = [&](ProbeKind kind, const std::string& what) {
+    const worker::ProbeCount& count = check.counts.of(kind);
+    if (count.sent == 0) return;
+    out.push_back(std::to_string(count.answered) + " of " + std::to_string(count.sent) + " " +
+                  what + " were answered.");
+  };
+  add(ProbeKind::kSmall, "small probes");
+  add(ProbeKind::kFull, "probes of " + std::to_string(path.mtu) + " bytes");
+  add(ProbeKind::kTcp, "TCP probes");
+  return out;
+}
+
+// A health warning is made of clauses, and a finding of sentences. No clause begins with a name.
+std::string sentence_of(std::string clause) {
+  clause[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(clause[0])));
+  return clause + ".";
+}
+
+diagnose::Finding fault_finding(const std::string& self, const worker::PathCheck& check) {
+  HealthWarning warning = worker::path_warning(self, check.status);
+  return diagnose::error_finding(std::move(warning.code),
+                                 {sentence_of(warning.cause), sentence_of(warning.remedy),
+                                  probe_evidence(self, check), path_ends(self, check.status)});
+}
+
+diagnose::Finding lowered_mtu_finding(const std::string& self, const PathStatus& path) {
+  const std::vector<std::string> ends = path_ends(self, path);
+  const std::string size = std::to_string(path.lowered_underlay_mtu);
+  return diagnose::warning_finding(
+      "mtu-black-hole",
+      {"Large packets between " + ends[0] + " and " + ends[1] +
+           " are dropped without an ICMP error, so Shoal has lowered the MTU of their overlays.",
+       "Give the hosts' interfaces the MTU that the network between them carries (`ip link set dev "
+       "INTERFACE mtu " +
+           size + "`), or raise that network's MTU.",
+       {"The interface of " + self + " has the MTU " + std::to_string(path.interface_mtu) +
+            ", but the largest echo request that " + path.hostname + " answered had " + size +
+            " bytes.",
+        "Network " + path.network + " now has the MTU " + std::to_string(path.mtu) + " on " + self +
+            "."},
+       ends});
+}
+
+}  // namespace
+
+std::optional<diagnose::Finding> judge_path(const std::string& self,
+                                            const worker::PathCheck& check) {
+  if (is_faulty(check.status.state)) return fault_finding(self, check);
+  if (check.status.lowered_by_black_hole) return lowered_mtu_finding(self, check.status);
+  return std::nullopt;
+}
+
+}  // namespace shoal::node
