@@ -9,7 +9,7 @@ shoal_library(diagnose_bugreport SHELL FOLDERS bugreport ALONE ${vocabulary}
 add_dependencies(diagnose_bugreport bugreport_vocabulary)
 
 shoal_library(diagnose_core PURE SOURCES verdict/host/kernel_limits.cc DEPS base_types)
-shoal_library(diagnose_observe SHELL FOLDERS observe DEPS api_backend diagnose node)
+shoal_library(diagnose_observe SHELL FOLDERS observe DEPS diagnose)
 shoal_library(diagnose SHELL FOLDERS . DEPS api_backend diagnose_core)
 
 shoal_test(diagnose_test FOLDERS . DEPS diagnose_bugreport diagnose_observe)

@@ -113,12 +113,38 @@ class Planted(unittest.TestCase):
                               ("raft/a.h", "model/objects.h"),
                               ("manager/a.h", "api/view/node_view.h"),
                               ("api/a.h", "node/node.h"),
+                              ("api/backend/a.h", "diagnose/routes.h"),
+                              ("worker/a.h", "diagnose/verdict/trace/subject.h"),
+                              ("vxlan/a.h", "diagnose/observe/host.h"),
+                              ("diagnose/observe/a.h", "node/paths.h"),
+                              ("diagnose/observe/a.h", "diagnose/why/walk.h"),
+                              ("diagnose/verdict/a.h", "diagnose/observe/host.h"),
+                              ("diagnose/verdict/a.h", "base/runtime/files.h"),
+                              ("diagnose/verdict/a.h", "vxlan/netlink/socket.h"),
+                              ("diagnose/why/a.h", "diagnose/observe/agent.h"),
+                              ("diagnose/doctor/a.h", "worker/overlay/worker.h"),
+                              ("diagnose/bugreport/a.h", "api/backend/backend.h"),
+                              ("cli/a.h", "diagnose/observe/host.h"),
                               ("api/view/a.h", "api/backend/backend.h"),
                               ("api/docker/a.h", "api/view/released_shapes.h"),
                               ("cli/a.h", "api/backend/backend.h")):
             with self.subTest(path=path, include=include):
                 self.plant(path, f'#pragma once\n\n#include "{include}"\n')
                 self.assertIn(f'{path}:3: may not include "{include}"',
+                              "\n".join(map(str, check.violations(self.root))))
+
+    def test_diagnosis_keeps_reading_and_judging_apart(self):
+        self.plant("diagnose/README.md", README)
+        self.plant("diagnose/verdict/a.h", '#pragma once\n\n#include "proto/finding.pb.h"\n')
+        self.assertEqual(check.violations(self.root), [])
+        for folder, code in (("verdict", "#include <netinet/in.h>"),
+                             ("verdict", "#include <fstream>"),
+                             ("verdict", "auto t = std::chrono::steady_clock::now();"),
+                             ("overview", "#include <unistd.h>"),
+                             ("observe", "auto f = error_finding(code, text);")):
+            with self.subTest(folder=folder, code=code):
+                self.plant(f"diagnose/{folder}/a.h", f"#pragma once\n\n{code}\n")
+                self.assertIn(f"diagnose/{folder}/a.h:3: may not use",
                               "\n".join(map(str, check.violations(self.root))))
 
     def test_pure_files(self):

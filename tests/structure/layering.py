@@ -3,24 +3,30 @@ import re
 
 from tree import Violation
 
+GATHERERS = r"diagnose/(doctor/|why/|overview/|routes\.h)"
+# The headers that diagnose/verdict may include. They hold values and functions without I/O.
+VERDICT_INPUTS = (r"base/(types|codec)/|model/|diagnose/verdict/|proto/(findings|\w+\.pb)\.h"
+                  r"|vxlan/(model/|plan/|filter/foreign_advice\.h)|worker/dns/codec/"
+                  r"|worker/overlay/paths/path_(checker|status|warnings)\.h")
+
 # (files, what they may not include, why)
 FORBIDDEN = [
     (r"base/", r"(?!base/)",
      "base is below everything: what it included would become everyone's dependency"),
     (r"base/types/", r"base/(?!types/)", "types are the bottom: what all include stays free"),
-    (r"raft/", r"(gossip|vxlan|model|manager|worker|api|node|cli)/",
+    (r"raft/", r"(gossip|vxlan|model|manager|worker|api|diagnose|node|cli)/",
      "raft is a library of its own: it replicates bytes and knows nothing of networks"),
-    (r"gossip/", r"(raft|vxlan|model|manager|worker|api|node|cli)/",
+    (r"gossip/", r"(raft|vxlan|model|manager|worker|api|diagnose|node|cli)/",
      "gossip is a library of its own: it spreads entries and knows nothing of networks"),
-    (r"vxlan/", r"(raft|gossip|model|manager|worker|api|node|cli)/",
+    (r"vxlan/", r"(raft|gossip|model|manager|worker|api|diagnose|node|cli)/",
      "vxlan makes the kernel be what it is told: who tells it is not its business"),
     (r"manager/", r"vxlan/(netlink|filter)/",
      "a manager decides and never touches a kernel: it may run where no network is"),
     (r"model/", r"(?!(base|proto|model)/)",
      "the manager, the worker and the API share the model, so it depends on none of them"),
-    (r"manager/", r"(worker|api|node|cli)/",
+    (r"manager/", r"(worker|api|diagnose|node|cli)/",
      "manager and worker meet in the dispatch contract only"),
-    (r"worker/", r"(raft|manager|api|node|cli)/",
+    (r"worker/", r"(raft|manager|api|diagnose|node|cli)/",
      "a worker runs without managers; what both need belongs in model/"),
     (r"worker/(?!host/)", r"model/ipam/",
      "managers allocate overlay addresses; only worker/host allocates local ones"),
@@ -28,7 +34,8 @@ FORBIDDEN = [
      "the drivers share worker/kernel, so it may not depend on one of them"),
     (r"worker/sandbox/(?!.*_test\.cc$)", r"worker/(host|service|session|overlay/(?!reconcile/))",
      "one attach state machine serves all drivers, so it knows them only as NetworkDriver"),
-    (r"api/", r"(node|cli)/", "a request moves downwards and never climbs back through node/"),
+    (r"api/", r"(diagnose|node|cli)/",
+     "a request moves downwards and never climbs back through node/ or diagnose/"),
     (r"api/view/", r"(?!(base|proto|model|api/view)/)",
      "the command line links the views, so they may not depend on the daemon"),
     (r"api/(?!view/)", r"api/view/released_shapes\.h",
@@ -44,12 +51,20 @@ FORBIDDEN = [
      "the daemon and the command line share this server, so it depends on neither"),
     (r"api/(metrics|web)/", r"(?!(base|proto|api/(backend|view|http|metrics|web))/)",
      "a front door only translates: the backend decides, so that no two doors can disagree"),
-    (r"api/diagnose/", r"(?!(base|proto|model|api/(backend|view|diagnose))/)",
+    (r"diagnose/", r"(node|cli)/", "node/ wires the diagnosis, and hands it what it may read"),
+    (r"diagnose/observe/", r"diagnose/(?!observe/|verdict/(host|trace)/)",
+     "an observer reads one host, and knows nothing of who asks"),
+    (r"diagnose/verdict/", rf"(?!{VERDICT_INPUTS})",
+     "a verdict does no I/O: take what you need as an observation"),
+    (GATHERERS, r"(?!(base|proto|model|api/(backend|view)|diagnose(?!/(observe|bugreport)/))/)",
      "a diagnosis combines the answers of nodes, so it reaches this node only by calls too"),
+    (r"diagnose/bugreport/", r"(?!(base|proto|model|api/view|diagnose/bugreport)/)",
+     "the command line links the bug report, so it may not depend on the daemon"),
     (r"proto/", r"(?!(base|proto)/)", "every part may use the contracts, so they depend on none"),
-    (r"cli/", r"(raft|gossip|vxlan|manager|worker|node|api(?!/(view|http|web)/))/",
+    (r"cli/", r"(raft|gossip|vxlan|manager|worker|node|api(?!/(view|http|web)/))/"
+     r"|diagnose/(?!bugreport/)",
      "the command line prints the daemon's answers, and serves them as a page"),
-    (r"node/", r"cli/", "the daemon never needs its command line"),
+    (r"node/", r"cli/|diagnose/bugreport/", "the daemon never needs its command line"),
     (r"(?!tests/)(?!.*_test\.cc$)", r"tests/", "what ships does not depend on tests"),
 ]
 
@@ -73,6 +88,18 @@ IMPURE = [
 # Durations and calendars of <chrono> are values; its clocks are not.
 CLOCK = re.compile(r"\b(system|steady|high_resolution|utc|file)_clock\b|\bclock_gettime\b")
 
+# (files, what their code may not contain, why). Tests are exempt.
+SYSTEM_IO = (r"#\s*include <((sys|linux|asm|net|netinet|netlink|arpa|boost|grpc\w*|openssl)/.*"
+             r"|spdlog/.*|(unistd|fcntl|poll|netdb|ifaddrs|dirent|time|stdio)\.h"
+             r"|fstream|filesystem|iostream|cstdio|ctime)>")
+FORBIDDEN_CODE = [
+    (r"diagnose/verdict/", rf"{SYSTEM_IO}|{CLOCK.pattern}|#\s*include <(thread|future|random)>",
+     "a verdict does no I/O: take what you need as an observation"),
+    (GATHERERS, SYSTEM_IO, "a diagnosis reaches this host only by calls"),
+    (r"diagnose/observe/", r"\b((error|warning|note|make)_finding|failed_hop|damaged)\(",
+     "an observer only reads: diagnose/verdict words the findings"),
+]
+
 
 def check(tree):
     for path in tree.cpp():
@@ -83,6 +110,7 @@ def check(tree):
                         yield Violation(path, line, f'may not include "{target}"', why)
             if path in tree.pure and not path.endswith("_test.cc"):
                 yield from _check_pure(tree, path, line, target)
+        yield from _check_code(tree, path)
     for path in tree.pure:
         for line, text in enumerate(tree.lines(path), 1):
             # In quotes it is a word, and nothing is called.
@@ -91,6 +119,16 @@ def check(tree):
                 yield Violation(path, line, f"PURE, and may not read {clock[0]}",
                                 "time is an input: take an Instant")
     yield from _check_own_header(tree)
+
+
+def _check_code(tree, path):
+    for files, forbidden, why in FORBIDDEN_CODE:
+        if not re.match(files, path) or path.endswith("_test.cc"):
+            continue
+        for line, text in enumerate(tree.lines(path), 1):
+            found = re.search(forbidden, re.sub(r'"[^"]*"', '""', text).split("//")[0])
+            if found:
+                yield Violation(path, line, f"may not use {found[0]}", why)
 
 
 def _check_pure(tree, path, line, target):
