@@ -7,7 +7,7 @@
 
 #include "base/types/result.h"
 #include "cli/commands/container_commands.h"
-#include "cli/commands/container_values.h"
+#include "model/settings/container_values.h"
 #include "proto/containers.pb.h"
 
 namespace shoal::cli {

@@ -4,8 +4,8 @@
 #include <chrono>
 
 #include "base/runtime/duration.h"
-#include "cli/commands/access_flags.h"
-#include "cli/commands/container_values.h"
+#include "model/settings/access_flags.h"
+#include "model/settings/container_values.h"
 #include "model/settings/mount_flags.h"
 #include "model/settings/option_values.h"
 #include "model/spec/mount_rules.h"

@@ -7,8 +7,8 @@
 #include <filesystem>
 #include <fstream>
 
-#include "cli/commands/access_flags.h"
 #include "cli/commands/container_flags.h"
+#include "model/settings/access_flags.h"
 #include "model/spec/container_rules.h"
 
 namespace shoal::cli {

@@ -3,8 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "api/docker/containers/documents.h"
 #include "api/docker/containers/settings_documents.h"
+#include "api/view/container_documents.h"
 
 namespace shoal::api::docker {
 namespace {

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "api/docker/containers/create_input.h"
-#include "api/docker/containers/documents.h"
 #include "api/docker/containers/lookup.h"
+#include "api/view/container_documents.h"
 #include "api/view/container_settings.h"
 #include "api/view/container_view.h"
 #include "base/codec/option_text.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "api/docker/containers/documents.h"
+#include "api/view/container_documents.h"
 #include "api/view/image_view.h"
 #include "api/view/volume_view.h"
 

@@ -1,4 +1,4 @@
-#include "api/docker/containers/documents.h"
+#include "api/view/container_documents.h"
 
 #include <algorithm>
 #include <string>

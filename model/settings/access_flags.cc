@@ -1,4 +1,4 @@
-#include "cli/commands/access_flags.h"
+#include "model/settings/access_flags.h"
 
 #include <boost/json/serialize.hpp>
 #include <cerrno>

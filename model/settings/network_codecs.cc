@@ -1,9 +1,8 @@
-#include "api/docker/containers/network_input.h"
-
 #include <algorithm>
 #include <set>
 #include <tuple>
 
+#include "api/docker/containers/network_input.h"
 #include "api/docker/containers/spec_input.h"
 #include "base/codec/option_text.h"
 

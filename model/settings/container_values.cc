@@ -1,4 +1,4 @@
-#include "cli/commands/container_values.h"
+#include "model/settings/container_values.h"
 
 #include <charconv>
 #include <cstdlib>
