@@ -3,16 +3,21 @@
 #include <algorithm>
 #include <string>
 
-#include "api/docker/containers/settings_documents.h"
 #include "api/view/container_ports.h"
-#include "api/view/container_settings.h"
 #include "api/view/container_view.h"
 #include "base/types/ip.h"
+#include "model/settings/container_json.h"
 
-namespace shoal::api::docker {
+namespace shoal::cli {
 namespace {
 
 constexpr char kStorageDriver[] = "overlayfs";
+
+// Go writes an empty slice that was never filled as null.
+template <typename List>
+Value list_or_null(const List& list) {
+  return list.empty() ? Value() : list_value(list);
+}
 
 // One address family of an endpoint.
 struct FamilyAddress {
@@ -88,7 +93,6 @@ std::vector<JoinedNetwork> joined_networks(const containers::Container& containe
 Value joined_network_document(const containers::Container& container,
                               const JoinedNetwork& network) {
   const common::EndpointSpec& spec = *network.spec;
-  const Value settings = cli::endpoint_settings(spec);
   const bool has_ipam = !spec.addresses().empty() || !spec.link_local().empty();
   // Links on the default bridge are in HostConfig.
   const bool predefined = network.name == "bridge" || !container.spec().network_mode().empty();
@@ -103,14 +107,13 @@ Value joined_network_document(const containers::Container& container,
     if (!listed && hostname != container.spec().name()) names.push(hostname);
   }
   const std::string& id = network.endpoint->network_id();
-  Value out = Value::object(
-      {{"IPAMConfig", has_ipam ? *settings.find("IPAMConfig") : Value()},
-       {"Links", predefined ? Value() : list_or_null(spec.names().links())},
-       {"Aliases", list_or_null(spec.aliases())},
-       {"DriverOpts", spec.driver_options().empty() ? Value() : *settings.find("DriverOpts")},
-       {"GwPriority", spec.gateway_priority()},
-       {"DNSNames", std::move(names)},
-       {"NetworkID", id.empty() ? network.info->id() : id}});
+  Value out = Value::object({{"IPAMConfig", has_ipam ? ipam_config_value(spec) : Value()},
+                             {"Links", predefined ? Value() : list_or_null(spec.names().links())},
+                             {"Aliases", list_or_null(spec.aliases())},
+                             {"DriverOpts", map_or_null(spec.driver_options())},
+                             {"GwPriority", spec.gateway_priority()},
+                             {"DNSNames", std::move(names)},
+                             {"NetworkID", id.empty() ? network.info->id() : id}});
   add_address_fields(*network.endpoint, *network.info, spec.mac(), out);
   return out;
 }
@@ -126,7 +129,7 @@ Value joined_networks_document(const containers::Container& container) {
 // Maps each port to its bindings, or to null if it is only exposed.
 Value port_map_document(const containers::Container& container) {
   Value::Object out;
-  for (const cli::ContainerPort& port : cli::active_ports(container)) {
+  for (const ContainerPort& port : active_ports(container)) {
     std::string key = std::to_string(port.port) + "/" + port.protocol;
     if (out.empty() || out.back().first != key) out.emplace_back(std::move(key), Value());
     if (port.host_port == 0) continue;
@@ -161,24 +164,69 @@ Value mount_points_document(const containers::ContainerSpec& spec) {
   for (const containers::Mount& mount : spec.mounts()) {
     if (mount.type() == "tmpfs" && mount.short_form()) continue;  // It is in HostConfig.Tmpfs.
     if (mount.type() == "bind" && mount.propagation().empty()) {
-      const Value plain = cli::mount_point_value(mount);
-      out.push(with_members(plain, {{"Propagation", "rprivate"}}));
+      out.push(reshaped(mount_point_value(mount), {{"Propagation", "rprivate"}}));
     } else {
-      out.push(cli::mount_point_value(mount));
+      out.push(mount_point_value(mount));
     }
   }
   return out;
 }
 
 Value state_document(const containers::Container& container) {
-  const auto state = container.status().state();
+  using containers::ContainerStatus;
+  const ContainerStatus& status = container.status();
   // As in Docker, a container that waits for its restart counts as running.
-  const bool running = state == containers::ContainerStatus::RUNNING ||
-                       state == containers::ContainerStatus::RESTARTING;
-  return with_members(cli::container_state(container), {{"Running", running}, {"Dead", false}});
+  const bool running =
+      status.state() == ContainerStatus::RUNNING || status.state() == ContainerStatus::RESTARTING;
+  Value state = Value::object({{"Status", state_text(container)},
+                               {"Running", running},
+                               {"Paused", status.paused()},
+                               {"Restarting", status.state() == ContainerStatus::RESTARTING},
+                               {"OOMKilled", status.oom_killed()},
+                               {"Pid", status.pid()},
+                               {"ExitCode", status.exit_code()},
+                               {"Error", status.error()},
+                               {"StartedAt", container_time(status.started_at())},
+                               {"FinishedAt", container_time(status.finished_at())}});
+  if (!status.health().empty()) {
+    Value log = Value::array();
+    for (const containers::HealthCheckResult& check : status.health_log()) {
+      log.push(Value::object({{"Start", container_time(check.started_at())},
+                              {"End", container_time(check.finished_at())},
+                              {"ExitCode", check.exit_code()},
+                              {"Output", check.output()}}));
+    }
+    state.set("Health", Value::object({{"Status", status.health()},
+                                       {"FailingStreak", status.failing_streak()},
+                                       {"Log", std::move(log)}}));
+  }
+  state.set("Dead", false);
+  return state;
 }
 
 }  // namespace
+
+Value mount_point_value(const containers::Mount& mount) {
+  const bool is_volume = mount.type() == "volume";
+  Value out = Value::object({{"Type", mount.type()}});
+  if (is_volume) out.set("Name", mount.source());
+  out.set("Source", is_volume ? mount.volume_path() : mount.source());
+  out.set("Destination", mount.target());
+  if (is_volume) out.set("Driver", "local");
+  out.set("Mode", mount.short_form() ? settings::short_mount_options(mount) : "");
+  out.set("RW", !mount.read_only());
+  out.set("Propagation", mount.propagation());
+  return out;
+}
+
+Value ipam_config_value(const common::EndpointSpec& spec) {
+  Value ipam = Value::object({});
+  for (const std::string& address : spec.addresses()) {
+    ipam.set(address.find(':') == address.npos ? "IPv4Address" : "IPv6Address", address);
+  }
+  if (!spec.link_local().empty()) ipam.set("LinkLocalIPs", list_value(spec.link_local()));
+  return ipam;
+}
 
 Value container_summary(const containers::Container& container, WallTime now) {
   const containers::ContainerSpec& spec = container.spec();
@@ -188,7 +236,7 @@ Value container_summary(const containers::Container& container, WallTime now) {
     command.append(command.empty() ? "" : " ").append(quoted ? "'" + word + "'" : word);
   }
   Value ports = Value::array();
-  for (const cli::ContainerPort& port : cli::active_ports(container)) {
+  for (const ContainerPort& port : active_ports(container)) {
     Value entry = Value::object({{"PrivatePort", int{port.port}}, {"Type", port.protocol}});
     if (port.host_port != 0) {
       entry.set("IP", port.host_ip);
@@ -205,10 +253,10 @@ Value container_summary(const containers::Container& container, WallTime now) {
   out.set("Command", std::move(command));
   out.set("Created", container.created_at() / 1'000'000'000);
   out.set("Ports", std::move(ports));
-  out.set("Labels", cli::map_value(spec.labels()));
-  out.set("State", cli::state_text(container));
-  out.set("Status", cli::status_text(container, now));
-  out.set("HostConfig", Value::object({{"NetworkMode", network_mode_text(spec)}}));
+  out.set("Labels", map_value(spec.labels()));
+  out.set("State", state_text(container));
+  out.set("Status", status_text(container, now));
+  out.set("HostConfig", Value::object({{"NetworkMode", settings::network_mode_text(spec)}}));
   Value networks;
   networks.set("Networks", joined_networks_document(container));
   out.set("NetworkSettings", std::move(networks));
@@ -221,9 +269,14 @@ Value container_details(const containers::InspectResponse& inspected) {
   const auto& command = container.status().command();
   Value arguments = Value::array();
   for (int i = 1; i < command.size(); ++i) arguments.push(command.Get(i));
+  Value config = settings::write_container(container);
+  Value::Object& members = *config.mutable_object();
+  const auto host = std::ranges::find(members, "HostConfig", &Value::Object::value_type::first);
+  Value host_config = std::move(host->second);
+  members.erase(host);
   return Value::object(
       {{"Id", container.id()},
-       {"Created", cli::container_time(container.created_at())},
+       {"Created", container_time(container.created_at())},
        {"Path", command.empty() ? "" : command.Get(0)},
        {"Args", std::move(arguments)},
        {"State", state_document(container)},
@@ -240,10 +293,10 @@ Value container_details(const containers::InspectResponse& inspected) {
        {"ProcessLabel", ""},
        {"AppArmorProfile", inspected.apparmor_profile()},
        {"ExecIDs", list_or_null(inspected.exec_ids())},
-       {"HostConfig", host_config_document(container.spec())},
+       {"HostConfig", std::move(host_config)},
        {"GraphDriver", Value::object({{"Name", kStorageDriver}, {"Data", Value::object({})}})},
        {"Mounts", mount_points_document(container.spec())},
-       {"Config", container_config_document(container)},
+       {"Config", std::move(config)},
        {"NetworkSettings", network_settings_document(container)}});
 }
 
@@ -252,4 +305,4 @@ void add_container_size(const containers::ContainerSize& size, Value& document) 
   document.set("SizeRootFs", size.total_bytes());
 }
 
-}  // namespace shoal::api::docker
+}  // namespace shoal::cli

@@ -1,12 +1,11 @@
-// Containers as the Docker API returns them. These documents build on those of api/view, whose
-// released shapes differ from Docker's in places.
+// Docker's documents of a container. released_container.h adapts them for `shoal inspect`.
 #pragma once
 
-#include "api/docker/json_input.h"
+#include "api/view/values.h"
 #include "base/types/time.h"
 #include "proto/containers.pb.h"
 
-namespace shoal::api::docker {
+namespace shoal::cli {
 
 // Returns one entry of GET /containers/json.
 Value container_summary(const containers::Container& container, WallTime now);
@@ -15,4 +14,8 @@ Value container_details(const containers::InspectResponse& inspected);
 // Adds SizeRw and SizeRootFs to either document.
 void add_container_size(const containers::ContainerSize& size, Value& document);
 
-}  // namespace shoal::api::docker
+// These return one entry of a container's Mounts, and the IPAMConfig of one of its endpoints.
+Value mount_point_value(const containers::Mount& mount);
+Value ipam_config_value(const common::EndpointSpec& spec);
+
+}  // namespace shoal::cli

@@ -3,9 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
-#include <map>
-
-#include "api/view/container_settings.h"
+#include <vector>
 
 namespace shoal::cli {
 namespace {
@@ -26,28 +24,6 @@ std::string joined(const List& list, const char* separator) {
 std::string port_text(const std::string& port) {
   const size_t colon = port.rfind(':');
   return colon == port.npos ? port : port.substr(0, colon) + "->" + port.substr(colon + 1);
-}
-
-Value networks_of(const containers::Container& container) {
-  Value out = Value::object({});
-  const auto& endpoints = container.status().endpoints();
-  for (int i = 0; i < container.spec().networks_size(); ++i) {
-    const containers::Attachment& network = container.spec().networks(i);
-    Value one = endpoint_settings(network.spec());
-    if (i < endpoints.size()) {
-      const common::Endpoint& endpoint = endpoints.Get(i);
-      one.set("NetworkID", endpoint.network_id());
-      one.set("EndpointID", endpoint.id());
-      for (const std::string& address : endpoint.addresses()) {
-        const bool v6 = address.find(':') != address.npos;
-        const std::string ip = address.substr(0, address.find('/'));
-        one.set(v6 ? "GlobalIPv6Address" : "IPAddress", ip);
-      }
-      one.set("MacAddress", endpoint.mac());
-    }
-    out.set(network.network(), std::move(one));
-  }
-  return out;
 }
 
 }  // namespace
@@ -151,60 +127,6 @@ Value container_row(const containers::Container& container, WallTime now, bool f
        {"Names", spec.name()},
        {"Labels", joined(labels, ",")},
        {"Networks", joined(networks, ",")}});
-}
-
-Value container_state(const containers::Container& container) {
-  const ContainerStatus& status = container.status();
-  Value state = Value::object({{"Status", state_text(container)},
-                               {"Running", status.state() == ContainerStatus::RUNNING},
-                               {"Paused", status.paused()},
-                               {"Restarting", status.state() == ContainerStatus::RESTARTING},
-                               {"OOMKilled", status.oom_killed()},
-                               {"Pid", status.pid()},
-                               {"ExitCode", status.exit_code()},
-                               {"Error", status.error()},
-                               {"StartedAt", container_time(status.started_at())},
-                               {"FinishedAt", container_time(status.finished_at())}});
-  if (!status.health().empty()) {
-    Value log = Value::array();
-    for (const containers::HealthCheckResult& check : status.health_log()) {
-      log.push(Value::object({{"Start", container_time(check.started_at())},
-                              {"End", container_time(check.finished_at())},
-                              {"ExitCode", check.exit_code()},
-                              {"Output", check.output()}}));
-    }
-    state.set("Health", Value::object({{"Status", status.health()},
-                                       {"FailingStreak", status.failing_streak()},
-                                       {"Log", std::move(log)}}));
-  }
-  return state;
-}
-
-Value container_document(const containers::Container& container) {
-  const containers::ContainerSpec& spec = container.spec();
-  const ContainerStatus& status = container.status();
-  Value mounts = Value::array();
-  for (const containers::Mount& mount : spec.mounts()) mounts.push(mount_point_value(mount));
-  Value arguments = Value::array();
-  for (int i = 1; i < status.command_size(); ++i) arguments.push(status.command(i));
-  Value ports = Value::array();
-  for (const common::Endpoint& endpoint : status.endpoints()) {
-    for (const std::string& port : endpoint.ports()) ports.push(port);
-  }
-  return Value::object(
-      {{"Id", container.id()},
-       {"Created", to_rfc3339({container.created_at()})},
-       {"Name", spec.name()},
-       {"Path", status.command().empty() ? "" : status.command(0)},
-       {"Args", std::move(arguments)},
-       {"State", container_state(container)},
-       {"Image", container.image_digest()},
-       {"RestartCount", status.restarts()},
-       {"Mounts", std::move(mounts)},
-       {"Config", container_config(container)},
-       {"HostConfig", container_host_config(spec)},
-       {"NetworkSettings",
-        Value::object({{"Ports", std::move(ports)}, {"Networks", networks_of(container)}})}});
 }
 
 }  // namespace shoal::cli

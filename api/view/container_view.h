@@ -9,9 +9,6 @@ namespace shoal::cli {
 
 // A row of `ps`. `full` keeps ids and commands whole.
 Value container_row(const containers::Container& container, WallTime now, bool full);
-// Of `inspect`.
-Value container_document(const containers::Container& container);
-Value container_state(const containers::Container& container);  // its member State
 
 const char* state_text(const containers::Container& container);  // "running"
 // Returns a text such as "Up 5 minutes (healthy)".

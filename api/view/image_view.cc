@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <set>
 
-#include "api/view/container_settings.h"
 #include "api/view/container_view.h"
 #include "api/view/values.h"
 #include "base/runtime/until.h"
+#include "model/settings/container_json.h"
 #include "model/settings/json_input.h"
 
 namespace shoal::cli {
@@ -58,7 +58,7 @@ Value image_config(const resources::ImageDescription& image) {
                                 {"Entrypoint", list_value(image.entrypoint())},
                                 {"Labels", map_value(image.labels())},
                                 {"StopSignal", image.stop_signal()}});
-  if (image.has_health()) config.set("Healthcheck", health_value(image.health()));
+  if (image.has_health()) config.set("Healthcheck", settings::health_value(image.health()));
   return config;
 }
 

@@ -10,15 +10,18 @@
 
 #include "api/view/container_view.h"
 #include "api/view/image_view.h"
+#include "api/view/released_container.h"
 #include "base/runtime/until.h"
 #include "base/types/error_reason.h"
 #include "cli/client/container_spec.h"
 #include "cli/client/filters.h"
+#include "cli/client/id_file.h"
 #include "cli/client/image_pull.h"
 #include "cli/client/registry_commands.h"
 #include "cli/client/service_log.h"
 #include "cli/client/session.h"
 #include "cli/render/render.h"
+#include "model/settings/container_values.h"
 
 namespace shoal::cli {
 namespace {
@@ -62,8 +65,7 @@ class Executor {
   }
 
   Status operator()(const CreateCommand& command) {
-    const auto created =
-        SHOAL_TRY(create(SHOAL_TRY(container_spec(command.flags)), command.flags.pull));
+    const auto created = SHOAL_TRY(create(SHOAL_TRY(spec_of(command.flags)), command.flags.pull));
     out_ += created.container().id() + "\n";
     return ok_status();
   }
@@ -179,7 +181,7 @@ class Executor {
       containers::InspectRequest request;
       request.set_container(name);
       const auto response = SHOAL_TRY(client_.call(kInspectContainer, request));
-      items.push_back(container_document(response.container()));
+      items.push_back(container_document(response));
     }
     out_ += SHOAL_TRY(render_inspect(output_.format, items));
     return ok_status();
@@ -266,33 +268,51 @@ class Executor {
     return file;
   }
 
-  Result<containers::Image> pull(const std::string& name, bool insecure,
-                                 PullOutput shown = PullOutput::kStderr) {
+  Result<containers::Image> pull(const std::string& name, bool insecure, PullOutput shown,
+                                 const std::string& platform = "") {
     containers::PullImageRequest request;
     request.set_name(name);
     request.set_insecure(insecure);
+    request.set_platform(platform);
     add_registry_login(request);
     return pull_image(client_, request, shown);
+  }
+
+  static Result<containers::ContainerSpec> spec_of(const RunFlags& flags) {
+    std::vector<std::string> warnings;
+    Result<containers::ContainerSpec> spec = container_spec(flags, warnings);
+    for (const std::string& warning : warnings) print_platform_warning(warning);
+    return spec;
   }
 
   Result<containers::CreateResponse> create(const containers::ContainerSpec& spec,
                                             const std::string& pull_when) {
     containers::CreateRequest request;
     *request.mutable_spec() = spec;
-    if (pull_when == "always") SHOAL_TRY(pull(spec.image(), false));
+    IdFile id_file;
+    const auto id_path = spec.client_settings().find("ContainerIDFile");
+    if (id_path != spec.client_settings().end()) SHOAL_TRY(id_file.open(id_path->second));
+    const auto fetch = [&] {
+      return pull(spec.image(), false, PullOutput::kStderr, spec.platform());
+    };
+    if (pull_when == "always") SHOAL_TRY(fetch());
     auto created = client_.call(kCreateContainer, request);
-    const bool missing = !created && created.error().reason == ErrorReason::kNoSuchImage;
+    const bool missing = !created && (created.error().reason == ErrorReason::kNoSuchImage ||
+                                      created.error().reason == ErrorReason::kWrongPlatform);
     if (missing && pull_when == "missing") {
       std::cerr << "Unable to find image '" << spec.image() << "' locally\n";
-      SHOAL_TRY(pull(spec.image(), false));
+      SHOAL_TRY(fetch());
       created = client_.call(kCreateContainer, request);
     }
-    if (created) print_platform_warning(created->platform_warning());
+    if (!created) return created;
+    print_platform_warning(created->platform_warning());
+    for (const std::string& warning : created->warnings()) print_platform_warning(warning);
+    SHOAL_TRY(id_file.write(created->container().id()));
     return created;
   }
 
   Status run(const RunCommand& command) {
-    containers::ContainerSpec spec = SHOAL_TRY(container_spec(command.flags));
+    containers::ContainerSpec spec = SHOAL_TRY(spec_of(command.flags));
     if (!command.detach && spec.tty() && spec.open_stdin() && isatty(0) == 0) {
       return invalid_argument("the input device is not a TTY: remove -t");
     }

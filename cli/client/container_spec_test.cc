@@ -5,6 +5,7 @@
 
 #include "api/view/container_view.h"
 #include "cli/commands/test_flags.h"
+#include "model/settings/container_values.h"
 #include "model/settings/mount_flags.h"
 #include "model/settings/option_values.h"
 
@@ -20,8 +21,13 @@ RunFlags flags() {
   return out;
 }
 
+Result<containers::ContainerSpec> spec_from(const RunFlags& flags) {
+  std::vector<std::string> warnings;
+  return container_spec(flags, warnings);
+}
+
 std::string refusal(const RunFlags& flags) {
-  const auto spec = container_spec(flags);
+  const auto spec = spec_from(flags);
   return spec ? "" : spec.error().message;
 }
 
@@ -37,22 +43,20 @@ TEST(ContainerSpecFlags, BytesAreReadAsDockerReadsThem) {
 }
 
 TEST(ContainerSpecFlags, TheFirstNetworkHasThePortsAndTheAddress) {
-  RunFlags run = flags();
-  run.networks = {"shop", "back"};
-  run.ports = {"8080:80"};
+  RunFlags run = run_flags({"--network", "shop", "--network", "back", "-p", "8080:80"});
   run.endpoint.ip = "10.0.0.9";
-  const auto spec = *container_spec(run);
+  const auto spec = *spec_from(run);
   ASSERT_EQ(spec.networks_size(), 2);
   EXPECT_THAT(spec.networks(0).spec().ports(), ElementsAre("8080:80"));
   EXPECT_THAT(spec.networks(0).spec().addresses(), ElementsAre("10.0.0.9"));
   EXPECT_TRUE(spec.networks(1).spec().ports().empty());
-  EXPECT_EQ(container_spec(flags())->networks(0).network(), "bridge");
+  EXPECT_EQ(spec_from(flags())->networks(0).network(), "bridge");
 }
 
 TEST(ContainerSpecFlags, MountsInEachOfTheirForms) {
   const RunFlags run = run_flags(
       {"-v", "/a:/b:ro", "--mount", "type=bind,src=/c,dst=/d,readonly", "--tmpfs", "/e:size=1m"});
-  const auto spec = *container_spec(run);
+  const auto spec = *spec_from(run);
   ASSERT_EQ(spec.mounts_size(), 3);
   EXPECT_TRUE(spec.mounts(0).read_only() && spec.mounts(0).make_source());
   EXPECT_TRUE(spec.mounts(1).read_only() && !spec.mounts(1).make_source());
@@ -62,7 +66,7 @@ TEST(ContainerSpecFlags, MountsInEachOfTheirForms) {
 TEST(ContainerSpecFlags, WhatIsNoPathIsAVolume) {
   const RunFlags run = run_flags({"-v", "data:/b:nocopy", "-v", "./data:/c", "--mount",
                                   "source=data,target=/d,volume-nocopy"});
-  const auto spec = *container_spec(run);
+  const auto spec = *spec_from(run);
   EXPECT_EQ(spec.mounts(0).type(), "volume");
   EXPECT_TRUE(spec.mounts(0).no_copy() && !spec.mounts(0).make_source());
   EXPECT_EQ(spec.mounts(1).type(), "bind");
@@ -115,17 +119,17 @@ TEST(ContainerSpecFlags, AnUlimitIsOneNumberOrTwo) {
 }
 
 TEST(ContainerSpecFlags, DnsSettingsGoToTheFirstEndpointIfThereIsOne) {
-  const auto spec = *container_spec(run_flags({"--dns", "192.0.2.53", "--link", "db"}));
+  const auto spec = *spec_from(run_flags({"--dns", "192.0.2.53", "--link", "db"}));
   EXPECT_THAT(spec.networks(0).spec().names().servers(), ElementsAre("192.0.2.53"));
   EXPECT_THAT(spec.networks(0).spec().names().links(), ElementsAre("db"));
-  const auto host = *container_spec(run_flags({"--dns", "192.0.2.53", "--network", "host"}));
+  const auto host = *spec_from(run_flags({"--dns", "192.0.2.53", "--network", "host"}));
   EXPECT_THAT(host.names().servers(), ElementsAre("192.0.2.53"));
 }
 
 TEST(ContainerSpecFlags, TheLastValueOfASwitchCounts) {
-  EXPECT_TRUE(container_spec(run_flags({"--read-only=False", "--read-only"}))->read_only());
-  EXPECT_TRUE(container_spec(run_flags({"--read-only=yes"}))->read_only());
-  EXPECT_FALSE(container_spec(run_flags({"--privileged", "--privileged=F"}))->privileged());
+  EXPECT_TRUE(spec_from(run_flags({"--read-only=False", "--read-only"}))->read_only());
+  EXPECT_TRUE(spec_from(run_flags({"--read-only=yes"}))->read_only());
+  EXPECT_FALSE(spec_from(run_flags({"--privileged", "--privileged=F"}))->privileged());
   EXPECT_THAT(refusal(run_flags({"--no-healthcheck", "--health-retries", "2"})),
               HasSubstr("conflicts"));
 }
@@ -137,9 +141,7 @@ TEST(ContainerSpecFlags, WhatCannotBeReadIsSaid) {
   EXPECT_THAT(refusal(run), HasSubstr("unknown policy 'sometimes'"));
   run = run_flags({"--restart", "on-failure:x"});
   EXPECT_THAT(refusal(run), HasSubstr("must be an integer"));
-  run = flags();
-  run.networks = {"host"};
-  run.ports = {"80"};
+  run = run_flags({"--network", "host", "-p", "80"});
   EXPECT_THAT(refusal(run), HasSubstr("conflicting options"));
   run = run_flags({"--cpus", "0"});
   EXPECT_THAT(refusal(run), HasSubstr("--cpus"));

@@ -5,9 +5,11 @@
 
 #include <algorithm>
 #include <functional>
+#include <iostream>
 
 #include "base/runtime/duration.h"
 #include "cli/client/file_uses.h"
+#include "model/settings/container_table.h"
 #include "model/settings/option_values.h"
 #include "model/spec/service_defaults.h"
 
@@ -223,7 +225,9 @@ Status apply_flags(const ServiceFlags& flags, services::ServiceSpec& spec) {
   container.mutable_health();
   const std::string before = bytes_of(container);
   if (flags.args) container.mutable_command()->Assign(flags.args->begin(), flags.args->end());
-  SHOAL_TRY(apply_container_flags(flags.container, container));
+  settings::Warnings warnings;
+  SHOAL_TRY(settings::container_table().apply_flags(flags.container, container, warnings));
+  for (const std::string& warning : warnings) std::cerr << "WARNING: " << warning << "\n";
   SHOAL_TRY(
       change_networks(flags.networks, *task.mutable_networks(), *container.mutable_network_mode()));
   std::string bytes = bytes_of(container);

@@ -8,21 +8,20 @@
 #include <variant>
 #include <vector>
 
-#include "cli/commands/container_flags.h"
 #include "cli/commands/endpoint_kinds.h"
+#include "model/settings/flags.h"
 
 namespace shoal::cli {
+
+using settings::FlagScope;
+using settings::ListFlag;
 
 // `run` and `create`. Values are as typed: cli/client reads them.
 struct RunFlags {
   std::string image;
   std::vector<std::string> command;
-  ContainerFlags container;
-  std::vector<std::string> networks;
+  settings::TypedFlags container;
   EndpointFlags endpoint;  // of the first network
-  std::vector<std::string> ports;
-  std::vector<std::string> exposed;
-  bool publish_all = false;
   std::string pull = "missing";
 };
 

@@ -6,6 +6,8 @@
 
 #include "cli/commands/endpoint_flags.h"
 #include "cli/commands/option_kinds.h"
+#include "cli/commands/setting_flags.h"
+#include "model/settings/container_table.h"
 
 namespace shoal::cli {
 namespace {
@@ -182,18 +184,8 @@ class Builder {
 
   static void add_run_flags(CLI::App* app, RunFlags& flags) {
     begin_with_program(app, "IMAGE [COMMAND] [ARG...]");
-    add_container_flags(app, FlagScope::kRun, flags.container);
-    add_repeatable(
-        app, "--network,--net", flags.networks,
-        "Connect to a network: NETWORK, host, none or container:NAME; repeatable (default bridge)");
+    add_setting_flags(app, settings::container_rows(), flags.container);
     add_endpoint_flags(app, flags.endpoint);
-    add_repeatable(
-        app, "-p,--publish", flags.ports,
-        "Publish a port on the host: [IP:][HOST[-HOST]:]PORT[-PORT][/tcp|udp|sctp]; repeatable");
-    add_repeatable(app, "--expose", flags.exposed,
-                   "Expose a port or a range of ports for --publish-all; repeatable");
-    app->add_flag("-P,--publish-all", flags.publish_all,
-                  "Publish all exposed ports on free host ports");
     app->add_option("--pull", flags.pull, "When to pull the image: always, missing or never")
         ->check(CLI::IsMember({"always", "missing", "never"}))
         ->capture_default_str();
@@ -217,77 +209,7 @@ constexpr ContainerSection kContainerSections[] = {
     {"ps inspect logs", &Builder::add_views},
     {"images load import pull rmi", &Builder::add_images}};
 
-void add_container_list(CLI::App* app, const ContainerFlag& flag, ContainerFlags& flags) {
-  const std::string key = flag.long_name(flags.scope);
-  const auto add = [&](const std::string& names, std::vector<std::string> ListFlag::*list,
-                       const std::string& help) {
-    const auto store = [&flags, key, list](const std::vector<std::string>& texts) {
-      flags.values[key].*list = texts;
-    };
-    return app->add_option_function<std::vector<std::string>>(names, store, help)
-        ->allow_extra_args(false)
-        ->multi_option_policy(CLI::MultiOptionPolicy::TakeAll);
-  };
-  const bool edits = flags.scope == FlagScope::kServiceUpdate && flag.remove != nullptr;
-  CLI::Option* option = add(edits ? key + "-add" : flag.names(flags.scope), &ListFlag::add,
-                            std::string(flag.help) + "; repeatable");
-  if (edits) add(key + "-rm", &ListFlag::remove, std::string(flag.remove_help) + "; repeatable");
-  if (flag.kind != FlagKind::kPairs) return;
-  option->check([](const std::string& text) {
-    return text.empty() || text.starts_with('=') ? "\"" + text + "\" is not KEY=VALUE" : "";
-  });
-}
-
-// The switches of containers also accept a few words that Docker does not.
-std::string check_switch(const std::string& text) {
-  for (const char* word : {"yes", "no", "y", "n", "on", "off", "enable", "disable"}) {
-    if (to_lowercase(text) == word) return "";
-  }
-  return boolean_value()(text);
-}
-
-void add_container_flag(CLI::App* app, const ContainerFlag& flag, ContainerFlags& flags) {
-  const std::string names = flag.names(flags.scope);
-  const auto store = [&flags, key = flag.long_name(flags.scope)](const std::string& text) {
-    flags.values[key].add = {text};
-  };
-  const auto store_number = [store](int64_t number) { store(std::to_string(number)); };
-  const auto store_text = [store, kind = flag.kind](const std::string& text) {
-    if (!text.empty() || kind == FlagKind::kText) store(text);
-  };
-  const auto store_switch = [store](int64_t count) { store(count > 0 ? "true" : "false"); };
-  switch (flag.kind) {
-    case FlagKind::kSwitch:
-      app->add_flag_function(names, store_switch, flag.help)
-          ->multi_option_policy(CLI::MultiOptionPolicy::TakeLast)
-          ->check(check_switch);
-      break;
-    case FlagKind::kText:
-    case FlagKind::kValue:
-      app->add_option_function<std::string>(names, store_text, flag.help);
-      break;
-    case FlagKind::kInteger:
-      app->add_option_function<int64_t>(names, store_number, flag.help);
-      break;
-    case FlagKind::kCount:
-      app->add_option_function<uint32_t>(names, store_number, flag.help);
-      break;
-    case FlagKind::kList:
-    case FlagKind::kCreateList:
-    case FlagKind::kPairs:
-      add_container_list(app, flag, flags);
-      break;
-  }
-}
-
 }  // namespace
-
-void add_container_flags(CLI::App* app, FlagScope scope, ContainerFlags& flags) {
-  flags.scope = scope;
-  for (const ContainerFlag& flag : container_flags()) {
-    if (!flag.names(scope).empty()) add_container_flag(app, flag, flags);
-  }
-}
 
 void add_container_commands(CLI::App& app, Output& output,
                             const std::function<void(ContainerCommand)>& take) {

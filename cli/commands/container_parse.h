@@ -18,7 +18,4 @@ void add_container_commands(CLI::App& app, Output& output,
 bool add_container_command(CLI::App& app, const std::string& name, Output& output,
                            const std::function<void(ContainerCommand)>& take);
 
-// Adds the flags of container_flags.h to a command. `flags` must live as long as `app`.
-void add_container_flags(CLI::App* app, FlagScope scope, ContainerFlags& flags);
-
 }  // namespace shoal::cli

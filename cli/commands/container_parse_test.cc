@@ -35,8 +35,8 @@ TEST(ContainerParse, FlagsEndWhereTheProgramBegins) {
   EXPECT_TRUE(run.detach);
   EXPECT_THAT(run.flags.container.values.at("--name").add, ElementsAre("web"));
   EXPECT_EQ(run.flags.image, "busybox");
-  EXPECT_THAT(run.flags.networks, ElementsAre("shop"));
-  EXPECT_THAT(run.flags.ports, ElementsAre("8080:80"));
+  EXPECT_THAT(run.flags.container.values.at("--network").add, ElementsAre("shop"));
+  EXPECT_THAT(run.flags.container.values.at("--publish").add, ElementsAre("8080:80"));
   EXPECT_THAT(run.flags.command, ElementsAre("httpd", "-f", "-p", "80", "--name"));
   const auto exec = parsed<ExecCommand>({"exec", "-it", "web", "sh", "-c", "ls -l"});
   EXPECT_TRUE(exec.interactive && exec.tty);

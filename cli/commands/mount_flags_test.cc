@@ -7,8 +7,8 @@
 #include <filesystem>
 #include <fstream>
 
-#include "cli/commands/container_flags.h"
 #include "model/settings/access_flags.h"
+#include "model/settings/container_table.h"
 #include "model/spec/container_rules.h"
 
 namespace shoal::cli {
@@ -17,9 +17,14 @@ namespace {
 using testing::ElementsAre;
 using testing::HasSubstr;
 
+Status apply_container_flags(const settings::TypedFlags& flags, containers::ContainerSpec& spec) {
+  settings::Warnings warnings;
+  return settings::container_table().apply_flags(flags, spec, warnings);
+}
+
 // Returns the error of the command line or of the daemon. It is empty if both accept the flag.
 std::string flag_error(const std::string& flag, const std::string& value) {
-  ContainerFlags flags;
+  settings::TypedFlags flags;
   flags.values[flag].add = {value};
   containers::ContainerSpec spec;
   spec.set_image("busybox");
@@ -119,8 +124,8 @@ TEST(ContainerFlagValues, AnUpdateReplacesVariablesAndRestoresTheDefaultRetries)
   spec.add_env("A=1");
   spec.add_env("B=1");
   spec.mutable_health()->set_retries(7);
-  ContainerFlags flags;
-  flags.scope = FlagScope::kServiceUpdate;
+  settings::TypedFlags flags;
+  flags.scope = settings::FlagScope::kServiceUpdate;
   flags.values["--env"].add = {"A=2", "C=1", "A=3"};
   flags.values["--health-retries"].add = {"0"};
   ASSERT_TRUE(apply_container_flags(flags, spec).ok());

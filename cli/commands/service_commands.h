@@ -56,7 +56,7 @@ struct ServiceFlags {
   UpdateFlags update;
   UpdateFlags rollback;
 
-  ContainerFlags container;
+  settings::TypedFlags container;
   ListFlag secrets;
   ListFlag configs;
 };

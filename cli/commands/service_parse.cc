@@ -5,8 +5,9 @@
 #include <set>
 #include <utility>
 
-#include "cli/commands/container_parse.h"
 #include "cli/commands/option_kinds.h"
+#include "cli/commands/setting_flags.h"
+#include "model/settings/container_table.h"
 
 namespace shoal::cli {
 namespace {
@@ -49,8 +50,8 @@ class FlagAdder {
     add_resources();
     add_updates("update", flags_.update, {"pause", "continue", "rollback"});
     add_updates("rollback", flags_.rollback, {"pause", "continue"});
-    add_container_flags(app_, changes_ ? FlagScope::kServiceUpdate : FlagScope::kServiceCreate,
-                        flags_.container);
+    flags_.container.scope = changes_ ? FlagScope::kServiceUpdate : FlagScope::kServiceCreate;
+    add_setting_flags(app_, settings::container_rows(), flags_.container);
     add_files();
   }
 

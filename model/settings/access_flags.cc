@@ -10,7 +10,7 @@
 #include "model/settings/option_values.h"
 #include "model/spec/security_options.h"
 
-namespace shoal::cli {
+namespace shoal {
 
 Result<containers::Device> parse_device(const std::string& text) {
   std::vector<std::string> parts = split_at(text, ':');
@@ -49,4 +49,4 @@ Result<std::string> inline_seccomp_profile(const std::string& option) {
   return "seccomp=" + boost::json::serialize(*profile);
 }
 
-}  // namespace shoal::cli
+}  // namespace shoal

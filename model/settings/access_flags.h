@@ -6,7 +6,7 @@
 #include "base/types/result.h"
 #include "proto/containers.pb.h"
 
-namespace shoal::cli {
+namespace shoal {
 
 // --device HOST_PATH[:CONTAINER_PATH][:PERMISSIONS]
 Result<containers::Device> parse_device(const std::string& text);
@@ -15,4 +15,4 @@ Result<containers::Device> parse_device(const std::string& text);
 // the file. Returns any other option unchanged.
 Result<std::string> inline_seccomp_profile(const std::string& option);
 
-}  // namespace shoal::cli
+}  // namespace shoal

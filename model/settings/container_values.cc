@@ -6,9 +6,8 @@
 
 #include "base/codec/unicode.h"
 #include "model/settings/option_values.h"
-#include "model/settings/pair_file.h"
 
-namespace shoal::cli {
+namespace shoal {
 
 Result<containers::Ulimit> parse_ulimit(const std::string& text) {
   const size_t equals = text.find('=');
@@ -83,18 +82,4 @@ void drop_overridden_env(google::protobuf::RepeatedPtrField<std::string>& env) {
   env.Assign(kept.rbegin(), kept.rend());
 }
 
-Result<std::vector<std::string>> read_env_file(const std::string& path) {
-  return read_pair_file("environment file", path);
-}
-
-Status add_label_file(const FlagValue& value, containers::ContainerSpec& spec) {
-  const std::vector<std::string> lines = SHOAL_TRY(read_pair_file("label file", value.text));
-  for (const std::string& line : lines) {
-    const size_t equals = line.find('=');
-    (*spec.mutable_labels())[line.substr(0, equals)] =
-        equals == line.npos ? "" : line.substr(equals + 1);
-  }
-  return ok_status();
-}
-
-}  // namespace shoal::cli
+}  // namespace shoal

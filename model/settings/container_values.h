@@ -5,10 +5,9 @@
 #include <vector>
 
 #include "base/types/result.h"
-#include "cli/commands/container_flags.h"
 #include "proto/containers.pb.h"
 
-namespace shoal::cli {
+namespace shoal {
 
 // "nofile=1024:2048", "nofile=1024"
 Result<containers::Ulimit> parse_ulimit(const std::string& text);
@@ -19,9 +18,5 @@ Status add_env(const std::vector<std::string>& variables,
                google::protobuf::RepeatedPtrField<std::string>& to);
 // Keeps only the last variable of each name.
 void drop_overridden_env(google::protobuf::RepeatedPtrField<std::string>& env);
-// Returns the lines of an --env-file, without comments and blank lines.
-Result<std::vector<std::string>> read_env_file(const std::string& path);
-// Adds the labels of a --label-file. A KEY without a value is a label with an empty value.
-Status add_label_file(const FlagValue& value, containers::ContainerSpec& spec);
 
-}  // namespace shoal::cli
+}  // namespace shoal

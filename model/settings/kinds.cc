@@ -55,8 +55,9 @@ Status set_flag_ratio(const FlagValue& value) {
 }
 
 Status add_flag_pair(const FlagValue& value) {
+  if (!value.is_last()) return ok_status();
   Value pairs = value.field.get(value.message);
-  pairs.set(pair_key(value.text), pair_value(value.text));
+  for (const std::string& text : value.added()) pairs.set(pair_key(text), pair_value(text));
   return store_flag(value, pairs);
 }
 

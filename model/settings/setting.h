@@ -54,6 +54,10 @@ struct FlagValue {
   const TypedFlags& all;
   Message& message;
   Warnings& warnings;
+
+  // A codec whose cost grows with its field applies all values together with the last one.
+  const std::vector<std::string>& added() const { return all.values.at(flag).add; }
+  bool is_last() const { return &text == &added().back(); }
 };
 
 // A function is null if the rows with this codec do not need it.
@@ -93,6 +97,7 @@ struct Setting {
   // If this is set, `service update` has --NAME-add and --NAME-rm instead of --NAME.
   const char* remove_help = nullptr;
   const char* choices = nullptr;       // The valid words, separated by spaces. See kChoice.
+  const char* refusal = nullptr;       // The error for a value that Shoal does not support.
   const char* default_text = nullptr;  // The default, written as a value of the flag.
   IfZero if_zero = IfZero::kKeep;      // It applies to `json` only.
   bool updatable = false;              // Form::kUpdate has the setting.

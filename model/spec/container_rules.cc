@@ -13,8 +13,8 @@
 #include "model/mac_address.h"
 #include "model/port.h"
 #include "model/quote.h"
-#include "model/spec/mount_rules.h"
-#include "model/spec/security_options.h"
+#include "model/settings/container_table.h"
+#include "model/spec/container_checks.h"
 
 namespace shoal {
 namespace {
@@ -38,12 +38,54 @@ constexpr std::array<std::pair<std::string_view, int>, 31> kSignals = {
      {"XFSZ", SIGXFSZ}, {"VTALRM", SIGVTALRM}, {"PROF", SIGPROF}, {"WINCH", SIGWINCH},
      {"IO", SIGIO},     {"PWR", SIGPWR},       {"SYS", SIGSYS}}};
 
-bool is_name(std::string_view name) { return name.size() >= 2 && is_endpoint_name(name); }
-
 // By getrlimit(2).
 constexpr std::array kUlimits = {"core",    "cpu",      "data",   "fsize",      "locks",
                                  "memlock", "msgqueue", "nice",   "nofile",     "nproc",
                                  "rss",     "rtprio",   "rttime", "sigpending", "stack"};
+
+Status check_memory_limits(const containers::Resources& limits) {
+  const int64_t memory = limits.memory();
+  if (memory != 0 && memory < kLeastMemory) {
+    return invalid_argument("Minimum memory limit allowed is 6MB");
+  }
+  const int64_t swap = limits.memory_swap();
+  if (swap > 0 && memory == 0) {
+    return invalid_argument("You should always set the Memory limit when using Memoryswap limit");
+  }
+  if (swap != 0 && swap != -1 && swap < memory) {
+    return invalid_argument(
+        "Minimum memoryswap limit should be larger than memory limit: it counts memory and swap "
+        "together");
+  }
+  const int64_t reservation = limits.memory_reservation();
+  if (reservation != 0 && reservation < kLeastMemory) {
+    return invalid_argument("Minimum memory reservation allowed is 6MB");
+  }
+  if (memory == 0 || reservation <= memory) return ok_status();
+  return invalid_argument("Minimum memory limit can not be less than memory reservation limit");
+}
+
+Status check_cpu_limits(const containers::Resources& limits) {
+  const int64_t cpus = limits.nano_cpus();
+  const int64_t period = limits.cpu_period();
+  const int64_t quota = limits.cpu_quota();
+  if (cpus > 0 && cpus < kMinNanoCpus) {
+    return invalid_argument("the CPU limit is too low: the minimum is 0.01 CPUs");
+  }
+  if (cpus > 0 && (period > 0 || quota > 0)) {
+    return invalid_argument(std::string("Conflicting options: Nano CPUs and CPU ") +
+                            (period > 0 ? "Period" : "Quota") + " cannot both be set");
+  }
+  if (period != 0 && (period < kMinCpuMicros || period > kMaxCpuPeriodMicros)) {
+    return invalid_argument("invalid CPU period " + std::to_string(period) +
+                            ": expected 1000 to 1000000 microseconds");
+  }
+  if (quota <= 0 || quota >= kMinCpuMicros) return ok_status();
+  return invalid_argument("invalid CPU quota " + std::to_string(quota) +
+                          ": expected at least 1000 microseconds, or -1 for no limit");
+}
+
+}  // namespace
 
 Status check_ulimits(const containers::ContainerSpec& spec) {
   for (const containers::Ulimit& limit : spec.ulimits()) {
@@ -129,66 +171,86 @@ Status check_sysctls(const containers::ContainerSpec& spec) {
   return ok_status();
 }
 
-Status check_process(const containers::ContainerSpec& spec) {
-  if (spec.no_entrypoint() && spec.entrypoint().empty() && spec.command().empty()) {
-    return invalid_argument(
-        "No command specified: with an empty entrypoint, specify a command after the image name");
+Status check_command(const containers::ContainerSpec& spec) {
+  if (!spec.no_entrypoint() || !spec.entrypoint().empty() || !spec.command().empty()) {
+    return ok_status();
   }
+  return invalid_argument(
+      "No command specified: with an empty entrypoint, specify a command after the image name");
+}
+
+Status check_variables(const containers::ContainerSpec& spec) {
   for (const std::string& variable : spec.env()) {
     if (!variable.starts_with('=') && variable.find('\0') == variable.npos) continue;
     return invalid_argument("invalid environment variable " +
                             quote_input(variable.substr(0, variable.find('=') + 1)) +
                             ": expected KEY=VALUE without null bytes");
   }
+  return ok_status();
+}
+
+Status check_oom_score(const containers::ContainerSpec& spec) {
   const int32_t score = spec.oom_score_adj();
   if (score >= -kMaxOomScoreAdj && score <= kMaxOomScoreAdj) return ok_status();
   return invalid_argument("Invalid value " + std::to_string(score) +
                           ", range for oom score adj is [-1000, 1000]");
 }
 
-Status check_memory_limits(const containers::Resources& limits) {
-  const int64_t memory = limits.memory();
-  if (memory != 0 && memory < kLeastMemory) {
-    return invalid_argument("Minimum memory limit allowed is 6MB");
-  }
-  const int64_t swap = limits.memory_swap();
-  if (swap > 0 && memory == 0) {
-    return invalid_argument("You should always set the Memory limit when using Memoryswap limit");
-  }
-  if (swap != 0 && swap != -1 && swap < memory) {
-    return invalid_argument(
-        "Minimum memoryswap limit should be larger than memory limit: it counts memory and swap "
-        "together");
-  }
-  const int64_t reservation = limits.memory_reservation();
-  if (reservation != 0 && reservation < kLeastMemory) {
-    return invalid_argument("Minimum memory reservation allowed is 6MB");
-  }
-  if (memory == 0 || reservation <= memory) return ok_status();
-  return invalid_argument("Minimum memory limit can not be less than memory reservation limit");
+Status check_container_name(const containers::ContainerSpec& spec) {
+  const std::string& name = spec.name();
+  if (name.empty() || (name.size() >= 2 && is_endpoint_name(name))) return ok_status();
+  return invalid_argument(
+      "Invalid container name (" + name.substr(0, 64) +
+      "), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed, and the length must be 2 to 255");
 }
 
-Status check_cpu_limits(const containers::Resources& limits) {
-  const int64_t cpus = limits.nano_cpus();
-  const int64_t period = limits.cpu_period();
-  const int64_t quota = limits.cpu_quota();
-  if (cpus > 0 && cpus < kMinNanoCpus) {
-    return invalid_argument("the CPU limit is too low: the minimum is 0.01 CPUs");
-  }
-  if (cpus > 0 && (period > 0 || quota > 0)) {
-    return invalid_argument(std::string("Conflicting options: Nano CPUs and CPU ") +
-                            (period > 0 ? "Period" : "Quota") + " cannot both be set");
-  }
-  if (period != 0 && (period < kMinCpuMicros || period > kMaxCpuPeriodMicros)) {
-    return invalid_argument("invalid CPU period " + std::to_string(period) +
-                            ": expected 1000 to 1000000 microseconds");
-  }
-  if (quota <= 0 || quota >= kMinCpuMicros) return ok_status();
-  return invalid_argument("invalid CPU quota " + std::to_string(quota) +
-                          ": expected at least 1000 microseconds, or -1 for no limit");
+Status check_image_reference(const containers::ContainerSpec& spec) {
+  SHOAL_TRY(whole_image_name(spec.image()));
+  return ok_status();
 }
 
-}  // namespace
+Status check_working_dir(const containers::ContainerSpec& spec) {
+  if (spec.working_dir().empty() || spec.working_dir().starts_with('/')) return ok_status();
+  return invalid_argument("the working directory '" + spec.working_dir() +
+                          "' is invalid, it needs to be an absolute path");
+}
+
+Status check_stop_signal(const containers::ContainerSpec& spec) {
+  if (!spec.stop_signal().empty()) SHOAL_TRY(parse_signal(spec.stop_signal()));
+  return ok_status();
+}
+
+Status check_auto_remove(const containers::ContainerSpec& spec) {
+  if (!spec.auto_remove() || spec.restart().condition() == containers::RestartPolicy::NO) {
+    return ok_status();
+  }
+  return invalid_argument("conflicting options: cannot specify both --restart and --rm");
+}
+
+Status check_capabilities(const containers::ContainerSpec& spec) {
+  SHOAL_TRY(capabilities({spec.cap_add().begin(), spec.cap_add().end()},
+                         {spec.cap_drop().begin(), spec.cap_drop().end()}, spec.privileged()));
+  return ok_status();
+}
+
+Status check_log_options(const containers::ContainerSpec& spec) {
+  return check_log_tag(spec.log_tag());
+}
+
+Status check_annotations(const containers::ContainerSpec& spec) {
+  if (!spec.annotations().contains("")) return ok_status();
+  return invalid_argument(
+      "invalid Annotations: the empty string is not permitted as an annotation key");
+}
+
+Status check_shm_size(const containers::ContainerSpec& spec) {
+  if (spec.resources().shm_bytes() >= 0) return ok_status();
+  return invalid_argument("SHM size can not be less than 0");
+}
+
+Status check_memory_and_cpus(const containers::ContainerSpec& spec) {
+  return check_resources(spec.resources());
+}
 
 Status check_resources(const containers::Resources& limits) {
   SHOAL_TRY(check_cpu_limits(limits));
@@ -248,30 +310,7 @@ Result<manager::NameSettings> checked_names(const common::NameSettings& said) {
 }
 
 Status check_container_spec(const containers::ContainerSpec& spec) {
-  if (!spec.name().empty() && !is_name(spec.name())) {
-    return invalid_argument(
-        "Invalid container name (" + spec.name().substr(0, 64) +
-        "), only [a-zA-Z0-9][a-zA-Z0-9_.-] are allowed, and the length must be 2 to 255");
-  }
-  SHOAL_TRY(whole_image_name(spec.image()));
-  SHOAL_TRY(check_mounts(spec));
-  SHOAL_TRY(check_host_access(spec));
-  SHOAL_TRY(check_network(spec));
-  SHOAL_TRY(check_attachments(spec));
-  SHOAL_TRY(check_sysctls(spec));
-  SHOAL_TRY(check_process(spec));
-  SHOAL_TRY(check_ulimits(spec));
-  SHOAL_TRY(check_log_tag(spec.log_tag()));
-  if (!spec.stop_signal().empty()) SHOAL_TRY(parse_signal(spec.stop_signal()));
-  SHOAL_TRY(capabilities({spec.cap_add().begin(), spec.cap_add().end()},
-                         {spec.cap_drop().begin(), spec.cap_drop().end()}, spec.privileged()));
-  if (spec.auto_remove() && spec.restart().condition() != containers::RestartPolicy::NO) {
-    return invalid_argument("conflicting options: cannot specify both --restart and --rm");
-  }
-  SHOAL_TRY(check_resources(spec.resources()));
-  if (spec.working_dir().empty() || spec.working_dir().starts_with('/')) return ok_status();
-  return invalid_argument("the working directory '" + spec.working_dir() +
-                          "' is invalid, it needs to be an absolute path");
+  return settings::check_settings(settings::container_rows(), spec);
 }
 
 }  // namespace shoal

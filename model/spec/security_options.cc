@@ -5,6 +5,7 @@
 #include <set>
 
 #include "model/quote.h"
+#include "model/spec/container_checks.h"
 #include "model/spec/mount_rules.h"
 
 namespace shoal {
@@ -79,30 +80,6 @@ bool take_device_number(std::string_view& rest, char end, int64_t& number) {
   return error == std::errc() && last == text.data() + size;
 }
 
-Status check_namespace_modes(const containers::ContainerSpec& spec) {
-  const std::string& ipc = spec.ipc_mode();
-  if (ipc.starts_with("container:")) {
-    return invalid_argument("IPC mode " + quote_input(ipc) +
-                            " is not supported: use host, or share a volume at /dev/shm");
-  }
-  if (!ipc.empty() && ipc != "private" && ipc != "shareable" && ipc != "host" && ipc != "none") {
-    return invalid_argument("invalid IPC mode: " + quote_input(ipc) +
-                            ": expected private, shareable, host or none");
-  }
-  if (!spec.uts_mode().empty() && spec.uts_mode() != "host") {
-    return invalid_argument("invalid UTS mode: " + quote_input(spec.uts_mode()) +
-                            ": expected host");
-  }
-  if (spec.uts_mode() == "host" && !(spec.hostname().empty() && spec.domainname().empty())) {
-    return invalid_argument(
-        "conflicting options: hostname and the UTS mode: remove the hostname and the domain name");
-  }
-  const std::string& cgroup = spec.cgroupns_mode();
-  if (cgroup.empty() || cgroup == "host" || cgroup == "private") return ok_status();
-  return invalid_argument("invalid cgroup namespace mode: " + quote_input(cgroup) +
-                          ": expected host or private");
-}
-
 Status check_protected_paths(const containers::PathList& list) {
   for (const std::string& path : list.paths()) {
     if (path.starts_with('/')) continue;
@@ -138,12 +115,57 @@ Result<SecurityOptions> parse_security_options(const containers::ContainerSpec& 
   return out;
 }
 
-Status check_host_access(const containers::ContainerSpec& spec) {
+Status check_security_options(const containers::ContainerSpec& spec) {
   SHOAL_TRY(parse_security_options(spec));
-  SHOAL_TRY(check_namespace_modes(spec));
-  SHOAL_TRY(check_protected_paths(spec.masked_paths()));
-  SHOAL_TRY(check_protected_paths(spec.readonly_paths()));
+  return ok_status();
+}
+
+Status check_ipc_mode(const containers::ContainerSpec& spec) {
+  const std::string& ipc = spec.ipc_mode();
+  if (ipc.starts_with("container:")) {
+    return invalid_argument("IPC mode " + quote_input(ipc) +
+                            " is not supported: use host, or share a volume at /dev/shm");
+  }
+  if (!ipc.empty() && ipc != "private" && ipc != "shareable" && ipc != "host" && ipc != "none") {
+    return invalid_argument("invalid IPC mode: " + quote_input(ipc) +
+                            ": expected private, shareable, host or none");
+  }
+  return ok_status();
+}
+
+Status check_uts_mode(const containers::ContainerSpec& spec) {
+  if (!spec.uts_mode().empty() && spec.uts_mode() != "host") {
+    return invalid_argument("invalid UTS mode: " + quote_input(spec.uts_mode()) +
+                            ": expected host");
+  }
+  if (spec.uts_mode() == "host" && !(spec.hostname().empty() && spec.domainname().empty())) {
+    return invalid_argument(
+        "conflicting options: hostname and the UTS mode: remove the hostname and the domain name");
+  }
+  return ok_status();
+}
+
+Status check_cgroupns_mode(const containers::ContainerSpec& spec) {
+  const std::string& cgroup = spec.cgroupns_mode();
+  if (cgroup.empty() || cgroup == "host" || cgroup == "private") return ok_status();
+  return invalid_argument("invalid cgroup namespace mode: " + quote_input(cgroup) +
+                          ": expected host or private");
+}
+
+Status check_masked_paths(const containers::ContainerSpec& spec) {
+  return check_protected_paths(spec.masked_paths());
+}
+
+Status check_readonly_paths(const containers::ContainerSpec& spec) {
+  return check_protected_paths(spec.readonly_paths());
+}
+
+Status check_device_rules(const containers::ContainerSpec& spec) {
   for (const std::string& rule : spec.device_cgroup_rules()) SHOAL_TRY(parse_device_rule(rule));
+  return ok_status();
+}
+
+Status check_devices(const containers::ContainerSpec& spec) {
   std::set<std::string> paths;
   for (const containers::Device& device : spec.devices()) {
     SHOAL_TRY(check_device(device, spec.privileged()));
@@ -152,11 +174,19 @@ Status check_host_access(const containers::ContainerSpec& spec) {
     if (paths.insert(path).second) continue;
     return invalid_argument("two devices have the path " + quote_input(path) + ": remove one");
   }
+  return ok_status();
+}
+
+Status check_groups(const containers::ContainerSpec& spec) {
   for (const std::string& group : spec.group_add()) {
     if (!group.empty() && group.find(':') == group.npos) continue;
     return invalid_argument("invalid group " + quote_input(group) +
                             ": expected a name or a number");
   }
+  return ok_status();
+}
+
+Status check_pid_mode(const containers::ContainerSpec& spec) {
   constexpr std::string_view kContainer = "container:";
   const std::string& pid = spec.pid_mode();
   if (pid.empty() || pid == "host" || (pid.starts_with(kContainer) && pid != kContainer)) {

@@ -34,7 +34,4 @@ struct DeviceRule {
 // Parses a rule such as "c 7:* rwm". Returns kInvalidArgument.
 Result<DeviceRule> parse_device_rule(const std::string& text);
 
-// Checks all these settings. Returns kInvalidArgument.
-Status check_host_access(const containers::ContainerSpec& spec);
-
 }  // namespace shoal

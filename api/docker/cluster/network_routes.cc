@@ -2,9 +2,9 @@
 #include "api/docker/cluster/common.h"
 #include "api/docker/cluster/on_manager.h"
 #include "api/docker/containers/lookup.h"
-#include "api/docker/containers/spec_input.h"
 #include "api/view/network_view.h"
 #include "base/types/error_reason.h"
+#include "model/settings/container_json.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -156,7 +156,7 @@ Status create_network(Exchange& exchange) {
                                      std::chrono::system_clock::now() + kNetworkCreateTimeout);
   if (!created) return network_create_error(exchange, spec, created.error());
   std::vector<std::string> warnings(created->warnings().begin(), created->warnings().end());
-  warn_of_unread(body, warnings);
+  settings::warn_of_unread(body, warnings);
   std::string warning;
   for (const std::string& each : warnings) warning.append(warning.empty() ? "" : "; ").append(each);
   return exchange.respond(
@@ -188,7 +188,7 @@ Status connect_container(Exchange& exchange) {
   const JsonInput body = SHOAL_TRY(exchange.json_body());
   control::AttachRequest request;
   const std::string reference = body["Container"].string();
-  read_endpoint(body["EndpointConfig"], *request.mutable_spec());
+  settings::read_endpoint(body["EndpointConfig"], *request.mutable_spec());
   SHOAL_TRY(refuse_unread(body));
   const containers::Container container = SHOAL_TRY(find_container(exchange, reference));
   if (!container.spec().network_mode().empty()) {

@@ -4,13 +4,12 @@
 #include <string>
 #include <vector>
 
-#include "api/docker/containers/create_input.h"
 #include "api/docker/containers/lookup.h"
 #include "api/view/container_documents.h"
-#include "api/view/container_settings.h"
 #include "api/view/container_view.h"
 #include "base/codec/option_text.h"
 #include "base/types/error_reason.h"
+#include "model/settings/container_json.h"
 #include "proto/resources.pb.h"
 
 namespace shoal::api::docker {
@@ -40,15 +39,16 @@ Error create_error(Exchange& exchange, const Error& error, const std::string& na
 
 Status post_container_create(Exchange& exchange) {
   const JsonInput body = SHOAL_TRY(exchange.json_body());
-  CreateInput input = SHOAL_TRY(read_create_input(body));
+  std::vector<std::string> warnings;
   std::string name = exchange.query("name");
   if (name.starts_with('/')) name.erase(0, 1);
   containers::CreateRequest request;
   containers::ContainerSpec& spec = *request.mutable_spec();
-  spec = std::move(input.spec);
+  spec = SHOAL_TRY(settings::read_container(body, warnings));
   spec.set_name(name);
   spec.set_platform(exchange.query("platform"));
-  if (input.needs_image_command) {
+  // With the entrypoint [] and no command, the image's command runs on its own.
+  if (spec.no_entrypoint() && body["Entrypoint"].strings().empty() && spec.command().empty()) {
     resources::DescribeImageRequest describe;
     describe.set_image(spec.image());
     const auto image = exchange.call(rpc::kDescribeImage, std::move(describe));
@@ -63,7 +63,6 @@ Status post_container_create(Exchange& exchange) {
   // Filling a volume from the image may take long.
   const auto created = exchange.call(rpc::kCreateContainer, std::move(request), rpc::kNoDeadline);
   if (!created) return create_error(exchange, created.error(), name);
-  std::vector<std::string>& warnings = input.warnings;
   if (!created->platform_warning().empty()) warnings.push_back(created->platform_warning());
   warnings.insert(warnings.end(), created->warnings().begin(), created->warnings().end());
   return exchange.respond(201, Value::object({{"Id", created->container().id()},
@@ -91,9 +90,9 @@ Status get_container_list(Exchange& exchange) {
   // Each entry becomes text immediately, because a Value takes many times the memory of its JSON.
   std::string text = "[";
   for (const containers::Container& container : all) {
-    Value entry = container_summary(container, now);
+    Value entry = cli::container_summary(container, now);
     const auto size = measured.sizes().find(container.id());
-    if (size != measured.sizes().end()) add_container_size(size->second, entry);
+    if (size != measured.sizes().end()) cli::add_container_size(size->second, entry);
     text.append(text.size() > 1 ? "," : "").append(entry.json());
   }
   return exchange.respond(200, "application/json", text.append("]\n"));
@@ -104,13 +103,13 @@ Status get_container_details(Exchange& exchange) {
   request.set_container(exchange.id().substr(exchange.id().starts_with('/') ? 1 : 0));
   const auto found = exchange.call(rpc::kInspectContainer, std::move(request));
   if (!found) return container_error(found.error(), exchange.id());
-  Value document = container_details(*found);
+  Value document = cli::container_details(*found);
   if (exchange.query_bool("size")) {
     containers::MeasureRequest measure;
     measure.add_ids(found->container().id());
     const containers::MeasureResponse measured =
         SHOAL_TRY(exchange.call(rpc::kMeasureContainers, std::move(measure), rpc::kNoDeadline));
-    for (const auto& size : measured.sizes()) add_container_size(size.second, document);
+    for (const auto& size : measured.sizes()) cli::add_container_size(size.second, document);
   }
   return exchange.respond(200, document);
 }
@@ -171,7 +170,7 @@ Result<containers::StopRequest> read_stop_request(const Exchange& exchange, cons
   request.set_container(id);
   request.set_signal(exchange.query("signal"));
   if (!exchange.query("t").empty()) {
-    request.set_timeout(stop_timeout_of(SHOAL_TRY(exchange.query_int("t", 0))));
+    request.set_timeout(settings::stop_timeout_of(SHOAL_TRY(exchange.query_int("t", 0))));
   }
   return request;
 }

@@ -21,8 +21,8 @@ Value container_usage_list(const images::DiskUsage& usage) {
   const Duration now = std::chrono::system_clock::now().time_since_epoch();
   Value list = Value::array();
   for (const auto& each : usage.containers()) {
-    Value entry = container_summary(each.container(), WallTime{now.count()});
-    add_container_size(each.size(), entry);
+    Value entry = cli::container_summary(each.container(), WallTime{now.count()});
+    cli::add_container_size(each.size(), entry);
     list.push(std::move(entry));
   }
   return list;

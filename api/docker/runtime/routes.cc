@@ -1,8 +1,9 @@
 #include "api/docker/runtime/routes.h"
 
 #include "api/docker/containers/lookup.h"
-#include "api/docker/containers/spec_input.h"
 #include "api/view/stats_view.h"
+#include "model/settings/container_json.h"
+#include "model/settings/container_table.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -47,19 +48,18 @@ Status unpause_container(Exchange& exchange) {
 Status update_container(Exchange& exchange) {
   constexpr int kFirstVersionWithPidsLimit = 40;
   const JsonInput body = SHOAL_TRY(exchange.json_body());
-  containers::UpdateRequest request;
-  containers::Resources& resources = *request.mutable_resources();
-  read_resources(body, resources);
+  containers::ContainerSpec changes;
   std::vector<std::string> warnings;
+  SHOAL_TRY(settings::container_table().read(settings::Form::kUpdate, body, changes, warnings));
+  containers::UpdateRequest request;
+  containers::Resources& resources = *request.mutable_resources() = changes.resources();
+  if (changes.has_restart()) *request.mutable_restart() = changes.restart();
   if (exchange.api_version() < kFirstVersionWithPidsLimit) {
     if (resources.pids() > 0) warnings.emplace_back("PidsLimit is ignored before API version 1.40");
     resources.clear_pids();
   }
-  if (!body["RestartPolicy"]["Name"].string().empty()) {
-    read_restart_policy(body["RestartPolicy"], *request.mutable_restart());
-  }
   SHOAL_TRY(body.status());
-  warn_of_unread(body, warnings);
+  settings::warn_of_unread(body, warnings);
   SHOAL_TRY(call_for_container(exchange, rpc::kUpdateContainer, std::move(request)));
   Value answer = Value::object({});
   answer.set("Warnings",

@@ -6,7 +6,8 @@
 #include <charconv>
 #include <sstream>
 
-#include "api/docker/containers/spec_input.h"
+#include "model/settings/container_json.h"
+#include "model/settings/container_table.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -130,8 +131,7 @@ void read_files(const JsonInput& in, services::FileKind kind, TranslatedSpec& ou
 
 // In a stack file, `volumes: [NAME]` is an anonymous volume with the relative target NAME. Docker
 // accepts such a service.
-void read_task_mounts(const JsonInput& in, TranslatedSpec& out) {
-  read_mounts(in, out.container);
+void anchor_task_mounts(TranslatedSpec& out) {
   for (containers::Mount& mount : *out.container.mutable_mounts()) {
     const std::string& target = mount.target();
     if (mount.type() != "volume" || !mount.source().empty() || target.empty() ||
@@ -147,53 +147,24 @@ void read_task_mounts(const JsonInput& in, TranslatedSpec& out) {
 void read_container_spec(const JsonInput& in, TranslatedSpec& out) {
   containers::ContainerSpec& container = out.container;
   out.spec.mutable_task()->set_image(in["Image"].string());
-  read_text_map(in["Labels"], *container.mutable_labels());
-  container.set_no_entrypoint(in["Command"].strings() == std::vector<std::string>{""});
-  if (!container.no_entrypoint()) read_texts(in["Command"], *container.mutable_entrypoint());
-  read_texts(in["Args"], *container.mutable_command());
-  container.set_hostname(in["Hostname"].string());
-  read_texts(in["Env"], *container.mutable_env());
-  container.set_working_dir(in["Dir"].string());
-  container.set_user(in["User"].string());
-  read_texts(in["Groups"], *container.mutable_group_add());
   read_privileges(in["Privileges"], out);
-  container.set_init(in["Init"].boolean());
-  container.set_stop_signal(in["StopSignal"].string());
-  container.set_tty(in["TTY"].boolean());
-  container.set_open_stdin(in["OpenStdin"].boolean());
-  container.set_read_only(in["ReadOnly"].boolean());
-  read_task_mounts(in["Mounts"], out);
+  anchor_task_mounts(out);
   read_stop_grace_period(in["StopGracePeriod"], container);
-  read_health(in["Healthcheck"], *container.mutable_health());
-  common::NameSettings& names = *container.mutable_names();
-  read_hosts(in["Hosts"], names);
-  read_texts(in["DNSConfig"]["Nameservers"], *names.mutable_servers());
-  read_texts(in["DNSConfig"]["Search"], *names.mutable_search());
-  read_texts(in["DNSConfig"]["Options"], *names.mutable_options());
+  container.mutable_health();
+  read_hosts(in["Hosts"], *container.mutable_names());
   read_files(in["Secrets"], services::SECRET, out);
   read_files(in["Configs"], services::CONFIG, out);
   if (in["Isolation"].string() != "default") {
     warn_of_ignored(in["Isolation"], "it applies only to Windows", out);
   }
-  read_text_map(in["Sysctls"], *container.mutable_sysctls());
-  read_texts(in["CapabilityAdd"], *container.mutable_cap_add());
-  read_texts(in["CapabilityDrop"], *container.mutable_cap_drop());
-  read_ulimits(in["Ulimits"], container);
-  // The managers check the exact range.
-  const int64_t score = std::clamp<int64_t>(in["OomScoreAdj"].int64(), INT32_MIN, INT32_MAX);
-  container.set_oom_score_adj(static_cast<int32_t>(score));
 }
 
 void read_task_resources(const JsonInput& in, TranslatedSpec& out) {
-  const JsonInput limits = in["Limits"];
   containers::Resources& resources = *out.container.mutable_resources();
-  const int64_t cpus = limits["NanoCPUs"].int64();
-  if (cpus < 0) limits["NanoCPUs"].reject("the limit must not be negative");
+  const int64_t cpus = resources.nano_cpus();
   const bool too_low = cpus >= kMinAcceptedNanoCpus && cpus < kMinEnforcedNanoCpus;
   if (too_low) out.warnings.emplace_back("the CPU limit is raised to the minimum of 0.01 CPUs");
   resources.set_nano_cpus(too_low ? kMinEnforcedNanoCpus : cpus);
-  resources.set_memory(limits["MemoryBytes"].int64());
-  resources.set_pids(std::max<int64_t>(limits["Pids"].int64(), 0));
   const JsonInput reserved = in["Reservations"];
   out.spec.mutable_task()->set_reserved_nano_cpus(reserved["NanoCPUs"].int64());
   out.spec.mutable_task()->set_reserved_memory(reserved["MemoryBytes"].int64());
@@ -263,11 +234,6 @@ void read_task_template(const JsonInput& in, TranslatedSpec& out) {
   read_task_restart(in["RestartPolicy"], *out.spec.mutable_task()->mutable_restart());
   read_placement(in["Placement"], out);
   read_task_networks(in["Networks"], out);
-  const JsonInput log = in["LogDriver"];
-  read_log_config(log["Name"], log["Options"], out.container, out.warnings);
-  // `shoal service update` would not change this copy of the options' text.
-  out.container.clear_log_options();
-  if (out.container.log_driver() != "none") out.container.clear_log_driver();
   out.spec.mutable_task()->set_force(in["ForceUpdate"].uint64());
 }
 
@@ -326,13 +292,16 @@ TranslatedSpec translate_spec(const Value& spec) {
   const JsonInput& in = *parsed;
   out.spec.set_name(in["Name"].string());
   read_text_map(in["Labels"], *out.spec.mutable_labels());
+  out.status =
+      settings::container_table().read(settings::Form::kService, in, out.container, out.warnings);
+  if (!out.status) return out;
   read_task_template(in["TaskTemplate"], out);
   read_service_mode(in["Mode"], out.spec);
   read_update_config(in["UpdateConfig"], *out.spec.mutable_update());
   read_update_config(in["RollbackConfig"], *out.spec.mutable_rollback());
   read_endpoint_spec(in["EndpointSpec"], out.spec);
   warn_of_ignored(in["Networks"], "TaskTemplate.Networks takes precedence", out);
-  warn_of_unread(in, out.warnings);
+  settings::warn_of_unread(in, out.warnings);
   out.status = in.status();
   return out;
 }

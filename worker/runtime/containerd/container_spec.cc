@@ -10,6 +10,7 @@
 #include "base/types/error_reason.h"
 #include "model/port.h"
 #include "model/quote.h"
+#include "model/settings/container_table.h"
 #include "model/spec/mount_rules.h"
 #include "model/spec/security_options.h"
 #include "worker/runtime/containerd/accounts.h"
@@ -51,15 +52,6 @@ OciMount oci_mount_of(const containers::Mount& mount) {
   return out;
 }
 
-// As in Docker, the user's variables come first, followed by the image's other variables.
-void inherit_env(const ImageConfig& image, containers::ContainerSpec& spec) {
-  std::set<std::string, std::less<>> given;
-  for (const std::string& variable : spec.env()) given.emplace(key_of(variable));
-  for (const std::string& variable : image.env) {
-    if (!given.contains(key_of(variable))) spec.add_env(variable);
-  }
-}
-
 void set_limits(const containers::Resources& limits, OciContainer& out) {
   out.memory = limits.memory();
   out.memory_swap = limits.memory_swap();
@@ -96,23 +88,37 @@ void set_host_access(const containers::ContainerSpec& spec, OciContainer& out) {
   }
 }
 
-// Returns the user's settings, and the image's where the user gave none.
-containers::Health configured_health(const containers::ContainerSpec& spec,
-                                     const ImageConfig& image) {
-  containers::Health out = spec.health();
-  if (out.none()) {
-    out.clear_test();
-    return out;
+// Returns the image's values in the fields that the table of settings names.
+containers::ContainerSpec settings_of(const ImageConfig& image) {
+  containers::ContainerSpec out;
+  out.mutable_env()->Assign(image.env.begin(), image.env.end());
+  out.set_user(image.user);
+  out.set_working_dir(image.working_dir);
+  for (const auto& [key, value] : image.labels) {
+    if (!key.starts_with(kTaskLabels)) out.mutable_labels()->insert({key, value});
   }
+  // With one that is none it could not be stopped.
+  if (parse_signal(image.stop_signal).ok()) out.set_stop_signal(image.stop_signal);
+  containers::Health& health = *out.mutable_health();
   const std::vector<std::string>& test = image.health.test;
-  if (out.test().empty() && test.size() > 1 && test.front() != "NONE") {
-    out.set_shell(test.front() == "CMD-SHELL");
-    out.mutable_test()->Assign(test.begin() + 1, test.end());
+  if (test.size() > 1 && test.front() != "NONE") {
+    health.set_shell(test.front() == "CMD-SHELL");
+    health.mutable_test()->Assign(test.begin() + 1, test.end());
   }
-  if (out.interval() == 0) out.set_interval(image.health.interval);
-  if (out.timeout() == 0) out.set_timeout(image.health.timeout);
-  if (out.start_period() == 0) out.set_start_period(image.health.start_period);
-  if (out.retries() == 0) out.set_retries(image.health.retries);
+  health.set_interval(image.health.interval);
+  health.set_timeout(image.health.timeout);
+  health.set_start_period(image.health.start_period);
+  health.set_retries(image.health.retries);
+  return out;
+}
+
+containers::Health with_default_times(const containers::Health& health) {
+  if (health.none()) return health;
+  containers::ContainerSpec spec;
+  containers::Health& out = *spec.mutable_health() = health;
+  if (out.interval() < 0) out.clear_interval();
+  if (out.timeout() < 0) out.clear_timeout();
+  settings::container_table().apply_defaults(spec);
   return out;
 }
 
@@ -305,16 +311,6 @@ void inherit_mounts(const containers::ContainerSpec& source, bool read_only,
   }
 }
 
-containers::Health health_of(const containers::ContainerSpec& spec, const ImageConfig& image) {
-  containers::Health out = configured_health(spec, image);
-  if (out.none()) return out;
-  constexpr int64_t kUsual = 30'000'000'000;
-  if (out.interval() <= 0) out.set_interval(kUsual);
-  if (out.timeout() <= 0) out.set_timeout(kUsual);
-  if (out.retries() == 0) out.set_retries(3);
-  return out;
-}
-
 Status add_groups(const containers::ContainerSpec& spec, std::string_view group_file,
                   OciUser& user) {
   for (const std::string& group : spec.group_add()) {
@@ -351,22 +347,21 @@ Status add_image_volumes(const ImageConfig& image, containers::ContainerSpec& sp
 }
 
 void inherit(const ImageConfig& image, containers::ContainerSpec& spec) {
-  inherit_env(image, spec);
-  if (spec.user().empty()) spec.set_user(image.user);
-  if (spec.working_dir().empty()) spec.set_working_dir(image.working_dir);
+  containers::ContainerSpec provided = settings_of(image);
+  containers::Health& health = *spec.mutable_health();
+  if (health.none()) {
+    health.clear_test();
+    provided.clear_health();
+  } else if (health.test().empty()) {
+    health.set_shell(provided.health().shell());
+  }
+  settings::container_table().inherit(provided, spec);
   if (spec.publish_all() && !spec.networks().empty()) {
     publish_image_ports(image, *spec.mutable_networks(0)->mutable_spec());
   }
   spec.mutable_image_entrypoint()->Assign(image.entrypoint.begin(), image.entrypoint.end());
-  for (const auto& [key, value] : image.labels) {
-    if (!key.starts_with(kTaskLabels)) spec.mutable_labels()->insert({key, value});
-  }
-  // With one that is none it could not be stopped.
-  if (spec.stop_signal().empty() && parse_signal(image.stop_signal).ok()) {
-    spec.set_stop_signal(image.stop_signal);
-  }
-  *spec.mutable_configured_health() = configured_health(spec, image);
-  *spec.mutable_health() = health_of(spec, image);
+  *spec.mutable_configured_health() = health;
+  health = with_default_times(health);
 }
 
 RestartPolicy policy_of(const containers::RestartPolicy& policy) {

@@ -52,9 +52,6 @@ Status check_platform(const containers::ContainerSpec& spec, const ImageConfig& 
 void inherit_mounts(const containers::ContainerSpec& source, bool read_only,
                     containers::ContainerSpec& spec);
 
-// What is checked, and how: the user's, else the image's. An empty test: nothing is.
-containers::Health health_of(const containers::ContainerSpec& spec, const ImageConfig& image);
-
 // Adds the groups of --group-add. `group_file` is the container's /etc/group. kInvalidArgument.
 Status add_groups(const containers::ContainerSpec& spec, std::string_view group_file,
                   OciUser& user);

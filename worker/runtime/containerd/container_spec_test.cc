@@ -141,18 +141,23 @@ TEST(ContainerSpec, ASecretHasAPlaceOfItsOwn) {
   EXPECT_THAT(check_container_spec(twice).error().message, HasSubstr("the same target /a"));
 }
 
+containers::Health inherited_health(containers::ContainerSpec spec, const ImageConfig& config) {
+  inherit(config, spec);
+  return spec.health();
+}
+
 TEST(Health, IsTheUsersElseTheImagesElseNothing) {
   ImageConfig config;
-  EXPECT_TRUE(health_of(spec_of([](auto&) {}), config).test().empty());
+  EXPECT_TRUE(inherited_health(spec_of([](auto&) {}), config).test().empty());
   config.health = {.test = {"CMD-SHELL", "true"}, .interval = 5, .retries = 2};
-  const auto inherited = health_of(spec_of([](auto&) {}), config);
+  const auto inherited = inherited_health(spec_of([](auto&) {}), config);
   EXPECT_THAT(inherited.test(), ElementsAre("true"));
   EXPECT_TRUE(inherited.shell());
   EXPECT_EQ(inherited.interval(), 5);
   EXPECT_EQ(inherited.timeout(), 30'000'000'000);
   EXPECT_EQ(inherited.retries(), 2U);
   const auto none =
-      health_of(spec_of([](auto& spec) { spec.mutable_health()->set_none(true); }), config);
+      inherited_health(spec_of([](auto& spec) { spec.mutable_health()->set_none(true); }), config);
   EXPECT_TRUE(none.test().empty());
 }
 

@@ -1,20 +1,32 @@
-#include "api/docker/containers/create_input.h"
+#include "model/settings/container_json.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "api/docker/containers/settings_documents.h"
 #include "api/view/container_documents.h"
 
-namespace shoal::api::docker {
+namespace shoal::settings {
 namespace {
 
 using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
 
+struct CreateInput {
+  containers::ContainerSpec spec;
+  Warnings warnings;
+};
+
 Result<CreateInput> input_of(const std::string& body) {
-  return read_create_input(JsonInput::parse(body).value());
+  CreateInput out;
+  out.spec = SHOAL_TRY(read_container(JsonInput::parse(body).value(), out.warnings));
+  return out;
+}
+
+Value host_config_document(const containers::ContainerSpec& spec) {
+  containers::Container container;
+  *container.mutable_spec() = spec;
+  return *write_container(container).find("HostConfig");
 }
 
 Result<CreateInput> host_input_of(const std::string& members) {
@@ -35,10 +47,10 @@ TEST(CreateInput, IgnoredTuningGivesWarnings) {
       R"("MemorySwappiness": 0, "BlkioWeight": 300, "NetworkMode": "host",
          "PortBindings": {"80/tcp": [{"HostPort": "80"}]},
          "LogConfig": {"Type": "syslog", "Config": {"syslog-address": "udp://log", "tag": "x"}})");
-  EXPECT_THAT(input->warnings,
-              ElementsAre(HasSubstr("MemorySwappiness"), HasSubstr("ports are discarded"),
-                          HasSubstr("syslog is not"), HasSubstr("ignores syslog-address"),
-                          HasSubstr("HostConfig.BlkioWeight")));
+  EXPECT_THAT(input->warnings, testing::UnorderedElementsAre(
+                                   HasSubstr("MemorySwappiness"), HasSubstr("ports are discarded"),
+                                   HasSubstr("syslog is not"), HasSubstr("ignores syslog-address"),
+                                   HasSubstr("HostConfig.BlkioWeight")));
   EXPECT_EQ(input->spec.log_tag(), "x");
 }
 
@@ -69,8 +81,7 @@ TEST(CreateInput, AnEmptyEntrypointDiffersFromNone) {
   EXPECT_FALSE(input_of(R"({"Entrypoint": null})")->spec.no_entrypoint());
   const auto cleared = input_of(R"({"Entrypoint": [""]})");
   EXPECT_TRUE(cleared->spec.no_entrypoint());
-  EXPECT_FALSE(cleared->needs_image_command);
-  EXPECT_TRUE(input_of(R"({"Entrypoint": []})")->needs_image_command);
+  EXPECT_TRUE(input_of(R"({"Entrypoint": []})")->spec.no_entrypoint());
   EXPECT_THAT(input_of(R"({"Entrypoint": "sh"})")->spec.entrypoint(), ElementsAre("sh"));
 }
 
@@ -132,7 +143,7 @@ TEST(ContainerDetails, DescribeAnOlderRecord) {
   endpoint.set_network_id("n1");
   endpoint.add_addresses("10.0.1.2/24");
   endpoint.add_ports("[::]:8080-8081:80-81/tcp");
-  const Value details = container_details(inspected);
+  const Value details = cli::container_details(inspected);
   EXPECT_EQ(details.find("Config")->find("Entrypoint")->json(), R"(["/entry"])");
   EXPECT_EQ(details.find("Config")->find("Cmd")->json(), R"(["serve"])");
   const Value& settings = *details.find("NetworkSettings");
@@ -145,4 +156,4 @@ TEST(ContainerDetails, DescribeAnOlderRecord) {
 }
 
 }  // namespace
-}  // namespace shoal::api::docker
+}  // namespace shoal::settings

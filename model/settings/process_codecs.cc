@@ -1,0 +1,410 @@
+// The codecs of a container's process, its restarts, its health check and its log.
+#include <array>
+#include <chrono>
+
+#include "base/runtime/duration.h"
+#include "model/settings/container_codecs.h"
+#include "model/settings/container_json.h"
+#include "model/settings/container_values.h"
+#include "model/settings/option_values.h"
+#include "model/settings/pair_file.h"
+
+namespace shoal::settings {
+namespace {
+
+constexpr int64_t kMinHealthNanos = 1'000'000;  // Docker's minimum
+
+// Docker's drivers that send logs elsewhere. Docker keeps a local copy for them too.
+constexpr std::array<std::string_view, 7> kRemoteLogDrivers = {
+    "awslogs", "fluentd", "gcplogs", "gelf", "journald", "splunk", "syslog"};
+
+// Docker's local drivers have these options, too.
+constexpr std::array<std::string_view, 7> kIgnoredLogOptions = {
+    "compress", "env", "env-regex", "labels", "labels-regex", "max-buffer-size", "mode"};
+
+// For a container, [] also removes the image's entrypoint.
+Status read_entrypoint(const Reading& reading) {
+  const std::vector<std::string> words = reading.in.strings();
+  const bool cleared = words.empty() ? reading.in.present() && reading.form == Form::kContainer
+                                     : words.size() == 1 && words.front().empty();
+  spec_of(reading.message).set_no_entrypoint(cleared);
+  return cleared ? ok_status() : read_plain(reading);
+}
+
+Value write_entrypoint(const Writing& writing) {
+  const containers::ContainerSpec& spec = spec_of(writing.message);
+  if (writing.form == Form::kService) {
+    return spec.no_entrypoint() ? Value::array({Value("")}) : write_plain(writing);
+  }
+  if (spec.no_entrypoint()) return Value::array();
+  return spec.entrypoint().empty() ? Value() : write_plain(writing);
+}
+
+Status set_entrypoint(const FlagValue& value) {
+  containers::ContainerSpec& spec = spec_of(value.message);
+  spec.clear_entrypoint();
+  spec.set_no_entrypoint(value.text.empty());
+  if (!value.text.empty()) spec.add_entrypoint(value.text);
+  return ok_status();
+}
+
+Status read_variables(const Reading& reading) {
+  SHOAL_TRY(read_plain(reading));
+  if (reading.form != Form::kContainer) return ok_status();
+  for (const std::string& variable : spec_of(reading.message).env()) {
+    if (!variable.empty() && !variable.starts_with('=')) continue;
+    reading.in.reject("invalid environment variable: " + variable.substr(0, 64) +
+                      ": the name is missing");
+  }
+  return ok_status();
+}
+
+Status add_variables(const FlagValue& value, const std::vector<std::string>& variables) {
+  auto& env = *spec_of(value.message).mutable_env();
+  SHOAL_TRY(add_env(variables, env));
+  if (value.is_last()) drop_overridden_env(env);
+  return ok_status();
+}
+
+Status add_variable(const FlagValue& value) { return add_variables(value, {value.text}); }
+
+Status add_env_file(const FlagValue& value) {
+  return add_variables(value, SHOAL_TRY(read_pair_file("environment file", value.text)));
+}
+
+Status remove_variable(const FlagValue& value) {
+  erase_where(*spec_of(value.message).mutable_env(),
+              [&](const std::string& item) { return pair_key(item) == value.text; });
+  return ok_status();
+}
+
+// A KEY without a value is a label with an empty value.
+Status add_label_file(const FlagValue& value) {
+  const std::vector<std::string> lines = SHOAL_TRY(read_pair_file("label file", value.text));
+  auto& labels = *spec_of(value.message).mutable_labels();
+  for (const std::string& line : lines) labels[pair_key(line)] = pair_value(line);
+  return ok_status();
+}
+
+Status read_console_size(const Reading& reading) {
+  if (const std::vector<JsonInput> size = reading.in.items(); size.size() == 2) {
+    spec_of(reading.message).set_console_height(size[0].uint32());
+    spec_of(reading.message).set_console_width(size[1].uint32());
+  }
+  return ok_status();
+}
+
+Value write_console_size(const Writing& writing) {
+  const containers::ContainerSpec& spec = spec_of(writing.message);
+  return Value::array({spec.console_height(), spec.console_width()});
+}
+
+// Docker returns false if the client sent false, and omits the member otherwise.
+Value sent_init(const JsonInput& in) { return in.present() ? Value(in.boolean()) : Value(); }
+
+Value write_init(const Writing& writing) {
+  const bool shown = spec_of(writing.message).init() || writing.form == Form::kService;
+  return shown ? write_plain(writing) : Value();
+}
+
+Status read_restart_policy(const Reading& reading) {
+  using Policy = containers::RestartPolicy;
+  const JsonInput& in = reading.in;
+  const std::string name = in["Name"].string();
+  if (name.empty() && reading.form == Form::kUpdate) return ok_status();
+  Policy& out = *spec_of(reading.message).mutable_restart();
+  if (name == "always") {
+    out.set_condition(Policy::ALWAYS);
+  } else if (name == "unless-stopped") {
+    out.set_condition(Policy::UNLESS_STOPPED);
+  } else if (name == "on-failure") {
+    out.set_condition(Policy::ON_FAILURE);
+  } else if (name.empty() || name == "no") {
+    out.set_condition(Policy::NO);
+  } else {
+    in.reject("invalid restart policy: expected no, always, on-failure or unless-stopped");
+  }
+  const JsonInput retries = in["MaximumRetryCount"];
+  if (retries.int64() < 0) {
+    in.reject("invalid restart policy: maximum retry count cannot be negative");
+  } else if (retries.has_value() && !name.empty() && name != "on-failure") {
+    in.reject("invalid restart policy: maximum retry count can only be used with 'on-failure'");
+  }
+  out.set_most_retries(name == "on-failure" ? retries.uint32() : 0);
+  return ok_status();
+}
+
+Value write_restart_policy(const Writing& writing) {
+  constexpr std::array kPolicies = {"no", "on-failure", "always", "unless-stopped"};
+  const containers::RestartPolicy& restart = spec_of(writing.message).restart();
+  const auto policy = std::min(static_cast<size_t>(restart.condition()), kPolicies.size() - 1);
+  return Value::object(
+      {{"Name", kPolicies[policy]}, {"MaximumRetryCount", restart.most_retries()}});
+}
+
+Status set_restart_policy(const FlagValue& value) {
+  return add_restart(value.text, spec_of(value.message));
+}
+
+Status read_stop_timeout(const Reading& reading) {
+  if (!reading.in.present()) return ok_status();
+  spec_of(reading.message).set_stop_timeout(stop_timeout_of(reading.in.int64()));
+  return ok_status();
+}
+
+Value write_stop_timeout(const Writing& writing) {
+  const containers::ContainerSpec& spec = spec_of(writing.message);
+  if (!spec.has_stop_timeout()) return {};
+  return spec.stop_timeout() == kNoStopTimeout ? Value(-1) : Value(spec.stop_timeout());
+}
+
+Value sent_stop_timeout(const JsonInput& in) { return in.present() ? Value(in.int64()) : Value(); }
+
+Status set_stop_grace_period(const FlagValue& value) {
+  const auto time = std::chrono::ceil<std::chrono::seconds>(SHOAL_TRY(parse_duration(value.text)));
+  spec_of(value.message).set_stop_timeout(static_cast<uint32_t>(time.count()));
+  return ok_status();
+}
+
+Status read_health_test(const Reading& reading) {
+  const std::vector<std::string> test = reading.in.strings();
+  if (test.empty() || test.front().empty()) return ok_status();
+  containers::Health& out = *spec_of(reading.message).mutable_health();
+  const std::string& kind = test.front();
+  if (kind == "NONE") {
+    out.set_none(true);
+  } else if ((kind == "CMD" || kind == "CMD-SHELL") && test.size() > 1) {
+    out.set_shell(kind == "CMD-SHELL");
+    out.mutable_test()->Assign(test.begin() + 1, test.end());
+  } else {
+    reading.in.reject(R"(expected ["NONE"], ["CMD", ARGUMENT...] or ["CMD-SHELL", COMMAND])");
+  }
+  return ok_status();
+}
+
+Value health_test_value(const containers::Health& health) {
+  Value test = Value::array();
+  if (health.none()) test.push("NONE");
+  if (!health.test().empty()) test.push(health.shell() ? "CMD-SHELL" : "CMD");
+  for (const std::string& word : health.test()) test.push(word);
+  return test;
+}
+
+Value write_health_test(const Writing& writing) {
+  return health_test_value(spec_of(writing.message).health());
+}
+
+// Docker's messages name the member of Healthcheck.
+void reject_in_health(const Reading& reading, const std::string& reason) {
+  const std::string_view path = reading.setting.path(reading.form);
+  const size_t dot = path.rfind('.');
+  input_at(reading.document, path.substr(0, dot))
+      .reject(std::string(path.substr(dot + 1)) + " in Healthcheck " + reason);
+}
+
+Status read_health_time(const Reading& reading) {
+  const int64_t time = reading.in.int64();
+  if (time != 0 && time < kMinHealthNanos) reject_in_health(reading, "cannot be less than 1ms");
+  return read_plain(reading);
+}
+
+Status read_health_retries(const Reading& reading) {
+  if (reading.in.int64() < 0) reject_in_health(reading, "cannot be negative");
+  return read_plain(reading);
+}
+
+// Each --health-* flag enables a check that an earlier --no-healthcheck disabled.
+Status enable_health(const FlagValue& value) {
+  const auto none = value.all.values.find("--no-healthcheck");
+  if (none != value.all.values.end() && none->second.add.back() == "true") {
+    return invalid_argument("--no-healthcheck conflicts with --health-* options");
+  }
+  spec_of(value.message).mutable_health()->set_none(false);
+  return ok_status();
+}
+
+Status set_health_command(const FlagValue& value) {
+  SHOAL_TRY(enable_health(value));
+  containers::Health& health = *spec_of(value.message).mutable_health();
+  health.clear_test();
+  health.add_test(value.text);
+  health.set_shell(true);
+  return ok_status();
+}
+
+Status set_health_time(const FlagValue& value) {
+  SHOAL_TRY(enable_health(value));
+  return set_flag_duration(value);
+}
+
+// 0 restores the default.
+Status set_health_retries(const FlagValue& value) {
+  SHOAL_TRY(set_flag_count(value));
+  return value.field.is_set(value.message) ? enable_health(value) : ok_status();
+}
+
+Status disable_health(const FlagValue& value) {
+  if (value.text != "true") return ok_status();
+  containers::Health& health = *spec_of(value.message).mutable_health();
+  health.Clear();
+  health.set_none(true);
+  return ok_status();
+}
+
+bool is_remote_log_driver(std::string_view name) {
+  return std::ranges::count(kRemoteLogDrivers, name) != 0;
+}
+
+// Returns false if Docker has no such driver without plugins. A service stores only "none", so
+// that the equal drivers give the same revision.
+bool use_log_driver(const std::string& name, const Setting& row, bool is_service,
+                    containers::ContainerSpec& spec, Warnings& warnings) {
+  if (is_remote_log_driver(name)) {
+    warnings.push_back("log driver " + name + " is not supported: the log stays on the host");
+  } else if (!name.empty() && name != "json-file" && name != "local" && name != "none") {
+    return false;
+  }
+  spec.set_log_driver(is_service && name != "none" ? "" : name);
+  // `shoal inspect` shows this entry, and "local" for the records that lack it.
+  if (!is_service && !name.empty()) (*spec.mutable_sent_json())[row.json] = Value(name).json();
+  return true;
+}
+
+// Clients compare this whole message.
+Error unknown_log_driver(const std::string& name) {
+  return invalid_argument("logger: no log driver named '" + name + "' is registered");
+}
+
+Status read_log_driver(const Reading& reading) {
+  const std::string name = reading.in.string();
+  const bool is_service = reading.form == Form::kService;
+  if (use_log_driver(name, reading.setting, is_service, spec_of(reading.message),
+                     reading.warnings)) {
+    return ok_status();
+  }
+  if (!is_service) return unknown_log_driver(name);
+  reading.in.reject("log driver plugins are not supported: use json-file, local or none");
+  return ok_status();
+}
+
+Status set_log_driver(const FlagValue& value) {
+  const bool known = use_log_driver(value.text, value.setting, value.all.scope != FlagScope::kRun,
+                                    spec_of(value.message), value.warnings);
+  return known ? ok_status() : unknown_log_driver(value.text);
+}
+
+// Returns false for an option that Shoal does not know.
+Result<bool> use_log_option(const std::string& key, const std::string& text,
+                            containers::ContainerSpec& spec) {
+  uint64_t number = 1;
+  if (key == "max-size") {
+    number = static_cast<uint64_t>(SHOAL_TRY(parse_bytes(text)));
+    spec.set_log_max_bytes(number);
+  } else if (key == "max-file") {
+    number = SHOAL_TRY(parse_unsigned(key, text));
+    spec.set_log_max_files(static_cast<uint32_t>(number));
+  } else if (key == "tag") {
+    spec.set_log_tag(text);
+  } else {
+    return false;
+  }
+  if (number != 0) return true;
+  return invalid_argument("invalid log opt " + key + "=" + text + ": the value must be positive");
+}
+
+std::string ignored_log_options(const std::string& keys) {
+  return "Shoal supports the log options max-size, max-file and tag, and ignores " + keys;
+}
+
+// A service has no copy of the options' text, because `shoal service update` would not change it.
+Status read_log_options(const Reading& reading) {
+  containers::ContainerSpec& spec = spec_of(reading.message);
+  std::string ignored;
+  for (const auto& [key, in] : reading.in.members()) {
+    const Result<bool> known = use_log_option(key, in.string(), spec);
+    if (!known) {
+      in.reject(key == "max-size" ? "expected a positive size such as 10m"
+                                  : "expected a positive number");
+    } else if (!*known) {
+      ignored.append(ignored.empty() ? "" : ", ").append(key);
+    }
+    if (reading.form == Form::kContainer) (*spec.mutable_log_options())[key] = in.string();
+  }
+  if (!ignored.empty()) reading.warnings.push_back(ignored_log_options(ignored));
+  return ok_status();
+}
+
+// The flag refuses a key that no driver of the container could have, since it is likely a typo.
+Status add_log_option(const FlagValue& value) {
+  containers::ContainerSpec& spec = spec_of(value.message);
+  const std::string key = pair_key(value.text);
+  const bool is_run = value.all.scope == FlagScope::kRun;
+  if (!SHOAL_TRY(use_log_option(key, pair_value(value.text), spec))) {
+    const bool in_docker =
+        is_remote_log_driver(spec.log_driver()) || std::ranges::count(kIgnoredLogOptions, key) != 0;
+    if (!is_run || !in_docker) {
+      return invalid_argument("unknown log opt '" + key +
+                              "': valid options are max-size, max-file, tag");
+    }
+    value.warnings.push_back(ignored_log_options(key));
+  }
+  if (is_run) (*spec.mutable_log_options())[key] = pair_value(value.text);
+  return ok_status();
+}
+
+Value write_log_options(const Writing& writing) {
+  const containers::ContainerSpec& spec = spec_of(writing.message);
+  if (!spec.log_options().empty()) return write_plain(writing);
+  Value out = Value::object({});
+  if (spec.log_max_files() != 0) out.set("max-file", std::to_string(spec.log_max_files()));
+  if (spec.log_max_bytes() != 0) out.set("max-size", exact_size(spec.log_max_bytes()));
+  if (!spec.log_tag().empty()) out.set("tag", spec.log_tag());
+  return out;
+}
+
+}  // namespace
+
+constexpr Codec kEntrypoint{read_entrypoint, write_entrypoint, FlagKind::kText, set_entrypoint};
+constexpr Codec kEnv{read_variables, write_plain, FlagKind::kList, add_variable, remove_variable};
+constexpr Codec kEnvFile{.flag_kind = FlagKind::kCreateList, .add = add_env_file};
+constexpr Codec kLabelFile{.flag_kind = FlagKind::kList, .add = add_label_file};
+constexpr Codec kConsoleSize{read_console_size, write_console_size};
+constexpr Codec kInit{read_plain, write_init, FlagKind::kSwitch, set_flag_bool, nullptr, sent_init};
+constexpr Codec kRestartPolicy{read_restart_policy, write_restart_policy, FlagKind::kValue,
+                               set_restart_policy};
+constexpr Codec kStopTimeout{.read = read_stop_timeout,
+                             .write = write_stop_timeout,
+                             .flag_kind = FlagKind::kCount,
+                             .add = set_flag_count,
+                             .sent = sent_stop_timeout};
+constexpr Codec kStopGracePeriod{.add = set_stop_grace_period};
+constexpr Codec kHealthTest{read_health_test, write_health_test, FlagKind::kValue,
+                            set_health_command};
+constexpr Codec kHealthTime{read_health_time, write_plain, FlagKind::kValue, set_health_time};
+constexpr Codec kHealthRetries{read_health_retries, write_plain, FlagKind::kCount,
+                               set_health_retries};
+constexpr Codec kNoHealthcheck{.flag_kind = FlagKind::kSwitch, .add = disable_health};
+constexpr Codec kLogDriver{read_log_driver, write_plain, FlagKind::kValue, set_log_driver};
+constexpr Codec kLogOptions{read_log_options, write_log_options, FlagKind::kPairs, add_log_option};
+
+std::string exact_size(uint64_t bytes) {
+  std::string unit;
+  for (const char* larger : {"k", "m", "g"}) {
+    if (bytes % 1024 != 0) break;
+    bytes /= 1024;
+    unit = larger;
+  }
+  return std::to_string(bytes) + unit;
+}
+
+Value health_value(const containers::Health& health) {
+  Value out = Value::object({{"Test", health_test_value(health)},
+                             {"Interval", health.interval()},
+                             {"Timeout", health.timeout()},
+                             {"StartPeriod", health.start_period()},
+                             {"Retries", health.retries()}});
+  if (health.start_interval() != 0) out.set("StartInterval", health.start_interval());
+  return out;
+}
+
+}  // namespace shoal::settings
