@@ -81,9 +81,9 @@ struct ManagerStatus {
   uint64_t commit_index = 0;
   uint64_t applied_index = 0;
   std::vector<Member> members;
-  std::string quorum_lost;  // the sentence that says so; else empty
-  std::string cut_off;      // says that the quorum exists without this manager; else empty
-  std::optional<uint64_t> generation;  // of the cluster; absent while this manager has no state
+  std::optional<HealthWarning> no_quorum;  // Set while this manager is not part of a quorum.
+  bool cut_off = false;                    // The quorum exists without this manager.
+  std::optional<uint64_t> generation;      // of the cluster; absent while this manager has no state
   // A cluster that was forced or restored without this manager, once this manager has met it.
   struct Successor {
     uint64_t generation = 0;

@@ -60,8 +60,9 @@ ManagerStatus ManagerImpl::status() const {
     }
     out.members.push_back(std::move(item));
   }
-  if (const auto lost = quorum_lost()) {
-    (quorum().lost() ? out.quorum_lost : out.cut_off) = lost->message;
+  if (quorum_lost()) {
+    out.no_quorum = quorum_warning(quorum());
+    out.cut_off = !quorum().lost();
   }
   if (const ca::Successor* successor = succession_->successor()) {
     const auto address = HostPort::parse(successor->address());
@@ -181,8 +182,7 @@ std::optional<QuorumView> ManagerImpl::quorum_without_leader() const {
 std::optional<Error> ManagerImpl::quorum_lost() const {
   const std::optional<QuorumView> now = quorum_without_leader();
   if (!now || now->voters == 0) return std::nullopt;
-  if (!now->follower.empty()) return cut_off_error(*now);
-  return now->lost() ? std::optional(quorum_lost_error(*now)) : std::nullopt;
+  return now->lost() || !now->follower.empty() ? std::optional(quorum_error(*now)) : std::nullopt;
 }
 
 // While there is no leader: calls that wait for one are told when none can come.

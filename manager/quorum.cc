@@ -17,7 +17,14 @@ std::string listed(const std::vector<std::string>& names) {
   return out;
 }
 
-Error quorum_lost_error(const QuorumView& quorum) {
+HealthWarning quorum_warning(const QuorumView& quorum) {
+  if (!quorum.follower.empty()) {
+    return {"leader-unreachable",
+            "this manager is cut off from the leader (" + quorum.leader +
+                "), but the other managers still have a quorum",
+            "Repair the connection to the leader's cluster port, and meanwhile run commands on " +
+                quorum.follower};
+  }
   const bool one = quorum.missing.size() == 1;
   std::string causes;
   if (!quorum.missing.empty()) {
@@ -32,24 +39,23 @@ Error quorum_lost_error(const QuorumView& quorum) {
   const std::string lost =
       "the managers have lost their quorum, so the cluster cannot be changed: " + causes + " and " +
       std::to_string(quorum.needed()) +
-      " are needed; running containers and their networks keep working. ";
+      " are needed; running containers and their networks keep working";
   if (!quorum.rejecting.empty()) {
-    return unavailable(lost + "Run commands on " + quorum.rejecting.front() + " instead");
+    return {"quorum-lost", lost, "Run commands on " + quorum.rejecting.front() + " instead"};
   }
   const std::string first =
       quorum.missing.empty()
           ? "Follow the advice of `shoal status` on " + listed(quorum.unable)
           : std::string("Start shoald again on ") + (one ? "that manager" : "those managers");
-  return unavailable(lost + first +
-                     ". If the quorum is permanently lost, run `shoal init --force-new-cluster` "
-                     "on one remaining manager");
+  return {"quorum-lost", lost,
+          first +
+              ". If the quorum is permanently lost, run `shoal init --force-new-cluster` "
+              "on one remaining manager"};
 }
 
-Error cut_off_error(const QuorumView& quorum) {
-  return unavailable("this manager is cut off from the leader (" + quorum.leader +
-                     "), but the other managers still have a quorum. Repair the connection to the "
-                     "leader's cluster port, and meanwhile run commands on " +
-                     quorum.follower);
+Error quorum_error(const QuorumView& quorum) {
+  const HealthWarning warning = quorum_warning(quorum);
+  return unavailable(warning.cause + ". " + warning.remedy);
 }
 
 Error quorum_exists_error(size_t voters) {
@@ -62,7 +68,7 @@ Error quorum_exists_error(size_t voters) {
 Status check_may_force(const QuorumView& quorum) {
   if (quorum.voters < 2) return ok_status();
   const std::string refused = "--force-new-cluster would split the cluster: ";
-  if (!quorum.follower.empty()) return conflict(refused + cut_off_error(quorum).message);
+  if (!quorum.follower.empty()) return conflict(refused + quorum_error(quorum).message);
   if (!quorum.rejecting.empty()) {
     return conflict(refused + "it goes on without this manager on " + listed(quorum.rejecting) +
                     ". Run commands there instead");

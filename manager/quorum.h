@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/types/health_warning.h"
 #include "base/types/result.h"
 
 namespace shoal::manager {
@@ -25,11 +26,11 @@ struct QuorumView {
 // "h2 at 192.0.2.12:2377, h3 at 192.0.2.13:2377 and 2 more".
 std::string listed(const std::vector<std::string>& names);
 
-// kUnavailable: what cannot be done, who is missing, and the ways out.
-Error quorum_lost_error(const QuorumView& quorum);
-
-// kUnavailable: the quorum exists, as `quorum.follower` shows, but this manager is not part of it.
-Error cut_off_error(const QuorumView& quorum);
+// Says why this manager has no leader, and the ways out. Either the quorum is lost, or it exists
+// without this manager, as `quorum.follower` shows.
+HealthWarning quorum_warning(const QuorumView& quorum);
+// The same as a kUnavailable error.
+Error quorum_error(const QuorumView& quorum);
 
 // Refuses --force-new-cluster (kConflict) unless the quorum is lost, or has only one voter.
 Status check_may_force(const QuorumView& quorum);

@@ -15,27 +15,26 @@ TEST(Quorum, LostWhenFewerThanAMajorityAnswer) {
 }
 
 TEST(Quorum, TheRefusalNamesWhoIsMissingAndTheWayOut) {
-  const Error error = quorum_lost_error({3, {"h2 at 10.0.0.2:2377", "h3 at 10.0.0.3:2377"}});
+  const Error error = quorum_error({3, {"h2 at 10.0.0.2:2377", "h3 at 10.0.0.3:2377"}});
   EXPECT_EQ(error.code, ErrorClass::kUnavailable);
   EXPECT_NE(error.message.find("2 of 3 are unreachable (h2 at 10.0.0.2:2377, h3 at 10.0.0.3:2377)"),
             std::string::npos)
       << error.message;
   EXPECT_NE(error.message.find("`shoal init --force-new-cluster`"), std::string::npos);
-  EXPECT_NE(quorum_lost_error({2, {"h2"}}).message.find("1 of 2 is unreachable"),
-            std::string::npos);
+  EXPECT_NE(quorum_error({2, {"h2"}}).message.find("1 of 2 is unreachable"), std::string::npos);
 }
 
 TEST(Quorum, APeerWithALeaderProvesTheQuorum) {
   const QuorumView view{5, {"a", "b", "c"}, {}, {}, "d", "a"};
   EXPECT_FALSE(view.lost());
-  EXPECT_EQ(cut_off_error(view).message.find("force-new-cluster"), std::string::npos);
+  EXPECT_EQ(quorum_error(view).message.find("force-new-cluster"), std::string::npos);
   EXPECT_EQ(check_may_force(view).error().code, ErrorClass::kConflict);
 }
 
 TEST(Quorum, AManagerThatAnswersIsNeverCalledUnreachable) {
   for (const QuorumView& view : {QuorumView{2, {}, {"b"}}, QuorumView{2, {}, {}, {"b"}}}) {
     EXPECT_TRUE(view.lost());
-    EXPECT_EQ(quorum_lost_error(view).message.find("unreachable"), std::string::npos);
+    EXPECT_EQ(quorum_error(view).message.find("unreachable"), std::string::npos);
   }
 }
 

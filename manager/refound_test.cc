@@ -32,8 +32,9 @@ TEST_F(RefoundTest, ASurvivorGoesOnAloneAndTheOthersAreTold) {
   EXPECT_THAT(healthy.error().message, HasSubstr("still have a quorum (3 voters)"));
   a.stop();
   c.stop();
-  ASSERT_TRUE(eventually([&] { return !b.status().quorum_lost.empty(); }));
-  EXPECT_THAT(b.status().quorum_lost, HasSubstr("2 of 3 are unreachable"));
+  ASSERT_TRUE(eventually([&] { return b.status().no_quorum.has_value(); }));
+  EXPECT_THAT(b.status().no_quorum.value_or(HealthWarning()).cause,
+              HasSubstr("2 of 3 are unreachable"));
   const grpc::Status refused = create_network(b, "lost");
   EXPECT_EQ(refused.error_code(), grpc::StatusCode::UNAVAILABLE);
   EXPECT_THAT(refused.error_message(), HasSubstr("--force-new-cluster"));

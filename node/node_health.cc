@@ -9,13 +9,6 @@ namespace {
 // Most of these causes name their own remedy, so this one only says what happens next.
 constexpr char kAutomaticRetry[] = "shoald keeps retrying, so no restart is needed";
 
-// Splits an error message whose second sentence is its remedy.
-HealthWarning from_sentences(const char* code, const std::string& message) {
-  const size_t first = message.find(". ");
-  if (first == std::string::npos) return {code, message, "see the log of shoald"};
-  return {code, message.substr(0, first), message.substr(first + 2)};
-}
-
 void add_each(std::vector<HealthWarning>& out, const char* code,
               const std::vector<std::string>& causes, const char* remedy) {
   for (const std::string& cause : causes) out.push_back({code, cause, remedy});
@@ -29,10 +22,8 @@ void add_manager_warnings(std::vector<HealthWarning>& out, const manager::Manage
                    "the manager on this node cannot write to its disk (" + status.error + ")",
                    "free disk space or repair the disk; until then this manager is unavailable"});
   }
-  if (!status.quorum_lost.empty()) {
-    out.push_back(from_sentences("quorum-lost", status.quorum_lost));
-  } else if (!status.cut_off.empty()) {
-    out.push_back(from_sentences("leader-unreachable", status.cut_off));
+  if (status.no_quorum) {
+    out.push_back(*status.no_quorum);
   } else if (status.leader_raft_id == 0 && !joining) {
     out.push_back({"no-leader", "the cluster has no leader, so it cannot be changed",
                    "if this lasts, bring more than half of the managers online"});
@@ -67,8 +58,7 @@ void Node::add_cluster_warnings(std::vector<HealthWarning>& out) const {
          "the addresses of detached endpoints will be released when a manager is reachable",
          "check the connection to the managers if this lasts"});
   }
-  if (locked_view_)
-    out.push_back(from_sentences("manager-locked", manager::locked_error().message));
+  if (locked_view_) out.push_back(manager::locked_warning());
   const std::optional<manager::ManagerStatus> status =
       manager_view_ != nullptr ? std::optional(manager_view_->status()) : std::nullopt;
   if (status && status->raft_id == 0 && view_ && raft_join_pending_ && !knows_other_managers()) {
@@ -86,7 +76,7 @@ void Node::add_cluster_warnings(std::vector<HealthWarning>& out) const {
   if (worker_view_->refused()) {
     out.push_back({"node-rejected", "the managers reject this node (" + error.message + ")",
                    "it was probably removed; use `shoal leave --force`, then join again"});
-  } else if (!error.message.empty() && !guard.refused() && (!status || status->cut_off.empty())) {
+  } else if (!error.message.empty() && !guard.refused() && (!status || !status->cut_off)) {
     out.push_back({"no-manager", "no manager is reachable (" + error.message + ")",
                    "check that the managers run, and that this host can connect to their cluster "
                    "port (2377/tcp by default); containers and networks keep working"});

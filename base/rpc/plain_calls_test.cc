@@ -11,6 +11,7 @@
 
 #include "base/codec/call_frame.h"
 #include "base/rpc/status.h"
+#include "base/types/error_reason.h"
 
 namespace shoal {
 namespace {
@@ -28,7 +29,7 @@ class Echo final : public grpc::CallbackGenericService {
     Reactor(Echo& service, grpc::GenericCallbackServerContext* context) : service_(service) {
       if (context->method() == "/refuse") {
         context->AddTrailingMetadata("shoal-notice", "look elsewhere");
-        end(to_grpc(conflict("it is in use")));
+        end(to_grpc(conflict("it is in use").because(ErrorReason::kNameInUse, "web")));
       } else if (context->method() != "/wait") {
         StartRead(&message_);
       }
@@ -142,6 +143,16 @@ TEST_F(PlainCallsTest, ARefusalComesWithItsClassAndNotice) {
   ASSERT_TRUE(status.has_value());
   EXPECT_EQ(status->error, conflict("it is in use"));
   EXPECT_EQ(status->notice, "look elsewhere");
+}
+
+// The status must keep the bytes that released callers decode.
+TEST_F(PlainCallsTest, TheReasonFollowsTheStatusInItsOwnFrame) {
+  const UniqueFd caller = connect();
+  call(caller, "/refuse");
+  EXPECT_EQ(hear_status(caller), (CallStatus{conflict("it is in use"), "look elsewhere"}));
+  const Heard reason = hear(caller).value_or(Heard());
+  EXPECT_EQ(reason.kind, CallFrameKind::kReason);
+  EXPECT_EQ(std::string(reason.payload.begin(), reason.payload.end()), "21 web");
 }
 
 // The end of what a caller says meets the end of its call.

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "base/types/error_reason.h"
+
 namespace shoal {
 namespace {
 
@@ -12,6 +14,22 @@ TEST(RpcStatus, EveryClassComesBackAsItWent) {
     const Error error{static_cast<ErrorClass>(code), "a sentence"};
     EXPECT_EQ(from_grpc(to_grpc(error)), error) << to_string(error.code);
   }
+}
+
+TEST(RpcStatus, CarriesTheReasonAfterTheMarkThatReleasesLookFor) {
+  const Error error = already_exists("it is taken").because(ErrorReason::kNameInUse, "my net");
+  EXPECT_EQ(from_grpc(to_grpc(error)), error);
+  EXPECT_TRUE(to_grpc(error).error_details().starts_with(kOurStatus));
+}
+
+TEST(RpcStatus, InfersAReasonOnlyForAReleaseThatSendsNone) {
+  const std::string message = "update out of sequence: it was changed";
+  EXPECT_EQ(from_grpc({StatusCode::FAILED_PRECONDITION, message, kOurStatus}).reason,
+            ErrorReason::kOutOfSequence);
+  EXPECT_EQ(from_grpc(to_grpc(conflict(message))).reason, ErrorReason::kNone);
+  EXPECT_EQ(from_grpc({StatusCode::FAILED_PRECONDITION, message}).reason, ErrorReason::kNone)
+      << "another program sent it";
+  EXPECT_EQ(from_grpc({StatusCode::UNIMPLEMENTED, ""}).reason, ErrorReason::kUnknownMethod);
 }
 
 TEST(RpcStatus, AConnectionLostUnderACallIsNotARefusal) {

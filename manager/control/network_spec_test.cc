@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/types/error_reason.h"
+
 namespace shoal::manager::control {
 namespace {
 
@@ -19,7 +21,8 @@ TEST(NetworkSpecTest, Drivers) {
   EXPECT_EQ(normalise(spec).error(),
             unimplemented("driver \"macvlan\" is not supported yet: use \"overlay\""));
   spec.driver = "weave";
-  EXPECT_EQ(normalise(spec).error(), invalid_argument("unknown driver \"weave\": use \"overlay\""));
+  EXPECT_EQ(normalise(spec).error(), invalid_argument("unknown driver \"weave\": use \"overlay\"")
+                                         .because(ErrorReason::kUnknownDriver));
 }
 
 TEST(NetworkSpecTest, TemplatesAreOfOneHost) {

@@ -109,10 +109,16 @@ Result<std::string> parse_unlock_key(std::string_view text) {
   return key;
 }
 
+HealthWarning locked_warning() {
+  return {
+      "manager-locked",
+      "this manager is locked: its state is encrypted and needs the cluster's unlock key",
+      "Run `shoal unlock` on this node; `shoal unlock-key` on an unlocked manager shows the key"};
+}
+
 Error locked_error() {
-  return conflict(
-      "this manager is locked: its state is encrypted and needs the cluster's unlock key. Run "
-      "`shoal unlock` on this node; `shoal unlock-key` on an unlocked manager shows the key");
+  const HealthWarning warning = locked_warning();
+  return conflict(warning.cause + ". " + warning.remedy);
 }
 
 Result<DataKey::Lock> DataKey::lock_of(const std::string& path) {

@@ -21,6 +21,7 @@
 #include <string_view>
 
 #include "base/crypto/crypto.h"
+#include "base/types/health_warning.h"
 #include "base/types/result.h"
 
 namespace shoal::manager {
@@ -33,6 +34,8 @@ Result<std::string> parse_unlock_key(std::string_view text);
 
 // What everyone is told who wants something of a locked manager.
 Error locked_error();
+// The same as a warning.
+HealthWarning locked_warning();
 
 class DataKey {
  public:

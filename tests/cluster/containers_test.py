@@ -78,7 +78,11 @@ class Containers(ContainerdTest):
                    env=self.lab.environment, stdin=None, input="12345")
         self.assertEqual(done.stdout.strip(), "5")
         self.assertEqual(self.box("--rm", "box", "nope", check=False).returncode, 127)
+        self.assertEqual(self.box("--rm", "box", "/etc/passwd", check=False).returncode, 126)
         self.assertEqual(self.box("--rm", "--pull=never", "none", check=False).returncode, 125)
+        # Only runc's errors decide the code, even if another error quotes the same words.
+        done = self.box("--rm", "--user", "executable file not found", "box", "true", check=False)
+        self.assertEqual(done.returncode, 125, done.stderr)
         self.assertEqual(self.lab.shoal("h1", "ps", "-aq").stdout, "")
 
     def test_a_published_port_and_the_refusal_of_the_next(self):

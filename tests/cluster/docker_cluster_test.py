@@ -8,6 +8,7 @@ from pathlib import Path
 from containers import main
 from docker_api import Api, DockerTest
 from lab import wait_until
+from leader_refusals import check_leader_refusals
 
 # The task ignores SIGTERM, so it stops only when the test kills its container.
 STACK = """
@@ -148,6 +149,9 @@ class OneHost(ClusterRoutesTest):
         self.assert_fails(404, "not found", "GET", path, scope="swarm")
         self.assert_fails(409, "network with name my net already", "POST", "/networks/create", body)
         self.assert_fails(403, "overlaps", "POST", "/networks/create", {**body, "Name": "other"})
+        self.assert_fails(404, "unknown driver", "POST", "/networks/create",
+                          {"Name": "other", "Driver": "absent"})
+        self.assert_fails(404, "not found", "GET", "/networks/it%20is%20ambiguous")
         self.assert_fails(403, "pre-defined", "DELETE", "/networks/bridge")
 
         box = self.docker("create", "busybox", "sleep", "1000").stdout.strip()
@@ -223,6 +227,10 @@ class ThreeHosts(ClusterRoutesTest):
         (self.files / "key").write_text("secret")
         (self.files / "stack.yml").write_text(STACK % json.dumps(network))
         return ("stack", "deploy", "--resolve-image", "never", "-c", self.files / "stack.yml", "s")
+
+    def test_a_follower_answers_by_the_reason_of_the_leaders_error(self):
+        follower = "h2" if self.api("GET", "/nodes/h1")["ManagerStatus"].get("Leader") else "h1"
+        check_leader_refusals(self, Api(self.sockets[follower]))
 
     def test_nodes_and_the_root_ca(self):
         self.assert_fails(503, "Worker nodes", "GET", "/nodes", host="h3")

@@ -211,7 +211,8 @@ class DockerImages(DockerTest):
                          {one: [f"{repository}:1"], two: [f"{repository}:2"]})
         actions = self.events_since(start)
         self.assertEqual((actions.count("push"), actions.count("pull")), (2, 4))
-        self.assert_fails(404, "not found", "POST", "/images/create", fromImage=repository, tag="3")
+        self.assert_fails(404, f"manifest for {repository}:3 not found", "POST", "/images/create",
+                          fromImage=repository, tag="3")
         self.assertIn("tag does not exist",
                       self.docker("push", f"{repository}:3", check=False).stderr)
 

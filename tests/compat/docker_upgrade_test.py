@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""The Docker API's swarm routes on an upgraded manager whose leader runs 0.1.0."""
-from releases import RELEASES
+"""The Docker API's swarm routes on an upgraded manager whose leader runs a release."""
+from releases import BIN, RELEASES, for_each_release
 from docker_api import Api
 from lab import ClusterTest, main, wait_until
+from leader_refusals import check_leader_refusals
 from upgrade_test import ReleasedLab
 
 
@@ -49,6 +50,28 @@ class DockerUpgrade(ReleasedLab, ClusterTest):
             self.upgrade_manager(host)
         wait_until(lambda: update_secret(Labels={"a": "b"}).status == 200, "labels can change")
         self.assertEqual(update_swarm({"Labels": {"a": "b"}}).status, 200)
+
+
+@for_each_release
+class ReasonsOfErrors(ReleasedLab, ClusterTest):
+    """The releases send their errors without a reason."""
+    HOSTS = 3
+    MANAGERS = 3
+
+    def test_replies_stay_the_same_between_versions(self):
+        roles = {node["ManagerStatus"]: node["Hostname"]
+                 for node in self.lab.json("h1", "node", "ls", "--json")}
+        leader, follower = roles["Leader"], roles["Reachable"]
+        self.upgrade_manager(follower)
+        check_leader_refusals(self, Api(self.lab.env(follower)["DOCKER_SOCKET"]))
+        self.assertEqual(self.lab.json(leader, "node", "inspect", leader)[0]["ManagerStatus"]
+                         ["Leader"], True)
+
+        # Each command line must understand the call frames of the other version's daemon.
+        for host, programs in ((leader, BIN), (follower, self.released)):
+            done = self.lab.on(host, programs / "shoal", "service", "ps", "absent", check=False)
+            self.assertEqual(done.returncode, 3)
+            self.assertIn("no such service: absent", done.stderr)
 
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@ import unittest
 from pathlib import Path
 
 import check
+import error_text
 import layering
 import symbols
 import tree as source_tree
@@ -52,6 +53,25 @@ class Planted(unittest.TestCase):
         self.plant("gossip/wire.h", '#pragma once\n\nHealthWarning full{"no-space", "", ""};\n')
         self.expect("gossip/wire.h", "no-space is not in")
         self.expect("docs/troubleshooting.md", "nothing raises the health code disk-full")
+
+    def test_a_branch_on_an_errors_message(self):
+        for code in ('return error.message.starts_with("no such");',
+                     'return found.error().message == "not found";',
+                     'return "gone" == error->message;',
+                     'return status.error_message().find("gone") != npos;',
+                     'return std::regex_search(error.message, pattern);',
+                     'const std::string& text = error.message;\n  return text.ends_with("gone");'):
+            with self.subTest(code):
+                self.plant("gossip/wire.h", f"#pragma once\n\nbool is_gone() {{\n  {code}\n}}\n")
+                self.expect("gossip/wire.h", "reads the text of an error's message")
+
+    def test_only_a_named_edge_reads_a_message(self):
+        self.plant("gossip/wire.h", "#pragma once\n\n"
+                   'Error start_error() {\n  return error.message.find("runc");\n}\n'
+                   "Error shortened() {\n  return error.message.substr(0, kMax);\n}\n"
+                   'Error other() {\n  return error.message.find("runc");\n}\n')
+        found = error_text.check(source_tree.load(self.root))
+        self.assertEqual([violation.line for violation in found], [10])
 
     def test_a_finding_without_an_entry(self):
         self.plant("docs/troubleshooting.md", "# Troubleshooting\n")

@@ -10,11 +10,11 @@ std::string without_tag_or_digest(const std::string& name) {
 }
 
 // A Docker client's credentials come from `docker login`, so the remedy must name that command.
-std::string with_docker_login(std::string message, const std::string& registry) {
-  const std::string command = "`shoal login " + registry + "`";
-  const size_t at = message.rfind(command);
-  if (at != message.npos) message.replace(at, command.size(), "`docker login " + registry + "`");
-  return message;
+void name_docker_login(Error& error) {
+  const std::string command = "`shoal login " + error.subject + "`";
+  const size_t at = error.message.rfind(command);
+  if (at == std::string::npos) return;
+  error.message.replace(at, command.size(), "`docker login " + error.subject + "`");
 }
 
 }  // namespace
@@ -35,7 +35,7 @@ Error image_error(Error error) {
   if (error.reason == ErrorReason::kNoSuchImage) error.message = "No such image: " + error.subject;
   if (error.reason == ErrorReason::kRegistryDeniedAccess ||
       error.reason == ErrorReason::kRegistryNeedsLogin) {
-    error.message = with_docker_login(std::move(error.message), error.subject);
+    name_docker_login(error);
   }
   return error;
 }

@@ -5,6 +5,8 @@
 
 #include <functional>
 
+#include "base/types/error_reason.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -255,6 +257,17 @@ TEST(StartError, IsWhatRuncSaid) {
       "container process: exec: \"nope\": executable file not found in $PATH: unknown"));
   EXPECT_EQ(error.message, "exec: \"nope\": executable file not found in $PATH");
   EXPECT_EQ(error.code, ErrorClass::kInvalidArgument);
+}
+
+TEST(StartError, HasTheReasonThatDecidesTheExitCode) {
+  const auto reason = [](const char* text) { return start_error(internal_error(text)).reason; };
+  EXPECT_EQ(reason("exec: \"x\": executable file not found in $PATH"),
+            ErrorReason::kCommandNotFound);
+  EXPECT_EQ(reason("exec /x: no such file or directory"), ErrorReason::kCommandNotFound);
+  EXPECT_EQ(reason("exec: \"/x\": permission denied"), ErrorReason::kCommandNotExecutable);
+  EXPECT_EQ(reason("exec: \"/etc\": is a directory"), ErrorReason::kCommandIsDirectory);
+  EXPECT_EQ(reason("error mounting \"proc\": permission denied"), ErrorReason::kStartDenied);
+  EXPECT_EQ(reason("cannot allocate memory"), ErrorReason::kNone);
 }
 
 TEST(ContainerSysctls, NoRangeForPingWhereTheHostHasOnlySomeGroups) {

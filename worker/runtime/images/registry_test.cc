@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "base/runtime/program.h"
+#include "base/types/error_reason.h"
 #include "model/container/image_name.h"
 #include "worker/runtime/images/image_platform.h"
 #include "worker/runtime/images/image_policy.h"
@@ -44,6 +45,15 @@ TEST(RegistryErrors, AreClassifiedByWhatSkopeoSays) {
     EXPECT_EQ(error.code, each.code) << each.complaint;
     EXPECT_EQ(is_transient_registry_error(error), each.transient) << each.complaint;
   }
+}
+
+TEST(RegistryErrors, HaveTheReasonsThatDockersRepliesNeed) {
+  const Error denied = registry_error("r/a: denied: access to the resource is denied", "r", {});
+  EXPECT_EQ(denied.reason, ErrorReason::kRegistryDeniedAccess);
+  EXPECT_EQ(denied.subject, "r");
+  EXPECT_EQ(registry_error("authentication required", "r", {}).reason,
+            ErrorReason::kRegistryNeedsLogin);
+  EXPECT_EQ(registry_error("manifest unknown", "r", {}).reason, ErrorReason::kNotInRegistry);
 }
 
 TEST(RegistryErrors, ShowNoCredentialsAndNoControlCharacters) {
