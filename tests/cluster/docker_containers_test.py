@@ -1,4 +1,5 @@
 """The Docker API's routes for the life cycle of containers."""
+import json
 import os
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -137,6 +138,20 @@ class Containers(DockerTest):
         for key in ("Config", "HostConfig", "Path", "Args"):
             self.assertEqual(new[key], old[key], key)
         self.assertEqual(len({each["NetworkSettings"]["MacAddress"] for each in (old, new)}), 2)
+
+    def test_settings_without_effect_read_back_at_both_doors(self):
+        host = {"NetworkMode": "host", "Init": False, "BlkioWeight": 300,
+                "PortBindings": {"80/tcp": [{"HostIp": "", "HostPort": "8096"}]},
+                "LogConfig": {"Type": "syslog", "Config": {"syslog-facility": "daemon"}}}
+        created = self.api("POST", "/containers/create",
+                           {"Image": "busybox", "Cmd": ["echo", "kept"], "HostConfig": host})
+        self.addCleanup(self.api.request, "DELETE", f"/containers/{created['Id']}", force=1)
+        self.assertEqual(len(created["Warnings"]), 4, created["Warnings"])
+        self.assertEqual(self.docker("start", "--attach", created["Id"]).stdout, "kept\n")
+        self.assertEqual(self.docker("logs", created["Id"]).stdout, "kept\n")
+        for document in (self.api("GET", f"/containers/{created['Id']}/json"),
+                         json.loads(self.lab.shoal("h1", "inspect", created["Id"]).stdout)[0]):
+            self.assertEqual({key: document["HostConfig"].get(key) for key in host}, host)
 
     def test_network_settings(self):
         front = self.bridge("front", "--subnet", "10.77.0.0/24")

@@ -103,6 +103,9 @@ SHARED = [[
     health("--health-timeout 20s", "Timeout", 20 * SECOND),
     health("--health-start-period 3s", "StartPeriod", 3 * SECOND),
     health("--health-retries 7", "Retries", 7),
+    health("--health-start-interval 2s", "StartInterval", 2 * SECOND),
+    Option("--oom-score-adj 300", {"HostConfig.OomScoreAdj": 300},
+           probe="cat /proc/1/oom_score_adj", output="300"),
 ], [
     both("--entrypoint env", "Config.Entrypoint", SPEC + "Command", ["env"]),
     both("--user web", "Config.User", SPEC + "User", "web", probe="id -u", output="33"),
@@ -112,6 +115,7 @@ SHARED = [[
     health("--no-healthcheck", "Test", ["NONE"]),
     both("--group-add 44", "HostConfig.GroupAdd", SPEC + "Groups", ["44"],
          service_words="--group 44", probe="id -G", output="33 44"),
+    Option("--log-driver local", {"HostConfig.LogConfig.Type": "local"}),
     both("--stop-signal 9", "Config.StopSignal", SPEC + "StopSignal", "9"),
 ]]
 
@@ -156,6 +160,25 @@ RUN_ONLY = [[
     Option("--privileged", {"HostConfig.Privileged": True}),
     Option("--pid host", {"HostConfig.PidMode": "host"}),
     Option("--publish-all", {"HostConfig.PublishAllPorts": True}),
+    Option("--uts host", {"HostConfig.UTSMode": "host"}),
+], [
+    Option("--ipc none", {"HostConfig.IpcMode": "none"},
+           probe="grep -c /dev/shm /proc/mounts", output="0"),
+    Option("--domainname shop.test", {"Config.Domainname": "shop.test"},
+           probe="cat /proc/sys/kernel/domainname", output="shop.test"),
+    Option("--memory 64m --memory-swap 96m", {"HostConfig.MemorySwap": 96 << 20}),
+    Option("--memory-reservation 32m", {"HostConfig.MemoryReservation": 32 << 20}),
+    Option("--cpu-period 50000 --cpu-quota 25000",
+           {"HostConfig.CpuPeriod": 50000, "HostConfig.CpuQuota": 25000},
+           probe=cgroup("cpu.max", "cpu/cpu.cfs_quota_us"), output="25000"),
+    Option("--cpuset-mems 0", {"HostConfig.CpusetMems": "0"}),
+    Option("--cgroupns private", {"HostConfig.CgroupnsMode": "private"}),
+    Option("--annotation note=kept", {"HostConfig.Annotations": {"note": "kept"}}),
+    Option("--volumes-from own0:ro", {"HostConfig.VolumesFrom": ["own0:ro"]},
+           probe="grep -c ' /data ' /proc/mounts", output="1"),
+    Option("--isolation default --runtime runc --userns host --volume-driver local",
+           {"HostConfig.Isolation": "default", "HostConfig.Runtime": "runc",
+            "HostConfig.UsernsMode": "host", "HostConfig.VolumeDriver": "local"}),
 ]]
 
 # Each row has the flags of `run`, the flags of `service create` if they differ, and the error.
@@ -183,6 +206,8 @@ INVALID = [
 
 # These flags do not describe the container. Other suites test them.
 COMMAND_FLAGS = {"--help", "--detach", "--quiet", "--name", "--pull"}
+# A test of their own has these flags, because their values do not fit into the tables.
+CREATE_FLAGS = {"--cidfile", "--platform", "--cgroup-parent", "--device-cgroup-rule"}
 SERVICE_FLAGS = re.compile(
     r"--(mode|replicas.*|max-concurrent|network|publish|endpoint-mode|client-affinity|constraint"
     r"|placement-pref|label|secret|config|(reserve|restart|update|rollback)-.*"
@@ -245,7 +270,8 @@ class Parity(ContainerdTest):
 
     def test_the_tables_cover_every_flag(self):
         shared, run_only = sum(SHARED, []), sum(RUN_ONLY, [])
-        self.assertEqual(self.flags_in_help("run") - self.flags_of(shared + run_only, False), set())
+        self.assertEqual(self.flags_in_help("run") - self.flags_of(shared + run_only, False),
+                         CREATE_FLAGS)
         untested = self.flags_in_help("service", "create") - self.flags_of(shared, True)
         self.assertEqual({flag for flag in untested if not SERVICE_FLAGS.fullmatch(flag)}, set())
 
@@ -271,6 +297,21 @@ class Parity(ContainerdTest):
         for number, options in enumerate(RUN_ONLY):
             self.check_container(self.container(f"own{number}", self.words(options, False)),
                                  options)
+
+    def test_create_writes_the_id_file_only_for_a_new_container(self):
+        path = self.files / "made.id"
+        create = ["create", "--pull", "never", "--cidfile", path, "--cgroup-parent", "/shop",
+                  "--device-cgroup-rule", "c 7:* rwm", "--platform"]
+        self.assertIn("does not match the specified platform",
+                      self.shoal(*create, "linux/s390x", "box", check=False).stderr)
+        self.assertFalse(path.exists())
+        made = self.shoal(*create, "linux", "box").stdout.strip()
+        self.addCleanup(self.shoal, "rm", made)
+        self.assertIn("exists", self.shoal(*create, "linux", "box", check=False).stderr)
+        self.assertEqual(path.read_text(), made)
+        host = self.inspect("inspect", made)["HostConfig"]
+        self.assertEqual((host["CgroupParent"], host["DeviceCgroupRules"]),
+                         ("/shop", ["c 7:* rwm"]))
 
     def test_both_accept_every_form_of_a_port(self):
         def words(base):
