@@ -242,7 +242,31 @@ def irregular_aliases(command: Command) -> list[str]:
     return [alias for alias in aliases if alias not in names | spelled_out]
 
 
-def reference_section(command: Command, owners: dict[Option, Command],
+def flag_name(option: Option) -> str:
+    return re.sub(r"^-\w, |(, --|=).*", "", option.synopsis)
+
+
+def same_flags_as(command: Command, earlier: list[Command]) -> str:
+    """Returns one sentence if an earlier command has the same long list of flags and one more."""
+    own = set(command.options)
+    for other in earlier:
+        more = set(other.options) - own
+        if len(own) > 20 and len(more) == 1 and own <= set(other.options):
+            return f"It has the flags of {link(other)}, except `{flag_name(more.pop())}`."
+    return ""
+
+
+def owner_of(option: Option, command: Command, owners: dict[Option, Command],
+             earlier: list[Command]) -> Command:
+    """A flag --NAME-add is described by the first command that has --NAME with the same text."""
+    plain = flag_name(option).removesuffix("-add")
+    if option in owners or plain == flag_name(option):
+        return owners.get(option, command)
+    return next((other for other in earlier for each in other.options
+                 if (flag_name(each), each.text) == (plain, option.text)), command)
+
+
+def reference_section(command: Command, owners: dict[Option, Command], earlier: list[Command],
                       arguments: dict[str, str]) -> list[str]:
     """`arguments` holds the latest description of each positional argument, and is updated."""
     heading = "#" * min(command.name.count(" ") + 2, 3)
@@ -252,9 +276,11 @@ def reference_section(command: Command, owners: dict[Option, Command],
     summary = markdown(command.summary.replace("one or more ", ""))
     blocks = [f"{heading} {title(command)}",
               f"{usage}{summary}." + (f" Also {aliases}." if aliases else "")]
+    if sentence := same_flags_as(command, earlier):
+        return [*blocks, sentence]
     own, borrowed = [], dict[str, list[str]]()
     for option in command.options:
-        owner = owners.get(option, command)
+        owner = owner_of(option, command, owners, earlier)
         if not option.synopsis.startswith("-"):
             if arguments.get(option.synopsis) != option.text and not only_names_an_object(option):
                 own.append(option)
@@ -262,8 +288,7 @@ def reference_section(command: Command, owners: dict[Option, Command],
         elif owner is command:
             own.append(option)
         else:
-            flag = re.sub(r"^-\w, |(, --|=).*", "", option.synopsis)
-            borrowed.setdefault(link(owner), []).append(flag)
+            borrowed.setdefault(link(owner), []).append(flag_name(option))
     lines = [option_list(own)] if own else []
     shared = [f"`{'`, `'.join(flags)}` ({owner})" for owner, flags in borrowed.items()]
     lines += ["- " + ", ".join(shared)] if shared else []
@@ -275,7 +300,8 @@ def reference(roots: list[Command]) -> str:
               "This page is generated from `--help` by `deploy/packaging/manual.py`. Each entry "
               "starts with the command's arguments. An argument without a description is an "
               "object's name or ID, or is described above. A shared flag links to the command "
-              "that describes it, and `...` means that a flag may be repeated. Every command "
+              "that describes it, `--NAME-add` takes the values of `--NAME`, and `...` means "
+              "that a flag may be repeated. Every command "
               "takes `--help`. As in Docker, `ls` is also `list`, `rm` is also `remove`, and the "
               "top-level commands for containers, images and the cluster also exist under "
               "`container`, `image` and `swarm`."]
@@ -285,8 +311,8 @@ def reference(roots: list[Command]) -> str:
         commands = [each for each in root.walk() if each is root or "SUBCOMMAND" not in each.usage]
         commands = [replace(each, options=list(map(condensed, each.options))) for each in commands]
         owners = shared_options(commands)
-        for command in commands:
-            blocks += reference_section(command, owners, arguments)
+        for index, command in enumerate(commands):
+            blocks += reference_section(command, owners, commands[:index], arguments)
     return "\n\n".join(blocks) + "\n"
 
 

@@ -143,9 +143,12 @@ def docker_api(source_dir):
             routes.setdefault(f"docker route {path}", []).append(method)
     yield from sorted(routes.items())
     text = sources(source_dir / "api/docker")
-    for owner, pattern in (("query parameters", r'query\w*\(\s*"(\w+)"'),
-                           ("request fields", r'[]\w)]\["([A-Z]\w*)"\]')):
-        yield f"docker {owner}", sorted(set(re.findall(pattern, text)))
+    yield "docker query parameters", sorted(set(re.findall(r'query\w*\(\s*"(\w+)"', text)))
+    tables = sources(source_dir / "model/settings")
+    fields = re.findall(r'[]\w)]\["([A-Z]\w*)"\]', text + tables)
+    for path in re.findall(r'json = "([\w.]+)"', tables):
+        fields += path.split(".")
+    yield "docker request fields", sorted(set(fields))
     schema = (source_dir / "api/docker/services/spec_schema.cc").read_text(encoding="utf-8")
     yield "docker service fields", sorted(set(re.findall(r'\{"([A-Z]\w*)"', schema)))
 
