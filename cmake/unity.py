@@ -81,6 +81,9 @@ def headers(root: Path, source: Path) -> set[Path]:
 def unit_text(root: Path, sources: list[Path]) -> str:
     names = dict.fromkeys(name for source in sources for name in scan(source).includes)
     lines = [f"#include <{name}>" for name in names]
+    if any(name.startswith("linux/netfilter") for name in names):
+        # The kernel's headers give way to the C library's definitions only if these come first.
+        lines.insert(0, "#include <netinet/in.h>")
     visible = [set().union(*(scan(header).declared for header in headers(root, source)))
                for source in sources]
     in_headers = set().union(*visible)
