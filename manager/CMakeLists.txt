@@ -5,7 +5,7 @@ shoal_library(manager_core PURE
   EXCEPT dispatcher/log_broker.cc dispatcher/server.cc dispatcher/server_diagnostics.cc
          dispatcher/server_rename.cc dispatcher/session_stream.cc dispatcher/wire.cc
   DEPS manager_store raft_core)
-shoal_library(manager_tables SHELL HOT FOLDERS tables wire ALONE wire/command_wire.cc
+shoal_library(manager_tables SHELL HOT FOLDERS tables wire ALONE wire/object_wire.cc
   DEPS manager_store model_wire proto_store raft_storage)
 shoal_library(manager_server SHELL FOLDERS .
   DEPS manager_core manager_tables model_security model_spec proto_rpc raft_transport)

@@ -8,4 +8,4 @@ shoal_library(model_wire SHELL HOT FOLDERS wire ALONE wire/service_messages.cc
 shoal_library(model_spec SHELL FOLDERS settings spec DEPS base_process model_wire proto_calls)
 shoal_library(model_security SHELL FOLDERS security DEPS base_rpc model OpenSSL::Crypto)
 
-shoal_test(model_test FOLDERS . ../proto DEPS model_spec proto_rpc)
+shoal_test(model_test FOLDERS . ../proto ALONE ipam/address_space_test.cc DEPS model_spec proto_rpc)

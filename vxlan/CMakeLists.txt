@@ -13,7 +13,8 @@ shoal_library(vxlan_plan PURE
           filter/untracked.cc
   FOLDERS plan
   DEPS vxlan_records)
-shoal_library(vxlan_kernel SHELL FOLDERS filter netlink DEPS base_runtime vxlan_plan PkgConfig::NL)
+shoal_library(vxlan_kernel SHELL FOLDERS filter netlink ALONE filter/foreign_legacy.cc
+  DEPS base_runtime vxlan_plan PkgConfig::NL)
 add_subdirectory(fastpath)
 shoal_library(vxlan_tunnel SHELL HOT FOLDERS . EXCEPT crypt/gcm_aead.cc
   DEPS vxlan_kernel OpenSSL::Crypto)
@@ -28,7 +29,7 @@ if(NOT SHOAL_TESTS)
   return()
 endif()
 
-shoal_test(vxlan_test FOLDERS . EMULATED "crypt/" DEPS vxlan_tunnel)
+shoal_test(vxlan_test FOLDERS . ALONE plan/plan_host_test.cc EMULATED "crypt/" DEPS vxlan_tunnel)
 # What two nodes say, computed anew from the protocol page by a program that shares nothing with this one.
 set(transcript ${CMAKE_CURRENT_SOURCE_DIR}/crypt/transcript)
 target_compile_definitions(vxlan_test PRIVATE SHOAL_TRANSCRIPT="vxlan/crypt/transcript.txt")

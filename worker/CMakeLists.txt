@@ -46,4 +46,6 @@ find_library(SHOAL_LDNS ldns REQUIRED)
 shoal_test(worker_dns_test FOLDERS dns EXCEPT dns/server EMULATED "codec/"
   DEPS worker_dns ${SHOAL_LDNS} OpenSSL::Crypto)
 # tests/netns takes the DNS server's tests, and tests/property those that need optimization.
-shoal_test(worker_test FOLDERS . EXCEPT dns overlay/paths DEPS worker_runtime)
+shoal_test(worker_test FOLDERS . EXCEPT dns overlay/paths
+  ALONE host/drivers/parent_driver_test.cc service/balance/service_map_test.cc
+  DEPS worker_runtime)
