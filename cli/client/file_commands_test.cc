@@ -6,7 +6,7 @@
 
 #include "api/view/file_view.h"
 #include "api/view/released_shapes.h"
-#include "cli/client/file_uses.h"
+#include "model/settings/file_uses.h"
 
 namespace shoal::cli {
 namespace {

@@ -8,8 +8,7 @@
 #include <iostream>
 
 #include "base/runtime/duration.h"
-#include "cli/client/file_uses.h"
-#include "model/settings/container_table.h"
+#include "model/settings/file_uses.h"
 #include "model/settings/option_values.h"
 #include "model/spec/service_defaults.h"
 

@@ -149,8 +149,11 @@ def docker_api(source_dir):
     for path in re.findall(r'json = "([\w.]+)"', tables):
         fields += path.split(".")
     yield "docker request fields", sorted(set(fields))
-    schema = (source_dir / "api/docker/services/spec_schema.cc").read_text(encoding="utf-8")
-    yield "docker service fields", sorted(set(re.findall(r'\{"([A-Z]\w*)"', schema)))
+    shapes = (source_dir / "model/settings/service_shapes.h").read_text(encoding="utf-8")
+    fields = re.findall(r'\{"([A-Z]\w*)"', shapes)
+    for path in re.findall(r'service_json = "([\w.]+)"', tables):
+        fields += path.split(".")
+    yield "docker service fields", sorted(set(fields))
 
 
 def metrics(source_dir):

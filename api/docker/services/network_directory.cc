@@ -1,7 +1,7 @@
 #include "api/docker/services/network_directory.h"
 
-#include "api/docker/services/spec_reader.h"
-#include "api/docker/services/spec_schema.h"
+#include "model/settings/service_spec.h"
+#include "model/settings/spec_schema.h"
 #include "proto/control.pb.h"
 
 namespace shoal::api::docker {

@@ -4,9 +4,9 @@
 
 #include "api/docker/services/handlers.h"
 #include "api/docker/services/network_directory.h"
-#include "api/docker/services/spec_form.h"
-#include "api/docker/services/spec_schema.h"
 #include "api/view/service_view.h"
+#include "api/view/spec_form.h"
+#include "model/settings/spec_schema.h"
 
 namespace shoal::api::docker::swarm_services {
 namespace {

@@ -2,10 +2,10 @@
 #include "api/docker/cluster/on_manager.h"
 #include "api/docker/services/handlers.h"
 #include "api/docker/services/network_directory.h"
-#include "api/docker/services/spec_form.h"
 #include "api/docker/services/spec_merge.h"
-#include "api/docker/services/spec_schema.h"
+#include "api/view/spec_form.h"
 #include "base/types/error_reason.h"
+#include "model/settings/spec_schema.h"
 
 namespace shoal::api::docker::swarm_services {
 namespace {

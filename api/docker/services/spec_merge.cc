@@ -7,8 +7,8 @@
 #include <map>
 #include <set>
 
-#include "api/docker/services/spec_form.h"
 #include "api/view/service_view.h"
+#include "api/view/spec_form.h"
 
 namespace shoal::api::docker {
 namespace {

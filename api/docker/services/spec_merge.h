@@ -5,7 +5,7 @@
 // and an update that changes nothing in the task template replaces no task.
 #pragma once
 
-#include "api/docker/services/spec_reader.h"
+#include "model/settings/service_spec.h"
 
 namespace shoal::api::docker {
 

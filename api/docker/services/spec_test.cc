@@ -2,10 +2,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "api/docker/services/spec_form.h"
 #include "api/docker/services/spec_merge.h"
-#include "api/docker/services/spec_schema.h"
 #include "api/view/service_view.h"
+#include "api/view/spec_form.h"
+#include "model/settings/spec_schema.h"
 
 namespace shoal::api::docker {
 namespace {

@@ -7,11 +7,11 @@
 
 #include "api/docker/services/handlers.h"
 #include "api/docker/services/network_directory.h"
-#include "api/docker/services/spec_form.h"
-#include "api/docker/services/spec_schema.h"
 #include "api/view/network_view.h"
 #include "api/view/service_view.h"
+#include "api/view/spec_form.h"
 #include "base/types/error_reason.h"
+#include "model/settings/spec_schema.h"
 
 namespace shoal::api::docker::swarm_services {
 namespace {

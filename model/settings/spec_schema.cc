@@ -1,4 +1,4 @@
-#include "api/docker/services/spec_schema.h"
+#include "model/settings/spec_schema.h"
 
 #include <strings.h>
 

@@ -1,4 +1,4 @@
-#include "cli/client/file_uses.h"
+#include "model/settings/file_uses.h"
 
 #include <algorithm>
 #include <charconv>

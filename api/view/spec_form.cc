@@ -1,12 +1,12 @@
-#include "api/docker/services/spec_form.h"
+#include "api/view/spec_form.h"
 
 #include <algorithm>
 #include <charconv>
 #include <map>
 
-#include "api/docker/services/spec_schema.h"
 #include "api/view/service_view.h"
 #include "base/codec/text.h"
+#include "model/settings/spec_schema.h"
 
 namespace shoal::api::docker {
 namespace {

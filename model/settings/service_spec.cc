@@ -1,4 +1,4 @@
-#include "api/docker/services/spec_reader.h"
+#include "model/settings/service_spec.h"
 
 #include <strings.h>
 
