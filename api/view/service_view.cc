@@ -5,12 +5,13 @@
 #include <set>
 #include <tuple>
 
-#include "api/view/container_settings.h"
 #include "api/view/container_view.h"
 #include "base/codec/unicode.h"
 #include "model/container/image_name.h"
 #include "model/port.h"
 #include "model/registry.h"
+#include "model/settings/service_ports.h"
+#include "model/settings/service_spec.h"
 
 namespace shoal::cli {
 namespace {
@@ -34,11 +35,6 @@ std::string lowered(std::string text) {
   return text;
 }
 
-const char* protocol_text(services::Protocol protocol) {
-  if (protocol == services::UDP) return "udp";
-  return protocol == services::SCTP ? "sctp" : "tcp";
-}
-
 const char* mode_text(services::Mode mode) {
   constexpr const char* kModes[] = {"replicated", "global", "replicated job", "global job"};
   return kModes[std::min<size_t>(mode, std::size(kModes) - 1)];
@@ -58,150 +54,6 @@ std::string replicas_text(const control::ServiceState& state) {
   const uint32_t most = spec.task().placement().most_per_node();
   return share(state.running(), state.wanted()) +
          (most == 0 ? "" : " (max " + std::to_string(most) + " per node)");
-}
-
-template <typename Ports>
-Value ports_value(const Ports& ports) {
-  Value out = Value::array();
-  for (const services::Port& port : ports) out.push(service_port_value(port));
-  return out;
-}
-
-Value update_value(const services::UpdateConfig& config) {
-  constexpr const char* kActions[] = {"pause", "continue", "rollback"};
-  return Value::object(
-      {{"Parallelism", config.parallelism()},
-       {"Delay", config.delay()},
-       {"FailureAction", kActions[std::min<size_t>(config.on_failure(), std::size(kActions) - 1)]},
-       {"Monitor", config.monitor()},
-       {"MaxFailureRatio", config.most_failures()},
-       {"Order", config.start_first() ? "start-first" : "stop-first"}});
-}
-
-Value restart_value(const services::Restart& restart) {
-  constexpr const char* kConditions[] = {"any", "none", "on-failure"};
-  return Value::object(
-      {{"Condition",
-        kConditions[std::min<size_t>(restart.condition(), std::size(kConditions) - 1)]},
-       {"Delay", restart.delay()},
-       {"MaxAttempts", restart.most_attempts()},
-       {"Window", restart.window()}});
-}
-
-// A list shows what can be shown.
-containers::ContainerSpec readable(const services::TaskSpec& task) {
-  auto spec = container_of(task);
-  return spec ? std::move(*spec) : containers::ContainerSpec();
-}
-
-Value files_value(const services::TaskSpec& task, services::FileKind kind) {
-  const std::string noun = kind == services::CONFIG ? "Config" : "Secret";
-  constexpr std::string_view kUsual = "/run/secrets/";
-  Value out = Value::array();
-  for (const services::FileUse& use : task.files()) {
-    if (use.kind() != kind) continue;
-    const bool usual = kind == services::SECRET && use.target().starts_with(kUsual);
-    out.push(Value::object(
-        {{"File",
-          Value::object({{"Name", usual ? use.target().substr(kUsual.size()) : use.target()},
-                         {"UID", std::to_string(use.uid())},
-                         {"GID", std::to_string(use.gid())},
-                         {"Mode", use.mode()}})},
-         {noun + "ID", use.file_id()},
-         {noun + "Name", use.name()}}));
-  }
-  return out;
-}
-
-Value container_value(const services::TaskSpec& task) {
-  Value out =
-      task_container_spec(manager::pinned_image(task.image(), task.image_digest()), readable(task));
-  out.set("Secrets", files_value(task, services::SECRET));
-  out.set("Configs", files_value(task, services::CONFIG));
-  return out;
-}
-
-// Docker's Platform has no variant, so that field appears only when the image names one.
-Value platforms_value(const services::Placement& placement) {
-  Value out = Value::array();
-  for (const std::string& text : placement.platforms()) {
-    const size_t first = std::min(text.find('/'), text.size());
-    const std::string rest = text.substr(std::min(first + 1, text.size()));
-    const size_t second = rest.find('/');
-    Value platform =
-        Value::object({{"Architecture", rest.substr(0, second)}, {"OS", text.substr(0, first)}});
-    if (second != std::string::npos) platform.set("Variant", rest.substr(second + 1));
-    out.push(std::move(platform));
-  }
-  return out;
-}
-
-Value task_value(const services::TaskSpec& task) {
-  const auto container = readable(task);
-  Value networks = Value::array();
-  for (const services::NetworkUse& use : task.networks()) {
-    networks.push(Value::object({{"Target", use.network_id()},
-                                 {"Aliases", list_value(use.aliases())},
-                                 {"DriverOpts", map_value(use.driver_options())}}));
-  }
-  if (!container.network_mode().empty()) {
-    networks.push(Value::object({{"Target", container.network_mode()}}));
-  }
-  Value preferences = Value::array();
-  for (const std::string& label : task.placement().spread()) {
-    preferences.push(Value::object({{"Spread", Value::object({{"SpreadDescriptor", label}})}}));
-  }
-  const auto resources = [](int64_t cpus, int64_t memory) {
-    return Value::object({{"NanoCPUs", cpus}, {"MemoryBytes", memory}});
-  };
-  Value limits = resources(container.resources().nano_cpus(), container.resources().memory());
-  limits.set("Pids", container.resources().pids());
-  return Value::object(
-      {{"ContainerSpec", container_value(task)},
-       {"Resources", Value::object({{"Limits", std::move(limits)},
-                                    {"Reservations", resources(task.reserved_nano_cpus(),
-                                                               task.reserved_memory())}})},
-       {"RestartPolicy", restart_value(task.restart())},
-       {"Placement", Value::object({{"Constraints", list_value(task.placement().constraints())},
-                                    {"Preferences", std::move(preferences)},
-                                    {"MaxReplicas", task.placement().most_per_node()},
-                                    {"Platforms", platforms_value(task.placement())}})},
-       {"Networks", std::move(networks)},
-       {"LogDriver", task_log_driver(container)},
-       {"ForceUpdate", task.force()}});
-}
-
-Value mode_value(const ServiceSpec& spec) {
-  switch (spec.mode()) {
-    case services::GLOBAL:
-      return Value::object({{"Global", Value::object({})}});
-    case services::GLOBAL_JOB:
-      return Value::object({{"GlobalJob", Value::object({})}});
-    case services::REPLICATED_JOB:
-      return Value::object(
-          {{"ReplicatedJob", Value::object({{"MaxConcurrent", spec.most_concurrent()},
-                                            {"TotalCompletions", spec.replicas()}})}});
-    default:
-      return Value::object({{"Replicated", Value::object({{"Replicas", spec.replicas()}})}});
-  }
-}
-
-Value endpoint_value(const ServiceSpec& spec) {
-  Value out = Value::object({{"Mode", spec.endpoint_mode() == services::DNSRR ? "dnsrr" : "vip"},
-                             {"Ports", ports_value(spec.ports())}});
-  if (spec.client_affinity()) out.set("ClientAffinity", true);
-  return out;
-}
-
-const char* update_state_text(services::UpdateStatus::State state) {
-  constexpr const char* kNames[] = {"",
-                                    "updating",
-                                    "paused",
-                                    "completed",
-                                    "rollback_started",
-                                    "rollback_paused",
-                                    "rollback_completed"};
-  return kNames[std::min<size_t>(state, std::size(kNames) - 1)];
 }
 
 Value task_row(const control::ListedTask& listed, const std::string& name, WallTime now,
@@ -243,11 +95,9 @@ std::string task_name(const control::ListedTask& task) {
   return task.service() + "." + (slot != 0 ? std::to_string(slot) : task.task().node_id());
 }
 
-Result<containers::ContainerSpec> container_of(const services::TaskSpec& task) {
-  containers::ContainerSpec spec;
-  if (spec.ParseFromString(task.container())) return spec;
-  return data_loss(
-      "cannot decode the service's container spec: another version of Shoal may have written it");
+containers::ContainerSpec readable_container(const services::TaskSpec& task) {
+  auto spec = settings::container_of(task);
+  return spec ? std::move(*spec) : containers::ContainerSpec();
 }
 
 bool is_same_image(const std::string& a, const std::string& b) {
@@ -308,7 +158,7 @@ std::string ports_text(const google::protobuf::RepeatedPtrField<services::Port>&
     out += (out.empty() ? "" : ", ") + (port.address().empty() ? "*" : port.address()) + ":" +
            range(port.published()) + "->" +
            (one_target ? std::to_string(port.target()) : range(port.target())) + "/" +
-           protocol_text(port.protocol());
+           settings::protocol_text(port.protocol());
   }
   return out;
 }
@@ -345,59 +195,15 @@ Value::Array task_rows(std::vector<control::ListedTask> tasks, WallTime now, boo
   return rows;
 }
 
-Value service_port_value(const services::Port& port) {
-  Value out = Value::object({{"Protocol", protocol_text(port.protocol())},
-                             {"TargetPort", port.target()},
-                             {"PublishedPort", port.published()},
-                             {"PublishMode", port.mode() == services::HOST ? "host" : "ingress"}});
-  if (!port.address().empty()) out.set("Address", port.address());
-  if (port.prefer_local()) out.set("Traffic", "local");
-  return out;
-}
-
-Value service_spec_value(const ServiceSpec& spec) {
-  return Value::object({{"Name", spec.name()},
-                        {"Labels", map_value(spec.labels())},
-                        {"TaskTemplate", task_value(spec.task())},
-                        {"Mode", mode_value(spec)},
-                        {"UpdateConfig", update_value(spec.update())},
-                        {"RollbackConfig", update_value(spec.rollback())},
-                        {"EndpointSpec", endpoint_value(spec)}});
-}
-
-Value update_status_value(const services::UpdateStatus& update) {
-  Value status = Value::object({{"State", update_state_text(update.state())},
-                                {"StartedAt", to_rfc3339({update.started_at()})}});
-  if (update.completed_at() != 0) status.set("CompletedAt", to_rfc3339({update.completed_at()}));
-  status.set("Message", update.message());
-  return status;
-}
-
-Value service_document(const control::InspectServiceResponse& response) {
-  const services::Service& service = response.service().service();
-  Value vips = Value::array();
-  for (const common::Endpoint& vip : response.vips()) {
-    for (const std::string& address : vip.addresses()) {
-      vips.push(Value::object({{"NetworkID", vip.network_id()}, {"Addr", address}}));
-    }
-  }
-  Value document = Value::object({{"ID", service.id()},
-                                  {"Version", Value::object({{"Index", service.spec_version()}})},
-                                  {"CreatedAt", to_rfc3339({service.created_at()})},
-                                  {"UpdatedAt", to_rfc3339({service.updated_at()})},
-                                  {"Spec", service_spec_value(service.spec())}});
-  if (service.has_previous()) document.set("PreviousSpec", service_spec_value(service.previous()));
-  document.set("Endpoint", Value::object({{"Spec", endpoint_value(service.spec())},
-                                          {"Ports", ports_value(service.ports())},
-                                          {"VirtualIPs", std::move(vips)}}));
-  if (service.update().state() != services::UpdateStatus::NONE) {
-    document.set("UpdateStatus", update_status_value(service.update()));
-  }
-  document.set("ServiceStatus",
-               Value::object({{"RunningTasks", response.service().running()},
-                              {"DesiredTasks", response.service().wanted()},
-                              {"CompletedTasks", response.service().completed()}}));
-  return document;
+const char* update_state_text(services::UpdateStatus::State state) {
+  constexpr const char* kNames[] = {"",
+                                    "updating",
+                                    "paused",
+                                    "completed",
+                                    "rollback_started",
+                                    "rollback_paused",
+                                    "rollback_completed"};
+  return kNames[std::min<size_t>(state, std::size(kNames) - 1)];
 }
 
 std::string service_text(const control::InspectServiceResponse& response) {
@@ -429,7 +235,7 @@ std::string service_text(const control::InspectServiceResponse& response) {
   line("Spread over:", joined(task.placement().spread()));
   line("Platforms:", joined(task.placement().platforms()));
   line("Image:", manager::pinned_image(task.image(), task.image_digest()));
-  const auto container = readable(task);
+  const auto container = readable_container(task);
   line("Args:", joined(container.command()));
   line("Env:", joined(container.env()));
   for (const services::FileUse& use : task.files()) {

@@ -1,4 +1,4 @@
-// Services and tasks as output values, with Docker's field names.
+// Services and tasks as rows and texts. service_documents.h and task_documents.h have their JSON.
 #pragma once
 
 #include <vector>
@@ -16,17 +16,10 @@ namespace shoal::cli {
 Value service_row(const control::ServiceState& state, bool full);
 Value::Array task_rows(std::vector<control::ListedTask> tasks, WallTime now, bool full);
 
-// Returns the Spec of a service's document.
-Value service_spec_value(const services::ServiceSpec& spec);
-// Returns the UpdateStatus of a service that has one.
-Value update_status_value(const services::UpdateStatus& update);
-// Returns one entry of Endpoint.Ports.
-Value service_port_value(const services::Port& port);
-
-// Of `inspect`, and of `inspect --pretty`.
-Value service_document(const control::InspectServiceResponse& response);
+// Returns the output of `service inspect --pretty`.
 std::string service_text(const control::InspectServiceResponse& response);
 
+const char* update_state_text(services::UpdateStatus::State state);
 // "running", of Swarm's number.
 std::string state_name(uint32_t state);
 // What a task is to be, as Docker says it: one that is over is not to run again, another takes its
@@ -43,7 +36,8 @@ bool is_same_image(const std::string& a, const std::string& b);
 // Returns the ports that a task's container publishes on its host, each one once.
 std::vector<services::Port> host_ports_of(const containers::ContainerStatus& container);
 
-// What a task's container is beside image and networks.
-Result<containers::ContainerSpec> container_of(const services::TaskSpec& task);
+// Returns an empty spec if the task's container cannot be decoded, so that a list can still be
+// shown.
+containers::ContainerSpec readable_container(const services::TaskSpec& task);
 
 }  // namespace shoal::cli

@@ -5,72 +5,34 @@
 #include <map>
 
 #include "api/view/service_view.h"
-#include "base/codec/text.h"
+#include "model/settings/service_spec.h"
 #include "model/settings/spec_schema.h"
 
-namespace shoal::api::docker {
+namespace shoal::cli {
 namespace {
 
+using settings::member_of;
+using settings::put_member;
+using settings::take_member;
 using Override = services::DockerForm::Override;
 
 // A 0.1.0 manager keeps at most 16 KiB of fields that it does not know.
 constexpr size_t kMaxFormBytes = 14U << 10;
 
-Value privileges_of(const containers::ContainerSpec& container) {
-  constexpr std::string_view kProfile = "seccomp={";
-  Value out = Value::object({});
-  for (const std::string& option : container.security_options()) {
-    if (option == "no-new-privileges") {
-      out.set("NoNewPrivileges", true);
-    } else if (option == "apparmor=unconfined") {
-      out.set("AppArmor", Value::object({{"Mode", "disabled"}}));
-    } else if (option == "seccomp=unconfined") {
-      out.set("Seccomp", Value::object({{"Mode", "unconfined"}}));
-    } else if (option.starts_with(kProfile)) {
-      const std::string profile = to_base64(as_bytes(option.substr(kProfile.size() - 1)));
-      out.set("Seccomp", Value::object({{"Mode", "custom"}, {"Profile", profile}}));
-    }
-  }
-  return out;
-}
-
-// Adds what `shoal service inspect` omits, and replaces what it spells differently.
-void adapt_container_spec(const containers::ContainerSpec& container, Value* out) {
-  Value hosts = Value::array();
-  for (const std::string& host : container.names().hosts()) {
-    const size_t colon = std::min(host.find_first_of(":="), host.size());
-    hosts.push(host.substr(std::min(colon + 1, host.size())) + " " + host.substr(0, colon));
-  }
-  put_member(out, "Hosts", std::move(hosts));
-  put_member(out, "OpenStdin", container.open_stdin());
-  put_member(out, "OomScoreAdj", container.oom_score_adj());
-  if (container.no_entrypoint()) put_member(out, "Command", Value::array({Value("")}));
-  if (!container.security_options().empty())
-    put_member(out, "Privileges", privileges_of(container));
-  if (container.health().ByteSizeLong() == 0) take_member(out, "Healthcheck");
-}
-
-void adapt_log_driver(const containers::ContainerSpec& container, Value* task) {
-  Value* const driver = member_of(task, "LogDriver");
-  put_member(driver, "Name", container.log_driver().empty() ? "json-file" : container.log_driver());
-  const bool has_options = container.log_max_bytes() != 0 || container.log_max_files() != 0 ||
-                           !container.log_tag().empty();
-  if (container.log_driver().empty() && !has_options) take_member(task, "LogDriver");
-}
-
+// Docker omits a health check and a log driver that were not configured.
 Value generate_spec(const services::ServiceSpec& spec) {
-  Value out = cli::service_spec_value(spec);
+  const containers::ContainerSpec container = readable_container(spec.task());
+  Value out = settings::complete_spec_value(spec, container);
   Value* const task = member_of(&out, "TaskTemplate");
-  if (const auto container = cli::container_of(spec.task())) {
-    adapt_container_spec(*container, member_of(task, "ContainerSpec"));
-    adapt_log_driver(*container, task);
+  if (container.health().ByteSizeLong() == 0) {
+    take_member(member_of(task, "ContainerSpec"), "Healthcheck");
   }
-  put_member(task, "ForceUpdate", spec.task().force() - spec.force_offset());
-  if (spec.most_concurrent() == 0) {
-    put_member(member_of(member_of(&out, "Mode"), "ReplicatedJob"), "MaxConcurrent",
-               spec.replicas());
+  if (container.log_driver().empty()) {
+    Value* const driver = member_of(task, "LogDriver");
+    put_member(driver, "Name", "json-file");
+    if (settings::is_zero(*driver->find("Options"))) take_member(task, "LogDriver");
   }
-  return normalize_spec(out).spec;
+  return settings::normalize_spec(out).spec;
 }
 
 // The hashes are stored, so this function (FNV-1a) must not change.
@@ -189,7 +151,7 @@ Value restore_spec(const services::ServiceSpec& spec) {
   const services::DockerForm form = form_of(spec);
   if (form.overrides().empty()) return out;
   for (const Override* change : valid_overrides(form, out)) apply_override(*change, out);
-  return normalize_spec(out).spec;
+  return settings::normalize_spec(out).spec;
 }
 
 bool has_top_level_networks(const services::ServiceSpec& spec) {
@@ -213,4 +175,4 @@ bool remember_spec(const Value& sent, services::DockerForm form, services::Servi
   return bytes <= kMaxFormBytes;
 }
 
-}  // namespace shoal::api::docker
+}  // namespace shoal::cli

@@ -40,13 +40,23 @@ TEST(FileCommands, AsDockerHasThem) {
   EXPECT_TRUE(std::holds_alternative<Message>(parse({"secret", "create", "password"})));
 }
 
-services::TaskSpec changed(const ListFlag& flag, services::FileKind kind = services::SECRET,
+Status change_files(const settings::ListFlag& flag, services::FileKind kind,
+                    services::TaskSpec& task) {
+  services::ServiceSpec spec;
+  *spec.mutable_task() = task;
+  SHOAL_TRY(
+      (kind == services::SECRET ? settings::kSecretUses : settings::kConfigUses).edit(flag, spec));
+  task = spec.task();
+  return ok_status();
+}
+services::TaskSpec changed(const settings::ListFlag& flag,
+                           services::FileKind kind = services::SECRET,
                            services::TaskSpec task = {}) {
   const Status status = change_files(flag, kind, task);
   EXPECT_TRUE(status.ok()) << (status ? "" : status.error().message);
   return task;
 }
-std::string refusal(const ListFlag& flag) {
+std::string refusal(const settings::ListFlag& flag) {
   services::TaskSpec task;
   const Status status = change_files(flag, services::SECRET, task);
   return status ? "" : status.error().message;

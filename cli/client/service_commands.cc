@@ -9,6 +9,7 @@
 #include <functional>
 #include <thread>
 
+#include "api/view/service_documents.h"
 #include "api/view/service_view.h"
 #include "base/codec/unicode.h"
 #include "base/runtime/until.h"
@@ -20,6 +21,7 @@
 #include "cli/client/service_progress.h"
 #include "cli/client/service_spec.h"
 #include "cli/render/render.h"
+#include "model/settings/service_table.h"
 
 namespace shoal::cli {
 namespace {
@@ -72,11 +74,11 @@ class Executor {
 
   Status operator()(const ServiceCreateCommand& command) {
     control::CreateServiceRequest request;
-    *request.mutable_spec() = new_service(command.name, command.mode);
-    SHOAL_TRY(apply_flags(command.flags, *request.mutable_spec()));
+    *request.mutable_spec() = settings::default_service_spec();
+    print_warnings(SHOAL_TRY(apply_flags(command.flags, *request.mutable_spec())));
     SHOAL_TRY(apply_registry_flags(command.flags, request));
     const auto made = SHOAL_TRY(client_.call(kCreateService, request));
-    print_warnings(made);
+    print_warnings(made.warnings());
     return follow(made.service(), made.service().id(), command.detach, false);
   }
 
@@ -91,11 +93,14 @@ class Executor {
       return follow(changed.service(), command.service, command.detach, true);
     }
     ServiceFlags flags = command.flags;
-    SHOAL_TRY(resolve_networks(flags.networks.remove));
+    if (const auto typed = flags.typed.values.find("--network");
+        typed != flags.typed.values.end()) {
+      SHOAL_TRY(resolve_networks(typed->second.remove));
+    }
     const auto changed =
         SHOAL_TRY(change(command.service, [&](control::UpdateServiceRequest& request) -> Status {
           services::ServiceSpec& spec = *request.mutable_spec();
-          SHOAL_TRY(apply_flags(flags, spec));
+          print_warnings(SHOAL_TRY(apply_flags(flags, spec)));
           if (command.force) spec.mutable_task()->set_force(spec.task().force() + 1);
           return apply_registry_flags(flags, request);
         }));
@@ -222,9 +227,9 @@ class Executor {
     return ok_status();
   }
 
-  template <typename Response>
-  static void print_warnings(const Response& response) {
-    for (const std::string& warning : response.warnings()) {
+  template <typename List>
+  static void print_warnings(const List& warnings) {
+    for (const std::string& warning : warnings) {
       std::fprintf(stderr, "WARNING: %s\n", escape_line(warning).c_str());
     }
   }
@@ -245,7 +250,7 @@ class Executor {
       SHOAL_TRY(edit(request));
       const auto changed = client_.call(kUpdateService, request);
       if (changed) {
-        print_warnings(*changed);
+        print_warnings(changed->warnings());
         return changed->service();
       }
       refusal = changed.error();

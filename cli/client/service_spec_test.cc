@@ -5,23 +5,28 @@
 
 #include "cli/commands/test_flags.h"
 #include "model/port.h"
+#include "model/settings/service_ports.h"
+#include "model/settings/service_spec.h"
+#include "model/settings/service_table.h"
 
 namespace shoal::cli {
 namespace {
 
+using settings::add_ports;
+using settings::container_of;
 using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::SizeIs;
 
-services::ServiceSpec made(const ServiceFlags& flags, const std::string& mode = "replicated") {
-  services::ServiceSpec spec = new_service("web", mode);
-  const Status status = apply_flags(flags, spec);
+services::ServiceSpec made(const ServiceFlags& flags) {
+  services::ServiceSpec spec = settings::default_service_spec();
+  const auto status = apply_flags(flags, spec);
   EXPECT_TRUE(status.ok()) << (status.ok() ? "" : status.error().message);
   return spec;
 }
-std::string refusal(const ServiceFlags& flags, const std::string& mode = "replicated") {
-  services::ServiceSpec spec = new_service("web", mode);
-  const Status status = apply_flags(flags, spec);
+std::string refusal(const ServiceFlags& flags) {
+  services::ServiceSpec spec = settings::default_service_spec();
+  const auto status = apply_flags(flags, spec);
   return status.ok() ? "" : status.error().message;
 }
 
@@ -108,8 +113,8 @@ TEST(ServiceSpecFlags, ThatEachClientHasOneTaskIsSaidAndTakenBack) {
   flags.image = "busybox";
   services::ServiceSpec spec = made(flags);
   for (const bool wanted : {true, false}) {
-    ServiceFlags change;
-    change.client_affinity = wanted;
+    const ServiceFlags change =
+        update_flags({wanted ? "--client-affinity" : "--client-affinity=false"});
     ASSERT_TRUE(apply_flags(change, spec).ok());
     ASSERT_TRUE(apply_flags(ServiceFlags(), spec).ok());
     EXPECT_EQ(spec.client_affinity(), wanted);
@@ -117,27 +122,22 @@ TEST(ServiceSpecFlags, ThatEachClientHasOneTaskIsSaidAndTakenBack) {
 }
 
 TEST(ServiceSpecFlags, AnUpdateChangesWhatItNames) {
-  ServiceFlags flags =
-      create_flags({"--env=A=1", "--env=B=2", "--mount=type=bind,source=/srv,target=/www",
-                    "--dns=192.0.2.53", "--host=db:10.0.0.9", "--hostname=web-{{.Task.Slot}}",
-                    "--cap-drop=ALL", "--stop-grace-period=1500ms", "--limit-cpu=0.5"});
+  ServiceFlags flags = create_flags(
+      {"--env=A=1", "--env=B=2", "--mount=type=bind,source=/srv,target=/www", "--dns=192.0.2.53",
+       "--host=db:10.0.0.9", "--hostname=web-{{.Task.Slot}}", "--cap-drop=ALL",
+       "--stop-grace-period=1500ms", "--limit-cpu=0.5", "--reserve-memory=64m", "-p=8080:80",
+       "-p=8443:443", "--network=name=shop,alias=www", "--constraint=node.role==worker",
+       "--placement-pref=spread=node.labels.zone"});
   flags.args = {"httpd", "-f"};
-  flags.reserve_memory = "64m";
-  flags.ports.add = {"8080:80", "8443:443"};
-  flags.networks.add = {"name=shop,alias=www"};
-  flags.constraints.add = {"node.role==worker"};
-  flags.preferences.add = {"spread=node.labels.zone"};
   services::ServiceSpec spec = made(flags);
   EXPECT_THAT(spec.task().placement().spread(), ElementsAre("node.labels.zone"));
   EXPECT_THAT(spec.task().networks(0).aliases(), ElementsAre("www"));
 
   ServiceFlags change =
       update_flags({"--env-add=A=3", "--env-rm=B", "--mount-add=type=tmpfs,target=/www",
-                    "--host-rm=db", "--cap-add=ALL", "--health-cmd=wget -q localhost"});
-  change.ports.remove = {"443"};
-  change.ports.add = {"published=8080,target=80,mode=host"};
-  change.networks.remove = {"shop"};
-  change.constraints.remove = {"node.role==worker"};
+                    "--host-rm=db", "--cap-add=ALL", "--health-cmd=wget -q localhost",
+                    "--publish-rm=443", "--publish-add=published=8080,target=80,mode=host",
+                    "--network-rm=shop", "--constraint-rm=node.role==worker"});
   ASSERT_TRUE(apply_flags(change, spec).ok());
   const auto container = *container_of(spec.task());
   EXPECT_THAT(container.command(), ElementsAre("httpd", "-f"));
@@ -168,8 +168,7 @@ TEST(ServiceSpecFlags, WhatIsNotChangedKeepsItsBytes) {
   }
   services::ServiceSpec spec = made(create_flags(labels));
   const std::string before = spec.task().container();
-  ServiceFlags scale;
-  scale.replicas = 5;
+  ServiceFlags scale = update_flags({"--replicas=5"});
   ASSERT_TRUE(apply_flags(scale, spec).ok());
   EXPECT_EQ(spec.task().container(), before);
   containers::ContainerSpec others;
@@ -182,51 +181,68 @@ TEST(ServiceSpecFlags, WhatIsNotChangedKeepsItsBytes) {
 }
 
 TEST(ServiceSpecFlags, TheNodesOwnNetworkStandsAlone) {
-  ServiceFlags flags;
-  flags.networks.add = {"host"};
-  EXPECT_EQ(container_of(made(flags).task())->network_mode(), "host");
-  flags.ports.add = {"published=80,target=80,mode=host"};
-  EXPECT_EQ(refusal(flags), "");
-  flags.ports.add.clear();
-  flags.networks.add.emplace_back("shop");
-  EXPECT_THAT(refusal(flags), HasSubstr("network host cannot be combined with other networks"));
-  flags.networks.add = {"host", "none"};
-  EXPECT_THAT(refusal(flags), HasSubstr("network host cannot be combined with network none"));
-  flags.networks.add = {"bridge", "host"};
-  EXPECT_THAT(refusal(flags), HasSubstr("network bridge cannot be combined with network host"));
-  flags.networks.add = {"bridge"};
-  EXPECT_TRUE(made(flags).task().networks().empty()) << "there it is when nothing is said";
-  flags.networks.add.emplace_back("shop");
-  EXPECT_THAT(refusal(flags), HasSubstr("network bridge cannot be combined with other networks"));
+  const auto with = [](const std::string& first, const std::string& second) {
+    return refusal(create_flags({"--network=" + first, "--network=" + second}));
+  };
+  services::ServiceSpec spec = made(create_flags({"--network=host"}));
+  EXPECT_EQ(container_of(spec.task())->network_mode(), "host");
+  EXPECT_EQ(refusal(create_flags({"--network=host", "-p=published=80,target=80,mode=host"})), "");
+  EXPECT_THAT(with("host", "shop"),
+              HasSubstr("network host cannot be combined with other networks"));
+  EXPECT_THAT(with("host", "none"), HasSubstr("network host cannot be combined with network none"));
+  EXPECT_THAT(with("bridge", "host"),
+              HasSubstr("network bridge cannot be combined with network host"));
+  EXPECT_TRUE(made(create_flags({"--network=bridge"})).task().networks().empty())
+      << "there it is when nothing is said";
+  EXPECT_THAT(with("bridge", "shop"),
+              HasSubstr("network bridge cannot be combined with other networks"));
+  EXPECT_THAT(refusal(create_flags({"--network=name=host,alias=a"})), HasSubstr("no aliases"));
+  ASSERT_TRUE(apply_flags(update_flags({"--network-rm=host", "--network-add=shop"}), spec).ok());
+  EXPECT_EQ(container_of(spec.task())->network_mode(), "");
+  EXPECT_THAT(spec.task().networks(), SizeIs(1));
 }
 
 TEST(ServiceSpecFlags, WhatDoesNotFitIsSaid) {
-  ServiceFlags flags;
-  flags.replicas = 3;
-  EXPECT_THAT(refusal(flags, "global"), HasSubstr("one task per node"));
-  flags = {};
-  flags.update.order = "start-first";
-  EXPECT_THAT(refusal(flags, "replicated-job"), HasSubstr("not supported for jobs"));
-  flags = {};
-  flags.preferences.add = {"binpack"};
-  EXPECT_THAT(refusal(flags), HasSubstr("spread=node.labels.NAME"));
-  flags = {};
-  flags.ports.remove = {"8080:80"};
-  EXPECT_THAT(refusal(flags), HasSubstr("80 or 80/udp"));
+  EXPECT_THAT(refusal(create_flags({"--replicas=3", "--mode=global"})),
+              HasSubstr("one task per node"));
+  EXPECT_THAT(refusal(create_flags({"--update-order=start-first", "--mode=replicated-job"})),
+              HasSubstr("not supported for jobs"));
+  EXPECT_THAT(refusal(create_flags({"--placement-pref=binpack"})),
+              HasSubstr("spread=node.labels.NAME"));
+  EXPECT_THAT(refusal(update_flags({"--publish-rm=8080:80"})), HasSubstr("80 or 80/udp"));
 }
 
 TEST(ServiceSpecFlags, OneTargetHasADrawnPortInEachMode) {
-  ServiceFlags flags;
-  flags.ports.add = {"target=80", "target=80,mode=host"};
-  EXPECT_THAT(made(flags).ports(), SizeIs(2));
+  EXPECT_THAT(made(create_flags({"-p=target=80", "-p=target=80,mode=host"})).ports(), SizeIs(2));
 }
 
 TEST(ServiceSpecFlags, OnePortAtTwoAddressesIsRefused) {
-  ServiceFlags flags;
-  flags.ports.add = {"127.0.0.1:8080:80", "10.0.0.5:8080:80"};
-  EXPECT_THAT(refusal(flags), HasSubstr("published twice"));
-  flags.ports.add = {"127.0.0.1:8080:80", "10.0.0.5:8081:80"};
-  EXPECT_THAT(made(flags).ports(), SizeIs(2));
+  EXPECT_THAT(refusal(create_flags({"-p=127.0.0.1:8080:80", "-p=10.0.0.5:8080:80"})),
+              HasSubstr("published twice"));
+  EXPECT_THAT(made(create_flags({"-p=127.0.0.1:8080:80", "-p=10.0.0.5:8081:80"})).ports(),
+              SizeIs(2));
+}
+
+// In a script, --replicas "$N" with an unset variable must not scale the service to zero.
+TEST(ServiceSpecFlags, AnEmptyNumberChangesNothing) {
+  const services::ServiceSpec spec =
+      made(update_flags({"--replicas", "", "--update-parallelism", ""}));
+  EXPECT_EQ(spec.replicas(), 1U);
+  EXPECT_EQ(spec.update().parallelism(), 1U);
+}
+
+TEST(ServiceSpecFlags, TheEntrypointIsSplitIntoWordsAsInDocker) {
+  EXPECT_THAT(
+      container_of(made(create_flags({"--entrypoint", "sh -c 'a b'"})).task())->entrypoint(),
+      ElementsAre("sh", "-c", "a b"));
+  EXPECT_THAT(refusal(create_flags({"--entrypoint", "sh '"})), HasSubstr("closing quote"));
+}
+
+TEST(ServiceSpecFlags, FlagsWithoutEffectAreRefusedWithTheReason) {
+  EXPECT_THAT(refusal(create_flags({"--generic-resource=gpu=1"})), HasSubstr("node labels"));
+  EXPECT_THAT(refusal(update_flags({"--generic-resource-rm=gpu"})), HasSubstr("node labels"));
+  EXPECT_THAT(refusal(create_flags({"--credential-spec=file://a"})), HasSubstr("Windows"));
+  EXPECT_EQ(refusal(create_flags({"--isolation=default"})), "");
 }
 
 }  // namespace

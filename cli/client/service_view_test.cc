@@ -3,8 +3,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "api/view/service_documents.h"
 #include "cli/client/service_progress.h"
 #include "cli/client/service_spec.h"
+#include "model/settings/service_ports.h"
+#include "model/settings/service_table.h"
 
 namespace shoal::cli {
 namespace {
@@ -34,7 +37,8 @@ control::ListedTask task(const std::string& id, uint32_t slot, uint32_t state, i
 
 control::ServiceState state(uint32_t wanted, uint32_t current) {
   control::ServiceState out;
-  *out.mutable_service()->mutable_spec() = new_service("web", "replicated");
+  *out.mutable_service()->mutable_spec() = settings::default_service_spec();
+  out.mutable_service()->mutable_spec()->set_name("web");
   out.mutable_service()->mutable_spec()->set_replicas(wanted);
   out.set_wanted(wanted);
   out.set_running(current);
@@ -44,11 +48,11 @@ control::ServiceState state(uint32_t wanted, uint32_t current) {
 
 TEST(ServiceView, PortsThatFollowEachOtherAreOne) {
   google::protobuf::RepeatedPtrField<services::Port> ports;
-  ASSERT_TRUE(add_ports("8080:80", ports).ok());
-  ASSERT_TRUE(add_ports("9000-9010:9000-9010/udp", ports).ok());
+  ASSERT_TRUE(settings::add_ports("8080:80", ports).ok());
+  ASSERT_TRUE(settings::add_ports("9000-9010:9000-9010/udp", ports).ok());
   EXPECT_EQ(ports_text(ports), "*:8080->80/tcp, *:9000-9010->9000-9010/udp");
   ports.Clear();
-  ASSERT_TRUE(add_ports("8000-8010:80", ports).ok());
+  ASSERT_TRUE(settings::add_ports("8000-8010:80", ports).ok());
   EXPECT_EQ(ports_text(ports), "*:8000-8010->80/tcp");
 }
 
@@ -97,7 +101,7 @@ TEST(ServiceView, TheDocumentHasDockersFields) {
   ServiceFlags flags;
   flags.image = "busybox";
   flags.args = {"httpd"};
-  flags.update.most_failures = 0.25;
+  flags.typed = {settings::FlagScope::kServiceCreate, {{"--update-max-failure-ratio", {{"0.25"}}}}};
   ASSERT_TRUE(apply_flags(flags, spec).ok());
   auto& vip = *response.add_vips();
   vip.set_network_id("n");

@@ -3,67 +3,24 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <variant>
 #include <vector>
 
-#include "cli/commands/container_commands.h"
+#include "model/settings/flags.h"
 
 namespace shoal::cli {
 
-// Of --update-* or --rollback-*.
-struct UpdateFlags {
-  std::optional<uint32_t> parallelism;
-  std::string delay;
-  std::string monitor;
-  std::string on_failure;
-  std::optional<double> most_failures;
-  std::string order;
-
-  bool given() const {
-    return parallelism || !delay.empty() || !monitor.empty() || !on_failure.empty() ||
-           most_failures || !order.empty();
-  }
-};
-
-// Values are as typed: cli/client reads them. What is absent stays as it is; of a new service it is
-// the default. So it is with empty texts, but those that are optional.
 struct ServiceFlags {
-  std::string image;
+  std::string image;  // empty: an update keeps the image
+  std::optional<std::vector<std::string>> args;
+  settings::TypedFlags typed;  // the flags of the service table and of the container table
   bool with_registry_auth = false;
   bool no_resolve_image = false;
-  std::optional<std::vector<std::string>> args;
-  std::optional<uint32_t> replicas;
-  std::optional<uint32_t> most_concurrent;
-  std::optional<uint32_t> most_per_node;
-  std::string endpoint_mode;
-  std::optional<bool> client_affinity;
-  ListFlag networks;
-  ListFlag ports;
-  ListFlag constraints;
-  ListFlag preferences;
-  ListFlag labels;
-
-  std::string reserve_cpu;
-  std::string reserve_memory;
-
-  std::string restart_condition;
-  std::string restart_delay;
-  std::optional<uint32_t> restart_most_attempts;
-  std::string restart_window;
-  UpdateFlags update;
-  UpdateFlags rollback;
-
-  settings::TypedFlags container;
-  ListFlag secrets;
-  ListFlag configs;
 };
 
 struct ServiceCreateCommand {
-  std::string name;
-  std::string mode = "replicated";
   ServiceFlags flags;
   bool detach = false;
 };

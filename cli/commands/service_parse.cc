@@ -2,163 +2,21 @@
 
 #include <charconv>
 #include <memory>
-#include <set>
 #include <utility>
 
 #include "cli/commands/option_kinds.h"
 #include "cli/commands/setting_flags.h"
 #include "model/settings/container_table.h"
+#include "model/settings/service_table.h"
 
 namespace shoal::cli {
 namespace {
 
-// A program and its arguments in one text, as a shell would read it: blanks between, quotes around.
-std::vector<std::string> words_of(const std::string& option, const std::string& text) {
-  std::vector<std::string> out;
-  char quote = 0;
-  bool inside = false;
-  for (size_t i = 0; i < text.size(); ++i) {
-    const char c = text[i];
-    if (quote == 0 && (c == ' ' || c == '\t' || c == '\n')) {
-      inside = false;
-      continue;
-    }
-    if (!inside) out.emplace_back();
-    inside = true;
-    if (quote == 0 && (c == '"' || c == '\'')) {
-      quote = c;
-    } else if (c == quote) {
-      quote = 0;
-    } else if (c == '\\' && quote != '\'' && i + 1 < text.size()) {
-      out.back() += text[++i];
-    } else {
-      out.back() += c;
-    }
-  }
-  if (quote != 0) throw CLI::ValidationError(option, "missing closing quote in " + text);
-  return out;
+void add_service_settings(CLI::App* app, settings::FlagScope scope, ServiceFlags& flags) {
+  flags.typed.scope = scope;
+  add_setting_flags(app, settings::service_rows(), flags.typed);
+  add_setting_flags(app, settings::container_rows(), flags.typed);
 }
-
-// Adds the flags that say what a service is, as `create` or as `update` has them.
-class FlagAdder {
- public:
-  FlagAdder(CLI::App* app, ServiceFlags& flags, bool changes)
-      : app_(app), flags_(flags), changes_(changes) {}
-
-  void add_all() {
-    add_placement();
-    add_resources();
-    add_updates("update", flags_.update, {"pause", "continue", "rollback"});
-    add_updates("rollback", flags_.rollback, {"pause", "continue"});
-    flags_.container.scope = changes_ ? FlagScope::kServiceUpdate : FlagScope::kServiceCreate;
-    add_setting_flags(app_, settings::container_rows(), flags_.container);
-    add_files();
-  }
-
- private:
-  // `name` is that of `create`: "-e,--env".
-  void list(const std::string& name, ListFlag& values, const std::string& description,
-            const std::string& remove_help) {
-    if (!changes_) return add_repeatable(app_, name, values.add, description + "; repeatable");
-    const std::string full = name.substr(name.find("--"));
-    add_repeatable(app_, full + "-add", values.add, description + "; repeatable");
-    add_repeatable(app_, full + "-rm", values.remove, remove_help + "; repeatable");
-  }
-  void flag(const std::string& name, std::optional<bool>& to, const std::string& description) {
-    app_->add_flag_function(
-            name, [&to](int64_t value) { to = value > 0; }, description)
-        ->check(boolean_value());
-  }
-
-  void add_placement() {
-    app_->add_option("--replicas", flags_.replicas, "Number of tasks (default 1)");
-    app_->add_option(
-        "--max-concurrent", flags_.most_concurrent,
-        "For replicated jobs, the number of tasks to run concurrently (default: --replicas)");
-    app_->add_option("--replicas-max-per-node", flags_.most_per_node,
-                     "Maximum number of tasks per node (default 0: unlimited)");
-    list("--network", flags_.networks,
-         "Attach to a network: NETWORK, name=NETWORK[,alias=NAME][,driver-opt=KEY=VALUE], or host",
-         "Remove a network");
-    list("-p,--publish", flags_.ports,
-         "Publish a port, by default through the routing mesh: "
-         "[[ADDRESS:]PORT:]TARGET[/tcp|udp|sctp], or "
-         "published=PORT,target=PORT,protocol=tcp|udp|sctp,mode=ingress|host,traffic=cluster|local,"
-         "ip=ADDRESS",
-         "Remove a published port by its target port: TARGET[/tcp|udp|sctp]");
-    app_->add_option(
-            "--endpoint-mode", flags_.endpoint_mode,
-            "Load balancing mode: vip (one virtual IP) or dnsrr (DNS round robin) (default vip)")
-        ->check(CLI::IsMember({"vip", "dnsrr"}));
-    flag("--client-affinity", flags_.client_affinity,
-         "Send all connections from a client to the same task while that task runs");
-    list("--constraint", flags_.constraints, "Placement constraint, such as node.labels.zone==b",
-         "Remove a placement constraint");
-    list("--placement-pref", flags_.preferences,
-         "Placement preference, such as spread=node.labels.zone", "Remove a placement preference");
-    list("-l,--label", flags_.labels, "Service label: KEY=VALUE",
-         "Remove a service label by its key");
-  }
-
-  void add_resources() {
-    app_->add_option("--reserve-cpu", flags_.reserve_cpu,
-                     "CPUs to reserve for each task, such as 0.5");
-    app_->add_option("--reserve-memory", flags_.reserve_memory,
-                     "Memory to reserve for each task, such as 512m or 2g");
-    app_->add_option(
-            "--restart-condition", flags_.restart_condition,
-            "When to restart a task that has exited: any, on-failure or none (default any)")
-        ->check(CLI::IsMember({"any", "on-failure", "none"}));
-    app_->add_option("--restart-delay", flags_.restart_delay,
-                     "Delay between restart attempts (default 5s)");
-    app_->add_option("--restart-max-attempts", flags_.restart_most_attempts,
-                     "Maximum number of restarts before giving up (default 0: unlimited)");
-    app_->add_option(
-        "--restart-window", flags_.restart_window,
-        "Count only the restarts within this time toward --restart-max-attempts (default 0s: all)");
-  }
-
-  void add_updates(const std::string& name, UpdateFlags& flags,
-                   const std::set<std::string>& actions) {
-    const std::string begin = "--" + name + "-";
-    const std::string phase = name == "update" ? "an update" : "a rollback";
-    app_->add_option(begin + "parallelism", flags.parallelism,
-                     "Tasks to replace simultaneously during " + phase + "; 0 for all (default 1)");
-    app_->add_option(begin + "delay", flags.delay,
-                     "Delay between task replacements during " + phase + " (default 0s)");
-    app_->add_option(begin + "monitor", flags.monitor,
-                     "Time to monitor each new task for failure during " + phase + " (default 5s)");
-    app_->add_option(begin + "failure-action", flags.on_failure,
-                     "Action on " + name + " failure: " +
-                         (actions.contains("rollback") ? "pause, continue or rollback"
-                                                       : "pause or continue") +
-                         " (default pause)")
-        ->check(CLI::IsMember(actions));
-    app_->add_option(begin + "max-failure-ratio", flags.most_failures,
-                     "Fraction of tasks that may fail during " + phase + " (default 0)")
-        ->check(CLI::Range(0.0, 1.0));
-    app_->add_option(begin + "order", flags.order,
-                     "Order of " + phase +
-                         ": stop-first, or start-first to start the new task before stopping the "
-                         "old one (default stop-first)")
-        ->check(CLI::IsMember({"start-first", "stop-first"}));
-  }
-
-  void add_files() {
-    list("--secret", flags_.secrets,
-         "Mount a secret, by default in /run/secrets: SECRET, or "
-         "source=SECRET,target=PATH,uid=0,gid=0,mode=0444",
-         "Remove a secret");
-    list("--config", flags_.configs,
-         "Mount a config, by default in /: CONFIG, or "
-         "source=CONFIG,target=PATH,uid=0,gid=0,mode=0444",
-         "Remove a config");
-  }
-
-  CLI::App* const app_;
-  ServiceFlags& flags_;
-  const bool changes_;
-};
 
 class Builder {
  public:
@@ -168,14 +26,7 @@ class Builder {
   void add_changes() {
     auto [create, made] = leaf<ServiceCreateCommand>(service_, "create", "Create a new service");
     begin_with_program(create, "IMAGE [COMMAND] [ARG...]");
-    create->add_option("--name", made->name, "Service name, also its DNS name");
-    create
-        ->add_option(
-            "--mode", made->mode,
-            "Service mode: replicated, global (one task per node), replicated-job or global-job")
-        ->check(CLI::IsMember({"replicated", "global", "replicated-job", "global-job"}))
-        ->capture_default_str();
-    FlagAdder(create, made->flags, false).add_all();
+    add_service_settings(create, settings::FlagScope::kServiceCreate, made->flags);
     add_registry_flags(create, made->flags);
     add_following(create, made->detach);
     create->callback([take = take_, create = create, made = made] {
@@ -188,12 +39,14 @@ class Builder {
     auto [update, changed] = leaf<ServiceUpdateCommand>(service_, "update", "Update a service");
     update->footer("Omitted flags keep their current values; the defaults apply to new services.");
     add_service(update, changed->service);
-    FlagAdder(update, changed->flags, true).add_all();
+    add_service_settings(update, settings::FlagScope::kServiceUpdate, changed->flags);
     update->add_option("--image", changed->flags.image, "Service image");
     update->add_option_function<std::string>(
         "--args",
         [changed = changed](const std::string& text) {
-          changed->flags.args = words_of("--args", text);
+          auto words = split_shell_words(text);
+          if (!words) throw CLI::ValidationError("--args", words.error().message);
+          changed->flags.args = std::move(*words);
         },
         "Command and arguments of the tasks, as one shell-quoted string");
     update->add_flag("--force", changed->force, "Replace the tasks even if nothing has changed");

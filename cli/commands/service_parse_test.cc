@@ -53,14 +53,15 @@ TEST(ServiceParse, FlagsEndWhereTheProgramBegins) {
                                                     "-p",
                                                     "80"});
   EXPECT_TRUE(create.detach);
-  EXPECT_EQ(create.name, "web");
-  EXPECT_EQ(create.mode, "replicated");
-  EXPECT_EQ(create.flags.replicas, 3U);
-  EXPECT_THAT(create.flags.ports.add, ElementsAre("8080:80"));
-  EXPECT_THAT(create.flags.container.values.at("--env").add, ElementsAre("A=1"));
-  EXPECT_EQ(create.flags.update.order, "start-first");
-  EXPECT_THAT(create.flags.container.values.at("--read-only").add, ElementsAre("true"));
-  EXPECT_THAT(create.flags.container.values.at("--health-cmd").add, ElementsAre("true"));
+  const auto& typed = create.flags.typed.values;
+  EXPECT_THAT(typed.at("--name").add, ElementsAre("web"));
+  EXPECT_FALSE(typed.contains("--mode"));
+  EXPECT_THAT(typed.at("--replicas").add, ElementsAre("3"));
+  EXPECT_THAT(typed.at("--publish").add, ElementsAre("8080:80"));
+  EXPECT_THAT(typed.at("--env").add, ElementsAre("A=1"));
+  EXPECT_THAT(typed.at("--update-order").add, ElementsAre("start-first"));
+  EXPECT_THAT(typed.at("--read-only").add, ElementsAre("true"));
+  EXPECT_THAT(typed.at("--health-cmd").add, ElementsAre("true"));
   EXPECT_EQ(create.flags.image, "busybox");
   EXPECT_THAT(*create.flags.args, ElementsAre("httpd", "-f", "-p", "80"));
 }
@@ -71,10 +72,10 @@ TEST(ServiceParse, UpdateAddsAndTakesAway) {
        "--image", "nginx", "--args", "sh -c 'sleep 1; echo \"a b\"' x\\ y", "--hostname", "",
        "--read-only=false", "web"});
   EXPECT_EQ(update.service, "web");
-  const auto& container = update.flags.container.values;
+  const auto& container = update.flags.typed.values;
   EXPECT_THAT(container.at("--env").add, ElementsAre("A=2"));
   EXPECT_THAT(container.at("--env").remove, ElementsAre("B"));
-  EXPECT_THAT(update.flags.ports.remove, ElementsAre("80"));
+  EXPECT_THAT(container.at("--publish").remove, ElementsAre("80"));
   EXPECT_THAT(*update.flags.args, ElementsAre("sh", "-c", "sleep 1; echo \"a b\"", "x y"));
   EXPECT_THAT(container.at("--hostname").add, ElementsAre("")) << "an empty one is said, too";
   EXPECT_THAT(container.at("--read-only").add, ElementsAre("false"));

@@ -7,8 +7,8 @@
 #include "manager/control/files.h"
 #include "manager/control/service_slots.h"
 #include "manager/control/services.h"
+#include "model/settings/service_table.h"
 #include "model/spec/limits.h"
-#include "model/spec/service_defaults.h"
 #include "model/spec/task_spec.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/registry_wire.h"
@@ -20,7 +20,7 @@ namespace {
 
 // People name networks and files, the store knows ids.
 Result<ServiceSpec> spec_of(const Store& store, services::ServiceSpec asked) {
-  apply_service_defaults(asked);
+  settings::apply_service_defaults(asked);
   for (services::NetworkUse& use : *asked.mutable_task()->mutable_networks()) {
     const NetworkId id = SHOAL_TRY(control::service_network(store, use.network_id()));
     use.set_network_id(id.str());

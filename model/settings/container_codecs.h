@@ -10,7 +10,7 @@ namespace shoal::settings {
 
 // process_codecs.cc
 extern const Codec kEntrypoint, kEnv, kEnvFile, kLabelFile, kConsoleSize, kRestartPolicy;
-extern const Codec kStopTimeout, kStopGracePeriod, kInit, kLogDriver, kLogOptions;
+extern const Codec kStopTimeout, kInit, kLogDriver, kLogOptions;
 extern const Codec kHealthTest, kHealthTime, kHealthRetries, kNoHealthcheck;
 // mount_codecs.cc
 extern const Codec kBinds, kMounts, kTmpfs, kVolumes;
@@ -20,6 +20,8 @@ extern const Codec kLinks, kMacAddress, kExtraHosts;
 // host_codecs.cc
 extern const Codec kMemorySwap, kPidsLimit, kUlimitList, kCapabilityList, kDeviceList;
 extern const Codec kSecurityOptions, kMaskedPathList, kReadonlyPathList;
+// task_codecs.cc
+extern const Codec kPrivileges, kHostLines, kStopGracePeriod;
 // inert_codecs.cc: settings that have no effect in Shoal.
 extern const Codec kRecorded;  // A text. If the row has `choices`, others get its `refusal`.
 extern const Codec kRefused;   // Every value gets the row's `refusal`.

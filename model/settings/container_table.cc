@@ -1,6 +1,7 @@
 #include "model/settings/container_table.h"
 
 #include "model/settings/container_codecs.h"
+#include "model/settings/service_shapes.h"
 #include "model/spec/container_checks.h"
 #include "model/spec/mount_rules.h"
 
@@ -67,7 +68,8 @@ constexpr Setting kContainerRows[] = {
     {.field = "console_height", .codec = &kConsoleSize, .json = "HostConfig.ConsoleSize"},
     {.field = "init", .codec = &kInit, .json = "HostConfig.Init",
      .service_json = "TaskTemplate.ContainerSpec.Init", .flag = "--init", .service_flag = "--init",
-     .help = "Run a small init that forwards signals and reaps children", .if_zero = kOmitNull},
+     .help = "Run a small init that forwards signals and reaps children", .if_zero = kOmitNull,
+     .shape = &shapes::kOptionalFlag},
     {.field = "auto_remove", .codec = &kBool, .json = "HostConfig.AutoRemove", .flag = "--rm",
      .help = "Remove the container when it exits", .check = checked<check_auto_remove>},
     {.field = "restart", .codec = &kRestartPolicy, .json = "HostConfig.RestartPolicy",
@@ -82,8 +84,11 @@ constexpr Setting kContainerRows[] = {
      .flag = "--stop-timeout",
      .help = "Seconds to wait for the container to stop before killing it (default 10)",
      .if_zero = kOmitNull},
-    {.field = "stop_timeout", .codec = &kStopGracePeriod, .service_flag = "--stop-grace-period",
-     .help = "Time to wait for a container to stop before killing it (default 10s)"},
+    {.field = "stop_timeout", .codec = &kStopGracePeriod,
+     .service_json = "TaskTemplate.ContainerSpec.StopGracePeriod",
+     .service_flag = "--stop-grace-period",
+     .help = "Time to wait for a container to stop before killing it (default 10s)",
+     .shape = &shapes::kOptionalInt},
     {.field = "log_driver", .codec = &kLogDriver, .json = "HostConfig.LogConfig.Type",
      .service_json = "TaskTemplate.LogDriver.Name", .flag = "--log-driver",
      .service_flag = "--log-driver", .help = "Log driver: json-file, local or none",
@@ -101,7 +106,7 @@ constexpr Setting kContainerRows[] = {
      .service_flag = "--mount",
      .help = "Attach a mount: type=volume|bind|tmpfs,source=NAME|PATH,target=PATH[,readonly]",
      .remove_help = "Remove a mount by its target path", .if_zero = kOmit,
-     .check = checked<check_mounts>},
+     .check = checked<check_mounts>, .shape = &shapes::kMounts},
     {.field = "mounts", .codec = &kTmpfs, .json = "HostConfig.Tmpfs", .flag = "--tmpfs",
      .help = "Mount a tmpfs: TARGET[:size=64m,exec]", .if_zero = kOmit},
     {.field = "volumes", .codec = &kVolumes, .json = "Volumes", .if_zero = kNull},
@@ -135,6 +140,8 @@ constexpr Setting kContainerRows[] = {
     {.field = "names.hosts", .codec = &kExtraHosts, .json = "HostConfig.ExtraHosts",
      .flag = "--add-host", .service_flag = "--host", .help = "Entry for /etc/hosts: NAME:IP",
      .remove_help = "Remove an entry from /etc/hosts: NAME[:IP]"},
+    {.field = "names.hosts", .codec = &kHostLines,
+     .service_json = "TaskTemplate.ContainerSpec.Hosts"},
     {.field = "network_mode", .codec = &kNetworkMode, .json = "HostConfig.NetworkMode",
      .flag = "--network,--net",
      .help = "Connect to a network: NETWORK, host, none or container:NAME (default bridge)",
@@ -192,7 +199,8 @@ constexpr Setting kContainerRows[] = {
     {.field = "ulimits", .codec = &kUlimitList, .json = "HostConfig.Ulimits",
      .service_json = "TaskTemplate.ContainerSpec.Ulimits", .flag = "--ulimit",
      .service_flag = "--ulimit", .help = "Resource limit: NAME=SOFT[:HARD]",
-     .remove_help = "Remove a resource limit by its name", .check = checked<check_ulimits>},
+     .remove_help = "Remove a resource limit by its name", .check = checked<check_ulimits>,
+     .shape = &shapes::kUlimits},
     {.field = "cgroup_parent", .codec = &kWord, .json = "HostConfig.CgroupParent",
      .flag = "--cgroup-parent", .help = "Parent cgroup of the container"},
 
@@ -225,6 +233,8 @@ constexpr Setting kContainerRows[] = {
      .flag = "--security-opt",
      .help = "Security option: no-new-privileges, seccomp=FILE|unconfined or apparmor=PROFILE",
      .check = checked<check_security_options>},
+    {.field = "security_options", .codec = &kPrivileges,
+     .service_json = "TaskTemplate.ContainerSpec.Privileges", .shape = &shapes::kPrivileges},
     {.field = "masked_paths.paths", .codec = &kMaskedPathList, .json = "HostConfig.MaskedPaths",
      .check = checked<check_masked_paths>},
     {.field = "readonly_paths.paths", .codec = &kReadonlyPathList,
@@ -263,7 +273,7 @@ constexpr Setting kContainerRows[] = {
      .service_json = "TaskTemplate.ContainerSpec.Healthcheck.Retries", .flag = "--health-retries",
      .service_flag = "--health-retries",
      .help = "Consecutive failures until the container is unhealthy", .default_text = "3",
-     .if_zero = kOmit, .from_image = kIfUnset},
+     .if_zero = kOmit, .from_image = kIfUnset, .shape = &shapes::kSignedInt},
     {.field = "health.start_interval", .codec = &kHealthTime, .json = "Healthcheck.StartInterval",
      .service_json = "TaskTemplate.ContainerSpec.Healthcheck.StartInterval",
      .flag = "--health-start-interval", .service_flag = "--health-start-interval",

@@ -4,11 +4,13 @@
 #include <charconv>
 
 #include "model/settings/option_values.h"
+#include "model/settings/service_codecs.h"
 
-namespace shoal::cli {
+namespace shoal::settings {
 namespace {
 
 constexpr uint32_t kMode = 0444;  // Docker's
+constexpr std::string_view kSecretDirectory = "/run/secrets/";
 
 Result<uint32_t> number(std::string_view key, const std::string& text, int base) {
   uint32_t out = 0;
@@ -50,23 +52,89 @@ Result<services::FileUse> use_of(const std::string& text, services::FileKind kin
   return out;
 }
 
-}  // namespace
-
-Status change_files(const ListFlag& flag, services::FileKind kind, services::TaskSpec& task) {
-  auto& files = *task.mutable_files();
+template <services::FileKind Kind>
+Status change_files(const ListFlag& flag, Message& message) {
+  auto& files = *service_in(message).mutable_task()->mutable_files();
   for (const std::string& name : flag.remove) {
     const auto kept = std::remove_if(files.begin(), files.end(), [&](const auto& use) {
-      return use.kind() == kind && (use.name() == name || use.file_id() == name);
+      return use.kind() == Kind && (use.name() == name || use.file_id() == name);
     });
     if (kept == files.end()) {
       return invalid_argument(
-          "the service has no " + std::string(kind == services::CONFIG ? "config" : "secret") +
+          "the service has no " + std::string(Kind == services::CONFIG ? "config" : "secret") +
           " \"" + name + "\": list its secrets and configs with `shoal service inspect --pretty`");
     }
     files.erase(kept, files.end());
   }
-  for (const std::string& text : flag.add) *files.Add() = SHOAL_TRY(use_of(text, kind));
+  for (const std::string& text : flag.add) *files.Add() = SHOAL_TRY(use_of(text, Kind));
   return ok_status();
 }
 
-}  // namespace shoal::cli
+uint32_t read_owner(const JsonInput& in) {
+  const std::string text = in.string();
+  const char* const end = text.data() + text.size();
+  uint32_t id = 0;
+  const auto [stop, error] = std::from_chars(text.data(), end, id);
+  if (!text.empty() && (error != std::errc() || stop != end)) in.reject("expected a numeric ID");
+  return id;
+}
+
+template <services::FileKind Kind>
+Status read_file_uses(const Reading& reading) {
+  const std::string noun = Kind == services::SECRET ? "Secret" : "Config";
+  for (const JsonInput& item : reading.in.items()) {
+    const JsonInput file = item["File"];
+    if (!file.present()) {
+      if (!item["Runtime"].present()) item.reject("the reference needs a File");
+      warn_of_ignored(item, "a config with a Runtime target applies only to Windows",
+                      reading.warnings);
+      continue;
+    }
+    services::FileUse& use = *service_in(reading.message).mutable_task()->add_files();
+    use.set_kind(Kind);
+    use.set_file_id(item[noun + "ID"].string());
+    use.set_name(item[noun + "Name"].string());
+    if (use.file_id().empty()) use.set_file_id(use.name());
+    if (use.file_id().empty()) item.reject("the reference needs an ID or a name");
+    std::string target = file["Name"].string();
+    if (target.empty()) target = use.name();
+    const bool relative = !target.empty() && !target.starts_with('/');
+    if (relative) target.insert(0, Kind == services::SECRET ? kSecretDirectory : "/");
+    use.set_target(target);
+    use.set_uid(read_owner(file["UID"]));
+    use.set_gid(read_owner(file["GID"]));
+    use.set_mode(file["Mode"].uint32());
+  }
+  return ok_status();
+}
+
+template <services::FileKind Kind>
+Value write_file_uses(const Writing& writing) {
+  const std::string noun = Kind == services::SECRET ? "Secret" : "Config";
+  Value out = Value::array();
+  for (const services::FileUse& use : service_in(writing.message).task().files()) {
+    if (use.kind() != Kind) continue;
+    const bool usual = Kind == services::SECRET && use.target().starts_with(kSecretDirectory);
+    const Value file =
+        Value::object({{"Name", use.target().substr(usual ? kSecretDirectory.size() : 0)},
+                       {"UID", std::to_string(use.uid())},
+                       {"GID", std::to_string(use.gid())},
+                       {"Mode", use.mode()}});
+    out.push(
+        Value::object({{"File", file}, {noun + "ID", use.file_id()}, {noun + "Name", use.name()}}));
+  }
+  return out;
+}
+
+template <services::FileKind Kind>
+constexpr Codec kFileUses{.read = read_file_uses<Kind>,
+                          .write = write_file_uses<Kind>,
+                          .flag_kind = FlagKind::kList,
+                          .edit = change_files<Kind>};
+
+}  // namespace
+
+constexpr Codec kSecretUses = kFileUses<services::SECRET>;
+constexpr Codec kConfigUses = kFileUses<services::CONFIG>;
+
+}  // namespace shoal::settings

@@ -1,14 +1,14 @@
-// `--secret` and `--config` of services: which files their tasks have, and where.
+// The codecs of the secrets and configs of a service.
+//
+// A flag's value is NAME, or source=NAME,target=PATH,uid=0,gid=0,mode=0444. The managers resolve
+// the name, and choose the target if there is none.
 #pragma once
 
-#include "base/types/result.h"
-#include "cli/commands/service_commands.h"
-#include "proto/services.pb.h"
+#include "model/settings/setting.h"
 
-namespace shoal::cli {
+namespace shoal::settings {
 
-// Changes what `task` has of one kind. NAME, or source=NAME,target=PATH,uid=0,gid=0,mode=0444; to
-// take one away: its name or id. kInvalidArgument: what cannot be read, or is not there.
-Status change_files(const ListFlag& flag, services::FileKind kind, services::TaskSpec& task);
+extern const Codec kSecretUses;
+extern const Codec kConfigUses;
 
-}  // namespace shoal::cli
+}  // namespace shoal::settings

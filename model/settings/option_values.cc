@@ -65,4 +65,30 @@ Status for_each_field(std::string_view text, std::string_view expected, const Ta
   return ok_status();
 }
 
+Result<std::vector<std::string>> split_shell_words(const std::string& text) {
+  std::vector<std::string> out;
+  char quote = 0;
+  bool inside = false;
+  for (size_t i = 0; i < text.size(); ++i) {
+    const char c = text[i];
+    if (quote == 0 && (c == ' ' || c == '\t' || c == '\n')) {
+      inside = false;
+      continue;
+    }
+    if (!inside) out.emplace_back();
+    inside = true;
+    if (quote == 0 && (c == '"' || c == '\'')) {
+      quote = c;
+    } else if (c == quote) {
+      quote = 0;
+    } else if (c == '\\' && quote != '\'' && i + 1 < text.size()) {
+      out.back() += text[++i];
+    } else {
+      out.back() += c;
+    }
+  }
+  if (quote != 0) return invalid_argument("missing closing quote in " + text);
+  return out;
+}
+
 }  // namespace shoal

@@ -17,6 +17,9 @@ namespace shoal {
 // Converts a number of CPUs such as "1.5" to billionths of a CPU. Errors name `flag`.
 Result<int64_t> parse_cpus(const std::string& flag, const std::string& text);
 
+// Splits a command as a shell would: at blanks, except inside quotes or after a backslash.
+Result<std::vector<std::string>> split_shell_words(const std::string& text);
+
 // Returns false if the field is not valid.
 using TakeField = std::function<Result<bool>(const std::string& key, const std::string& value)>;
 

@@ -1,8 +1,6 @@
 // The codecs of a container's process, its restarts, its health check and its log.
 #include <array>
-#include <chrono>
 
-#include "base/runtime/duration.h"
 #include "model/settings/container_codecs.h"
 #include "model/settings/container_json.h"
 #include "model/settings/container_values.h"
@@ -40,11 +38,17 @@ Value write_entrypoint(const Writing& writing) {
   return spec.entrypoint().empty() ? Value() : write_plain(writing);
 }
 
+// As in Docker, the flag of a service is a whole command, and that of a container is one word.
 Status set_entrypoint(const FlagValue& value) {
+  std::vector<std::string> words;
+  if (value.all.scope != FlagScope::kRun) {
+    words = SHOAL_TRY(split_shell_words(value.text));
+  } else if (!value.text.empty()) {
+    words = {value.text};
+  }
   containers::ContainerSpec& spec = spec_of(value.message);
-  spec.clear_entrypoint();
-  spec.set_no_entrypoint(value.text.empty());
-  if (!value.text.empty()) spec.add_entrypoint(value.text);
+  spec.mutable_entrypoint()->Assign(words.begin(), words.end());
+  spec.set_no_entrypoint(words.empty());
   return ok_status();
 }
 
@@ -159,12 +163,6 @@ Value write_stop_timeout(const Writing& writing) {
 }
 
 Value sent_stop_timeout(const JsonInput& in) { return in.present() ? Value(in.int64()) : Value(); }
-
-Status set_stop_grace_period(const FlagValue& value) {
-  const auto time = std::chrono::ceil<std::chrono::seconds>(SHOAL_TRY(parse_duration(value.text)));
-  spec_of(value.message).set_stop_timeout(static_cast<uint32_t>(time.count()));
-  return ok_status();
-}
 
 Status read_health_test(const Reading& reading) {
   const std::vector<std::string> test = reading.in.strings();
@@ -290,7 +288,10 @@ Status read_log_driver(const Reading& reading) {
 Status set_log_driver(const FlagValue& value) {
   const bool known = use_log_driver(value.text, value.setting, value.all.scope != FlagScope::kRun,
                                     spec_of(value.message), value.warnings);
-  return known ? ok_status() : unknown_log_driver(value.text);
+  if (!known) return unknown_log_driver(value.text);
+  // Only the Docker API has another place for the name. Older workers refuse a remote driver.
+  if (!is_remote_log_driver(value.text)) spec_of(value.message).set_log_driver(value.text);
+  return ok_status();
 }
 
 // Returns false for an option that Shoal does not know.
@@ -377,7 +378,6 @@ constexpr Codec kStopTimeout{.read = read_stop_timeout,
                              .flag_kind = FlagKind::kCount,
                              .add = set_flag_count,
                              .sent = sent_stop_timeout};
-constexpr Codec kStopGracePeriod{.add = set_stop_grace_period};
 constexpr Codec kHealthTest{read_health_test, write_health_test, FlagKind::kValue,
                             set_health_command};
 constexpr Codec kHealthTime{read_health_time, write_plain, FlagKind::kValue, set_health_time};

@@ -1,15 +1,19 @@
+#include "model/settings/service_ports.h"
+
 #include <algorithm>
 #include <map>
 #include <set>
 #include <tuple>
 
-#include "cli/client/service_spec.h"
 #include "model/port.h"
+#include "model/settings/kinds.h"
 #include "model/settings/option_values.h"
+#include "model/settings/service_codecs.h"
+#include "model/settings/service_shapes.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/service_wire.h"
 
-namespace shoal::cli {
+namespace shoal::settings {
 namespace {
 
 // Parses "published=8080,target=80,...". The fields that only services have go into `port`.
@@ -72,25 +76,8 @@ Status remove_ports(const std::vector<std::string>& texts, ServicePorts& ports) 
   return ok_status();
 }
 
-}  // namespace
-
-Status add_ports(const std::string& text, google::protobuf::RepeatedPtrField<services::Port>& to) {
-  manager::ServicePort port;
-  const bool is_long = text.find('=') != text.npos;
-  const PortSpec spec = SHOAL_TRY(is_long ? parse_long_port(text, port) : parse_port_spec(text));
-  port.protocol = spec.protocol;
-  port.address = spec.host_ip;
-  // As in Swarm, each port of a published range is forwarded to a single target port.
-  const size_t count = spec.host.value_or(spec.port).size();
-  for (size_t i = 0; i < count; ++i) {
-    port.target = static_cast<uint16_t>(spec.port.first + (spec.port.size() == 1 ? 0 : i));
-    if (spec.host) port.published = static_cast<uint16_t>(spec.host->first + i);
-    *to.Add() = manager::wire::to_wire(port);
-  }
-  return ok_status();
-}
-
-Status change_ports(const ListFlag& flag, ServicePorts& ports) {
+Status change_ports(const ListFlag& flag, Message& message) {
+  ServicePorts& ports = *service_in(message).mutable_ports();
   SHOAL_TRY(remove_ports(flag.remove, ports));
   ServicePorts added;
   for (const std::string& text : flag.add) {
@@ -121,4 +108,71 @@ Status change_ports(const ListFlag& flag, ServicePorts& ports) {
   return ok_status();
 }
 
-}  // namespace shoal::cli
+Status read_service_ports(const Reading& reading) {
+  for (const JsonInput& item : reading.in.items()) {
+    services::Port& port = *service_in(reading.message).add_ports();
+    item["Name"].value();  // It only describes the port.
+    port.set_protocol(
+        static_cast<services::Protocol>(read_choice(item["Protocol"], "tcp udp sctp")));
+    port.set_target(item["TargetPort"].uint32());
+    port.set_published(item["PublishedPort"].uint32());
+    port.set_mode(
+        static_cast<services::PublishMode>(read_choice(item["PublishMode"], "ingress host")));
+  }
+  return ok_status();
+}
+
+Value write_service_ports(const Writing& writing) {
+  Value out = Value::array();
+  for (const services::Port& port : service_in(writing.message).ports()) {
+    out.push(service_port_value(port));
+  }
+  return out;
+}
+
+}  // namespace
+
+constexpr Codec kServicePorts{.read = read_service_ports,
+                              .write = write_service_ports,
+                              .flag_kind = FlagKind::kList,
+                              .edit = change_ports};
+
+Status add_ports(const std::string& text, google::protobuf::RepeatedPtrField<services::Port>& to) {
+  manager::ServicePort port;
+  const bool is_long = text.find('=') != text.npos;
+  const PortSpec spec = SHOAL_TRY(is_long ? parse_long_port(text, port) : parse_port_spec(text));
+  port.protocol = spec.protocol;
+  port.address = spec.host_ip;
+  // As in Swarm, each port of a published range is forwarded to a single target port.
+  const size_t count = spec.host.value_or(spec.port).size();
+  for (size_t i = 0; i < count; ++i) {
+    port.target = static_cast<uint16_t>(spec.port.first + (spec.port.size() == 1 ? 0 : i));
+    if (spec.host) port.published = static_cast<uint16_t>(spec.host->first + i);
+    *to.Add() = manager::wire::to_wire(port);
+  }
+  return ok_status();
+}
+
+const char* protocol_text(services::Protocol protocol) {
+  if (protocol == services::UDP) return "udp";
+  return protocol == services::SCTP ? "sctp" : "tcp";
+}
+
+Value service_port_value(const services::Port& port) {
+  Value out = Value::object({{"Protocol", protocol_text(port.protocol())},
+                             {"TargetPort", port.target()},
+                             {"PublishedPort", port.published()},
+                             {"PublishMode", port.mode() == services::HOST ? "host" : "ingress"}});
+  if (!port.address().empty()) out.set("Address", port.address());
+  if (port.prefer_local()) out.set("Traffic", "local");
+  return out;
+}
+
+std::string shapes::port_key(const Message& port) {
+  services::Port visible = static_cast<const services::Port&>(port);
+  visible.clear_address();
+  visible.clear_prefer_local();
+  return visible.SerializeAsString();
+}
+
+}  // namespace shoal::settings

@@ -1,29 +1,42 @@
-// Translates a normalized service spec into the message that the managers store.
+// Translates between the stored spec of a service, Docker's JSON and flags.
+//
+// A spec consists of two messages: a ServiceSpec, with the rows of service_table.h, and the
+// ContainerSpec that its task holds as bytes, with the rows of container_table.h.
 #pragma once
 
 #include <string>
-#include <string_view>
-#include <vector>
 
-#include "api/docker/json_input.h"
+#include "model/settings/setting.h"
 #include "proto/containers.pb.h"
 #include "proto/services.pb.h"
 
-namespace shoal::api::docker {
+namespace shoal::settings {
 
 struct TranslatedSpec {
   services::ServiceSpec spec;  // without task.container
   containers::ContainerSpec container;
-  std::vector<std::string> warnings;
+  Warnings warnings;
   Status status = ok_status();  // The other members hold what could be read despite an error.
 };
 
-// Only TaskTemplate.Networks is read. Each Target is the ID of an overlay network, or the name of a
-// predefined one. Specs that differ only in omitted defaults have the same translation.
+// `spec` is normalized (spec_schema.h). Only TaskTemplate.Networks is read. Each Target is the ID
+// of an overlay network, or the name of a predefined one. Specs that differ only in omitted
+// defaults have the same translation.
 TranslatedSpec translate_spec(const Value& spec);
 
-inline bool is_predefined_network(std::string_view name) {
-  return name == "host" || name == "none" || name == "bridge";
-}
+// Returns the JSON of every row, including empty values. `container` is that of spec.task.
+Value complete_spec_value(const services::ServiceSpec& spec,
+                          const containers::ContainerSpec& container);
 
-}  // namespace shoal::api::docker
+// Changes only the settings that `flags` names. The networks to remove are given by their IDs.
+// `container` stands for spec.task.container, which is neither read nor changed.
+Status apply_service_flags(const TypedFlags& flags, services::ServiceSpec& spec,
+                           containers::ContainerSpec& container, Warnings& warnings);
+
+// Returns the task's container, which has no image and no overlay networks.
+Result<containers::ContainerSpec> container_of(const services::TaskSpec& task);
+
+// The managers compare containers as bytes, so the entries of maps must have a fixed order.
+std::string deterministic_bytes(const Message& message);
+
+}  // namespace shoal::settings

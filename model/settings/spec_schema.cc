@@ -1,176 +1,128 @@
 #include "model/settings/spec_schema.h"
 
-#include <strings.h>
+#include <google/protobuf/descriptor.h>
 
 #include <algorithm>
 #include <limits>
-#include <span>
+#include <list>
+#include <map>
 
-namespace shoal::api::docker {
+#include "base/codec/option_text.h"
+#include "base/codec/text.h"
+#include "model/settings/container_table.h"
+#include "model/settings/service_spec.h"
+#include "model/settings/service_table.h"
+
+namespace shoal::settings {
 namespace {
 
 // Limits the warnings that one request can cause.
 constexpr size_t kMaxUnknownMembers = 32;
 
-enum class Kind : uint8_t {
-  kText,
-  kFlag,
-  kInt,
-  kUint,
-  kRatio,
-  kTexts,
-  kTextMap,
-  kObject,
-  kObjects
-};
+// The container table is in the order of its flags, so these objects need Docker's order spelled
+// out. A member that is not listed comes last.
+constexpr std::pair<std::string_view, std::string_view> kMemberOrder[] = {
+    {"TaskTemplate",
+     "ContainerSpec Resources RestartPolicy Placement Networks LogDriver ForceUpdate Runtime"},
+    {"ContainerSpec",
+     "Image Labels Command Args Hostname Env Dir User Groups Privileges Init StopSignal TTY "
+     "OpenStdin ReadOnly Mounts StopGracePeriod Healthcheck Hosts DNSConfig Secrets Configs "
+     "Isolation Sysctls CapabilityAdd CapabilityDrop Ulimits OomScoreAdj"},
+    {"Healthcheck", "Test Interval Timeout StartPeriod StartInterval Retries"},
+    {"Resources", "Limits Reservations"},
+    {"Limits", "NanoCPUs MemoryBytes Pids"}};
 
-// How Go encodes a field that has no value.
-enum class Empty : uint8_t {
-  kOmit,     // omitempty
-  kPointer,  // A pointer is omitted only if it was absent.
-  kNull,     // a pointer without omitempty
-  kKeep,
-};
-
-struct SchemaField {
-  std::string_view name;
-  Kind kind = Kind::kText;
-  Empty empty = Empty::kOmit;
-  std::span<const SchemaField> members = {};
-  std::string_view default_text = {};
-};
-
-using enum Kind;
-using enum Empty;
-
-// clang-format off
-constexpr SchemaField kDriver[] = {{"Name"}, {"Options", kTextMap}};
-constexpr SchemaField kBindOptions[] = {
-    {"Propagation"}, {"NonRecursive", kFlag}, {"CreateMountpoint", kFlag},
-    {"ReadOnlyNonRecursive", kFlag}, {"ReadOnlyForceRecursive", kFlag}};
-constexpr SchemaField kVolumeOptions[] = {
-    {"NoCopy", kFlag}, {"Labels", kTextMap}, {"Subpath"},
-    {"DriverConfig", kObject, kPointer, kDriver}};
-constexpr SchemaField kTmpfsOptions[] = {{"SizeBytes", kInt}, {"Mode", kUint}};
-constexpr SchemaField kMount[] = {
-    {"Type", kText, kKeep, {}, "bind"}, {"Source"}, {"Target"}, {"ReadOnly", kFlag},
-    {"Consistency"}, {"BindOptions", kObject, kPointer, kBindOptions},
-    {"VolumeOptions", kObject, kPointer, kVolumeOptions},
-    {"TmpfsOptions", kObject, kPointer, kTmpfsOptions}};
-constexpr SchemaField kCredentialSpec[] = {
-    {"Config", kText, kKeep}, {"File", kText, kKeep}, {"Registry", kText, kKeep}};
-constexpr SchemaField kSelinuxContext[] = {
-    {"Disable", kFlag, kKeep}, {"User", kText, kKeep}, {"Role", kText, kKeep},
-    {"Type", kText, kKeep}, {"Level", kText, kKeep}};
-constexpr SchemaField kSeccomp[] = {{"Mode"}, {"Profile"}};
-constexpr SchemaField kAppArmor[] = {{"Mode"}};
-constexpr SchemaField kPrivileges[] = {
-    {"CredentialSpec", kObject, kNull, kCredentialSpec},
-    {"SELinuxContext", kObject, kNull, kSelinuxContext}, {"Seccomp", kObject, kPointer, kSeccomp},
-    {"AppArmor", kObject, kPointer, kAppArmor}, {"NoNewPrivileges", kFlag, kKeep}};
-constexpr SchemaField kHealthcheck[] = {
-    {"Test", kTexts}, {"Interval", kInt}, {"Timeout", kInt}, {"StartPeriod", kInt},
-    {"StartInterval", kInt}, {"Retries", kInt}};
-constexpr SchemaField kDnsConfig[] = {
-    {"Nameservers", kTexts}, {"Search", kTexts}, {"Options", kTexts}};
-constexpr SchemaField kFileTarget[] = {
-    {"Name", kText, kKeep}, {"UID", kText, kKeep}, {"GID", kText, kKeep}, {"Mode", kUint, kKeep}};
-constexpr SchemaField kSecret[] = {
-    {"File", kObject, kNull, kFileTarget}, {"SecretID", kText, kKeep},
-    {"SecretName", kText, kKeep}};
-constexpr SchemaField kConfig[] = {
-    {"File", kObject, kPointer, kFileTarget}, {"Runtime", kObject, kPointer},
-    {"ConfigID", kText, kKeep}, {"ConfigName", kText, kKeep}};
-constexpr SchemaField kUlimit[] = {
-    {"Name", kText, kKeep}, {"Hard", kInt, kKeep}, {"Soft", kInt, kKeep}};
-constexpr SchemaField kContainerSpec[] = {
-    {"Image"}, {"Labels", kTextMap}, {"Command", kTexts}, {"Args", kTexts}, {"Hostname"},
-    {"Env", kTexts}, {"Dir"}, {"User"}, {"Groups", kTexts},
-    {"Privileges", kObject, kPointer, kPrivileges}, {"Init", kFlag, kPointer}, {"StopSignal"},
-    {"TTY", kFlag}, {"OpenStdin", kFlag}, {"ReadOnly", kFlag}, {"Mounts", kObjects, kOmit, kMount},
-    {"StopGracePeriod", kInt, kPointer}, {"Healthcheck", kObject, kPointer, kHealthcheck},
-    {"Hosts", kTexts}, {"DNSConfig", kObject, kPointer, kDnsConfig},
-    {"Secrets", kObjects, kOmit, kSecret}, {"Configs", kObjects, kOmit, kConfig},
-    {"Isolation", kText, kKeep, {}, "default"}, {"Sysctls", kTextMap}, {"CapabilityAdd", kTexts},
-    {"CapabilityDrop", kTexts}, {"Ulimits", kObjects, kOmit, kUlimit}, {"OomScoreAdj", kInt}};
-constexpr SchemaField kNamedResource[] = {{"Kind"}, {"Value"}};
-constexpr SchemaField kDiscreteResource[] = {{"Kind"}, {"Value", kInt}};
-constexpr SchemaField kGenericResource[] = {
-    {"NamedResourceSpec", kObject, kPointer, kNamedResource},
-    {"DiscreteResourceSpec", kObject, kPointer, kDiscreteResource}};
-constexpr SchemaField kLimits[] = {{"NanoCPUs", kInt}, {"MemoryBytes", kInt}, {"Pids", kInt}};
-constexpr SchemaField kReservations[] = {
-    {"NanoCPUs", kInt}, {"MemoryBytes", kInt},
-    {"GenericResources", kObjects, kOmit, kGenericResource}};
-constexpr SchemaField kResources[] = {
-    {"Limits", kObject, kPointer, kLimits}, {"Reservations", kObject, kPointer, kReservations}};
-constexpr SchemaField kRestartPolicy[] = {
-    {"Condition", kText, kKeep, {}, "any"}, {"Delay", kInt, kPointer},
-    {"MaxAttempts", kUint, kKeep}, {"Window", kInt, kPointer}};
-constexpr SchemaField kSpread[] = {{"SpreadDescriptor", kText, kKeep}};
-constexpr SchemaField kPreference[] = {{"Spread", kObject, kNull, kSpread}};
-constexpr SchemaField kPlatform[] = {{"Architecture"}, {"OS"}};
-constexpr SchemaField kPlacement[] = {
-    {"Constraints", kTexts}, {"Preferences", kObjects, kOmit, kPreference}, {"MaxReplicas", kUint},
-    {"Platforms", kObjects, kOmit, kPlatform}};
-constexpr SchemaField kNetwork[] = {{"Target"}, {"Aliases", kTexts}, {"DriverOpts", kTextMap}};
-constexpr SchemaField kTaskTemplate[] = {
-    {"ContainerSpec", kObject, kPointer, kContainerSpec},
-    {"Resources", kObject, kPointer, kResources},
-    {"RestartPolicy", kObject, kPointer, kRestartPolicy},
-    {"Placement", kObject, kPointer, kPlacement}, {"Networks", kObjects, kOmit, kNetwork},
-    {"LogDriver", kObject, kPointer, kDriver}, {"ForceUpdate", kUint, kKeep},
-    {"Runtime", kText, kKeep, {}, "container"}};
-constexpr SchemaField kReplicated[] = {{"Replicas", kUint, kPointer}};
-constexpr SchemaField kReplicatedJob[] = {
-    {"MaxConcurrent", kUint, kPointer}, {"TotalCompletions", kUint, kPointer}};
-constexpr SchemaField kMode[] = {
-    {"Replicated", kObject, kPointer, kReplicated}, {"Global", kObject, kPointer},
-    {"ReplicatedJob", kObject, kPointer, kReplicatedJob}, {"GlobalJob", kObject, kPointer}};
-constexpr SchemaField kUpdateConfig[] = {
-    {"Parallelism", kUint, kKeep}, {"Delay", kInt}, {"FailureAction", kText, kKeep, {}, "pause"},
-    {"Monitor", kInt}, {"MaxFailureRatio", kRatio, kKeep},
-    {"Order", kText, kKeep, {}, "stop-first"}};
-constexpr SchemaField kPort[] = {
-    {"Name"}, {"Protocol", kText, kKeep, {}, "tcp"}, {"TargetPort", kUint},
-    {"PublishedPort", kUint}, {"PublishMode", kText, kKeep, {}, "ingress"}};
-constexpr SchemaField kEndpointSpec[] = {
-    {"Mode", kText, kKeep, {}, "vip"}, {"Ports", kObjects, kOmit, kPort}};
-constexpr SchemaField kServiceSpec[] = {
-    {"Name"}, {"Labels", kTextMap, kKeep}, {"TaskTemplate", kObject, kKeep, kTaskTemplate},
-    {"Mode", kObject, kKeep, kMode}, {"UpdateConfig", kObject, kPointer, kUpdateConfig},
-    {"RollbackConfig", kObject, kPointer, kUpdateConfig}, {"Networks", kObjects, kOmit, kNetwork},
-    {"EndpointSpec", kObject, kPointer, kEndpointSpec}};
-// clang-format on
-
-// An object with members is not empty, whatever their values are.
-bool is_empty_value(const Value& value) {
-  if (const auto* text = value.as<std::string>()) return text->empty();
-  if (const auto* flag = value.as<bool>()) return !*flag;
-  if (const auto* number = value.as<int64_t>()) return *number == 0;
-  if (const auto* number = value.as<uint64_t>()) return *number == 0;
-  if (const auto* number = value.as<double>()) return *number == 0;
-  if (const auto* array = value.as_array()) return array->empty();
-  return value.is_null() || value.as_object()->empty();
+Shape shape_of(const Setting& row, const google::protobuf::FieldDescriptor& field) {
+  using Type = google::protobuf::FieldDescriptor;
+  if (row.shape != nullptr) return *row.shape;
+  if (row.choices != nullptr) {
+    const std::string_view choices = row.choices;
+    return {.empty = IfEmpty::kKeep, .default_text = choices.substr(0, choices.find(' '))};
+  }
+  if (field.is_map()) return {.type = JsonType::kStringMap};
+  if (field.is_repeated()) return {.type = JsonType::kStrings};
+  switch (field.cpp_type()) {
+    case Type::CPPTYPE_BOOL:
+      return {.type = JsonType::kFlag};
+    case Type::CPPTYPE_INT32:
+    case Type::CPPTYPE_INT64:
+      return {.type = JsonType::kInt};
+    case Type::CPPTYPE_UINT32:
+    case Type::CPPTYPE_UINT64:
+      return {.type = JsonType::kUint};
+    case Type::CPPTYPE_DOUBLE:
+      return {.type = JsonType::kFloat};
+    default:
+      return {};
+  }
 }
 
-bool is_same_key(std::string_view a, std::string_view b) {
-  return a.size() == b.size() && strncasecmp(a.data(), b.data(), a.size()) == 0;
-}
+// The tree of the rows' shapes.
+class SpecSchema {
+ public:
+  SpecSchema() {
+    std::vector<Shape> rows;  // Each name is the row's whole path.
+    for (const Table* table : {&service_table(), &container_table()}) {
+      for (const Setting& row : table->rows()) {
+        if (row.service_json == nullptr) continue;
+        rows.push_back(shape_of(row, table->field_of(row).descriptor()));
+        rows.back().name = row.service_json;
+      }
+    }
+    members_ = group("", rows);
+  }
+
+  std::span<const Shape> members() const { return members_; }
+
+ private:
+  // The names of `rows` are paths inside the object `parent`.
+  std::span<const Shape> group(std::string_view parent, const std::vector<Shape>& rows) {
+    std::vector<Shape> out;
+    std::map<std::string_view, std::vector<Shape>> nested;
+    for (Shape row : rows) {
+      const size_t dot = row.name.find('.');
+      if (dot == std::string_view::npos) {
+        out.push_back(row);
+        continue;
+      }
+      const std::string_view name = row.name.substr(0, dot);
+      // All other objects are pointers in Go.
+      const IfEmpty empty = name == "TaskTemplate" ? IfEmpty::kKeep : IfEmpty::kPointer;
+      if (!nested.contains(name)) out.push_back({name, JsonType::kObject, empty});
+      row.name.remove_prefix(dot + 1);
+      nested[name].push_back(row);
+    }
+    for (Shape& each : out) {
+      if (nested.contains(each.name)) each.members = group(each.name, nested[each.name]);
+    }
+    for (const auto& [object, names] : kMemberOrder) {
+      if (object != parent) continue;
+      const std::vector<std::string> order = split_at(names, ' ');
+      std::ranges::stable_sort(out, {}, [&order](const Shape& each) {
+        return std::ranges::find(order, each.name) - order.begin();
+      });
+    }
+    return objects_.emplace_back(std::move(out));
+  }
+
+  std::list<std::vector<Shape>> objects_;
+  std::span<const Shape> members_;
+};
 
 class Normalizer {
  public:
   explicit Normalizer(NormalizedSpec& out) : out_(out) {}
 
-  Value object(const Value& in, std::span<const SchemaField> fields) {
+  Value object(const Value& in, std::span<const Shape> fields) {
     std::vector<const Value*> found(fields.size());
     if (const Value::Object* members = in.as_object()) {
       for (const auto& member : *members) {
-        const auto field = std::ranges::find_if(
-            fields, [&](const SchemaField& each) { return is_same_key(each.name, member.first); });
+        const auto field = std::ranges::find_if(fields, [&](const Shape& each) {
+          return equal_ignoring_case(each.name, member.first);
+        });
         if (field != fields.end()) {
           found[static_cast<size_t>(field - fields.begin())] = &member.second;
-        } else if (!is_empty_value(member.second) && out_.unknown.size() < kMaxUnknownMembers) {
+        } else if (!is_zero(member.second) && out_.unknown.size() < kMaxUnknownMembers) {
           out_.unknown.push_back(path(member.first.substr(0, 64)));
         }
       }
@@ -183,47 +135,47 @@ class Normalizer {
   }
 
  private:
-  void add(Value::Object& out, const SchemaField& field, const Value* in) {
+  void add(Value::Object& out, const Shape& field, const Value* in) {
     const bool absent = in == nullptr || in->is_null();
-    if (absent && field.empty == kNull) out.emplace_back(field.name, Value());
-    if (absent && field.empty != kKeep) return;
+    if (absent && field.empty == IfEmpty::kNull) out.emplace_back(field.name, Value());
+    if (absent && field.empty != IfEmpty::kKeep) return;
     names_.push_back(field.name);
     const Value null;
     Value value = convert(field, absent ? null : *in);
     names_.pop_back();
-    if (is_empty_value(value)) {
-      if (field.empty == kOmit) return;
+    if (is_zero(value)) {
+      if (field.empty == IfEmpty::kOmit) return;
       if (!field.default_text.empty()) value = std::string(field.default_text);
     }
     out.emplace_back(field.name, std::move(value));
   }
 
-  Value convert(const SchemaField& field, const Value& in) {
-    switch (field.kind) {
-      case kText:
+  Value convert(const Shape& field, const Value& in) {
+    switch (field.type) {
+      case JsonType::kString:
         return scalar<std::string>(in, "a string");
-      case kFlag:
+      case JsonType::kFlag:
         return scalar<bool>(in, "true or false");
-      case kInt:
+      case JsonType::kInt:
         if (const auto* number = in.as<uint64_t>()) {
           if (*number <= std::numeric_limits<int64_t>::max()) return static_cast<int64_t>(*number);
         }
         return scalar<int64_t>(in, "an integer");
-      case kUint:
+      case JsonType::kUint:
         if (const auto* number = in.as<int64_t>(); number != nullptr && *number >= 0) {
           return static_cast<uint64_t>(*number);
         }
         return scalar<uint64_t>(in, "an integer that is not negative");
-      case kRatio:
+      case JsonType::kFloat:
         if (const auto* number = in.as<int64_t>()) return static_cast<double>(*number);
         if (const auto* number = in.as<uint64_t>()) return static_cast<double>(*number);
         return scalar<double>(in, "a number");
-      case kTextMap:
+      case JsonType::kStringMap:
         return text_map(in);
-      case kObject:
+      case JsonType::kObject:
         return object(in, field.members);
-      case kTexts:
-      case kObjects:
+      case JsonType::kStrings:
+      case JsonType::kObjects:
         return list(field, in);
     }
     return {};
@@ -236,12 +188,13 @@ class Normalizer {
     return T();
   }
 
-  Value list(const SchemaField& field, const Value& in) {
+  Value list(const Shape& field, const Value& in) {
     Value::Array out;
     if (const Value::Array* items = in.as_array()) {
       for (const Value& item : *items) {
-        out.push_back(field.kind == kTexts ? scalar<std::string>(item, "an array of strings")
-                                           : object(item, field.members));
+        out.push_back(field.type == JsonType::kStrings
+                          ? scalar<std::string>(item, "an array of strings")
+                          : object(item, field.members));
       }
     } else if (!in.is_null()) {
       wrong_type("an array");
@@ -295,27 +248,35 @@ void complete_mode(Value& mode) {
 }  // namespace
 
 NormalizedSpec normalize_spec(const Value& spec) {
+  static const SpecSchema schema;
   NormalizedSpec out;
-  out.spec = Normalizer(out).object(spec, kServiceSpec);
+  out.spec = Normalizer(out).object(spec, schema.members());
   complete_mode(*member_of(&out.spec, "Mode"));
   return out;
 }
 
 void insert_spec_defaults(Value& spec) {
-  constexpr int64_t kSecond = 1'000'000'000;
-  Value* const task = member_of(&spec, "TaskTemplate");
-  Value* const container = member_of(task, "ContainerSpec");
-  put_default(container, "StopGracePeriod", 10 * kSecond);
-  put_default(container, "DNSConfig", Value::object({}));
-  for (const char* key : {"Resources", "RestartPolicy", "Placement"}) {
-    put_default(task, key, Value::object({}));
+  Value defaults = complete_spec_value(default_service_spec(), {});
+  for (const Table* table : {&service_table(), &container_table()}) {
+    for (const Setting& row : table->rows()) {
+      Value* const value = value_at(defaults, row.path(Form::kService));
+      // Normalization adds the default words.
+      if (value == nullptr || integer_of(*value) == 0) continue;
+      if (value_at(spec, row.service_json) == nullptr) put_at(spec, row.service_json, *value);
+    }
   }
-  put_default(member_of(task, "RestartPolicy"), "Delay", 5 * kSecond);
-  for (const char* key : {"UpdateConfig", "RollbackConfig"}) {
-    put_default(&spec, key, Value::object({{"Parallelism", 1}}));
-    put_default(member_of(&spec, key), "Monitor", 5 * kSecond);
+  for (const char* path : {"TaskTemplate.ContainerSpec.DNSConfig", "TaskTemplate.Resources",
+                           "TaskTemplate.Placement"}) {
+    if (value_at(spec, path) == nullptr) put_at(spec, path, Value::object({}));
   }
   spec = normalize_spec(spec).spec;
+}
+
+Value* value_at(Value& document, std::string_view path) {
+  const size_t dot = path.find('.');
+  Value* const member = member_of(&document, path.substr(0, dot));
+  if (member == nullptr || dot == std::string_view::npos) return member;
+  return value_at(*member, path.substr(dot + 1));
 }
 
 Value* member_of(Value* object, std::string_view key) {
@@ -343,4 +304,4 @@ Value take_member(Value* object, std::string_view key) {
   return out;
 }
 
-}  // namespace shoal::api::docker
+}  // namespace shoal::settings

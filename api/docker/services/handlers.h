@@ -31,18 +31,9 @@ Status list_tasks(Exchange& exchange);
 Status inspect_task(Exchange& exchange);
 // Returns a list with the one task that the route's {id} names.
 Result<control::ListTasksResponse> find_task(Exchange& exchange);
-// Returns nullptr if the managers no longer have this revision.
-const services::TaskSpec* task_spec_of(const services::Service& service, uint64_t revision);
 
 // logs.cc
 Status service_logs(Exchange& exchange);
 Status task_logs(Exchange& exchange);
-
-inline bool is_job(const services::ServiceSpec& spec) {
-  return spec.mode() == services::REPLICATED_JOB || spec.mode() == services::GLOBAL_JOB;
-}
-
-// Docker counts the runs of a job from 0, and Shoal counts revisions from 1.
-inline Value job_iteration(uint64_t revision) { return Value::object({{"Index", revision - 1}}); }
 
 }  // namespace shoal::api::docker::swarm_services

@@ -4,6 +4,7 @@
 #include "api/docker/services/handlers.h"
 #include "api/docker/streams/frames.h"
 #include "api/view/service_view.h"
+#include "api/view/task_documents.h"
 
 namespace shoal::api::docker::swarm_services {
 namespace {
@@ -11,10 +12,7 @@ namespace {
 // A stream that follows for months must not collect notices without a limit.
 constexpr size_t kMaxNoticeBytes = 4096;
 
-bool has_terminal(const services::TaskSpec& task) {
-  const auto container = cli::container_of(task);
-  return container && container->tty();
-}
+bool has_terminal(const services::TaskSpec& task) { return cli::readable_container(task).tty(); }
 
 class ServiceLogWriter {
  public:
@@ -103,7 +101,7 @@ Status task_logs(Exchange& exchange) {
   bool tty = false;
   for (const services::Service& service : list.services()) {
     if (service.id() != task.service_id()) continue;
-    const services::TaskSpec* const spec = task_spec_of(service, task.revision());
+    const services::TaskSpec* const spec = cli::task_spec_of(service, task.revision());
     tty = spec != nullptr && has_terminal(*spec);
   }
   return ServiceLogWriter(exchange, tty).run(task.id());

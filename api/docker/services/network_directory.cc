@@ -1,11 +1,14 @@
 #include "api/docker/services/network_directory.h"
 
-#include "model/settings/service_spec.h"
+#include "model/settings/service_codecs.h"
 #include "model/settings/spec_schema.h"
 #include "proto/control.pb.h"
 
 namespace shoal::api::docker {
 namespace {
+
+using settings::is_predefined_network;
+using settings::put_member;
 
 bool is_overlay_network(const common::Network& network) {
   return network.spec().driver() == "overlay";
@@ -75,7 +78,8 @@ Status NetworkDirectory::resolve_targets(Value* attachments) {
   return ok_status();
 }
 
-Status NetworkDirectory::show_targets(Value* attachments) {
+Status NetworkDirectory::show_targets(Value& owner) {
+  Value* const attachments = settings::member_of(&owner, "Networks");
   if (attachments == nullptr) return ok_status();
   for (Value& attachment : *attachments->mutable_array()) {
     const std::string target = target_in(attachment);

@@ -15,8 +15,9 @@ class NetworkDirectory {
 
   // Replaces the Target of each attachment with what translate_spec() expects.
   Status resolve_targets(Value* attachments);
-  // Replaces the name of a predefined network with its ID, which differs from node to node.
-  Status show_targets(Value* attachments);
+  // Replaces the name of a predefined network with its ID, which differs from node to node. `owner`
+  // is an object that may have the member Networks.
+  Status show_targets(Value& owner);
   // Returns nullptr if no network has this ID.
   Result<const common::Network*> find(const std::string& id);
 

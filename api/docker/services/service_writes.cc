@@ -10,19 +10,22 @@
 namespace shoal::api::docker::swarm_services {
 namespace {
 
+using settings::member_of;
+using settings::put_member;
+
 // From this API version on, the client resolves an image's digest before it sends the spec.
 constexpr int kClientPinsVersion = 30;
 
 struct SentSpec {
   Value json;  // in the form of restore_spec()
   services::DockerForm form;
-  TranslatedSpec translated;
+  settings::TranslatedSpec translated;
   std::vector<std::string> warnings;
 };
 
 Result<SentSpec> read_sent_spec(Exchange& exchange) {
   const JsonInput body = SHOAL_TRY(exchange.json_body());
-  NormalizedSpec normalized = normalize_spec(body.value());
+  settings::NormalizedSpec normalized = settings::normalize_spec(body.value());
   if (!normalized.mistake.empty()) return invalid_argument(normalized.mistake);
   SentSpec out;
   out.json = std::move(normalized.spec);
@@ -32,10 +35,10 @@ Result<SentSpec> read_sent_spec(Exchange& exchange) {
   if (out.json.find("Networks") != nullptr &&
       out.json.find("TaskTemplate")->find("Networks") == nullptr) {
     out.form.set_top_level_networks(true);
-    Value moved = take_member(&out.json, "Networks");
+    Value moved = settings::take_member(&out.json, "Networks");
     put_member(member_of(&out.json, "TaskTemplate"), "Networks", std::move(moved));
   }
-  out.translated = translate_spec(out.json);
+  out.translated = settings::translate_spec(out.json);
   SHOAL_TRY(out.translated.status);
   out.warnings = std::move(out.translated.warnings);
   for (const std::string& path : normalized.unknown) {
@@ -47,7 +50,7 @@ Result<SentSpec> read_sent_spec(Exchange& exchange) {
 // Sets the members that the requests to create and to update a service have in common.
 template <typename Request>
 Status complete_request(const Exchange& exchange, SentSpec& sent, Request& request) {
-  if (!remember_spec(sent.json, sent.form, *request.mutable_spec())) {
+  if (!cli::remember_spec(sent.json, sent.form, *request.mutable_spec())) {
     sent.warnings.emplace_back(
         "the spec is too large to keep exactly as it was sent: inspect shows an equivalent one");
   }

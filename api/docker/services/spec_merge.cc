@@ -1,7 +1,5 @@
 #include "api/docker/services/spec_merge.h"
 
-#include <google/protobuf/io/coded_stream.h>
-#include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 #include <google/protobuf/util/message_differencer.h>
 
 #include <map>
@@ -9,24 +7,16 @@
 
 #include "api/view/service_view.h"
 #include "api/view/spec_form.h"
+#include "model/settings/container_table.h"
+#include "model/settings/service_table.h"
 
 namespace shoal::api::docker {
 namespace {
 
 using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
-using google::protobuf::RepeatedPtrField;
-
-// The managers compare containers as bytes, so the entries of maps must have a fixed order.
-std::string deterministic_bytes(const Message& message) {
-  std::string out;
-  google::protobuf::io::StringOutputStream stream(&out);
-  google::protobuf::io::CodedOutputStream coded(&stream);
-  coded.SetSerializationDeterministic(true);
-  message.SerializeToCodedStream(&coded);
-  coded.Trim();
-  return out;
-}
+using settings::deterministic_bytes;
+using settings::TranslatedSpec;
 
 // Moves each field in which `sent` differs from `read` into `stored`. Returns whether any does.
 bool merge_changes(const Message& read, Message& sent, Message& stored) {
@@ -51,42 +41,64 @@ bool merge_changes(const Message& read, Message& sent, Message& stored) {
   return changed;
 }
 
-// The docker client sorts some lists in every update, although their order has no effect.
-template <typename T>
-void ignore_order(const RepeatedPtrField<T>& read, RepeatedPtrField<T>& sent) {
-  const auto as_set = [](const RepeatedPtrField<T>& list) {
+// The list of messages that a row names.
+class ItemList {
+ public:
+  ItemList(const settings::Field& field, Message& root)
+      : holder_(field.mutable_holder(root)), field_(&field.descriptor()) {}
+
+  int size() const { return holder_.GetReflection()->FieldSize(holder_, field_); }
+  Message& operator[](int index) const {
+    return *holder_.GetReflection()->MutableRepeatedMessage(&holder_, field_, index);
+  }
+  std::multiset<std::string> as_set() const {
     std::multiset<std::string> out;
-    for (const T& item : list) out.insert(deterministic_bytes(item));
+    for (int i = 0; i < size(); ++i) out.insert(deterministic_bytes((*this)[i]));
     return out;
-  };
-  if (as_set(read) == as_set(sent)) sent = read;
-}
+  }
+  void assign(const ItemList& other) const {
+    holder_.GetReflection()->ClearField(&holder_, field_);
+    for (int i = 0; i < other.size(); ++i) {
+      holder_.GetReflection()->AddMessage(&holder_, field_)->CopyFrom(other[i]);
+    }
+  }
 
-std::string item_key(const containers::Mount& mount) { return mount.target(); }
-
-std::string item_key(const services::Port& port) {
-  services::Port visible = port;
-  visible.clear_address();
-  visible.clear_prefer_local();
-  return deterministic_bytes(visible);
-}
+ private:
+  Message& holder_;
+  const FieldDescriptor* field_;
+};
 
 // Replaces the unchanged items of a list with the stored ones, which may hold more. `read` is
 // updated likewise, so that it still equals an unchanged list.
-template <typename T>
-void keep_stored_items(const RepeatedPtrField<T>& stored, RepeatedPtrField<T>& read,
-                       RepeatedPtrField<T>& sent) {
-  std::set<std::string> unchanged;
-  for (const T& item : read) unchanged.insert(deterministic_bytes(item));
-  std::multimap<std::string, const T*> candidates;
-  for (const T& item : stored) candidates.emplace(item_key(item), &item);
-  for (T& item : sent) {
-    const auto [first, end] = candidates.equal_range(item_key(item));
-    if (first == end || !unchanged.contains(deterministic_bytes(item))) continue;
-    item = *first->second;
+void keep_stored_items(const settings::Shape& shape, const ItemList& stored, const ItemList& read,
+                       const ItemList& sent) {
+  const std::multiset<std::string> unchanged = read.as_set();
+  std::multimap<std::string, int> candidates;
+  for (int i = 0; i < stored.size(); ++i) candidates.emplace(shape.item_key(stored[i]), i);
+  for (int i = 0; i < sent.size(); ++i) {
+    const auto [first, end] = candidates.equal_range(shape.item_key(sent[i]));
+    if (first == end || !unchanged.contains(deterministic_bytes(sent[i]))) continue;
+    sent[i].CopyFrom(stored[first->second]);
     candidates.erase(first);
   }
-  read = stored;
+  read.assign(stored);
+}
+
+// Returns whether the client changed a setting of the table.
+bool merge_settings(const settings::Table& table, Message& read, Message& sent, Message& stored) {
+  for (const settings::Setting& row : table.rows()) {
+    if (row.shape == nullptr || (row.shape->item_key == nullptr && !row.shape->unordered)) continue;
+    const settings::Field& field = table.field_of(row);
+    const ItemList read_items(field, read);
+    const ItemList sent_items(field, sent);
+    if (row.shape->item_key != nullptr) {
+      keep_stored_items(*row.shape, {field, stored}, read_items, sent_items);
+    }
+    if (row.shape->unordered && read_items.as_set() == sent_items.as_set()) {
+      sent_items.assign(read_items);
+    }
+  }
+  return merge_changes(read, sent, stored);
 }
 
 // The digest and the platforms belong to the image.
@@ -117,15 +129,11 @@ services::ServiceSpec spec_to_create(TranslatedSpec sent) {
 
 Result<services::ServiceSpec> spec_to_update(const services::ServiceSpec& stored,
                                              TranslatedSpec sent) {
-  TranslatedSpec read = translate_spec(restore_spec(stored));
+  TranslatedSpec read = settings::translate_spec(cli::restore_spec(stored));
   services::ServiceSpec out = stored;
 
-  containers::ContainerSpec container = SHOAL_TRY(cli::container_of(stored.task()));
-  keep_stored_items(container.mounts(), *read.container.mutable_mounts(),
-                    *sent.container.mutable_mounts());
-  ignore_order(read.container.mounts(), *sent.container.mutable_mounts());
-  ignore_order(read.container.ulimits(), *sent.container.mutable_ulimits());
-  if (merge_changes(read.container, sent.container, container)) {
+  containers::ContainerSpec container = SHOAL_TRY(settings::container_of(stored.task()));
+  if (merge_settings(settings::container_table(), read.container, sent.container, container)) {
     out.mutable_task()->set_container(deterministic_bytes(container));
   }
 
@@ -134,9 +142,7 @@ Result<services::ServiceSpec> spec_to_update(const services::ServiceSpec& stored
   const uint64_t force_update = task.force();
   const bool forced = force_update != read.spec.task().force();
   merge_image(*read.spec.mutable_task(), task, *out.mutable_task());
-  ignore_order(read.spec.task().files(), *task.mutable_files());
-  keep_stored_items(stored.ports(), *read.spec.mutable_ports(), *sent.spec.mutable_ports());
-  merge_changes(read.spec, sent.spec, out);
+  merge_settings(settings::service_table(), read.spec, sent.spec, out);
   out.mutable_task()->set_force(stored.task().force() + (forced ? 1 : 0));
   out.set_force_offset(out.task().force() - force_update);
   return out;

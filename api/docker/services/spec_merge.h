@@ -9,8 +9,8 @@
 
 namespace shoal::api::docker {
 
-services::ServiceSpec spec_to_create(TranslatedSpec sent);
+services::ServiceSpec spec_to_create(settings::TranslatedSpec sent);
 Result<services::ServiceSpec> spec_to_update(const services::ServiceSpec& stored,
-                                             TranslatedSpec sent);
+                                             settings::TranslatedSpec sent);
 
 }  // namespace shoal::api::docker

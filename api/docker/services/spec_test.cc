@@ -3,13 +3,20 @@
 #include <gtest/gtest.h>
 
 #include "api/docker/services/spec_merge.h"
-#include "api/view/service_view.h"
 #include "api/view/spec_form.h"
 #include "model/settings/spec_schema.h"
 
 namespace shoal::api::docker {
 namespace {
 
+using cli::remember_spec;
+using cli::restore_spec;
+using settings::insert_spec_defaults;
+using settings::member_of;
+using settings::normalize_spec;
+using settings::NormalizedSpec;
+using settings::translate_spec;
+using settings::TranslatedSpec;
 using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::Not;
@@ -45,7 +52,7 @@ bool has_same_tasks(const services::ServiceSpec& a, const services::ServiceSpec&
 
 void edit_container(services::ServiceSpec& spec,
                     const std::function<void(containers::ContainerSpec&)>& edit) {
-  containers::ContainerSpec container = *cli::container_of(spec.task());
+  containers::ContainerSpec container = *settings::container_of(spec.task());
   edit(container);
   spec.mutable_task()->set_container(container.SerializeAsString());
 }
@@ -118,7 +125,7 @@ TEST(SpecForm, AReorderedListNeverShowsARemovedItem) {
   const services::ServiceSpec first = created(with_mounts(std::string(kMountA) + "," + kMountB));
   services::ServiceSpec spec = updated(first, with_mounts(std::string(kMountB) + "," + kMountA));
   EXPECT_TRUE(has_same_tasks(spec, first));
-  EXPECT_EQ(cli::container_of(updated(spec, with_mounts(kMountB)).task())->mounts(0).target(),
+  EXPECT_EQ(settings::container_of(updated(spec, with_mounts(kMountB)).task())->mounts(0).target(),
             "/b");
   edit_container(spec, [](auto& container) { container.mutable_mounts()->RemoveLast(); });
   EXPECT_EQ(restore_spec(spec).json(), with_mounts(kMountA).json());
@@ -159,8 +166,8 @@ TEST(SpecMerge, SettingsThatDockerLacksSurvive) {
   const services::ServiceSpec other = updated(same, with_container(R"("Image":"i","User":"u")"));
   EXPECT_EQ(other.task().image_digest(), "");
   EXPECT_EQ(other.task().placement().platforms_size(), 0);
-  EXPECT_EQ(cli::container_of(other.task())->resources().cpu_shares(), 9);
-  EXPECT_EQ(cli::container_of(other.task())->user(), "u");
+  EXPECT_EQ(settings::container_of(other.task())->resources().cpu_shares(), 9);
+  EXPECT_EQ(settings::container_of(other.task())->user(), "u");
 }
 
 TEST(SpecMerge, AnotherSpellingOfTheImageReplacesNoTask) {

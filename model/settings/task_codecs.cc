@@ -1,0 +1,118 @@
+// The codecs of the container settings whose JSON in a service is unlike that of a container.
+#include <chrono>
+#include <sstream>
+
+#include "base/codec/text.h"
+#include "base/runtime/duration.h"
+#include "model/settings/container_codecs.h"
+#include "model/settings/service_codecs.h"
+#include "model/settings/service_shapes.h"
+
+namespace shoal::settings {
+namespace {
+
+constexpr int64_t kNanosPerSecond = 1'000'000'000;
+constexpr int64_t kDefaultStopSeconds = 10;
+
+Status read_privileges(const Reading& reading) {
+  const JsonInput& in = reading.in;
+  containers::ContainerSpec& container = spec_of(reading.message);
+  if (in["NoNewPrivileges"].boolean()) container.add_security_options("no-new-privileges");
+  const JsonInput seccomp = in["Seccomp"];
+  const int mode = read_choice(seccomp["Mode"], "default unconfined custom");
+  if (mode == 1) container.add_security_options("seccomp=unconfined");
+  if (mode == 2) container.add_security_options("seccomp=" + seccomp["Profile"].bytes());
+  if (read_choice(in["AppArmor"]["Mode"], "default disabled") == 1) {
+    container.add_security_options("apparmor=unconfined");
+  }
+  const JsonInput selinux = in["SELinuxContext"];
+  const bool disabled = selinux["Disable"].boolean();
+  for (const char* key : {"User", "Role", "Type", "Level"}) {
+    if (!selinux[key].has_value() || disabled) continue;
+    selinux[key].reject("Shoal does not set SELinux labels: remove the label, or use AppArmor");
+  }
+  warn_of_ignored(in["CredentialSpec"], "it applies only to Windows", reading.warnings);
+  return ok_status();
+}
+
+Value write_privileges(const Writing& writing) {
+  const containers::ContainerSpec& container = spec_of(writing.message);
+  if (container.security_options().empty()) return {};
+  constexpr std::string_view kProfile = "seccomp={";
+  Value out = Value::object({});
+  for (const std::string& option : container.security_options()) {
+    if (option == "no-new-privileges") {
+      out.set("NoNewPrivileges", true);
+    } else if (option == "apparmor=unconfined") {
+      out.set("AppArmor", Value::object({{"Mode", "disabled"}}));
+    } else if (option == "seccomp=unconfined") {
+      out.set("Seccomp", Value::object({{"Mode", "unconfined"}}));
+    } else if (option.starts_with(kProfile)) {
+      const std::string profile = to_base64(as_bytes(option.substr(kProfile.size() - 1)));
+      out.set("Seccomp", Value::object({{"Mode", "custom"}, {"Profile", profile}}));
+    }
+  }
+  return out;
+}
+
+// Each entry is a line of /etc/hosts: "ADDRESS NAME [ALIAS...]".
+Status read_host_lines(const Reading& reading) {
+  const JsonInput& in = reading.in;
+  common::NameSettings& names = *spec_of(reading.message).mutable_names();
+  for (const std::string& line : in.strings()) {
+    std::istringstream words(line);
+    std::string address;
+    words >> address;
+    const int before = names.hosts_size();
+    for (std::string name; words >> name;) names.add_hosts(name.append(":").append(address));
+    if (names.hosts_size() != before) continue;
+    in.reject("invalid entry \"" + line.substr(0, 64) + "\": expected \"ADDRESS NAME [ALIAS...]\"");
+  }
+  return ok_status();
+}
+
+Value write_host_lines(const Writing& writing) {
+  Value out = Value::array();
+  for (const std::string& host : spec_of(writing.message).names().hosts()) {
+    const size_t colon = std::min(host.find_first_of(":="), host.size());
+    out.push(host.substr(std::min(colon + 1, host.size())) + " " + host.substr(0, colon));
+  }
+  return out;
+}
+
+// The default is not stored, so that a spec which spells it out is the same revision.
+Status read_stop_grace_period(const Reading& reading) {
+  if (!reading.in.present()) return ok_status();
+  const int64_t nanos = reading.in.int64();
+  const int64_t seconds = nanos / kNanosPerSecond + (nanos % kNanosPerSecond > 0 ? 1 : 0);
+  if (nanos < 0 || seconds > UINT32_MAX) {
+    reading.in.reject("the duration is out of range");
+  } else if (seconds != kDefaultStopSeconds) {
+    reading.field.set(reading.message, seconds);
+  }
+  return ok_status();
+}
+
+Value write_stop_grace_period(const Writing& writing) {
+  const containers::ContainerSpec& spec = spec_of(writing.message);
+  return (spec.has_stop_timeout() ? spec.stop_timeout() : kDefaultStopSeconds) * kNanosPerSecond;
+}
+
+Status set_stop_grace_period(const FlagValue& value) {
+  const auto time = std::chrono::ceil<std::chrono::seconds>(SHOAL_TRY(parse_duration(value.text)));
+  spec_of(value.message).set_stop_timeout(static_cast<uint32_t>(time.count()));
+  return ok_status();
+}
+
+}  // namespace
+
+constexpr Codec kPrivileges{read_privileges, write_privileges};
+constexpr Codec kHostLines{read_host_lines, write_host_lines};
+constexpr Codec kStopGracePeriod{read_stop_grace_period, write_stop_grace_period, FlagKind::kValue,
+                                 set_stop_grace_period};
+
+std::string shapes::mount_key(const Message& mount) {
+  return static_cast<const containers::Mount&>(mount).target();
+}
+
+}  // namespace shoal::settings

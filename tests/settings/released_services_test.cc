@@ -1,0 +1,142 @@
+// Compares the way of a service spec with that of the releases (tests/compat/service_specs.py).
+//
+// A stored spec holds hashes of the JSON that is generated from it (api/view/spec_form.h). If one
+// of these tests fails, an upgrade changes what `docker service inspect` shows, or replaces tasks.
+// Correct the code; never record a release again.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <fstream>
+#include <set>
+
+#include "api/docker/services/spec_merge.h"
+#include "api/view/service_documents.h"
+#include "api/view/spec_form.h"
+#include "base/codec/text.h"
+#include "cli/client/service_spec.h"
+#include "cli/commands/test_flags.h"
+#include "model/settings/service_table.h"
+#include "model/settings/spec_schema.h"
+
+namespace shoal::settings {
+namespace {
+
+struct ReleasedService {
+  Value record;
+  control::InspectServiceResponse stored;
+
+  const Value& operator[](const char* key) const { return *record.find(key); }
+  bool has(const char* key) const { return record.find(key) != nullptr; }
+  const services::ServiceSpec& spec() const { return stored.service().service().spec(); }
+};
+
+std::vector<ReleasedService> released_services() {
+  std::vector<ReleasedService> out;
+  for (const auto& release :
+       std::filesystem::directory_iterator(SHOAL_SOURCE_DIR "/tests/compat/data")) {
+    std::ifstream file(release.path() / "service_specs.jsonl");
+    for (std::string line; std::getline(file, line);) {
+      ReleasedService& service = out.emplace_back();
+      service.record = JsonInput::parse(line)->value();
+      const Bytes bytes = *from_hex(service["stored"].text());
+      EXPECT_TRUE(service.stored.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())));
+    }
+  }
+  EXPECT_GE(out.size(), 19U);
+  return out;
+}
+
+// Does what the Docker API does with a body before it translates the spec.
+Value received_spec(const Value& body, services::DockerForm& form) {
+  Value spec = normalize_spec(body).spec;
+  if (spec.find("Networks") == nullptr) return spec;
+  form.set_top_level_networks(true);
+  put_at(spec, "TaskTemplate.Networks", take_member(&spec, "Networks"));
+  return normalize_spec(spec).spec;
+}
+
+// Appends "PATH=VALUE" for each value of `released` that `shown` lacks or has changed.
+void find_changes(const Value& released, const Value* shown, const std::string& path,
+                  std::set<std::string>& out) {
+  if (shown != nullptr && released.as_object() != nullptr && shown->as_object() != nullptr) {
+    for (const auto& [key, value] : *released.as_object()) {
+      find_changes(value, shown->find(key), path.ends_with("Spec") ? key : path + "." + key, out);
+    }
+  } else if (shown == nullptr || shown->json() != released.json()) {
+    out.insert(path + "=" + (shown == nullptr ? "" : shown->json()));
+  }
+}
+
+TEST(ReleasedServices, DockerGetsTheSameDocument) {
+  for (const ReleasedService& service : released_services()) {
+    Value document = cli::docker_service(service.stored.service().service(), service.stored.vips());
+    EXPECT_EQ(document.json(), service["docker"].json());
+    insert_spec_defaults(*member_of(&document, "Spec"));
+    EXPECT_EQ(document.find("Spec")->json(), service["with_defaults"].json());
+  }
+}
+
+TEST(ReleasedServices, ShoalInspectKeepsEveryValue) {
+  std::set<std::string> changes;
+  for (const ReleasedService& service : released_services()) {
+    const Value document = cli::service_document(service.stored);
+    find_changes(service["shoal"], &document, "", changes);
+  }
+  // 0.2.0 hid a cleared entrypoint and a disabled log.
+  EXPECT_THAT(changes,
+              testing::ElementsAre(R"(Command=[""])", R"(TaskTemplate.LogDriver.Name="none")"));
+}
+
+// An older manager reads what this version stores.
+TEST(ReleasedServices, TheSameBodyIsStoredAsTheSameBytes) {
+  for (const ReleasedService& service : released_services()) {
+    if (!service.has("sent") || service.has("update")) continue;
+    services::DockerForm form;
+    const Value sent = received_spec(service["sent"], form);
+    const TranslatedSpec translated = translate_spec(sent);
+    ASSERT_TRUE(translated.status.ok()) << translated.status.error().message;
+    services::ServiceSpec spec = api::docker::spec_to_create(translated);
+    EXPECT_TRUE(cli::remember_spec(sent, form, spec));
+    EXPECT_EQ(spec.DebugString(), service.spec().DebugString());
+    std::vector<std::string> warnings;
+    if (const Value::Array* const items = service["warnings"].as_array()) {
+      for (const Value& item : *items) warnings.push_back(item.text());
+    }
+    EXPECT_THAT(translated.warnings, testing::UnorderedElementsAreArray(warnings));
+  }
+}
+
+TEST(ReleasedServices, TheSameFlagsAreStoredAsTheSameBytes) {
+  for (const ReleasedService& service : released_services()) {
+    if (!service.has("create")) continue;
+    std::vector<std::string> words;
+    for (const Value& word : *service["create"].as_array()) words.push_back(word.text());
+    cli::ServiceFlags flags = cli::create_flags(words);
+    flags.image = "web:1";
+    flags.args = {"true"};
+    services::ServiceSpec spec = default_service_spec();
+    ASSERT_TRUE(cli::apply_flags(flags, spec).ok());
+    // The managers add the names of secrets and configs, and every section.
+    services::ServiceSpec released = service.spec();
+    for (services::FileUse& use : *released.mutable_task()->mutable_files()) use.clear_name();
+    spec.mutable_task()->mutable_placement();
+    EXPECT_EQ(spec.DebugString(), released.DebugString());
+  }
+}
+
+TEST(ReleasedServices, DeployingAgainReplacesNoTask) {
+  for (const ReleasedService& service : released_services()) {
+    std::vector<Value> bodies = {*service["docker"].find("Spec"), service["with_defaults"]};
+    if (service.has("sent") && !service.has("update")) bodies.push_back(service["sent"]);
+    for (const Value& body : bodies) {
+      services::DockerForm form;
+      const auto spec =
+          api::docker::spec_to_update(service.spec(), translate_spec(received_spec(body, form)));
+      EXPECT_EQ(spec->task().DebugString(), service.spec().task().DebugString()) << body.json();
+    }
+  }
+}
+
+}  // namespace
+}  // namespace shoal::settings
