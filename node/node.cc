@@ -116,7 +116,7 @@ Status Node::start_host() {
 void Node::start_containers() {
   std::error_code error;
   const std::string program = std::filesystem::read_symlink("/proc/self/exe", error);
-  worker::Containers::Places places{
+  worker::RuntimePlaces places{
       .socket = paths_.containerd,
       .directory = paths_.containers_dir,
       .run_dir = paths_.run_dir,

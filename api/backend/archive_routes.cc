@@ -111,7 +111,7 @@ void run_copy(worker::Containers& runtime, const std::shared_ptr<CopySlots>& slo
   }
   const auto job = [&runtime, slots, container, with_mounts, work, done] {
     auto result = [&]() -> std::invoke_result_t<Work, const ContainerFiles&> {
-      const auto files = SHOAL_TRY(runtime.open_files(container, with_mounts));
+      const auto files = SHOAL_TRY(runtime.files().open(container, with_mounts));
       return work(*files);
     }();
     slots->release();

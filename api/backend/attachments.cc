@@ -87,19 +87,18 @@ Result<std::vector<std::string>> read_ports(
       });
 }
 
-worker::Containers::Networks Attachments::for_containers() {
+worker::ContainerNetworks Attachments::for_containers() {
   return {
       std::bind_front(&Attachments::attach, this),
       std::bind_front(&Attachments::detach, this),
-      [this](std::string network, Done<worker::Containers::FoundNetwork> done) {
+      [this](std::string network, Done<worker::FoundNetwork> done) {
         strand_.post([this, network = std::move(network), done = std::move(done)] {
           const auto found = find_network(network);
           if (!found) return done(found.error());
           const manager::NetworkSpec& spec = found->spec;
           const bool routed = spec.driver == "bridge" || spec.driver == "overlay";
-          worker::Containers::FoundNetwork out{found->id.str(), routed && !spec.internal,
-                                               host_known(network), worker::is_plugin(spec.driver),
-                                               spec.name};
+          worker::FoundNetwork out{found->id.str(), routed && !spec.internal, host_known(network),
+                                   worker::is_plugin(spec.driver), spec.name};
           for (const manager::Subnet& subnet : found->subnets) {
             if (spec.driver != "overlay") out.gateways.push_back(subnet.gateway.str());
           }

@@ -30,7 +30,7 @@ class Attachments {
       : strand_(strand), clock_(clock), parts_(parts) {}
 
   // Returns the functions through which the container runtime calls this object.
-  worker::Containers::Networks for_containers();
+  worker::ContainerNetworks for_containers();
 
  private:
   // `deadline`: when the caller stops waiting.

@@ -2,6 +2,7 @@
 // block.
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
+#include "api/backend/runtime_calls.h"
 #include "model/spec/limits.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/host_files.h"
@@ -26,13 +27,13 @@ Status check_labels(const containers::ContainerSpec& spec) {
 Result<containers::ExecResponse> create_exec(Containers& runtime,
                                              const containers::ExecRequest& request) {
   SHOAL_TRY(check_exec_limits(request));
-  return runtime.exec(request);
+  return runtime.execs().exec(request);
 }
 
 Result<containers::CreateVolumeResponse> create_volume(
     Containers& runtime, const containers::CreateVolumeRequest& request) {
   SHOAL_TRY(check_volume_limits(request));
-  return runtime.create_volume(request);
+  return runtime.volumes().create(request);
 }
 
 Result<containers::CreateResponse> create_container(Containers& runtime,
@@ -90,7 +91,7 @@ class LogSender : public std::enable_shared_from_this<LogSender> {
   void write() {
     if (stream_->is_gone()) return;
     if (!view_) {
-      auto view = runtime_.logs(request_);
+      auto view = runtime_.logs().open(request_);
       if (!view) return stream_->finish(view.error());
       view_ = std::move(*view);
       if (request_.announce()) {
@@ -129,42 +130,34 @@ class LogSender : public std::enable_shared_from_this<LogSender> {
   Containers& runtime_;
   const containers::LogsRequest& request_;
   const StreamPtr stream_;
-  std::unique_ptr<Containers::LogView> view_;
+  std::unique_ptr<worker::LogView> view_;
 };
 
 }  // namespace
 
 void add_container_routes(Routes& routes, Containers& runtime) {
-  // Adds a route that calls work(runtime, request) on the thread pool.
-  const auto add_blocking = [&](const auto& method, auto work) {
-    routes.add(method, [&runtime, work](const auto& request, const auto& reply) {
-      const auto job = [&runtime, &request, work, reply] {
-        reply(std::invoke(work, runtime, request));
-      };
-      if (!runtime.crew().post(job)) reply(stopping_error());
-    });
-  };
-  add_blocking(rpc::kCreateContainer, create_container);
-  add_blocking(rpc::kStartContainer,
-               [](Containers& all, const auto& request) { return all.start(request); });
-  add_blocking(rpc::kStopContainer,
-               [](Containers& all, const auto& request) { return all.stop(request); });
-  add_blocking(rpc::kKillContainer, &Containers::kill);
-  add_blocking(rpc::kRemoveContainer, &Containers::remove);
-  add_blocking(rpc::kListContainers, &Containers::list);
-  add_blocking(rpc::kInspectContainer, &Containers::inspect);
-  add_blocking(rpc::kAttachContainer, &Containers::attach);
-  add_blocking(rpc::kExec, create_exec);
-  add_blocking(rpc::kStartExec, &Containers::start_exec);
-  add_blocking(rpc::kCloseInput, &Containers::close_input);
-  add_blocking(rpc::kResize, &Containers::resize);
-  add_blocking(rpc::kListImages, list_images);
-  add_blocking(rpc::kLoadImages, load_images);
-  add_blocking(rpc::kImportImage, import_image);
-  add_blocking(rpc::kPullImage, pull_image);
-  add_blocking(rpc::kCreateVolume, create_volume);
-  add_blocking(rpc::kListVolumes, &Containers::list_volumes);
-  add_blocking(rpc::kRemoveVolume, &Containers::remove_volume);
+  const RuntimeCalls calls(routes, runtime);
+  calls.add(rpc::kCreateContainer, create_container);
+  calls.add(rpc::kStartContainer,
+            [](Containers& all, const auto& request) { return all.start(request); });
+  calls.add(rpc::kStopContainer,
+            [](Containers& all, const auto& request) { return all.stop(request); });
+  calls.add(rpc::kKillContainer, &Containers::kill);
+  calls.add(rpc::kRemoveContainer, &Containers::remove);
+  calls.add(rpc::kListContainers, runtime.reports(), &worker::ContainerReports::list);
+  calls.add(rpc::kInspectContainer, runtime.reports(), &worker::ContainerReports::inspect);
+  calls.add(rpc::kAttachContainer, runtime.streams(), &worker::ContainerStreams::attach);
+  calls.add(rpc::kExec, create_exec);
+  calls.add(rpc::kStartExec, runtime.execs(), &worker::Execs::start);
+  calls.add(rpc::kCloseInput, runtime.streams(), &worker::ContainerStreams::close_input);
+  calls.add(rpc::kResize, runtime.streams(), &worker::ContainerStreams::resize);
+  calls.add(rpc::kListImages, list_images);
+  calls.add(rpc::kLoadImages, load_images);
+  calls.add(rpc::kImportImage, import_image);
+  calls.add(rpc::kPullImage, pull_image);
+  calls.add(rpc::kCreateVolume, create_volume);
+  calls.add(rpc::kListVolumes, runtime.volumes(), &worker::ContainerVolumes::list);
+  calls.add(rpc::kRemoveVolume, runtime.volumes(), &worker::ContainerVolumes::remove);
 
   routes.add(rpc::kWaitContainer, [&runtime](const auto& request, const auto& reply) {
     const auto job = [&runtime, &request, reply] { runtime.wait(request, reply); };

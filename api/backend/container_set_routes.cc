@@ -7,6 +7,7 @@
 #include "api/backend/filters.h"
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
+#include "api/backend/runtime_calls.h"
 #include "api/view/container_view.h"
 #include "base/runtime/events.h"
 #include "worker/runtime/containerd/host_files.h"
@@ -19,7 +20,7 @@ Result<containers::Container> inspect_container(worker::Containers& runtime,
                                                 const std::string& reference) {
   containers::InspectRequest request;
   request.set_container(reference.starts_with('/') ? reference.substr(1) : reference);
-  return SHOAL_TRY(runtime.inspect(request)).container();
+  return SHOAL_TRY(runtime.reports().inspect(request)).container();
 }
 
 // Replaces the values that name other objects with what container_filter() compares.
@@ -43,7 +44,7 @@ Result<containers::ListResponse> find_containers(worker::Containers& runtime,
   const auto keep = SHOAL_TRY(container_filter(filters));
   containers::ListRequest list = request.list();
   if (has_filter(filters, "status")) list.set_all(true);
-  containers::ListResponse response = SHOAL_TRY(runtime.list(list));
+  containers::ListResponse response = SHOAL_TRY(runtime.reports().list(list));
   auto& all = *response.mutable_containers();
   all.erase(std::remove_if(all.begin(), all.end(), std::not_fn(keep)), all.end());
   return response;
@@ -93,7 +94,7 @@ class ContainerPrune : public std::enable_shared_from_this<ContainerPrune> {
     const auto keep = SHOAL_TRY(container_prune_filter(filters, WallTime{worker::wall_now()}));
     containers::ListRequest request;
     request.set_all(true);
-    const containers::ListResponse all = SHOAL_TRY(runtime_.list(request));
+    const containers::ListResponse all = SHOAL_TRY(runtime_.reports().list(request));
     for (const containers::Container& container : all.containers()) {
       const auto state = container.status().state();
       // A task's new container is about to be started.
@@ -109,7 +110,7 @@ class ContainerPrune : public std::enable_shared_from_this<ContainerPrune> {
   uint64_t written_bytes(const std::string& id) {
     containers::MeasureRequest request;
     request.add_ids(id);
-    const auto measured = runtime_.measure(request);
+    const auto measured = runtime_.files().measure(request);
     return measured && measured->sizes().contains(id) ? measured->sizes().at(id).written_bytes()
                                                       : 0;
   }
@@ -149,17 +150,10 @@ class ContainerPrune : public std::enable_shared_from_this<ContainerPrune> {
 }  // namespace
 
 void add_container_set_routes(Routes& routes, worker::Containers& runtime) {
-  const auto add_blocking = [&](const auto& method, auto work) {
-    routes.add(method, [&runtime, work](const auto& request, const auto& reply) {
-      const auto job = [&runtime, &request, work, reply] {
-        reply(std::invoke(work, runtime, request));
-      };
-      if (!runtime.crew().post(job)) reply(stopping_error());
-    });
-  };
-  add_blocking(rpc::kFindContainers, find_containers);
-  add_blocking(rpc::kRestartContainer, restart_container);
-  add_blocking(rpc::kMeasureContainers, &worker::Containers::measure);
+  const RuntimeCalls calls(routes, runtime);
+  calls.add(rpc::kFindContainers, find_containers);
+  calls.add(rpc::kRestartContainer, restart_container);
+  calls.add(rpc::kMeasureContainers, runtime.files(), &worker::FileAccess::measure);
   routes.add_stream(rpc::kPruneContainers, [&runtime](const auto& request, const auto& stream) {
     std::make_shared<ContainerPrune>(runtime, stream)->start(request.filters());
   });

@@ -25,7 +25,7 @@ std::string engine_id(const std::string& directory) {
 }  // namespace
 
 resources::SystemDescription describe_runtime(const worker::Containers& runtime) {
-  const worker::Containers::Places& places = runtime.places();
+  const worker::RuntimePlaces& places = runtime.places();
   resources::SystemDescription system;
   system.set_engine_id(engine_id(places.directory));
   system.set_containers_directory(escape_line(places.directory));

@@ -5,6 +5,7 @@
 #include "api/backend/image_filters.h"
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
+#include "api/backend/runtime_calls.h"
 #include "api/backend/stream_senders.h"
 #include "base/runtime/events.h"
 #include "worker/runtime/containerd/host_files.h"
@@ -23,7 +24,7 @@ constexpr int kMaxDiskMeasurements = 8;
 Result<containers::ListResponse> every_container(worker::Containers& runtime) {
   containers::ListRequest request;
   request.set_all(true);
-  return runtime.list(request);
+  return runtime.reports().list(request);
 }
 
 Result<std::vector<worker::ImageUser>> image_users(worker::Containers& runtime) {
@@ -99,7 +100,7 @@ Status measure_containers_into(worker::Containers& runtime, images::DiskUsage& u
   containers::ListResponse all = SHOAL_TRY(every_container(runtime));
   containers::MeasureRequest request;
   for (const containers::Container& container : all.containers()) request.add_ids(container.id());
-  const containers::MeasureResponse measured = SHOAL_TRY(runtime.measure(request));
+  const containers::MeasureResponse measured = SHOAL_TRY(runtime.files().measure(request));
   for (containers::Container& container : *all.mutable_containers()) {
     const auto size = measured.sizes().find(container.id());
     if (size == measured.sizes().end()) continue;  // It was just removed.
@@ -111,7 +112,7 @@ Status measure_containers_into(worker::Containers& runtime, images::DiskUsage& u
 }
 
 Status measure_volumes_into(worker::Containers& runtime, images::DiskUsage& usage) {
-  containers::ListVolumesResponse all = SHOAL_TRY(runtime.list_volumes({}));
+  containers::ListVolumesResponse all = SHOAL_TRY(runtime.volumes().list({}));
   for (containers::Volume& volume : *all.mutable_volumes()) {
     images::DiskUsage::OfVolume& added = *usage.add_volumes();
     added.set_bytes(-1);
@@ -177,19 +178,14 @@ Status prune_unused_images(worker::Containers& runtime, const Filters& filters, 
 }  // namespace
 
 void add_image_routes(Routes& routes, worker::Containers& runtime) {
-  const auto add_blocking = [&](const auto& method, auto work) {
-    routes.add(method, [&runtime, work](const auto& request, const auto& reply) {
-      const auto job = [&runtime, &request, work, reply] { reply(work(runtime, request)); };
-      if (!runtime.crew().post(job)) reply(stopping_error());
-    });
-  };
-  add_blocking(rpc::kListImageSummaries, list_image_summaries);
-  add_blocking(rpc::kInspectImage, inspect_stored_image);
-  add_blocking(rpc::kTagImage, tag_stored_image);
-  add_blocking(rpc::kRemoveImage, remove_stored_image);
-  add_blocking(rpc::kResolveImage, resolve_in_registry);
+  const RuntimeCalls calls(routes, runtime);
+  calls.add(rpc::kListImageSummaries, list_image_summaries);
+  calls.add(rpc::kInspectImage, inspect_stored_image);
+  calls.add(rpc::kTagImage, tag_stored_image);
+  calls.add(rpc::kRemoveImage, remove_stored_image);
+  calls.add(rpc::kResolveImage, resolve_in_registry);
   const auto measuring = std::make_shared<std::atomic<int>>(0);
-  add_blocking(rpc::kMeasureDiskUsage, [measuring](worker::Containers& all, const auto& request) {
+  calls.add(rpc::kMeasureDiskUsage, [measuring](worker::Containers& all, const auto& request) {
     Result<images::DiskUsage> usage =
         conflict("the disk usage is already being measured: try again when that has finished");
     if (++*measuring <= kMaxDiskMeasurements) usage = measure_disk_usage(all, request);

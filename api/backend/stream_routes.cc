@@ -4,6 +4,7 @@
 
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
+#include "api/backend/runtime_calls.h"
 #include "model/spec/limits.h"
 #include "proto/streams.pb.h"
 #include "worker/runtime/containers.h"
@@ -49,26 +50,19 @@ class WaitForSender : public std::enable_shared_from_this<WaitForSender> {
 Result<streams::CreateExecResponse> record_exec(worker::Containers& runtime,
                                                 const streams::CreateExecRequest& request) {
   SHOAL_TRY(check_exec_limits(request.exec().process()));
-  return runtime.create_exec(request);
+  return runtime.execs().create(request);
 }
 
 }  // namespace
 
 void add_stream_routes(Routes& routes, worker::Containers& runtime) {
-  const auto add_blocking = [&](const auto& method, auto work) {
-    routes.add(method, [&runtime, work](const auto& request, const auto& reply) {
-      const auto job = [&runtime, &request, work, reply] {
-        reply(std::invoke(work, runtime, request));
-      };
-      if (!runtime.crew().post(job)) reply(stopping_error());
-    });
-  };
-  add_blocking(rpc::kOpenAttach, &worker::Containers::open_attach);
-  add_blocking(rpc::kCloseAttach, &worker::Containers::close_attach);
-  add_blocking(rpc::kCreateExec, record_exec);
-  add_blocking(rpc::kPrepareExec, &worker::Containers::prepare_recorded_exec);
-  add_blocking(rpc::kInspectExec, &worker::Containers::inspect_exec);
-  add_blocking(rpc::kResizeExec, &worker::Containers::resize_exec);
+  const RuntimeCalls calls(routes, runtime);
+  calls.add(rpc::kOpenAttach, runtime.streams(), &worker::ContainerStreams::open_attach);
+  calls.add(rpc::kCloseAttach, runtime.streams(), &worker::ContainerStreams::close_attach);
+  calls.add(rpc::kCreateExec, record_exec);
+  calls.add(rpc::kPrepareExec, runtime.execs(), &worker::Execs::prepare);
+  calls.add(rpc::kInspectExec, runtime.execs(), &worker::Execs::inspect);
+  calls.add(rpc::kResizeExec, runtime.execs(), &worker::Execs::resize);
   routes.add_stream(rpc::kWaitFor, [&runtime](const auto& request, const StreamPtr& stream) {
     const auto job = [&runtime, &request, stream] {
       std::make_shared<WaitForSender>(stream)->start(runtime, request);

@@ -97,16 +97,16 @@ class TasksTest : public testing::Test {
   }
 
   void start() {
-    Containers::Networks none{
+    ContainerNetworks none{
         [](const control::AttachRequest&, auto, const auto& done) {
           done(control::AttachResponse());
         },
         [](const control::DetachRequest&, const auto& done) { done(control::DetachResponse()); },
-        [](const std::string&, const auto& done) { done(Containers::FoundNetwork()); },
+        [](const std::string&, const auto& done) { done(FoundNetwork()); },
         [](const std::string&, const std::string&, const auto& done) { done(common::Endpoint()); }};
     containers_ = std::make_unique<Containers>(
-        Containers::Places{containerd_->socket, directory_ + "/containers", directory_ + "/run",
-                           "/etc/resolv.conf", SHOAL_LOG_PROGRAM},
+        RuntimePlaces{containerd_->socket, directory_ + "/containers", directory_ + "/run",
+                      "/etc/resolv.conf", SHOAL_LOG_PROGRAM},
         std::move(none));
     containers_->start();
     strand_.call([this] {
@@ -191,7 +191,7 @@ class TasksTest : public testing::Test {
   std::vector<containers::Container> all() {
     containers::ListRequest request;
     request.set_all(true);
-    const auto list = containers_->list(request);
+    const auto list = containers_->reports().list(request);
     if (!list) {
       ADD_FAILURE() << list.error().message;
       return {};
@@ -299,7 +299,7 @@ TEST_F(TasksTest, ExecsWhoseClientsWentAwayMakeRoomForOthers) {
   const auto begin = [&](const std::string& seconds, bool start) {
     request.clear_command();
     for (const std::string& word : {std::string("sleep"), seconds}) request.add_command(word);
-    const auto made = containers_->exec(request);
+    const auto made = containers_->execs().exec(request);
     if (!made.ok() || !start) return made.ok() ? made->stdout() : "refused";
     // As its client does, who then is gone.
     const UniqueFd out(open(made->stdout().c_str(), O_RDWR));
@@ -307,7 +307,7 @@ TEST_F(TasksTest, ExecsWhoseClientsWentAwayMakeRoomForOthers) {
     containers::StartExecRequest run;
     run.set_container(request.container());
     run.set_exec(made->exec());
-    EXPECT_TRUE(containers_->start_exec(run).ok());
+    EXPECT_TRUE(containers_->execs().start(run).ok());
     return made->stdout();
   };
   const std::string runs = begin("1000", true);

@@ -11,18 +11,13 @@
 #include <vector>
 
 #include "base/runtime/unique_fd.h"
-#include "base/types/backoff.h"
 #include "proto/containers.pb.h"
 #include "worker/runtime/containerd/containerd.h"
 #include "worker/runtime/containerd/oci_spec.h"
+#include "worker/runtime/exec/exec.h"
 #include "worker/runtime/files/copy_gate.h"
 
 namespace shoal::worker {
-
-// While containerd is away, it is asked this often for the end of a process.
-inline constexpr std::chrono::seconds kWatchAgain{1};
-// A call that is retried passes its last delay on as `waited`.
-inline constexpr Backoff kCallBackoff(kWatchAgain, std::chrono::seconds(4));
 
 // How long something takes, and how much of it containerd.
 class Took {
@@ -40,34 +35,11 @@ class Took {
   const Duration waited_ = Containerd::waited();
 };
 
-// The first letter of an exec's id. It tells the next daemon who started the process.
-inline constexpr char kUserExec = 'x';
-inline constexpr char kHealthExec = 'h';
-
-// Returns the ID that users know, given containerd's ID of a user's exec.
-inline std::string exec_id_of(const std::string& exec) {
-  return exec.starts_with(kUserExec) ? exec.substr(1) : std::string();
-}
-
-inline constexpr int32_t kExecNotStarted = 126;  // Docker's exit code
-
 // A caller of Containers::wait_for().
 struct Watcher {
   bool until_removed = false;
   std::function<void(Result<int32_t>)> done;
   std::function<bool()> is_abandoned;
-};
-
-struct Exec {
-  std::chrono::steady_clock::time_point created = std::chrono::steady_clock::now();
-  bool detached = false;    // The process is deleted as soon as it exits.
-  bool discarding = false;  // Its client has left.
-  bool started = false;
-  std::optional<int32_t> exit_code;
-  std::vector<std::function<void(Result<int32_t>)>> waiters;
-
-  // Its client has the next word, which one that was interrupted never says.
-  bool is_idle() const { return waiters.empty() && (!started || exit_code); }
 };
 
 struct Container {
@@ -82,7 +54,7 @@ struct Container {
   // client wrote in the pipe.
   UniqueFd closed_input;
 
-  // Guarded by Containers::mutex_.
+  // Guarded by ContainerTable::mutex().
   containers::Container record;
   std::string project;  // its stack or Compose project (container_project.h); may be empty
   OciProcess process;   // the first
@@ -93,14 +65,14 @@ struct Container {
   bool settled = true;      // false from adoption until containerd has reported its task's state
   uint64_t run = 0;         // counts its starts: what is about another one is void
   Duration last_delay{};    // before it was started again; zero: somebody started it
-  size_t readers = 0;       // of its log
+  size_t readers = 0;       // of its log; for ContainerLogs
   bool awaited = false;     // a reader was announced and has not come yet
   bool restarting = false;  // `restart` stops it, so its next exit does not remove it
   std::vector<std::function<void(Result<int32_t>)>> waiters;
   bool stop_event_due = false;     // Its next exit is followed by the event "stop".
   bool restart_event_due = false;  // Its next start is followed by the event "restart".
   std::vector<Watcher> watchers;
-  std::map<std::string, Exec> execs;                     // by containerd's IDs
+  std::map<std::string, Exec> execs;                     // by containerd's IDs; for ExecProcesses
   std::deque<containers::HealthCheckResult> health_log;  // oldest first; not persisted
 
   int64_t resumed_at = 0;  // when its last pause ended

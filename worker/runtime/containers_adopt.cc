@@ -16,6 +16,7 @@
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/docker_socket.h"
 #include "worker/runtime/containerd/host_files.h"
+#include "worker/runtime/containerd/task_calls.h"
 #include "worker/runtime/containers.h"
 
 namespace shoal::worker {
@@ -24,7 +25,6 @@ namespace {
 constexpr char kLog[] = "containers";
 // containerd may start after shoald.
 constexpr std::chrono::seconds kLookAgain{5};
-constexpr int kLostExitCode = 255;
 constexpr std::chrono::minutes kListTime{5};  // for the records of kMostContainers on a slow disk
 
 bool has_live_process(const containerd::Process& task) {
@@ -47,7 +47,7 @@ Status Containers::ready() {
   const std::lock_guard lock(adopting_);
   if (adopted_) return ok_status();
   SHOAL_TRY(adopt());
-  recover_volumes();
+  volumes_.recover();
   adopted_ = true;
   crew_.post([this] { images_.remove_leftovers(); });
   crew_.post([this] { follow_events(); });
@@ -82,8 +82,7 @@ Status Containers::adopt() {
 void Containers::adopt_one(const containerd::Container& stored, const containerd::Process* listed) {
   auto record = unpack_record(stored);
   if (!record) {
-    const std::lock_guard lock(mutex_);
-    unreadable_[stored.id()] = stored.spec().value();
+    volumes_.note_unreadable(stored.id(), stored.spec().value());
     return log::warn(kLog, "ignored a container id={} error={}", stored.id(),
                      record.error().message);
   }
@@ -96,11 +95,11 @@ void Containers::adopt_one(const containerd::Container& stored, const containerd
   of->settled = false;
   const std::lock_guard turn(of->turn);
   {
-    const std::lock_guard lock(mutex_);
-    containers_[of->id()] = of;
+    const std::lock_guard lock(table_.mutex());
+    table_.add(of);
     report_project(*of);
   }
-  adopt_execs(of);
+  execs_.processes().adopt(of);
   if (of->record.status().renaming()) restore_endpoint_names_later(of);
   if (listed != nullptr && listed->status() != containerd::UNKNOWN) return resume(of, listed);
   if (listed == nullptr && settle(of)) return;
@@ -112,7 +111,7 @@ void Containers::adopt_one(const containerd::Container& stored, const containerd
 // With the turn held. Asks containerd for the task's state, unless that state is known already.
 Status Containers::settle(const Ptr& of) {
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     if (of->settled || of->gone) return ok_status();
   }
   containerd::GetTaskRequest request;
@@ -124,7 +123,7 @@ Status Containers::settle(const Ptr& of) {
                        " is unknown because its shim does not answer: try again");
   }
   resume(of, found ? &found->process() : nullptr);
-  tell(of);
+  table_.tell(of);
   return ok_status();
 }
 
@@ -138,7 +137,7 @@ void Containers::settle_later(const Ptr& of, Duration waited) {
 
 // With the turn held. Continues from the task's real state; `task` is null when there is no task.
 void Containers::resume(const Ptr& of, const containerd::Process* task) {
-  std::unique_lock lock(mutex_);
+  std::unique_lock lock(table_.mutex());
   of->settled = true;
   const uint64_t run = of->run;
   containers::ContainerStatus& status = *of->record.mutable_status();
@@ -150,7 +149,7 @@ void Containers::resume(const Ptr& of, const containerd::Process* task) {
     status.set_state(containers::ContainerStatus::RUNNING);
     status.set_paused(task->status() != containerd::RUNNING);
     lock.unlock();
-    renew_docker_sockets(of->spec(), task->pid(), places_.docker_socket, directory_of(of));
+    renew_docker_sockets(of->spec(), task->pid(), places_.docker_socket, table_.directory_of(of));
     watch(of, run);
     return check_later(of, run);
   }
@@ -179,7 +178,7 @@ void Containers::resume(const Ptr& of, const containerd::Process* task) {
   crew_.post([this, of, run, again, unwanted] {
     const std::lock_guard turn(of->turn);
     {
-      const std::lock_guard guard(mutex_);
+      const std::lock_guard guard(table_.mutex());
       if (of->gone || of->run != run) return;  // it was removed or started in the meantime
     }
     // Either call deletes the task of a start that was interrupted.
@@ -193,13 +192,13 @@ void Containers::resume(const Ptr& of, const containerd::Process* task) {
 void Containers::recover_endpoints(const Ptr& of, uint64_t run, Duration waited) {
   const std::lock_guard turn(of->turn);
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     if (of->run != run || !of->is_running()) return;
   }
   std::vector<common::Endpoint> endpoints;
   for (const containers::Attachment& attachment : of->spec().networks()) {
     const std::string& id = attachment.endpoint_id();
-    auto found = find_endpoint(attachment.network(), id.empty() ? of->spec().name() : id);
+    auto found = networks_.find_endpoint(attachment.network(), id.empty() ? of->spec().name() : id);
     if (!found && found.error().code == ErrorClass::kUnavailable) {
       const Duration delay = kCallBackoff.after(waited);
       crew_.after(delay, [this, of, run, delay] { recover_endpoints(of, run, delay); });
@@ -209,7 +208,7 @@ void Containers::recover_endpoints(const Ptr& of, uint64_t run, Duration waited)
     endpoints.push_back(std::move(*found));
   }
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     of->record.mutable_status()->mutable_endpoints()->Assign(endpoints.begin(), endpoints.end());
   }
   (void)save(of);

@@ -7,6 +7,7 @@
 
 #include "base/runtime/log.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/containerd/task_calls.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/emit_event.h"
 
@@ -47,9 +48,9 @@ void Containers::on_oom(const containerd::Envelope& envelope) {
   containerd::TaskOom event;
   if (!event.ParseFromString(envelope.event().value())) return;
   const int64_t at = envelope.timestamp().seconds() * 1'000'000'000 + envelope.timestamp().nanos();
-  const std::lock_guard lock(mutex_);
-  const auto found = containers_.find(event.container_id());
-  if (found == containers_.end()) return;
+  const std::lock_guard lock(table_.mutex());
+  const auto found = table_.all().find(event.container_id());
+  if (found == table_.all().end()) return;
   const Ptr& of = found->second;
   if (at < of->record.status().started_at()) return;  // it is about an earlier run
   crew_.post([this, of, run = of->run] { note_oom(of, run); });
@@ -58,8 +59,8 @@ void Containers::on_oom(const containerd::Envelope& envelope) {
 void Containers::find_missed_ooms() {
   std::vector<std::pair<Ptr, uint64_t>> limited;
   {
-    const std::lock_guard lock(mutex_);
-    for (const auto& [id, of] : containers_) {
+    const std::lock_guard lock(table_.mutex());
+    for (const auto& [id, of] : table_.all()) {
       const bool may_have = of->is_running() && of->spec().resources().memory() > 0;
       if (may_have && !of->record.status().oom_killed()) limited.emplace_back(of, of->run);
     }
@@ -82,7 +83,7 @@ Result<bool> Containers::has_oom_kills(const Ptr& of) {
 void Containers::note_oom(const Ptr& of, uint64_t run) {
   const std::lock_guard turn(of->turn);
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     if (of->run != run || !of->is_running() || of->record.status().oom_killed()) return;
     of->record.mutable_status()->set_oom_killed(true);
     emit_event(of->record, "oom");
@@ -93,7 +94,7 @@ void Containers::note_oom(const Ptr& of, uint64_t run) {
 
 // Call this before the signal is sent, so that "kill" precedes "die".
 void Containers::emit_kill(const Ptr& of, uint64_t run, uint32_t signal) {
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(table_.mutex());
   if (of->run != run || !of->is_running()) return;
   emit_event(of->record, "kill", {{"signal", std::to_string(signal)}});
 }

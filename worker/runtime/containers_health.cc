@@ -1,68 +1,24 @@
-// Health checks: a command in the container, again and again; see containers.h.
+// Schedules health checks, and judges their results; see containers.h.
 #include <algorithm>
-#include <atomic>
 
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/emit_event.h"
-#include "worker/runtime/exec/health_output.h"
 
 namespace shoal::worker {
 namespace {
 
-constexpr uint32_t kKill = 9;
 // While it starts, what is healthy is known as soon.
 constexpr Duration kStartInterval = std::chrono::seconds(5);
 constexpr size_t kMaxHealthLog = 5;  // Docker's limit
-constexpr int32_t kNoExitCode = -1;  // Docker's value for a check that timed out or did not run
-constexpr std::chrono::milliseconds kDrainInterval{50};
-
-// One run of a health check command.
-struct HealthCheck {
-  const int64_t started_at = wall_now();
-  HealthOutput output;
-  std::atomic<bool> timed_out{false};
-  std::atomic<bool> finished{false};
-
-  // `problem` says why there is no exit code, and is empty when there is one.
-  containers::HealthCheckResult finish(int32_t exit_code, const std::string& problem) {
-    finished = true;
-    output.drain();
-    const std::string text = output.text();
-    containers::HealthCheckResult result;
-    result.set_started_at(started_at);
-    result.set_finished_at(wall_now());
-    result.set_exit_code(problem.empty() ? exit_code : kNoExitCode);
-    result.set_output(problem + (problem.empty() || text.empty() ? "" : ": ") + text);
-    return result;
-  }
-};
-
-// In Docker's words.
-std::string timeout_message(Duration timeout) {
-  const int64_t ms = timeout / std::chrono::milliseconds(1);
-  return "Health check exceeded timeout (" +
-         (ms % 1000 == 0 ? std::to_string(ms / 1000) + "s)" : std::to_string(ms) + "ms)");
-}
-
-// A check that writes more than a pipe holds would block. The pipes are polled, so that slow checks
-// do not each occupy a thread.
-void keep_draining(Crew& crew, const std::weak_ptr<HealthCheck>& weak) {
-  crew.after(kDrainInterval, [&crew, weak] {
-    const auto check = weak.lock();
-    if (!check || check->finished) return;
-    check->output.drain();
-    keep_draining(crew, weak);
-  });
-}
 
 }  // namespace
 
 void Containers::check_later(const Ptr& of, uint64_t run) {
   Duration delay{};
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     const containers::Health& health = of->spec().health();
     if (health.test().empty() || of->run != run || !of->is_running()) return;
     delay = Duration(health.interval());
@@ -81,59 +37,17 @@ void Containers::check_later(const Ptr& of, uint64_t run) {
 }
 
 void Containers::check_health(const Ptr& of, uint64_t run) {
-  containers::ExecRequest request;
-  Duration timeout{};
   {
-    std::unique_lock lock(mutex_);
+    std::unique_lock lock(table_.mutex());
     if (of->run != run || !of->is_running()) return;
     if (of->record.status().paused()) {
       lock.unlock();
       return check_later(of, run);
     }
-    const containers::Health& health = of->spec().health();
-    if (health.shell()) {
-      for (const char* word : {"/bin/sh", "-c"}) request.add_command(word);
-    }
-    request.mutable_command()->MergeFrom(health.test());
-    timeout = Duration(health.timeout());
   }
-  request.set_container(of->id());
-  const auto check = std::make_shared<HealthCheck>();
-  // That containerd is away says nothing of the container.
-  const auto not_run = [this, of, run, check](const Error& error) {
-    if (error.code == ErrorClass::kUnavailable) return check_later(of, run);
-    checked(of, run, check->finish(kNoExitCode, error.message));
-  };
-  containers::ExecResponse response;
-  const auto exec = prepare_exec(of, request, response, kHealthExec);
-  if (!exec) return not_run(exec.error());
-  if (const Status opened = check->output.open(response.stdout(), response.stderr()); !opened) {
-    forget_exec(of, *exec);
-    return not_run(opened.error());
-  }
-  keep_draining(crew_, check);
-  {
-    const std::lock_guard lock(mutex_);
-    Exec& process = of->execs[*exec];
-    process.detached = true;  // no client will ask for its exit code
-    process.waiters.emplace_back([this, of, run, check, timeout](const Result<int32_t>& code) {
-      if (!code) return checked(of, run, check->finish(kNoExitCode, code.error().message));
-      checked(of, run, check->finish(*code, check->timed_out ? timeout_message(timeout) : ""));
-    });
-  }
-  containers::StartExecRequest start;
-  start.set_container(of->id());
-  start.set_exec(*exec);
-  if (const auto started = start_exec(start); !started) return not_run(started.error());
-  // Whose time is over fails by its end.
-  crew_.after(timeout, [this, of, exec = *exec, weak = std::weak_ptr(check)] {
-    {
-      const std::lock_guard lock(mutex_);
-      const auto process = of->execs.find(exec);
-      if (process == of->execs.end() || process->second.exit_code) return;
-    }
-    if (const auto late = weak.lock()) late->timed_out = true;
-    (void)signal(of, exec, kKill, false);
+  probes_.run(of, [this, of, run](std::optional<containers::HealthCheckResult> result) {
+    if (!result) return check_later(of, run);
+    checked(of, run, std::move(*result));
   });
 }
 
@@ -141,7 +55,7 @@ void Containers::checked(const Ptr& of, uint64_t run, containers::HealthCheckRes
   const bool healthy = result.exit_code() == 0;
   bool is_news = false;
   {
-    std::unique_lock lock(mutex_);
+    std::unique_lock lock(table_.mutex());
     if (of->run != run || !of->is_running()) return;
     // A check that a pause interrupted says nothing about the container.
     const bool interrupted = result.started_at() < of->resumed_at && of->resumed_at <= wall_now();
@@ -169,9 +83,9 @@ void Containers::checked(const Ptr& of, uint64_t run, containers::HealthCheckRes
     // Who waits for it to become healthy hears why it does not.
     is_news = status.health() != before ||
               (before == "starting" && (first || status.failing_streak() != failures));
-    changed_.notify_all();
+    table_.notify();
   }
-  if (is_news) tell(of);
+  if (is_news) table_.tell(of);
   check_later(of, run);
 }
 

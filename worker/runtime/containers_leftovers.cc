@@ -5,8 +5,6 @@
 // snapshot, record, directory. A missing part does not prove that a daemon was killed, because
 // containerd may have lost it. So the other parts are deleted only if the marker "removed" exists,
 // or if they hold no log and no file. containers_adopt.cc handles tasks.
-#include <fcntl.h>
-
 #include <filesystem>
 #include <set>
 #include <string_view>
@@ -14,8 +12,8 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
-#include "base/runtime/unique_fd.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/containerd/task_calls.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/files/mount_namespace.h"
 
@@ -23,7 +21,6 @@ namespace shoal::worker {
 namespace {
 
 constexpr char kLog[] = "containers";
-constexpr uint32_t kKill = 9;
 constexpr std::chrono::minutes kWalkTime{5};  // for the snapshots of kMostContainers on a slow disk
 
 bool is_container_id(std::string_view name) {
@@ -52,22 +49,15 @@ bool has_log(const std::string& directory) { return !file_names_in(directory + "
 
 // Returns false if that cannot be established.
 bool is_snapshot_unchanged(Containerd& client, const std::string& id) {
-  containerd::MountsRequest request;
-  request.set_snapshotter(kSnapshotter);
-  request.set_key(id);
-  const auto snapshot = client.call(kSnapshotMounts, request);
-  if (!snapshot || snapshot->mounts().empty()) return false;
+  const auto snapshot = snapshot_mounts(client, id);
+  if (!snapshot || snapshot->empty()) return false;
   constexpr std::string_view kUpper = "upperdir=";
-  for (const std::string& option : snapshot->mounts(0).options()) {
+  for (const std::string& option : snapshot->front().options()) {
     std::error_code error;
     if (!option.starts_with(kUpper)) continue;
     return std::filesystem::is_empty(option.substr(kUpper.size()), error) && !error;
   }
   return false;
-}
-
-bool has_reader(const std::string& pipe) {
-  return UniqueFd(open(pipe.c_str(), O_WRONLY | O_NONBLOCK | O_CLOEXEC)).valid();
 }
 
 }  // namespace
@@ -133,13 +123,13 @@ void Containers::remove_leftover(const std::string& id, bool has_snapshot) {
 
 // A full disk must not prevent a removal. Without the marker, a crash only leaves more files.
 void Containers::mark_removed(const Ptr& of) const {
-  (void)write_file_atomic(directory_of(of) + kRemovedMarker, "", 0600, Outlives::kProcess);
+  (void)write_file_atomic(table_.directory_of(of) + kRemovedMarker, "", 0600, Outlives::kProcess);
 }
 
 void Containers::finish_removal(const std::string& id) {
-  std::unique_lock lock(mutex_);
-  const auto found = containers_.find(id);
-  if (found == containers_.end()) return;
+  std::unique_lock lock(table_.mutex());
+  const auto found = table_.all().find(id);
+  if (found == table_.all().end()) return;
   const Ptr of = found->second;
   lock.unlock();
   const std::lock_guard turn(of->turn);
@@ -151,39 +141,6 @@ void Containers::finish_removal(const std::string& id) {
                      of->spec().name(), removed.error().message);
   }
   log::info(kLog, "finished removing a container id={} name={}", id, of->spec().name());
-}
-
-// containerd cannot list execs, but each has pipes in io/ that are named after it.
-void Containers::adopt_execs(const Ptr& of) {
-  std::set<std::string> execs;
-  for (const std::string& name : file_names_in(directory_of(of) + "/io")) {
-    if (!name.starts_with(kUserExec) && !name.starts_with(kHealthExec)) continue;
-    execs.insert(name.substr(0, name.find('.')));
-  }
-  for (const std::string& exec : execs) crew_.post([this, of, exec] { reap_exec(of, exec); });
-}
-
-// Deletes an exec of an earlier daemon once it has ended and its client has left. A user's process
-// runs on. A health check is killed, because nobody reads its output or enforces its timeout.
-void Containers::reap_exec(const Ptr& of, const std::string& exec, Duration waited) {
-  const auto again = [this, of, exec, delay = kCallBackoff.after(waited)] {
-    crew_.after(delay, [this, of, exec, delay] { reap_exec(of, exec, delay); });
-  };
-  containerd::GetTaskRequest request;
-  request.set_container_id(of->id());
-  request.set_exec_id(exec);
-  const auto found = containerd_.call(kGetTask, request);
-  if (!found) {
-    return found.error().code == ErrorClass::kNotFound ? forget_exec(of, exec) : again();
-  }
-  const containerd::TaskStatus state = found->process().status();
-  const bool health_check = exec.starts_with(kHealthExec);
-  if (state == containerd::STOPPED || state == containerd::CREATED) {
-    const bool has_client = !health_check && has_reader(directory_of(of) + "/io/" + exec + ".out");
-    return has_client ? again() : forget_exec(of, exec);
-  }
-  if (health_check) (void)signal(of, exec, kKill, false);
-  containerd_.wait(of->id(), exec, [again](const Result<containerd::WaitResponse>&) { again(); });
 }
 
 }  // namespace shoal::worker

@@ -4,11 +4,9 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <future>
 
 #include "base/runtime/log.h"
 #include "base/types/error_reason.h"
-#include "model/container/long_names.h"
 #include "model/container/name_rules.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_project.h"
@@ -27,29 +25,8 @@ constexpr std::string_view kByEndpoint = "endpoint:";  // control::AttachRequest
 constexpr size_t kShortestId = 12;  // or a name such as "db" would be taken for one
 // Managers may be electing, and a port may become free.
 constexpr std::chrono::seconds kAttachTime{20};
-constexpr std::chrono::milliseconds kLookForStop{100};
 
 Error stopping() { return unavailable("shoald is stopping: try again when it runs"); }
-
-// Waits for an answer that comes from another thread; given up when the daemon stops.
-template <typename T>
-class Answer {
- public:
-  std::function<void(Result<T>)> taker() {
-    return [promise = promise_](Result<T> result) { promise->set_value(std::move(result)); };
-  }
-  Result<T> wait(const std::stop_token& stop) {
-    auto future = promise_->get_future();
-    while (future.wait_for(kLookForStop) != std::future_status::ready) {
-      if (stop.stop_requested()) return stopping();
-    }
-    return future.get();
-  }
-
- private:
-  const std::shared_ptr<std::promise<Result<T>>> promise_ =
-      std::make_shared<std::promise<Result<T>>>();
-};
 
 using Attachments = std::vector<containers::Attachment>;
 
@@ -113,19 +90,19 @@ Status Containers::use_space(const Ptr& of) {
     // This daemon's, wherever containerd is.
     path = "/proc/" + std::to_string(getpid()) + "/ns/net";
   } else if (mode.starts_with("container:")) {
-    const Ptr other = SHOAL_TRY(running(mode.substr(mode.find(':') + 1)));
-    const std::lock_guard lock(mutex_);
+    const Ptr other = SHOAL_TRY(table_.running(mode.substr(mode.find(':') + 1)));
+    const std::lock_guard lock(table_.mutex());
     path = "/proc/" + std::to_string(other->record.status().pid()) + "/ns/net";
     names_of = other;
   } else {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     // This daemon made it, and it has not been started since.
     if (!of->rootfs.empty()) return ok_status();
   }
   containerd::UpdateContainerRequest request;
   request.mutable_container()->set_id(of->id());
   *request.mutable_container()->mutable_spec() =
-      oci_spec_of(of->record, of->process, path, names_of);
+      host_.oci_spec_of(of->record, of->process, path, names_of);
   request.mutable_update_mask()->add_paths("spec");
   SHOAL_TRY(containerd_.call(kUpdateContainer, request));
   return ok_status();
@@ -140,7 +117,7 @@ Status Containers::link_names(const Ptr& of, uint32_t pid) const {
   const std::string names = places_.run_dir + "/names";
   const std::string link =
       names + "/" + std::to_string(space.st_dev) + "-" + std::to_string(space.st_ino);
-  const std::string target = directory_of(of) + "/names";
+  const std::string target = table_.directory_of(of) + "/names";
   if (symlink(target.c_str(), link.c_str()) == 0) return ok_status();
   std::error_code error;
   if (std::filesystem::read_symlink(link, error) == target) return ok_status();
@@ -152,45 +129,6 @@ Status Containers::link_names(const Ptr& of, uint32_t pid) const {
                : ok_status();
 }
 
-Result<control::AttachResponse> Containers::attach_one(
-    control::AttachRequest request, std::chrono::system_clock::time_point deadline) {
-  // Compose repeats a container's name as an alias, even if no DNS query could carry it.
-  auto& aliases = *request.mutable_spec()->mutable_aliases();
-  const auto is_too_long = [](const std::string& alias) {
-    return is_long_name(alias) && !is_host_name(alias);
-  };
-  aliases.erase(std::remove_if(aliases.begin(), aliases.end(), is_too_long), aliases.end());
-  Answer<control::AttachResponse> answer;
-  networks_.attach(std::move(request), deadline, answer.taker());
-  return answer.wait(stopping_.get_token());
-}
-
-Result<control::DetachResponse> Containers::detach_one(control::DetachRequest request) {
-  Answer<control::DetachResponse> answer;
-  networks_.detach(std::move(request), answer.taker());
-  return answer.wait(stopping_.get_token());
-}
-
-Result<Containers::FoundNetwork> Containers::find_network(const std::string& network) {
-  Answer<FoundNetwork> answer;
-  networks_.find(network, answer.taker());
-  return answer.wait(stopping_.get_token());
-}
-
-Result<common::Endpoint> Containers::find_endpoint(const std::string& network,
-                                                   const std::string& endpoint) {
-  Answer<common::Endpoint> answer;
-  networks_.find_endpoint(network, endpoint, answer.taker());
-  return answer.wait(stopping_.get_token());
-}
-
-bool Containers::is_same_network(const std::string& one, const std::string& other) {
-  if (one == other) return true;
-  const auto first = find_network(one);
-  const auto second = find_network(other);
-  return first.ok() && second.ok() && first->id == second->id;
-}
-
 // What each network is asked for. The first attachment keeps the container's ports and names of
 // the host; they go to the first network that can have them. Where none can, a container that has
 // run does without, and a new one is refused by its first network.
@@ -198,7 +136,7 @@ Attachments Containers::share_out(Attachments all, bool has_run) {
   const auto first_that = [&](bool FoundNetwork::*can) -> size_t {
     if (all.size() == 1 && !has_run) return 0;
     for (size_t i = 0; i < all.size(); ++i) {
-      const auto found = find_network(all[i].network());
+      const auto found = networks_.find_network(all[i].network());
       if (!found || (*found).*can) return i;  // what is wrong with it is the attach's to say
     }
     return has_run ? all.size() : 0;
@@ -234,7 +172,7 @@ void Containers::note_networks(const Ptr& of) {
   }
   google::protobuf::Map<std::string, containers::NetworkInfo> all;
   for (const std::string& reference : references) {
-    const Result<FoundNetwork> found = find_network(reference);
+    const Result<FoundNetwork> found = networks_.find_network(reference);
     if (!found) continue;
     containers::NetworkInfo& info = all[reference];
     info.set_id(found->id);
@@ -242,7 +180,7 @@ void Containers::note_networks(const Ptr& of) {
     info.set_driver(found->driver);
     info.mutable_gateways()->Assign(found->gateways.begin(), found->gateways.end());
   }
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(table_.mutex());
   of->record.mutable_status()->mutable_networks()->swap(all);
 }
 
@@ -252,7 +190,7 @@ Status Containers::attach_all(const Ptr& of, uint32_t pid) {
   if (!of->spec().network_mode().empty() || wanted[0].network() == kNoNetwork) return ok_status();
   bool has_run = false;
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     has_run = of->record.status().started_at() != 0;
   }
   wanted = share_out(std::move(wanted), has_run);
@@ -260,33 +198,34 @@ Status Containers::attach_all(const Ptr& of, uint32_t pid) {
   std::vector<common::Endpoint> endpoints;
   // One after the other: the first is eth0.
   for (size_t i = 0; i < wanted.size(); ++i) {
-    auto attached = attach_one(request_of(of->spec(), wanted, i, pid),
-                               std::chrono::system_clock::now() + kAttachTime);
+    auto attached = networks_.attach_one(request_of(of->spec(), wanted, i, pid),
+                                         std::chrono::system_clock::now() + kAttachTime);
     if (!attached) {
-      const std::lock_guard lock(mutex_);
+      const std::lock_guard lock(table_.mutex());
       of->record.mutable_status()->mutable_endpoints()->Assign(endpoints.begin(), endpoints.end());
       return attached.error();
     }
     endpoints.push_back(std::move(*attached->mutable_endpoint()));
   }
   note_networks(of);
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(table_.mutex());
   of->record.mutable_status()->mutable_endpoints()->Assign(endpoints.begin(), endpoints.end());
   report_project(*of);
   return ok_status();
 }
 
 void Containers::report_project(const Container& container) const {
-  if (container.project.empty() || !networks_.report_project) return;
-  networks_.report_project(container.gone ? ProjectMember{container.id(), container.project, {}, {}}
-                                          : project_member(container.record, container.project));
+  if (container.project.empty() || !networks_.async().report_project) return;
+  networks_.async().report_project(container.gone
+                                       ? ProjectMember{container.id(), container.project, {}, {}}
+                                       : project_member(container.record, container.project));
 }
 
 void Containers::detach_all(const Ptr& of) {
-  std::vector<Answer<control::DetachResponse>> answers;
+  std::vector<control::DetachRequest> requests;
   std::vector<common::Endpoint> endpoints;
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     auto& list = *of->record.mutable_status()->mutable_endpoints();
     endpoints.assign(list.begin(), list.end());
     list.Clear();
@@ -296,10 +235,9 @@ void Containers::detach_all(const Ptr& of) {
     request.set_network(endpoint.network_id());
     request.set_endpoint(endpoint.id());
     request.set_force(true);
-    networks_.detach(std::move(request), answers.emplace_back().taker());
+    requests.push_back(std::move(request));
   }
-  for (Answer<control::DetachResponse>& answer : answers) {
-    const auto detached = answer.wait(stopping_.get_token());
+  for (const auto& detached : networks_.detach_each(std::move(requests))) {
     // Its namespace went, and it with it.
     if (detached || detached.error().code == ErrorClass::kNotFound) continue;
     log::info(kLog, "cannot disconnect a container from a network id={} name={} error={}", of->id(),
@@ -322,8 +260,8 @@ bool Containers::after_adoption(std::function<void()> job) {
 
 // Null for what is no container with networks of its own; those of a task are its service's.
 Containers::Ptr Containers::connectable(const std::string& reference) {
-  const std::lock_guard lock(mutex_);
-  for (const auto& [id, of] : containers_) {
+  const std::lock_guard lock(table_.mutex());
+  for (const auto& [id, of] : table_.all()) {
     const bool by_id = reference.size() >= kShortestId && id.starts_with(reference);
     if (!by_id && of->spec().name() != reference) continue;
     const bool is_task =
@@ -338,10 +276,10 @@ void Containers::connect(control::AttachRequest request,
                          std::chrono::system_clock::time_point deadline,
                          Done<control::AttachResponse> done) {
   const bool by_name = request.netns().starts_with(kByEndpoint) && request.spec().name().empty();
-  if (!by_name) return networks_.attach(std::move(request), deadline, std::move(done));
+  if (!by_name) return networks_.async().attach(std::move(request), deadline, std::move(done));
   const auto job = [=, this] {
     const Ptr of = connectable(request.netns().substr(kByEndpoint.size()));
-    if (of == nullptr) return networks_.attach(request, deadline, done);
+    if (of == nullptr) return networks_.async().attach(request, deadline, done);
     if (!callers_.post([=, this] { done(connect_now(of, request, deadline)); })) done(stopping());
   };
   if (!after_adoption(job)) done(stopping());
@@ -350,7 +288,7 @@ void Containers::connect(control::AttachRequest request,
 void Containers::disconnect(control::DetachRequest request, Done<control::DetachResponse> done) {
   const auto job = [=, this] {
     const Ptr of = connectable(request.endpoint());
-    if (of == nullptr) return networks_.detach(request, done);
+    if (of == nullptr) return networks_.async().detach(request, done);
     if (!callers_.post([=, this] { done(disconnect_now(of, request)); })) done(stopping());
   };
   if (!after_adoption(job)) done(stopping());
@@ -360,7 +298,7 @@ Result<control::AttachResponse> Containers::connect_now(
     const Ptr& of, const control::AttachRequest& request,
     std::chrono::system_clock::time_point deadline) {
   const std::lock_guard turn(of->turn);
-  std::unique_lock lock(mutex_);
+  std::unique_lock lock(table_.mutex());
   const containers::Container before = of->record;
   lock.unlock();
   if (request.network() == kNoNetwork || request.network() == "host") {
@@ -372,16 +310,17 @@ Result<control::AttachResponse> Containers::connect_now(
                                        " is already connected to that network: see `shoal inspect`")
                             .because(ErrorReason::kAlreadyConnected);
   Attachments all = attachments_of(before.spec());
-  if (before.status().pid() == 0) SHOAL_TRY(find_network(request.network()));
+  if (before.status().pid() == 0) SHOAL_TRY(networks_.find_network(request.network()));
   const auto same = std::ranges::find_if(all, [&](const containers::Attachment& each) {
-    return is_same_network(each.network(), request.network());
+    return networks_.is_same_network(each.network(), request.network());
   });
   const bool reconnects = same != all.end();
   int index = static_cast<int>(same - all.begin());
   if (reconnects) {
     // A running container loses its endpoint when the managers drop it, as after a restore.
     if (index >= before.status().endpoints_size()) return already;
-    const auto found = find_endpoint(request.network(), before.status().endpoints(index).id());
+    const auto found =
+        networks_.find_endpoint(request.network(), before.status().endpoints(index).id());
     if (found || found.error().code != ErrorClass::kNotFound) return already;
     replace_settings(request.spec(), *same->mutable_spec());
   } else {
@@ -397,7 +336,7 @@ Result<control::AttachResponse> Containers::connect_now(
     control::AttachRequest own =
         request_of(before.spec(), share_out(all, true), static_cast<size_t>(index), pid);
     own.set_ifname(request.ifname());
-    response = SHOAL_TRY(attach_one(std::move(own), deadline));
+    response = SHOAL_TRY(networks_.attach_one(std::move(own), deadline));
     for (const common::Endpoint& endpoint : before.status().endpoints()) {
       if (endpoint.id() == response.endpoint().id()) return already;
     }
@@ -420,20 +359,21 @@ Result<control::AttachResponse> Containers::connect_now(
 Result<control::DetachResponse> Containers::disconnect_now(const Ptr& of,
                                                            const control::DetachRequest& request) {
   const std::lock_guard turn(of->turn);
-  std::unique_lock lock(mutex_);
+  std::unique_lock lock(table_.mutex());
   const containers::Container before = of->record;
   lock.unlock();
   Attachments all = attachments_of(before.spec());
-  if (request.network().empty() && all.size() > 1) return detach_one(request);  // which asks which
+  if (request.network().empty() && all.size() > 1)
+    return networks_.detach_one(request);  // which asks which
   for (size_t i = 0; i < all.size(); ++i) {
     const int at = static_cast<int>(i);
     const bool attached = at < before.status().endpoints_size();
-    bool meant = is_same_network(all[i].network(), request.network());
+    bool meant = networks_.is_same_network(all[i].network(), request.network());
     if (attached) {
       // Networks know whether the one that is named otherwise is this endpoint's.
       control::DetachRequest own = request;
       own.set_endpoint(before.status().endpoints(at).id());
-      const auto detached = detach_one(std::move(own));
+      const auto detached = networks_.detach_one(std::move(own));
       if (!detached && detached.error().code != ErrorClass::kNotFound) return detached;
       meant = meant || detached.ok();
     }
@@ -450,7 +390,7 @@ Result<control::DetachResponse> Containers::disconnect_now(const Ptr& of,
     SHOAL_TRY(save(of));
     return control::DetachResponse();
   }
-  return detach_one(request);
+  return networks_.detach_one(request);
 }
 
 }  // namespace shoal::worker

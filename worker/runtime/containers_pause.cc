@@ -33,11 +33,11 @@ bool ends_pause(const containers::ContainerSpec& spec, uint32_t signal) {
 }  // namespace
 
 Result<containers::PauseResponse> Containers::pause(const containers::PauseRequest& request) {
-  const Ptr of = SHOAL_TRY(find(request.container()));
+  const Ptr of = SHOAL_TRY(table_.find(request.container()));
   const std::lock_guard turn(of->turn);
   SHOAL_TRY(settle(of));
   const std::lock_guard freezer(of->freezer_lock);
-  std::unique_lock lock(mutex_);
+  std::unique_lock lock(table_.mutex());
   SHOAL_TRY(check_pausable(*of));
   lock.unlock();
   containerd::TaskRequest task;
@@ -57,12 +57,12 @@ Result<containers::PauseResponse> Containers::pause(const containers::PauseReque
 }
 
 Result<containers::UnpauseResponse> Containers::unpause(const containers::UnpauseRequest& request) {
-  const Ptr of = SHOAL_TRY(find(request.container()));
+  const Ptr of = SHOAL_TRY(table_.find(request.container()));
   const std::lock_guard turn(of->turn);
   SHOAL_TRY(settle(of));
   const std::lock_guard freezer(of->freezer_lock);
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     if (!of->record.status().paused()) {
       return conflict("Container " + of->spec().name() + " is not paused");
     }
@@ -79,7 +79,7 @@ Status Containers::thaw(const Ptr& of) {
   containerd::TaskRequest task;
   task.set_container_id(of->id());
   SHOAL_TRY(containerd_.call(kResumeTask, task));
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(table_.mutex());
   of->record.mutable_status()->clear_paused();
   of->resumed_at = wall_now();
   emit_event(of->record, "unpause");
@@ -90,7 +90,7 @@ Status Containers::thaw(const Ptr& of) {
 void Containers::thaw_for_signal(const Ptr& of, uint32_t signal) {
   const std::shared_lock freezer(of->freezer_lock);
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     if (!of->record.status().paused() || !ends_pause(of->spec(), signal)) return;
   }
   const Status thawed = thaw(of);

@@ -4,38 +4,22 @@
 // record is marked as `renaming` before that. If the rename fails or the daemon is killed, the mark
 // makes restore_endpoint_names() give all endpoints the record's name again.
 #include <algorithm>
-#include <future>
 
 #include "base/runtime/log.h"
-#include "base/types/error_reason.h"
 #include "model/container/name_rules.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/container_spec.h"
+#include "worker/runtime/containerd/task_calls.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/emit_event.h"
 
 namespace shoal::worker {
 namespace {
 
-constexpr std::chrono::milliseconds kRenameStopCheck{100};
-
 // The operation may have taken effect, and may succeed when it is repeated.
 bool is_uncertain(const Status& status) {
   return !status && (status.error().code == ErrorClass::kUnavailable ||
                      status.error().code == ErrorClass::kDeadlineExceeded);
-}
-
-// An endpoint that no longer exists needs no name.
-Status rename_endpoint(const Containers::Networks& networks, const std::string& id,
-                       const std::string& name, const std::stop_token& stop) {
-  const auto promise = std::make_shared<std::promise<Status>>();
-  std::future<Status> future = promise->get_future();
-  networks.rename(id, name, [promise](Status status) { promise->set_value(std::move(status)); });
-  while (future.wait_for(kRenameStopCheck) != std::future_status::ready) {
-    if (stop.stop_requested()) return unavailable("shoald is stopping: try again when it runs");
-  }
-  const Status renamed = future.get();
-  return !renamed && renamed.error().code == ErrorClass::kNotFound ? ok_status() : renamed;
 }
 
 std::vector<std::string> endpoint_ids(const Container& container) {
@@ -62,9 +46,7 @@ Status check_name_is_free(const std::map<std::string, std::shared_ptr<Container>
 
 Status check_rename(const Container& container, const std::string& name) {
   const containers::ContainerSpec& spec = container.spec();
-  if (container.gone)
-    return not_found("No such container: " + spec.name())
-        .because(ErrorReason::kNoSuchContainer, spec.name());
+  if (container.gone) return no_such_container(spec.name());
   if (spec.name() == name) {
     return invalid_argument("Renaming a container with the same name as its current name");
   }
@@ -95,7 +77,7 @@ Result<containers::RenameResponse> Containers::rename(const containers::RenameRe
   if (name.empty() || request.container().empty()) {
     return invalid_argument("Neither old nor new names may be empty");
   }
-  const Ptr of = SHOAL_TRY(find(request.container()));
+  const Ptr of = SHOAL_TRY(table_.find(request.container()));
   const std::lock_guard renaming(of->rename_lock);
   std::string old_name;
   std::vector<Ptr> dependents;
@@ -116,20 +98,20 @@ Status Containers::rename_now(const Ptr& of, const std::string& name, std::strin
                               std::vector<Ptr>& dependents) {
   const std::lock_guard turn(of->turn);
   SHOAL_TRY(settle(of));
-  std::unique_lock lock(mutex_);
+  std::unique_lock lock(table_.mutex());
   SHOAL_TRY(check_rename(*of, name));
-  SHOAL_TRY(check_name_is_free(containers_, name));
+  SHOAL_TRY(check_name_is_free(table_.all(), name));
   const std::vector<std::string> endpoints = endpoint_ids(*of);
   if (!endpoints.empty()) {
     of->record.mutable_status()->set_renaming(true);
     lock.unlock();
     SHOAL_TRY(save(of));
     for (const std::string& id : endpoints) {
-      const Status renamed = rename_endpoint(networks_, id, name, stopping_.get_token());
+      const Status renamed = networks_.rename_endpoint(id, name);
       if (!renamed) return renamed.error().wrap("cannot rename container " + of->spec().name());
     }
     lock.lock();
-    SHOAL_TRY(check_name_is_free(containers_, name));
+    SHOAL_TRY(check_name_is_free(table_.all(), name));
   }
   old_name = of->spec().name();
   of->record.mutable_spec()->set_name(name);
@@ -138,7 +120,7 @@ Status Containers::rename_now(const Ptr& of, const std::string& name, std::strin
   for (common::Endpoint& endpoint : *status.mutable_endpoints()) {
     endpoint.mutable_spec()->set_name(name);
   }
-  for (const auto& [id, other] : containers_) {
+  for (const auto& [id, other] : table_.all()) {
     if (may_refer_to(other->spec(), old_name)) dependents.push_back(other);
   }
   emit_event(of->record, "rename", {{"oldName", "/" + old_name}});
@@ -161,15 +143,15 @@ void Containers::follow_rename(const Ptr& dependent, const std::string& id, cons
                                const std::string& to) {
   const std::lock_guard turn(dependent->turn);
   for (int i = 0; i < dependent->spec().networks_size(); ++i) {
-    if (!is_same_network(dependent->spec().networks(i).network(), "bridge")) continue;
-    const std::lock_guard lock(mutex_);
+    if (!networks_.is_same_network(dependent->spec().networks(i).network(), "bridge")) continue;
+    const std::lock_guard lock(table_.mutex());
     auto& endpoint = *dependent->record.mutable_spec()->mutable_networks(i)->mutable_spec();
     for (std::string& link : *endpoint.mutable_names()->mutable_links()) {
       redirect_link(link, from, to);
     }
   }
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     containers::ContainerSpec& spec = *dependent->record.mutable_spec();
     const std::string mode = "container:" + from;
     if (spec.network_mode() == mode) spec.set_network_mode("container:" + id);
@@ -188,14 +170,14 @@ void Containers::restore_endpoint_names_later(const Ptr& of, Duration waited) {
 
 // With the rename lock held, but not the turn: waiting for the managers must not delay a stop.
 void Containers::restore_endpoint_names(const Ptr& of, Duration waited) {
-  std::unique_lock lock(mutex_);
+  std::unique_lock lock(table_.mutex());
   if (!of->record.status().renaming() || is_stopping()) return;
   const std::string name = of->spec().name();
   const std::vector<std::string> endpoints = endpoint_ids(*of);
   lock.unlock();
   bool again = false;
   for (const std::string& id : endpoints) {
-    const Status restored = rename_endpoint(networks_, id, name, stopping_.get_token());
+    const Status restored = networks_.rename_endpoint(id, name);
     again = again || is_uncertain(restored);
     // Managers that cannot rename have not renamed anything.
     if (restored || is_uncertain(restored) || restored.error().code == ErrorClass::kUnimplemented) {

@@ -1,9 +1,5 @@
 // A container's run, from its start to its end and what follows; see containers.h.
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <filesystem>
 #include <thread>
 #include <utility>
 
@@ -14,6 +10,7 @@
 #include "worker/runtime/containerd/docker_socket.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/host_shutdown.h"
+#include "worker/runtime/containerd/task_calls.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/lifecycle_events.h"
 #include "worker/runtime/logs/log_pipes.h"
@@ -24,10 +21,7 @@ namespace {
 constexpr char kLog[] = "containers";
 constexpr std::chrono::milliseconds kLookAgain{100};
 constexpr std::chrono::seconds kKillTime{10};  // from KILL to the end
-constexpr std::chrono::seconds kReaderTime{10};
-constexpr uint32_t kStopSeconds = 10;  // Docker's
-constexpr int kLostExitCode = 255;
-constexpr uint32_t kKill = 9;
+constexpr uint32_t kStopSeconds = 10;          // Docker's
 
 // Docker's exit code for a container whose start failed.
 int32_t exit_code_of_failure(const Error& error) {
@@ -42,15 +36,13 @@ int32_t exit_code_of_failure(const Error& error) {
 
 Result<containers::StartResponse> Containers::start(const containers::StartRequest& request,
                                                     const std::vector<GivenFile>& files) {
-  const Ptr of = SHOAL_TRY(find(request.container()));
+  const Ptr of = SHOAL_TRY(table_.find(request.container()));
   const std::lock_guard turn(of->turn);
   SHOAL_TRY(settle(of));  // it may be running already
   const Status allowed = HostShutdown(places_.run_dir).allow_start();
   {
-    const std::lock_guard lock(mutex_);
-    if (of->gone)
-      return not_found("No such container: " + request.container())
-          .because(ErrorReason::kNoSuchContainer, request.container());
+    const std::lock_guard lock(table_.mutex());
+    if (of->gone) return no_such_container(request.container());
     if (of->record.status().paused()) {
       return conflict("cannot start a paused container, try unpause instead");
     }
@@ -68,22 +60,14 @@ Result<containers::StartResponse> Containers::start(const containers::StartReque
   }
   if (const Status begun = begin(of, files); !begun) {
     {
-      const std::lock_guard lock(mutex_);
+      const std::lock_guard lock(table_.mutex());
       of->awaited = false;
     }
     // Of what never ran nothing is to be seen.
     if (of->spec().auto_remove()) tell_watchers(of, remove_now(of));
     return begun.error();
   }
-  if (request.attached()) {
-    crew_.after(kReaderTime, [this, of] {
-      {
-        const std::lock_guard lock(mutex_);
-        of->awaited = false;
-      }
-      remove_unread_log(of);
-    });
-  }
+  if (request.attached()) logs_.await_reader(of);
   return containers::StartResponse();
 }
 
@@ -92,13 +76,13 @@ Status Containers::begin(const Ptr& of, const std::vector<GivenFile>& files) {
   of->copies.wait_until_idle();
   const Status begun = begin_task(of, files);
   if (!begun) {
-    release_volumes(of);
-    LoggerControl(io_of(of)).finish(kAbortCommand);
-    hang_up_clients(of);
+    volumes_.release(of);
+    LoggerControl(table_.io_of(of)).finish(kAbortCommand);
+    streams_.hang_up_clients(of);
   }
   bool ended = !begun;
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     containers::ContainerStatus& status = *of->record.mutable_status();
     if (std::exchange(of->restart_event_due, false) && begun) emit_event(of->record, "restart");
     status.set_error(begun ? "" : begun.error().message);
@@ -111,9 +95,9 @@ Status Containers::begin(const Ptr& of, const std::vector<GivenFile>& files) {
     if (ended && status.state() != containers::ContainerStatus::CREATED) {
       status.set_state(containers::ContainerStatus::EXITED);
     }
-    changed_.notify_all();
+    table_.notify();
   }
-  tell(of);
+  table_.tell(of);
   if (ended) tell_waiters(of);
   // Not in the way of who waits for the start.
   crew_.post([this, of] {
@@ -125,22 +109,20 @@ Status Containers::begin(const Ptr& of, const std::vector<GivenFile>& files) {
 
 Status Containers::begin_task(const Ptr& of, const std::vector<GivenFile>& files) {
   const Took took;
-  SHOAL_TRY(update_link_variables(of));
-  SHOAL_TRY(prepare_start(of));
+  if (SHOAL_TRY(links_.update_variables(of))) SHOAL_TRY(save(of));
+  SHOAL_TRY(host_.prepare_start(of));
   SHOAL_TRY(use_space(of));
   const uint32_t pid = SHOAL_TRY(create_task(of));
-  restore_tmpfs_modes(of, pid);
+  ContainerHost::restore_tmpfs_modes(of, pid);
   const auto run = [&]() -> Status {
     SHOAL_TRY(attach_all(of, pid));
     SHOAL_TRY(give_files(pid, files));
-    SHOAL_TRY(mount_docker_sockets(of->spec(), pid, places_.docker_socket, directory_of(of)));
-    const containers::ContainerSpec& spec = of->spec();
-    if (spec.tty() && spec.console_height() > 0 && spec.console_width() > 0) {
-      SHOAL_TRY(resize_terminal(of, "", spec.console_height(), spec.console_width()));
-    }
+    SHOAL_TRY(
+        mount_docker_sockets(of->spec(), pid, places_.docker_socket, table_.directory_of(of)));
+    SHOAL_TRY(streams_.before_start(of));
     // A shutdown that begins after this check finds the task in containerd, and stops it.
     SHOAL_TRY(HostShutdown(places_.run_dir).allow_start());
-    LoggerControl(io_of(of)).send(kStartCommand);
+    LoggerControl(table_.io_of(of)).send(kStartCommand);
     containerd::StartRequest start;
     start.set_container_id(of->id());
     if (const auto started = containerd_.call(kStartTask, start, Containerd::kTaskTime); !started) {
@@ -152,10 +134,10 @@ Status Containers::begin_task(const Ptr& of, const std::vector<GivenFile>& files
     (void)end_task(of);
     return run;
   }
-  if (of->closed_input.valid()) (void)close_shim_input(of, "");
+  streams_.after_start(of);
   uint64_t number = 0;
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     of->note_start(pid, wall_now());
     number = ++of->run;
     emit_start_events(of->record);
@@ -167,39 +149,23 @@ Status Containers::begin_task(const Ptr& of, const std::vector<GivenFile>& files
 }
 
 Result<uint32_t> Containers::create_task(const Ptr& of) {
-  for (const containers::Mount& mount : of->spec().mounts()) {
-    if (mount.type() != "bind" || is_docker_socket(mount.source(), places_.docker_socket)) continue;
-    std::error_code error;
-    if (mount.make_source() && std::filesystem::create_directories(mount.source(), error)) {
-      chmod(mount.source().c_str(), 0755);  // whoever the container is
-    }
-    if (std::filesystem::exists(mount.source(), error)) continue;
-    return invalid_argument(
-        "invalid mount config for type \"bind\": bind source path does not "
-        "exist: " +
-        mount.source());
-  }
+  for (const containers::Mount& mount : of->spec().mounts()) SHOAL_TRY(host_.prepare_bind(mount));
   containerd::CreateTaskRequest request;
   request.set_container_id(of->id());
   std::vector<containerd::Mount> rootfs;
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     rootfs.swap(of->rootfs);
   }
+  if (rootfs.empty()) rootfs = SHOAL_TRY(snapshot_mounts(containerd_, of->id()));
   request.mutable_rootfs()->Assign(rootfs.begin(), rootfs.end());
-  if (rootfs.empty()) {
-    containerd::MountsRequest mounts;
-    mounts.set_snapshotter(kSnapshotter);
-    mounts.set_key(of->id());
-    *request.mutable_rootfs() = SHOAL_TRY(containerd_.call(kSnapshotMounts, mounts)).mounts();
-  }
   if (systemd_scope_of(of->spec(), of->id(), runs_systemd())) {
     containerd::RuncOptions options;
     options.set_systemd_cgroup(true);
     request.mutable_options()->set_type_url("containerd.runc.v1.Options");
     request.mutable_options()->set_value(options.SerializeAsString());
   }
-  SHOAL_TRY(connect_streams(of, request));
+  SHOAL_TRY(streams_.connect(of, request));
   auto created = containerd_.call(kCreateTask, request, Containerd::kTaskTime);
   if (!created && created.error().code == ErrorClass::kAlreadyExists) {
     // Left by a start that was cut short.
@@ -213,8 +179,8 @@ Result<uint32_t> Containers::create_task(const Ptr& of) {
 // With the turn held. What is left of its last run goes, whatever its state.
 Status Containers::end_task(const Ptr& of, bool has_exited) {
   // A signal costs a run of runc. After an exit, deleting the task kills the other processes.
-  if (!has_exited) (void)signal(of, "", kKill, true);
-  LoggerControl logger(io_of(of));
+  if (!has_exited) (void)signal(of, kKill, true);
+  LoggerControl logger(table_.io_of(of));
   logger.send(kDrainCommand);
   containerd::DeleteTaskRequest request;
   request.set_container_id(of->id());
@@ -231,24 +197,15 @@ Status Containers::end_task(const Ptr& of, bool has_exited) {
   return deleted.error();
 }
 
-void Containers::watch(const Ptr& of, uint64_t run, Duration waited) {
-  const Duration delay = kCallBackoff.after(waited);
-  const auto on_end = [this, of, run, delay](const Result<containerd::WaitResponse>& end) {
-    if (end || end.error().code == ErrorClass::kNotFound) {
-      const int32_t code = end ? static_cast<int32_t>(end->exit_status()) : kLostExitCode;
-      crew_.post([this, of, run, code] { ended(of, run, code); });
-    } else {
-      // containerd restarts; the container does not.
-      crew_.after(delay, [this, of, run, delay] { watch(of, run, delay); });
-    }
-  };
-  containerd_.wait(of->id(), "", on_end);
+void Containers::watch(const Ptr& of, uint64_t run) {
+  watch_exit(containerd_, crew_, of->id(), "",
+             [this, of, run](int32_t code) { ended(of, run, code); });
 }
 
 void Containers::ended(const Ptr& of, uint64_t run, int32_t exit_code) {
   const std::lock_guard turn(of->turn);
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     if (of->gone || of->run != run || !of->is_running()) return;
   }
   // The event for an OOM kill may arrive after the exit, or while no daemon runs.
@@ -256,12 +213,12 @@ void Containers::ended(const Ptr& of, uint64_t run, int32_t exit_code) {
   const Result<bool> oom = suspect ? has_oom_kills(of) : Result<bool>(false);
   const bool host_stopping = HostShutdown(places_.run_dir).is_under_way();
   (void)end_task(of, true);
-  hang_up_clients(of);
-  release_volumes(of);
+  streams_.hang_up_clients(of);
+  volumes_.release(of);
   std::optional<Duration> delay;
   bool restarting = false;
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     containers::ContainerStatus& status = *of->record.mutable_status();
     restarting = std::exchange(of->restarting, false);
     if (oom && *oom && !status.oom_killed()) emit_event(of->record, "oom");
@@ -283,9 +240,9 @@ void Containers::ended(const Ptr& of, uint64_t run, int32_t exit_code) {
                            : containers::ContainerStatus::EXITED);
     emit_exit_events(of->record);
     if (std::exchange(of->stop_event_due, false)) emit_event(of->record, "stop");
-    changed_.notify_all();
+    table_.notify();
   }
-  tell(of);
+  table_.tell(of);
   if (delay) restart_later(of, run, *delay);
   if (!restarting) remove_if_unwanted(of);
   (void)save(of);
@@ -304,7 +261,7 @@ void Containers::restart_later(const Ptr& of, uint64_t run, Duration delay) {
     };
     const bool host_stopping = HostShutdown(places_.run_dir).is_under_way();
     {
-      const std::lock_guard lock(mutex_);
+      const std::lock_guard lock(table_.mutex());
       if (!is_wanted()) return;
       // The record says "restarting", so the container starts after the boot.
       if (host_stopping) return restart_later(of, run, kWatchAgain);
@@ -312,32 +269,20 @@ void Containers::restart_later(const Ptr& of, uint64_t run, Duration delay) {
       of->record.mutable_status()->set_restarts(of->record.status().restarts() + 1);
     }
     if (begin(of)) return;  // else the record says why
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     if (is_wanted()) restart_later(of, run, std::min(delay * 2, kLongestRestartDelay));
   });
 }
 
-Status Containers::signal(const Ptr& of, const std::string& exec, uint32_t signal, bool all) {
-  containerd::KillRequest request;
-  request.set_container_id(of->id());
-  request.set_exec_id(exec);
-  request.set_signal(signal);
-  request.set_all(all);
-  SHOAL_TRY(containerd_.call(kKillTask, request));
-  if (exec.empty()) thaw_for_signal(of, signal);
+Status Containers::signal(const Ptr& of, uint32_t signal, bool all) {
+  SHOAL_TRY(signal_process(containerd_, of->id(), "", signal, all));
+  thaw_for_signal(of, signal);
   return ok_status();
-}
-
-bool Containers::wait_for_end(const Ptr& of, uint64_t run, Duration time) {
-  std::unique_lock lock(mutex_);
-  return changed_.wait_for(lock, time, [&] {
-    return stopping_.stop_requested() || of->gone || of->run != run || !of->is_running();
-  });
 }
 
 // Returns when the run has ended and ended() has done all that follows from it.
 Status Containers::wait_for_kill(const Ptr& of, uint64_t run) {
-  if (!wait_for_end(of, run, kKillTime)) {
+  if (!table_.wait_for_end(of, run, kKillTime)) {
     return deadline_exceeded("container " + of->id().substr(0, 12) +
                              " did not exit after SIGKILL: one of its processes may be blocked on "
                              "a disk or another device");
@@ -348,7 +293,7 @@ Status Containers::wait_for_kill(const Ptr& of, uint64_t run) {
 }
 
 Result<containers::StopResponse> Containers::stop(const containers::StopRequest& request) {
-  const Ptr of = SHOAL_TRY(find(request.container()));
+  const Ptr of = SHOAL_TRY(table_.find(request.container()));
   const std::string name = !request.signal().empty()           ? request.signal()
                            : !of->spec().stop_signal().empty() ? of->spec().stop_signal()
                                                                : "TERM";
@@ -359,7 +304,7 @@ Result<containers::StopResponse> Containers::stop(const containers::StopRequest&
     // After a start that is under way.
     const std::lock_guard turn(of->turn);
     SHOAL_TRY(settle(of));
-    std::unique_lock lock(mutex_);
+    std::unique_lock lock(table_.mutex());
     of->restart_event_due = request.restarting();
     if (!of->is_active()) return containers::StopResponse();
     of->stop_event_due = of->is_running() && !request.removing();
@@ -370,13 +315,13 @@ Result<containers::StopResponse> Containers::stop(const containers::StopRequest&
     waits = status.state() == containers::ContainerStatus::RESTARTING;
     if (waits) status.set_state(containers::ContainerStatus::EXITED);
     if (waits && !request.removing()) emit_event(of->record, "stop");
-    changed_.notify_all();
+    table_.notify();
     lock.unlock();
     // If this daemon is killed now, the next one must not apply the restart policy.
     if (of->spec().restart().condition() != containers::RestartPolicy::NO) (void)save(of);
   }
   if (waits) {
-    tell(of);
+    table_.tell(of);
     tell_waiters(of);
     return containers::StopResponse();
   }
@@ -384,11 +329,11 @@ Result<containers::StopResponse> Containers::stop(const containers::StopRequest&
                            : of->spec().has_stop_timeout() ? of->spec().stop_timeout()
                                                            : kStopSeconds;
   emit_kill(of, run, signal);
-  const Status sent = this->signal(of, "", signal, false);
+  const Status sent = this->signal(of, signal, false);
   if (!sent && sent.error().code != ErrorClass::kNotFound) return sent.error();
-  if (!wait_for_end(of, run, std::chrono::seconds(seconds))) {
+  if (!table_.wait_for_end(of, run, std::chrono::seconds(seconds))) {
     emit_kill(of, run, kKill);
-    (void)this->signal(of, "", kKill, true);
+    (void)this->signal(of, kKill, true);
   }
   SHOAL_TRY(wait_for_kill(of, run));
   return containers::StopResponse();
@@ -397,15 +342,15 @@ Result<containers::StopResponse> Containers::stop(const containers::StopRequest&
 Result<containers::KillResponse> Containers::kill(const containers::KillRequest& request) {
   const uint32_t signal =
       request.signal().empty() ? kKill : SHOAL_TRY(parse_signal(request.signal()));
-  const Ptr of = SHOAL_TRY(running(request.container()));
+  const Ptr of = SHOAL_TRY(table_.running(request.container()));
   uint64_t run = 0;
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     if (signal == kKill) of->record.mutable_status()->set_stopped(true);
     run = of->run;
   }
   emit_kill(of, run, signal);
-  SHOAL_TRY(this->signal(of, "", signal, false));
+  SHOAL_TRY(this->signal(of, signal, false));
   if (signal == kKill) SHOAL_TRY(wait_for_kill(of, run));
   return containers::KillResponse();
 }

@@ -86,7 +86,7 @@ Status Containers::delete_stopped_task(const std::string& id,
   Status result = ok_status();
   for (const containers::Volume& volume : volumes) {
     if (volume.options().empty()) continue;
-    const Status released = volumes_.release(volume.name(), id);
+    const Status released = volumes_.store().release(volume.name(), id);
     if (!released) result = released.error().wrap("volume " + volume.name());
   }
   return result;
@@ -100,7 +100,7 @@ std::vector<Error> Containers::shut_down() {
     errors = errors_of_listing(all.error(), containerd_.space());
     if (!errors.empty()) return errors;
   } else {
-    const std::vector<containers::Volume> volumes = volumes_.list();
+    const std::vector<containers::Volume> volumes = volumes_.store().list();
     for (const StoppedContainer& each : *all) {
       const Status deleted =
           each.error ? Status(*each.error) : delete_stopped_task(each.record.id(), volumes);
@@ -110,7 +110,7 @@ std::vector<Error> Containers::shut_down() {
   }
   // The kernel refuses to remove a cgroup that is in use.
   for (const fs::path& cgroup : parent_cgroups(containerd_.space())) rmdir(cgroup.c_str());
-  if (const Status unloaded = apparmor_.unload_default(); !unloaded) {
+  if (const Status unloaded = host_.apparmor().unload_default(); !unloaded) {
     errors.push_back(unloaded.error());
   }
   return errors;
@@ -133,7 +133,7 @@ std::vector<Error> Containers::stop_with_host(const std::function<bool()>& daemo
     errors.push_back(unsaved.error().wrap("cannot save the containers' exit codes"));
     return errors;
   }
-  const std::vector<containers::Volume> volumes = volumes_.list();
+  const std::vector<containers::Volume> volumes = volumes_.store().list();
   for (const containers::Container& record : *unsaved) {
     const auto code = exit_codes.find(record.id());
     if (code == exit_codes.end()) continue;

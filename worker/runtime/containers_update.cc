@@ -1,5 +1,4 @@
 // Changes the limits and the restart policy of a container; see containers.h.
-#include "base/types/error_reason.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/resource_update.h"
 #include "worker/runtime/containers.h"
@@ -8,13 +7,11 @@
 namespace shoal::worker {
 
 Result<containers::UpdateResponse> Containers::update(const containers::UpdateRequest& request) {
-  const Ptr of = SHOAL_TRY(find(request.container()));
+  const Ptr of = SHOAL_TRY(table_.find(request.container()));
   const std::lock_guard turn(of->turn);
   SHOAL_TRY(settle(of));
-  std::unique_lock lock(mutex_);
-  if (of->gone)
-    return not_found("No such container: " + request.container())
-        .because(ErrorReason::kNoSuchContainer, request.container());
+  std::unique_lock lock(table_.mutex());
+  if (of->gone) return no_such_container(request.container());
   containers::Container record = of->record;
   const bool runs = of->is_running();
   lock.unlock();
@@ -31,7 +28,7 @@ Result<containers::UpdateResponse> Containers::update(const containers::UpdateRe
     task.mutable_resources()->set_type_url(
         "types.containerd.io/opencontainers/runtime-spec/1/LinuxResources");
     task.mutable_resources()->set_value(SHOAL_TRY(oci_resource_update(
-        oci_spec_of(record, of->process, "", of).value(), request.resources())));
+        host_.oci_spec_of(record, of->process, "", of).value(), request.resources())));
     const auto updated = containerd_.call(kUpdateTask, task);
     if (!updated) return updated.error().wrap(context);
   }

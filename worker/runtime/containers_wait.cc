@@ -6,20 +6,6 @@
 
 namespace shoal::worker {
 
-// A client that started a container with auto_remove may ask only after its removal.
-std::optional<int32_t> Containers::departed_exit_code(const std::string& id) {
-  std::unique_lock lock(mutex_);
-  const auto departed = departed_.find(id);
-  if (departed == departed_.end()) return std::nullopt;
-  const int32_t code = departed->second.exit_code;
-  const Ptr leaving = departed->second.container.lock();
-  lock.unlock();
-  if (leaving != nullptr) {
-    const std::lock_guard turn(leaving->turn);  // its removal may be under way
-  }
-  return code;
-}
-
 void Containers::wait(const containers::WaitRequest& request, Done<containers::WaitResponse> done) {
   const Done<int32_t> answer = [done = std::move(done)](const Result<int32_t>& code) {
     if (!code) return done(code.error());
@@ -27,16 +13,16 @@ void Containers::wait(const containers::WaitRequest& request, Done<containers::W
     response.set_exit_code(*code);
     done(response);
   };
-  const auto found = find(request.container());
+  const auto found = table_.find(request.container());
   if (!found) {
-    const std::optional<int32_t> code = departed_exit_code(request.container());
+    const std::optional<int32_t> code = table_.departed_exit_code(request.container());
     return code ? answer(*code) : answer(found.error());
   }
   const Ptr& of = *found;
-  if (!request.exec().empty()) return wait_for_exec(of, request.exec(), answer);
+  if (!request.exec().empty()) return execs_.processes().wait(of, request.exec(), answer);
   const std::lock_guard turn(of->turn);
   const Status settled = settle(of);
-  std::unique_lock lock(mutex_);
+  std::unique_lock lock(table_.mutex());
   if (of->is_active()) return of->waiters.push_back(answer);
   const int32_t code = of->record.status().exit_code();
   lock.unlock();
@@ -46,9 +32,9 @@ void Containers::wait(const containers::WaitRequest& request, Done<containers::W
 
 Status Containers::wait_for(const streams::WaitForRequest& request, Done<int32_t> done,
                             std::function<bool()> is_abandoned) {
-  const auto found = find(request.container());
+  const auto found = table_.find(request.container());
   if (!found) {
-    const std::optional<int32_t> code = departed_exit_code(request.container());
+    const std::optional<int32_t> code = table_.departed_exit_code(request.container());
     if (!code) return found.error();
     done(*code);
     return ok_status();
@@ -56,7 +42,7 @@ Status Containers::wait_for(const streams::WaitForRequest& request, Done<int32_t
   const Ptr& of = *found;
   const std::lock_guard turn(of->turn);
   SHOAL_TRY(settle(of));
-  std::unique_lock lock(mutex_);
+  std::unique_lock lock(table_.mutex());
   const streams::WaitForRequest::Condition condition = request.condition();
   if (of->gone || (condition == streams::WaitForRequest::NOT_RUNNING && !of->is_active())) {
     const int32_t code = of->record.status().exit_code();
@@ -74,7 +60,7 @@ Status Containers::wait_for(const streams::WaitForRequest& request, Done<int32_t
 // answers those for the removal.
 void Containers::tell_watchers(const Ptr& of, const Status& removal) {
   std::vector<Watcher> due;
-  std::unique_lock lock(mutex_);
+  std::unique_lock lock(table_.mutex());
   const int32_t code = of->record.status().exit_code();
   for (Watcher& watcher : std::exchange(of->watchers, {})) {
     (watcher.until_removed && !of->gone && removal ? of->watchers : due)
@@ -91,7 +77,7 @@ void Containers::tell_waiters(const Ptr& of) {
   std::vector<Done<int32_t>> waiters;
   int32_t code = 0;
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     std::swap(waiters, of->waiters);
     code = of->record.status().exit_code();
   }

@@ -10,7 +10,7 @@
 namespace shoal::worker {
 
 // The event carries the container's labels, name and image in addition to `attributes`. It may be
-// emitted under Containers::mutex_:
+// emitted under ContainerTable::mutex():
 //
 //   emit_event(container.record, "rename", {{"oldName", "/" + old_name}});
 inline void emit_event(const containers::Container& container, std::string action,

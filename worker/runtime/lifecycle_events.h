@@ -1,7 +1,7 @@
 // Emits the events around the start and the exit of a container, in Docker's order.
 //
-// Thread rule: the caller holds Containers::mutex_, and the record already has its new state. So a
-// client that inspects the container after an event finds that state.
+// Thread rule: the caller holds ContainerTable::mutex(), and the record already has its new state.
+// So a client that inspects the container after an event finds that state.
 #pragma once
 
 #include "proto/containers.pb.h"

@@ -1,4 +1,4 @@
-// The error for what a paused container cannot do.
+// The errors for what a paused or restarting container cannot do.
 #pragma once
 
 #include <string>
@@ -14,6 +14,15 @@ inline Status require_unpaused(const containers::Container& container, std::stri
   if (!container.status().paused()) return ok_status();
   return conflict("Container " + container.spec().name() +
                   " is paused, unpause the container before " + std::string(action));
+}
+
+// Also refuses a container that waits for its restart.
+inline Status check_responsive(const containers::Container& container, std::string_view action) {
+  if (container.status().state() == containers::ContainerStatus::RESTARTING) {
+    return conflict("cannot " + std::string(action) + ": container " + container.spec().name() +
+                    " is restarting, wait until the container is running");
+  }
+  return require_unpaused(container, action);
 }
 
 }  // namespace shoal::worker

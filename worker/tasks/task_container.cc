@@ -131,7 +131,7 @@ Result<std::vector<GivenFile>> files_of_task(const AssignedTask& task, const Cat
   return out;
 }
 
-std::optional<std::pair<TaskId, TaskContainer>> task_of(const Containers::News& news) {
+std::optional<std::pair<TaskId, TaskContainer>> task_of(const ContainerNews& news) {
   const auto& labels = news.container.spec().labels();
   const auto label = labels.find(kTaskLabel);
   if (label == labels.end()) return std::nullopt;

@@ -36,6 +36,6 @@ Result<containers::ContainerSpec> container_of_task(const AssignedTask& task,
 Result<std::vector<GivenFile>> files_of_task(const AssignedTask& task, const Catalogue& catalogue);
 
 // None: it is no task's.
-std::optional<std::pair<TaskId, TaskContainer>> task_of(const Containers::News& news);
+std::optional<std::pair<TaskId, TaskContainer>> task_of(const ContainerNews& news);
 
 }  // namespace shoal::worker

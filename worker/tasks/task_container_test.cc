@@ -128,7 +128,7 @@ TEST_F(TaskContainerTest, HasDockersLabelsAndWordsOfItsOwn) {
   EXPECT_FALSE(made->auto_remove());
   EXPECT_EQ(made->restart().condition(), containers::RestartPolicy::NO);
 
-  Containers::News news{{}, false, 4};
+  ContainerNews news{{}, false, 4};
   *news.container.mutable_spec() = *made;
   news.container.mutable_status()->set_state(containers::ContainerStatus::EXITED);
   news.container.mutable_status()->set_exit_code(3);
@@ -159,7 +159,7 @@ TEST_F(TaskContainerTest, ItsNameIsNeverShortened) {
 }
 
 TEST_F(TaskContainerTest, SaysWhyItIsNotHealthyYet) {
-  Containers::News news{{}, false, 1};
+  ContainerNews news{{}, false, 1};
   containers::ContainerSpec& spec = *news.container.mutable_spec();
   (*spec.mutable_labels())[kTaskLabel] = task_.task.id.str();
   spec.mutable_health()->set_interval(1'500'000'000);

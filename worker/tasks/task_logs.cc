@@ -24,7 +24,7 @@ class TaskLogs::Errand {
     manager::LogPosition read;
     manager::LogPosition before;  // up to here it was told by an earlier errand
     uint32_t passed = 0;          // lines of before.time
-    std::unique_ptr<Containers::LogView> view;
+    std::unique_ptr<LogView> view;
     std::deque<LogReader::Line> lines;
     bool ended = false;
     bool is_dry = false;            // for now
@@ -57,7 +57,7 @@ Status TaskLogs::Errand::open() {
 Status TaskLogs::Errand::open(const ReadLogs::Task& task) {
   containers::InspectRequest inspect;
   inspect.set_container(task.container);
-  const auto found = SHOAL_TRY(containers_.inspect(inspect));
+  const auto found = SHOAL_TRY(containers_.reports().inspect(inspect));
   const auto& labels = found.container().spec().labels();
   const auto label = labels.find(kTaskLabel);
   if (label == labels.end() || label->second != task.id.str()) {
@@ -67,7 +67,7 @@ Status TaskLogs::Errand::open(const ReadLogs::Task& task) {
   request.set_container(task.container);
   if (asked_.tail && !task.read) request.set_tail(*asked_.tail);
   Source source;
-  source.view = SHOAL_TRY(containers_.logs(request));
+  source.view = SHOAL_TRY(containers_.logs().open(request));
   source.read = source.before = task.read.value_or(manager::LogPosition{task.id, {}, 0});
   sources_.push_back(std::move(source));
   return ok_status();

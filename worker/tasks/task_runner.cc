@@ -193,7 +193,7 @@ void TaskRunner::carry_out(const TaskStep& step) {
 
 void TaskRunner::look() {
   const auto listener = [this, alive = std::weak_ptr(alive_),
-                         &strand = strand_](const Containers::News& news) {
+                         &strand = strand_](const ContainerNews& news) {
     auto task = task_of(news);
     if (!task) return;
     strand.post([this, alive, task = std::move(*task)] {
@@ -203,11 +203,11 @@ void TaskRunner::look() {
     });
   };
   run(
-      ends_, [&containers = containers_, listener] { return containers.follow(listener); },
-      [this](const Result<std::vector<Containers::News>>& all) {
+      ends_, [&containers = containers_, listener] { return containers.table().follow(listener); },
+      [this](const Result<std::vector<ContainerNews>>& all) {
         if (!all) return core_.looked(all.error(), now());
         TaskCore::Found found;
-        for (const Containers::News& each : *all) {
+        for (const ContainerNews& each : *all) {
           if (auto task = task_of(each)) found.push_back(std::move(*task));
         }
         core_.looked(found, now());
@@ -245,7 +245,7 @@ void TaskRunner::start(const TaskStep& step) {
 void remove_tasks(Containers& containers) {
   containers::ListRequest all;
   all.set_all(true);
-  const auto list = containers.list(all);
+  const auto list = containers.reports().list(all);
   if (!list) return;  // without containerd there are none
   std::vector<std::future<void>> removals;
   for (const containers::Container& each : list->containers()) {

@@ -244,7 +244,7 @@ Result<std::vector<worker::Attachment>> find_attachments(const AgentContext& nod
 std::vector<containers::Container> list_containers(const AgentContext& node) {
   containers::ListRequest request;
   request.set_all(true);
-  Result<containers::ListResponse> listed = node.containers.list(request);
+  Result<containers::ListResponse> listed = node.containers.reports().list(request);
   if (!listed) return {};
   std::vector<containers::Container> out(
       std::make_move_iterator(listed->mutable_containers()->begin()),
@@ -324,7 +324,7 @@ Result<OpenedWorkload> open_handle(const AgentContext& node, const std::string& 
   if (!is_id(handle)) {
     containers::InspectRequest request;
     request.set_container(handle);
-    const containers::InspectResponse found = SHOAL_TRY(node.containers.inspect(request));
+    const containers::InspectResponse found = SHOAL_TRY(node.containers.reports().inspect(request));
     out.space = SHOAL_TRY(namespace_of(found.container()));
     out.subject.name = found.container().spec().name();
     out.is_container = true;

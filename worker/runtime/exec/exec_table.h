@@ -3,7 +3,7 @@
 // The table is bounded. Execs that have not started and execs that have ended each have a budget,
 // and the oldest are forgotten first. A running exec is never forgotten. Nothing is persisted.
 //
-// Thread rule: Containers::mutex_ guards it.
+// Thread rule: ContainerTable::mutex() guards it.
 #pragma once
 
 #include <cstdint>

@@ -37,7 +37,7 @@ class ContainerFiles {
     std::function<void(const char* action)> emit;
   };
 
-  // Containers::open_files() calls this with the turn held.
+  // FileAccess::open() calls this with the turn held.
   ContainerFiles(std::shared_ptr<Container> of, Context context);
   ~ContainerFiles();
   ContainerFiles(const ContainerFiles&) = delete;

@@ -25,6 +25,8 @@ bool grow_pipe(int pipe) {
   return bytes > 0 && bytes < kMaxPipeBytes && fcntl(pipe, F_SETPIPE_SZ, bytes * 2) > 0;
 }
 
+bool pipe_exists(const std::string& path) { return access(path.c_str(), F_OK) == 0; }
+
 void hang_up_pipe(const std::string& path) {
   const UniqueFd writer = open_named_pipe(path, O_RDWR);
   unlink(path.c_str());

@@ -20,6 +20,9 @@ inline constexpr char kStdinPipe[] = "stdin";
 inline constexpr char kAttachedDirectory[] = "attached";
 inline constexpr char kHookStdoutPipe[] = "pipe.out";
 inline constexpr char kHookStderrPipe[] = "pipe.err";
+// 0.1.0 connected an interactive container to these pipes directly, without shoal-log.
+inline constexpr char kDirectStdoutPipe[] = "stdout";
+inline constexpr char kDirectStderrPipe[] = "stderr";
 inline constexpr char kControlPipe[] = "../log-control";
 inline constexpr char kLoggerHookFlag[] = "--hook";
 
@@ -40,6 +43,7 @@ bool grow_pipe(int pipe);
 
 // Unlinks a pipe and ends the input of its readers, even if it never had a writer.
 void hang_up_pipe(const std::string& path);
+bool pipe_exists(const std::string& path);
 
 // shoald's end of the control pipe. It does nothing if no shoal-log listens.
 class LoggerControl {

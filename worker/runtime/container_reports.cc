@@ -1,9 +1,9 @@
-// Reports the processes and the resource usage of containers; see containers.h.
+#include "worker/runtime/container_reports.h"
+
 #include <sys/sysinfo.h>
 #include <unistd.h>
-
 #include <algorithm>
-
+#include <set>
 #include "base/runtime/files.h"
 #include "base/runtime/program.h"
 #include "model/spec/mount_rules.h"
@@ -12,7 +12,6 @@
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/process_table.h"
 #include "worker/runtime/containerd/usage_reader.h"
-#include "worker/runtime/containers.h"
 #include "worker/runtime/emit_event.h"
 
 namespace shoal::worker {
@@ -66,9 +65,39 @@ void read_host_cpu(containers::ContainerStats::Cpu& cpu) {
 
 }  // namespace
 
-Result<containers::TopResponse> Containers::top(const containers::TopRequest& request) {
+std::vector<ContainerPtr> ContainerReports::newest_first(bool all) const {
+  std::vector<ContainerPtr> chosen;
+  for (const auto& [id, of] : table_.all()) {
+    if (of->made && (all || of->is_active())) chosen.push_back(of);
+  }
+  std::ranges::sort(chosen, std::greater(), [](const ContainerPtr& of) { return of->record.created_at(); });
+  return chosen;
+}
+
+Result<containers::ListResponse> ContainerReports::list(const containers::ListRequest& request) {
+  SHOAL_TRY(table_.ready());
+  containers::ListResponse response;
+  const std::lock_guard lock(table_.mutex());
+for (const ContainerPtr& of : newest_first(request.all())) *response.add_containers() = of->record;
+  return response;
+}
+
+Result<containers::InspectResponse> ContainerReports::inspect(const containers::InspectRequest& request) {
+  const ContainerPtr of = SHOAL_TRY(table_.find(request.container()));
+  containers::InspectResponse response;
+  const std::lock_guard lock(table_.mutex());
+  response.set_names_directory(table_.directory_of(of) + "/names");
+  response.set_apparmor_profile(of->process.apparmor_profile);
+  *response.mutable_container() = of->record;
+  response.mutable_container()->mutable_status()->mutable_health_log()->Assign(
+      of->health_log.begin(), of->health_log.end());
+  for (std::string& id : execs_.unfinished(of->id())) response.add_exec_ids(std::move(id));
+  return response;
+}
+
+Result<containers::TopResponse> ContainerReports::top(const containers::TopRequest& request) {
   const std::vector<std::string> arguments = SHOAL_TRY(ps_arguments(request.ps_args()));
-  const Ptr of = SHOAL_TRY(running(request.container()));
+  const ContainerPtr of = SHOAL_TRY(table_.running(request.container()));
   containerd::TaskRequest task;
   task.set_container_id(of->id());
   const auto listed = containerd_.call(kListPids, task);
@@ -78,33 +107,29 @@ Result<containers::TopResponse> Containers::top(const containers::TopRequest& re
   if (!listed) return listed.error();
   std::set<uint32_t> pids;
   for (const auto& process : listed->processes()) pids.insert(process.pid());
-  const std::string output = SHOAL_TRY(run_ps(arguments, pids, stopping_.get_token()));
+  const std::string output = SHOAL_TRY(run_ps(arguments, pids, stopping_));
   containers::TopResponse table = SHOAL_TRY(parse_ps_output(output, pids));
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(table_.mutex());
   emit_event(of->record, "top");
   return table;
 }
 
-Result<containers::StatsResponse> Containers::stats(const containers::StatsRequest& request) {
-  SHOAL_TRY(ready());
-  std::vector<Ptr> chosen;
+Result<containers::StatsResponse> ContainerReports::stats(const containers::StatsRequest& request) {
+  SHOAL_TRY(table_.ready());
+  std::vector<ContainerPtr> chosen;
   for (const std::string& reference : request.containers()) {
-    chosen.push_back(SHOAL_TRY(find(reference)));
+    chosen.push_back(SHOAL_TRY(table_.find(reference)));
   }
   if (chosen.empty()) {
-    const std::lock_guard lock(mutex_);
-    for (const auto& [id, of] : containers_) {
-      if (of->made && (request.all() || of->is_active())) chosen.push_back(of);
-    }
-    std::ranges::sort(chosen, std::greater(),
-                      [](const Ptr& of) { return of->record.created_at(); });
+    const std::lock_guard lock(table_.mutex());
+chosen = newest_first(request.all());
   }
   const UsageHost host = usage_host();
   const bool unified = has_unified_cgroups();
   containers::StatsResponse response;
-  for (const Ptr& of : chosen) {
+  for (const ContainerPtr& of : chosen) {
     containers::ContainerStats& out = *response.add_containers();
-    std::unique_lock lock(mutex_);
+    std::unique_lock lock(table_.mutex());
     out.set_id(of->id());
     out.set_name(of->spec().name());
     if (!of->is_running()) continue;

@@ -1,35 +1,18 @@
-// Volumes of containers; see containers.h.
-#include <fcntl.h>
-#include <unistd.h>
+#include "worker/runtime/volumes/container_volumes.h"
 
 #include <algorithm>
-#include <array>
-#include <atomic>
-#include <filesystem>
-
-#include "base/codec/text.h"
-#include "base/runtime/files.h"
+#include <set>
 #include "base/runtime/log.h"
-#include "base/runtime/system_ports.h"
 #include "model/quote.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/host_files.h"
-#include "worker/runtime/containers.h"
 #include "worker/runtime/volumes/volume_size.h"
 
 namespace shoal::worker {
 namespace {
 
 constexpr char kVolume[] = "volume";
-
-// Returns 64 hexadecimal digits, as Docker does.
-std::string new_volume_name() {
-  SystemRng rng;
-  std::array<uint8_t, 32> bytes{};
-  for (uint8_t& byte : bytes) byte = static_cast<uint8_t>(rng.next());
-  return to_hex(bytes);
-}
 
 void warn_of_volume(const Status& status, const std::string& name, const std::string& container) {
   if (status || status.error().code == ErrorClass::kNotFound) return;
@@ -40,7 +23,7 @@ void warn_of_volume(const Status& status, const std::string& name, const std::st
 }  // namespace
 
 // As in Docker, the container's own mounts take precedence, and then those of later containers.
-Status Containers::inherit_volumes(containers::ContainerSpec& spec) {
+Status ContainerVolumes::inherit_volumes(containers::ContainerSpec& spec) {
   for (int i = spec.volumes_from_size() - 1; i >= 0; --i) {
     const std::string& text = spec.volumes_from(i);
     const size_t colon = text.find(':');
@@ -49,31 +32,31 @@ Status Containers::inherit_volumes(containers::ContainerSpec& spec) {
       return invalid_argument("invalid volumes-from " + quote_input(text) +
                               ": expected CONTAINER, CONTAINER:ro or CONTAINER:rw");
     }
-    const Result<Ptr> source = find(text.substr(0, colon));
+    const Result<ContainerPtr> source = table_.find(text.substr(0, colon));
     // Clients take kNotFound from a create for a missing image, and pull it.
     if (!source && source.error().code == ErrorClass::kNotFound) {
       return invalid_argument("invalid volumes-from: " + source.error().message);
     }
     if (!source) return source.error();
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     inherit_mounts((*source)->spec(), mode == "ro", spec);
   }
   return ok_status();
 }
 
 // Adds a mount for each VOLUME of the image, and names the anonymous volumes.
-Status Containers::name_volumes(const ImageConfig& image, containers::ContainerSpec& spec) const {
+Status ContainerVolumes::name_volumes(const ImageConfig& image, containers::ContainerSpec& spec) const {
   SHOAL_TRY(add_image_volumes(image, spec));
   for (containers::Mount& mount : *spec.mutable_mounts()) {
     mount.set_anonymous(mount.type() == kVolume && mount.source().empty());
-    if (mount.anonymous()) mount.set_source(new_volume_name());
+    if (mount.anonymous()) mount.set_source(new_id());
     mount.set_volume_path(mount.type() == kVolume ? volumes_.path_of(mount.source()) : "");
   }
   return ok_status();
 }
 
 // An anonymous volume is disposable until its container has been created.
-Status Containers::make_volumes(const containers::ContainerSpec& spec,
+Status ContainerVolumes::make_volumes(const containers::ContainerSpec& spec,
                                 const std::vector<containerd::Mount>& rootfs) {
   for (const containers::Mount& mount : spec.mounts()) {
     if (mount.type() != kVolume) continue;
@@ -86,28 +69,26 @@ Status Containers::make_volumes(const containers::ContainerSpec& spec,
       SHOAL_TRY(volumes_.make(mount.source(), labels, options, mount.anonymous()));
     }
     if (mount.no_copy() || mount.inherited()) continue;
-    SHOAL_TRY(volumes_.fill(mount.source(), rootfs, mount.target(), stopping_.get_token()));
+    SHOAL_TRY(volumes_.fill(mount.source(), rootfs, mount.target(), stopping_));
   }
   return ok_status();
 }
 
-Status Containers::acquire_volumes(const Ptr& of) {
+Status ContainerVolumes::acquire(const ContainerPtr& of) {
   for (const containers::Mount& mount : of->spec().mounts()) {
     if (mount.type() == kVolume) SHOAL_TRY(volumes_.acquire(mount.source(), of->id()));
   }
   return ok_status();
 }
 
-// With the turn held, when the container has no process.
-void Containers::release_volumes(const Ptr& of) {
+void ContainerVolumes::release(const ContainerPtr& of) {
   for (const containers::Mount& mount : of->spec().mounts()) {
     if (mount.type() != kVolume) continue;
     warn_of_volume(volumes_.release(mount.source(), of->id()), mount.source(), of->id());
   }
 }
 
-// With the turn held. Persists whether the anonymous volumes go when the container is removed.
-void Containers::set_volumes_disposable(const Ptr& of, bool disposable) {
+void ContainerVolumes::set_disposable(const ContainerPtr& of, bool disposable) {
   for (const containers::Mount& mount : of->spec().mounts()) {
     if (!mount.anonymous()) continue;
     const std::lock_guard lock(volumes_turn_);
@@ -116,15 +97,13 @@ void Containers::set_volumes_disposable(const Ptr& of, bool disposable) {
   }
 }
 
-// With the turn held, after containerd has deleted the container. A volume that another container
-// names is kept.
-void Containers::dispose_of_volumes(const Ptr& of) {
-  release_volumes(of);
+void ContainerVolumes::dispose(const ContainerPtr& of) {
+  release(of);
   for (const containers::Mount& mount : of->spec().mounts()) {
     if (!mount.anonymous()) continue;
     const std::string& name = mount.source();
     const std::lock_guard lock(volumes_turn_);
-    // recover_volumes() may clear the marker while the adoption removes an exited container.
+    // recover() may clear the marker while the adoption removes an exited container.
     if (!of->spec().auto_remove() && !volumes_.is_disposable(name)) continue;
     const bool shared =
         std::ranges::any_of(users_of(name), [&](const std::string& id) { return id != of->id(); });
@@ -133,10 +112,23 @@ void Containers::dispose_of_volumes(const Ptr& of) {
   }
 }
 
-Status Containers::abandon_task(const std::string& id, bool keep_container) {
-  const Ptr of = SHOAL_TRY(find(id));
-  std::unique_lock turn(of->turn);
-  if (!of->is_task()) return ok_status();
+void ContainerVolumes::recover() {
+  std::set<std::string> referenced;
+  std::set<std::string> active;
+  const std::lock_guard turn(volumes_turn_);
+  {
+    const std::lock_guard lock(table_.mutex());
+    for (const auto& [id, of] : table_.all()) {
+      if (of->is_active() || !of->settled) active.insert(id);
+      for (const containers::Mount& mount : of->spec().mounts()) {
+        if (mount.type() == kVolume) referenced.insert(mount.source());
+      }
+    }
+  }
+  volumes_.recover(referenced, active);
+}
+
+void ContainerVolumes::keep_anonymous(const ContainerPtr& of) {
   for (const containers::Mount& mount : of->spec().mounts()) {
     if (!mount.anonymous()) continue;
     const std::lock_guard lock(volumes_turn_);
@@ -147,51 +139,19 @@ Status Containers::abandon_task(const std::string& id, bool keep_container) {
               mount.source(), of->spec().name(), mount.target(),
               kept ? "" : " error=" + kept.error().message);
   }
-  if (!keep_container) {
-    turn.unlock();
-    containers::RemoveRequest request;
-    request.set_container(id);
-    request.set_force(true);
-    SHOAL_TRY(remove(request));
-    return ok_status();
-  }
-  {
-    const std::lock_guard lock(mutex_);
-    auto& labels = *of->record.mutable_spec()->mutable_labels();
-    for (auto label = labels.begin(); label != labels.end();) {
-      label = label->first.starts_with(kTaskLabels) ? labels.erase(label) : std::next(label);
-    }
-  }
-  log::warn("containers",
-            "stopped a task that the managers do not know, and kept its container; remove it if "
-            "you do not need its files id={} name={}",
-            id, of->spec().name());
-  return save(of);
 }
 
-// Runs at the end of the adoption, before any call creates or starts a container.
-void Containers::recover_volumes() {
-  std::set<std::string> referenced;
-  std::set<std::string> active;
-  const std::lock_guard turn(volumes_turn_);
-  {
-    const std::lock_guard lock(mutex_);
-    for (const auto& [id, of] : containers_) {
-      if (of->is_active() || !of->settled) active.insert(id);
-      for (const containers::Mount& mount : of->spec().mounts()) {
-        if (mount.type() == kVolume) referenced.insert(mount.source());
-      }
-    }
-  }
-  volumes_.recover(referenced, active);
+void ContainerVolumes::note_unreadable(const std::string& id, const std::string& oci_spec) {
+  const std::lock_guard lock(table_.mutex());
+  unreadable_[id] = oci_spec;
 }
 
-Result<containers::CreateVolumeResponse> Containers::create_volume(
+Result<containers::CreateVolumeResponse> ContainerVolumes::create(
     const containers::CreateVolumeRequest& request) {
   std::string name = request.name().empty() ? "v" + std::to_string(wall_now()) : request.name();
   std::map<std::string, std::string> labels(request.labels().begin(), request.labels().end());
   if (request.anonymous()) {
-    name = new_volume_name();
+    name = new_id();
     labels[Volumes::kAnonymousLabel] = "";
   }
   SHOAL_TRY(check_volume_name(name));
@@ -202,10 +162,10 @@ Result<containers::CreateVolumeResponse> Containers::create_volume(
   return response;
 }
 
-std::vector<std::string> Containers::users_of(const std::string& volume) {
+std::vector<std::string> ContainerVolumes::users_of(const std::string& volume) {
   std::vector<std::string> out;
-  const std::lock_guard lock(mutex_);
-  for (const auto& [id, of] : containers_) {
+  const std::lock_guard lock(table_.mutex());
+  for (const auto& [id, of] : table_.all()) {
     const auto& mounts = of->spec().mounts();
     const bool uses = std::any_of(mounts.begin(), mounts.end(), [&](const auto& mount) {
       return mount.type() == kVolume && mount.source() == volume;
@@ -218,9 +178,9 @@ std::vector<std::string> Containers::users_of(const std::string& volume) {
   return out;
 }
 
-Result<containers::ListVolumesResponse> Containers::list_volumes(
+Result<containers::ListVolumesResponse> ContainerVolumes::list(
     const containers::ListVolumesRequest& request) {
-  SHOAL_TRY(ready());
+  SHOAL_TRY(table_.ready());
   std::vector<containers::Volume> volumes;
   {
     const std::lock_guard lock(volumes_turn_);
@@ -239,14 +199,14 @@ Result<containers::ListVolumesResponse> Containers::list_volumes(
 }
 
 // Who makes a container names its volumes first, and makes them then: none is lost on its way.
-Result<containers::RemoveVolumeResponse> Containers::remove_volume(
+Result<containers::RemoveVolumeResponse> ContainerVolumes::remove(
     const containers::RemoveVolumeRequest& request) {
-  SHOAL_TRY(ready());
+  SHOAL_TRY(table_.ready());
   containers::RemoveVolumeResponse response;
   // This may take long, so it comes before the lock. The files on a device are not deleted.
   if (const auto volume = volumes_.find(request.name());
       volume && request.measure() && volume->options().empty()) {
-    const Result<uint64_t> bytes = directory_bytes(volume->path(), stopping_.get_token());
+    const Result<uint64_t> bytes = directory_bytes(volume->path(), stopping_);
     if (bytes) response.set_freed_bytes(*bytes);
   }
   const std::lock_guard lock(volumes_turn_);
@@ -255,7 +215,7 @@ Result<containers::RemoveVolumeResponse> Containers::remove_volume(
   const std::vector<std::string> users = users_of(request.name());
   if (!users.empty()) {
     return conflict("remove " + request.name() + ": volume is in use by container " +
-                    users.front().substr(0, 12) +
+                    users.front().substr(0, kShortContainerId) +
                     (users.size() > 1 ? " and " + std::to_string(users.size() - 1) + " more" : "") +
                     ": remove the container first with `shoal rm`");
   }

@@ -1,14 +1,13 @@
-// What a container needs from its host: an init, devices, another PID namespace, an AppArmor
-// profile and mount propagation. See containers.h; containers_volumes.cc has the volumes.
+#include "worker/runtime/containerd/container_host.h"
+
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/utsname.h>
 #include <unistd.h>
-
 #include <algorithm>
-
+#include <filesystem>
 #include "model/spec/security_options.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/container_spec.h"
@@ -17,9 +16,9 @@
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/seccomp_file.h"
 #include "worker/runtime/containerd/systemd_slice.h"
-#include "worker/runtime/containers.h"
 #include "worker/runtime/files/file_placeholder.h"
 #include "worker/runtime/files/mount_namespace.h"
+#include "worker/runtime/logs/logger_command.h"
 
 namespace shoal::worker {
 namespace {
@@ -73,22 +72,20 @@ std::string pid_peer_of(const containers::ContainerSpec& spec) {
 
 }  // namespace
 
-// The result is the spec that is reserved, so no prune can remove the new anonymous volumes.
-Result<containers::ContainerSpec> Containers::complete_spec(containers::ContainerSpec spec,
+Result<containers::ContainerSpec> ContainerHost::complete_spec(containers::ContainerSpec spec,
                                                             const ImageConfig& image) {
   SHOAL_TRY(check_platform(spec, image));
-  SHOAL_TRY(inherit_volumes(spec));
-  SHOAL_TRY(name_volumes(image, spec));
+  SHOAL_TRY(volumes_.inherit_volumes(spec));
+  SHOAL_TRY(volumes_.name_volumes(image, spec));
   if (const std::string peer = pid_peer_of(spec); !peer.empty()) {
-    const Ptr other = SHOAL_TRY(find(peer));
-    const std::lock_guard lock(mutex_);
+    const ContainerPtr other = SHOAL_TRY(table_.find(peer));
+    const std::lock_guard lock(table_.mutex());
     spec.set_pid_mode(std::string(kPidOfContainer) + other->id());
   }
   return spec;
 }
 
-// Checks that this host can run a new container, and creates the container's volumes.
-Status Containers::prepare_host(const containers::ContainerSpec& spec,
+Status ContainerHost::prepare_host(const containers::ContainerSpec& spec,
                                 const std::vector<containerd::Mount>& rootfs, OciProcess& process) {
   SHOAL_TRY(SystemdSlice::parse(spec.cgroup_parent()));
   if (spec.init() && find_init() == nullptr) {
@@ -99,7 +96,7 @@ Status Containers::prepare_host(const containers::ContainerSpec& spec,
     SHOAL_TRY(convert_seccomp_profile(security.seccomp, process.capabilities, running_kernel()));
   }
   process.apparmor_profile =
-      SHOAL_TRY(apparmor_.profile_for(security.apparmor, spec.privileged(), stopping_.get_token()));
+      SHOAL_TRY(apparmor_.profile_for(security.apparmor, spec.privileged(), stopping_));
   for (const containers::Mount& mount : spec.mounts()) {
     if (mount.bind_recursive() == "readonly" && !has_recursive_read_only()) {
       return unimplemented("bind-recursive=readonly needs Linux 5.12 or later: remove the option");
@@ -111,35 +108,45 @@ Status Containers::prepare_host(const containers::ContainerSpec& spec,
     SHOAL_TRY(in_mount_namespace_of(
         places_.socket, [&] { return check_propagation_source(source, mount.propagation()); }));
   }
-  return make_volumes(spec, rootfs);
+  return volumes_.make_volumes(spec, rootfs);
 }
 
-// With the turn held, before each start. After a failed start, the caller releases the volumes.
-Status Containers::prepare_start(const Ptr& of) {
+Status ContainerHost::prepare_start(const ContainerPtr& of) {
   const containers::ContainerSpec& spec = of->spec();
   SHOAL_TRY(requested_devices(spec));
   if (!spec.files().empty()) SHOAL_TRY(make_file_placeholder(places_.directory));
   const std::string peer = pid_peer_of(spec);
   if (!peer.empty()) {
-    const Result<Ptr> other = running(peer);
+    const Result<ContainerPtr> other = table_.running(peer);
     if (!other) return other.error().wrap("cannot join the PID namespace of another container");
   }
   const SecurityOptions security = SHOAL_TRY(parse_security_options(spec));
   const std::string profile =
-      SHOAL_TRY(apparmor_.profile_for(security.apparmor, spec.privileged(), stopping_.get_token()));
+      SHOAL_TRY(apparmor_.profile_for(security.apparmor, spec.privileged(), stopping_));
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     // Without the cached root file system, the start writes the OCI spec again.
     if (!peer.empty() || !spec.devices().empty() || profile != of->process.apparmor_profile) {
       of->rootfs.clear();
     }
     of->process.apparmor_profile = profile;
   }
-  return acquire_volumes(of);
+  return volumes_.acquire(of);
+}
+
+
+Status ContainerHost::prepare_bind(const containers::Mount& mount) const {
+  if (mount.type() != "bind" || is_docker_socket(mount.source(), places_.docker_socket)) return ok_status();
+  std::error_code error;
+  if (mount.make_source() && std::filesystem::create_directories(mount.source(), error)) {
+    chmod(mount.source().c_str(), 0755);  // whoever the container is
+  }
+  if (std::filesystem::exists(mount.source(), error)) return ok_status();
+  return invalid_argument("invalid mount config for type \"bind\": bind source path does not exist: " + mount.source());
 }
 
 // Before version 1.1.8, runc gives a tmpfs the mode of the directory that it covers.
-void Containers::restore_tmpfs_modes(const Ptr& of, uint32_t pid) const {
+void ContainerHost::restore_tmpfs_modes(const ContainerPtr& of, uint32_t pid) {
   for (const containers::Mount& mount : of->spec().mounts()) {
     const bool no_access = std::ranges::count(mount.tmpfs_options(), "mode=0") != 0;
     if (mount.type() != "tmpfs" || (mount.tmpfs_mode() == 0 && !no_access)) continue;
@@ -153,8 +160,8 @@ void Containers::restore_tmpfs_modes(const Ptr& of, uint32_t pid) const {
   }
 }
 
-// With mutex_ free.
-void Containers::use_host(const containers::ContainerSpec& spec, OciContainer& container) const {
+OciContainer ContainerHost::oci_container_of(const containers::ContainerSpec& spec, const OciProcess& process, const ContainerPtr& names_of) const {
+  OciContainer container = container_of(spec, process, table_.directory_of(names_of) + "/names", has_all_groups());
   for (OciMount& mount : container.mounts) {
     if (!has_recursive_read_only()) std::erase(mount.options, "rro");
     if (mount.type == "bind" && is_docker_socket(mount.source, places_.docker_socket)) {
@@ -166,18 +173,40 @@ void Containers::use_host(const containers::ContainerSpec& spec, OciContainer& c
     }
     if (mount.type != "volume") continue;
     mount.type = "bind";
-    mount.source = volumes_.path_of(mount.source);
+    mount.source = volumes_.store().path_of(mount.source);
   }
   add_init(spec, container);
   add_devices(spec, container);
   container.kernel = running_kernel();
   if (const std::string peer = pid_peer_of(spec); !peer.empty()) {
-    const std::lock_guard lock(mutex_);
-    const auto other = containers_.find(peer);
+    const std::lock_guard lock(table_.mutex());
+    const ContainerPtr other = table_.get(peer);
     // No process has the PID 0, so the start fails if the other container has just stopped.
-    const uint32_t pid = other == containers_.end() ? 0 : other->second->record.status().pid();
+    const uint32_t pid = other == nullptr ? 0 : other->record.status().pid();
     container.pid_namespace = "/proc/" + std::to_string(pid) + "/ns/pid";
   }
+  return container;
+}
+
+google::protobuf::Any ContainerHost::oci_spec_of(const containers::Container& record,
+                                              const OciProcess& process, const std::string& netns,
+                                              const ContainerPtr& names_of) const {
+  OciContainer container =
+oci_container_of(record.spec(), process, names_of);
+  container.netns = netns;
+  container.create_hook = logger_hook(places_, record);
+  container.cgroup_path = cgroup_path_of(record, space_);
+  if (const auto scope = systemd_scope_of(record.spec(), record.id(), runs_systemd())) {
+    container.cgroup_path = *scope;
+    // systemd stops units in the reverse order, so Shoal's stop signal comes before its SIGTERM.
+    container.annotations["org.systemd.property.Before"] = "['shoal-containers.service']";
+  }
+  container.cgroup_namespace = has_cgroup_namespace(record.spec(), has_unified_cgroups());
+  container.counts_swap = counts_swap();
+  google::protobuf::Any out;
+  out.set_type_url(kOciSpecType);
+  out.set_value(render_oci_spec(container));
+  return out;
 }
 
 }  // namespace shoal::worker

@@ -1,17 +1,11 @@
-// Docker's legacy links, which exist only on the default bridge; see containers.h.
-//
-// The linked container must exist when the link is created, and must run when the linking container
-// starts. Each start computes the variables of link_variables.h again, because the address may have
-// changed. A link may also name an endpoint of `shoal attach`, which has no variables. The resolver
-// of the sandbox answers for the alias on every network.
+#include "worker/runtime/container_links.h"
+
 #include <algorithm>
 #include <set>
 #include <string_view>
-
 #include "model/container/name_rules.h"
 #include "model/quote.h"
 #include "worker/runtime/container.h"
-#include "worker/runtime/containers.h"
 #include "worker/runtime/link_variables.h"
 
 namespace shoal::worker {
@@ -56,22 +50,21 @@ std::vector<std::string> ports_for_links(const containers::Container& record) {
 
 }  // namespace
 
-// Refuses links to unknown containers, and replaces ids with names, which the resolver knows.
-Status Containers::resolve_links(containers::ContainerSpec& spec) {
+Status ContainerLinks::resolve(containers::ContainerSpec& spec) {
   for (containers::Attachment& attachment : *spec.mutable_networks()) {
     if (attachment.spec().names().links().empty()) continue;
-    if (!is_same_network(attachment.network(), kLinkNetwork)) continue;
+    if (!networks_.is_same_network(attachment.network(), kLinkNetwork)) continue;
     for (std::string& text : *attachment.mutable_spec()->mutable_names()->mutable_links()) {
       const std::string target = text.substr(0, text.find(':'));
       const std::string alias = text.substr(text.find(':') + 1);
-      if (find_endpoint(kLinkNetwork, target)) continue;
-      const auto linked = find(target);
+      if (networks_.find_endpoint(kLinkNetwork, target)) continue;
+      const auto linked = table_.find(target);
       if (!linked && linked.error().code != ErrorClass::kNotFound) return linked.error();
       if (!linked) {
         return not_found("could not get container for link " + quote_input(text) +
                          ": No such container: " + quote_input(target) + ": create it first");
       }
-      const std::lock_guard lock(mutex_);
+      const std::lock_guard lock(table_.mutex());
       const std::string& name = (*linked)->spec().name();
       if (name != target) {
         std::string resolved = name;
@@ -85,12 +78,12 @@ Status Containers::resolve_links(containers::ContainerSpec& spec) {
 }
 
 // `bridge` is the id of the default bridge.
-Result<std::vector<std::string>> Containers::link_variables_of(const Ptr& of,
+Result<std::vector<std::string>> ContainerLinks::link_variables_of(const ContainerPtr& of,
                                                                const std::string& link,
                                                                const std::string& bridge) {
   const LinkSpec parsed = SHOAL_TRY(parse_link(link));
-  const auto found = find(parsed.endpoint);
-  const std::lock_guard lock(mutex_);
+  const auto found = table_.find(parsed.endpoint);
+  const std::lock_guard lock(table_.mutex());
   // As in Docker, the link ends when the linked container is removed.
   if (!found || (*found)->spec().name() != parsed.endpoint) return std::vector<std::string>();
   const Container& other = **found;
@@ -110,22 +103,22 @@ Result<std::vector<std::string>> Containers::link_variables_of(const Ptr& of,
                   parsed.endpoint + "`");
 }
 
-// With the turn held, before a start. The container's own variables take precedence.
-Status Containers::update_link_variables(const Ptr& of) {
+// The container's own variables take precedence.
+Result<bool> ContainerLinks::update_variables(const ContainerPtr& of) {
   std::vector<std::string> linked;
   for (const containers::Attachment& attachment : of->spec().networks()) {
     if (attachment.spec().names().links().empty()) continue;
-    if (!is_same_network(attachment.network(), kLinkNetwork)) continue;
-    const FoundNetwork bridge = SHOAL_TRY(find_network(kLinkNetwork));
+    if (!networks_.is_same_network(attachment.network(), kLinkNetwork)) continue;
+    const FoundNetwork bridge = SHOAL_TRY(networks_.find_network(kLinkNetwork));
     for (const std::string& link : attachment.spec().names().links()) {
       const auto variables = SHOAL_TRY(link_variables_of(of, link, bridge.id));
       linked.insert(linked.end(), variables.begin(), variables.end());
     }
   }
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard lock(table_.mutex());
     auto& stored = *of->record.mutable_status()->mutable_link_variables();
-    if (linked.empty() && stored.empty()) return ok_status();
+    if (linked.empty() && stored.empty()) return false;
     std::vector<std::string> env = env_without_links(*of);
     std::set<std::string> present;
     for (const std::string& variable : env) present.insert(name_of_variable(variable));
@@ -140,7 +133,7 @@ Status Containers::update_link_variables(const Ptr& of) {
     of->process.env = std::move(env);
     of->rootfs.clear();  // so that use_space() updates the spec, even for the first start
   }
-  return save(of);
+  return true;
 }
 
 }  // namespace shoal::worker

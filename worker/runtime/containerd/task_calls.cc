@@ -1,0 +1,67 @@
+#include "worker/runtime/containerd/task_calls.h"
+
+#include <utility>
+
+#include "worker/runtime/images/image_writer.h"
+
+namespace shoal::worker {
+
+void retry_later(Crew& crew, Duration waited, std::function<void(Duration)> job) {
+  const Duration delay = kCallBackoff.after(waited);
+  crew.after(delay, [job = std::move(job), delay] { job(delay); });
+}
+
+void watch_exit(Containerd& client, Crew& crew, const std::string& id, const std::string& exec,
+                const std::function<void(int32_t)>& exited, Duration waited) {
+  client.wait(id, exec, [=, &client, &crew](const Result<containerd::WaitResponse>& ended) {
+    // Other errors say nothing about the process. It is not found once its container has ended.
+    if (!ended && ended.error().code != ErrorClass::kNotFound) {
+      return retry_later(crew, waited, [=, &client, &crew](Duration delay) {
+        watch_exit(client, crew, id, exec, exited, delay);
+      });
+    }
+    const int32_t code = ended ? static_cast<int32_t>(ended->exit_status()) : kLostExitCode;
+    crew.post([exited, code] { exited(code); });
+  });
+}
+
+Status signal_process(Containerd& client, const std::string& id, const std::string& exec,
+                      uint32_t signal, bool all) {
+  containerd::KillRequest request;
+  request.set_container_id(id);
+  request.set_exec_id(exec);
+  request.set_signal(signal);
+  request.set_all(all);
+  SHOAL_TRY(client.call(kKillTask, request));
+  return ok_status();
+}
+
+Status resize_terminal(Containerd& client, const std::string& id, const std::string& exec,
+                       uint32_t height, uint32_t width) {
+  containerd::ResizePtyRequest resize;
+  resize.set_container_id(id);
+  resize.set_exec_id(exec);
+  resize.set_width(width);
+  resize.set_height(height);
+  SHOAL_TRY(client.call(kResizePty, resize));
+  return ok_status();
+}
+
+Status close_shim_input(Containerd& client, const std::string& id, const std::string& exec) {
+  containerd::CloseIoRequest close;
+  close.set_container_id(id);
+  close.set_exec_id(exec);
+  close.set_stdin(true);
+  SHOAL_TRY(client.call(kCloseIo, close));
+  return ok_status();
+}
+
+Result<std::vector<containerd::Mount>> snapshot_mounts(Containerd& client, const std::string& id) {
+  containerd::MountsRequest request;
+  request.set_snapshotter(kSnapshotter);
+  request.set_key(id);
+  const auto snapshot = SHOAL_TRY(client.call(kSnapshotMounts, request));
+  return std::vector<containerd::Mount>(snapshot.mounts().begin(), snapshot.mounts().end());
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,103 @@
+#include "worker/runtime/logs/container_logs.h"
+
+#include <filesystem>
+#include <optional>
+#include <utility>
+
+#include "model/container/log_tag.h"
+#include "worker/runtime/container.h"
+#include "worker/runtime/logs/log_pipes.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr std::chrono::seconds kReaderTime{10};
+
+}  // namespace
+
+LogView::LogView(ContainerLogs& logs, ContainerTable& table, ContainerPtr of, LogReader reader)
+    : logs_(logs), table_(table), of_(std::move(of)), reader_(std::move(reader)) {
+  const std::lock_guard lock(table_.mutex());
+  ++of_->readers;
+  of_->awaited = false;
+}
+
+LogView::~LogView() {
+  {
+    const std::lock_guard lock(table_.mutex());
+    if (--of_->readers > 0 || !of_->gone) return;
+  }
+  logs_.remove_unread_log_later(of_);
+}
+
+bool LogView::is_running() const {
+  const std::lock_guard lock(table_.mutex());
+  return of_->is_active();
+}
+
+bool LogView::may_run() const {
+  const std::lock_guard lock(table_.mutex());
+  const containers::ContainerStatus& status = of_->record.status();
+  const bool begins = status.state() == containers::ContainerStatus::CREATED &&
+                      status.error().empty() && !of_->gone;
+  return begins || of_->is_active();
+}
+
+std::string LogView::tag() const {
+  const std::lock_guard lock(table_.mutex());
+  const containers::ContainerSpec& spec = of_->spec();
+  const auto tag = expand_log_tag(
+      spec.log_tag(), {of_->id(), spec.name(), of_->record.image_digest(), spec.image()});
+  return tag ? *tag : spec.log_tag();
+}
+
+// A short job with auto_remove may be gone before `run` asks for its output.
+Result<ContainerPtr> ContainerLogs::find_log(const std::string& reference) {
+  auto found = table_.find(reference);
+  if (found) return found;
+  const std::lock_guard lock(table_.mutex());
+  ContainerPtr of = table_.departed(reference);
+  if (of == nullptr || !of->awaited) return found;
+  return of;
+}
+
+void ContainerLogs::remove_unread_log(const ContainerPtr& of) {
+  {
+    const std::lock_guard lock(table_.mutex());
+    if (!of->gone || of->readers > 0 || of->awaited) return;
+  }
+  std::error_code ignored;  // the next daemon tries again
+  std::filesystem::remove_all(table_.directory_of(of), ignored);
+}
+
+Result<std::unique_ptr<LogView>> ContainerLogs::open(const containers::LogsRequest& request) {
+  const ContainerPtr of = SHOAL_TRY(find_log(request.container()));
+  if (of->spec().log_driver() == "none") {
+    return unimplemented("configured logging driver does not support reading");
+  }
+  if (pipe_exists(table_.io_of(of) + kDirectStdoutPipe)) {
+    return conflict("container " + of->spec().name() +
+                    " has no logs: Shoal 0.1.0 ran it with -i or -t and without -d, so its output "
+                    "went only to the attached client");
+  }
+  std::optional<uint64_t> tail;
+  if (request.has_tail()) tail = request.tail();
+  return std::make_unique<LogView>(*this, table_, of,
+                                   LogReader(table_.directory_of(of) + "/log", tail));
+}
+
+void ContainerLogs::remove_unread_log_later(const ContainerPtr& of) {
+  crew_.post([this, of] { remove_unread_log(of); });
+}
+
+void ContainerLogs::await_reader(const ContainerPtr& of) {
+  crew_.after(kReaderTime, [this, of] {
+    {
+      const std::lock_guard lock(table_.mutex());
+      of->awaited = false;
+    }
+    remove_unread_log(of);
+  });
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,61 @@
+// ContainerLogs opens the logs of containers. Readers do not delay the removal of a container, but
+// its directory stays until the last reader is done.
+//
+// Thread rule: any thread, with the table's lock free. A LogView belongs to one thread at a time.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "base/runtime/crew.h"
+#include "worker/runtime/container_table.h"
+#include "worker/runtime/logs/log_files.h"
+
+namespace shoal::worker {
+
+class ContainerLogs;
+
+// The log of a container, which is not removed while one of these is there.
+class LogView {
+ public:
+  // ContainerLogs::open() creates it.
+  LogView(ContainerLogs& logs, ContainerTable& table, ContainerPtr of, LogReader reader);
+  ~LogView();
+  LogView(const LogView&) = delete;
+  LogView& operator=(const LogView&) = delete;
+
+  LogReader& reader() { return reader_; }
+  // Whether there may be more. Ask before the last read.
+  bool is_running() const;
+  // The same, and of one that has not started yet.
+  bool may_run() const;
+  // The expanded value of --log-opt tag, or empty.
+  std::string tag() const;
+
+ private:
+  ContainerLogs& logs_;
+  ContainerTable& table_;
+  const ContainerPtr of_;
+  LogReader reader_;
+};
+
+class ContainerLogs {
+ public:
+  ContainerLogs(ContainerTable& table, Crew& crew) : table_(table), crew_(crew) {}
+
+  Result<std::unique_ptr<LogView>> open(const containers::LogsRequest& request);
+
+  // After a start that set Container::awaited. Gives the announced reader some time to arrive.
+  void await_reader(const ContainerPtr& of);
+  // Deletes the directory of a removed container, unless its log has or awaits a reader.
+  void remove_unread_log(const ContainerPtr& of);
+  void remove_unread_log_later(const ContainerPtr& of);
+
+ private:
+  Result<ContainerPtr> find_log(const std::string& reference);
+
+  ContainerTable& table_;
+  Crew& crew_;
+};
+
+}  // namespace shoal::worker

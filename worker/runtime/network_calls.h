@@ -1,0 +1,76 @@
+// NetworkCalls makes blocking calls to the networks of this host on behalf of containers.
+//
+// Thread rule: any thread but the strand. The calls block until they are answered or the daemon
+// stops.
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <stop_token>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/types/result.h"
+#include "proto/control.pb.h"
+#include "worker/sandbox/naming/project_member.h"
+
+namespace shoal::worker {
+
+struct FoundNetwork {
+  std::string id;
+  bool publishes = false;  // ports can be published by it
+  bool has_host = false;   // "host-gateway" means something on it
+  bool is_plugin = false;  // its driver is a plugin, which may publish ports itself
+  std::string name{};
+  std::vector<std::string> gateways{};  // as in containers::NetworkInfo
+  std::string driver{};
+};
+
+// How a container gets onto networks, as the daemon does it for any workload. Answered on any
+// thread.
+struct ContainerNetworks {
+  template <typename T>
+  using Done = std::function<void(Result<T>)>;
+
+  std::function<void(control::AttachRequest, std::chrono::system_clock::time_point deadline,
+                     Done<control::AttachResponse>)>
+      attach;
+  std::function<void(control::DetachRequest, Done<control::DetachResponse>)> detach;
+  std::function<void(std::string network, Done<FoundNetwork>)> find;
+  // Finds this host's endpoint on a network by its name or its full id.
+  std::function<void(std::string network, std::string endpoint, Done<common::Endpoint>)>
+      find_endpoint;
+  // Renames this host's endpoint with that ID.
+  std::function<void(std::string id, std::string name, std::function<void(Status)>)> rename{};
+  // Must not block. It takes effect before any later DNS query of the container.
+  std::function<void(ProjectMember)> report_project{};
+};
+
+class NetworkCalls {
+ public:
+  NetworkCalls(ContainerNetworks networks, std::stop_token stopping)
+      : networks_(std::move(networks)), stopping_(std::move(stopping)) {}
+
+  // For callers that must not block.
+  const ContainerNetworks& async() const { return networks_; }
+
+  Result<control::AttachResponse> attach_one(control::AttachRequest request,
+                                             std::chrono::system_clock::time_point deadline) const;
+  Result<control::DetachResponse> detach_one(control::DetachRequest request) const;
+  // Sends all requests before it waits for the first answer.
+  std::vector<Result<control::DetachResponse>> detach_each(
+      std::vector<control::DetachRequest> requests) const;
+  Result<FoundNetwork> find_network(const std::string& network) const;
+  Result<common::Endpoint> find_endpoint(const std::string& network,
+                                         const std::string& endpoint) const;
+  bool is_same_network(const std::string& one, const std::string& other) const;
+  // An endpoint that no longer exists needs no name.
+  Status rename_endpoint(const std::string& id, const std::string& name) const;
+
+ private:
+  const ContainerNetworks networks_;
+  const std::stop_token stopping_;
+};
+
+}  // namespace shoal::worker
