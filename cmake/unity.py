@@ -83,7 +83,7 @@ def unit_text(root: Path, sources: list[Path]) -> str:
     lines = [f"#include <{name}>" for name in names]
     if any(name.startswith("linux/netfilter") for name in names):
         # The kernel's headers give way to the C library's definitions only if these come first.
-        lines.insert(0, "#include <netinet/in.h>")
+        lines[:0] = ["#include <netinet/in.h>", "#include <net/if.h>"]
     visible = [set().union(*(scan(header).declared for header in headers(root, source)))
                for source in sources]
     in_headers = set().union(*visible)
