@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compose 2 or later manages a project. Debian has only Compose 1, so the long tier runs this."""
+"""Compose 2 or later manages a project. compose_test.py runs the older Compose of Debian."""
 import json
 import unittest
 from pathlib import Path
