@@ -165,7 +165,8 @@ class Streams(DockerTest):
             sending.result()
         self.assertEqual(received.hexdigest(), sent.hexdigest())
         [logger] = loggers_of(self.api("GET", "/containers/large/json")["Id"])
-        if b"libasan" not in Path(f"/proc/{daemon}/maps").read_bytes():
+        maps = Path(f"/proc/{daemon}/maps").read_text()
+        if "libasan" not in maps and "libtsan" not in maps:
             self.assertLess(peak_memory(logger), 16 << 20)
             self.assertLess(peak_memory(daemon) - before, 24 << 20)
         self.assertEqual(client.communicate(timeout=COMMAND_SECONDS), (b"", b""))
