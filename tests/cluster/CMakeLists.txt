@@ -11,34 +11,53 @@ target_link_options(clock_shim PRIVATE -fno-sanitize=all)
 set_target_properties(clock_shim PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME lab COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/lab_test.py -v)
-set_tests_properties(lab PROPERTIES LABELS netns TIMEOUT 300 RESOURCE_LOCK kernel COST 1000 SKIP_RETURN_CODE 77)
-# Labs live side by side, and a suite mostly waits: several run at once. Alone are those that load the machine, or that say
-# how soon something must have happened.
-set(suites control_socket demotion dns_upstreams gossip_keys
+set_tests_properties(lab PROPERTIES LABELS netns TIMEOUT 300 COST 1000 SKIP_RETURN_CODE 77)
+# Labs live side by side, and a suite mostly waits: several run at once.
+set(suites control_socket demotion dns_upstreams
     address advertise connectivity isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
     firewall vxlan_sources cleanup clones cut_off systemd
-    readme lifecycle certificates clocks ca_rotation join_retry ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
-    teardown snapshot encryption injection containers health adoption volumes services ingress secrets logs tasks parity source chaos
+    readme lifecycle clocks ca_rotation ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
+    teardown encryption injection containers health adoption volumes services ingress secrets logs tasks parity
     backend input messages spellings many_ports port_ranges routing plugin_protocol load_images pull_images logins runtime completion links scheduling mounts
-    host_access slow_runc mtu no_ipv6 distance old_kernel newer_nft real_shop
+    host_access mtu no_ipv6 old_kernel newer_nft compose
     bugreport diagnosis doctor doctor_host metrics paths trace ui why
-    cni external fast_path floating libnetwork multicast own_settings runtimes shared_resolver spoofing)
+    cni external fast_path floating libnetwork multicast own_settings shared_resolver spoofing
+    partition rounds gossip quickstart)
 set(docker_suites archives cluster containers events http images runtime services shop socket streams tools)
 list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})
+# Only the long tier runs these suites.
+set(suites_slow certificates chaos distance failover gossip_keys join_retry load real_shop runtimes scale slow_runc
+    snapshot soak source transfer)
+# These suites run alone, because they load the machine or say how soon something must have happened.
 set(suites_alone transfer partition failover scale rounds gossip quickstart soak load)
-foreach(suite IN LISTS suites suites_alone)
-  add_test(NAME cluster_${suite}
-    COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py -v)
-  set_tests_properties(cluster_${suite} PROPERTIES LABELS cluster TIMEOUT 900 SKIP_RETURN_CODE 77
-    ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
+
+function(shoal_cluster_suite label suite)
+  add_test(NAME ${label}_${suite} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py -v)
+  set(environment SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin ${ARGN})
+  set_tests_properties(${label}_${suite} PROPERTIES LABELS ${label} TIMEOUT 900 SKIP_RETURN_CODE 77
+    ENVIRONMENT "${environment}")
+  if(suite IN_LIST suites_alone)
+    set_tests_properties(${label}_${suite} PROPERTIES RUN_SERIAL TRUE)
+  endif()
+endfunction()
+# A suite leaves out its @slow cases only if the part `slow` runs the whole suite, so no case is in no tier.
+foreach(suite IN LISTS suites)
+  file(STRINGS ${suite}_test.py markers REGEX "^ *@slow$")
+  if(markers)
+    shoal_cluster_suite(cluster ${suite} SHOAL_QUICK=1)
+    shoal_cluster_suite(slow ${suite})
+  else()
+    shoal_cluster_suite(cluster ${suite})
+  endif()
 endforeach()
-# Minutes: they begin first, so that they do not end last.
-foreach(suite IN ITEMS snapshot managers quorum roles teardown encryption local repair services real_shop diagnosis)
+foreach(suite IN LISTS suites_slow)
+  shoal_cluster_suite(slow ${suite})
+endforeach()
+# The longest suites begin first, so that they do not end last.
+foreach(suite IN ITEMS quorum teardown local libnetwork systemd docker_runtime docker_services docker_shop damage tasks)
   set_tests_properties(cluster_${suite} PROPERTIES COST 100)
 endforeach()
-list(TRANSFORM suites_alone PREPEND cluster_)
-set_tests_properties(${suites_alone} PROPERTIES RUN_SERIAL TRUE)
 # The full-length runs of the long tier. Each has its own label.
 foreach(part IN ITEMS calm soak chaos load)
   add_test(NAME long_${part} COMMAND ${Python3_EXECUTABLE} -B -u ${CMAKE_CURRENT_SOURCE_DIR}/${part}.py)
@@ -69,6 +88,14 @@ foreach(version IN ITEMS 1.7 2)
     set_tests_properties(containerd_${version}_${suite} PROPERTIES LABELS containerd TIMEOUT 900 SKIP_RETURN_CODE 77
       ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
   endforeach()
+endforeach()
+# The container suites again, with a daemon that ThreadSanitizer watches.
+foreach(suite IN ITEMS containers health adoption runtime tasks logs volumes links docker_containers docker_runtime docker_streams)
+  add_test(NAME tsan_daemon_${suite}
+    COMMAND ${CMAKE_SOURCE_DIR}/tests/sanitize --with-tsan-daemon
+            ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py -v)
+  set_tests_properties(tsan_daemon_${suite} PROPERTIES LABELS tsan-daemon TIMEOUT 1800 SKIP_RETURN_CODE 77
+    ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
 # The Docker API again, with current clients and with streams of 1 GiB.
 foreach(suite IN LISTS docker_suites ITEMS docker_compose)

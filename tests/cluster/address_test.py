@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Nodes follow a new address, hostname or MTU without leaving the cluster."""
 from containers import main
-from lab import ClusterTest, wait_until
+from lab import ClusterTest, slow, wait_until
 from shop import ShopTest
 from underlay import Underlay, create_networks
 
@@ -34,6 +34,7 @@ class OneManager(Underlay, ShopTest):
                    "raft has the new address")
         self.assertEqual(self.containers(), before)
 
+    @slow
     def test_nodes_move_while_their_daemons_are_stopped(self):
         one, other = self.pairs("h1", "h3")
         for mover in ("h3", "h1"):
@@ -45,6 +46,7 @@ class OneManager(Underlay, ShopTest):
             self.wait_for_traffic(one, other)
             self.wait_until_healthy(*self.hosts)
 
+    @slow
     def test_an_address_that_is_late_at_boot_is_waited_for(self):
         one, other = self.pairs("h1", "h2")
         address = self.address("h2")
@@ -56,6 +58,7 @@ class OneManager(Underlay, ShopTest):
         self.wait_until_healthy("h2")
         self.wait_for_addresses("h2", DataPath=address)
 
+    @slow
     def test_a_new_hostname_reaches_the_managers_and_new_tasks(self):
         def rename(name):
             self.lab.on("h3", "hostname", name)
@@ -80,6 +83,7 @@ class OneManager(Underlay, ShopTest):
                            f"{network} carries {mtu - less} bytes")
 
 
+@slow
 class ThreeManagers(Underlay, ClusterTest):
     HOSTS = MANAGERS = 3
 

@@ -6,7 +6,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from lab import ClusterTest, main, wait_until
+from lab import ClusterTest, main, slow, wait_until
 from underlay import Underlay, create_networks
 
 PRIVATE = "172.31.5"  # The subnet behind the NAT, and of the second interface.
@@ -63,6 +63,7 @@ class Flags(Underlay, ClusterTest):
         self.wait_for_traffic(one, other)
         self.wait_until_healthy("h1", "h2")
 
+    @slow
     def test_a_mistyped_address_is_noticed_and_corrected_by_the_configuration(self):
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
@@ -83,6 +84,7 @@ class Flags(Underlay, ClusterTest):
         self.pairs("h1", "h2")
         self.wait_until_healthy("h2")
 
+    @slow
     def test_listen_addresses_follow_and_may_be_missing_at_the_start(self):
         self.form(("--listen-addr", self.address("h1")), ("--listen-addr", "eth0"))
         one, other = self.pairs("h1", "h2")
@@ -99,6 +101,7 @@ class Flags(Underlay, ClusterTest):
         self.assertEqual({row.split()[3] for row in sockets.splitlines()},
                          {f"{new}:2377", f"{new}:7946"})
 
+    @slow
     def test_a_separate_ipv6_data_path_moves_by_itself(self):
         first, second = (self.lab.env(host)["ADDRESS6"] for host in ("h1", "h2"))
         self.form(("--data-path-addr", first), ("--data-path-addr", second))
@@ -110,6 +113,7 @@ class Flags(Underlay, ClusterTest):
         self.wait_for_addresses("h2", Gossip=f"{self.address('h2')}:7946", DataPath=new)
         self.wait_for_traffic(one, other)
 
+    @slow
     def test_a_forced_cluster_moves_its_data_path_too(self):
         self.form(())
         one, other = self.pairs("h1", "h2")

@@ -5,7 +5,7 @@ import re
 import stat
 from pathlib import Path
 
-from lab import ClusterTest, main, wait_until
+from lab import ClusterTest, main, slow, wait_until
 from workload import Workload
 
 KEY = re.compile(r"SWMKEY-1-[A-Za-z0-9+/]{43}")
@@ -129,6 +129,7 @@ class Autolock(Locked):
         return self.unlock(host, key).returncode == 0
 
 
+@slow
 class LockedRecovery(Locked):
     """Locked state and the ways out of the loss of managers: none of them opens it, none needs it
     open."""

@@ -6,7 +6,7 @@ import threading
 from autolock_test import KEY
 from containers import ContainerdTest, main
 from demotion_test import field
-from lab import SOURCE, ClusterTest, run, wait_until
+from lab import SOURCE, ClusterTest, run, slow, wait_until
 from pki import PEM, Pki, recovery_request
 from strangers_test import PYTHON, RECOVER, RENEW
 from web import IMAGE, TARGET, Outside, Visitors, import_image
@@ -58,6 +58,7 @@ class Writer(threading.Thread):
         self.join()
 
 
+@slow
 class UnderLoad(Rotation, ContainerdTest):
     HOSTS = 5
     MANAGERS = 3
@@ -162,6 +163,7 @@ class Recovery(Rotation, ClusterTest):
         for host in up:
             wait_until(lambda h=host: len(self.roots(h)) == 2, f"{host} trusts both roots")
 
+    @slow
     def test_a_node_joins_during_a_rotation_and_a_removal_ends_it(self):
         self.join("h2")
         self.lab("stop", "h2")
@@ -187,6 +189,7 @@ class Recovery(Rotation, ClusterTest):
         self.assertIn("from 1h", self.lab.shoal("h1", "ca", "--rotate", "--cert-expiry", "5m",
                                                 check=False).stderr)
 
+    @slow
     def test_a_locked_manager_follows_and_a_forced_cluster_finishes_the_rotation(self):
         for host in ("h2", "h3"):
             self.join(host, role="manager")

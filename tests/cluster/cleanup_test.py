@@ -8,7 +8,7 @@ from pathlib import Path
 
 from containers import ContainerdTest, main, root_file_system
 from kernel import inside, overlays, picture, same
-from lab import run, wait_until
+from lab import run, slow, wait_until
 from workload import Workload
 
 OWN = "/proc/self/ns/net"
@@ -162,6 +162,7 @@ class Cleanup(ContainerdTest):
                  if name != "always")
         self.assertEqual(self.shoal("exec", task, "cat", "/run/secrets/key"), "open-sesame")
 
+    @slow
     def test_a_missing_or_damaged_state_directory(self):
         bare_host = self.bare_host()
         workloads, bare = self.attached_workloads()
@@ -200,6 +201,7 @@ class Cleanup(ContainerdTest):
         same([before], [self.host_snapshot()])
         self.assertEqual(self.cleanup("--check-config", check=False).returncode, 2)
 
+    @slow
     def test_it_waits_for_a_busy_containerd(self):
         self.shoal("run", "-d", "--name", "slow", "--stop-timeout", "0", *SERVE,
                    undo=("rm", "-f", "slow"))
@@ -213,6 +215,7 @@ class Cleanup(ContainerdTest):
         self.cleanup()
         self.assertFalse(os.path.exists(f"/proc/{pid}"))
 
+    @slow
     def test_it_continues_when_containers_cannot_be_stopped(self):
         bare_host = self.bare_host()
         self.shoal("run", "-d", "--name", "left", "-p", "8083:80", *SERVE,

@@ -5,7 +5,7 @@ import time
 
 from autolock_test import KEY
 from clocks import DAY, HOUR
-from lab import main, run, wait_until
+from lab import main, run, slow, wait_until
 from pki import DATE, ClockTest
 from workload import Workload
 
@@ -57,6 +57,7 @@ class SwitchedOff(ClockTest):
             "h5 has a worker's certificate")
         self.wait_until_well()
 
+    @slow
     def test_a_worker_needs_its_membership_and_the_grace_period(self):
         for host in ("h4", "h5"):
             self.lab("stop", host)
@@ -94,6 +95,7 @@ class SwitchedOff(ClockTest):
         self.lab("restart", "all")
         self.wait_until_well()
 
+    @slow
     def test_a_node_with_a_wrong_clock_says_so_and_recovers(self):
         for host, days in (("h4", 200), ("h4", -200), ("h3", -200)):
             with self.subTest(host=host, days=days):
@@ -138,6 +140,7 @@ class OneManager(ClockTest):
         self.clocks.set(0)
         self.add_worker()
 
+    @slow
     def test_a_worker_still_reconnects_after_its_clock_was_set_back(self):
         self.init()
         self.add_worker()
@@ -149,6 +152,7 @@ class OneManager(ClockTest):
         self.lab("start", "h1")
         self.wait_until_well()
 
+    @slow
     def test_a_locked_manager_renews_after_it_is_unlocked(self):
         key = KEY.search(self.init("--autolock")).group()
         self.add_worker()
@@ -160,6 +164,7 @@ class OneManager(ClockTest):
         self.unlock("h1", key)
         self.wait_until_well()
 
+    @slow
     def test_a_cluster_that_was_created_under_a_wrong_clock_survives_the_correction(self):
         for seconds in (3000 * DAY, 400 * DAY - time.time()):
             with self.subTest(seconds=seconds):

@@ -3,7 +3,7 @@
 import shutil
 from pathlib import Path
 
-from lab import ClusterTest, main, run, wait_until
+from lab import ClusterTest, main, run, slow, wait_until
 from workload import Workload
 
 
@@ -95,6 +95,7 @@ class Clones(ClusterTest):
         self.assert_undisturbed(near, far)
         self.assertEqual(self.node("h4")["Status"]["State"], "ready")
 
+    @slow
     def test_a_cloned_manager_stays_out_of_raft(self):
         self.copy_to_spare("h2")
         self.start_connected("h2")
@@ -107,6 +108,7 @@ class Clones(ClusterTest):
         self.assertEqual((raft["Voters"], raft["Missing"]), (3, []))
         self.assert_undisturbed(near, far)
 
+    @slow
     def test_a_restored_copy_works_and_yields_if_the_original_returns(self):
         self.copy_to_spare("h4")
         self.start_connected("h5")

@@ -3,7 +3,7 @@
 import signal
 
 from kernel import overlays, picture, same
-from lab import ClusterTest, main, wait_until
+from lab import ClusterTest, main, slow, wait_until
 from workload import TRAFFIC, Workload, finish
 
 MEBIBYTE, GIBIBYTE = 1 << 20, 1 << 30
@@ -19,6 +19,7 @@ class Crash(ClusterTest):
         self.client.wait_to_reach(self.web.ip4())
         self.addCleanup(self.lab, "start", "all")  # before the other clean-ups, which need daemons
 
+    @slow
     def test_a_transfer_survives_the_death_of_all_daemons(self):
         self.web.serve("sink", 9000)
         self.web.serve("echo", 7)
@@ -93,6 +94,7 @@ class Crash(ClusterTest):
         bare.detach("shop")
         self.assertEqual(picture(self.lab, "h2", bare.netns), before)
 
+    @slow
     def test_restart_one_by_one_is_not_noticed_by_traffic(self):
         self.web.serve("echo", 7)
         stream = self.client.stream(self.web.ip4(), 7)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Ready means usable: a node without a session gets no tasks, and a down node's names are freed."""
 from containers import main
-from lab import wait_until
+from lab import slow, wait_until
 from shop import ShopTest
 from workload import Workload
 
@@ -25,6 +25,7 @@ class CutOff(ShopTest):
     def unblock(self):
         self.lab.on("h2", "nft", "delete table inet wall", check=False)
 
+    @slow
     def test_a_node_that_cannot_hear_the_managers_gets_no_tasks(self):
         self.who("old", "-p", "8080:80", "--constraint", "node.hostname==h2")
         self.lab.on("h2", "nft", "table inet wall { chain input { type filter hook input "

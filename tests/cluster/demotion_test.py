@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 from containers import ContainerdTest, main, root_file_system
-from lab import SOURCE, ClusterTest, run, wait_until
+from lab import SOURCE, ClusterTest, run, slow, wait_until
 from strangers_test import ISSUE, PYTHON, RENEW, STRANGER, all_methods
 
 CLIENT = SOURCE / "tests/cluster/cluster_call.py"
@@ -120,6 +120,7 @@ class Demotion(ContainerdTest):
         self.assert_refused_everywhere()
 
 
+@slow
 class MissedPromotion(ClusterTest):
     HOSTS = 4
     MANAGERS = 3
@@ -144,6 +145,7 @@ class MissedPromotion(ClusterTest):
         self.assertEqual(leader_of(self.lab), "h4")
 
 
+@slow
 class LatePromotion(ClusterTest):
     def codes(self):
         return [warning["Code"] for warning in self.lab.json("h2", "status", "--json")["Health"]]

@@ -5,7 +5,7 @@ import json
 
 from clocks import Clocks
 from containers import ContainerdTest, main, root_file_system
-from lab import ClusterTest, Refused, wait_until
+from lab import ClusterTest, Refused, slow, wait_until
 from path_faults import PathFaults
 from workload import Workload
 
@@ -92,6 +92,7 @@ class Paths(Diagnosis, ClusterTest):
         self.wait_until_reachable("client", "server:7")
         return client, server
 
+    @slow
     def test_each_port_between_workers_blocked_in_one_direction_and_in_both(self):
         for port in ("4789/udp", "7947/udp", "7946/udp", "7946/tcp"):
             for both in (False, True):
@@ -100,6 +101,7 @@ class Paths(Diagnosis, ClusterTest):
                     with self.faults.blocked("h2", "h3", port, both):
                         self.doctor_names("port-blocked", port, *direction("h2", "h3", both))
 
+    @slow
     def test_why_names_the_blocked_port_of_the_data_path(self):
         for port, flags in (("4789/udp", ()), ("7947/udp", ("--opt", "encrypted"))):
             client, server = self.pair(*flags)
@@ -126,6 +128,7 @@ class Paths(Diagnosis, ClusterTest):
             self.why_names("client", "server:7", "mtu-black-hole")
             self.doctor_names("mtu-black-hole", "h2", "h3")
 
+    @slow
     def test_an_mtu_black_hole_that_the_overlay_has_adapted_to(self):
         client, _ = self.pair()
         with self.faults.black_hole("h2", "h3"):
@@ -143,6 +146,7 @@ class Paths(Diagnosis, ClusterTest):
             self.doctor_names("tcp-corrupted", "h2", "h3")
 
 
+@slow
 class Managers(Diagnosis, ClusterTest):
     HOSTS = 4
     MANAGERS = 3
@@ -207,8 +211,8 @@ class Workloads(Diagnosis, ContainerdTest):
 
     def service(self, name, flags, *command):
         self.lab.shoal("h1", "service", "create", "--name", name, "--network", "front",
-                       "--stop-grace-period", "0s", "--constraint", "node.hostname==h2", *flags,
-                       "busybox", *command)
+                       "--stop-grace-period", "0s", "--constraint", "node.hostname==h2",
+                       "--update-monitor", "2s", *flags, "busybox", *command)
         self.addCleanup(self.lab.shoal, "h1", "service", "rm", name)
 
     def test_no_shared_network(self):

@@ -2,7 +2,7 @@
 """DNS forwarding to slow, link-local and old upstream servers."""
 from concurrent.futures import ThreadPoolExecutor
 
-from lab import SOURCE, ClusterTest, main, wait_until
+from lab import SOURCE, ClusterTest, main, slow, wait_until
 from workload import Workload
 
 UPSTREAM = ("python3", "-B", SOURCE / "tests/cluster/dns_upstream.py")
@@ -43,6 +43,7 @@ class Upstreams(ClusterTest):
                     answers = dig(client, f"{fault}.{flag[1:]}.example", flag, edns)
                     self.assertEqual((answers[:1], len(answers)), ([ADDRESS], count))
 
+    @slow
     def test_a_link_local_upstream_of_the_host_on_an_interface_that_appears_late(self):
         client = self.client("client")
         self.lab.on("h1", "sh", "-c", "echo nameserver fe80::53%late0 >/etc/resolv.conf")
@@ -58,6 +59,7 @@ class Upstreams(ClusterTest):
             self.assertEqual(dig(client, f"{life}.tcp.example", "+tcp"), [ADDRESS])
             self.lab.on("h1", "ip", "link", "del", "late0")
 
+    @slow
     def test_a_link_local_upstream_of_an_endpoint_survives_a_restart(self):
         self.network("six", "--ipv6")
         self.server.attach("six", "--ifname", "six0")

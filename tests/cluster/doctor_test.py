@@ -7,7 +7,7 @@ import json
 import re
 
 from containers import ContainerdTest, main, root_file_system
-from lab import Refused, wait_until
+from lab import Refused, slow, wait_until
 from path_faults import PathFaults
 
 BAD_PACKETS = "gossip_dropped_(too|not_ours)|encrypted_dropped|refused"
@@ -121,6 +121,7 @@ class Cluster(Doctor, ContainerdTest):
         self.assertIn("node.hostname==none", pending["Evidence"][0])
 
 
+@slow
 class RoutedUnderlay(Doctor, ContainerdTest):
     """h2 is behind h3, which translates its IPv4 address, and routes IPv6 with a smaller MTU."""
     HOSTS = 3

@@ -7,7 +7,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from lab import SOURCE, ClusterTest, Refused, main, run, wait_until
+from lab import SOURCE, ClusterTest, Refused, main, run, slow, wait_until
 from workload import Workload, finish
 
 CAPTURE = SOURCE / "tests/cluster/capture.py"
@@ -117,6 +117,7 @@ class Encrypted(ClusterTest):
         self.assertGreater(finish(stream)["lines"], LINES_AFTERWARDS)
         self.assert_sealed(capture.read(), self.vni("kept"))
 
+    @slow
     def test_how_long_a_restart_of_a_daemon_stops_a_connection(self):
         """Printed, as a busy machine says nothing of it."""
         ends = self.ends("short", "--opt", "encrypted")
@@ -129,6 +130,7 @@ class Encrypted(ClusterTest):
             stream.send_signal(signal.SIGTERM)
             print(f"restart of a {role}: nothing passes for {finish(stream)['longest_gap']:.2f} s")
 
+    @slow
     def test_a_connection_outlives_what_happens_to_hosts(self):
         """A partition and its end, a node that leaves and one that joins."""
         ends = self.ends("long", "--opt", "encrypted")
@@ -210,6 +212,7 @@ class Encrypted(ClusterTest):
         self.assertIn("node h3 cannot use an encrypted network", refused.stderr)
 
 
+@slow
 class Rekeyed(ClusterTest):
     REKEYS = 20
 

@@ -3,7 +3,7 @@
 import re
 
 from containers import ContainerdTest, main, root_file_system
-from lab import ClusterTest, wait_until
+from lab import ClusterTest, slow, wait_until
 from workload import Workload
 
 DROPS, RESTRICTED = "firewall-drops-traffic", "forwarding-restricted"
@@ -195,6 +195,7 @@ class OtherFirewalls(FirewallTest):
                                    ["ip filter", "ip6 filter"])
         self.assertIn("netfilter-persistent save", found["Remedy"])
 
+    @slow
     def test_the_commands_for_only_the_current_networks(self):
         self.shell("iptables -P FORWARD DROP")
         found = wait_until(lambda: (each := warning(self.lab, "h1", DROPS))
@@ -207,6 +208,7 @@ class OtherFirewalls(FirewallTest):
     def test_dockers_rules(self):
         self.follow_advice(DOCKER, ["ip filter"])
 
+    @slow
     def test_the_operators_rules_and_dockers_isolation_still_apply(self):
         self.beside_old_docker()
         self.assert_only_the_policy_is_lifted(DROPS)
@@ -216,6 +218,7 @@ class OtherFirewalls(FirewallTest):
         self.shell(ADVICE_OF_0_2_0)
         self.assert_only_the_policy_is_lifted(BYPASS)
 
+    @slow
     def test_iptables_legacy_with_a_final_reject(self):
         self.follow_advice(LEGACY, ["ip filter of iptables-legacy", "ip6 filter of"])
 
@@ -224,6 +227,7 @@ class OtherFirewalls(FirewallTest):
         self.assertIn("VXLAN", found["Cause"])
         self.assertIn("/etc/nftables.conf", found["Remedy"])
 
+    @slow
     def test_firewalls_that_admit_shoal_are_not_blamed(self):
         self.shell(ADMITTING)
         self.assertTrue(self.leaves(self.near) and self.opens(8080))
@@ -234,6 +238,7 @@ class OtherFirewalls(FirewallTest):
         self.assertIn("the host firewall (table ip6 filter) drops", cause)
 
 
+@slow
 class LaterRouter(ClusterTest):
     """h1 routes between h2 and a VPN client, after Shoal has enabled forwarding for a bridge."""
     JOIN = False

@@ -4,6 +4,7 @@ import unittest
 
 from containers import main
 from floating import KEEPALIVED, TRANSPORTS, Client, FloatingTest, Holder, Lan
+from lab import slow
 
 
 class Floating(FloatingTest):
@@ -41,6 +42,7 @@ class Floating(FloatingTest):
         self.wait_for_notes(lan, "has no holder", ("h1", "h3"))
 
     @unittest.skipUnless(KEEPALIVED.exists(), "keepalived is not unpacked")
+    @slow
     def test_keepalived_fails_over_when_the_holder_is_killed(self):
         self.import_keepalived("h1", "h2")
         lan = Lan(self, "vrrp", *TRANSPORTS["tunnel"])

@@ -4,7 +4,7 @@ import os
 import signal
 import time
 
-from lab import ClusterTest, main, wait_until
+from lab import ClusterTest, main, slow, wait_until
 from workload import Workload
 
 STOPPED = 30  # seconds a daemon gets no CPU
@@ -29,6 +29,7 @@ class Gossip(ClusterTest):
         members = self.lab.json(host, "status", "--json")["Members"]
         return {member["Address"].rsplit(":", 1)[0]: member["State"] for member in members}
 
+    @slow
     def test_a_daemon_without_cpu_is_never_declared_failed(self):
         environment = self.lab.env(self.victim.host)
         address = environment["ADDRESS"]

@@ -4,7 +4,7 @@ dropped is counted."""
 import os
 from pathlib import Path
 
-from lab import SOURCE, ClusterTest, main, wait_until
+from lab import SOURCE, ClusterTest, main, slow, wait_until
 
 HOSTILE = SOURCE / "tests/cluster/hostile.py"
 MEMORY_MIB = 400  # far below what the floods would cost if each connection were kept
@@ -45,6 +45,7 @@ class Hostile(ClusterTest):
         self.hostile("tcp", self.address, 2377, SECONDS)
         self.assert_serves()
 
+    @slow
     def test_connections_that_say_nothing(self):
         self.hostile("idle", self.address, 2377, 2000, 1)
         self.assert_serves()
@@ -62,6 +63,7 @@ class Hostile(ClusterTest):
         self.lab.shoal("h3", "join", "--token", self.token, f"{self.address}:2377")
         self.lab.shoal("h3", "leave", "--force")
 
+    @slow
     def test_garbage_on_the_gossip_port(self):
         before = self.counters()
         self.hostile("udp", self.address, 7946, SECONDS)

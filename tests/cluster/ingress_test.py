@@ -4,13 +4,14 @@ import sys
 
 from containers import missing
 from encryption_test import Capture
-from lab import SKIPPED, main, wait_until
+from lab import SKIPPED, main, slow, wait_until
 from shop import ShopTest
 
 ROUNDS = 10  # of requests to every node
 
 
 class Ingress(ShopTest):
+    @slow
     def test_it_can_be_encrypted(self):
         """A service is asked by way of every node, before and after."""
         clear = self.frames_in_clear()

@@ -133,8 +133,28 @@ class ClusterTest(unittest.TestCase):
         return done
 
 
+def slow(case):
+    """Marks a test method or a class that only the long tier runs."""
+    case.is_slow = True
+    return case
+
+
+class QuickLoader(unittest.TestLoader):
+    """Leaves out the slow cases. A class without other cases then starts no lab."""
+
+    def getTestCaseNames(self, testCaseClass):
+        if hasattr(testCaseClass, "is_slow"):
+            return []
+        return [name for name in super().getTestCaseNames(testCaseClass)
+                if not hasattr(getattr(testCaseClass, name), "is_slow")]
+
+
 def main():
     if os.geteuid() != 0:
         print("SKIPPED: needs root, to make network namespaces", file=sys.stderr)
         sys.exit(SKIPPED)
-    unittest.main(verbosity=2)
+    loader = QuickLoader() if os.environ.get("SHOAL_QUICK") else unittest.TestLoader()
+    result = unittest.main(verbosity=2, testLoader=loader, exit=False).result
+    if not result.testsRun and not result.skipped and result.wasSuccessful():
+        sys.exit("no test ran: if all cases are slow, move the suite in CMakeLists.txt")
+    sys.exit(not result.wasSuccessful())

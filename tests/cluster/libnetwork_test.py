@@ -8,7 +8,7 @@ import containers
 import dockerd
 import lab
 import transcripts
-from lab import wait_until
+from lab import slow, wait_until
 from transcripts import TranscriptTest
 
 PLUGIN = "/run/docker/plugins/shoal.sock"
@@ -114,6 +114,7 @@ class Plugin(PluginTest, TranscriptTest):
         self.has_endpoints("back", "client", "site")
         self.reaches(self.d2, "client", "store")
 
+    @slow
     def test_requested_addresses_on_a_dual_stack_overlay(self):
         subnets = ("--ipv6", "--subnet", "10.31.0.0/24", "--subnet", "fd31::/64")
         self.overlay("dual", *subnets)
@@ -175,6 +176,7 @@ class Plugin(PluginTest, TranscriptTest):
         self.serve(self.d2, "client", "late")
         self.reaches(self.d2, "client", "web")
 
+    @slow
     def test_shoals_own_traffic_passes_dockers_forward_policy(self):
         self.shared("both")
         self.assertIn("-P FORWARD DROP", self.lab.on("h1", "iptables", "-S").stdout)

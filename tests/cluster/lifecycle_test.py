@@ -3,7 +3,7 @@
 import os
 import time
 
-from lab import ClusterTest, Refused, main, wait_until
+from lab import ClusterTest, Refused, main, slow, wait_until
 from workload import Workload
 
 STOPS = 5         # seconds for SIGTERM to be obeyed, whatever the daemon is in
@@ -111,6 +111,7 @@ class Interrupted(ClusterTest):
                    "h2 is a worker")
         self.leave("h2")
 
+    @slow
     def test_killed_at_every_step_of_a_join_it_leaves_no_half_made_node(self):
         for role in ("worker", "manager"):
             for step in ("unfinished", "node.crt", "manager", "node.state", "manager/raft_member"):

@@ -5,7 +5,7 @@ import json
 import re
 from pathlib import Path
 
-from lab import ClusterTest, main, wait_until
+from lab import ClusterTest, main, slow, wait_until
 from workload import TRAFFIC, Workload
 
 OPTION = "com.docker.network.bridge."
@@ -187,6 +187,7 @@ class LocalNetworks(ClusterTest):
         self.assertEqual(sorted(re.sub(r":\d{5}:", " ", port) for port in self.published("web")),
                          ["0.0.0.0 80/tcp", "0.0.0.0 81/tcp", "[::1] 80/tcp", "[::1] 81/tcp"])
 
+    @slow
     def test_localhost_answers_by_both_families_for_an_endpoint_without_ipv6(self):
         self.bridge("front")
         web = Workload(self, "h1", "web").attach("front", "-p", "8080:80", "-p", "0.0.0.0:8081:80")
@@ -203,6 +204,7 @@ class LocalNetworks(ClusterTest):
         self.assertEqual(self.published("web"), ["0.0.0.0:8080:80/tcp"])
         self.assertEqual(self.say("127.0.0.1", 8080), "ok")
 
+    @slow
     def test_a_network_says_where_its_ports_are_published(self):
         host = self.lab.env("h1")
         everywhere = ("127.0.0.1", "::1", host["ADDRESS"], host["ADDRESS6"])
@@ -316,6 +318,7 @@ class LocalNetworks(ClusterTest):
         self.assertEqual(names("type=custom"), ["config"], "a template stays")
         self.lab.shoal("h1", "network", "rm", "config")
 
+    @slow
     def test_a_template_of_the_physical_network(self):
         for name, flags in (("config", ("--config-only", "-o", "parent=eth0", "--subnet",
                                         "192.168.77.0/24", "--ip-range", "192.168.77.64/27",

@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 from containers import ContainerdTest, missing, root_file_system
-from lab import SKIPPED, main, wait_until
+from lab import SKIPPED, main, slow, wait_until
 
 # One line a tenth of a second, numbered, so that a gap or a repetition shows.
 COUNTER = ("sh", "-c", "i=0; while true; do i=$((i+1)); echo line $i; sleep 0.1; done")
@@ -27,7 +27,7 @@ class Logs(ContainerdTest):
 
     def service(self, name, *flags, command=QUIET):
         self.lab.shoal("h2", "service", "create", "--name", name, "--stop-grace-period", "0s",
-                       *flags, "box", *command)
+                       "--update-monitor", "2s", *flags, "box", *command)
         self.addCleanup(self.lab.shoal, "h2", "service", "rm", name, check=False)
 
     def follow(self, host, *arguments):
@@ -74,6 +74,7 @@ class Logs(ContainerdTest):
         said = self.lab.shoal("h2", "service", "logs", "--raw", "flood").stdout.split()
         self.assertEqual(said, [str(i) for i in range(1, 200001)])
 
+    @slow
     def test_who_follows_misses_nothing_when_daemons_go(self):
         self.service("count", "--constraint", "node.hostname==h4", command=COUNTER)
         reader, path = self.follow("h2", "--raw", "count")

@@ -3,7 +3,7 @@
 import signal
 import time
 
-from lab import ClusterTest, main, wait_until
+from lab import ClusterTest, main, slow, wait_until
 from workload import Workload, finish
 
 NOTICED = 12   # seconds after which every node has noticed that the others are gone
@@ -50,6 +50,7 @@ class OnlyManagerGone(ClusterTest):
         self.assertIn(refused.returncode, (9, 10), refused.stderr)
         self.assertIn("manager", refused.stderr)
 
+    @slow
     def test_it_all_works_again_when_the_manager_is_back(self):
         self.lab("kill", "h1")
         self.manager_back()
@@ -58,6 +59,7 @@ class OnlyManagerGone(ClusterTest):
         self.client.wait_to_reach(late.ip4())
 
 
+@slow
 class AllManagersGone(ClusterTest):
     HOSTS = 5
     MANAGERS = 3
@@ -160,6 +162,7 @@ class OneOfThreeManagersGone(ClusterTest):
         wait_until(lambda: "after" in self.lab.shoal(leader, "network", "ls").stdout,
                    "the old leader has caught up")
 
+    @slow
     def test_without_a_quorum_nothing_is_decided_and_nothing_is_lost(self):
         self.network("kept", host="h1")
         self.addCleanup(lambda: wait_until(self.leader, "there is a leader again"))

@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 from containers import main
-from lab import wait_until
+from lab import slow, wait_until
 from shop import ShopTest
 from workload import Workload
 
@@ -53,6 +53,7 @@ class PortHolders(OneNode):
         self.assert_refused("8080/tcp", 'published by service "frontend"')
         self.assert_refused("8053/udp", 'published by service "frontend"')
 
+    @slow
     def test_a_service_in_host_mode(self):
         self.sleeping_service("edge", "-p", "published=8081,target=80,mode=host")
         self.assert_refused("8081/tcp", r'published by service "edge" \(task edge\.1\.\w{25}\)')
@@ -109,6 +110,7 @@ class Exits(OneNode):
         warnings = "\n".join(RECONCILER_WARNING.findall(self.logged()))
         self.assertRegex(warnings, rf"\A\S+ warning host_plane {REPAIRED}\d+\Z")
 
+    @slow
     def test_the_last_process_on_an_overlay(self):
         for name, flags in (("plain", ()), ("safe", ("-o", "encrypted"))):
             self.exit_while_attached(self.network(name, *flags))
@@ -123,6 +125,7 @@ class Exits(OneNode):
             self.shoal("run", "--rm", "--network", network, "-p", "80", *SLEEPER, "shop", "0.2")
         self.assert_only_drift_is_reported()
 
+    @slow
     def test_tasks_of_a_published_service(self):
         self.network("back")
         self.service("brief", "-d", "--network", "back", "-p", "8090:80", "--restart-delay", "1s",

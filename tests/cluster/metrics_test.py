@@ -13,7 +13,7 @@ from alert_cases import CASES, rule_tests
 import forge
 from containers import ContainerdTest, main, root_file_system
 from docker_api import PACKAGES
-from lab import SOURCE, ClusterTest, run, wait_until
+from lab import SOURCE, ClusterTest, run, slow, wait_until
 from path_faults import PathFaults
 from workload import Workload
 
@@ -219,6 +219,7 @@ class Cluster(ContainerdTest):
             self.assertGreater(scrape.value("shoal_certificate_expiry_timestamp_seconds"),
                                time.time())
 
+    @slow
     def test_series_are_bounded_and_vanish_with_their_objects(self):
         before = len(self.leader().series("shoal_ipam_addresses"))
         names = [f"many{i}" for i in range(MAX_NAMED + 5)]
@@ -234,6 +235,7 @@ class Cluster(ContainerdTest):
         # Only the cluster's ID may appear. Those of tasks and endpoints would grow without bound.
         self.assertNotRegex(Scrape(self.lab, "h3").text, r'(?<!cluster_id)="[^"]*[a-z0-9]{25}')
 
+    @slow
     def test_traffic_is_counted_and_outlasts_its_task(self):
         self.lab.shoal("h1", "network", "create", "-d", "overlay", "--attachable",
                        "--opt", "encrypted", "secret")
@@ -277,6 +279,7 @@ class Cluster(ContainerdTest):
         self.lab.on("h3", "nft", "delete table inet shoal")
         wait_until(lambda: repairs() > before, "h3 counts a repair")
 
+    @slow
     def test_without_a_quorum_nodes_still_answer(self):
         self.lab("stop", "h2")
         self.addCleanup(self.lab, "start", "h2")

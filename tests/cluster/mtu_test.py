@@ -5,7 +5,7 @@ import time
 from pathlib import Path
 
 from containers import main
-from lab import wait_until
+from lab import slow, wait_until
 from shop import ShopTest
 from workload import Workload
 
@@ -92,6 +92,7 @@ class Ipv4Underlay(NarrowTest):
         self.set_mtu(1500)
         self.assert_transfer(client, server.ip6())
 
+    @slow
     def test_bridges_and_the_gateway_bridge_clamp_the_mss_to_the_uplink(self):
         self.lab.shoal("h1", "network", "create", "-d", "bridge", "local")
         self.addCleanup(self.lab.shoal, "h1", "network", "rm", "local")
@@ -112,6 +113,7 @@ class Ipv4Underlay(NarrowTest):
                 self.assertLessEqual(announced(client), 1400 - 40, (host, client.name))
             self.set_mtu(1500, host)
 
+    @slow
     def test_unusable_mtu_backs_off_and_recovers(self):
         """Runs last, because eth0 loses its IPv6 address."""
         log = Path(self.lab.env("h2")["LOG"])
@@ -127,6 +129,7 @@ class Ipv4Underlay(NarrowTest):
         self.wait_for_big()
 
 
+@slow
 class Ipv6Underlay(NarrowTest):
     JOIN = False
 

@@ -4,7 +4,7 @@ import json
 import socket
 
 from kernel import inside, overlays
-from lab import ClusterTest, main, wait_until
+from lab import ClusterTest, main, slow, wait_until
 from multicast import BROADCAST, Member
 
 GROUPS = ("239.1.2.3", "ff15::1234")
@@ -128,6 +128,7 @@ class Multicast(ClusterTest):
         self.check_that_control_traffic_stays_local()
         self.check_too_many_groups()
 
+    @slow
     def test_listeners_outlast_restarts_and_end_with_their_process_or_endpoint(self):
         self.members()
         sender, listener = self.sender, self.listener
@@ -156,6 +157,7 @@ class Multicast(ClusterTest):
         witness.detach("lan")
         wait_until(lambda: not self.destinations("h1", "01:00:5e:05:05:05"), "the group ends")
 
+    @slow
     def test_the_option_keeps_groups_on_their_host(self):
         for flags in ((), TUNNEL):
             self.network("lan", "--opt", "shoal.multicast=false", *flags)

@@ -5,7 +5,7 @@ import json
 import re
 
 from containers import ContainerdTest, main, root_file_system, saved_image
-from lab import ClusterTest, wait_until
+from lab import ClusterTest, slow, wait_until
 from workload import Workload
 
 # A name server on port 53 of ADDRESS: every name has the address ANSWER; "silent" answers nothing,
@@ -134,6 +134,7 @@ class Names(ClusterTest):
             said = client.run("dig", "@127.0.0.11", "+noall", "+answer", "first", kind).stdout
             self.assertEqual(said.split(), ["first.", "5", "IN", kind, address])
 
+    @slow
     def test_a_dead_upstream_and_a_flood_hurt_nobody_else(self):
         self.upstream_of_the_host("198.51.100.1")
         dead = self.end("dead")
@@ -241,7 +242,8 @@ class Projects(ContainerdTest):
                 self.lab.shoal("h1", "service", "create", "--name", f"{stack}_{name}", "--label",
                                f"com.docker.stack.namespace={stack}", "--endpoint-mode", mode,
                                "--network", f"name=proxy,alias={name}", "--no-resolve-image",
-                               "--constraint", f"node.hostname=={host}", "box:1")
+                               "--constraint", f"node.hostname=={host}", "--update-monitor", "1s",
+                               "box:1")
                 self.addCleanup(self.lab.shoal, "h1", "service", "rm", f"{stack}_{name}")
         apps = {stack: self.lab.shoal("h1", "ps", "-q", "-f", f"name={stack}_app").stdout.strip()
                 for stack in self.PROJECTS}
@@ -276,6 +278,7 @@ class Projects(ContainerdTest):
         self.lab.shoal("h1", "rm", "-f", "test-db")
         self.expect("test-app", "db", "live-db")
 
+    @slow
     def test_containers_on_a_bridge_and_after_a_restart(self):
         self.lab.shoal("h1", "network", "create", "-d", "bridge", "--ipv6", "local")
         self.addCleanup(self.lab.shoal, "h1", "network", "rm", "local")

@@ -2,7 +2,7 @@
 """Hosts cut off the underlay: the rest goes on, names follow, healing brings everything back."""
 import time
 
-from lab import ClusterTest, main, wait_until
+from lab import ClusterTest, main, slow, wait_until
 from workload import TRAFFIC, Workload, finish
 
 HIDDEN = 10   # seconds until the names of a host that is cut off are gone
@@ -77,6 +77,7 @@ class Partition(ClusterTest):
         self.assertLess(hidden, HIDDEN)
         self.assertLess(back, HEALED)
 
+    @slow
     def test_names_and_traffic_are_back_soon_after_a_long_cut(self):
         hidden, back = self.cut_and_heal(LONG)
         self.assertLess(hidden, HIDDEN)

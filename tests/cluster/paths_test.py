@@ -6,7 +6,7 @@ import os
 import signal
 import time
 
-from lab import ClusterTest, main, wait_until
+from lab import ClusterTest, main, slow, wait_until
 from path_faults import PathFaults
 from workload import Workload
 
@@ -81,6 +81,7 @@ class Paths(ClusterTest):
             self.assertEqual(self.raised(host), set(warnings), "no other direction was claimed")
             self.assertEqual(len(self.events(host, "path_recovered")), len(warnings))
 
+    @slow
     def test_faults_that_let_ping_pass_and_the_ingress_network(self):
         self.share("clear", ("h1", "h2", "h3"))
         # A published port puts every node on the ingress network, which is all that h4 shares.
@@ -98,6 +99,7 @@ class Paths(ClusterTest):
             self.wait_for(h1=[hole], h2=[hole, tcp], h3=[tcp, mesh], h4=[mesh])
         self.wait_for(h1=[], h2=[], h3=[], h4=[])
 
+    @slow
     def test_daemons_that_pause_restart_or_die_raise_no_warning(self):
         self.share("clear", self.hosts)
         self.share("tunnel", self.hosts, "--opt", "encrypted")

@@ -4,7 +4,7 @@ import os
 import resource
 
 from containers import main
-from lab import wait_until
+from lab import slow, wait_until
 from published import PublishedTest, both_protocols, failures
 
 RANGE = "10000-19999"
@@ -40,6 +40,7 @@ class PortRanges(PublishedTest):
         (shown,) = self.lab.json("h1", "service", "inspect", "media")
         self.assertEqual(len(shown["Endpoint"]["Ports"]), 20000)
 
+    @slow
     def test_a_service_in_host_mode(self):
         self.addCleanup(self.remove_service, "media")
         task = self.idle_service("media", "h2",
@@ -51,6 +52,7 @@ class PortRanges(PublishedTest):
         self.assert_forwards("h2", "h1")
         self.assertEqual(self.running("media"), ["h2"])
 
+    @slow
     def test_host_mode_ports_that_form_no_range(self):
         self.addCleanup(self.remove_service, "media")
         task = self.idle_service("media", "h2",
@@ -73,6 +75,7 @@ class PortRanges(PublishedTest):
         self.lab.shoal("h2", "rm", "-f", "media")
         wait_until(lambda: "ports-not-reserved" not in self.warning_codes("h2"), "it clears")
 
+    @slow
     def test_a_range_that_covers_the_ephemeral_ports(self):
         setting = "net.ipv4.ip_local_port_range"
         usual = self.lab.on("h2", "sysctl", "-n", setting).stdout.strip()
@@ -89,6 +92,7 @@ class PortRanges(PublishedTest):
         self.addCleanup(self.serve("h1", (), 9000))
         self.wait_for_answers("h2", (), "", f"{self.addresses['h1']}:9000")
 
+    @slow
     def test_the_mesh_reserves_its_ports_when_the_limit_rises(self):
         self.addCleanup(self.lab, "restart", "h2")
         pid = int(self.lab.env("h2")["PID"])

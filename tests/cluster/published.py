@@ -2,7 +2,7 @@
 import json
 
 from lab import SOURCE, wait_until
-from shop import ShopTest
+from shop import ShopTest, briefly_monitored
 
 WHO_ASKS = ("python3", "-SB", SOURCE / "tests/cluster/who_asks.py")
 
@@ -25,8 +25,8 @@ class PublishedTest(ShopTest):
         """Creates a service with one task on `host`, and returns the prefix that runs a command in
         the task's network namespace."""
         cls.lab.shoal("h1", "service", "create", "--name", name, "--stop-grace-period", "0s",
-                      "--constraint", f"node.hostname=={host}", "--entrypoint", "sleep", *flags,
-                      "shop", "1000")
+                      "--constraint", f"node.hostname=={host}", "--entrypoint", "sleep",
+                      *briefly_monitored(flags), "shop", "1000")
         (task,) = cls.lab.shoal(host, "ps", "-q", "--filter", f"name={name}.").stdout.split()
         return cls.inside(host, task)
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests deploy/quickstart: the demo, twice in a row, and the progress output of the build."""
+"""Tests deploy/quickstart: the demo, a second run of it, and the progress output of the build."""
 import os
 import pty
 import re
@@ -11,7 +11,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from lab import COMMAND_SECONDS, SOURCE, Lab, main, run
+from lab import COMMAND_SECONDS, SOURCE, Lab, main, run, slow
 from transcripts import readme_command
 
 STEP = re.compile(r"^== (.+)\n((?:.*\n)*?)   done in \d+\.\d{3} s$", re.MULTILINE)
@@ -46,26 +46,34 @@ class Quickstart(unittest.TestCase):
         self.assertEqual(len(nodes), tasks, output)
         self.assertNotIn("h2", nodes)
 
-    def test_twice(self):
-        """No request fails, except those that a lost node was serving."""
+    def setUp(self):
         self.lab = Lab()
         self.addCleanup(run, SOURCE / "deploy/containerd", "down")
         self.addCleanup(self.lab.down)
-        first, second = self.quickstart(), self.quickstart()
+
+    def check_run(self, number):
+        """No request fails, except those that a lost node was serving."""
+        steps = self.quickstart()
+        page = steps["Place an order through h2, and request the page through h3"]
+        self.assertIn(f"Orders so far: {number}", page)
+        self.assertRegex(page, r"You are [\d.]+\.250")
+        watched = re.findall(r"clients sent (\d+) requests, (\d+) failed", "".join(steps.values()))
+        self.assertEqual(len(watched), 4)
+        for (requests, failed), under_way in zip(watched, (0, 0, 0, 2)):
+            self.assertGreater(int(requests), 10)
+            self.assertLessEqual(int(failed), under_way, steps)
+        self.check_tasks_moved(steps["Drain h2: its tasks move to the other nodes"], 6 + 2)
+        self.check_tasks_moved(steps["Disconnect h2: its tasks are replaced"], 8 + 2)
+        self.assertRegex(steps["Show the cluster"], r"Leader[^§]*frontend[^§]*alive")
+        return steps
+
+    def test_once(self):
+        self.check_run(1)
+
+    @slow
+    def test_twice(self):
+        first, second = self.check_run(1), self.check_run(2)
         self.assertEqual(list(first), list(second))
-        for number, steps in enumerate((first, second), 1):
-            page = steps["Place an order through h2, and request the page through h3"]
-            self.assertIn(f"Orders so far: {number}", page)
-            self.assertRegex(page, r"You are [\d.]+\.250")
-            watched = re.findall(r"clients sent (\d+) requests, (\d+) failed",
-                                 "".join(steps.values()))
-            self.assertEqual(len(watched), 4)
-            for (requests, failed), under_way in zip(watched, (0, 0, 0, 2)):
-                self.assertGreater(int(requests), 10)
-                self.assertLessEqual(int(failed), under_way, steps)
-            self.check_tasks_moved(steps["Drain h2: its tasks move to the other nodes"], 6 + 2)
-            self.check_tasks_moved(steps["Disconnect h2: its tasks are replaced"], 8 + 2)
-            self.assertRegex(steps["Show the cluster"], r"Leader[^§]*frontend[^§]*alive")
         self.assertIn("already in a cluster", second["h2: shoal join"])
 
 

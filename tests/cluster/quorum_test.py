@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 
 from advice import follow, remedy, warnings
-from lab import ClusterTest, main, wait_until
+from lab import ClusterTest, main, slow, wait_until
 from rollbacks import copy_files, create_network, wait_until_level, warning_codes
 from workload import Workload
 
@@ -114,6 +114,7 @@ class RaftStatus(ManagersTest):
         create_network(self.lab, third, "later")
         self.lab.shoal(victim, "network", "inspect", "forgotten", "later")
 
+    @slow
     def test_a_follower_that_lost_only_the_leader_knows_of_the_quorum(self):
         leader = self.leader()
         lonely, other = [host for host in MANAGERS if host != leader]
@@ -222,6 +223,7 @@ class QuorumLost(ManagersTest):
         self.assertTrue(self.client.reaches(self.web.ip4()))
         self.assertEqual(self.client.resolve("web"), [self.web.ip4()])
 
+    @slow
     def test_it_all_comes_back_with_one_of_them(self):
         self.refused_fast("h1", "network", "create", "-d", "overlay", "lost", codes=(9, 10))
         self.lab("start", "h2")

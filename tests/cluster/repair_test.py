@@ -7,7 +7,7 @@ before, the daemon's log must tell of a repair, and traffic must flow.
 from pathlib import Path
 
 from kernel import inside, overlays, picture, same
-from lab import ClusterTest, main, wait_until
+from lab import ClusterTest, main, slow, wait_until
 from workload import Workload
 
 REPAIR_SECONDS = 5
@@ -61,25 +61,30 @@ class Repair(ClusterTest):
         self.inside("bridge", "fdb", "del", web["mac"], "dev", web["link"], "dst", web["vtep"])
         self.assert_repaired()
 
+    @slow
     def test_a_forwarding_entry_that_points_elsewhere(self):
         web = self.remote()
         self.inside("bridge", "fdb", "replace", web["mac"], "dev", web["link"], "dst", "192.0.2.1")
         self.assert_repaired()
 
+    @slow
     def test_a_foreign_forwarding_entry(self):
         web = self.remote()
         self.inside("bridge", "fdb", "add", "02:00:00:00:99:99", "dev", web["link"],
                     "dst", "192.0.2.1")
         self.assert_repaired()
 
+    @slow
     def test_deleted_neighbours(self):
         self.inside("ip", "neigh", "flush", "dev", self.remote()["link"], "nud", "permanent")
         self.assert_repaired()
 
+    @slow
     def test_a_vxlan_device_set_down(self):
         self.inside("ip", "link", "set", self.remote()["link"], "down")
         self.assert_repaired()
 
+    @slow
     def test_a_deleted_vxlan_device(self):
         self.inside("ip", "link", "del", self.remote()["link"])
         self.assert_repaired()
@@ -88,6 +93,7 @@ class Repair(ClusterTest):
         self.inside("ip", "link", "del", "br0")
         self.assert_repaired()
 
+    @slow
     def test_a_port_taken_off_the_bridge(self):
         self.inside("ip", "link", "set", self.port(), "nomaster")
         self.assert_repaired()
@@ -103,6 +109,7 @@ class Repair(ClusterTest):
         self.client.run("ip", "addr", "del", address, "dev", self.client.ifname())
         self.assert_repaired()
 
+    @slow
     def test_deleted_dns_rules(self):
         self.client.run("nft", "delete", "table", "ip", "shoal-dns")
         self.assert_repaired()

@@ -4,7 +4,7 @@ import os
 import time
 
 from crowd import Crowd
-from lab import ClusterTest, main, wait_until
+from lab import ClusterTest, main, slow, wait_until
 from workload import Workload
 
 # 8 MiB of log make a snapshot and let the log go. A change of 15 labels of 4,000 bytes is 60 KB.
@@ -67,6 +67,7 @@ class Roles(ClusterTest):
         self.wait_for_own_role("h4", "worker")
         self.wait_for_managers("h1", ["h1", "h2", "h3"])
 
+    @slow
     def test_a_manager_is_demoted_leaves_is_removed_and_joins_again(self):
         self.network("stays")
         kept = Workload(self, "h1", "kept").attach("stays")
@@ -126,6 +127,7 @@ class Roles(ClusterTest):
         self.lab.shoal(away, "network", "rm", "quorum")
 
 
+@slow
 class RolesUnderLoad(ClusterTest):
     HOSTS = 5
     MANAGERS = 3

@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 from containers import main
-from lab import wait_until
+from lab import slow, wait_until
 from published import PublishedTest, both_protocols
 
 MESH, BRIDGE, HOST_MODE = 8080, 8081, 8082
@@ -126,6 +126,7 @@ class Routing(PublishedTest):
         self.lab("start", "h1")
         self.assert_answers(on_link=True)
 
+    @slow
     def test_a_vpn_inside_the_task(self):
         where = {"host": "h2", "inside": self.task}
         self.change("ip link add vpn0 type veth peer vpn1; ip link set vpn0 up\n"
@@ -133,6 +134,7 @@ class Routing(PublishedTest):
         self.add_rules(WG_QUICK, (4,), **where)
         self.assert_answers(ports=[MESH])
 
+    @slow
     def test_a_tailscale_exit_node(self):
         # The clients are in the tailnet, whose interface is `second`. Table 52 takes everything.
         self.add_default_routes(52, "via 198.18.2.2", "via fd18:2::2")
@@ -167,6 +169,7 @@ class Routing(PublishedTest):
         wait_until(lambda: self.sh("sysctl -n net.ipv4.conf.second.src_valid_mark") == "0\n",
                    "src_valid_mark is restored")
 
+    @slow
     def test_a_source_routed_uplink_that_is_a_tunnel(self):
         for inside, own, peer in (((), 1, 2), (router("first"), 2, 1)):
             self.change(f"""ip link add tunnel type vxlan id 9 dstport 8472 \\
@@ -178,6 +181,7 @@ class Routing(PublishedTest):
         self.wait_for_answers("h1", router("first"), "198.51.100.1",
                               f"198.18.3.1:{MESH}", f"198.18.3.1:{BRIDGE}")
 
+    @slow
     def test_uplinks_that_are_chosen_by_connection_marks(self):
         self.add_default_routes(102, "via 198.18.2.2", "via fd18:2::2")
         self.add_rules(["fwmark 2 table 102"])
@@ -188,6 +192,7 @@ class Routing(PublishedTest):
                     "sysctl -qw net.ipv4.conf.all.rp_filter=1")
         self.assert_answers("second")
 
+    @slow
     def test_a_rule_that_cannot_be_preceded_is_reported(self):
         self.add_rules(["priority 2 table 77"], (4,))
         wait_until(lambda: "routing-rule-first" in self.warning_codes("h1"), "the warning appears")
@@ -246,6 +251,7 @@ class Routing(PublishedTest):
             with self.subTest(address=address):
                 self.seen_from(address.ip, MESH)
 
+    @slow
     def test_a_client_in_a_bridge_subnet_that_has_its_own_route(self):
         client = self.addresses_of("h1", self.container)[0].network[78]
         self.change(f"ip address add {client} dev lo", f"ip address del {client} dev lo",

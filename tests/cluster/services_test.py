@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 from containers import missing
-from lab import SKIPPED, main, wait_until
+from lab import SKIPPED, main, slow, wait_until
 from shop import ShopTest
 
 REASON_SECONDS = 2  # until `service ps` says why, but for what else the machine has to do
@@ -129,6 +129,7 @@ class Services(ShopTest):
                 self.assertLess(watch.seconds(), REASON_SECONDS)
                 self.assertIn(advice[name], sentence)
 
+    @slow
     def test_a_host_that_is_cut_off_is_asked_no_more(self):
         self.service("web", "--replicas", "4", "--constraint", "node.role==worker", "-p", "8080:80",
                      command=["frontend"])
@@ -142,6 +143,7 @@ class Services(ShopTest):
         for _ in range(40):
             self.fetch("h1")
 
+    @slow
     def test_a_lost_node_s_tasks_are_elsewhere_and_do_not_come_back_twice(self):
         self.service("web", "--replicas", "4", "--constraint", "node.role==worker",
                      command=["frontend"])

@@ -6,7 +6,7 @@ import sys
 import containers
 import dockerd
 import lab
-from lab import SOURCE, wait_until
+from lab import SOURCE, slow, wait_until
 from names_test import UPSTREAM
 
 PAGE = "the page\n"
@@ -133,6 +133,7 @@ class SharedResolver(containers.ContainerdTest):
         self.assertEqual(own.answer("www.example"), OWN_ANSWER)
         self.assertEqual(len(own.answer("+tcp", "cut.example").split()), 100)
 
+    @slow
     def test_a_forwarding_loop_ends(self):
         looping = self.container("looping", "--network", "blue", "--dns", "127.0.0.11")
         wait_until(lambda: looping.answer("web") == self.vip, "Shoal's resolver answers")
@@ -155,6 +156,7 @@ class SharedResolver(containers.ContainerdTest):
             wait_until(lambda: self.client.answer("-b", "127.0.0.1#5300", "web") == self.vip,
                        f"Shoal's resolver takes over after a {end}")
 
+    @slow
     def test_shoal_answers_while_dockerd_is_down(self):
         before = self.counters()
         self.docker.kill()
@@ -170,6 +172,7 @@ class SharedResolver(containers.ContainerdTest):
                            before["dns_runtime_failures_total"])
         self.wait_for_both_resolvers(self.client)
 
+    @slow
     def test_rules_follow_the_networks_and_are_repaired(self):
         guest = self.container("guest", "--network", "local")
         for network in ("green", "blue"):

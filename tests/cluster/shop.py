@@ -14,6 +14,11 @@ exec httpd -f -p '[::]:80' -h /srv
 """
 
 
+def briefly_monitored(flags):
+    """`service create` and `update` watch new tasks for 5 s, unless the flags name another time."""
+    return flags if "--update-monitor" in flags else ("--update-monitor", "2s", *flags)
+
+
 class ShopTest(ContainerdTest):
     HOSTS = 3
 
@@ -41,13 +46,15 @@ class ShopTest(ContainerdTest):
 
     def service(self, name, *flags, host="h1", command=()):
         """Makes a service that this test takes away again."""
-        self.lab.shoal(host, "service", "create", "--name", name, *flags, "shop", *command)
+        self.lab.shoal(host, "service", "create", "--name", name, *briefly_monitored(flags),
+                       "shop", *command)
         self.addCleanup(self.lab.shoal, host, "service", "rm", name)
 
     def who(self, name, *flags):
         """A service that says by whom it was asked, and which task on which node answers."""
         self.lab.shoal("h1", "service", "create", "--name", name, "--entrypoint", "sh",
-                       "--hostname", "{{.Node.Hostname}}-{{.Task.Slot}}", *flags, "shop", "-c", WHO)
+                       "--hostname", "{{.Node.Hostname}}-{{.Task.Slot}}",
+                       *briefly_monitored(flags), "shop", "-c", WHO)
         self.addCleanup(self.lab.shoal, "h1", "service", "rm", name, check=False)
 
     def asked(self, host, client=None):

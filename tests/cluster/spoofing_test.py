@@ -10,7 +10,7 @@ import forge
 from forge import (ADVERTISEMENT, BROADCAST, SOLICITATION, VLAN, arp, frame, ip6_bytes, link_local,
                    nd, option, udp4, udp6)
 from inject import checksum, ipv4
-from lab import SOURCE, ClusterTest, main, wait_until
+from lab import SOURCE, ClusterTest, main, slow, wait_until
 from workload import Workload, finish
 
 FORGE = ("python3", "-SB", SOURCE / "tests/cluster/forge.py")
@@ -281,6 +281,7 @@ class Spoofing(SpoofingTest):
             sender, near = (Workload(self, "h1", network + name).attach(network) for name in "12")
             self.assertTrue(self.passes(sender, near, near.ip4()), network)
 
+    @slow
     def test_the_rules_outlive_the_daemon_and_are_repaired(self):
         sender, near, remote = self.trio()
         route = json.loads(sender.run("ip", "-j", "route", "show", "default").stdout)[0]

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from containers import ContainerdTest, main, root_file_system
 from host_shutdown import ShutdownTest, saves_on
-from lab import SETTLE_SECONDS, run, wait_until
+from lab import SETTLE_SECONDS, run, slow, wait_until
 
 NOBODY = 65534
 GROUP = 61234  # A numeric group needs no entry in /etc/group.
@@ -167,6 +167,7 @@ class Notifications(Service):
             self.assertEqual(self.systemd.count_keep_alives(3 * WATCHDOG_SECONDS), 0)
         self.systemd.expect("WATCHDOG")
 
+    @slow
     def test_another_pid_or_an_invalid_timeout_turns_the_watchdog_off(self):
         for environment in (f"{self.watched} WATCHDOG_PID=1", f"{self.notify} WATCHDOG_USEC=soon"):
             with self.subTest(environment=environment):
@@ -184,6 +185,7 @@ class Notifications(Service):
         self.assertIn("locked: run `shoal unlock`", self.systemd.expect("READY")["STATUS"])
         self.assertGreater(self.systemd.count_keep_alives(3 * WATCHDOG_SECONDS), 2)
 
+    @slow
     def test_a_slow_start_extends_the_timeout(self):
         """The daemon blocks while it opens a state file that is a named pipe."""
         self.state.mkdir()
@@ -214,6 +216,7 @@ class Notifications(Service):
         self.assertEqual(log.count("ignored NOTIFY_SOCKET"), 2)
         self.assertEqual(log.count("cannot notify systemd"), 1)
 
+    @slow
     def test_child_processes_do_not_inherit_the_variables(self):
         """The daemon runs `cp` to fill a new volume."""
         wrapper = self.top / "bin/cp"

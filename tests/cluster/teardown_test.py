@@ -4,7 +4,7 @@ import os
 import subprocess
 
 from kernel import overlays, picture
-from lab import ClusterTest, run, main, wait_until
+from lab import ClusterTest, run, main, slow, wait_until
 from workload import Workload
 
 MEMBERS_TABLE = "shoal-vxlan"
@@ -56,6 +56,7 @@ class Teardown(ClusterTest):
         self.assertEqual([picture(self.lab, end.host, end.netns) for end in ends], bare)
         self.wait_for_hosts(before)
 
+    @slow
     def test_a_namespace_that_is_deleted_is_detached(self):
         self.network("shop")
         before = self.hosts_pictures()
@@ -93,6 +94,7 @@ class Teardown(ClusterTest):
         end.wait_for_name("web", [web.ip4()])
         end.wait_to_reach(web.ip4())
 
+    @slow
     def test_leave_without_managers_and_while_killed(self):
         self.network("shop")
         end = Workload(self, "h2", "end")

@@ -9,7 +9,7 @@ import browser
 import containers
 import lab
 from containers import ContainerdTest, root_file_system
-from lab import wait_until
+from lab import slow, wait_until
 from large_overview import DOWN_NODE, large_overview
 from path_faults import PathFaults
 
@@ -142,6 +142,7 @@ class Page(ContainerdTest):
             self.assertIn("failed", self.page.each(".hop .result"))
         self.page.wait_for("document.querySelector('#paths .line') == null")
 
+    @slow
     def test_100_nodes_and_2000_tasks(self):
         overview = large_overview()
         overview["nodes"][-1]["name"] = MARKUP
@@ -232,6 +233,7 @@ class Page(ContainerdTest):
         self.assertNotIn("stale", self.page.text("#banners"))
         self.page.errors = [each for each in self.page.errors if "status of 50" not in each]
 
+    @slow
     def test_z_a_node_fails_while_the_page_is_open(self):
         self.open()
         self.page.wait_for_text(node("h3") + " .badge", "ready")

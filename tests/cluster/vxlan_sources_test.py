@@ -3,7 +3,7 @@
 import json
 
 from inject import ethernet, udp
-from lab import ClusterTest, main, wait_until
+from lab import ClusterTest, main, slow, wait_until
 from workload import Workload
 
 SEND = """
@@ -159,6 +159,7 @@ class Sources(ClusterTest):
         self.lab.on("h3", "busybox", "ping", "-c1", "-W5", "203.0.113.1")
 
 
+@slow
 class SourcesOnIpv6WithAnotherPort(Sources):
     ADDRESS, PORT, SECOND = "ADDRESS6", 4800, "2001:db8:53::1"
 

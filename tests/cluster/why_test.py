@@ -4,7 +4,7 @@ import json
 
 from containers import ContainerdTest, main, root_file_system
 from kernel import overlays, picture, same
-from lab import ClusterTest, Refused, wait_until
+from lab import ClusterTest, Refused, slow, wait_until
 from path_faults import INNER_TCP, PathFaults
 from workload import Workload
 
@@ -135,6 +135,7 @@ class Cluster(Why, ContainerdTest):
             self.why("192.0.2.7", "h2:8080", "firewall-drops-traffic", "admin")
             self.why("192.0.2.8", "h2:8080")
 
+    @slow
     def test_ports_of_one_host_from_outside(self):
         self.container("h2", "shy", "-p", "127.0.0.1:8090:80", "-p", "8091-8092:80-81")
         self.why("outside", "shy:8090", "listening-on-loopback")
@@ -147,6 +148,7 @@ class Cluster(Why, ContainerdTest):
         self.why("outside", "edge")
         self.why("outside", "h1:8093", "port-not-published", "host mode")
 
+    @slow
     def test_local_bridges(self):
         self.lab.shoal("h2", "network", "create", "-d", "bridge", "local")
         self.addCleanup(self.lab.shoal, "h2", "network", "rm", "local")
@@ -183,6 +185,7 @@ class Endpoints(Why, ClusterTest):
         self.why("client", "server:8", "nothing-listening")
         self.assertIs(same(before, state()), True)
 
+    @slow
     def test_blocked_gossip_is_the_cause_of_a_missing_name(self):
         self.pair()
         with self.faults.blocked("h1", "h2", "7946/udp", both=True), \
@@ -191,6 +194,7 @@ class Endpoints(Why, ClusterTest):
             for destination in ("late", late.ip4()):
                 self.why("client", destination, "port-blocked", "7946/udp", "both directions")
 
+    @slow
     def test_an_unexplained_failure_is_called_so(self):
         self.pair()
         with self.faults.in_fabric("h1", "h2", f"{INNER_TCP} @th,416,16 7 drop"):

@@ -10,12 +10,14 @@ from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
 DEFAULT = {"style", "unit", "netns", "package", "cluster", "vm-short", "lint"}
-LONG = {"mutants", "containerd", "vm", "upgrade", "systemd", "debian13", "install-packages",
-        "clients", "lan", "data", "density", "arm64", "faults", "calm", "soak", "chaos", "load"}
+LONG = {"slow", "mutants", "containerd", "vm", "upgrade", "systemd", "debian13", "install-packages",
+        "clients", "lan", "data", "density", "arm64", "faults", "calm", "soak", "chaos", "load",
+        "tsan-daemon"}
 PROJECT = """cmake_minimum_required(VERSION 3.25)
 project(sample NONE)
 enable_testing()
 add_custom_target(programs ALL COMMAND touch programs.built)
+add_custom_target(shoald COMMAND touch shoald.built)
 add_custom_target(mutants COMMAND touch mutants.built)
 add_custom_target(benchmarks COMMAND touch benchmarks.built)
 function(sample name label)
@@ -111,8 +113,8 @@ class Run(unittest.TestCase):
         output = self.run_script(0, "long")
         self.assertEqual(self.ran(), (DEFAULT | LONG) - {"vm-short"})
         self.assertEqual(self.built(), {"release/programs", "release/mutants", "release/benchmarks",
-                                        "asan/programs", "tsan/programs"})
-        self.assertEqual(self.last_line, "27 passed, 0 failed")  # unit and netns run three times
+                                        "asan/programs", "tsan/programs", "tsan/shoald"})
+        self.assertEqual(self.last_line, "29 passed, 0 failed")  # unit and netns run three times
         slowest = output.split("Slowest tests")[1].split("\n\n")[0].splitlines()[1:]
         self.assertEqual([line.split()[2] for line in slowest], [r[3] for r in self.times()[:10]])
 
@@ -133,6 +135,23 @@ class Run(unittest.TestCase):
         self.assertEqual(self.ran(), {"vm", "unit", "soak"})
         self.assertIn('unknown part "unit netns"', self.run_script(2, "unit netns"))
 
+    def test_a_report_of_the_sanitized_daemon_fails_its_test(self):
+        # The stand-in needs the other build's program beside it, and writes like the sanitizer.
+        daemon = ('#!/bin/sh\n"${0%/*}/shoal-log" || exit\n'
+                  '[ "$1" = clean ] || echo "data race" >"${TSAN_OPTIONS##*log_path=}.$$"\n')
+        for name, text in (("tsan/bin/shoald", daemon), ("release/bin/shoal-log", "#!/bin/sh\n"),
+                           ("release/bin/shoald", "#!/bin/sh\nexit 1\n")):
+            program = self.root / "build" / name
+            program.parent.mkdir(parents=True, exist_ok=True)
+            program.write_text(text)
+            program.chmod(0o755)
+        for name in ("clean", "racing"):
+            self.add(f"sample({name} tsan-daemon {self.root}/tests/sanitize --with-tsan-daemon "
+                     f'sh -c "$SHOAL_BIN_DIR/shoald {name}")')
+        self.assertIn("data race", self.run_script(1, "tsan-daemon"))
+        self.assertEqual([row[3] for row in self.times() if row[1] == "failed"], ["racing"])
+        self.assertEqual(self.built(), {"release/programs", "tsan/shoald"})
+
     def test_building_and_testing_separately(self):
         self.assertIn("needs a build", self.run_script(2, "--no-build"))
         self.run_script(0, "--build-only")
@@ -142,11 +161,11 @@ class Run(unittest.TestCase):
         self.assertEqual((self.ran(), self.built()), (DEFAULT, set()))
 
     def test_a_fresh_clone_starts_the_slowest_test_first(self):
-        self.add("sample(slow cluster sleep 0.5)")
+        self.add("sample(sleeper cluster sleep 0.5)")
         self.run_script(0, "cluster")
-        self.assertEqual(self.times()[0][3], "slow")
+        self.assertEqual(self.times()[0][3], "sleeper")
         shutil.rmtree(self.root / "build")
-        self.assertRegex(self.run_script(0, "cluster"), r"Test project .*\n +Start +\d+: slow")
+        self.assertRegex(self.run_script(0, "cluster"), r"Test project .*\n +Start +\d+: sleeper")
 
     def test_failed_and_missing_programs_fail_and_later_parts_still_run(self):
         self.add("sample(broken unit false)")
