@@ -9,9 +9,12 @@ add_test(NAME docs_self_test COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SO
 add_test(NAME layer_link_self_test
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/layer_link_test.py
           ${CMAKE_SOURCE_DIR}/cmake ${CMAKE_CXX_COMPILER})
+add_test(NAME unity_self_test
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/unity_test.py ${CMAKE_CXX_COMPILER})
 # The faults that tests/faults plants are found by the text of what they take away.
 add_test(NAME faults_fit COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_SOURCE_DIR}/tests/faults --list)
-set_tests_properties(structure structure_self_test docs_self_test layer_link_self_test faults_fit PROPERTIES LABELS style TIMEOUT 120)
+set_tests_properties(structure structure_self_test docs_self_test layer_link_self_test unity_self_test
+  faults_fit PROPERTIES LABELS style TIMEOUT 120)
 add_test(NAME faults COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_SOURCE_DIR}/tests/faults --build ${CMAKE_BINARY_DIR})
 set_tests_properties(faults PROPERTIES LABELS faults TIMEOUT 3600 RUN_SERIAL TRUE)
 
