@@ -8,6 +8,7 @@
 
 #include "api/view/stats_view.h"
 #include "cli/render/render.h"
+#include "model/settings/container_table.h"
 
 namespace shoal::cli {
 namespace {
@@ -81,6 +82,19 @@ struct ControlExecutor {
                            : call_for_each(kPauseContainer, command.containers);
   }
 
+  Status operator()(const ContainerUpdateCommand& command) const {
+    if (command.flags.values.empty()) {
+      return invalid_argument("nothing to change: specify a flag, such as --memory or --restart");
+    }
+    containers::ContainerSpec changes;
+    settings::Warnings none;
+    SHOAL_TRY(settings::container_table().apply_flags(command.flags, changes, none));
+    containers::UpdateRequest request;
+    *request.mutable_resources() = changes.resources();
+    if (changes.has_restart()) *request.mutable_restart() = changes.restart();
+    return call_for_each(kUpdateContainer, command.containers, request);
+  }
+
   Status operator()(const TopCommand& command) const {
     containers::TopRequest request;
     request.set_container(command.container);
@@ -126,10 +140,9 @@ struct ControlExecutor {
 
   template <typename Request, typename Response>
   Status call_for_each(const Method<Request, Response>& method,
-                       const std::vector<std::string>& names) const {
+                       const std::vector<std::string>& names, Request request = {}) const {
     ErrorList errors;
     for (const std::string& name : names) {
-      Request request;
       request.set_container(name);
       if (const auto done = client.call(method, request)) {
         out.append(name).append("\n");

@@ -1,9 +1,11 @@
-// The parsed forms of `shoal rename`, `pause`, `unpause`, `top` and `stats`.
+// The parsed forms of `shoal rename`, `pause`, `unpause`, `top`, `stats` and `container update`.
 #pragma once
 
 #include <string>
 #include <variant>
 #include <vector>
+
+#include "model/settings/flags.h"
 
 namespace shoal::cli {
 
@@ -24,7 +26,12 @@ struct StatsCommand {
   bool all = false;
   bool no_stream = false;
 };
+struct ContainerUpdateCommand {
+  std::vector<std::string> containers;
+  settings::TypedFlags flags{settings::FlagScope::kUpdate};
+};
 
-using ContainerControlCommand = std::variant<RenameCommand, PauseCommand, TopCommand, StatsCommand>;
+using ContainerControlCommand =
+    std::variant<RenameCommand, PauseCommand, TopCommand, StatsCommand, ContainerUpdateCommand>;
 
 }  // namespace shoal::cli

@@ -3,6 +3,8 @@
 #include <memory>
 
 #include "cli/commands/option_kinds.h"
+#include "cli/commands/setting_flags.h"
+#include "model/settings/container_table.h"
 
 namespace shoal::cli {
 namespace {
@@ -56,6 +58,13 @@ void add_container_control_commands(CLI::App& app, Invocation& invocation) {
   }
   add_top_command(app, invocation);
   add_stats_command(app, invocation);
+}
+
+void add_container_update(CLI::App& group, Invocation& invocation) {
+  const auto [update, command] = add_control_command<ContainerUpdateCommand>(
+      group, invocation, "update", "Change the limits or the restart policy of containers");
+  update->add_option("CONTAINER", command->containers, "Container name or ID")->required();
+  add_setting_flags(update, settings::container_rows(), command->flags);
 }
 
 }  // namespace shoal::cli

@@ -116,6 +116,7 @@ class Parser {
     add_docker_commands(app_);
     add_system_commands(app_, invocation_);
     add_storage_commands(app_, invocation_);
+    add_container_update(*app_.get_subcommand("container"), invocation_);
     add_diagnose_commands(app_, invocation_);
     add_spellings(app_);
   }

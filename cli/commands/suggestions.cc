@@ -20,7 +20,7 @@ constexpr std::pair<std::string_view, const char*> kDockerOnly[] = {
     {"shoal",
      "build builder buildx commit context diff export history manifest plugin "
      "search trust"},
-    {"container", "commit diff export update"},
+    {"container", "commit diff export"},
     {"image", "build history"},
     {"ca", "--ca-cert --ca-key --external-ca"},
     {"init", "--external-ca --max-snapshots --snapshot-interval --task-history-limit"},

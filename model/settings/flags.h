@@ -14,7 +14,8 @@ struct ListFlag {
   std::vector<std::string> remove;
 };
 
-enum class FlagScope : uint8_t { kRun, kServiceCreate, kServiceUpdate };
+// kRun is also the scope of `create`, and kUpdate is that of `container update`.
+enum class FlagScope : uint8_t { kRun, kUpdate, kServiceCreate, kServiceUpdate };
 
 struct TypedFlags {
   FlagScope scope = FlagScope::kRun;

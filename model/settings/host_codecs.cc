@@ -29,7 +29,8 @@ Status read_pids_limit(const Reading& reading) {
 
 Status set_pids_limit(const FlagValue& value) {
   SHOAL_TRY(set_flag_integer(value));
-  if (integer_of(value.field.get(value.message)) < 0) value.field.set(value.message, 0);
+  if (integer_of(value.field.get(value.message)) > 0) return ok_status();
+  value.field.set(value.message, value.all.scope == FlagScope::kUpdate ? -1 : 0);
   return ok_status();
 }
 

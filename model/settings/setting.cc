@@ -39,7 +39,9 @@ std::string_view Setting::path(Form form) const {
 std::string Setting::flag_names(FlagScope scope) const {
   const bool fixed = create_only || codec->flag_kind == FlagKind::kCreateList;
   if (scope == FlagScope::kServiceUpdate && fixed) return "";
-  const char* const names = scope == FlagScope::kRun ? flag : service_flag;
+  if (scope == FlagScope::kUpdate && !updatable) return "";
+  const char* const names =
+      scope == FlagScope::kRun || scope == FlagScope::kUpdate ? flag : service_flag;
   return names == nullptr ? "" : names;
 }
 

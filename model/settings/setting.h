@@ -100,7 +100,7 @@ struct Setting {
   const char* refusal = nullptr;       // The error for a value that Shoal does not support.
   const char* default_text = nullptr;  // The default, written as a value of the flag.
   IfZero if_zero = IfZero::kKeep;      // It applies to `json` only.
-  bool updatable = false;              // Form::kUpdate has the setting.
+  bool updatable = false;              // Form::kUpdate and FlagScope::kUpdate have the setting.
   FromImage from_image = FromImage::kNever;
   Status (*check)(const Message&) = nullptr;
   const Shape* shape = nullptr;  // It applies to `service_json` only.

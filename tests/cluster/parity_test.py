@@ -313,6 +313,20 @@ class Parity(ContainerdTest):
         self.assertEqual((host["CgroupParent"], host["DeviceCgroupRules"]),
                          ("/shop", ["c 7:* rwm"]))
 
+    def test_an_update_changes_only_what_it_names(self):
+        self.container("tuned", ["--memory", "32m", "--pids-limit", "50", "--restart", "always"])
+        self.assertIn("nothing to change",
+                      self.shoal("container", "update", "tuned", check=False).stderr)
+        updated = self.shoal("container", "update", "--pids-limit", "0", "--cpus", "0.5",
+                             "--restart", "no", "tuned")
+        self.assertEqual(updated.stdout, "tuned\n")
+        self.check_container("tuned", [
+            Option("--memory", {"HostConfig.Memory": 32 << 20}),
+            Option("--restart", {"HostConfig.RestartPolicy.Name": "no"}),
+            Option("--pids-limit", {"HostConfig.PidsLimit": 0},
+                   probe=cgroup("pids.max", "pids/pids.max"), output="max"),
+            Option("--cpus", {}, probe=cgroup("cpu.max", "cpu/cpu.cfs_quota_us"), output="50000")])
+
     def test_both_accept_every_form_of_a_port(self):
         def words(base):
             return ["--stop-signal", "KILL", "-p", "127.0.0.1::80", "-p", f"{base}-{base + 10}:80",
