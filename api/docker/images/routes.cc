@@ -1,8 +1,10 @@
 #include "api/docker/images/routes.h"
 
-#include "api/docker/images/disk_usage.h"
+#include <algorithm>
+
 #include "api/docker/images/names.h"
 #include "api/docker/images/transfers.h"
+#include "api/view/disk_usage_view.h"
 #include "api/view/image_view.h"
 
 namespace shoal::api::docker {
@@ -115,6 +117,27 @@ Status handle_distribution(Exchange& exchange) {
                                                       : registry_failure(error);
   }
   return exchange.respond(200, cli::distribution_document(*image));
+}
+
+Status handle_disk_usage(Exchange& exchange) {
+  const std::vector<std::string> types = exchange.query_all("type");
+  for (const std::string& type : types) {
+    if (type == "container" || type == "image" || type == "volume" || type == "build-cache")
+      continue;
+    return invalid_argument("unknown object type: " + type +
+                            ": expected container, image, volume or build-cache");
+  }
+  const auto wanted = [&types](const std::string& type) {
+    return types.empty() || std::ranges::count(types, type) != 0;
+  };
+  images::DiskUsageRequest request;
+  request.set_images(wanted("image"));
+  request.set_containers(wanted("container"));
+  request.set_volumes(wanted("volume"));
+  const auto usage = SHOAL_TRY(exchange.call(rpc::kMeasureDiskUsage, request, rpc::kNoDeadline));
+  const WallTime now = WallTime{} + std::chrono::system_clock::now().time_since_epoch();
+  return exchange.respond(200, cli::disk_usage_document(request, usage, wanted("build-cache"),
+                                                        exchange.api_version(), now));
 }
 
 }  // namespace
