@@ -21,7 +21,7 @@ Status IdFile::open(const std::string& path) {
                             std::strerror(errno));
   }
   return already_exists("the container ID file " + path +
-                        " exists: remove it if its container is gone, or choose another path");
+                        " exists, and may belong to another container: choose a new path");
 }
 
 Status IdFile::write(const std::string& id) {

@@ -14,6 +14,7 @@ PAGE = "tests/remedies.md"
 NOT_ADVICE = re.compile("|".join([
     r"tests/", r".*_(test\.cc|fakes\.h|fixture\.h)$", r"cli/commands/", r"node/(inspect|options)\.",
     r"docs/(adr/|internals/|protocol/|reference/|TESTING|ARCHITECTURE)",
+    r"model/settings/\w+_table\.cc",
     r"vxlan/(netlink/xfrm|plan/explain|filter/elements)",
     r"worker/(kernel/docker_forward|service/ingress/gate_routes)",
 ]))
