@@ -136,11 +136,12 @@ void OverlayModel::place_touched(const TunnelKeys& keys) {
                                           .because(ErrorReason::kNetworkNotOnHost)}});
   }
   for (const auto& [spec, remote] : remotes) {
-    set_placement(spec, *remote, known_ ? place(spec.get(), settings_, keys, taken) : Placement());
+    set_placement(spec, *remote,
+                  known_ ? place(spec.get(), settings_, keys, taken) : OverlayPlacement());
   }
 }
 
-void OverlayModel::set_placement(Local& local, Placement placement) {
+void OverlayModel::set_placement(Local& local, OverlayPlacement placement) {
   const EndpointId& id = local.spec.id;
   count(placement.entries, 1);
   count(local.placement.entries, -1);
@@ -160,8 +161,9 @@ void OverlayModel::set_placement(Local& local, Placement placement) {
   local.placement = std::move(placement);
 }
 
-void OverlayModel::set_placement(const RemoteEndpoint& spec, Remote& remote, Placement placement) {
-  const auto count_all = [&](const Placement& each, int references) {
+void OverlayModel::set_placement(const RemoteEndpoint& spec, Remote& remote,
+                                 OverlayPlacement placement) {
+  const auto count_all = [&](const OverlayPlacement& each, int references) {
     count(each.entries, references);
     if (peer_rules_.bridge_knows_remotes) count_bridged(each, references);
     if (each.accepted) reached_.count({spec.node, spec.vtep}, references);
@@ -181,7 +183,7 @@ void OverlayModel::count(const OverlayEntries& entries, int references) {
   for (const vxlan::GuardMember& member : entries.guarded) guarded_.count(member, references);
 }
 
-void OverlayModel::count_bridged(const Placement& placement, int references) {
+void OverlayModel::count_bridged(const OverlayPlacement& placement, int references) {
   for (const vxlan::Fdb& fdb : placement.entries.fdb) {
     if (fdb.vtep) fdb_.count({fdb.link, fdb.mac, {}}, references);
   }

@@ -26,7 +26,7 @@ class OverlayModel {
  public:
   struct Local {
     LocalEndpoint spec;
-    Placement placement;
+    OverlayPlacement placement;
     std::optional<vxlan::DesiredEndpoint> desired;  // Unset for a refused or an ingress endpoint.
   };
   // What the network's other nodes and services contribute.
@@ -93,7 +93,7 @@ class OverlayModel {
  private:
   struct Remote {
     int copies = 0;
-    Placement placement;
+    OverlayPlacement placement;
   };
   // One of the two is set.
   struct Claimant {
@@ -124,10 +124,10 @@ class OverlayModel {
   void unclaim(const Claimant& claimant);
   void touch_all();
   void place_touched(const TunnelKeys& keys);
-  void set_placement(Local& local, Placement placement);
-  void set_placement(const RemoteEndpoint& spec, Remote& remote, Placement placement);
+  void set_placement(Local& local, OverlayPlacement placement);
+  void set_placement(const RemoteEndpoint& spec, Remote& remote, OverlayPlacement placement);
   void count(const OverlayEntries& entries, int references);
-  void count_bridged(const Placement& placement, int references);
+  void count_bridged(const OverlayPlacement& placement, int references);
   void replace(OverlayEntries& held, OverlayEntries next);
   void find_nodes(const TunnelKeys& keys);
   void plan_nodes(const TunnelKeys& keys);

@@ -62,9 +62,9 @@ std::vector<ClaimKey> claim_keys(const RemoteEndpoint& remote) {
   return keys;
 }
 
-Placement place(const LocalEndpoint& endpoint, const OverlaySettings& settings,
-                std::set<ClaimKey>& taken) {
-  Placement out;
+OverlayPlacement place(const LocalEndpoint& endpoint, const OverlaySettings& settings,
+                       std::set<ClaimKey>& taken) {
+  OverlayPlacement out;
   out.entries.guarded = {guard_member(endpoint)};
   const Status checked = check_endpoint(endpoint, settings, taken);
   if (!checked.ok()) {
@@ -78,10 +78,10 @@ Placement place(const LocalEndpoint& endpoint, const OverlaySettings& settings,
   return out;
 }
 
-Placement place(const RemoteEndpoint& remote, const OverlaySettings& settings,
-                const TunnelKeys& keys, std::set<ClaimKey>& taken) {
+OverlayPlacement place(const RemoteEndpoint& remote, const OverlaySettings& settings,
+                       const TunnelKeys& keys, std::set<ClaimKey>& taken) {
   const OverlayNetwork& network = settings.network;
-  Placement out;
+  OverlayPlacement out;
   OverlayEntries& entries = out.entries;
   if (network.lan.spoof_check) entries.guarded = guard_members(remote);
   if (remote.vtep == settings.local) return out;  // ours: a table that is behind

@@ -30,7 +30,7 @@ struct OverlayEntries {
   std::vector<vxlan::GuardMember> guarded;
 };
 
-struct Placement {
+struct OverlayPlacement {
   OverlayEntries entries;
   std::vector<Error> errors;  // A local endpoint has at most one.
   bool accepted = false;      // A remote endpoint may be accepted without some of its addresses.
@@ -38,10 +38,10 @@ struct Placement {
 };
 
 // `taken` holds the claims of the endpoints that were placed before, and gains this one's.
-Placement place(const LocalEndpoint& endpoint, const OverlaySettings& settings,
-                std::set<ClaimKey>& taken);
-Placement place(const RemoteEndpoint& remote, const OverlaySettings& settings,
-                const TunnelKeys& keys, std::set<ClaimKey>& taken);
+OverlayPlacement place(const LocalEndpoint& endpoint, const OverlaySettings& settings,
+                       std::set<ClaimKey>& taken);
+OverlayPlacement place(const RemoteEndpoint& remote, const OverlaySettings& settings,
+                       const TunnelKeys& keys, std::set<ClaimKey>& taken);
 
 // For an accepted endpoint that is not the node's ingress endpoint.
 vxlan::DesiredEndpoint desired_endpoint(const LocalEndpoint& endpoint,
