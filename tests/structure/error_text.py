@@ -21,7 +21,8 @@ EDGES = {
 NOT_PRODUCT = re.compile(r"tests/|.*_(test\.cc|fakes\.h|fixture\.h)$")
 # The status of a node or a task has a message too, but it is stored data and not an error.
 MESSAGE = r"(?:(?<!status)(?:\.|->)message\b(?!\()|\berror_message\(\))"
-COPY = re.compile(rf"\b(?:auto|string|string_view)&? (\w+)(?: =|[({{])\s*[\w.()>-]*{MESSAGE}[)}}]?;")
+COPY = re.compile(
+    rf"\b(?:auto|string|string_view)&? (\w+)(?: =|[({{])\s*[\w.()>-]*{MESSAGE}[)}}]?;")
 CONSTANT = r'(?:"|k[A-Z])'
 COMMENT = re.compile(r'("(?:[^"\\\n]|\\.)*")|//[^\n]*')
 # clang-format puts the closing brace of a function or a class in the first column.
