@@ -99,6 +99,7 @@ TEST(DaemonJson, EachSettingWithoutEffectGivesOneWarning) {
       {R"({"default-gateway-v6": "2001:db8::1"})", "\"default-gateway-v6\" is ignored"},
       {R"({"bip6": "2001:db8::1/64"})", "\"bip6\" is ignored"},
       {R"({"default-gateway": "172.17.0.254"})", "\"default-gateway\" is ignored"},
+      {R"({"default-network-opts": {"bridge": {"colour": "red"}}})", "bridge option \"colour\""},
       {R"({"bridge": "br0"})", "instead of \"br0\""},
       {R"({"dns-opts": ["ndots: 1"]})", "\"ndots: 1\" is ignored"},
       {R"({"insecure-registry": ["hub"]})", "\"insecure-registry\" is ignored"},

@@ -100,8 +100,9 @@ class Cluster(Doctor, ContainerdTest):
         self.lab("kill", "h3")
         for host in ("h1", "h2"):
             self.expect(("node-down", "h3"), host=host)
-        self.assertEqual([each["Code"] for each in self.report("h3")["Findings"]],
-                         ["daemon-unreachable"])
+        findings = self.report("h3")["Findings"]
+        self.assertEqual([each["Code"] for each in findings], ["daemon-unreachable"])
+        self.assertNotIn("systemctl", str(findings[0]["Evidence"]), "only the remedy says that")
 
     def test_a_worker_checks_its_own_connections(self):
         with self.faults.blocked("h2", "h3", "7946/tcp"):
