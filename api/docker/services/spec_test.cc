@@ -4,6 +4,7 @@
 
 #include "api/docker/services/spec_merge.h"
 #include "api/view/spec_form.h"
+#include "model/settings/json_input.h"
 #include "model/settings/spec_schema.h"
 
 namespace shoal::api::docker {
@@ -11,6 +12,7 @@ namespace {
 
 using cli::remember_spec;
 using cli::restore_spec;
+using gotemplate::Value;
 using settings::insert_spec_defaults;
 using settings::member_of;
 using settings::normalize_spec;
