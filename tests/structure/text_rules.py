@@ -13,14 +13,18 @@ MAX_FILE = 500
 MAX_README, MIN_README = 25, 10
 SOURCE = {".h", ".cc", ".c", ".py", ".sh", ".proto", ".cmake"}
 
-# (pattern, why). This folder is left out, as it has to name them.
+# (hints, pattern, why). Every match contains one of the hints, in any case; they are much faster to
+# search for than the pattern. This folder is left out, as it has to name them.
 WORDS = [
-    (r"/work/", "paths of the machine it was written on mean nothing elsewhere"),
-    (r"(?i)\bissues? #?\d+", "the code speaks of itself; such numbers are for commit messages"),
-    (r"(?i)\b(this|previous|earlier|next|last) session\b|\bassistant\b|\bchatbot\b|\bLLM\b",
+    (["/work/"], r"/work/", "paths of the machine it was written on mean nothing elsewhere"),
+    (["issue ", "issues "], r"(?i)\bissues? #?\d+",
+     "the code speaks of itself; such numbers are for commit messages"),
+    ([" session", "assistant", "chatbot", "llm"],
+     r"(?i)\b(this|previous|earlier|next|last) session\b|\bassistant\b|\bchatbot\b|\bLLM\b",
      "the code speaks of itself, not of how it was written"),
-    (r"\b(TODO|FIXME|XXX|HACK)\b", "do it, or leave it out"),
-    (r"(?i)if ?\(?!?\(?(\w+[.:]+)?(is_)?(testing|under_test|test_mode)\b",
+    (["todo", "fixme", "xxx", "hack"], r"\b(TODO|FIXME|XXX|HACK)\b", "do it, or leave it out"),
+    (["testing", "under_test", "test_mode"],
+     r"(?i)if ?\(?!?\(?(\w+[.:]+)?(is_)?(testing|under_test|test_mode)\b",
      "production code does not know that it is tested: give it a port and a fake"),
 ]
 
@@ -73,7 +77,10 @@ def _check_lengths(tree, path, suffix, ratchet, used):
 
 def _check_words(tree, path):
     text = tree.text(path)
-    for pattern, why in WORDS:
+    lower = text.lower()
+    for hints, pattern, why in WORDS:
+        if not any(hint in lower for hint in hints):
+            continue
         for match in re.finditer(pattern, text):
             line = text.count("\n", 0, match.start()) + 1
             yield Violation(path, line, f'"{match[0]}"', why)

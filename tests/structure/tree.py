@@ -39,12 +39,12 @@ class Tree:
         return self.text(path).split("\n")
 
     def cpp(self):
-        return [path for path in self.files if Path(path).suffix in CPP]
+        return [path for path in self.files if path.endswith(tuple(CPP))]
 
     def includes(self, path):
         """(line number, "<" or a quote, what is included) of each include."""
         for number, line in enumerate(self.lines(path), 1):
-            match = INCLUDE.match(line)
+            match = "include" in line and INCLUDE.match(line)
             if match:
                 yield number, match[1], match[2]
 
@@ -88,11 +88,14 @@ def _is_in(path, places):
 def _sort_headers(tree):
     """A header without a source file of its name is what all others of its folder are."""
     known = tree.pure | tree.shell
+    by_folder = {}
+    for path in known:
+        by_folder.setdefault(os.path.dirname(path), set()).add(path)
     for path in tree.cpp():
         if path in known or not path.endswith(".h"):
             continue
         folder = os.path.dirname(path)
-        neighbours = {p for p in known if os.path.dirname(p) == folder}
+        neighbours = by_folder.get(folder)
         if neighbours and neighbours <= tree.pure:
             tree.pure.add(path)
         elif not neighbours and folder in ("base/ports", "model"):
