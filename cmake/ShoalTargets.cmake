@@ -2,7 +2,7 @@
 #
 #   shoal_library(base_types PURE HOT FOLDERS types DEPS other_pure)
 #   shoal_library(base_runtime SHELL FOLDERS runtime DEPS base_types Boost::headers)
-#   shoal_test(base_test FOLDERS . DEPS base_runtime [LABELS netns] [ROOT] [OPTIMIZED])
+#   shoal_test(base_test FOLDERS . DEPS base_runtime [LABELS netns] [OPTIMIZED])
 #   shoal_benchmark(dns_bench SOURCES a.cc DEPS base_types)   built by the target `benchmarks` only
 #
 # PURE targets may depend on PURE targets (and on libsodium and zstd, which compute without IO) only. That is
@@ -100,7 +100,7 @@ function(shoal_test name)
   if(NOT SHOAL_TESTS)
     return()
   endif()
-  cmake_parse_arguments(arg "ROOT;OPTIMIZED" "EMULATED" "${SHOAL_TARGET_LISTS};LABELS" ${ARGN})
+  cmake_parse_arguments(arg "OPTIMIZED" "EMULATED" "${SHOAL_TARGET_LISTS};LABELS" ${ARGN})
   if(NOT arg_LABELS)
     set(arg_LABELS unit)
   endif()
@@ -128,10 +128,6 @@ function(shoal_test name)
     file(RELATIVE_PATH test ${CMAKE_SOURCE_DIR} ${test})
     add_test(NAME ${test} COMMAND ${name} --source=${test} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
     set_tests_properties(${test} PROPERTIES LABELS "${arg_LABELS}" TIMEOUT ${timeout})
-    if(arg_ROOT)
-      # These tests run one at a time. The cost starts them first, so that other tests overlap them.
-      set_tests_properties(${test} PROPERTIES RESOURCE_LOCK kernel COST 1000)
-    endif()
   endforeach()
 endfunction()
 

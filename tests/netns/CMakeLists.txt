@@ -1,10 +1,13 @@
-shoal_test(netns_test ROOT LABELS netns
+shoal_test(netns_test LABELS netns
   SOURCES intruder.cc lab.cc probe.cc ${CMAKE_SOURCE_DIR}/worker/dns/server/test_net.cc
   FOLDERS . ${CMAKE_SOURCE_DIR}/worker/dns/server ALONE allocated_bytes.cc
   DEPS worker_runtime)
 target_compile_definitions(netns_test PRIVATE
   SHOAL_LOG_PROGRAM="$<TARGET_FILE:shoal-log>" SHOAL_TUNNEL_NODE="$<TARGET_FILE:tunnel_node>")
 add_dependencies(netns_test no_egress_hook shoal-log tunnel_node)
+# These tests run side by side, each in namespaces of its own. This file times an attach, which would also
+# measure the other tests' use of the kernel's lock on all network devices.
+set_tests_properties(tests/netns/lifecycle_test.cc PROPERTIES RUN_SERIAL TRUE)
 
 # The ingress tests run again as on a kernel without the netdev egress hook. The library is also
 # preloaded into shells and tools, so it must not depend on a sanitizer's runtime.
@@ -13,6 +16,6 @@ target_compile_options(no_egress_hook PRIVATE -fno-sanitize=all)
 target_link_options(no_egress_hook PRIVATE -fno-sanitize=all)
 set_target_properties(no_egress_hook PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 add_test(NAME netns_ingress_old_kernel_test COMMAND netns_test --gtest_filter=Ingress*)
-set_tests_properties(netns_ingress_old_kernel_test PROPERTIES LABELS netns TIMEOUT 300 RESOURCE_LOCK kernel COST 1000
+set_tests_properties(netns_ingress_old_kernel_test PROPERTIES LABELS netns TIMEOUT 300 COST 100
   ENVIRONMENT "LD_PRELOAD=$<TARGET_FILE:no_egress_hook>"
   ENVIRONMENT_MODIFICATION "ASAN_OPTIONS=string_append::verify_asan_link_order=0")
