@@ -68,6 +68,10 @@ function(shoal_add_units target)
     set_property(GLOBAL APPEND_STRING PROPERTY SHOAL_UNIT_MANIFEST "${unit}\t${members}\n")
   endforeach()
   add_dependencies(${target} units)
+  # GCC takes an included source for a header, whose classes should not hold file-local types.
+  if(target MATCHES "^(worker_network|api_docker|api_http|node|cli.*|diagnose.*|.*_test)$")
+    target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
+  endif()
 endfunction()
 
 # Call this once, after all targets are declared.

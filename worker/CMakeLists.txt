@@ -17,6 +17,8 @@ shoal_library(worker_network_core PURE
 shoal_library(worker_network SHELL FOLDERS . EXCEPT dns runtime tasks
   DEPS gossip_driver model_security model_wire proto_rpc proto_stubs vxlan_fastpath vxlan_tunnel
        worker_dns_server worker_network_core)
+# At -O1, GCC 12 wrongly reports the allocation of Asio's coroutine frames.
+target_compile_options(worker_network PRIVATE -Wno-mismatched-new-delete)
 
 shoal_library(worker_runtime_core PURE
   SOURCES runtime/container_names.cc runtime/containerd/accounts.cc runtime/containerd/oci_spec.cc
