@@ -62,6 +62,13 @@ class SocketInContainers(DockerTest):
         self.assertTrue(self.reaches_shoal(self.process_of("short"), USUAL))
         self.assertEqual(self.api("GET", "/containers/short/json")["Mounts"][0]["Source"], USUAL)
 
+    def test_a_copy_from_a_stopped_container_creates_nothing_at_the_sockets_path(self):
+        self.docker("create", "--name", "unstarted", "-v", f"{USUAL}:{USUAL}", "busybox", "true")
+        self.addCleanup(self.docker, "rm", "unstarted")
+        copied = self.api.request("GET", "/containers/unstarted/archive", path="/etc/passwd")
+        self.assertEqual(copied.status, 200, copied.body)
+        self.assertFalse(os.path.lexists(self.host_path("/run/docker.sock")))
+
     def test_a_running_docker_keeps_its_socket(self):
         path = self.host_path("/run/docker.sock")
         other = self.enterContext(socket.socket(socket.AF_UNIX))

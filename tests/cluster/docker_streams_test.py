@@ -361,6 +361,14 @@ class Streams(DockerTest):
         self.api("DELETE", f"/containers/{container}", force=1)
         self.assert_error(404, "No such exec instance", "GET", f"/exec/{exec_id}/json")
 
+    def test_term_of_an_exec(self):
+        for config, tty, expected in (({"Tty": True}, False, b"[]"), ({}, True, b"[xterm]"),
+                                      ({"Env": ["TERM=vt100"]}, True, b"[vt100]")):
+            with self.subTest(config=config, tty=tty):
+                container = self.start(self.create("sleep 600", **config))
+                exec_id = self.create_exec(container, 'echo "[$TERM]"', Tty=tty)
+                self.assertIn(expected, self.start_exec(exec_id, Tty=True).file.read())
+
     def test_an_exec_that_exits_before_its_client_reads_loses_nothing(self):
         container = self.start(self.create("sleep 600"))
         # One of these sizes fills all buffers without blocking the process.
@@ -386,6 +394,7 @@ class Streams(DockerTest):
         self.api("POST", f"/containers/{container}/pause")
         self.assert_error(409, "is paused", "POST", route, {"Cmd": ["sh"]})
         self.assert_error(409, "is paused", "POST", f"/containers/{container}/attach")
+        self.assert_error(409, "is paused", "POST", f"/exec/{exec_id}/resize", h=1, w=1)
 
     def test_shoal_run_with_input_is_logged_and_does_not_deadlock(self):
         self.addCleanup(self.lab.shoal, "h1", "rm", "-f", "native")

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 #include <string_view>
+
 #include "model/container/name_rules.h"
 #include "model/quote.h"
 #include "worker/runtime/container.h"
@@ -79,8 +80,8 @@ Status ContainerLinks::resolve(containers::ContainerSpec& spec) {
 
 // `bridge` is the id of the default bridge.
 Result<std::vector<std::string>> ContainerLinks::link_variables_of(const ContainerPtr& of,
-                                                               const std::string& link,
-                                                               const std::string& bridge) {
+                                                                   const std::string& link,
+                                                                   const std::string& bridge) {
   const LinkSpec parsed = SHOAL_TRY(parse_link(link));
   const auto found = table_.find(parsed.endpoint);
   const std::lock_guard lock(table_.mutex());

@@ -2,8 +2,10 @@
 
 #include <sys/sysinfo.h>
 #include <unistd.h>
+
 #include <algorithm>
 #include <set>
+
 #include "base/runtime/files.h"
 #include "base/runtime/program.h"
 #include "model/spec/mount_rules.h"
@@ -70,7 +72,8 @@ std::vector<ContainerPtr> ContainerReports::newest_first(bool all) const {
   for (const auto& [id, of] : table_.all()) {
     if (of->made && (all || of->is_active())) chosen.push_back(of);
   }
-  std::ranges::sort(chosen, std::greater(), [](const ContainerPtr& of) { return of->record.created_at(); });
+  std::ranges::sort(chosen, std::greater(),
+                    [](const ContainerPtr& of) { return of->record.created_at(); });
   return chosen;
 }
 
@@ -78,11 +81,13 @@ Result<containers::ListResponse> ContainerReports::list(const containers::ListRe
   SHOAL_TRY(table_.ready());
   containers::ListResponse response;
   const std::lock_guard lock(table_.mutex());
-for (const ContainerPtr& of : newest_first(request.all())) *response.add_containers() = of->record;
+  for (const ContainerPtr& of : newest_first(request.all()))
+    *response.add_containers() = of->record;
   return response;
 }
 
-Result<containers::InspectResponse> ContainerReports::inspect(const containers::InspectRequest& request) {
+Result<containers::InspectResponse> ContainerReports::inspect(
+    const containers::InspectRequest& request) {
   const ContainerPtr of = SHOAL_TRY(table_.find(request.container()));
   containers::InspectResponse response;
   const std::lock_guard lock(table_.mutex());
@@ -122,7 +127,7 @@ Result<containers::StatsResponse> ContainerReports::stats(const containers::Stat
   }
   if (chosen.empty()) {
     const std::lock_guard lock(table_.mutex());
-chosen = newest_first(request.all());
+    chosen = newest_first(request.all());
   }
   const UsageHost host = usage_host();
   const bool unified = has_unified_cgroups();

@@ -6,8 +6,10 @@
 #include <sys/statfs.h>
 #include <sys/utsname.h>
 #include <unistd.h>
+
 #include <algorithm>
 #include <filesystem>
+
 #include "model/spec/security_options.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/container_spec.h"
@@ -73,7 +75,7 @@ std::string pid_peer_of(const containers::ContainerSpec& spec) {
 }  // namespace
 
 Result<containers::ContainerSpec> ContainerHost::complete_spec(containers::ContainerSpec spec,
-                                                            const ImageConfig& image) {
+                                                               const ImageConfig& image) {
   SHOAL_TRY(check_platform(spec, image));
   SHOAL_TRY(volumes_.inherit_volumes(spec));
   SHOAL_TRY(volumes_.name_volumes(image, spec));
@@ -86,7 +88,8 @@ Result<containers::ContainerSpec> ContainerHost::complete_spec(containers::Conta
 }
 
 Status ContainerHost::prepare_host(const containers::ContainerSpec& spec,
-                                const std::vector<containerd::Mount>& rootfs, OciProcess& process) {
+                                   const std::vector<containerd::Mount>& rootfs,
+                                   OciProcess& process) {
   SHOAL_TRY(SystemdSlice::parse(spec.cgroup_parent()));
   if (spec.init() && find_init() == nullptr) {
     return unimplemented("--init needs the program tini on this host: apt-get install tini");
@@ -134,15 +137,16 @@ Status ContainerHost::prepare_start(const ContainerPtr& of) {
   return volumes_.acquire(of);
 }
 
-
 Status ContainerHost::prepare_bind(const containers::Mount& mount) const {
-  if (mount.type() != "bind" || is_docker_socket(mount.source(), places_.docker_socket)) return ok_status();
+  if (mount.type() != "bind" || is_docker_socket(mount.source(), places_.docker_socket))
+    return ok_status();
   std::error_code error;
   if (mount.make_source() && std::filesystem::create_directories(mount.source(), error)) {
     chmod(mount.source().c_str(), 0755);  // whoever the container is
   }
   if (std::filesystem::exists(mount.source(), error)) return ok_status();
-  return invalid_argument("invalid mount config for type \"bind\": bind source path does not exist: " + mount.source());
+  return invalid_argument(
+      "invalid mount config for type \"bind\": bind source path does not exist: " + mount.source());
 }
 
 // Before version 1.1.8, runc gives a tmpfs the mode of the directory that it covers.
@@ -160,8 +164,11 @@ void ContainerHost::restore_tmpfs_modes(const ContainerPtr& of, uint32_t pid) {
   }
 }
 
-OciContainer ContainerHost::oci_container_of(const containers::ContainerSpec& spec, const OciProcess& process, const ContainerPtr& names_of) const {
-  OciContainer container = container_of(spec, process, table_.directory_of(names_of) + "/names", has_all_groups());
+OciContainer ContainerHost::oci_container_of(const containers::ContainerSpec& spec,
+                                             const OciProcess& process,
+                                             const ContainerPtr& names_of) const {
+  OciContainer container =
+      container_of(spec, process, table_.directory_of(names_of) + "/names", has_all_groups());
   for (OciMount& mount : container.mounts) {
     if (!has_recursive_read_only()) std::erase(mount.options, "rro");
     if (mount.type == "bind" && is_docker_socket(mount.source, places_.docker_socket)) {
@@ -189,10 +196,10 @@ OciContainer ContainerHost::oci_container_of(const containers::ContainerSpec& sp
 }
 
 google::protobuf::Any ContainerHost::oci_spec_of(const containers::Container& record,
-                                              const OciProcess& process, const std::string& netns,
-                                              const ContainerPtr& names_of) const {
-  OciContainer container =
-oci_container_of(record.spec(), process, names_of);
+                                                 const OciProcess& process,
+                                                 const std::string& netns,
+                                                 const ContainerPtr& names_of) const {
+  OciContainer container = oci_container_of(record.spec(), process, names_of);
   container.netns = netns;
   container.create_hook = logger_hook(places_, record);
   container.cgroup_path = cgroup_path_of(record, space_);

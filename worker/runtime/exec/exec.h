@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/types/result.h"
+#include "proto/containers.pb.h"
 
 namespace shoal::worker {
 
@@ -22,6 +23,12 @@ inline std::string exec_id_of(const std::string& exec) {
 }
 
 inline constexpr int32_t kExecNotStarted = 126;  // Docker's exit code
+
+// Returns the environment of an exec, given that of the container's first process. As in Docker,
+// TERM has a default only if the exec itself has a terminal.
+std::vector<std::string> exec_environment(std::vector<std::string> env,
+                                          const containers::ContainerSpec& spec,
+                                          const containers::ExecRequest& request);
 
 struct Exec {
   std::chrono::steady_clock::time_point created = std::chrono::steady_clock::now();

@@ -75,8 +75,7 @@ Result<std::string> ExecProcesses::prepare(const ContainerPtr& of,
   }
   if (!abandoned.empty()) forget(of, abandoned);
   process.args.assign(request.command().begin(), request.command().end());
-  if (request.tty()) process.env = merge_env(std::move(process.env), {"TERM=xterm"});
-  process.env = merge_env(std::move(process.env), {request.env().begin(), request.env().end()});
+  process.env = exec_environment(std::move(process.env), of->spec(), request);
   if (!request.working_dir().empty()) process.cwd = request.working_dir();
   process.terminal = request.tty();
   if (recorded != nullptr) {

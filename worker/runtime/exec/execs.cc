@@ -144,7 +144,7 @@ Result<streams::ResizeExecResponse> Execs::resize(const streams::ResizeExecReque
   const bool runs = entry->exec.running();
   const std::string container = entry->exec.process().container();
   lock.unlock();
-  const ContainerPtr of = SHOAL_TRY(table_.running(container));
+  const ContainerPtr of = SHOAL_TRY(exec_target(container));
   if (!runs) return streams::ResizeExecResponse();
   const streams::TerminalSize& size = request.size();
   const Status resized =

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+
 #include "base/runtime/log.h"
 #include "model/quote.h"
 #include "worker/runtime/container.h"
@@ -45,7 +46,8 @@ Status ContainerVolumes::inherit_volumes(containers::ContainerSpec& spec) {
 }
 
 // Adds a mount for each VOLUME of the image, and names the anonymous volumes.
-Status ContainerVolumes::name_volumes(const ImageConfig& image, containers::ContainerSpec& spec) const {
+Status ContainerVolumes::name_volumes(const ImageConfig& image,
+                                      containers::ContainerSpec& spec) const {
   SHOAL_TRY(add_image_volumes(image, spec));
   for (containers::Mount& mount : *spec.mutable_mounts()) {
     mount.set_anonymous(mount.type() == kVolume && mount.source().empty());
@@ -57,7 +59,7 @@ Status ContainerVolumes::name_volumes(const ImageConfig& image, containers::Cont
 
 // An anonymous volume is disposable until its container has been created.
 Status ContainerVolumes::make_volumes(const containers::ContainerSpec& spec,
-                                const std::vector<containerd::Mount>& rootfs) {
+                                      const std::vector<containerd::Mount>& rootfs) {
   for (const containers::Mount& mount : spec.mounts()) {
     if (mount.type() != kVolume) continue;
     std::map<std::string, std::string> labels(mount.volume_labels().begin(),
