@@ -127,6 +127,8 @@ class Planted(unittest.TestCase):
                               ("worker/overlay/a.h", "model/ipam/address_space.h"),
                               ("worker/kernel/a.h", "worker/host/drivers/driver.h"),
                               ("worker/sandbox/a.h", "worker/overlay/worker.h"),
+                              ("worker/runtime/exec/a.h", "worker/runtime/containers.h"),
+                              ("worker/runtime/lifecycle/a.h", "worker/runtime/exec/execs.h"),
                               ("api/grpc/a.h", "worker/runtime/containers.h"),
                               ("proto/a.h", "model/objects.h"),
                               ("model/a.h", "manager/store/store.h"),
