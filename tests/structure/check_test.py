@@ -169,6 +169,15 @@ class Planted(unittest.TestCase):
                 self.assertIn(f"diagnose/{folder}/a.h:3: may not use",
                               "\n".join(map(str, check.violations(self.root))))
 
+    def test_only_the_views_make_documents(self):
+        self.plant("api/README.md", README)
+        text = '#pragma once\n\nValue document = Value::object({{"CreatedAt", now}});\n'
+        self.plant("api/view/a.h", text)
+        self.assertEqual(check.violations(self.root), [])
+        for path in ("api/docker/a.h", "cli/a.h"):
+            self.plant(path, text)
+            self.expect(path, "makes the document")
+
     def test_pure_files(self):
         for include in ("thread", "mutex", "fstream", "random", "sys/socket.h", "spdlog/spdlog.h",
                         "fmt/format.h", "boost/asio.hpp", "google/protobuf/message.h"):

@@ -43,7 +43,7 @@ FORBIDDEN = [
      "a request moves downwards and never climbs back through node/ or diagnose/"),
     (r"api/view/", r"(?!(base|proto|model|api/view)/)",
      "the command line links the views, so they may not depend on the daemon"),
-    (r"api/(?!view/)", r"api/view/released_shapes\.h",
+    (r"api/(?!view/)", r"api/view/released_",
      "the shapes of `shoal inspect` derive from Docker's documents, and never the reverse"),
     (r"api/grpc/", r"(?!(base|proto|api/(backend|view|grpc))/)",
      "a front door only translates: the backend decides, so that no two doors can disagree"),
@@ -105,6 +105,9 @@ FORBIDDEN_CODE = [
      "an observer only reads: diagnose/verdict words the findings"),
 ]
 
+# The document of nearly every object has one of these members, and no other response does.
+DOCUMENT = re.compile(r'(\{|\bset\()"(Created|CreatedAt|UpdatedAt)",')
+
 
 def check(tree):
     for path in tree.cpp():
@@ -124,6 +127,7 @@ def check(tree):
                 yield Violation(path, line, f"PURE, and may not read {clock[0]}",
                                 "time is an input: take an Instant")
     yield from _check_own_header(tree)
+    yield from _check_documents(tree)
 
 
 def _check_code(tree, path):
@@ -143,6 +147,16 @@ def _check_pure(tree, path, line, target):
     if target in tree.shell:
         yield Violation(path, line, f"PURE, and may not include {target}",
                         "that header belongs to a SHELL target")
+
+
+def _check_documents(tree):
+    for path in tree.cpp():
+        if not re.match(r"(api/(?!view/)|cli/)(?!.*_test\.cc$)", path):
+            continue
+        for line, text in enumerate(tree.lines(path), 1):
+            if DOCUMENT.search(text):
+                yield Violation(path, line, "makes the document of an object",
+                                "api/view makes each document once, so that no two doors disagree")
 
 
 def _check_own_header(tree):
