@@ -14,5 +14,6 @@ set_source_files_properties(store_scale_test.cc PROPERTIES COMPILE_OPTIONS -fsan
 
 # Randomized tests and simulations, which spend their time in their own code.
 shoal_test(property_test OPTIMIZED SOURCES store_oracle.cc ../lin/oracle.cc
+  ../sim/lifecycle/fake_host.cc ../sim/lifecycle/observer.cc ../sim/lifecycle/simulation.cc
   FOLDERS . ../lin ../sim ../../gossip ../../worker/overlay/paths
   DEPS gossip_sim_world lin_history_file manager_store worker_runtime_core)
