@@ -289,7 +289,7 @@ TEST_F(ContainerTable, TheRowsOfAServiceHaveTheSameValues) {
     EXPECT_TRUE(table.read(Form::kService, input_of_value(body), specs.back(), warnings).ok());
     if (row.service_flag != nullptr && !sample.flag_text.empty()) {
       const auto typed = cli::create_flags(words_of(row, sample, FlagScope::kServiceCreate));
-      EXPECT_TRUE(table.apply_flags(typed.container, specs.emplace_back(), warnings).ok());
+      EXPECT_TRUE(table.apply_flags(typed.typed, specs.emplace_back(), warnings).ok());
     }
     for (const containers::ContainerSpec& spec : specs) {
       Value written;
