@@ -1,4 +1,4 @@
-#include "worker/runtime/lifecycle_events.h"
+#include "worker/runtime/containerd/lifecycle_events.h"
 
 #include <algorithm>
 

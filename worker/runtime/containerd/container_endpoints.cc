@@ -12,7 +12,7 @@
 #include "worker/runtime/container_project.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containers.h"
-#include "worker/runtime/lifecycle_events.h"
+#include "worker/runtime/containerd/lifecycle_events.h"
 
 namespace shoal::worker {
 namespace {

@@ -12,7 +12,7 @@
 #include "worker/runtime/containerd/host_shutdown.h"
 #include "worker/runtime/containerd/task_calls.h"
 #include "worker/runtime/containers.h"
-#include "worker/runtime/lifecycle_events.h"
+#include "worker/runtime/containerd/lifecycle_events.h"
 #include "worker/runtime/logs/log_pipes.h"
 
 namespace shoal::worker {
