@@ -22,8 +22,8 @@
 #include "vxlan/netlink/dump.h"
 #include "worker/host/hostnet/forwarding.h"
 #include "worker/kernel/docker_forward.h"
+#include "worker/runtime/containerd/container_shutdown.h"
 #include "worker/runtime/containerd/host_shutdown.h"
-#include "worker/runtime/containers.h"
 #include "worker/service/balance/engine.h"
 
 namespace shoal::node {
@@ -62,8 +62,7 @@ Pass apply_state(Reconciler& reconciler, State state) {
 }
 
 void stop_containers(const Paths& paths, ErrorList& errors) {
-  worker::Containers containers({.socket = paths.containerd, .directory = paths.containers_dir},
-                                {});
+  worker::ContainerShutdown containers(paths.containerd, paths.containers_dir);
   for (const Error& error : containers.shut_down()) errors.add(error);
 }
 

@@ -7,8 +7,8 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "worker/runtime/containerd/container_shutdown.h"
 #include "worker/runtime/containerd/host_shutdown.h"
-#include "worker/runtime/containers.h"
 
 namespace shoal::node {
 namespace {
@@ -46,8 +46,7 @@ Status stop_containers_for_shutdown(const Paths& paths) {
   Status recorded = make_directories(paths.run_dir);
   if (recorded) recorded = shutdown.begin();
   if (recorded) wait_for_drain(paths, shutdown);
-  worker::Containers containers({.socket = paths.containerd, .directory = paths.containers_dir},
-                                {});
+  worker::ContainerShutdown containers(paths.containerd, paths.containers_dir);
   std::vector<Error> errors = containers.stop_with_host([&paths] { return daemon_runs(paths); });
   if (!recorded) errors.push_back(recorded.error().wrap("cannot prevent restarts"));
   for (const Error& error : errors) {

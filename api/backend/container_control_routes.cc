@@ -8,7 +8,7 @@ namespace shoal::api {
 
 void add_container_control_routes(Routes& routes, worker::Containers& runtime) {
   const RuntimeCalls calls(routes, runtime);
-  calls.add(rpc::kRenameContainer, &worker::Containers::rename);
+  calls.add(rpc::kRenameContainer, runtime.renamer(), &worker::ContainerRenamer::rename);
   calls.add(rpc::kPauseContainer, &worker::Containers::pause);
   calls.add(rpc::kUnpauseContainer, &worker::Containers::unpause);
   calls.add(rpc::kUpdateContainer, &worker::Containers::update);

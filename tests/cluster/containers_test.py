@@ -113,6 +113,18 @@ class Containers(ContainerdTest):
         self.lab("restart", "h1")
         self.assertEqual(self.status("ever")["State"]["Status"], "exited", "as it was left")
 
+    def test_kill_with_the_stop_signal_cancels_the_restart_policy(self):
+        self.box("-d", "--name", "quits", "--network", "none", "--restart", "always",
+                 "--stop-signal", "QUIT", "box", "sh", "-c",
+                 'trap "exit 3" TERM QUIT; echo ready; sleep 1000 & wait')
+        self.addCleanup(self.lab.shoal, "h1", "rm", "-f", "quits")
+        for runs, name in enumerate(("TERM", "QUIT"), 1):
+            wait_until(lambda: self.lab.shoal("h1", "logs", "quits").stdout == "ready\n" * runs and
+                       self.status("quits")["State"]["Status"] == "running", "it handles signals")
+            self.lab.shoal("h1", "kill", "-s", name, "quits")
+        wait_until(lambda: self.status("quits")["State"]["Status"] == "exited", "it stays stopped")
+        self.assertEqual(self.status("quits")["RestartCount"], 1)
+
     def test_limits_mounts_and_health(self):
         data = self.files / "data"
         data.mkdir()

@@ -16,6 +16,7 @@
 #include "worker/runtime/containerd/oci_spec.h"
 #include "worker/runtime/exec/exec.h"
 #include "worker/runtime/files/copy_gate.h"
+#include "worker/runtime/lifecycle/core.h"
 
 namespace shoal::worker {
 
@@ -35,26 +36,50 @@ class Took {
   const Duration waited_ = Containerd::waited();
 };
 
-// A caller of Containers::wait_for().
-struct Watcher {
-  bool until_removed = false;
-  std::function<void(Result<int32_t>)> done;
-  std::function<bool()> is_abandoned;
+// A client of a container's lifecycle core.
+struct LifecycleClient {
+  // The client's own part of a step: the creation, the change of networks, or what a start adds to
+  // the process `pid`. It runs on the thread that drives the container, and never after `done`.
+  using Work = std::function<Status(uint32_t pid)>;
+
+  std::function<void(Result<int32_t>)> done;  // It receives the exit code.
+  Work work;
+  bool waits = false;                  // The request is a Wait.
+  std::function<bool()> is_abandoned;  // It must not block. Once it is true, `done` may be dropped.
 };
+
+// A container's lifecycle core, with the effects and the clients that LifecycleDriver has not
+// served yet.
+struct LifecycleQueue {
+  std::mutex mutex;  // guards all below
+  lifecycle::Core core;
+  std::deque<lifecycle::Effect> effects;
+  std::map<lifecycle::ClientId, LifecycleClient> clients;
+  lifecycle::ClientId last_client = lifecycle::kNoClient;
+  bool driven = false;             // A thread is carrying out the effects.
+  Instant timer = Instant::max();  // when the crew calls the core next
+};
+
+inline bool is_task_spec(const containers::ContainerSpec& spec) {
+  return spec.labels().contains("com.docker.swarm.task.id");
+}
 
 struct Container {
   std::mutex turn;         // of who changes its state
   std::mutex rename_lock;  // taken before the turn of any container
-  // Held exclusively to pause or unpause it, and shared to start an exec or to deliver a signal. It
-  // is taken after the turn.
+  // Held exclusively to pause or unpause it, and shared to start an exec. It is taken after the
+  // turn.
   std::shared_mutex freezer_lock;
   CopyGate copies;
+  LifecycleQueue lifecycle;
 
   // Guarded by `turn`. It is open if a client ended the input before the start, and keeps what that
   // client wrote in the pipe.
   UniqueFd closed_input;
+  std::optional<Took> start_time;  // of the last start; guarded by `turn`
 
-  // Guarded by ContainerTable::mutex().
+  // Guarded by ContainerTable::mutex(). A thread that changes `record` also holds `turn`, so either
+  // lock suffices to read it.
   containers::Container record;
   std::string project;  // its stack or Compose project (container_project.h); may be empty
   OciProcess process;   // the first
@@ -62,22 +87,14 @@ struct Container {
   std::vector<containerd::Mount> rootfs;
   bool made = false;  // containerd knows it
   bool gone = false;
-  bool settled = true;      // false from adoption until containerd has reported its task's state
-  uint64_t run = 0;         // counts its starts: what is about another one is void
-  Duration last_delay{};    // before it was started again; zero: somebody started it
-  size_t readers = 0;       // of its log; for ContainerLogs
-  bool awaited = false;     // a reader was announced and has not come yet
-  bool restarting = false;  // `restart` stops it, so its next exit does not remove it
-  std::vector<std::function<void(Result<int32_t>)>> waiters;
-  bool stop_event_due = false;     // Its next exit is followed by the event "stop".
-  bool restart_event_due = false;  // Its next start is followed by the event "restart".
-  std::vector<Watcher> watchers;
+  bool settled = true;   // false from adoption until containerd has reported its task's state
+  uint64_t run = 0;      // counts its starts: what is about another one is void
+  size_t readers = 0;    // of its log; for ContainerLogs
+  bool awaited = false;  // a reader was announced and has not come yet
   std::map<std::string, Exec> execs;                     // by containerd's IDs; for ExecProcesses
   std::deque<containers::HealthCheckResult> health_log;  // oldest first; not persisted
 
-  int64_t resumed_at = 0;  // when its last pause ended
-
-  bool is_task() const { return spec().labels().contains("com.docker.swarm.task.id"); }
+  bool is_task() const { return is_task_spec(spec()); }
   const std::string& id() const { return record.id(); }
   const containers::ContainerSpec& spec() const { return record.spec(); }
   bool is_running() const {
@@ -86,27 +103,6 @@ struct Container {
   // Runs, or will again without anybody's doing.
   bool is_active() const {
     return is_running() || record.status().state() == containers::ContainerStatus::RESTARTING;
-  }
-  // A process of it has begun to run. `at`: nanoseconds since 1970.
-  void note_start(uint32_t pid, int64_t at) {
-    containers::ContainerStatus& status = *record.mutable_status();
-    status.set_state(containers::ContainerStatus::RUNNING);
-    status.set_pid(pid);
-    status.set_started_at(at);
-    status.clear_finished_at();
-    status.clear_exit_code();
-    status.clear_stopped();
-    status.clear_paused();
-    status.clear_oom_killed();
-    status.clear_failing_streak();
-    status.set_health(spec().health().test().empty() ? "" : "starting");
-  }
-  // When its task ended, if that was after what is written of it: that it runs is written down once
-  // it does, and who is killed just then has not. 0: it did not.
-  int64_t ended_since(const containerd::Process* task) const {
-    if (task == nullptr || task->status() != containerd::STOPPED) return 0;
-    const int64_t at = task->exited_at().seconds() * 1'000'000'000 + task->exited_at().nanos();
-    return at > record.status().finished_at() ? at : 0;
   }
 };
 

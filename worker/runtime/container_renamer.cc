@@ -1,26 +1,16 @@
-// Renames containers; see containers.h.
-//
-// The endpoints of a running container get the new name first, because a network may refuse it. The
-// record is marked as `renaming` before that. If the rename fails or the daemon is killed, the mark
-// makes restore_endpoint_names() give all endpoints the record's name again.
+#include "worker/runtime/container_renamer.h"
+
 #include <algorithm>
 
 #include "base/runtime/log.h"
 #include "model/container/name_rules.h"
-#include "worker/runtime/container.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/task_calls.h"
-#include "worker/runtime/containers.h"
 #include "worker/runtime/emit_event.h"
+#include "worker/runtime/lifecycle/rules.h"
 
 namespace shoal::worker {
 namespace {
-
-// The operation may have taken effect, and may succeed when it is repeated.
-bool is_uncertain(const Status& status) {
-  return !status && (status.error().code == ErrorClass::kUnavailable ||
-                     status.error().code == ErrorClass::kDeadlineExceeded);
-}
 
 std::vector<std::string> endpoint_ids(const Container& container) {
   std::vector<std::string> ids;
@@ -72,20 +62,22 @@ bool may_refer_to(const containers::ContainerSpec& spec, const std::string& name
 
 }  // namespace
 
-Result<containers::RenameResponse> Containers::rename(const containers::RenameRequest& request) {
+Result<containers::RenameResponse> ContainerRenamer::rename(
+    const containers::RenameRequest& request) {
   const std::string& name = request.name();
   if (name.empty() || request.container().empty()) {
     return invalid_argument("Neither old nor new names may be empty");
   }
-  const Ptr of = SHOAL_TRY(table_.find(request.container()));
+  const ContainerPtr of = SHOAL_TRY(table_.find(request.container()));
   const std::lock_guard renaming(of->rename_lock);
   std::string old_name;
-  std::vector<Ptr> dependents;
+  std::vector<ContainerPtr> dependents;
   const Status renamed = rename_now(of, name, old_name, dependents);
   // The dependents are known as soon as the name has changed, even if saving it failed.
-  for (const Ptr& dependent : dependents) follow_rename(dependent, of->id(), old_name, name);
+  for (const ContainerPtr& dependent : dependents)
+    follow_rename(dependent, of->id(), old_name, name);
   if (renamed) return containers::RenameResponse();
-  if (is_uncertain(renamed)) {
+  if (lifecycle::is_transient(renamed)) {
     restore_endpoint_names_later(of);
   } else {
     restore_endpoint_names(of);
@@ -94,10 +86,10 @@ Result<containers::RenameResponse> Containers::rename(const containers::RenameRe
 }
 
 // With the rename lock held.
-Status Containers::rename_now(const Ptr& of, const std::string& name, std::string& old_name,
-                              std::vector<Ptr>& dependents) {
+Status ContainerRenamer::rename_now(const ContainerPtr& of, const std::string& name,
+                                    std::string& old_name, std::vector<ContainerPtr>& dependents) {
+  SHOAL_TRY(table_.settle(of));
   const std::lock_guard turn(of->turn);
-  SHOAL_TRY(settle(of));
   std::unique_lock lock(table_.mutex());
   SHOAL_TRY(check_rename(*of, name));
   SHOAL_TRY(check_name_is_free(table_.all(), name));
@@ -105,7 +97,7 @@ Status Containers::rename_now(const Ptr& of, const std::string& name, std::strin
   if (!endpoints.empty()) {
     of->record.mutable_status()->set_renaming(true);
     lock.unlock();
-    SHOAL_TRY(save(of));
+    SHOAL_TRY(records_.save(of));
     for (const std::string& id : endpoints) {
       const Status renamed = networks_.rename_endpoint(id, name);
       if (!renamed) return renamed.error().wrap("cannot rename container " + of->spec().name());
@@ -125,9 +117,10 @@ Status Containers::rename_now(const Ptr& of, const std::string& name, std::strin
   }
   emit_event(of->record, "rename", {{"oldName", "/" + old_name}});
   lock.unlock();
+  driver_.reconfigure(of);
   log::info("containers", "renamed a container id={} name={} old_name={}", of->id(), name,
             old_name);
-  SHOAL_TRY(save(of));
+  SHOAL_TRY(records_.save(of));
   // Only people who use `ctr` read this label.
   containerd::UpdateContainerRequest label;
   label.mutable_container()->set_id(of->id());
@@ -139,8 +132,8 @@ Status Containers::rename_now(const Ptr& of, const std::string& name, std::strin
 
 // Makes `dependent` refer to the renamed container `id` at its next starts. The links of a running
 // container have followed already, together with the endpoint.
-void Containers::follow_rename(const Ptr& dependent, const std::string& id, const std::string& from,
-                               const std::string& to) {
+void ContainerRenamer::follow_rename(const ContainerPtr& dependent, const std::string& id,
+                                     const std::string& from, const std::string& to) {
   const std::lock_guard turn(dependent->turn);
   for (int i = 0; i < dependent->spec().networks_size(); ++i) {
     if (!networks_.is_same_network(dependent->spec().networks(i).network(), "bridge")) continue;
@@ -157,10 +150,10 @@ void Containers::follow_rename(const Ptr& dependent, const std::string& id, cons
     if (spec.network_mode() == mode) spec.set_network_mode("container:" + id);
     if (spec.pid_mode() == mode) spec.set_pid_mode("container:" + id);
   }
-  (void)save(dependent);
+  (void)records_.save(dependent);
 }
 
-void Containers::restore_endpoint_names_later(const Ptr& of, Duration waited) {
+void ContainerRenamer::restore_endpoint_names_later(const ContainerPtr& of, Duration waited) {
   const Duration delay = kCallBackoff.after(waited);
   crew_.after(delay, [this, of, delay] {
     const std::lock_guard renaming(of->rename_lock);
@@ -169,18 +162,19 @@ void Containers::restore_endpoint_names_later(const Ptr& of, Duration waited) {
 }
 
 // With the rename lock held, but not the turn: waiting for the managers must not delay a stop.
-void Containers::restore_endpoint_names(const Ptr& of, Duration waited) {
+void ContainerRenamer::restore_endpoint_names(const ContainerPtr& of, Duration waited) {
   std::unique_lock lock(table_.mutex());
-  if (!of->record.status().renaming() || is_stopping()) return;
+  if (!of->record.status().renaming() || stopping_.stop_requested()) return;
   const std::string name = of->spec().name();
   const std::vector<std::string> endpoints = endpoint_ids(*of);
   lock.unlock();
   bool again = false;
   for (const std::string& id : endpoints) {
     const Status restored = networks_.rename_endpoint(id, name);
-    again = again || is_uncertain(restored);
+    again = again || lifecycle::is_transient(restored);
     // Managers that cannot rename have not renamed anything.
-    if (restored || is_uncertain(restored) || restored.error().code == ErrorClass::kUnimplemented) {
+    if (restored || lifecycle::is_transient(restored) ||
+        restored.error().code == ErrorClass::kUnimplemented) {
       continue;
     }
     log::warn("containers", "cannot restore an endpoint's name endpoint={} name={} error={}", id,
@@ -191,7 +185,7 @@ void Containers::restore_endpoint_names(const Ptr& of, Duration waited) {
   lock.lock();
   of->record.mutable_status()->clear_renaming();
   lock.unlock();
-  (void)save(of);
+  (void)records_.save(of);
 }
 
 }  // namespace shoal::worker

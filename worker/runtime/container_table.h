@@ -60,7 +60,7 @@ class ContainerTable {
 
   // Returns when the table holds all containers that containerd knows.
   Status ready() const { return adoption_.ready(); }
-  // With the turn held. Returns when the record shows the real state of the container's task.
+  // With the turn free. Returns when the record shows the real state of the container's task.
   Status settle(const ContainerPtr& of) const { return adoption_.settle(of); }
 
   // These two wait for ready(). A full ID precedes a name, and a name precedes an ID prefix.

@@ -16,17 +16,14 @@
 // A start makes the process without running it (tasks.Create): its network namespace is there, is
 // put on its networks as `shoal attach --pid` would, and only then the program begins.
 //
-// Thread rule: calls that return a Result block, and belong on crew(); others do not. Two locks:
-// `turn` of a container is held by who changes its state, the table's for moments to read and write
-// values; the former is taken first.
+// Containers owns the parts of the runtime, and translates the lifecycle calls into requests for a
+// container's core. lifecycle/core.h decides, and containerd/lifecycle_driver.h acts.
+//
+// Thread rule: calls that return a Result block, and belong on crew(); others do not. A container's
+// `turn` is held to change it. The table's lock is held for moments, and is taken after the turn.
 #pragma once
 
-#include <atomic>
 #include <functional>
-#include <memory>
-#include <mutex>
-#include <optional>
-#include <set>
 #include <stop_token>
 #include <string>
 #include <vector>
@@ -35,21 +32,10 @@
 #include "proto/container_control.pb.h"
 #include "proto/containers.pb.h"
 #include "proto/control.pb.h"
-#include "worker/runtime/container_links.h"
 #include "worker/runtime/container_reports.h"
-#include "worker/runtime/container_table.h"
-#include "worker/runtime/containerd/container_host.h"
-#include "worker/runtime/containerd/containerd.h"
-#include "worker/runtime/exec/container_streams.h"
-#include "worker/runtime/exec/execs.h"
-#include "worker/runtime/exec/health_probes.h"
+#include "worker/runtime/containerd/container_adopter.h"
 #include "worker/runtime/files/file_access.h"
 #include "worker/runtime/files/given_files.h"
-#include "worker/runtime/images/images.h"
-#include "worker/runtime/logs/container_logs.h"
-#include "worker/runtime/network_calls.h"
-#include "worker/runtime/places.h"
-#include "worker/runtime/volumes/container_volumes.h"
 
 namespace shoal::worker {
 
@@ -72,14 +58,7 @@ class Containers {
 
   // Finds what there is, and starts what its policy says. Does not block; until containerd answers,
   // calls try again.
-  void start();
-
-  // Stops all containers as a shutdown of the host does, and unmounts their volumes. The records
-  // stay unchanged. It blocks, continues after errors, and must be the only call on this object.
-  std::vector<Error> shut_down();
-  // Stops all containers for a shutdown of the host, while a daemon may be running in another
-  // process. It saves the exits that no daemon saves. The rules of shut_down() apply.
-  std::vector<Error> stop_with_host(const std::function<bool()>& daemon_runs);
+  void start() { adopter_.start(); }
 
   // What failed meanwhile says nothing of containers.
   bool is_stopping() const { return stopping_.stop_requested(); }
@@ -95,6 +74,7 @@ class Containers {
   ContainerLogs& logs() { return logs_; }
   FileAccess& files() { return files_; }
   ContainerVolumes& volumes() { return volumes_; }
+  ContainerRenamer& renamer() { return renamer_; }
   const RuntimePlaces& places() const { return places_; }
 
   Result<containers::CreateResponse> create(const containers::CreateRequest& request);
@@ -108,7 +88,6 @@ class Containers {
   // For the container of a task that no user removed: its anonymous volumes become named ones. The
   // container is killed and removed or, with `keep_container`, loses only its task's labels.
   Status abandon_task(const std::string& id, bool keep_container);
-  Result<containers::RenameResponse> rename(const containers::RenameRequest& request);
   Result<containers::PauseResponse> pause(const containers::PauseRequest& request);
   Result<containers::UnpauseResponse> unpause(const containers::UnpauseRequest& request);
   Result<containers::UpdateResponse> update(const containers::UpdateRequest& request);
@@ -123,90 +102,15 @@ class Containers {
   // change which networks it is on, for its next starts too; all others are Networks' alone.
   void connect(control::AttachRequest request, std::chrono::system_clock::time_point deadline,
                Done<control::AttachResponse> done);
-  void disconnect(control::DetachRequest request, Done<control::DetachResponse> done);
+  void disconnect(const control::DetachRequest& request, const Done<control::DetachResponse>& done);
 
  private:
-  using Ptr = ContainerPtr;
-
-  // containers_wait.cc
-  void tell_watchers(const Ptr& of, const Status& removal = ok_status());
-  void tell_waiters(const Ptr& of);
-
-  // containers_adopt.cc
-  Status ready();
-  Status adopt();
-  void adopt_one(const containerd::Container& stored, const containerd::Process* listed);
-  Status settle(const Ptr& of);
-  void settle_later(const Ptr& of, Duration waited = {});
-  void resume(const Ptr& of, const containerd::Process* task);
-  void recover_endpoints(const Ptr& of, uint64_t run, Duration waited = {});
-
-  // containers_leftovers.cc
-  void remove_leftovers(const std::set<std::string>& stored);
-  void remove_leftover(const std::string& id, bool has_snapshot);
-  void mark_removed(const Ptr& of) const;
-  void finish_removal(const std::string& id);
-
-  // containers_events.cc
-  void follow_events(Duration waited = {});
-  void on_oom(const containerd::Envelope& envelope);
-  void find_missed_ooms();
-  Result<bool> has_oom_kills(const Ptr& of);
-  void note_oom(const Ptr& of, uint64_t run);
-  void emit_kill(const Ptr& of, uint64_t run, uint32_t signal);
-
-  // containers_rename.cc
-  Status rename_now(const Ptr& of, const std::string& name, std::string& old_name,
-                    std::vector<Ptr>& dependents);
-  void follow_rename(const Ptr& dependent, const std::string& id, const std::string& from,
-                     const std::string& to);
-  void restore_endpoint_names(const Ptr& of, Duration waited = {});
-  void restore_endpoint_names_later(const Ptr& of, Duration waited = {});
-
-  // containers_shutdown.cc
-  Status delete_stopped_task(const std::string& id, const std::vector<containers::Volume>& volumes);
-
-  // containers_pause.cc
-  Status thaw(const Ptr& of);
-  void thaw_for_signal(const Ptr& of, uint32_t signal);
-
-  // containers.cc
-  Status make(const Ptr& of, const Images::Found& image);
-  Status save(const Ptr& of);  // logs its error, too
-  Status remove_now(const Ptr& of);
-  void remove_if_unwanted(const Ptr& of, Duration waited = {});
-
-  // containers_run.cc
-  Status begin(const Ptr& of, const std::vector<GivenFile>& files = {});
-  Status begin_task(const Ptr& of, const std::vector<GivenFile>& files);
-  Result<uint32_t> create_task(const Ptr& of);
-  Status end_task(const Ptr& of, bool has_exited = false);  // logs its error, too
-  void watch(const Ptr& of, uint64_t run);
-  void ended(const Ptr& of, uint64_t run, int32_t exit_code);
-  void restart_later(const Ptr& of, uint64_t run, Duration delay);
-  Status signal(const Ptr& of, uint32_t signal, bool all);
-  Status wait_for_kill(const Ptr& of, uint64_t run);
-
-  // containers_networks.cc
-  void note_networks(const Ptr& of);
-  void report_project(const Container& container) const;  // with the table's lock held
-  Status attach_all(const Ptr& of, uint32_t pid);
-  void detach_all(const Ptr& of);
-  Status link_names(const Ptr& of, uint32_t pid) const;
-  Status use_space(const Ptr& of);
-  std::vector<containers::Attachment> share_out(std::vector<containers::Attachment> all,
-                                                bool has_run);
-  bool after_adoption(std::function<void()> job);
-  Ptr connectable(const std::string& reference);
-  Result<control::AttachResponse> connect_now(const Ptr& of, const control::AttachRequest& request,
-                                              std::chrono::system_clock::time_point deadline);
-  Result<control::DetachResponse> disconnect_now(const Ptr& of,
-                                                 const control::DetachRequest& request);
-
-  // containers_health.cc
-  void check_later(const Ptr& of, uint64_t run);
-  void check_health(const Ptr& of, uint64_t run);
-  void checked(const Ptr& of, uint64_t run, containers::HealthCheckResult result);
+  // `change` runs as a step of the container's core. If `reference` names no container with
+  // networks of its own, `otherwise` runs.
+  template <typename Response, typename Change, typename Otherwise>
+  void change_networks(const std::string& reference, Change change, Otherwise otherwise,
+                       const Done<Response>& done);
+  ContainerPtr connectable(const std::string& reference);
 
   const RuntimePlaces places_;
   std::stop_source stopping_;
@@ -223,9 +127,19 @@ class Containers {
   ContainerLogs logs_{table_, crew_};
   FileAccess files_{places_, containerd_, table_, host_, volumes_, stop_token()};
   ContainerReports reports_{containerd_, table_, execs_, stop_token()};
-
-  std::mutex adopting_;
-  std::atomic<bool> adopted_{false};
+  RecordStore records_{containerd_, table_, networks_, stop_token()};
+  ContainerStorage storage_{places_,  containerd_, table_, records_, host_,
+                            volumes_, streams_,    execs_, logs_};
+  TaskSteps tasks_{places_, containerd_, table_, records_, host_, links_, volumes_, streams_};
+  ContainerEndpoints endpoints_{places_, table_, networks_, records_};
+  LifecycleDriver driver_{places_, containerd_,
+                          table_,  {records_, storage_, tasks_, endpoints_, probes_},
+                          crew_,   stop_token()};
+  ContainerRenamer renamer_{containerd_, table_, networks_, records_, driver_, crew_, stop_token()};
+  OomWatcher ooms_{containerd_, table_, driver_, crew_, stop_token()};
+  ContainerAdopter adopter_{places_,  containerd_,        table_,   records_, driver_,
+                            volumes_, execs_.processes(), renamer_, images_,  ooms_,
+                            crew_};
 
   // Last: their jobs use all above. What follows from a container's end must not wait for callers,
   // who wait for it.

@@ -1,4 +1,5 @@
-// How a container gets onto its networks, and off them; see containers.h.
+#include "worker/runtime/containerd/container_endpoints.h"
+
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -9,9 +10,7 @@
 #include "base/types/error_reason.h"
 #include "model/container/name_rules.h"
 #include "worker/runtime/container.h"
-#include "worker/runtime/container_project.h"
 #include "worker/runtime/containerd/container_spec.h"
-#include "worker/runtime/containers.h"
 #include "worker/runtime/containerd/lifecycle_events.h"
 
 namespace shoal::worker {
@@ -21,12 +20,8 @@ constexpr char kLog[] = "containers";
 constexpr char kDefaultNetwork[] = "bridge";
 // In the place of the last network that a container left, with its ports and settings of names.
 constexpr char kNoNetwork[] = "none";
-constexpr std::string_view kByEndpoint = "endpoint:";  // control::AttachRequest::netns
-constexpr size_t kShortestId = 12;  // or a name such as "db" would be taken for one
 // Managers may be electing, and a port may become free.
 constexpr std::chrono::seconds kAttachTime{20};
-
-Error stopping() { return unavailable("shoald is stopping: try again when it runs"); }
 
 using Attachments = std::vector<containers::Attachment>;
 
@@ -81,35 +76,8 @@ control::AttachRequest request_of(const containers::ContainerSpec& spec, const A
 
 }  // namespace
 
-// A namespace that is not its own is known only now, and the host's devices may be others by now.
-Status Containers::use_space(const Ptr& of) {
-  const std::string& mode = of->spec().network_mode();
-  std::string path;
-  Ptr names_of = of;
-  if (mode == "host") {
-    // This daemon's, wherever containerd is.
-    path = "/proc/" + std::to_string(getpid()) + "/ns/net";
-  } else if (mode.starts_with("container:")) {
-    const Ptr other = SHOAL_TRY(table_.running(mode.substr(mode.find(':') + 1)));
-    const std::lock_guard lock(table_.mutex());
-    path = "/proc/" + std::to_string(other->record.status().pid()) + "/ns/net";
-    names_of = other;
-  } else {
-    const std::lock_guard lock(table_.mutex());
-    // This daemon made it, and it has not been started since.
-    if (!of->rootfs.empty()) return ok_status();
-  }
-  containerd::UpdateContainerRequest request;
-  request.mutable_container()->set_id(of->id());
-  *request.mutable_container()->mutable_spec() =
-      host_.oci_spec_of(of->record, of->process, path, names_of);
-  request.mutable_update_mask()->add_paths("spec");
-  SHOAL_TRY(containerd_.call(kUpdateContainer, request));
-  return ok_status();
-}
-
 // The names' files of its namespace are the container's, which has them mounted.
-Status Containers::link_names(const Ptr& of, uint32_t pid) const {
+Status ContainerEndpoints::link_names(const ContainerPtr& of, uint32_t pid) const {
   struct stat space {};
   if (stat(("/proc/" + std::to_string(pid) + "/ns/net").c_str(), &space) != 0) {
     return conflict("the container exited during startup");
@@ -132,7 +100,7 @@ Status Containers::link_names(const Ptr& of, uint32_t pid) const {
 // What each network is asked for. The first attachment keeps the container's ports and names of
 // the host; they go to the first network that can have them. Where none can, a container that has
 // run does without, and a new one is refused by its first network.
-Attachments Containers::share_out(Attachments all, bool has_run) {
+Attachments ContainerEndpoints::share_out(Attachments all, bool has_run) {
   const auto first_that = [&](bool FoundNetwork::*can) -> size_t {
     if (all.size() == 1 && !has_run) return 0;
     for (size_t i = 0; i < all.size(); ++i) {
@@ -161,9 +129,9 @@ Attachments Containers::share_out(Attachments all, bool has_run) {
   return all;
 }
 
-// With the turn held. Keeps what `inspect` shows of the networks, so that a list of containers
+// Keeps what `inspect` shows of the networks, so that a list of containers
 // needs no lookup. The attach has reported a network that does not exist.
-void Containers::note_networks(const Ptr& of) {
+void ContainerEndpoints::note_networks(const ContainerPtr& of) {
   std::vector<std::string> references;
   const std::string& mode = of->spec().network_mode();
   if (mode == "host" || mode == kNoNetwork) references.push_back(mode);
@@ -184,7 +152,7 @@ void Containers::note_networks(const Ptr& of) {
   of->record.mutable_status()->mutable_networks()->swap(all);
 }
 
-Status Containers::attach_all(const Ptr& of, uint32_t pid) {
+Status ContainerEndpoints::attach_all(const ContainerPtr& of, uint32_t pid) {
   Attachments wanted = attachments_of(of->spec());
   if (!of->spec().network_mode().empty()) note_networks(of);
   if (!of->spec().network_mode().empty() || wanted[0].network() == kNoNetwork) return ok_status();
@@ -210,18 +178,11 @@ Status Containers::attach_all(const Ptr& of, uint32_t pid) {
   note_networks(of);
   const std::lock_guard lock(table_.mutex());
   of->record.mutable_status()->mutable_endpoints()->Assign(endpoints.begin(), endpoints.end());
-  report_project(*of);
+  records_.report_project(*of);
   return ok_status();
 }
 
-void Containers::report_project(const Container& container) const {
-  if (container.project.empty() || !networks_.async().report_project) return;
-  networks_.async().report_project(container.gone
-                                       ? ProjectMember{container.id(), container.project, {}, {}}
-                                       : project_member(container.record, container.project));
-}
-
-void Containers::detach_all(const Ptr& of) {
+void ContainerEndpoints::detach_all(const ContainerPtr& of) {
   std::vector<control::DetachRequest> requests;
   std::vector<common::Endpoint> endpoints;
   {
@@ -245,59 +206,9 @@ void Containers::detach_all(const Ptr& of) {
   }
 }
 
-// A daemon that has just started does not know its containers yet. False: it is stopping.
-bool Containers::after_adoption(std::function<void()> job) {
-  std::error_code error;
-  if (adopted_ || !std::filesystem::exists(places_.directory, error)) {
-    job();
-    return true;
-  }
-  return callers_.post([this, job = std::move(job)] {
-    (void)ready();  // other workloads need no containerd
-    job();
-  });
-}
-
-// Null for what is no container with networks of its own; those of a task are its service's.
-Containers::Ptr Containers::connectable(const std::string& reference) {
-  const std::lock_guard lock(table_.mutex());
-  for (const auto& [id, of] : table_.all()) {
-    const bool by_id = reference.size() >= kShortestId && id.starts_with(reference);
-    if (!by_id && of->spec().name() != reference) continue;
-    const bool is_task =
-        std::any_of(of->spec().labels().begin(), of->spec().labels().end(),
-                    [](const auto& label) { return label.first.starts_with(kTaskLabels); });
-    return is_task || !of->spec().network_mode().empty() ? nullptr : of;
-  }
-  return nullptr;
-}
-
-void Containers::connect(control::AttachRequest request,
-                         std::chrono::system_clock::time_point deadline,
-                         Done<control::AttachResponse> done) {
-  const bool by_name = request.netns().starts_with(kByEndpoint) && request.spec().name().empty();
-  if (!by_name) return networks_.async().attach(std::move(request), deadline, std::move(done));
-  const auto job = [=, this] {
-    const Ptr of = connectable(request.netns().substr(kByEndpoint.size()));
-    if (of == nullptr) return networks_.async().attach(request, deadline, done);
-    if (!callers_.post([=, this] { done(connect_now(of, request, deadline)); })) done(stopping());
-  };
-  if (!after_adoption(job)) done(stopping());
-}
-
-void Containers::disconnect(control::DetachRequest request, Done<control::DetachResponse> done) {
-  const auto job = [=, this] {
-    const Ptr of = connectable(request.endpoint());
-    if (of == nullptr) return networks_.async().detach(request, done);
-    if (!callers_.post([=, this] { done(disconnect_now(of, request)); })) done(stopping());
-  };
-  if (!after_adoption(job)) done(stopping());
-}
-
-Result<control::AttachResponse> Containers::connect_now(
-    const Ptr& of, const control::AttachRequest& request,
+Result<control::AttachResponse> ContainerEndpoints::connect(
+    const ContainerPtr& of, const control::AttachRequest& request,
     std::chrono::system_clock::time_point deadline) {
-  const std::lock_guard turn(of->turn);
   std::unique_lock lock(table_.mutex());
   const containers::Container before = of->record;
   lock.unlock();
@@ -351,14 +262,11 @@ Result<control::AttachResponse> Containers::connect_now(
   note_networks(of);
   lock.lock();
   emit_network_changes(before, of->record);
-  lock.unlock();
-  SHOAL_TRY(save(of));
   return response;
 }
 
-Result<control::DetachResponse> Containers::disconnect_now(const Ptr& of,
-                                                           const control::DetachRequest& request) {
-  const std::lock_guard turn(of->turn);
+Result<control::DetachResponse> ContainerEndpoints::disconnect(
+    const ContainerPtr& of, const control::DetachRequest& request) {
   std::unique_lock lock(table_.mutex());
   const containers::Container before = of->record;
   lock.unlock();
@@ -386,11 +294,23 @@ Result<control::DetachResponse> Containers::disconnect_now(const Ptr& of,
     note_networks(of);
     lock.lock();
     emit_network_changes(before, of->record);
-    lock.unlock();
-    SHOAL_TRY(save(of));
     return control::DetachResponse();
   }
   return networks_.detach_one(request);
+}
+
+Status ContainerEndpoints::recover(const ContainerPtr& of) {
+  std::vector<common::Endpoint> endpoints;
+  for (const containers::Attachment& attachment : of->spec().networks()) {
+    const std::string& id = attachment.endpoint_id();
+    auto found = networks_.find_endpoint(attachment.network(), id.empty() ? of->spec().name() : id);
+    if (!found && found.error().code == ErrorClass::kUnavailable) return found.error();
+    if (!found) break;  // endpoints are listed in the order of the networks, without gaps
+    endpoints.push_back(std::move(*found));
+  }
+  const std::lock_guard lock(table_.mutex());
+  of->record.mutable_status()->mutable_endpoints()->Assign(endpoints.begin(), endpoints.end());
+  return ok_status();
 }
 
 }  // namespace shoal::worker

@@ -1,8 +1,18 @@
 #include "worker/runtime/containerd/container_record.h"
 
 #include <string>
+#include <utility>
+
+#include "base/crypto/crypto.h"
+#include "worker/runtime/container_table.h"
 
 namespace shoal::worker {
+
+// Of a containerd that serves several daemons each has its own part.
+std::string containerd_namespace_of(const std::string& directory) {
+  if (directory == "/var/lib/shoal/containers") return "shoal";
+  return "shoal-" + digest_of(directory).substr(7, kShortContainerId);
+}
 
 void pack_record(containers::Container record, containerd::Container& to) {
   record.set_version(kContainerRecordVersion);
@@ -23,6 +33,15 @@ Result<containers::Container> unpack_record(const containerd::Container& from) {
   }
   if (!parsed || record.id() != from.id()) return data_loss("its record is damaged");
   return record;
+}
+
+Status store_record(Containerd& client, containers::Container record) {
+  containerd::UpdateContainerRequest request;
+  request.mutable_container()->set_id(record.id());
+  pack_record(std::move(record), *request.mutable_container());
+  request.mutable_update_mask()->add_paths(std::string("extensions.") + kRecordExtension);
+  SHOAL_TRY(client.call(kUpdateContainer, request));
+  return ok_status();
 }
 
 }  // namespace shoal::worker

@@ -6,20 +6,28 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "base/types/result.h"
 #include "proto/containerd.pb.h"
 #include "proto/containers.pb.h"
+#include "worker/runtime/containerd/containerd.h"
 
 namespace shoal::worker {
 
 inline constexpr char kRecordExtension[] = "shoal";
 inline constexpr uint32_t kContainerRecordVersion = 1;
 
+// Returns containerd's namespace for the daemon that keeps its containers in `directory`.
+std::string containerd_namespace_of(const std::string& directory);
+
 void pack_record(containers::Container record, containerd::Container& to);
 
 // Fails with kNotFound when another program created the container, kDataLoss when the record is
 // damaged, and kUnimplemented when it has a later version.
 Result<containers::Container> unpack_record(const containerd::Container& from);
+
+// Replaces the record of a container that containerd knows. It blocks.
+Status store_record(Containerd& client, containers::Container record);
 
 }  // namespace shoal::worker

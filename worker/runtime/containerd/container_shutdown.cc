@@ -1,16 +1,15 @@
-// Stops all containers from outside the daemon, for a cleanup or for a shutdown of the host; see
-// containers.h.
+#include "worker/runtime/containerd/container_shutdown.h"
+
 #include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <map>
 #include <thread>
-#include <vector>
 
 #include "worker/runtime/container.h"
+#include "worker/runtime/containerd/apparmor.h"
 #include "worker/runtime/containerd/container_stopper.h"
-#include "worker/runtime/containers.h"
 #include "worker/runtime/logs/log_pipes.h"
 
 namespace shoal::worker {
@@ -74,9 +73,9 @@ Result<std::vector<containers::Container>> wait_for_saved_exits(
 }  // namespace
 
 // Deleting the task ends its shim, unmounts its root file system and removes its cgroup.
-Status Containers::delete_stopped_task(const std::string& id,
-                                       const std::vector<containers::Volume>& volumes) {
-  LoggerControl logger(places_.directory + "/" + id + "/io/");
+Status ContainerShutdown::delete_stopped_task(const std::string& id,
+                                              const std::vector<containers::Volume>& volumes) {
+  LoggerControl logger(directory_ + "/" + id + "/io/");
   logger.send(kDrainCommand);
   containerd::DeleteTaskRequest request;
   request.set_container_id(id);
@@ -86,21 +85,21 @@ Status Containers::delete_stopped_task(const std::string& id,
   Status result = ok_status();
   for (const containers::Volume& volume : volumes) {
     if (volume.options().empty()) continue;
-    const Status released = volumes_.store().release(volume.name(), id);
+    const Status released = volumes_.release(volume.name(), id);
     if (!released) result = released.error().wrap("volume " + volume.name());
   }
   return result;
 }
 
 // The next daemon finds a running container without a task, and applies the restart policy.
-std::vector<Error> Containers::shut_down() {
+std::vector<Error> ContainerShutdown::shut_down() {
   const auto all = stop_container_processes(containerd_);
   std::vector<Error> errors;
   if (!all) {
     errors = errors_of_listing(all.error(), containerd_.space());
     if (!errors.empty()) return errors;
   } else {
-    const std::vector<containers::Volume> volumes = volumes_.store().list();
+    const std::vector<containers::Volume> volumes = volumes_.list();
     for (const StoppedContainer& each : *all) {
       const Status deleted =
           each.error ? Status(*each.error) : delete_stopped_task(each.record.id(), volumes);
@@ -110,13 +109,13 @@ std::vector<Error> Containers::shut_down() {
   }
   // The kernel refuses to remove a cgroup that is in use.
   for (const fs::path& cgroup : parent_cgroups(containerd_.space())) rmdir(cgroup.c_str());
-  if (const Status unloaded = host_.apparmor().unload_default(); !unloaded) {
+  if (const Status unloaded = AppArmor(directory_).unload_default(); !unloaded) {
     errors.push_back(unloaded.error());
   }
   return errors;
 }
 
-std::vector<Error> Containers::stop_with_host(const std::function<bool()>& daemon_runs) {
+std::vector<Error> ContainerShutdown::stop_with_host(const std::function<bool()>& daemon_runs) {
   const auto all = stop_container_processes(containerd_);
   if (!all) return errors_of_listing(all.error(), containerd_.space());
   std::vector<Error> errors;
@@ -133,19 +132,20 @@ std::vector<Error> Containers::stop_with_host(const std::function<bool()>& daemo
     errors.push_back(unsaved.error().wrap("cannot save the containers' exit codes"));
     return errors;
   }
-  const std::vector<containers::Volume> volumes = volumes_.store().list();
+  const std::vector<containers::Volume> volumes = volumes_.list();
   for (const containers::Container& record : *unsaved) {
     const auto code = exit_codes.find(record.id());
     if (code == exit_codes.end()) continue;
     // From this state, the next daemon handles the exit as if it had just seen it. It releases the
     // endpoints, and applies --rm and the restart policy.
-    const auto of = std::make_shared<Container>();
-    of->record = record;
-    containers::ContainerStatus& status = *of->record.mutable_status();
+    containers::Container exited = record;
+    containers::ContainerStatus& status = *exited.mutable_status();
     status.set_state(containers::ContainerStatus::RESTARTING);
     status.set_exit_code(code->second);
-    if (of->is_task()) status.set_stopped(true);
-    if (const Status saved = save(of); !saved) fail(record, saved.error());
+    if (is_task_spec(record.spec())) status.set_stopped(true);
+    if (const Status saved = store_record(containerd_, exited); !saved) {
+      fail(record, saved.error());
+    }
     if (const Status deleted = delete_stopped_task(record.id(), volumes); !deleted) {
       fail(record, deleted.error());
     }

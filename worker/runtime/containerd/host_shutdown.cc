@@ -33,13 +33,6 @@ Status HostShutdown::cancel() const {
 
 bool HostShutdown::is_under_way() const { return holds_boot_id(marker_); }
 
-Status HostShutdown::allow_start() const {
-  if (!is_under_way()) return ok_status();
-  return conflict(
-      "cannot start a container, because this host is shutting down: if it is not, run `shoald "
-      "--resume-containers`");
-}
-
 Status HostShutdown::set_drained() const { return write_boot_id(drained_); }
 
 bool HostShutdown::is_drained() const { return holds_boot_id(drained_); }

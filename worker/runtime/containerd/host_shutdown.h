@@ -24,8 +24,6 @@ class HostShutdown {
   Status begin() const;
   Status cancel() const;
   bool is_under_way() const;
-  // Returns kConflict during a shutdown.
-  Status allow_start() const;
 
   Status set_drained() const;
   bool is_drained() const;

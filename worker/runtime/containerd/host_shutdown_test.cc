@@ -19,11 +19,11 @@ struct HostShutdownTest : testing::Test {
 };
 
 TEST_F(HostShutdownTest, BlocksStartsUntilItIsCancelled) {
-  EXPECT_TRUE(record.allow_start().ok());
+  EXPECT_FALSE(record.is_under_way());
   ASSERT_TRUE(record.begin().ok());
-  EXPECT_EQ(HostShutdown(run_dir).allow_start().error().code, ErrorClass::kConflict);
+  EXPECT_TRUE(HostShutdown(run_dir).is_under_way());
   ASSERT_TRUE(record.cancel().ok());
-  EXPECT_TRUE(record.allow_start().ok());
+  EXPECT_FALSE(record.is_under_way());
   EXPECT_TRUE(std::filesystem::is_empty(run_dir));
 }
 

@@ -1,21 +1,13 @@
-// Removes what a killed daemon left half-done; see containers.h. This runs during adoption, before
-// any container can be created.
-//
-// A container is created in the order directory, snapshot, record, and removed in the order task,
-// snapshot, record, directory. A missing part does not prove that a daemon was killed, because
-// containerd may have lost it. So the other parts are deleted only if the marker "removed" exists,
-// or if they hold no log and no file. containers_adopt.cc handles tasks.
+#include "worker/runtime/containerd/leftovers.h"
+
 #include <filesystem>
-#include <set>
 #include <string_view>
-#include <vector>
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
-#include "worker/runtime/container.h"
 #include "worker/runtime/containerd/task_calls.h"
-#include "worker/runtime/containers.h"
 #include "worker/runtime/files/mount_namespace.h"
+#include "worker/runtime/images/image_writer.h"
 
 namespace shoal::worker {
 namespace {
@@ -60,55 +52,22 @@ bool is_snapshot_unchanged(Containerd& client, const std::string& id) {
   return false;
 }
 
-}  // namespace
-
-// `stored` holds the ids of all records, including those that this daemon cannot read.
-void Containers::remove_leftovers(const std::set<std::string>& stored) {
-  containerd::WalkSnapshotsRequest request;
-  request.set_snapshotter(kSnapshotter);
-  using Info = containerd::WalkSnapshotsResponse::Info;
-  bool any = false;
-  std::set<std::string> writable;
-  const Status walked = containerd_.each(kWalkSnapshots, request, kWalkTime,
-                                         [&](const containerd::WalkSnapshotsResponse& response) {
-                                           for (const Info& info : response.info()) {
-                                             any = true;
-                                             if (info.kind() == Info::ACTIVE)
-                                               writable.insert(info.name());
-                                           }
-                                         });
-  if (!walked) return log::warn(kLog, "cannot list snapshots error={}", walked.error().message);
-  // A containerd without even an image layer may be the wrong one, or may lack its disk. Nothing
-  // follows from what it does not have.
-  if (!any) return;
-  for (const std::string& id : stored) {
-    const std::string directory = places_.directory + "/" + id;
-    if (writable.contains(id) || (has_log(directory) && !is_marked_removed(directory))) continue;
-    // Not on this thread: the holder of the container's turn may be waiting for the adoption.
-    crew_.post([this, id] { finish_removal(id); });
-  }
-  std::set<std::string> ids = writable;
-  for (std::string& name : file_names_in(places_.directory)) ids.insert(std::move(name));
-  for (const std::string& id : ids) {
-    if (is_container_id(id) && !stored.contains(id)) remove_leftover(id, writable.contains(id));
-  }
-}
-
 // Handles the snapshot and the directory of a container that has no record.
-void Containers::remove_leftover(const std::string& id, bool has_snapshot) {
-  const std::string directory = places_.directory + "/" + id;
+void remove_leftover(Containerd& client, const std::string& root, const std::string& id,
+                     bool has_snapshot) {
+  const std::string directory = root + "/" + id;
   if (!is_marked_removed(directory) &&
-      (has_log(directory) || (has_snapshot && !is_snapshot_unchanged(containerd_, id)))) {
+      (has_log(directory) || (has_snapshot && !is_snapshot_unchanged(client, id)))) {
     return log::warn(kLog,
                      "kept the files of a container that containerd does not know; delete them if "
                      "you do not need them id={} directory={} snapshot={} namespace={}",
-                     id, directory, has_snapshot ? id : "-", containerd_.space());
+                     id, directory, has_snapshot ? id : "-", client.space());
   }
   const auto remove_both = [&]() -> Status {
     containerd::RemoveSnapshotRequest request;
     request.set_snapshotter(kSnapshotter);
     request.set_key(id);
-    if (has_snapshot) SHOAL_TRY(containerd_.call(kRemoveSnapshot, request));
+    if (has_snapshot) SHOAL_TRY(client.call(kRemoveSnapshot, request));
     SHOAL_TRY(check_nothing_mounted(directory));
     std::error_code error;
     std::filesystem::remove_all(directory, error);
@@ -121,26 +80,46 @@ void Containers::remove_leftover(const std::string& id, bool has_snapshot) {
   log::info(kLog, "removed the leftovers of a container id={}", id);
 }
 
-// A full disk must not prevent a removal. Without the marker, a crash only leaves more files.
-void Containers::mark_removed(const Ptr& of) const {
-  (void)write_file_atomic(table_.directory_of(of) + kRemovedMarker, "", 0600, Outlives::kProcess);
+}  // namespace
+
+std::vector<std::string> remove_leftovers(Containerd& client, const std::string& root,
+                                          const std::set<std::string>& stored) {
+  containerd::WalkSnapshotsRequest request;
+  request.set_snapshotter(kSnapshotter);
+  using Info = containerd::WalkSnapshotsResponse::Info;
+  bool any = false;
+  std::set<std::string> writable;
+  const Status walked = client.each(kWalkSnapshots, request, kWalkTime,
+                                    [&](const containerd::WalkSnapshotsResponse& response) {
+                                      for (const Info& info : response.info()) {
+                                        any = true;
+                                        if (info.kind() == Info::ACTIVE)
+                                          writable.insert(info.name());
+                                      }
+                                    });
+  if (!walked) log::warn(kLog, "cannot list snapshots error={}", walked.error().message);
+  // A containerd without even an image layer may be the wrong one, or may lack its disk. Nothing
+  // follows from what it does not have.
+  if (!walked || !any) return {};
+  std::vector<std::string> unfinished;
+  for (const std::string& id : stored) {
+    const std::string directory = root + "/" + id;
+    if (writable.contains(id) || (has_log(directory) && !is_marked_removed(directory))) continue;
+    unfinished.push_back(id);
+  }
+  std::set<std::string> ids = writable;
+  for (std::string& name : file_names_in(root)) ids.insert(std::move(name));
+  for (const std::string& id : ids) {
+    if (is_container_id(id) && !stored.contains(id)) {
+      remove_leftover(client, root, id, writable.contains(id));
+    }
+  }
+  return unfinished;
 }
 
-void Containers::finish_removal(const std::string& id) {
-  std::unique_lock lock(table_.mutex());
-  const auto found = table_.all().find(id);
-  if (found == table_.all().end()) return;
-  const Ptr of = found->second;
-  lock.unlock();
-  const std::lock_guard turn(of->turn);
-  lock.lock();
-  if (of->gone || !of->settled || of->is_running()) return;
-  lock.unlock();
-  if (const Status removed = remove_now(of); !removed) {
-    return log::warn(kLog, "cannot remove a container id={} name={} error={}", id,
-                     of->spec().name(), removed.error().message);
-  }
-  log::info(kLog, "finished removing a container id={} name={}", id, of->spec().name());
+// A full disk must not prevent a removal. Without the marker, a crash only leaves more files.
+void mark_removed(const std::string& directory) {
+  (void)write_file_atomic(directory + kRemovedMarker, "", 0600, Outlives::kProcess);
 }
 
 }  // namespace shoal::worker

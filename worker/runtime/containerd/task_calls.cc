@@ -3,8 +3,23 @@
 #include <utility>
 
 #include "worker/runtime/images/image_writer.h"
+#include "worker/runtime/lifecycle/adoption.h"
 
 namespace shoal::worker {
+namespace {
+
+uint64_t oom_kills_in(const google::protobuf::Any& metrics) {
+  if (metrics.type_url().ends_with("cgroups.v1.Metrics")) {
+    containerd::CgroupV1Metrics v1;
+    return v1.ParseFromString(metrics.value()) ? v1.memory_oom_control().oom_kill() : 0;
+  }
+  containerd::CgroupV2Metrics v2;
+  const bool parsed =
+      metrics.type_url().ends_with("cgroups.v2.Metrics") && v2.ParseFromString(metrics.value());
+  return parsed ? v2.memory_events().oom_kill() : 0;
+}
+
+}  // namespace
 
 void retry_later(Crew& crew, Duration waited, std::function<void(Duration)> job) {
   const Duration delay = kCallBackoff.after(waited);
@@ -20,7 +35,8 @@ void watch_exit(Containerd& client, Crew& crew, const std::string& id, const std
         watch_exit(client, crew, id, exec, exited, delay);
       });
     }
-    const int32_t code = ended ? static_cast<int32_t>(ended->exit_status()) : kLostExitCode;
+    const int32_t code =
+        ended ? static_cast<int32_t>(ended->exit_status()) : lifecycle::kLostExitCode;
     crew.post([exited, code] { exited(code); });
   });
 }
@@ -62,6 +78,13 @@ Result<std::vector<containerd::Mount>> snapshot_mounts(Containerd& client, const
   request.set_key(id);
   const auto snapshot = SHOAL_TRY(client.call(kSnapshotMounts, request));
   return std::vector<containerd::Mount>(snapshot.mounts().begin(), snapshot.mounts().end());
+}
+
+Result<bool> has_oom_kills(Containerd& client, const std::string& id) {
+  containerd::TaskMetricsRequest request;
+  request.add_filters("id==\"" + id + "\"");
+  const auto response = SHOAL_TRY(client.call(kTaskMetrics, request));
+  return !response.metrics().empty() && oom_kills_in(response.metrics(0).data()) > 0;
 }
 
 }  // namespace shoal::worker

@@ -15,9 +15,6 @@
 
 namespace shoal::worker {
 
-inline constexpr uint32_t kKill = 9;
-inline constexpr int32_t kLostExitCode = 255;  // for a process that containerd no longer knows
-
 // While containerd is away, it is asked this often for the end of a process.
 inline constexpr std::chrono::seconds kWatchAgain{1};
 // A call that is retried passes its last delay on as `waited`.
@@ -35,6 +32,8 @@ Status resize_terminal(Containerd& client, const std::string& id, const std::str
                        uint32_t height, uint32_t width);
 // The process sees the end of its input when all clients have closed the pipe, too.
 Status close_shim_input(Containerd& client, const std::string& id, const std::string& exec);
+// Reads the cgroup's count of OOM kills. The cgroup exists until the task is deleted.
+Result<bool> has_oom_kills(Containerd& client, const std::string& id);
 // Returns the mounts of the container's root file system.
 Result<std::vector<containerd::Mount>> snapshot_mounts(Containerd& client, const std::string& id);
 

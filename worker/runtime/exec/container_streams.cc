@@ -101,8 +101,8 @@ Result<containers::AttachResponse> ContainerStreams::attach(
 Result<streams::OpenAttachResponse> ContainerStreams::open_attach(
     const streams::OpenAttachRequest& request) {
   const ContainerPtr of = SHOAL_TRY(table_.find(request.container()));
-  const std::lock_guard turn(of->turn);
   SHOAL_TRY(table_.settle(of));
+  const std::lock_guard turn(of->turn);
   {
     const std::lock_guard lock(table_.mutex());
     if (of->gone) return no_such_container(request.container());

@@ -203,7 +203,8 @@ bool ExecProcesses::has_exited(const ContainerPtr& of, const std::string& exec) 
 }
 
 void ExecProcesses::kill(const ContainerPtr& of, const std::string& exec) {
-  (void)signal_process(containerd_, of->id(), exec, kKill, false);  // It may have exited.
+  (void)signal_process(containerd_, of->id(), exec, lifecycle::kSigKill,
+                       false);  // It may have exited.
 }
 
 void ExecProcesses::ended(const ContainerPtr& of, const std::string& exec, int32_t exit_code) {

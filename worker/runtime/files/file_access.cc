@@ -49,11 +49,11 @@ Result<std::unique_ptr<ContainerFiles>> FileAccess::open(const std::string& refe
     const std::lock_guard lock(table_.mutex());
     emit_event(of->record, action);
   };
-  // After the process has exited, the shim keeps the root mounted until ended() has had its turn.
+  // After the process has exited, the shim keeps the root mounted until the task is deleted.
   constexpr std::chrono::seconds kExitTime{10};
   while (true) {
-    std::unique_lock turn(of->turn);
     SHOAL_TRY(table_.settle(of));
+    std::unique_lock turn(of->turn);
     std::unique_lock lock(table_.mutex());
     if (of->gone) return no_such_container(reference);
     if (!of->spec().user().empty()) context.user = {of->process.user.uid, of->process.user.gid};

@@ -90,14 +90,16 @@ void ContainerLogs::remove_unread_log_later(const ContainerPtr& of) {
   crew_.post([this, of] { remove_unread_log(of); });
 }
 
-void ContainerLogs::await_reader(const ContainerPtr& of) {
-  crew_.after(kReaderTime, [this, of] {
+void ContainerLogs::await_reader(const ContainerPtr& of, bool started) {
+  const auto give_up = [this, of] {
     {
       const std::lock_guard lock(table_.mutex());
       of->awaited = false;
     }
     remove_unread_log(of);
-  });
+  };
+  if (!started) return give_up();
+  crew_.after(kReaderTime, give_up);
 }
 
 }  // namespace shoal::worker

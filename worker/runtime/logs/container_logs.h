@@ -45,8 +45,9 @@ class ContainerLogs {
 
   Result<std::unique_ptr<LogView>> open(const containers::LogsRequest& request);
 
-  // After a start that set Container::awaited. Gives the announced reader some time to arrive.
-  void await_reader(const ContainerPtr& of);
+  // After a start that set Container::awaited. If the start succeeded, the announced reader has
+  // some time to arrive.
+  void await_reader(const ContainerPtr& of, bool started);
   // Deletes the directory of a removed container, unless its log has or awaits a reader.
   void remove_unread_log(const ContainerPtr& of);
   void remove_unread_log_later(const ContainerPtr& of);

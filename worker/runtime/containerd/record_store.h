@@ -1,0 +1,39 @@
+// RecordStore keeps a container's record in step with its lifecycle core. It shows the core's state
+// to clients, and saves the record in containerd.
+//
+// Thread rule: any thread, with the container's turn held and the table's lock free.
+#pragma once
+
+#include <stop_token>
+#include <utility>
+
+#include "worker/runtime/container_table.h"
+#include "worker/runtime/containerd/containerd.h"
+#include "worker/runtime/lifecycle/messages.h"
+#include "worker/runtime/network_calls.h"
+
+namespace shoal::worker {
+
+// The core's view of a record. The caller holds the table's lock, or is the record's only user.
+lifecycle::Settings lifecycle_settings_of(const Container& container);
+lifecycle::State lifecycle_state_of(const containers::ContainerStatus& status);
+
+class RecordStore {
+ public:
+  RecordStore(Containerd& client, ContainerTable& table, const NetworkCalls& networks,
+              std::stop_token stopping)
+      : containerd_(client), table_(table), networks_(networks), stopping_(std::move(stopping)) {}
+
+  void publish(const ContainerPtr& of, const lifecycle::Publish& change);
+  Status save(const ContainerPtr& of);  // It blocks, and logs its error too.
+  // Unlike the other methods, it is called with the table's lock held.
+  void report_project(const Container& container) const;
+
+ private:
+  Containerd& containerd_;
+  ContainerTable& table_;
+  const NetworkCalls& networks_;
+  const std::stop_token stopping_;
+};
+
+}  // namespace shoal::worker
