@@ -118,7 +118,8 @@ class LabTest(unittest.TestCase):
         wait_until(lambda: all("sleep" in Path(f"/proc/{p.pid}/cmdline").read_text() for p in left),
                    "all processes run inside")
         self.assertTrue(traces(self.lab.name))
-        self.lab.down()
+        # This process reaps its children only afterwards, and `down` must not wait 60 s for that.
+        self.lab("down", timeout=50)
         for process in left:
             self.assertEqual(process.wait(5), -signal.SIGKILL)
             process.stdout.close()
