@@ -215,7 +215,6 @@ class Cleanup(ContainerdTest):
         self.cleanup()
         self.assertFalse(os.path.exists(f"/proc/{pid}"))
 
-    @slow
     def test_it_continues_when_containers_cannot_be_stopped(self):
         bare_host = self.bare_host()
         self.shoal("run", "-d", "--name", "left", "-p", "8083:80", *SERVE,

@@ -137,6 +137,7 @@ class Paths(Diagnosis, ClusterTest):
             self.doctor_names("mtu-black-hole", "h2", "h3", deadline=NOTICE_SECONDS)
 
     def test_tcp_corrupted_while_ping_passes(self):
+        self.wait_until_healthy()
         client, server = self.pair()
         with self.faults.tcp_corrupted("h2", "h3"):
             self.assertEqual((client.ping(server.ip4(), 100), client.probe(server.ip4(), 7)),

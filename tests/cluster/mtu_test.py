@@ -92,7 +92,6 @@ class Ipv4Underlay(NarrowTest):
         self.set_mtu(1500)
         self.assert_transfer(client, server.ip6())
 
-    @slow
     def test_bridges_and_the_gateway_bridge_clamp_the_mss_to_the_uplink(self):
         self.lab.shoal("h1", "network", "create", "-d", "bridge", "local")
         self.addCleanup(self.lab.shoal, "h1", "network", "rm", "local")
