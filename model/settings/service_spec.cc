@@ -61,10 +61,10 @@ void correct_container(containers::ContainerSpec& container, Warnings& warnings)
 
 Status read_spec(const Value& spec, TranslatedSpec& out) {
   const JsonInput in = SHOAL_TRY(JsonInput::parse(spec.json()));
+  SHOAL_TRY(service_table().read(Form::kService, in, out.spec, out.warnings));
   if (!in["TaskTemplate"]["ContainerSpec"].present()) {
     in["TaskTemplate"].reject("a service needs a ContainerSpec");
   }
-  SHOAL_TRY(service_table().read(Form::kService, in, out.spec, out.warnings));
   SHOAL_TRY(container_table().read(Form::kService, in, out.container, out.warnings));
   correct_container(out.container, out.warnings);
   const Status networks = store_network_mode("", *out.spec.mutable_task(), out.container);

@@ -82,6 +82,16 @@ TEST(SpecSchema, WritesWhatDockerWrites) {
   EXPECT_EQ(parse_spec("[1]").mistake, "the service spec must be an object");
 }
 
+TEST(SpecSchema, APluginIsRefusedForItsRuntime) {
+  const auto refusal = [](const std::string& task) {
+    return translate_spec(parse_spec(R"({"TaskTemplate":)" + task + "}").spec)
+        .status.error()
+        .message;
+  };
+  EXPECT_THAT(refusal(R"({"Runtime":"plugin"})"), HasSubstr("unsupported runtime"));
+  EXPECT_THAT(refusal("{}"), HasSubstr("a service needs a ContainerSpec"));
+}
+
 TEST(SpecForm, ASpecComesBackAsItWasSent) {
   for (const Value& sent :
        {with_container(R"("Image":"i")"), with_mounts(R"({"Type":"volume","Target":"relative"})"),
