@@ -176,7 +176,7 @@ class Planted(unittest.TestCase):
         self.assertEqual(check.violations(self.root), [])
         for path in ("api/docker/a.h", "cli/a.h"):
             self.plant(path, text)
-            self.expect(path, "makes the document")
+            self.expect(path, "CreatedAt")
 
     def test_pure_files(self):
         for include in ("thread", "mutex", "fstream", "random", "sys/socket.h", "spdlog/spdlog.h",

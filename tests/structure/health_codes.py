@@ -9,7 +9,8 @@ from tree import Violation
 PAGE = "docs/troubleshooting.md"
 CODE = r"([a-z][a-z0-9]*(?:-[a-z0-9]+)+)"
 # A code is the first member of a warning, an argument of a helper that makes one, or a constant.
-RAISED = re.compile(rf'(?:\{{\s*|add_each\(out, |Code\[\] = )"{CODE}"')
+# The first item of a JSON array is none of these.
+RAISED = re.compile(rf'(?:(?<!Value::array\()\{{\s*|add_each\(out, |Code\[\] = )"{CODE}"')
 # A finding's code is the first argument of its builder, which may be chosen first and named `make`.
 FOUND = re.compile(rf'(?:_finding|\bmake)\(\s*"{CODE}"')
 LISTED = re.compile(f"`{CODE}`")
