@@ -11,6 +11,7 @@
 #include "manager/wire/store_wire.h"
 #include "model/security/x509.h"
 #include "model/wire/common_wire.h"
+#include "node/addresses.h"
 #include "node/host_watch.h"
 #include "node/node.h"
 
