@@ -140,7 +140,7 @@ Status fail_start(Exchange& exchange, const containers::Container& container, co
     return invalid_argument(error.message + ": permission denied");
   }
   // The missing container may also be one whose namespace this container joins.
-  if (error.subject != container.id()) return error;
+  if (error.subject != container.id() && error.subject != container.spec().name()) return error;
   return container_error(error, exchange.id());
 }
 
