@@ -27,7 +27,7 @@ class Logs(ContainerdTest):
 
     def service(self, name, *flags, command=QUIET):
         self.lab.shoal("h2", "service", "create", "--name", name, "--stop-grace-period", "0s",
-                       "--update-monitor", "2s", *flags, "box", *command)
+                       *flags, "box", *command)
         self.addCleanup(self.lab.shoal, "h2", "service", "rm", name, check=False)
 
     def follow(self, host, *arguments):
