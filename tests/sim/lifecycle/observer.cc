@@ -193,6 +193,10 @@ void Observer::daemon_died(bool rebooted) {
   state_ = {};
   // `always` starts a stopped container with its host. So does `unless-stopped`, if the stop came
   // when the container had exited already.
+  // A new policy makes up for a reboot that the old one had ignored, as it does in Docker.
+  if (policy_changed_ && host_.record && host_.record->finished_at < host_.booted_at) {
+    rebooted = true;
+  }
   const bool was_stopped = host_.record && host_.record->stopped;
   if (save_failed_ ||
       (rebooted && (settings_.restart.condition == RestartCondition::kAlways || !was_stopped))) {

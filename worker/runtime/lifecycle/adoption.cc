@@ -26,6 +26,7 @@ Adoption plan_adoption(const Settings& settings, State stored, const Task& task,
       state.restarts = 0;
     }
     state.phase = Phase::kRunning;
+    state.pid = task.pid;
     return {Action::kFinishRun, state, task.exit_code};
   }
   if (state.is_running()) {

@@ -274,6 +274,8 @@ void Core::halt(Stopper stopper, uint32_t signal, std::optional<Duration> timeou
     if (cancels) {
       state_.phase = Phase::kExited;
       restart_at_ = Instant::max();
+      // An exit from before the boot would make the next daemon start the container again.
+      if (state_.finished_at < booted_at_) state_.finished_at = at_.wall;
       if (stopper.announces) change_.events.push_back(Event::kStop);
       state_.stopped = change_.notify = unsaved_ = true;
     }

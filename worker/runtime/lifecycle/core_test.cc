@@ -273,6 +273,15 @@ TEST(LifecycleCore, OnFailureUsesEachRetryOnceAcrossDaemons) {
   EXPECT_EQ(second.state.restarts, 2);
 }
 
+TEST(LifecycleCore, AStopAfterARebootOutlastsTheDaemon) {
+  const Settings settings{.restart = {kAlways}};
+  const State before_boot{.phase = Phase::kExited, .started_at = {10}, .finished_at = {20}};
+  Bench first(settings);
+  EXPECT_EQ(first.ask(Adopt{before_boot, Task(), {50}}).state.phase, Phase::kRestarting);
+  first.ask(Stop{});
+  EXPECT_EQ(Bench(settings).ask(Adopt{first.state, Task(), {50}}).state.phase, Phase::kExited);
+}
+
 TEST(LifecycleCore, HealthFollowsTheChecks) {
   Bench bench({.health = {{.interval = 30s, .start_period = 6s, .retries = 2}}});
   EXPECT_EQ(bench.run().until_deadline(), 5s);
