@@ -17,7 +17,8 @@ struct ReleasedMessage {
   std::string_view start;
   std::string_view later;
   ErrorReason reason;
-  bool has_subject = false;  // The subject is the text between the two.
+  bool has_subject = false;      // The subject is the text between the two.
+  const char* prefix = nullptr;  // Docker's clients look for these words, which the message lacks.
 };
 
 // These versions are released, so a row never changes when today's message is reworded.
@@ -27,6 +28,8 @@ constexpr auto kReleasedMessages = [] {
   return std::to_array<ReleasedMessage>({
       // An older leader answers a forwarded call.
       {kConflict, "update out of sequence", "", kOutOfSequence},
+      {kConflict, "service \"", "\" was changed by someone else", kOutOfSequence, false,
+       "update out of sequence"},
       {kConflict, "network prefix ", " is ambiguous: ", kAmbiguousPrefix},
       {kConflict, "port ", " is already in use by service ", kPortInUse},
       {kAlreadyExists, "network \"", "\" already exists", kNameInUse, true},
@@ -71,7 +74,8 @@ Error with_released_reason(Error error) {
     const size_t from = row.start.size();
     const size_t at = error.message.find(row.later, from);
     if (at == std::string::npos) continue;
-    return error.because(row.reason, row.has_subject ? error.message.substr(from, at - from) : "");
+    error = error.because(row.reason, row.has_subject ? error.message.substr(from, at - from) : "");
+    return row.prefix == nullptr ? error : error.wrap(row.prefix);
   }
   // The released versions pass gRPC's errors on as their own.
   return with_grpc_reason(std::move(error));

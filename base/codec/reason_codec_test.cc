@@ -68,5 +68,11 @@ TEST(ReasonCodec, RecognizesTheMessagesOfTheReleases) {
   }
 }
 
+TEST(ReasonCodec, AddsDockersWordsToTheVersionConflictOfTheFirstRelease) {
+  const std::string message = "service \"web\" was changed by someone else meanwhile";
+  EXPECT_EQ(with_released_reason(conflict(message)),
+            conflict("update out of sequence: " + message).because(ErrorReason::kOutOfSequence));
+}
+
 }  // namespace
 }  // namespace shoal
