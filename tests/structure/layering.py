@@ -103,10 +103,10 @@ FORBIDDEN_CODE = [
     (GATHERERS, SYSTEM_IO, "a diagnosis reaches this host only by calls"),
     (r"diagnose/observe/", r"\b((error|warning|note|make)_finding|failed_hop|damaged)\(",
      "an observer only reads: diagnose/verdict words the findings"),
-    # The document of nearly every object has one of these members, and no other response does.
-    (r"api/(?!view/)|cli/", r'(\{|\bset\()"(Created|CreatedAt|UpdatedAt)",',
-     "api/view makes the document of each object once, so that no two doors can disagree"),
 ]
+
+# The document of nearly every object has one of these members, and no other response does.
+DOCUMENT = re.compile(r'(\{|\bset\()"(Created|CreatedAt|UpdatedAt)",')
 
 
 def check(tree):
@@ -127,6 +127,7 @@ def check(tree):
                 yield Violation(path, line, f"PURE, and may not read {clock[0]}",
                                 "time is an input: take an Instant")
     yield from _check_own_header(tree)
+    yield from _check_documents(tree)
 
 
 def _check_code(tree, path):
@@ -146,6 +147,16 @@ def _check_pure(tree, path, line, target):
     if target in tree.shell:
         yield Violation(path, line, f"PURE, and may not include {target}",
                         "that header belongs to a SHELL target")
+
+
+def _check_documents(tree):
+    for path in tree.cpp():
+        if not re.match(r"(api/(?!view/)|cli/)(?!.*_test\.cc$)", path):
+            continue
+        for line, text in enumerate(tree.lines(path), 1):
+            if found := DOCUMENT.search(text):
+                yield Violation(path, line, f"may not make a document with {found[2]}",
+                                "api/view makes each document once, so that no two doors disagree")
 
 
 def _check_own_header(tree):
