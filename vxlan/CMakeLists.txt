@@ -29,7 +29,8 @@ if(NOT SHOAL_TESTS)
   return()
 endif()
 
-shoal_test(vxlan_test FOLDERS . ALONE plan/plan_host_test.cc EMULATED "crypt/" DEPS vxlan_tunnel)
+shoal_test(vxlan_test FOLDERS . ALONE crypt/noise_test.cc plan/plan_host_test.cc EMULATED "crypt/"
+  DEPS vxlan_tunnel)
 # What two nodes say, computed anew from the protocol page by a program that shares nothing with this one.
 set(transcript ${CMAKE_CURRENT_SOURCE_DIR}/crypt/transcript)
 target_compile_definitions(vxlan_test PRIVATE SHOAL_TRANSCRIPT="vxlan/crypt/transcript.txt")
