@@ -225,6 +225,16 @@ def condensed(option: Option) -> Option:
     return Option(synopsis, text)
 
 
+def without_repeats(options: list[Option]) -> list[Option]:
+    """Refers to --update-NAME from each --rollback-NAME that has the same text."""
+    texts = {option.text for option in options}
+    return [Option(option.synopsis,
+                   f"Like `{flag_name(option).replace('rollback', 'update')}`")
+            if option.synopsis.startswith("--rollback-")
+            and option.text.replace("a rollback", "an update") in texts - {option.text}
+            else option for option in options]
+
+
 def only_names_an_object(argument: Option) -> bool:
     """Whether the description of a positional argument says no more than its placeholder."""
     kind = re.escape(argument.synopsis)
@@ -309,7 +319,8 @@ def reference(roots: list[Command]) -> str:
     for root in roots:
         # A group of commands needs no entry, because each of its commands has one.
         commands = [each for each in root.walk() if each is root or "SUBCOMMAND" not in each.usage]
-        commands = [replace(each, options=list(map(condensed, each.options))) for each in commands]
+        commands = [replace(each, options=without_repeats(list(map(condensed, each.options))))
+                    for each in commands]
         owners = shared_options(commands)
         for index, command in enumerate(commands):
             blocks += reference_section(command, owners, commands[:index], arguments)

@@ -109,7 +109,8 @@ SHARED = [[
 ], [
     both("--entrypoint env", "Config.Entrypoint", SPEC + "Command", ["env"]),
     both("--user web", "Config.User", SPEC + "User", "web", probe="id -u", output="33"),
-    both("--tty", "Config.Tty", SPEC + "TTY", True, probe="echo $TERM", output="xterm"),
+    both("--tty", "Config.Tty", SPEC + "TTY", True,
+         probe="grep -ao TERM=xterm /proc/1/environ", output="TERM=xterm"),
     both("--read-only=True", "HostConfig.ReadonlyRootfs", SPEC + "ReadOnly", True,
          probe="touch /tmp/new 2>&1", output="touch: /tmp/new: Read-only file system"),
     health("--no-healthcheck", "Test", ["NONE"]),
@@ -211,7 +212,7 @@ CREATE_FLAGS = {"--cidfile", "--platform", "--cgroup-parent", "--device-cgroup-r
 SERVICE_FLAGS = re.compile(
     r"--(mode|replicas.*|max-concurrent|network|publish|endpoint-mode|client-affinity|constraint"
     r"|placement-pref|label|secret|config|(reserve|restart|update|rollback)-.*"
-    r"|with-registry-auth|no-resolve-image)")
+    r"|with-registry-auth|no-resolve-image|isolation|generic-resource|credential-spec)")
 
 
 def value_at(document, path):
