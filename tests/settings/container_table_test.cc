@@ -66,7 +66,9 @@ std::vector<ContainerSample> container_samples() {
       {"StopSignal", R"("SIGINT")", "SIGINT"},
       {"StopTimeout", "0", "0"},
       {.row = "StopTimeout", .json = "-5", .released = "4294967295"},
-      {.row = "--stop-grace-period", .flag_text = "1500ms"},
+      {"TaskTemplate.ContainerSpec.StopGracePeriod", "2000000000", "1500ms"},
+      {"TaskTemplate.ContainerSpec.Hosts", R"(["192.0.2.9 db"])"},
+      {"TaskTemplate.ContainerSpec.Privileges", R"({"NoNewPrivileges":true})"},
       {"HostConfig.LogConfig.Type", R"("none")", "none"},
       {"HostConfig.LogConfig.Config", R"({"max-size":"1m"})", "max-size=1m"},
       {"HostConfig.Binds", R"(["/a:/b:z,rw"])", "/a:/b:z,rw"},
@@ -267,7 +269,7 @@ TEST_F(ContainerTable, EveryRowReadsBackThroughBothDoors) {
   std::set<const Setting*> flags_sent;
   for_each_sample(container_rows(), container_samples(),
                   [&](const Setting& row, const ContainerSample& sample) {
-                    if (!sample.json.empty()) send_json(path_of(row, sample), sample);
+                    if (!path_of(row, sample).empty()) send_json(path_of(row, sample), sample);
                     const bool has_flag = row.flag != nullptr && !sample.flag_text.empty();
                     if (has_flag || !sample.flags.empty()) send_flags(row, sample);
                     if (has_flag) flags_sent.insert(&row);
