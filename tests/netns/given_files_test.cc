@@ -21,7 +21,7 @@
 namespace shoal::worker {
 namespace {
 
-using testing::HasSubstr;
+using ::testing::HasSubstr;
 
 constexpr long kTmpfs = 0x01021994;  // TMPFS_MAGIC, linux/magic.h
 
@@ -32,7 +32,7 @@ std::string content_of(const std::string& path) {
 }
 
 // A process with mounts of its own, which does nothing, and a directory with a file.
-class GivenFiles : public testing::Test {
+class GivenFiles : public ::testing::Test {
  protected:
   void SetUp() override {
     if (geteuid() != 0) GTEST_SKIP() << "needs root, to make namespaces of mounts";

@@ -55,7 +55,7 @@ class Containerd {
 };
 
 // A node: its daemon may end and begin, its managers have `tasks_`.
-class TasksTest : public testing::Test {
+class TasksTest : public ::testing::Test {
  protected:
   static void SetUpTestSuite() {
     for (const char* program : {"/usr/bin/containerd", "/usr/sbin/runc", kBusybox}) {

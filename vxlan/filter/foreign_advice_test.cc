@@ -8,9 +8,9 @@
 namespace shoal::vxlan {
 namespace {
 
-using testing::AllOf;
-using testing::HasSubstr;
-using testing::Not;
+using ::testing::AllOf;
+using ::testing::HasSubstr;
+using ::testing::Not;
 
 ForeignDrop forward_drop(const char* family, const char* table, const char* chain) {
   return {.family = family, .table = table, .chain = chain, .links = {"front0"}};

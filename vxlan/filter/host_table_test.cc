@@ -8,8 +8,8 @@
 namespace shoal::vxlan {
 namespace {
 
-using testing::Contains;
-using testing::ElementsAre;
+using ::testing::Contains;
+using ::testing::ElementsAre;
 
 nft::Table described(const HostTable& table) { return render_host_table(table).added.at(0); }
 
@@ -79,7 +79,7 @@ TEST(HostTable, WhatIsReachedDirectlyIsWrittenOnlyWhereItIsAskedFor) {
   HostTable table{.bridges = {bridge("br-a", {"172.18.0.0/16"})}};
   for (const Set& set : described(table).sets) {
     EXPECT_THAT(set.name,
-                testing::Not(testing::ContainsRegex("open|routed|unprotected|trust|source")));
+                ::testing::Not(::testing::ContainsRegex("open|routed|unprotected|trust|source")));
   }
   const size_t plain = encoded_rules(described(table)).size();
   table.accepted = PacketMark{2, 3};

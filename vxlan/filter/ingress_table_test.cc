@@ -13,7 +13,7 @@
 namespace shoal::vxlan {
 namespace {
 
-using testing::ElementsAre;
+using ::testing::ElementsAre;
 
 std::vector<Ip> backends(uint32_t first, uint32_t count) {
   std::vector<Ip> out;
@@ -101,7 +101,7 @@ TEST(ClientLots, TheTableDrawsThemByTheClientsAddress) {
                                                                Fields().mark(kAmong1024ByClient))));
   const Chain& draw = *std::ranges::find(table.chains, "draw", &Chain::name);
   EXPECT_THAT(std::get<Dispatch>(draw.rules.back().steps().back()).chains,
-              testing::Contains(testing::Pair(kAmong1024ByClient, "client1024")));
+              ::testing::Contains(::testing::Pair(kAmong1024ByClient, "client1024")));
   EXPECT_TRUE(
       has_rule(table, Rule().set_from(kPriority, Hashed{kIp6Saddr, 1024, 0x53, kIngressMark})));
 }
@@ -189,7 +189,7 @@ TEST(IngressTable, ClearsTheMarkInTheBridgeFamilyWithoutTheEgressHook) {
               ElementsAre("netdev shoal-ingress in br0", "bridge shoal-ingress out"));
   EXPECT_TRUE(has_rule(fallback.added.at(1), nft::Rule().set(nft::kMark, 0)));
   EXPECT_THAT(render_gate_removal(EgressHook::kMissing).removed,
-              testing::Contains(fallback.added[1].id));
+              ::testing::Contains(fallback.added[1].id));
   // A kernel that has the hook does not need the bridge family.
   const nft::Transaction usual = render_gate_table(EgressHook::kAvailable);
   EXPECT_THAT(hooks_of(usual),

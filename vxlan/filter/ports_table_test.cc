@@ -12,7 +12,7 @@
 namespace shoal::vxlan {
 namespace {
 
-using testing::ElementsAre;
+using ::testing::ElementsAre;
 
 Ip ip(const std::string& text) { return *Ip::parse(text); }
 

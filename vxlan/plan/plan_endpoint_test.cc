@@ -9,9 +9,9 @@
 namespace shoal::vxlan {
 namespace {
 
-using testing::ElementsAre;
-using testing::HasSubstr;
-using testing::IsEmpty;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
 
 Prefix cidr(const char* text) { return *Prefix::parse(text); }
 
@@ -21,7 +21,7 @@ std::vector<std::string> explained(const Plan& plan) {
   return lines;
 }
 
-class EndpointPlan : public testing::Test {
+class EndpointPlan : public ::testing::Test {
  protected:
   EndpointPlan() {
     kernel_.add(Place::kOverlay, {.name = "br0", .kind = LinkKind::kBridge});

@@ -129,7 +129,7 @@ TEST_F(DnsServerTest, ALoopEndsAndHurtsNobody) {
           .ok());
   // By the deadline, or on a slow host by the bound of its namespace, to a client that asks again.
   const std::pair refused{Rcode::kRefused, size_t{0}};
-  EXPECT_THAT(ask(*one_, port1, "round.example"), testing::AnyOf(kServFail, refused));
+  EXPECT_THAT(ask(*one_, port1, "round.example"), ::testing::AnyOf(kServFail, refused));
   EXPECT_EQ(ask(*two_, port2, "web"), kOneAnswer);
   EXPECT_EQ(ask(*one_, port1, "web"), kOneAnswer);
   strand_.call([&] { server_->stop("s1"); });
