@@ -44,6 +44,13 @@ class TemporaryFile {
   const std::string path;
 };
 
+Result<containers::ContainerSpec> spec_without_warnings(const RunFlags& flags) {
+  std::vector<std::string> warnings;
+  Result<containers::ContainerSpec> spec = container_spec(flags, warnings);
+  EXPECT_EQ(warnings.size(), 0U);
+  return spec;
+}
+
 TEST(PairFile, EverySavedFormGivesTheSamePairsOrNamesTheCause) {
   const std::string clean = "A=1\n# B=old\nCity=caf\u00e9 #1\nQUOTED=\"x\" \nEMPTY=\nBARE\n";
   for (const test::SavedForm& form : test::saved_forms(clean)) {
@@ -67,7 +74,7 @@ TEST(PairFile, AnInvalidLineIsNamedWithoutItsValue) {
 
 TEST(PairFile, FlagsOverrideFiles) {
   const TemporaryFile file("caf\xe9", "A=1\r\nB=1\r\nA=2\r\nSHOAL_TEST_UNSET\r\n");
-  const auto spec = container_spec(
+  const auto spec = spec_without_warnings(
       run_flags({"-e", "B=3", "--env-file", file.path, "-l", "B=3", "--label-file", file.path}));
   ASSERT_EQ(error_text(spec), "accepted");
   EXPECT_THAT(spec->env(), ElementsAre("A=2", "B=3"));
@@ -84,7 +91,7 @@ TEST(PairFile, ManyVariablesAreMerged) {
   std::string lines;
   for (int i = 0; i < 300'000; ++i) lines += "V" + std::to_string(i % 200'000) + "=1\n";
   const TemporaryFile file("many", lines);
-  EXPECT_EQ(container_spec(run_flags({"--env-file", file.path}))->env_size(), 200'000);
+  EXPECT_EQ(spec_without_warnings(run_flags({"--env-file", file.path}))->env_size(), 200'000);
 }
 
 TEST(Sizes, FractionsAndUnitsAreReadAsDockerReadsThem) {
@@ -128,7 +135,7 @@ TEST(Arguments, AValueThatIsNotUnderstoodIsRefusedByName) {
 TEST(Arguments, AnEqualsSignSeparatesTheValue) {
   const RunFlags flags = run_flags({"-itu=root", "-e=A=1", "-t=false", "--entrypoint="});
   EXPECT_EQ(flags.image, "busybox");
-  const auto spec = container_spec(flags);
+  const auto spec = spec_without_warnings(flags);
   EXPECT_EQ(spec->user(), "root");
   EXPECT_THAT(spec->env(), ElementsAre("A=1"));
   EXPECT_TRUE(spec->open_stdin() && spec->no_entrypoint() && !spec->tty());
