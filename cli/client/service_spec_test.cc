@@ -224,11 +224,11 @@ TEST(ServiceSpecFlags, OnePortAtTwoAddressesIsRefused) {
 }
 
 // In a script, --replicas "$N" with an unset variable must not scale the service to zero.
-TEST(ServiceSpecFlags, AnEmptyNumberChangesNothing) {
-  const services::ServiceSpec spec =
-      made(update_flags({"--replicas", "", "--update-parallelism", ""}));
-  EXPECT_EQ(spec.replicas(), 1U);
-  EXPECT_EQ(spec.update().parallelism(), 1U);
+TEST(ServiceSpecFlags, AnEmptyNumberIsRefused) {
+  for (const char* flag : {"--replicas", "--update-parallelism", "--update-max-failure-ratio"}) {
+    const auto result = parse({"service", "update", flag, "", "web"});
+    EXPECT_TRUE(std::holds_alternative<Message>(result)) << flag;
+  }
 }
 
 TEST(ServiceSpecFlags, TheEntrypointIsSplitIntoWordsAsInDocker) {

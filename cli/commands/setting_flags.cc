@@ -2,7 +2,6 @@
 
 #include <array>
 #include <charconv>
-#include <optional>
 
 #include "cli/commands/option_kinds.h"
 
@@ -52,10 +51,6 @@ void add_setting_flag(CLI::App* app, const settings::Setting& row, settings::Typ
     flags.values[row.long_flag(flags.scope)].add = {text};
   };
   const auto store_number = [store](int64_t number) { store(std::to_string(number)); };
-  // An empty value, as in --replicas "$UNSET", is not 0.
-  const auto store_count = [store_number](std::optional<uint32_t> number) {
-    if (number) store_number(*number);
-  };
   const auto store_ratio = [store](double number) {
     std::array<char, 32> text{};
     store({text.data(), std::to_chars(text.begin(), text.end(), number).ptr});
@@ -81,7 +76,7 @@ void add_setting_flag(CLI::App* app, const settings::Setting& row, settings::Typ
       app->add_option_function<int64_t>(names, store_number, setting_help(row));
       break;
     case FlagKind::kCount:
-      app->add_option_function<std::optional<uint32_t>>(names, store_count, setting_help(row));
+      app->add_option_function<uint32_t>(names, store_number, setting_help(row));
       break;
     case FlagKind::kRatio:
       app->add_option_function<double>(names, store_ratio, setting_help(row))
