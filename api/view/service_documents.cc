@@ -19,7 +19,7 @@ using settings::put_at;
 Value spec_as_sent(const services::ServiceSpec& spec) {
   Value out = restore_spec(spec);
   Value* const task = settings::member_of(&out, "TaskTemplate");
-  if (has_top_level_networks(spec) && task->find("Networks") != nullptr) {
+  if (has_top_level_networks(spec) && settings::member_of(task, "Networks") != nullptr) {
     settings::put_member(&out, "Networks", settings::take_member(task, "Networks"));
   }
   return out;

@@ -149,9 +149,13 @@ services::DockerForm form_of(const services::ServiceSpec& spec) {
 Value restore_spec(const services::ServiceSpec& spec) {
   Value out = generate_spec(spec);
   const services::DockerForm form = form_of(spec);
-  if (form.overrides().empty()) return out;
-  for (const Override* change : valid_overrides(form, out)) apply_override(*change, out);
-  return settings::normalize_spec(out).spec;
+  bool is_normal = true;  // Most overrides only remove a default, which keeps the spec normalized.
+  for (const Override* change : valid_overrides(form, out)) {
+    apply_override(*change, out);
+    is_normal = is_normal && change->sent_json().empty();
+  }
+  if (!is_normal) out = settings::normalize_spec(out).spec;
+  return out;
 }
 
 bool has_top_level_networks(const services::ServiceSpec& spec) {

@@ -117,8 +117,8 @@ class Normalizer {
     std::vector<const Value*> found(fields.size());
     if (const Value::Object* members = in.as_object()) {
       for (const auto& member : *members) {
-        const auto field = std::ranges::find_if(fields, [&](const Shape& each) {
-          return equal_ignoring_case(each.name, member.first);
+        const auto field = std::ranges::find_if(fields, [&key = member.first](const Shape& each) {
+          return each.name.size() == key.size() && equal_ignoring_case(each.name, key);
         });
         if (field != fields.end()) {
           found[static_cast<size_t>(field - fields.begin())] = &member.second;
@@ -130,6 +130,7 @@ class Normalizer {
       wrong_type("an object");
     }
     Value::Object out;
+    out.reserve(fields.size());
     for (size_t i = 0; i < fields.size(); ++i) add(out, fields[i], found[i]);
     return out;
   }
