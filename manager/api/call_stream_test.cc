@@ -16,8 +16,8 @@ namespace {
 
 using rpc::kAnswerBatchBytes;
 using rpc::kMaxCallsInBatch;
-using Batch = control::CallBatch;
-using Stream = grpc::ClientReaderWriter<Batch, control::AnswerBatch>;
+using Batch = shoal::control::CallBatch;
+using Stream = grpc::ClientReaderWriter<Batch, shoal::control::AnswerBatch>;
 
 // Holds calls until it is told to end them.
 class HoldingHandler final : public ClusterHandler {
@@ -61,7 +61,7 @@ class CallStreamTest : public ::testing::Test {
     grpc::ServerBuilder builder;
     builder.RegisterService(&service_);
     server_ = builder.BuildAndStart();
-    stub_ = control::Cluster::NewStub(server_->InProcessChannel({}));
+    stub_ = shoal::control::Cluster::NewStub(server_->InProcessChannel({}));
     stream_ = stub_->Calls(&context_);
   }
   ~CallStreamTest() override {
@@ -72,18 +72,18 @@ class CallStreamTest : public ::testing::Test {
   static Batch inspections(uint64_t first, int count) {
     Batch out;
     for (int i = 0; i < count; ++i) {
-      control::Call& call = *out.add_calls();
+      shoal::control::Call& call = *out.add_calls();
       call.set_number(first + static_cast<uint64_t>(i));
       call.mutable_inspect_network()->set_network("n" + std::to_string(call.number()));
     }
     return out;
   }
   // Reads until so many answers are there, by number.
-  std::map<uint64_t, control::Answer> answers(size_t count) {
-    std::map<uint64_t, control::Answer> out;
-    control::AnswerBatch batch;
+  std::map<uint64_t, shoal::control::Answer> answers(size_t count) {
+    std::map<uint64_t, shoal::control::Answer> out;
+    shoal::control::AnswerBatch batch;
     while (out.size() < count && stream_->Read(&batch)) {
-      for (const control::Answer& answer : batch.answers()) {
+      for (const shoal::control::Answer& answer : batch.answers()) {
         EXPECT_TRUE(out.emplace(answer.number(), answer).second) << "answered twice";
       }
     }
@@ -91,8 +91,8 @@ class CallStreamTest : public ::testing::Test {
     return out;
   }
   static void answer(ClusterCall& call) {
-    const auto& request = static_cast<const control::InspectNetworkRequest&>(*call.request);
-    static_cast<control::InspectNetworkResponse&>(*call.response)
+    const auto& request = static_cast<const shoal::control::InspectNetworkRequest&>(*call.request);
+    static_cast<shoal::control::InspectNetworkResponse&>(*call.response)
         .mutable_network()
         ->set_id(request.network());
     call.done(ok_status());
@@ -101,7 +101,7 @@ class CallStreamTest : public ::testing::Test {
   HoldingHandler handler_;
   rpc::Service service_{handler_, {.prefix = rpc::kClusterPrefix}};
   std::unique_ptr<grpc::Server> server_;
-  std::unique_ptr<control::Cluster::Stub> stub_;
+  std::unique_ptr<shoal::control::Cluster::Stub> stub_;
   grpc::ClientContext context_;
   std::unique_ptr<Stream> stream_;
 };
@@ -115,7 +115,7 @@ TEST_F(CallStreamTest, EachCallIsAnsweredUnderItsNumberInTheOrderInWhichTheyEnd)
   answer(*first);
   EXPECT_EQ(answers(1).at(7).inspect_network().network().id(), "n7");
   stream_->WritesDone();
-  control::AnswerBatch none;
+  shoal::control::AnswerBatch none;
   EXPECT_FALSE(stream_->Read(&none));
   EXPECT_TRUE(stream_->Finish().ok());
 }
@@ -132,7 +132,7 @@ TEST_F(CallStreamTest, ARefusalIsTheStatusThatTheCallWouldEndWith) {
   ASSERT_TRUE(stream_->Write(inspections(1, 1)));
   const auto call = handler_.next();
   call->done(not_found("no such network: n1"));
-  const control::Answer refused = answers(1).at(1);
+  const shoal::control::Answer refused = answers(1).at(1);
   EXPECT_EQ(refused.code(), static_cast<uint32_t>(grpc::StatusCode::NOT_FOUND));
   EXPECT_EQ(refused.message(), "no such network: n1");
   EXPECT_EQ(refused.details(), "shoal reason=0");
@@ -158,7 +158,7 @@ TEST_F(CallStreamTest, AnUnknownCallIsRefusedAndTheOthersGoOn) {
 
 TEST_F(CallStreamTest, ABatchThatIsTooLargeEndsTheStream) {
   ASSERT_TRUE(stream_->Write(inspections(1, kMaxCallsInBatch + 1)));
-  control::AnswerBatch none;
+  shoal::control::AnswerBatch none;
   EXPECT_FALSE(stream_->Read(&none));
   EXPECT_EQ(stream_->Finish().error_code(), grpc::StatusCode::INVALID_ARGUMENT);
   EXPECT_EQ(handler_.waiting(), 0U);
@@ -193,12 +193,12 @@ TEST_F(CallStreamTest, LargeAnswersAreWrittenApart) {
   ASSERT_TRUE(stream_->Write(inspections(1, 3)));
   for (int i = 0; i < 3; ++i) {
     const auto call = handler_.next();
-    static_cast<control::InspectNetworkResponse&>(*call->response)
+    static_cast<shoal::control::InspectNetworkResponse&>(*call->response)
         .mutable_network()
         ->set_id(std::string(kAnswerBatchBytes + 1, 'x'));
     call->done(ok_status());
   }
-  control::AnswerBatch batch;
+  shoal::control::AnswerBatch batch;
   for (int i = 0; i < 3; ++i) {
     ASSERT_TRUE(stream_->Read(&batch));
     EXPECT_EQ(batch.answers_size(), 1);
@@ -211,10 +211,10 @@ TEST(CallStreamOnTheClusterPort, OnlyManagersMayCall) {
   grpc::ServerBuilder builder;
   builder.RegisterService(&service);
   const auto server = builder.BuildAndStart();
-  const auto stub = control::Cluster::NewStub(server->InProcessChannel({}));
+  const auto stub = shoal::control::Cluster::NewStub(server->InProcessChannel({}));
   grpc::ClientContext context;
   const auto stream = stub->Calls(&context);
-  control::AnswerBatch none;
+  shoal::control::AnswerBatch none;
   EXPECT_FALSE(stream->Read(&none));
   EXPECT_EQ(stream->Finish().error_code(), grpc::StatusCode::UNAUTHENTICATED);
 }
