@@ -69,6 +69,9 @@ def archive():
 
 
 def running_container(send):
+    # dockerd also lists a health check under ExecIDs while it runs. With this exec, which is never
+    # started, the field is a list at any moment.
+    send.api("POST", "/containers/web/exec", {"Cmd": ["true"]})
     for route in ("json", "top", "changes", "export"):
         send("GET", f"/containers/ID/{route}", at="web")
     send("GET", "/containers/json", size=1)
