@@ -22,7 +22,7 @@ Value file_row(const services::File& file, WallTime now) {
   std::string labels;
   for (const auto& [key, value] :
        std::map<std::string, std::string>(file.labels().begin(), file.labels().end())) {
-    labels += (labels.empty() ? "" : ",") + key + "=" + value;
+    labels.append(labels.empty() ? "" : ",").append(key).append("=").append(value);
   }
   return Value::object({{"ID", file.id()},
                         {"Name", file.name()},

@@ -40,9 +40,9 @@ Value networks_of(const containers::Container& container) {
 }
 
 // Docker omits some empty members, or writes them as null.
-Value member_or(const Value& object, std::string_view key, Value if_missing) {
+Value member_or(const Value& object, std::string_view key, const Value& if_missing) {
   const Value* const member = object.find(key);
-  return member == nullptr || member->is_null() ? std::move(if_missing) : *member;
+  return member == nullptr || member->is_null() ? if_missing : *member;
 }
 
 Value released_config(const Value& config, const containers::Container& container) {
