@@ -6,12 +6,12 @@
 #include <iostream>
 
 #include "cli/client/container_spec.h"
-#include "cli/client/service_spec.h"
 #include "cli/client/terminal.h"
 #include "cli/commands/test_flags.h"
 #include "cli/render/render.h"
 #include "model/settings/option_values.h"
 #include "model/settings/pair_file.h"
+#include "model/settings/service_ports.h"
 #include "tests/text/saved_forms.h"
 
 namespace shoal::cli {
@@ -147,11 +147,13 @@ TEST(Arguments, ThoseOfTheProgramStayUnchanged) {
 }
 
 TEST(ServicePorts, RangesAreBoundedAndMerged) {
-  google::protobuf::RepeatedPtrField<services::Port> ports;
-  EXPECT_THAT(error_text(change_ports({{"1-65535:1-65535"}, {}}, ports)),
+  const auto change_ports = settings::kServicePorts.edit;
+  services::ServiceSpec spec;
+  const auto& ports = spec.ports();
+  EXPECT_THAT(error_text(change_ports({{"1-65535:1-65535"}, {}}, spec)),
               HasSubstr("too many published ports: 65535 (the limit is 32768)"));
-  ASSERT_TRUE(change_ports({{"1-8192:1-8192/UDP"}, {}}, ports));
-  ASSERT_TRUE(change_ports({{"1-10:1-10/udp", "5:5/udp"}, {"101-8192/udp"}}, ports));
+  ASSERT_TRUE(change_ports({{"1-8192:1-8192/UDP"}, {}}, spec));
+  ASSERT_TRUE(change_ports({{"1-10:1-10/udp", "5:5/udp"}, {"101-8192/udp"}}, spec));
   ASSERT_EQ(ports.size(), 100);
   EXPECT_EQ(ports[0].published(), 11U);
   EXPECT_EQ(ports[99].published(), 5U);
