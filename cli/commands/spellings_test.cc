@@ -161,7 +161,8 @@ TEST(FlagConflicts, EndpointFlagsNeedAnEndpoint) {
   for (const std::string flag : {"--ip6 fd00::2", "--link db", "--link-local-ip fe80::2",
                                  "--ifname a0", "--gw-priority 1", "--driver-opt a=b"}) {
     const auto run = container_command<RunCommand>("run --network host " + flag + " box");
-    const auto spec = container_spec(run.flags);
+    std::vector<std::string> warnings;
+    const auto spec = container_spec(run.flags, warnings);
     ASSERT_FALSE(spec.ok()) << flag;
     EXPECT_THAT(spec.error().message, HasSubstr(flag.substr(0, flag.find(' '))));
   }
