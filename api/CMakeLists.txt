@@ -1,5 +1,5 @@
 # The command line links the first three.
-shoal_library(api_view SHELL FOLDERS view DEPS model_spec proto_diagnostics)
+shoal_library(api_view SHELL HOT FOLDERS view DEPS model_spec proto_diagnostics)
 shoal_library(api_http SHELL FOLDERS http DEPS base_types Boost::headers Threads::Threads)
 add_subdirectory(web)
 shoal_library(api_backend SHELL FOLDERS backend grpc metrics

@@ -1,6 +1,6 @@
 shoal_library(base_types PURE HOT FOLDERS types codec EXCEPT codec/compress.cc ALONE codec/json.cc)
 shoal_library(base_crypto PURE HOT FOLDERS codec crypto DEPS base_types shoal_sodium shoal_zstd)
-shoal_library(base_template PURE FOLDERS template DEPS base_types)
+shoal_library(base_template PURE HOT FOLDERS template DEPS base_types)
 
 set(version_source ${CMAKE_CURRENT_BINARY_DIR}/version.cc)
 add_custom_target(version_source BYPRODUCTS ${version_source} COMMENT "Reading the commit" VERBATIM

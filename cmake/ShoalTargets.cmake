@@ -9,7 +9,7 @@
 # checked here at configure time for what is declared and by the layer link test for what is used: every
 # PURE archive is linked whole with an empty main against nothing but its declared PURE dependencies.
 #
-# A HOT library handles packets, log entries or stored objects, and is fully optimized. Other code
+# A HOT library handles packets, log entries or many objects, and is fully optimized. Other code
 # mostly waits for the kernel or the network, and is compiled at -O1.
 #
 # Each source of a test program is one ctest test, and runs in a process of its own. Its label is the
