@@ -1,6 +1,6 @@
 shoal_test(netns_test LABELS netns
   SOURCES intruder.cc lab.cc probe.cc ${CMAKE_SOURCE_DIR}/worker/dns/server/test_net.cc
-  FOLDERS . ${CMAKE_SOURCE_DIR}/worker/dns/server ALONE allocated_bytes.cc
+  FOLDERS . ${CMAKE_SOURCE_DIR}/worker/dns/server ALONE allocated_bytes.cc vip_test.cc
   DEPS worker_runtime)
 target_compile_definitions(netns_test PRIVATE
   SHOAL_LOG_PROGRAM="$<TARGET_FILE:shoal-log>" SHOAL_TUNNEL_NODE="$<TARGET_FILE:tunnel_node>")
