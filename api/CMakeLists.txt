@@ -1,6 +1,7 @@
 # The command line links the first three.
 shoal_library(api_view SHELL HOT FOLDERS view DEPS model_spec proto_diagnostics)
-shoal_library(api_http SHELL FOLDERS http DEPS base_types Boost::headers Threads::Threads)
+shoal_library(api_http SHELL FOLDERS http ALONE http/request_parser.cc
+  DEPS base_types Boost::headers Threads::Threads)
 add_subdirectory(web)
 shoal_library(api_backend SHELL FOLDERS backend grpc metrics
   DEPS api_http api_view manager_server shoal_prometheus shoal_re2 worker_runtime)

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 NOT_CODE = re.compile(r"""R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|(?<!\w)'(?:\\.|[^'\\\n])+'"""
                       r"|//[^\n]*|/\*.*?\*/", re.DOTALL)
-DIRECTIVE = re.compile(r'^#\s*(if|endif|include)\w*\s*(?:[<"]([^>"\n]+)[>"])?', re.MULTILINE)
+DIRECTIVE = re.compile(r'^#\s*(if|endif|define|include)\w*\s*(?:[<"]([^>"\n]+)[>"])?', re.MULTILINE)
 ANONYMOUS = re.compile(r"^namespace \{$.*?^\}  // namespace$|^static [^\n]*",
                        re.MULTILINE | re.DOTALL)
 ALIAS = re.compile(r"^namespace (\w+) =", re.MULTILINE)
@@ -49,10 +49,14 @@ def declarations(text: str) -> set[str]:
 @cache
 def scan(path: Path) -> Scan:
     text = path.read_text(encoding="utf-8")
-    includes, depth = [], 0
+    includes, depth, defines = [], 0, False
     for directive, name in DIRECTIVE.findall(text):
         depth += {"if": 1, "endif": -1}.get(directive, 0)
-        if name and depth == 0:
+        defines |= directive == "define" and depth == 0 and path.suffix != ".h"
+        if directive == "include" and depth == 0:
+            if defines:
+                sys.exit(f"{path} defines a macro before it includes {name}, which a unit includes "
+                         "first: list the file after ALONE")
             includes.append(name)
     if path.suffix == ".h":
         return Scan(includes, declarations(text), set(), set(), set())

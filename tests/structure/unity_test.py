@@ -36,7 +36,7 @@ class Unit(unittest.TestCase):
         for name, text in files.items():
             (self.root / name).write_text(text)
         subprocess.run([sys.executable, "-B", SCRIPT, self.root, self.root / "units.tsv",
-                        self.root / "units.d"], check=True)
+                        self.root / "units.d"], check=True, capture_output=True, text=True)
 
     def output(self):
         subprocess.run([COMPILER, "-I.", "unit.cxx"], cwd=self.root, check=True)
@@ -70,6 +70,12 @@ class Unit(unittest.TestCase):
                   '#include "pick.h"\nint second() { return pick(0); }\n',
                   pick="inline int pick(int) { return 2; }")
         self.assertEqual(self.output(), "12 2")
+
+    def test_a_macro_that_configures_a_header_is_not_lost(self):
+        with self.assertRaises(subprocess.CalledProcessError) as refused:
+            self.join("#define NDEBUG\n#include <cassert>\n", "")
+        self.assertIn("first.cc defines a macro before it includes cassert",
+                      refused.exception.stderr)
 
     def test_an_unchanged_unit_is_not_written_again(self):
         self.join("int first() { return 1; }\n", "int second() { return 2; }\n")
