@@ -9,25 +9,24 @@
 
 namespace {
 
-// Adds the tests of all other files to the filter's exclusions. Returns whether any test remains.
+// Narrows the filter to the tests of one file. Returns whether the file has any.
 bool keep_only(std::string_view source) {
-  std::string filter = GTEST_FLAG_GET(filter);
-  if (filter.find('-') == std::string::npos) filter += '-';
-  bool found = false;
+  std::string own;
+  std::string others;
   const testing::UnitTest& all = *testing::UnitTest::GetInstance();
   for (int i = 0; i < all.total_test_suite_count(); ++i) {
     const testing::TestSuite& suite = *all.GetTestSuite(i);
     for (int j = 0; j < suite.total_test_count(); ++j) {
       const testing::TestInfo& test = *suite.GetTestInfo(j);
-      if (std::string_view(test.file()).ends_with(source)) {
-        found = true;
-      } else {
-        filter.append(":").append(suite.name()).append(".").append(test.name());
-      }
+      std::string& names = std::string_view(test.file()).ends_with(source) ? own : others;
+      names.append(suite.name()).append(".").append(test.name()).append(":");
     }
   }
-  GTEST_FLAG_SET(filter, filter);
-  return found;
+  // Two filters cannot be intersected, so a given filter excludes the other files' tests instead.
+  const std::string given = GTEST_FLAG_GET(filter);
+  const char* const separator = given.find('-') == std::string::npos ? "-" : ":";
+  GTEST_FLAG_SET(filter, given == "*" ? own : given + separator + others);
+  return !own.empty();
 }
 
 }  // namespace

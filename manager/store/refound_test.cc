@@ -5,9 +5,9 @@
 namespace shoal::manager {
 namespace {
 
-class RefoundTest : public StoreTest {
+class StoreRefoundTest : public StoreTest {
  protected:
-  RefoundTest() {
+  StoreRefoundTest() {
     Node second = test_node("h4", Role::kManager);
     second.raft_id = 4;
     EXPECT_TRUE(run(CreateNode{second}).answer.ok());
@@ -31,7 +31,7 @@ class RefoundTest : public StoreTest {
   Endpoint web_;
 };
 
-TEST_F(RefoundTest, OneManagerIsLeftAndEverythingElseStays) {
+TEST_F(StoreRefoundTest, OneManagerIsLeftAndEverythingElseStays) {
   const auto before = store_.objects();
   const auto objects = refounded(before, as("h1"));
   ASSERT_TRUE(objects.ok());
@@ -54,7 +54,7 @@ TEST_F(RefoundTest, OneManagerIsLeftAndEverythingElseStays) {
   EXPECT_EQ(usage(after), usage(store_));
 }
 
-TEST_F(RefoundTest, ANodeThatTheClusterDoesNotKnowJoinsAsTheManager) {
+TEST_F(StoreRefoundTest, ANodeThatTheClusterDoesNotKnowJoinsAsTheManager) {
   const auto objects = refounded(store_.objects(), as("new"));
   ASSERT_TRUE(objects.ok());
   const Store after = loaded(*objects, 100);
@@ -63,14 +63,14 @@ TEST_F(RefoundTest, ANodeThatTheClusterDoesNotKnowJoinsAsTheManager) {
   EXPECT_EQ(after.nodes().size(), store_.nodes().size() + 1);
 }
 
-TEST_F(RefoundTest, TheGenerationCountsUp) {
+TEST_F(StoreRefoundTest, TheGenerationCountsUp) {
   const auto once = refounded(store_.objects(), as("h1"));
   const auto twice = refounded(*once, as("h4"));
   EXPECT_EQ(loaded(*twice, 100).cluster()->generation, 2U);
 }
 
 // The networks that drew are older than the cluster's record from now on.
-TEST_F(RefoundTest, TheSearchForAVniGoesOn) {
+TEST_F(StoreRefoundTest, TheSearchForAVniGoesOn) {
   run(network_op("last"));
   const Vni next = store_.cluster()->next_vni;
   EXPECT_EQ(next.value, store_.network(id_of<NetworkId>("last"))->vni.value + 1);
@@ -88,7 +88,7 @@ TEST_F(RefoundTest, TheSearchForAVniGoesOn) {
   EXPECT_EQ(loaded(*twice, 100).cluster()->next_vni, next);
 }
 
-TEST_F(RefoundTest, NothingToGoOnWith) {
+TEST_F(StoreRefoundTest, NothingToGoOnWith) {
   EXPECT_EQ(refounded({}, as("h1")).error().code, ErrorClass::kDataLoss);
 }
 

@@ -67,7 +67,7 @@ Status read_spec(const Value& spec, TranslatedSpec& out) {
   }
   SHOAL_TRY(container_table().read(Form::kService, in, out.container, out.warnings));
   correct_container(out.container, out.warnings);
-  const Status networks = store_network_mode("", *out.spec.mutable_task(), out.container);
+  Status networks = store_network_mode("", *out.spec.mutable_task(), out.container);
   warn_of_unread(in, out.warnings);
   SHOAL_TRY(in.status());
   return networks;

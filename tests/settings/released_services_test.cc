@@ -61,7 +61,8 @@ void find_changes(const Value& released, const Value* shown, const std::string& 
                   std::set<std::string>& out) {
   if (shown != nullptr && released.as_object() != nullptr && shown->as_object() != nullptr) {
     for (const auto& [key, value] : *released.as_object()) {
-      find_changes(value, shown->find(key), path.ends_with("Spec") ? key : path + "." + key, out);
+      const std::string prefix = path.ends_with("Spec") ? "" : path + ".";
+      find_changes(value, shown->find(key), prefix + key, out);
     }
   } else if (shown == nullptr || shown->json() != released.json()) {
     out.insert(path + "=" + (shown == nullptr ? "" : shown->json()));
