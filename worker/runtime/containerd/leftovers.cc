@@ -103,7 +103,7 @@ std::vector<std::string> remove_leftovers(Containerd& client, const std::string&
   if (!walked || !any) return {};
   std::vector<std::string> unfinished;
   for (const std::string& id : stored) {
-    const std::string directory = root + "/" + id;
+    const std::string directory = std::filesystem::path(root) / id;
     if (writable.contains(id) || (has_log(directory) && !is_marked_removed(directory))) continue;
     unfinished.push_back(id);
   }

@@ -171,7 +171,8 @@ void ExecProcesses::watch(const ContainerPtr& of, const std::string& exec) {
              [this, of, exec](int32_t code) { ended(of, exec, code); });
 }
 
-// `exec` is a copy: who asked may be gone once he is answered.
+// `exec` is a copy, because `done` may destroy the request that holds it.
+// NOLINTNEXTLINE(performance-unnecessary-value-param)
 void ExecProcesses::wait(const ContainerPtr& of, std::string exec, const Waiter& done) {
   std::optional<int32_t> code;
   bool known = false;
