@@ -41,8 +41,9 @@ target_link_libraries(shoal_protobuf INTERFACE ${SHOAL_PROTOBUF} Threads::Thread
 # The static libarchive adds only the code for tar. The shared one would load libxml2 and ICU into the daemon.
 # Every Debian system has the compression libraries, because apt needs them.
 find_library(SHOAL_LIBARCHIVE libarchive.a REQUIRED)
+# They are named without a path, so that the static command line gets their archives.
 add_library(shoal_libarchive INTERFACE)
-target_link_libraries(shoal_libarchive INTERFACE ${SHOAL_LIBARCHIVE} bz2 lz4 lzma z PkgConfig::ZSTD)
+target_link_libraries(shoal_libarchive INTERFACE ${SHOAL_LIBARCHIVE} bz2 lz4 lzma z zstd)
 # The tar writer shares an object file with an unused table of all formats, which need more libraries.
 # Even as dead code, their archive_random() would import a symbol of glibc 2.36.
 target_link_options(shoal_libarchive INTERFACE -Wl,--gc-sections -Wl,--wrap=archive_random)
