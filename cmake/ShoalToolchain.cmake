@@ -24,6 +24,15 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "Release or Dev" FORCE)
 endif()
 
+# A compiler needs up to 2 GB for a unit, so small machines run fewer than Ninja would start.
+cmake_host_system_information(RESULT megabytes QUERY TOTAL_PHYSICAL_MEMORY)
+math(EXPR compilers "${megabytes} / 1900")
+if(compilers LESS 1)
+  set(compilers 1)
+endif()
+set_property(GLOBAL APPEND PROPERTY JOB_POOLS compilers=${compilers})
+set(CMAKE_JOB_POOL_COMPILE compilers)
+
 add_compile_options(-Wall -Wextra -Wno-maybe-uninitialized -Wno-missing-field-initializers)
 if(SHOAL_WERROR)
   add_compile_options(-Werror)
