@@ -19,3 +19,7 @@ add_test(NAME netns_ingress_old_kernel_test COMMAND netns_test --gtest_filter=In
 set_tests_properties(netns_ingress_old_kernel_test PROPERTIES LABELS netns TIMEOUT 300 COST 100
   ENVIRONMENT "LD_PRELOAD=$<TARGET_FILE:no_egress_hook>"
   ENVIRONMENT_MODIFICATION "ASAN_OPTIONS=string_append::verify_asan_link_order=0")
+
+# These tests run one at a time, because some compare the host's mounts, which the others change.
+get_property(netns_tests DIRECTORY PROPERTY TESTS)
+set_tests_properties(${netns_tests} PROPERTIES RUN_SERIAL TRUE)
