@@ -231,11 +231,10 @@ TEST(ServiceSpecFlags, AnEmptyNumberIsRefused) {
   }
 }
 
-TEST(ServiceSpecFlags, TheEntrypointIsSplitIntoWordsAsInDocker) {
+TEST(ServiceSpecFlags, TheEntrypointIsOneWordAsInTheReleases) {
   EXPECT_THAT(
-      container_of(made(create_flags({"--entrypoint", "sh -c 'a b'"})).task())->entrypoint(),
-      ElementsAre("sh", "-c", "a b"));
-  EXPECT_THAT(refusal(create_flags({"--entrypoint", "sh '"})), HasSubstr("closing quote"));
+      container_of(made(create_flags({"--entrypoint", "/Bob's app/run"})).task())->entrypoint(),
+      ElementsAre("/Bob's app/run"));
 }
 
 TEST(ServiceSpecFlags, FlagsWithoutEffectAreRefusedWithTheReason) {

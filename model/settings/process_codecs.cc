@@ -38,17 +38,12 @@ Value write_entrypoint(const Writing& writing) {
   return spec.entrypoint().empty() ? Value() : write_plain(writing);
 }
 
-// As in Docker, the flag of a service is a whole command, and that of a container is one word.
+// The value is one word, also for a service, so that a path may contain spaces.
 Status set_entrypoint(const FlagValue& value) {
-  std::vector<std::string> words;
-  if (value.all.scope != FlagScope::kRun) {
-    words = SHOAL_TRY(split_shell_words(value.text));
-  } else if (!value.text.empty()) {
-    words = {value.text};
-  }
   containers::ContainerSpec& spec = spec_of(value.message);
-  spec.mutable_entrypoint()->Assign(words.begin(), words.end());
-  spec.set_no_entrypoint(words.empty());
+  spec.clear_entrypoint();
+  if (!value.text.empty()) spec.add_entrypoint(value.text);
+  spec.set_no_entrypoint(value.text.empty());
   return ok_status();
 }
 

@@ -86,7 +86,7 @@ const std::map<std::string, ServiceSample>& structured_samples() {
        {"published=53,target=54,protocol=udp,mode=host",
         R"([{"Protocol":"udp","TargetPort":54,"PublishedPort":53,"PublishMode":"host"}])"}},
       {"--client-affinity", {"true", "", "true", "EndpointSpec.ClientAffinity"}},
-      {"--entrypoint", {"sh -c", R"(["sh","-c"])"}},
+      {"--entrypoint", {"/my app/run", R"(["/my app/run"])"}},
       {"--env-file", {"/dev/null", "", "[]", container + "Env"}},
       {"--log-driver", {"none", R"("none")"}},
       {"--log-opt", {"max-size=7m", R"({"max-size":"7m"})"}},
