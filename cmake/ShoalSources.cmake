@@ -69,9 +69,7 @@ function(shoal_add_units target)
   endforeach()
   add_dependencies(${target} units)
   # GCC takes an included source for a header, whose classes should not hold file-local types.
-  if(target MATCHES "^(worker_network|api_docker|api_http|node|cli.*|diagnose.*|.*_test)$")
-    target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
-  endif()
+  target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
 endfunction()
 
 # Call this once, after all targets are declared.

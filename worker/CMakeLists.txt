@@ -1,5 +1,4 @@
-shoal_library(worker_dns PURE HOT FOLDERS dns EXCEPT dns/server ALONE dns/names/name_table.cc
-  DEPS base_types)
+shoal_library(worker_dns PURE HOT FOLDERS dns EXCEPT dns/server DEPS base_types)
 shoal_library(worker_dns_server SHELL HOT FOLDERS dns EXCEPT dns/server/test_net.cc
   DEPS base_runtime worker_dns)
 
