@@ -55,10 +55,11 @@ struct CallbackThreads::State {
   bool stopping = false;  // ours
   bool released = false;  // gRPC's
 
-  // What a call ends in.
+  // What a call ends in. One of gRPC's threads that was not held at first is held here, also
+  // during the stop, where it would otherwise take every call that is meant to wake ours.
   void arrive() {
     std::unique_lock lock(mutex);
-    if (is_ours || stopping) return;
+    if (is_ours) return;
     ++held;
     changed.notify_all();
     changed.wait(lock, [this] { return released; });

@@ -80,6 +80,31 @@ TEST(CallbackThreads, WithoutThemGrpcsSleep) {
   EXPECT_GT(all_slept, 0) << "gRPC is cured: CallbackThreads are not needed";
 }
 
+// On a starved machine, one of gRPC's threads may not arrive in time to be held.
+TEST(CallbackThreads, TheyEndAlthoughOneOfGrpcsWasNeverHeld) {
+  keep_callback_queue();
+  grpc::GenericStub stub(grpc::CreateChannel("", nullptr));
+  const grpc::Slice nothing;
+  const grpc::ByteBuffer request(&nothing, 1);
+  for (int round = 0; round < 5; ++round) {
+    grpc::ClientContext context;
+    grpc::ByteBuffer response;
+    std::promise<void> busy, constructed, freed;
+    stub.UnaryCall(&context, "/a/b", grpc::StubOptions(), &request, &response,
+                   [&](const grpc::Status&) {
+                     busy.set_value();
+                     constructed.get_future().wait();
+                     freed.set_value();
+                   });
+    busy.get_future().wait();
+    auto threads = std::make_unique<CallbackThreads>();
+    constructed.set_value();
+    freed.get_future().wait();
+    auto ended = std::async(std::launch::async, [&] { threads.reset(); });
+    ASSERT_EQ(ended.wait_for(std::chrono::seconds(10)), std::future_status::ready);
+  }
+}
+
 TEST(CallbackThreads, NobodyWakesWithoutAnEvent) {
   // Twice: what held gRPC's threads lets them go.
   for (int round = 0; round < 2; ++round) {
