@@ -97,6 +97,8 @@ struct RemoveService {
 
 // The version of commands that keep the addresses of a stable slot (the label shoal.stable).
 inline constexpr uint32_t kStableSlotsVersion = 10;
+// The same version, which 0.3.0 brought, for the commands that change how services are updated.
+inline constexpr uint32_t kServiceUpdatesVersion = kStableSlotsVersion;
 
 struct PlacedTask {
   TaskId id;
