@@ -191,12 +191,24 @@ struct SetClusterSettings {
   Duration node_certificate_validity{};  // zero: unchanged
 };
 
+struct TaskMove {
+  TaskId id;
+  NodeId to;  // empty: cancel the move
+
+  friend bool operator==(const TaskMove&, const TaskMove&) = default;
+};
+// Sets Task::move_to. Tasks that have ended or were told to stop are ignored, and so are moves to
+// unknown nodes. Idempotent.
+struct MoveTasks {
+  std::vector<TaskMove> moves;
+};
+
 using Operation =
     std::variant<InitCluster, CreateNetwork, RemoveNetwork, AttachEndpoint, DetachEndpoint,
                  CreateNode, UpdateNode, RemoveNode, RotateJoinToken, RotateGossipKey, SetUnlockKey,
                  CreateService, UpdateService, RemoveService, ChangeTasks, ReportTasks, CreateFile,
                  RemoveFile, SetHeartbeat, StartCaRotation, FinishCaRotation, SetCertificateGrace,
-                 RetireNetwork, RenameEndpoint, SetFileLabels, SetClusterSettings>;
+                 RetireNetwork, RenameEndpoint, SetFileLabels, SetClusterSettings, MoveTasks>;
 
 // An operation is of the version that brought it; one whose effect changes is a new operation.
 // Nothing is proposed that a manager cannot apply.

@@ -235,6 +235,9 @@ struct Task {
   WallTime created_at;
   uint64_t version = 0;
   Unknown unknown;
+  // Set by a rebalance: the task is to be replaced by one on this node. Both stay after it ends.
+  NodeId move_to;
+  WallTime move_requested_at;
 
   bool is_over() const { return status.state > TaskState::kRunning; }
 

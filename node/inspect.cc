@@ -146,6 +146,9 @@ struct CommandText {
            " to place, " + std::to_string(op.stop.size() + op.remove.size()) + " to stop, " +
            std::to_string(op.forget.size()) + " to delete";
   }
+  std::string operator()(const manager::MoveTasks& op) const {
+    return "move " + std::to_string(op.moves.size()) + " tasks";
+  }
   std::string operator()(const manager::ReportTasks& op) const {
     return "status of " + std::to_string(op.reports.size()) + " tasks of node " + op.node.str();
   }

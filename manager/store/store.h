@@ -217,6 +217,7 @@ class Store {
   Status plan_vips(const Service& service, const Context& context, Plan& plan) const;
   // task_changes.cc
   Result<Plan> plan(const ChangeTasks& op, const Context& context) const;
+  Result<Plan> plan(const MoveTasks& op, const Context& context) const;
   Result<Plan> plan(const ReportTasks& op, const Context& context) const;
   // Carries out what was planned, task by task: each finds the addresses that are left.
   void carry_out(const ChangeTasks& op, const Context& context, std::vector<Change>& changes);

@@ -144,6 +144,21 @@ void Store::place_task(const Service& service, const PlacedTask& placed, Rng& rn
   changes.push_back({std::move(made), false});
 }
 
+Result<Store::Plan> Store::plan(const MoveTasks& op, const Context& context) const {
+  Plan result;
+  for (const TaskMove& move : op.moves) {
+    const Task* found = task(move.id);
+    if (found == nullptr || found->is_over() || found->desired != TaskState::kRunning) continue;
+    if (found->move_to == move.to || (!move.to.empty() && node(move.to) == nullptr)) continue;
+    Task after = *found;
+    after.move_to = move.to;
+    after.move_requested_at = move.to.empty() ? WallTime() : context.now;
+    after.version = context.index;
+    result.changes.push_back({std::move(after), false});
+  }
+  return result;
+}
+
 Result<Store::Plan> Store::plan(const ReportTasks& op, const Context& context) const {
   std::map<TaskId, Task> after;
   for (const TaskReport& report : op.reports) {

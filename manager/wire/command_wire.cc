@@ -123,6 +123,14 @@ void put(store::Command& out, const ChangeTasks& op) {
   for (const TaskId& id : op.forget) message->add_forget(id.str());
   if (op.update) *message->mutable_update() = to_wire(*op.update);
 }
+void put(store::Command& out, const MoveTasks& op) {
+  auto* message = out.mutable_move_tasks();
+  for (const TaskMove& move : op.moves) {
+    auto* added = message->add_moves();
+    added->set_id(move.id.str());
+    added->set_to(move.to.str());
+  }
+}
 void put(store::Command& out, const ReportTasks& op) {
   out.mutable_report_tasks()->set_node_id(op.node.str());
   for (const TaskReport& report : op.reports) {
@@ -319,6 +327,17 @@ Result<Operation> read(const store::ChangeTasks& message) {
   return Operation(std::move(op));
 }
 
+Result<Operation> read(const store::MoveTasks& message) {
+  const auto read_move = [](const store::MoveTasks::Move& move) -> Result<TaskMove> {
+    TaskMove out{SHOAL_TRY(TaskId::parse(move.id())), {}};
+    out.to = SHOAL_TRY(optional_id<NodeId>(move.to()));
+    return out;
+  };
+  MoveTasks op;
+  op.moves = SHOAL_TRY(list<TaskMove>(message.moves(), "moves", kMaxTasks, read_move));
+  return Operation(std::move(op));
+}
+
 Result<Operation> read(const store::ReportTasks& message) {
   ReportTasks op;
   op.node = SHOAL_TRY(NodeId::parse(message.node_id()));
@@ -383,6 +402,8 @@ Result<Operation> operation_from_wire(const store::Command& message) {
       return Operation(RemoveService{SHOAL_TRY(ServiceId::parse(message.remove_service().id()))});
     case store::Command::kChangeTasks:
       return read(message.change_tasks());
+    case store::Command::kMoveTasks:
+      return read(message.move_tasks());
     case store::Command::kReportTasks:
       return read(message.report_tasks());
     case store::Command::kCreateFile:

@@ -171,6 +171,8 @@ Task task() {
   out.attempt = 4;
   out.created_at = {38};
   out.version = 39;
+  out.move_to = id<NodeId>('i');
+  out.move_requested_at = {40};
   return out;
 }
 
@@ -228,6 +230,7 @@ std::vector<Operation> operations() {
                       {id<TaskId>('w')},
                       update_status()},
           ReportTasks{id<NodeId>('h'), {{id<TaskId>('t'), task_status()}}, {id<TaskId>('t')}},
+          MoveTasks{{{id<TaskId>('t'), id<NodeId>('h')}, {id<TaskId>('u'), NodeId()}}},
           CreateFile{file()},
           RetireNetwork{id<NetworkId>('n')},
           UpdateNode{.id = id<NodeId>('h'), .expected_version = 4},

@@ -400,6 +400,8 @@ services::Task to_wire(const Task& task) {
   out.set_attempt(task.attempt);
   out.set_created_at(task.created_at.nanoseconds);
   out.set_version(task.version);
+  out.set_move_to(task.move_to.str());
+  out.set_move_requested_at(task.move_requested_at.nanoseconds);
   put_unknown(task.unknown, out);
   return out;
 }
@@ -416,6 +418,8 @@ Result<Task> from_wire(const services::Task& task) {
   out.attempt = task.attempt();
   out.created_at = {task.created_at()};
   out.version = task.version();
+  out.move_to = SHOAL_TRY(optional_id<NodeId>(task.move_to()));
+  out.move_requested_at = {task.move_requested_at()};
   out.unknown = SHOAL_TRY(unknown_of(task));
   return out;
 }

@@ -44,6 +44,7 @@
   SHOAL_CLUSTER_RPC(X, CreateService, kWrite) \
   SHOAL_CLUSTER_RPC(X, UpdateService, kWrite) \
   SHOAL_CLUSTER_RPC(X, RemoveService, kWrite) \
+  SHOAL_CLUSTER_RPC(X, RebalanceServices, kWrite) \
   SHOAL_CLUSTER_RPC(X, ListServices, kRead) \
   SHOAL_CLUSTER_RPC(X, InspectService, kRead) \
   SHOAL_CLUSTER_RPC(X, ListTasks, kRead) \
@@ -123,6 +124,7 @@
   SHOAL_READ_RPC(X, diagnose, Metrics, GetMetrics) \
   SHOAL_READ_RPC(X, diagnose, Bugreport, CollectReport) \
   SHOAL_READ_RPC(X, agent, Host, CheckHost) \
+  SHOAL_READ_RPC(X, agent, Host, ListStandaloneContainers) \
   SHOAL_READ_RPC(X, agent, Ports, ListenForProbes) \
   SHOAL_READ_RPC(X, agent, Ports, SendProbes) \
   SHOAL_READ_RPC(X, agent, Ports, CollectProbes) \
