@@ -184,6 +184,17 @@ struct SetFileLabels {
   uint64_t expected_version = 0;  // 0: any
   Labels labels;
 };
+// Stores `data` as a new version, unless the file has it already, and updates the services that pin
+// other data. Jobs get the data when they next run.
+struct SetFileData {
+  TaskFileId id;
+  uint64_t expected_version = 0;  // 0: any
+  Labels labels;
+  std::string data;
+  // The services follow with their next update, which a redeploy is about to send, or after a
+  // delay.
+  bool deferred = false;
+};
 struct SetClusterSettings {
   uint64_t expected_version = 0;  // 0: any
   ClusterSettings settings;
@@ -208,7 +219,8 @@ using Operation =
                  CreateNode, UpdateNode, RemoveNode, RotateJoinToken, RotateGossipKey, SetUnlockKey,
                  CreateService, UpdateService, RemoveService, ChangeTasks, ReportTasks, CreateFile,
                  RemoveFile, SetHeartbeat, StartCaRotation, FinishCaRotation, SetCertificateGrace,
-                 RetireNetwork, RenameEndpoint, SetFileLabels, SetClusterSettings, MoveTasks>;
+                 RetireNetwork, RenameEndpoint, SetFileLabels, SetClusterSettings, MoveTasks,
+                 SetFileData>;
 
 // An operation is of the version that brought it; one whose effect changes is a new operation.
 // Nothing is proposed that a manager cannot apply.

@@ -1,6 +1,8 @@
-// Task files: secrets and configs, files that the managers keep and give to tasks of services. One
-// never changes: a service that is to have another content uses another file. They differ in that
-// a config is shown to who asks, a secret to nobody but tasks. Plain values, as objects.h.
+// Task files: secrets and configs, files that the managers keep and give to tasks of services.
+// Clients can read a config, but only tasks can read a secret. Plain values, as objects.h.
+//
+// The data of a file has numbered versions, and a version never changes. Each revision of a service
+// pins one version of each file that it uses (manager/store/file_versions.h).
 #pragma once
 
 #include <string>
@@ -33,8 +35,14 @@ struct TaskFile {
   std::string data;  // for tasks alone: it is in no log line and, of a secret, in no answer
   WallTime created_at;
   uint64_t version = 0;
-  WallTime updated_at;  // when the labels last changed; zero: never
+  WallTime updated_at;  // when the labels or the data last changed; zero: never
   Unknown unknown;
+  uint64_t data_version = 1;
+  // The record holds an earlier version of the file `id`, which a service still pins.
+  bool superseded = false;
+  // The raft index and the time of the last request that services move to this data; zero: none.
+  uint64_t rollout_index = 0;
+  WallTime rollout_at;
 
   friend bool operator==(const TaskFile&, const TaskFile&) = default;
 };
@@ -48,6 +56,7 @@ struct FileUse {
   uint32_t uid = 0;
   uint32_t gid = 0;
   uint32_t mode = 0444;  // as chmod's
+  uint64_t data_version = 1;  // The managers choose it, whatever a client sends.
 
   friend bool operator==(const FileUse&, const FileUse&) = default;
 };

@@ -189,6 +189,9 @@ struct Service {
   uint64_t version = 0;
   // At most one for each registry that `spec`, `previous` or `former` pulls from.
   std::vector<RegistryCredentials> registry_credentials;
+  uint64_t files_index = 0;  // the newest TaskFile::rollout_index that the service has followed
+  // If only new versions of files caused the last change, the `spec_version` before it; else 0.
+  uint64_t spec_version_before_files = 0;
   Unknown unknown;
 
   // None: no task runs it any more.

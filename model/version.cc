@@ -55,6 +55,7 @@ bool keeps_addresses(const Operation& operation) {
 // and requested MAC addresses on overlays.
 // Version 10 brought addresses that pass from one task of a stable slot to the next.
 uint32_t version_of(const Operation& operation) {
+  if (std::holds_alternative<SetFileData>(operation)) return kServiceUpdatesVersion;
   if (std::holds_alternative<MoveTasks>(operation)) return kServiceUpdatesVersion;
   if (keeps_addresses(operation)) return kStableSlotsVersion;
   const auto* attach = std::get_if<AttachEndpoint>(&operation);

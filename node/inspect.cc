@@ -129,6 +129,9 @@ struct CommandText {
   std::string operator()(const manager::SetFileLabels& op) const {
     return "set the labels of secret or config " + op.id.str();
   }
+  std::string operator()(const manager::SetFileData& op) const {
+    return "set the data of secret or config " + op.id.str();
+  }
   std::string operator()(const manager::SetClusterSettings&) const {
     return "change the cluster's settings";
   }
@@ -227,7 +230,8 @@ struct ObjectName {
   }
   std::pair<std::string, std::string> operator()(const manager::TaskFile& file) const {
     return {std::string(manager::noun_of(file.kind)) + "s",
-            file.id.str() + " \"" + file.name + "\", " + std::to_string(file.data.size()) + " B"};
+            file.id.str() + " \"" + file.name + "\", " + std::to_string(file.data.size()) + " B" +
+                (file.superseded ? ", earlier version " + std::to_string(file.data_version) : "")};
   }
 };
 

@@ -17,6 +17,7 @@ TaskFile shown(const TaskFile& file, bool with_data) {
   out.version = file.version;
   out.updated_at = file.updated_at;
   out.unknown = file.unknown;
+  out.data_version = file.data_version;
   return out;
 }
 
@@ -26,6 +27,11 @@ Result<Command> create_file_once(const Store& store, const Request& request, Tas
                                  Draw draw) {
   const auto before = SHOAL_TRY(store.handled(request.id, request.since));
   file.id = TaskFileId(request.id);
+  // Only the managers set these members, and an older manager would ignore them.
+  file.data_version = 1;
+  file.superseded = false;
+  file.rollout_index = 0;
+  file.rollout_at = {};
   Command command;
   if (before) {
     command = {draw.now, draw.rng.next(), CreateFile{std::move(file)}};

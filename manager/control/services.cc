@@ -6,6 +6,7 @@
 #include "manager/control/port_totals.h"
 #include "manager/control/queries.h"
 #include "manager/scheduler/constraint.h"
+#include "manager/store/file_versions.h"
 #include "model/bound_port.h"
 #include "model/container/driver_options.h"
 #include "model/registry.h"
@@ -217,6 +218,7 @@ Result<Command> update_service_once(const Store& store, const Request& request,
     // A Docker client reads back the ForceUpdate that it sent.
     if (!op.spec.docker_form.empty()) op.spec.force_offset += force - op.spec.task.force;
     op.spec.task.force = force;
+    pin_files(store, found, op.spec.task);
   }
   const bool changed_since = request.since != 0 && found->spec_version > request.since;
   const UpdateState state = found->update.state;

@@ -346,10 +346,11 @@ std::vector<Assignments> Dispatcher::own_lists(Session& session) const {
   };
   if (session.greet) session.files.clear();
   if (session.greet || !session.tasks.empty()) {
-    std::set<TaskFileId> wanted = files_of(session.node);
-    for (const TaskFileId& id : wanted) {
-      const TaskFile* file = session.files.contains(id) ? nullptr : store_.file(id);
-      if (file != nullptr) parts.next(file->data.size()).files.push_back(*file);
+    std::set<TaskFileId> wanted;
+    for (const auto& [id, file] : files_of(session.node)) {
+      wanted.insert(id);
+      if (session.files.contains(id)) continue;
+      parts.next(file->data.size()).files.emplace_back(*file).id = id;
     }
     for (const TaskFileId& id : session.files) {
       if (!wanted.contains(id)) parts.next().removed_files.push_back(id);

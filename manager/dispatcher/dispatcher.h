@@ -316,7 +316,7 @@ class Dispatcher {
   void tell_node_of(const Task& task);
   void resend_credentials(const Service& service);
   AssignedTask assigned(const Task& task) const;
-  std::set<TaskFileId> files_of(const NodeId& node) const;
+  std::map<TaskFileId, const TaskFile*> files_of(const NodeId& node) const;  // by delivery_id()
 
   const Store& store_;
   Rng& rng_;

@@ -1,5 +1,6 @@
 // The Dispatcher's part of services: who is told what, and when a task may stop.
 #include "manager/dispatcher/dispatcher.h"
+#include "manager/store/file_versions.h"
 #include "model/registry.h"
 
 namespace shoal::manager {
@@ -91,8 +92,8 @@ void Dispatcher::resend_credentials(const Service& service) {
 }
 
 // What its tasks, those that run or will, are to have.
-std::set<TaskFileId> Dispatcher::files_of(const NodeId& node) const {
-  std::set<TaskFileId> out;
+std::map<TaskFileId, const TaskFile*> Dispatcher::files_of(const NodeId& node) const {
+  std::map<TaskFileId, const TaskFile*> out;
   if (store_.file_bytes() == 0) return out;
   for (const Task* task : store_.tasks_of_node(node)) {
     // One that is pending waits for the node to have room.
@@ -102,7 +103,10 @@ std::set<TaskFileId> Dispatcher::files_of(const NodeId& node) const {
     const Service* service = store_.service(task->service_id);
     const TaskSpec* spec = service == nullptr ? nullptr : service->task_of(task->revision);
     if (spec == nullptr) continue;
-    for (const FileUse& use : spec->files) out.insert(use.file);
+    for (const FileUse& use : spec->files) {
+      const TaskFile* file = store_.file(use.file, use.data_version);
+      if (file != nullptr) out.emplace(delivery_id(use), file);
+    }
   }
   return out;
 }
@@ -114,6 +118,7 @@ AssignedTask Dispatcher::assigned(const Task& task) const {
   const Service* service = store_.service(task.service_id);
   if (service == nullptr) return out;
   if (const TaskSpec* spec = service->task_of(task.revision)) out.spec = *spec;
+  for (FileUse& use : out.spec.files) use.file = delivery_id(use);
   if (may_have_to_pull(task) && !out.spec.image.empty()) {
     out.registry_credentials = credentials_for(*service, out.spec.image);
   }

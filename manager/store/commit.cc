@@ -297,8 +297,10 @@ Status Store::check_loaded(const Object& object) const {
                                         " conflicts with another service"));
     }
     Status operator()(const TaskFile& file) const {
-      const bool fits =
-          !store.files_.contains(file.id) && !store.file_names_.contains({file.kind, file.name});
+      const bool fits = file.superseded
+                            ? !store.superseded_files_.contains({file.id, file.data_version})
+                            : !store.files_.contains(file.id) &&
+                                  !store.file_names_.contains({file.kind, file.name});
       return fits ? ok_status()
                   : Status(does_not_fit("file " + file.id.str() + " is stored twice"));
     }

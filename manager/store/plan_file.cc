@@ -1,7 +1,8 @@
-// Secrets and configs: made, removed, and who holds them.
+// Secrets and configs: their creation, new versions and removal.
 #include <algorithm>
 
 #include "base/types/error_reason.h"
+#include "manager/store/file_versions.h"
 #include "manager/store/store.h"
 #include "model/rules/file_rules.h"
 #include "model/rules/rules.h"
@@ -20,6 +21,14 @@ TaskFile without_data(const TaskFile& file) {
   return out;
 }
 
+Status check_total_size(size_t bytes) {
+  if (bytes <= kMostFileBytes) return ok_status();
+  return resource_exhausted("the total size of all secrets and configs is limited to " +
+                            std::to_string(kMostFileBytes) +
+                            " bytes, including the earlier versions that services can roll back "
+                            "to: remove unused ones");
+}
+
 }  // namespace
 
 Result<Store::Plan> Store::plan(const CreateFile& op, const Context& context) const {
@@ -27,13 +36,12 @@ Result<Store::Plan> Store::plan(const CreateFile& op, const Context& context) co
   if (const TaskFile* made = file(op.file.id)) return Plan{without_data(*made), {}};
   SHOAL_TRY(check_file(op.file));
   if (file_names_.contains({op.file.kind, op.file.name})) {
-    return already_exists(std::string(noun_of(op.file.kind)) + " \"" + op.file.name +
-                          "\" already exists: it cannot be changed, so choose another name");
+    return already_exists(
+        std::string(noun_of(op.file.kind)) + " \"" + op.file.name +
+        "\" already exists: choose another name, or change its content with `shoal " +
+        noun_of(op.file.kind) + " update`");
   }
-  if (file_bytes_ + op.file.data.size() > kMostFileBytes) {
-    return resource_exhausted("the total size of all secrets and configs is limited to " +
-                              std::to_string(kMostFileBytes) + " bytes: remove unused ones");
-  }
+  SHOAL_TRY(check_total_size(file_bytes_ + op.file.data.size()));
   TaskFile made = op.file;
   made.created_at = context.now;
   made.version = context.index;
@@ -90,6 +98,58 @@ Result<Store::Plan> Store::plan(const SetFileLabels& op, const Context& context)
   return result;
 }
 
+Result<Store::Plan> Store::plan(const SetFileData& op, const Context& context) const {
+  const TaskFile* found = file(op.id);
+  if (found == nullptr) return not_found("no such secret or config: " + printable(op.id.str()));
+  const std::string noun = noun_of(found->kind);
+  SHOAL_TRY(check_sequence(op.expected_version, found->version, noun + " \"" + found->name + "\""));
+  TaskFile after = *found;
+  after.labels = op.labels;
+  after.data = op.data;
+  SHOAL_TRY(check_file(after));
+  Plan result;
+  if (after != *found) after.updated_at = context.now;
+  if (after.data != found->data) {
+    const bool pinned = pinned_versions(*this).contains({op.id, found->data_version});
+    SHOAL_TRY(check_total_size(file_bytes_ + op.data.size() - (pinned ? 0 : found->data.size())));
+    if (pinned) {
+      TaskFile earlier = *found;
+      earlier.superseded = true;
+      result.changes.push_back({std::move(earlier), false});
+    }
+    ++after.data_version;
+  }
+  after.version = after.rollout_index = context.index;
+  after.rollout_at = context.now;
+  result.answer = without_data(after);
+  result.changes.push_back({std::move(after), false});
+  return result;
+}
+
+void Store::carry_out(const SetFileData& op, const Context& context, std::vector<Change>& changes) {
+  if (op.deferred) return;
+  for (const Service* user : users_of_other_data(*this, *file(op.id))) {
+    if (user->is_job()) continue;
+    // A service that cannot be updated now stays due, so the leader tries again.
+    Result<Plan> planned = plan(file_update_of(*user), context);
+    if (!planned) continue;
+    for (Change& change : planned->changes) {
+      commit(change);
+      changes.push_back(std::move(change));
+    }
+  }
+}
+
+void Store::erase_unpinned_files(std::vector<Change>& changes) {
+  if (superseded_files_.empty() || std::ranges::none_of(changes, may_release_pin)) return;
+  const std::set<FileVersion> pinned = pinned_versions(*this);
+  const size_t first = changes.size();
+  for (const auto& [key, earlier] : superseded_files_) {
+    if (!pinned.contains(key) || file(earlier.id) == nullptr) changes.push_back({earlier, true});
+  }
+  for (size_t i = first; i < changes.size(); ++i) commit(changes[i]);
+}
+
 // Its tasks have it or will: those that are wanted, those of a former revision that still run, and
 // those that it goes back to when the update under way fails.
 bool Store::needs_file(const Service& service, const TaskFileId& id) const {
@@ -123,6 +183,13 @@ const TaskFile* Store::file(const TaskFileId& id) const {
   return it == files_.end() ? nullptr : &it->second;
 }
 
+const TaskFile* Store::file(const TaskFileId& id, uint64_t data_version) const {
+  const TaskFile* newest = file(id);
+  if (newest == nullptr || newest->data_version == data_version) return newest;
+  const auto it = superseded_files_.find({id, data_version});
+  return it == superseded_files_.end() ? nullptr : &it->second;
+}
+
 Result<const TaskFile*> Store::find_file(FileKind kind, std::string_view text) const {
   if (const TaskFile* exact = file(TaskFileId(text)); exact != nullptr && exact->kind == kind) {
     return exact;
@@ -154,14 +221,20 @@ std::vector<const TaskFile*> Store::files(FileKind kind) const {
 }
 
 void Store::put(const TaskFile& file) {
-  file_names_.emplace(std::pair(file.kind, file.name), file.id);
-  // Only the labels of a file that exists can change.
-  if (files_.insert_or_assign(file.id, file).second) file_bytes_ += file.data.size();
+  if (!file.superseded) file_names_.emplace(std::pair(file.kind, file.name), file.id);
+  TaskFile& stored =
+      file.superseded ? superseded_files_[{file.id, file.data_version}] : files_[file.id];
+  file_bytes_ = file_bytes_ - stored.data.size() + file.data.size();
+  stored = file;
 }
 
 void Store::erase(const TaskFile& file) {
-  file_names_.erase({file.kind, file.name});
   file_bytes_ -= file.data.size();
+  if (file.superseded) {
+    superseded_files_.erase({file.id, file.data_version});
+    return;
+  }
+  file_names_.erase({file.kind, file.name});
   files_.erase(file.id);
 }
 

@@ -3,6 +3,7 @@
 #include <tuple>
 
 #include "base/types/error_reason.h"
+#include "manager/store/file_versions.h"
 #include "manager/store/name_holder.h"
 #include "manager/store/store.h"
 #include "model/registry.h"
@@ -156,6 +157,8 @@ Result<Store::Plan> Store::plan(const CreateService& op, const Context& context)
   Service made;
   made.id = op.id;
   made.spec = op.spec;
+  pin_files(*this, nullptr, made.spec.task);
+  note_pins(*this, made);
   update_credentials(made, op.registry_credentials);
   made.ports = SHOAL_TRY(publish(op.spec, nullptr));
   made.created_at = made.updated_at = context.now;
@@ -173,7 +176,8 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
     return not_found("no such service: " + printable(op.id.str()))
         .because(ErrorReason::kNoSuchService);
   const std::string name = "service \"" + before->spec.name + "\"";
-  if (op.spec_version != 0 && op.spec_version != before->spec_version) {
+  if (op.spec_version != 0 && op.spec_version != before->spec_version &&
+      !joins_file_update(*before, op)) {
     return conflict("update out of sequence: " + name +
                     " was changed by another request; inspect it and try again")
         .because(ErrorReason::kOutOfSequence);
@@ -181,7 +185,8 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
   if (op.rollback && !before->previous) {
     return conflict(name + " does not have a previous spec to roll back to");
   }
-  const ServiceSpec& spec = op.rollback ? *before->previous : op.spec;
+  ServiceSpec spec = op.rollback ? *before->previous : op.spec;
+  if (!op.rollback) pin_files(*this, before, spec.task);
   if (spec == before->spec) {
     const auto& given = op.registry_credentials;
     if (!given || given == credentials_for(*before, spec.task.image)) return Plan{*before, {}};
@@ -204,6 +209,7 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
   set_task(after, spec.task);
   after.previous = before->spec;
   after.spec = spec;
+  note_pins(*this, *before, op, after);
   after.updated_at = context.now;
   after.version = after.spec_version = context.index;
   std::set<uint64_t> used;

@@ -19,11 +19,14 @@ Outcome Store::apply(uint64_t index, const Command& command) {
   if (!planned) return {planned.error(), {}};
   Outcome outcome{std::move(planned->answer), std::move(planned->changes)};
   for (const Change& change : outcome.changes) commit(change);
+  const Context context{index, command.request, command.proposed_at, command.seed,
+                        command.reuse_quarantined};
   if (const auto* tasks = std::get_if<ChangeTasks>(&command.operation)) {
-    const Context context{index, command.request, command.proposed_at, command.seed,
-                          command.reuse_quarantined};
     carry_out(*tasks, context, outcome.changes);
+  } else if (const auto* data = std::get_if<SetFileData>(&command.operation)) {
+    carry_out(*data, context, outcome.changes);
   }
+  erase_unpinned_files(outcome.changes);
   note_removals(outcome.changes);
   erase_unused_retired(outcome.changes);
   for (Change& change : plan_expiry(command.proposed_at)) {
@@ -106,6 +109,7 @@ void Store::for_each(const std::function<void(const Object&)>& visit) const {
   for (const auto& [id, service] : services_) visit(service);
   for (const auto& [id, task] : tasks_) visit(task);
   for (const auto& [id, file] : files_) visit(file);
+  for (const auto& [key, file] : superseded_files_) visit(file);
 }
 
 std::vector<Object> Store::objects() const {

@@ -92,7 +92,7 @@ class Store {
   // Of all kinds, about.
   size_t object_count() const {
     return services_.size() + tasks_.size() + endpoints_.size() + nodes_.size() + networks_.size() +
-           resting_.size() + handled_.size() + files_.size() + 1;
+           resting_.size() + handled_.size() + files_.size() + superseded_files_.size() + 1;
   }
 
   const Service* service(const ServiceId& id) const;
@@ -116,6 +116,8 @@ class Store {
   const Network* ingress() const { return network(ingress_); }
 
   const TaskFile* file(const TaskFileId& id) const;
+  // The newest or a superseded version. Returns null if that version is no longer stored.
+  const TaskFile* file(const TaskFileId& id, uint64_t data_version) const;
   // By id, then name, then unique prefix of an id, as Docker. kNotFound, kConflict (ambiguous).
   Result<const TaskFile*> find_file(FileKind kind, std::string_view text) const;
   std::vector<const TaskFile*> files(FileKind kind) const;  // by name
@@ -231,6 +233,11 @@ class Store {
   Result<Plan> plan(const CreateFile& op, const Context& context) const;
   Result<Plan> plan(const RemoveFile& op, const Context& context) const;
   Result<Plan> plan(const SetFileLabels& op, const Context& context) const;
+  Result<Plan> plan(const SetFileData& op, const Context& context) const;
+  // Updates the services that use the file, which is already committed.
+  void carry_out(const SetFileData& op, const Context& context, std::vector<Change>& changes);
+  // Erases the superseded versions that have lost their last pin.
+  void erase_unpinned_files(std::vector<Change>& changes);
   Status check_files(const ServiceSpec& spec) const;
   bool needs_file(const Service& service, const TaskFileId& id) const;
 
@@ -298,6 +305,7 @@ class Store {
   std::map<NodeId, Node> former_nodes_;
   std::map<TaskId, Task> tasks_;
   std::map<TaskFileId, TaskFile> files_;
+  std::map<std::pair<TaskFileId, uint64_t>, TaskFile> superseded_files_;  // by ID and data version
   // Endpoints and tasks are most of a state. They wait in the map nodes in which they will stay.
   std::vector<std::map<EndpointId, Endpoint>::node_type> loading_endpoints_;
   std::vector<std::map<TaskId, Task>::node_type> loading_tasks_;

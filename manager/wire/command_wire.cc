@@ -158,6 +158,14 @@ void put(store::Command& out, const SetFileLabels& op) {
   message->set_expected_version(op.expected_version);
   message->mutable_labels()->insert(op.labels.begin(), op.labels.end());
 }
+void put(store::Command& out, const SetFileData& op) {
+  auto* message = out.mutable_set_file_data();
+  message->set_id(op.id.str());
+  message->set_expected_version(op.expected_version);
+  message->mutable_labels()->insert(op.labels.begin(), op.labels.end());
+  message->set_data(op.data);
+  message->set_deferred(op.deferred);
+}
 void put(store::Command& out, const SetClusterSettings& op) {
   auto* message = out.mutable_set_cluster_settings();
   message->set_expected_version(op.expected_version);
@@ -230,6 +238,16 @@ Result<Operation> read(const store::SetFileLabels& message) {
   op.id = SHOAL_TRY(TaskFileId::parse(message.id()));
   op.expected_version = message.expected_version();
   op.labels = SHOAL_TRY(labels(message.labels(), "labels"));
+  return Operation(std::move(op));
+}
+
+Result<Operation> read(const store::SetFileData& message) {
+  SetFileData op;
+  op.id = SHOAL_TRY(TaskFileId::parse(message.id()));
+  op.expected_version = message.expected_version();
+  op.labels = SHOAL_TRY(labels(message.labels(), "labels"));
+  op.data = message.data();
+  op.deferred = message.deferred();
   return Operation(std::move(op));
 }
 
@@ -414,6 +432,8 @@ Result<Operation> operation_from_wire(const store::Command& message) {
       return Operation(RetireNetwork{SHOAL_TRY(NetworkId::parse(message.retire_network().id()))});
     case store::Command::kSetFileLabels:
       return read(message.set_file_labels());
+    case store::Command::kSetFileData:
+      return read(message.set_file_data());
     case store::Command::kSetClusterSettings:
       return read(message.set_cluster_settings());
     case store::Command::OP_NOT_SET:

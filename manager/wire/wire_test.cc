@@ -111,7 +111,13 @@ TaskFile file() {
           {{"a", "1"}},
           std::string("\0\xff", 2),
           {40},
-          41};
+          41,
+          {42},
+          {},
+          2,
+          true,
+          43,
+          {44}};
 }
 
 ServiceSpec service_spec() {
@@ -129,7 +135,7 @@ ServiceSpec service_spec() {
   out.task.placement = {{"node.role==worker"}, {"node.labels.zone"}, 2, {"linux/arm/v7"}};
   out.task.networks = {{id<NetworkId>('n'), {"www"}, {{"o", "v"}}}};
   out.task.force = 5;
-  out.task.files = {{id<TaskFileId>('f'), FileKind::kConfig, "site", "/etc/site", 33, 34, 0640}};
+  out.task.files = {{id<TaskFileId>('f'), FileKind::kConfig, "site", "/etc/site", 33, 34, 0640, 2}};
   out.update = {4,   std::chrono::seconds(2), std::chrono::seconds(3), FailureAction::kRollback,
                 0.5, UpdateOrder::kStartFirst};
   out.rollback.on_failure = FailureAction::kContinue;
@@ -154,6 +160,8 @@ Service service() {
   out.created_at = {33};
   out.updated_at = {34};
   out.version = 35;
+  out.files_index = 30;
+  out.spec_version_before_files = 31;
   return out;
 }
 
@@ -235,6 +243,7 @@ std::vector<Operation> operations() {
           RetireNetwork{id<NetworkId>('n')},
           UpdateNode{.id = id<NodeId>('h'), .expected_version = 4},
           SetFileLabels{id<TaskFileId>('f'), 3, {{"a", "b"}}},
+          SetFileData{id<TaskFileId>('f'), 3, {{"a", "b"}}, "data", true},
           SetClusterSettings{3, {{{"a", "b"}}, 0, 100, 50, 2, {7}}, Duration(5), Duration(6)},
           RemoveFile{id<TaskFileId>('f')}};
 }

@@ -133,6 +133,7 @@ services::FileUse to_wire(const FileUse& use) {
   out.set_uid(use.uid);
   out.set_gid(use.gid);
   out.set_mode(use.mode);
+  if (use.data_version > 1) out.set_data_version(use.data_version);
   return out;
 }
 
@@ -145,6 +146,7 @@ Result<FileUse> from_wire(const services::FileUse& use) {
   out.uid = use.uid();
   out.gid = use.gid();
   out.mode = use.mode();
+  out.data_version = std::max<uint64_t>(use.data_version(), 1);
   return out;
 }
 
@@ -197,6 +199,10 @@ services::File to_wire(const TaskFile& file) {
   out.set_created_at(file.created_at.nanoseconds);
   out.set_version(file.version);
   out.set_updated_at(file.updated_at.nanoseconds);
+  if (file.data_version > 1) out.set_data_version(file.data_version);
+  out.set_superseded(file.superseded);
+  out.set_rollout_index(file.rollout_index);
+  out.set_rollout_at(file.rollout_at.nanoseconds);
   put_unknown(file.unknown, out);
   return out;
 }
@@ -211,6 +217,10 @@ Result<TaskFile> from_wire(const services::File& file) {
   out.created_at = {file.created_at()};
   out.version = file.version();
   out.updated_at = {file.updated_at()};
+  out.data_version = std::max<uint64_t>(file.data_version(), 1);
+  out.superseded = file.superseded();
+  out.rollout_index = file.rollout_index();
+  out.rollout_at = {file.rollout_at()};
   out.unknown = SHOAL_TRY(unknown_of(file));
   return out;
 }
@@ -339,6 +349,8 @@ services::Service to_wire(const Service& service) {
   out.set_created_at(service.created_at.nanoseconds);
   out.set_updated_at(service.updated_at.nanoseconds);
   out.set_version(service.version);
+  out.set_files_index(service.files_index);
+  out.set_spec_version_before_files(service.spec_version_before_files);
   put_unknown(service.unknown, out);
   return out;
 }
@@ -362,6 +374,8 @@ Result<Service> from_wire(const services::Service& service) {
   for (const auto& credentials : service.registry_credentials()) {
     out.registry_credentials.push_back(SHOAL_TRY(from_wire(credentials)));
   }
+  out.files_index = service.files_index();
+  out.spec_version_before_files = service.spec_version_before_files();
   out.unknown = SHOAL_TRY(unknown_of(service));
   return out;
 }
