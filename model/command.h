@@ -82,6 +82,9 @@ struct CreateService {
   ServiceId id;
   ServiceSpec spec;
   std::optional<RegistryCredentials> registry_credentials;
+  // A service with a port on the routing mesh also gets a virtual IP on the ingress network.
+  // It needs kServiceUpdatesVersion.
+  bool ingress_vip = false;
 };
 struct UpdateService {
   ServiceId id;
@@ -89,6 +92,11 @@ struct UpdateService {
   ServiceSpec spec;
   bool rollback = false;  // to the spec before, whatever `spec` says
   std::optional<RegistryCredentials> registry_credentials;  // none: the stored ones stay
+  // Each of the next four fields needs kServiceUpdatesVersion.
+  bool ingress_vip = false;      // as in CreateService
+  bool new_revision = false;     // The task spec gets an unused number, even if it is unchanged.
+  bool automatic = false;        // The rollback follows a failure, and drops the failed spec.
+  std::string rollback_message;  // of the update status; empty: a general one
 };
 // Its tasks are told to go; they are there until their nodes say that they are over.
 struct RemoveService {

@@ -215,6 +215,9 @@ struct Service {
   friend bool operator==(const Service&, const Service&) = default;
 };
 
+// A report of many tasks with long port ranges must still fit into one raft entry.
+inline constexpr size_t kMaxReportedPorts = 32;
+
 struct TaskStatus {
   TaskState state = TaskState::kNew;
   WallTime at;          // since when
@@ -222,6 +225,9 @@ struct TaskStatus {
   std::string message;  // why, in a sentence
   int32_t exit_code = 0;
   std::string container;  // its id on the node
+  // Only a running task has these two. A report with them needs kServiceUpdatesVersion.
+  uint32_t pid = 0;
+  std::vector<ServicePort> ports;  // on its host; empty if it has more than kMaxReportedPorts
 
   friend bool operator==(const TaskStatus&, const TaskStatus&) = default;
 };

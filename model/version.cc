@@ -38,6 +38,18 @@ bool keeps_addresses(const Operation& operation) {
   return change != nullptr && std::ranges::any_of(change->create, inherits);
 }
 
+bool has_swarm_details(const Operation& operation) {
+  if (const auto* create = std::get_if<CreateService>(&operation)) return create->ingress_vip;
+  if (const auto* update = std::get_if<UpdateService>(&operation)) {
+    return update->ingress_vip || update->new_revision || update->automatic ||
+           !update->rollback_message.empty();
+  }
+  const auto* news = std::get_if<ReportTasks>(&operation);
+  return news != nullptr && std::ranges::any_of(news->reports, [](const TaskReport& report) {
+           return report.status.pid != 0 || !report.status.ports.empty();
+         });
+}
+
 }  // namespace
 
 // Version 2 brought encrypted networks: a manager that knows none would let nodes onto them that
@@ -55,6 +67,7 @@ bool keeps_addresses(const Operation& operation) {
 // and requested MAC addresses on overlays.
 // Version 10 brought addresses that pass from one task of a stable slot to the next.
 uint32_t version_of(const Operation& operation) {
+  if (has_swarm_details(operation)) return kServiceUpdatesVersion;
   if (std::holds_alternative<SetFileData>(operation)) return kServiceUpdatesVersion;
   if (std::holds_alternative<MoveTasks>(operation)) return kServiceUpdatesVersion;
   if (keeps_addresses(operation)) return kStableSlotsVersion;

@@ -93,6 +93,7 @@ void put(store::Command& out, const CreateService& op) {
   out.mutable_create_service()->set_id(op.id.str());
   *out.mutable_create_service()->mutable_spec() = to_wire(op.spec);
   put_credentials(op.registry_credentials, *out.mutable_create_service());
+  out.mutable_create_service()->set_ingress_vip(op.ingress_vip);
 }
 void put(store::Command& out, const UpdateService& op) {
   auto* message = out.mutable_update_service();
@@ -101,6 +102,10 @@ void put(store::Command& out, const UpdateService& op) {
   message->set_rollback(op.rollback);
   put_credentials(op.registry_credentials, *message);
   if (!op.rollback) *message->mutable_spec() = to_wire(op.spec);
+  message->set_ingress_vip(op.ingress_vip);
+  message->set_new_revision(op.new_revision);
+  message->set_automatic(op.automatic);
+  message->set_rollback_message(op.rollback_message);
 }
 void put(store::Command& out, const RemoveService& op) {
   out.mutable_remove_service()->set_id(op.id.str());
@@ -306,6 +311,7 @@ Result<Operation> read(const store::CreateService& message) {
   op.id = SHOAL_TRY(ServiceId::parse(message.id()));
   op.registry_credentials = SHOAL_TRY(credentials_in(message));
   op.spec = SHOAL_TRY(from_wire(message.spec()));
+  op.ingress_vip = message.ingress_vip();
   return Operation(std::move(op));
 }
 
@@ -316,6 +322,11 @@ Result<Operation> read(const store::UpdateService& message) {
   op.rollback = message.rollback();
   op.registry_credentials = SHOAL_TRY(credentials_in(message));
   if (!op.rollback) op.spec = SHOAL_TRY(from_wire(message.spec()));
+  op.ingress_vip = message.ingress_vip();
+  op.new_revision = message.new_revision();
+  op.automatic = message.automatic();
+  op.rollback_message =
+      SHOAL_TRY(text(message.rollback_message(), "the rollback's message", kMaxText));
   return Operation(std::move(op));
 }
 

@@ -388,6 +388,8 @@ services::TaskStatus to_wire(const TaskStatus& status) {
   out.set_message(status.message);
   out.set_exit_code(status.exit_code);
   out.set_container(status.container);
+  out.set_pid(status.pid);
+  for (const ServicePort& port : status.ports) *out.add_ports() = to_wire(port);
   return out;
 }
 
@@ -399,6 +401,9 @@ Result<TaskStatus> from_wire(const services::TaskStatus& status) {
   out.message = SHOAL_TRY(text(status.message(), "the task's message", kMaxText));
   out.exit_code = status.exit_code();
   out.container = SHOAL_TRY(text(status.container(), "the task's container", kMaxText));
+  out.pid = status.pid();
+  SHOAL_TRY(count(static_cast<size_t>(status.ports_size()), "ports of a task", kMaxReportedPorts));
+  out.ports = SHOAL_TRY(ports_from_wire(status.ports()));
   return out;
 }
 
