@@ -116,6 +116,8 @@ struct PlacedTask {
   std::string message;  // why
   // An ended task that still has endpoints. The new task takes over their addresses and MACs.
   TaskId predecessor;
+  bool ready = false;  // Its desired state is kReady, until ChangeTasks::start names it.
+  std::string note;    // its message while it is ready on a node
 
   friend bool operator==(const PlacedTask&, const PlacedTask&) = default;
 };
@@ -128,6 +130,8 @@ struct ChangeTasks {
   std::vector<TaskId> remove;      // and is not
   std::vector<TaskId> forget;      // what is over, or on no node
   std::optional<UpdateStatus> update;
+  std::vector<TaskId> start;  // from the desired state kReady to kRunning
+  std::vector<TaskId> adopt;  // become tasks of `revision`, which differs only in its placement
 };
 
 struct TaskReport {

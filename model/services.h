@@ -19,7 +19,7 @@
 namespace shoal::manager {
 
 // Swarm's numbers, with its gaps. What a task is (observed) only ever grows; what it should be
-// (desired) is kRunning, kShutdown or kRemove.
+// (desired) is kReady (prepared, but not started yet), kRunning, kShutdown or kRemove.
 enum class TaskState : uint16_t {
   kNew = 0,
   kPending = 64,  // no node for it yet; the status says why
@@ -171,6 +171,8 @@ struct UpdateStatus {
   WallTime started_at;
   WallTime completed_at;
   std::string message;
+  // Why a start-first update had to stop an old task first. Empty: it did not.
+  std::string stop_first_reason;
 
   friend bool operator==(const UpdateStatus&, const UpdateStatus&) = default;
 };

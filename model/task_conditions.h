@@ -20,6 +20,9 @@ inline bool is_serving(const TaskStatus& status) {
   return status.state == TaskState::kRunning && !is_stopping(status);
 }
 
+// The managers have not told the task to stop. It may have ended by itself.
+inline bool is_wanted(const Task& task) { return task.desired <= TaskState::kRunning; }
+
 // The task has ended after its replica or service was removed. The managers may keep it as the
 // record of where the slot's data is, but they show it to neither users nor nodes.
 inline bool is_retired(const Task& task) {

@@ -50,6 +50,14 @@ bool has_swarm_details(const Operation& operation) {
          });
 }
 
+bool prepares_or_adopts(const Operation& operation) {
+  const auto* change = std::get_if<ChangeTasks>(&operation);
+  if (change == nullptr) return false;
+  return !change->start.empty() || !change->adopt.empty() ||
+         std::ranges::any_of(change->create, &PlacedTask::ready) ||
+         (change->update && !change->update->stop_first_reason.empty());
+}
+
 }  // namespace
 
 // Version 2 brought encrypted networks: a manager that knows none would let nodes onto them that
@@ -67,6 +75,7 @@ bool has_swarm_details(const Operation& operation) {
 // and requested MAC addresses on overlays.
 // Version 10 brought addresses that pass from one task of a stable slot to the next.
 uint32_t version_of(const Operation& operation) {
+  if (prepares_or_adopts(operation)) return kServiceUpdatesVersion;
   if (has_swarm_details(operation)) return kServiceUpdatesVersion;
   if (std::holds_alternative<SetFileData>(operation)) return kServiceUpdatesVersion;
   if (std::holds_alternative<MoveTasks>(operation)) return kServiceUpdatesVersion;

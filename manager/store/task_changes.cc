@@ -10,7 +10,7 @@ namespace shoal::manager {
 
 Result<Store::Plan> Store::plan(const ChangeTasks& op, const Context& /*context*/) const {
   const Service* found = service(op.service);
-  if (op.create.empty() && !op.update) return Plan{};
+  if (op.create.empty() && op.start.empty() && op.adopt.empty() && !op.update) return Plan{};
   if (found == nullptr)
     return not_found("no such service: " + printable(op.service.str()))
         .because(ErrorReason::kNoSuchService);
@@ -54,6 +54,26 @@ void Store::carry_out(const ChangeTasks& op, const Context& context, std::vector
     take_made();
   }
   if (found == nullptr) return;
+  const auto amend = [&](const TaskId& id, const auto& edit) {
+    const Task* before = task(id);
+    if (before == nullptr || before->service_id != op.service) return;
+    Task after = *before;
+    edit(after);
+    made.push_back({std::move(after), false});
+    take_made();
+  };
+  for (const TaskId& id : op.start) {
+    amend(id, [&](Task& ready) {
+      ready.desired = std::max(ready.desired, TaskState::kRunning);
+      ready.version = context.index;
+    });
+  }
+  for (const TaskId& id : op.adopt) {
+    amend(id, [&](Task& kept) {
+      kept.revision = op.revision;
+      kept.version = context.index;
+    });
+  }
   SeededRng rng(context.seed);
   for (const PlacedTask& placed : op.create) {
     place_task(*found, placed, rng, context, made);
@@ -95,6 +115,7 @@ void Store::place_task(const Service& service, const PlacedTask& placed, Rng& rn
   made.attempt = placed.attempt;
   made.node_id = placed.node;
   if (before == nullptr) made.created_at = context.now;
+  if (before == nullptr && placed.ready) made.desired = TaskState::kReady;
   made.version = context.index;
 
   const auto pending = [&](const std::string& why) {
@@ -140,7 +161,7 @@ void Store::place_task(const Service& service, const PlacedTask& placed, Rng& rn
     const auto leased = lease(*find_state(use.network), std::move(endpoint), rng, context, changes);
     if (!leased) return pending(leased.error().message);
   }
-  made.status = {TaskState::kAssigned, context.now, {}, "", 0, {}};
+  made.status = {TaskState::kAssigned, context.now, {}, placed.note, 0, {}};
   changes.push_back({std::move(made), false});
 }
 

@@ -122,10 +122,14 @@ void put(store::Command& out, const ChangeTasks& op) {
     task->set_node_id(placed.node.str());
     task->set_message(placed.message);
     task->set_predecessor(placed.predecessor.str());
+    task->set_ready(placed.ready);
+    task->set_note(placed.note);
   }
   for (const TaskId& id : op.stop) message->add_stop(id.str());
   for (const TaskId& id : op.remove) message->add_remove(id.str());
   for (const TaskId& id : op.forget) message->add_forget(id.str());
+  for (const TaskId& id : op.start) message->add_start(id.str());
+  for (const TaskId& id : op.adopt) message->add_adopt(id.str());
   if (op.update) *message->mutable_update() = to_wire(*op.update);
 }
 void put(store::Command& out, const MoveTasks& op) {
@@ -347,11 +351,15 @@ Result<Operation> read(const store::ChangeTasks& message) {
         out.node = SHOAL_TRY(optional_id<NodeId>(task.node_id()));
         out.message = SHOAL_TRY(text(task.message(), "a task's message", kMaxText));
         out.predecessor = SHOAL_TRY(optional_id<TaskId>(task.predecessor()));
+        out.ready = task.ready();
+        out.note = SHOAL_TRY(text(task.note(), "a task's note", kMaxText));
         return out;
       }));
   op.stop = SHOAL_TRY(task_ids(message.stop()));
   op.remove = SHOAL_TRY(task_ids(message.remove()));
   op.forget = SHOAL_TRY(task_ids(message.forget()));
+  op.start = SHOAL_TRY(task_ids(message.start()));
+  op.adopt = SHOAL_TRY(task_ids(message.adopt()));
   if (message.has_update()) op.update = SHOAL_TRY(from_wire(message.update()));
   return Operation(std::move(op));
 }

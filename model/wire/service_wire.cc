@@ -319,6 +319,7 @@ services::UpdateStatus to_wire(const UpdateStatus& status) {
   out.set_state(static_cast<services::UpdateStatus::State>(status.state));
   out.set_started_at(status.started_at.nanoseconds);
   out.set_completed_at(status.completed_at.nanoseconds);
+  out.set_stop_first_reason(status.stop_first_reason);
   out.set_message(status.message);
   return out;
 }
@@ -329,6 +330,8 @@ Result<UpdateStatus> from_wire(const services::UpdateStatus& status) {
   out.started_at = {status.started_at()};
   out.completed_at = {status.completed_at()};
   out.message = SHOAL_TRY(text(status.message(), "the update's message", kMaxText));
+  out.stop_first_reason =
+      SHOAL_TRY(text(status.stop_first_reason(), "the update's reason to stop first", kMaxText));
   return out;
 }
 
