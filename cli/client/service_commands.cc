@@ -1,13 +1,8 @@
 #include "cli/client/service_commands.h"
 
-#include <unistd.h>
-
 #include <algorithm>
-#include <chrono>
-#include <csignal>
 #include <cstdio>
 #include <functional>
-#include <thread>
 
 #include "api/view/service_documents.h"
 #include "api/view/service_view.h"
@@ -15,10 +10,9 @@
 #include "base/runtime/until.h"
 #include "cli/client/container_spec.h"
 #include "cli/client/filters.h"
-#include "cli/client/painter.h"
 #include "cli/client/registry_commands.h"
+#include "cli/client/service_follow.h"
 #include "cli/client/service_log.h"
-#include "cli/client/service_progress.h"
 #include "cli/client/service_spec.h"
 #include "cli/render/render.h"
 #include "model/settings/service_table.h"
@@ -26,9 +20,7 @@
 namespace shoal::cli {
 namespace {
 
-constexpr int kMostTries = 5;                         // to change what others change too
-constexpr std::chrono::milliseconds kLookAgain{250};  // while a service becomes what it is to be
-constexpr int kInterrupted = 130;                     // as shells say it: 128 and SIGINT
+constexpr int kMostTries = 5;  // to change what others change too
 
 const std::vector<Column> kServiceColumns = {{"ID", "{{.ID}}"},       {"NAME", "{{.Name}}"},
                                              {"MODE", "{{.Mode}}"},   {"REPLICAS", "{{.Replicas}}"},
@@ -41,31 +33,6 @@ const std::vector<Column> kTaskColumns = {{"ID", "{{.ID}}"},
                                           {"CURRENT STATE", "{{.CurrentState}}"},
                                           {"ERROR", "{{.Error}}"},
                                           {"PORTS", "{{.Ports}}"}};
-
-Instant steady_now() {
-  return Instant{std::chrono::steady_clock::now().time_since_epoch().count()};
-}
-
-// Ctrl-C while a service is watched: says that it goes on, and ends.
-class Interruption {
- public:
-  Interruption() {
-    struct sigaction action {};
-    action.sa_handler = [](int) {
-      constexpr char kText[] =
-          "\nOperation continuing in background. Use `shoal service ps` to check progress.\n";
-      const ssize_t written = write(STDERR_FILENO, kText, sizeof kText - 1);
-      _exit(written < 0 ? 1 : kInterrupted);
-    };
-    sigaction(SIGINT, &action, &before_);
-  }
-  ~Interruption() { sigaction(SIGINT, &before_, nullptr); }
-  Interruption(const Interruption&) = delete;
-  Interruption& operator=(const Interruption&) = delete;
-
- private:
-  struct sigaction before_ {};
-};
 
 class Executor {
  public:
@@ -277,27 +244,7 @@ class Executor {
                 bool rollback) {
     if (!first.empty()) out_ += first + "\n";
     if (detach) return ok_status();
-    std::fputs(escape_text(out_).c_str(), stdout);
-    std::fflush(stdout);
-    out_.clear();
-    const Interruption interruption;
-    ServiceProgress progress(rollback);
-    Painter painter;
-    while (true) {
-      const auto response = SHOAL_TRY(inspect(service.id()));
-      std::vector<control::ListedTask> tasks;
-      if (response.service().wanted() <= kMostShownTasks) {
-        control::ListTasksRequest request;
-        request.set_service(service.id());
-        const auto listed = SHOAL_TRY(client_.call(kListTasks, request));
-        tasks.assign(listed.tasks().begin(), listed.tasks().end());
-      }
-      const auto picture = progress.look(response.service(), tasks, steady_now());
-      if (!output_.quiet) painter.paint(picture.lines);
-      if (picture.failed) return *picture.failed;
-      if (picture.done) return ok_status();
-      std::this_thread::sleep_for(kLookAgain);
-    }
+    return follow_service(client_, output_, service.id(), rollback, out_);
   }
 
   Status print_list(const std::vector<Column>& columns, const Value::Array& rows) {

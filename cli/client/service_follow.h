@@ -1,0 +1,17 @@
+// Waits for a service to converge, and shows its progress.
+#pragma once
+
+#include <string>
+
+#include "base/types/result.h"
+#include "cli/client/client.h"
+#include "cli/commands/invocation.h"
+
+namespace shoal::cli {
+
+// Prints and clears `out` first. `rollback`: the user asked for a rollback, so that is no failure.
+// Ctrl-C ends the program, but not the update.
+Status follow_service(Client& client, const Output& output, const std::string& service,
+                      bool rollback, std::string& out);
+
+}  // namespace shoal::cli
