@@ -5,6 +5,7 @@
 
 #include "base/types/error_reason.h"
 #include "manager/api/ca_rotation.h"
+#include "manager/api/file_calls.h"
 #include "manager/api/raft_status.h"
 #include "manager/control/down_nodes.h"
 #include "manager/control/encryption.h"
@@ -75,7 +76,8 @@ void ClusterApi::start(const CallPtr& call) {
   }
   LeaderCalls::Call leader_call;
   leader_call.anywhere =
-      is_new_in_version_9(call->method) && !replica_.store().check_version(kDockerApiVersion);
+      (is_new_in_version_9(call->method) && !replica_.store().check_version(kDockerApiVersion)) ||
+      is_premature_file_update(replica_.store(), *call);
   leader_call.request_id = call->request_id;
   leader_call.deadline = rpc::bounded(call->deadline);
   leader_call.forwarded = call->forwarded;

@@ -1,10 +1,42 @@
 // Secrets and configs: made, removed and looked at; see cluster_api.h.
+#include "manager/api/file_calls.h"
+
+#include "base/crypto/crypto.h"
 #include "manager/api/cluster_api.h"
 #include "manager/control/files.h"
+#include "model/settings/service_labels.h"
 #include "model/wire/service_wire.h"
 #include "proto/control.pb.h"
 
 namespace shoal::manager {
+namespace {
+
+Status answer_file_update(const Store& store, const ClusterCall& call, FileKind kind) {
+  const auto& asked = request_of<shoal::control::UpdateFileRequest>(call);
+  const TaskFile& file = *SHOAL_TRY(store.find_file(kind, asked.file()));
+  auto& response = response_of<shoal::control::UpdateFileResponse>(call);
+  *response.mutable_file() =
+      wire::to_wire(SHOAL_TRY(control::inspect_file(store, kind, asked.file())));
+  response.mutable_file()->clear_data();
+  const control::Rollout rollout = control::rollout_of(store, file);
+  response.mutable_services()->Assign(rollout.services.begin(), rollout.services.end());
+  response.mutable_jobs()->Assign(rollout.jobs.begin(), rollout.jobs.end());
+  return ok_status();
+}
+
+}  // namespace
+
+bool is_premature_file_update(const Store& store, const ClusterCall& call) {
+  if (call.method != ClusterMethod::kUpdateFile || store.check_version(kServiceUpdatesVersion)) {
+    return false;
+  }
+  const auto& asked = request_of<shoal::control::UpdateFileRequest>(call);
+  if (asked.replace_data()) return true;
+  const Result<TaskFile> wanted = wire::from_wire(asked.wanted());
+  if (!wanted || wanted->data.empty() || !has_rolling_updates(wanted->labels)) return false;
+  const auto stored = store.find_file(wanted->kind, asked.file());
+  return stored && !crypto::constant_time_equal(as_bytes(wanted->data), as_bytes((*stored)->data));
+}
 
 void ClusterApi::create_file(const CallPtr& call, const LeaderCalls::Call& now, StatusDone done) {
   const control::Request request{now.request_id, now.retried_since};
@@ -47,12 +79,14 @@ void ClusterApi::update_file(const CallPtr& call, StatusDone done) {
     const auto& asked = request_of<shoal::control::UpdateFileRequest>(*call);
     const Result<TaskFile> wanted = wire::from_wire(asked.wanted());
     if (!wanted) return done(wanted.error());
-    auto planned = control::update_file(replica_.store(), asked.file(), *wanted, draw());
+    auto planned =
+        control::update_file(replica_.store(), asked.file(), *wanted, draw(), asked.replace_data());
     if (!planned) return done(planned.error());
     std::optional<Command>& command = *planned;
-    if (!command) return done(ok_status());
-    replica_.propose(std::move(*command), [done](const Result<Answer>& answer) {
-      done(answer ? ok_status() : Status(answer.error()));
+    const FileKind kind = wanted->kind;
+    if (!command) return done(answer_file_update(replica_.store(), *call, kind));
+    replica_.propose(std::move(*command), [this, call, kind, done](const Result<Answer>& answer) {
+      done(answer ? answer_file_update(replica_.store(), *call, kind) : Status(answer.error()));
     });
   });
 }

@@ -1,6 +1,10 @@
 #include "manager/control/files.h"
 
+#include <algorithm>
+
 #include "base/crypto/crypto.h"
+#include "manager/store/file_versions.h"
+#include "model/settings/service_labels.h"
 
 namespace shoal::manager::control {
 namespace {
@@ -21,6 +25,23 @@ TaskFile shown(const TaskFile& file, bool with_data) {
   return out;
 }
 
+// An earlier version accepted any label, so a problem that the file already has is not refused.
+Status check_file_labels(const Labels& labels, const Labels& before) {
+  const std::vector<LabelProblem> known = find_file_label_problems(before);
+  for (const LabelProblem& problem : find_file_label_problems(labels)) {
+    if (!problem.refused || std::ranges::count(known, problem) != 0) continue;
+    return invalid_argument(problem.cause + ": " + problem.remedy);
+  }
+  return ok_status();
+}
+
+Status check_data_can_change(const Store& store, const TaskFile& file) {
+  const Status known = store.check_version(kServiceUpdatesVersion);
+  if (known) return known;
+  return unimplemented("cannot change the content of " + std::string(noun_of(file.kind)) + " \"" +
+                       file.name + "\": " + known.error().message);
+}
+
 }  // namespace
 
 Result<Command> create_file_once(const Store& store, const Request& request, TaskFile file,
@@ -36,6 +57,7 @@ Result<Command> create_file_once(const Store& store, const Request& request, Tas
   if (before) {
     command = {draw.now, draw.rng.next(), CreateFile{std::move(file)}};
   } else {
+    SHOAL_TRY(check_file_labels(file.labels, {}));
     command = SHOAL_TRY(propose(store, CreateFile{std::move(file)}, draw));
   }
   command.request = request.id;
@@ -57,20 +79,47 @@ Result<Command> remove_file_once(const Store& store, const Request& request, Fil
 }
 
 Result<std::optional<Command>> update_file(const Store& store, std::string_view file,
-                                           const TaskFile& wanted, Draw draw) {
+                                           const TaskFile& wanted, Draw draw, bool replace_data) {
   const TaskFile* found = SHOAL_TRY(store.find_file(wanted.kind, file));
+  SHOAL_TRY(check_file_labels(wanted.labels, found->labels));
   const std::string noun = noun_of(found->kind);
-  const bool same_data = wanted.data.empty() ||
-                         crypto::constant_time_equal(as_bytes(wanted.data), as_bytes(found->data));
-  if (!same_data || (!wanted.name.empty() && wanted.name != found->name)) {
+  const bool sets_data =
+      replace_data || (has_rolling_updates(wanted.labels) && !wanted.data.empty());
+  const bool same_data = crypto::constant_time_equal(as_bytes(wanted.data), as_bytes(found->data));
+  const bool renames = !wanted.name.empty() && wanted.name != found->name;
+  if (renames || !(sets_data || same_data || wanted.data.empty())) {
     return invalid_argument(
         "only updates to Labels are allowed: to change the name or the data of " + noun + " \"" +
         found->name + "\", create a " + noun + " with another name");
+  }
+  if (replace_data || (sets_data && !same_data)) SHOAL_TRY(check_data_can_change(store, *found));
+  if (sets_data && (!same_data || !users_of_other_data(store, *found).empty())) {
+    SetFileData op{found->id, wanted.version, wanted.labels, wanted.data, !replace_data};
+    return std::optional(SHOAL_TRY(propose(store, std::move(op), draw)));
   }
   Command command =
       SHOAL_TRY(propose(store, SetFileLabels{found->id, wanted.version, wanted.labels}, draw));
   if (wanted.labels == found->labels) return std::optional<Command>();
   return std::optional(std::move(command));
+}
+
+Rollout rollout_of(const Store& store, const TaskFile& file) {
+  Rollout out;
+  for (const Service* service : store.services()) {
+    const auto& uses = service->spec.task.files;
+    if (service->is_job() || std::ranges::count(uses, file.id, &FileUse::file) == 0) continue;
+    const UpdateState state = service->update.state;
+    const bool unfinished = state == UpdateState::kUpdating || state == UpdateState::kPaused;
+    // The status is empty if no task had to be replaced, but tasks may still have to start.
+    const bool just_begun = service->version == file.rollout_index;
+    if (just_begun || (unfinished && service->spec_version == file.rollout_index)) {
+      out.services.push_back(service->spec.name);
+    }
+  }
+  for (const Service* service : users_of_other_data(store, file)) {
+    if (service->is_job()) out.jobs.push_back(service->spec.name);
+  }
+  return out;
 }
 
 std::vector<TaskFile> list_files(const Store& store, FileKind kind) {

@@ -121,9 +121,11 @@ std::vector<UserObject> user_objects(const Store& store) {
   std::vector<UserObject> out;
   for (const FileKind kind : {FileKind::kSecret, FileKind::kConfig}) {
     for (const TaskFile* file : store.files(kind)) {
-      out.push_back({described(noun_of(kind), file->name),
-                     Fingerprint("file").text(file->id.str()).labels(file->labels).value(),
-                     identity_of(file->id.str())});
+      Fingerprint content("file");
+      content.text(file->id.str()).labels(file->labels);
+      if (file->data_version > 1) content.number(file->data_version);
+      out.push_back(
+          {described(noun_of(kind), file->name), content.value(), identity_of(file->id.str())});
     }
   }
   for (const Service* service : store.services()) out.push_back(service_object(*service));

@@ -10,6 +10,8 @@ namespace shoal::manager {
 namespace {
 
 constexpr std::string_view kLabelPrefix = "shoal.";
+constexpr char kUpdateLabel[] = "shoal.update";
+constexpr char kRolling[] = "rolling";
 
 std::optional<std::vector<std::string>> parse_task_prefixes(std::string_view text) {
   std::vector<std::string> out;
@@ -75,12 +77,20 @@ const LabelRow* find_label_row(const std::string& key) {
 }
 
 // These keys are reserved for network policy. A service must not look protected when it is open.
-LabelProblem unknown_label(const std::string& key) {
+LabelProblem unknown_label(const std::string& key, const std::string& valid) {
   const bool reserved = key.starts_with("shoal.allow") || key.starts_with("shoal.policy");
-  std::string valid;
-  for (const LabelRow& row : kLabelRows) valid.append(valid.empty() ? "" : ", ").append(row.key);
   return {"unknown label " + printable(key), "remove or correct it; valid labels: " + valid,
           reserved};
+}
+
+LabelProblem unknown_label(const std::string& key) {
+  if (key == kUpdateLabel) {
+    return {"label " + key + " has no effect on a service", "set it on the secret or config",
+            false};
+  }
+  std::string valid;
+  for (const LabelRow& row : kLabelRows) valid.append(valid.empty() ? "" : ", ").append(row.key);
+  return unknown_label(key, valid);
 }
 
 std::optional<LabelProblem> label_problem(const std::string& key, const std::string& value,
@@ -126,6 +136,25 @@ std::vector<LabelProblem> find_label_problems(const ServiceSpec& spec,
                      "set it on the service, with --label or under deploy.labels in a stack file"});
     } else {
       out.push_back(unknown_label(key));
+    }
+  }
+  return out;
+}
+
+bool has_rolling_updates(const Labels& file_labels) {
+  const auto found = file_labels.find(kUpdateLabel);
+  return found != file_labels.end() && found->second == kRolling;
+}
+
+std::vector<LabelProblem> find_file_label_problems(const Labels& file_labels) {
+  std::vector<LabelProblem> out;
+  for (const auto& [key, value] : file_labels) {
+    if (!key.starts_with(kLabelPrefix)) continue;
+    if (key != kUpdateLabel) {
+      out.push_back(unknown_label(key, kUpdateLabel));
+    } else if (value != kRolling) {
+      out.push_back({"invalid value \"" + printable(value) + "\" for label " + key,
+                     "use rolling, or remove the label"});
     }
   }
   return out;

@@ -1,5 +1,5 @@
-// The `shoal.*` labels of a service, as typed values. A table in service_labels.cc has one row for
-// each label, and no other code reads these labels.
+// The `shoal.*` labels of a service, secret or config, as typed values. A table in
+// service_labels.cc has one row for each label of a service. No other code reads these labels.
 //
 // A request with an invalid label is refused. A stored service always loads, because earlier
 // versions accepted any label: an invalid one has no effect, and raises a health warning.
@@ -40,5 +40,9 @@ struct LabelProblem {
 // `container_labels` are those of the tasks' containers, where these labels have no effect.
 std::vector<LabelProblem> find_label_problems(const ServiceSpec& spec,
                                               const Labels& container_labels);
+
+// Whether a secret or config has shoal.update=rolling, so that the Docker API can change its data.
+bool has_rolling_updates(const Labels& file_labels);
+std::vector<LabelProblem> find_file_label_problems(const Labels& file_labels);
 
 }  // namespace shoal::manager
