@@ -1,11 +1,20 @@
 #include "api/view/file_view.h"
 
+#include <algorithm>
+
 #include "api/view/container_view.h"
 #include "api/view/values.h"
 #include "base/codec/text.h"
 #include "base/codec/unicode.h"
 
 namespace shoal::cli {
+namespace {
+
+WallTime last_update(const services::File& file) {
+  return {std::max(file.created_at(), file.updated_at())};
+}
+
+}  // namespace
 
 Value docker_file_document(const services::File& file) {
   Value spec = Value::object({{"Name", file.name()}, {"Labels", map_value(file.labels())}});
@@ -15,6 +24,10 @@ Value docker_file_document(const services::File& file) {
   Value out = swarm_object(file.id(), file.version(), file.created_at(), file.updated_at());
   out.set("Spec", std::move(spec));
   return out;
+}
+
+uint64_t data_version_of(const services::File& file) {
+  return std::max<uint64_t>(file.data_version(), 1);
 }
 
 Value file_row(const services::File& file, WallTime now) {
@@ -27,7 +40,7 @@ Value file_row(const services::File& file, WallTime now) {
   return Value::object({{"ID", file.id()},
                         {"Name", file.name()},
                         {"CreatedAt", age},
-                        {"UpdatedAt", age},
+                        {"UpdatedAt", rough_duration(now - last_update(file)) + " ago"},
                         {"Labels", labels}});
 }
 
@@ -38,6 +51,8 @@ std::string file_text(const services::File& file) {
     out += "Label:           " + escape_line(key) + "=" + escape_line(value) + "\n";
   }
   out += "Created at:      " + to_rfc3339({file.created_at()}) + "\n";
+  out += "Updated at:      " + to_rfc3339(last_update(file)) + "\n";
+  out += "Data version:    " + std::to_string(data_version_of(file)) + "\n";
   if (file.kind() != services::CONFIG) return out;
   return out + "Data:\n" + file.data() + (file.data().ends_with('\n') ? "" : "\n");
 }

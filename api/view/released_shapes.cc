@@ -69,7 +69,7 @@ Value node_document(const common::Node& node) {
 }
 
 Value file_document(const services::File& file) {
-  return reshaped(docker_file_document(file), {{"UpdatedAt", to_rfc3339({file.created_at()})}});
+  return reshaped(docker_file_document(file), {{"DataVersion", data_version_of(file)}});
 }
 
 Value volume_document(const containers::Volume& volume) {

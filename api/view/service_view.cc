@@ -240,7 +240,9 @@ std::string service_text(const control::InspectServiceResponse& response) {
   line("Env:", joined(container.env()));
   for (const services::FileUse& use : task.files()) {
     line(use.kind() == services::CONFIG ? "Config:" : "Secret:",
-         use.name() + " at " + use.target());
+         use.name() + " at " + use.target() +
+             (use.data_version() > 1 ? " (version " + std::to_string(use.data_version()) + ")"
+                                     : ""));
   }
   line("Endpoint Mode:", spec.endpoint_mode() == services::DNSRR ? "dnsrr" : "vip");
   if (spec.client_affinity()) line("Affinity:", "client IP");

@@ -6,7 +6,9 @@
 
 #include "api/view/file_view.h"
 #include "api/view/released_shapes.h"
+#include "base/types/error_reason.h"
 #include "cli/client/filters.h"
+#include "cli/client/service_follow.h"
 #include "cli/render/render.h"
 
 namespace shoal::cli {
@@ -14,6 +16,7 @@ namespace {
 
 // More than managers take; their refusal says how much that is.
 constexpr size_t kMostRead = 2U << 20;
+constexpr int kMaxTries = 5;  // of an update, while other clients change the same file
 
 const std::vector<Column> kColumns = {{"ID", "{{.ID}}"},
                                       {"NAME", "{{.Name}}"},
@@ -54,6 +57,31 @@ class Executor {
     return ok_status();
   }
 
+  Status operator()(const FileUpdateCommand& command) {
+    const std::string data = SHOAL_TRY(read_content(command.path));
+    const services::File before = SHOAL_TRY(inspect(command.config, command.name));
+    const auto response = SHOAL_TRY(replace_data(before, data));
+    if (!response.has_file()) {
+      return unimplemented("this shoald cannot change secrets and configs: upgrade it first");
+    }
+    const uint64_t version = data_version_of(response.file());
+    out_ += before.name() +
+            (version == data_version_of(before) ? " is unchanged at" : " is now at") + " version " +
+            std::to_string(version) + "\n";
+    for (const std::string& job : response.jobs()) {
+      out_ += "Job " + job + " gets this version when it next runs\n";
+    }
+    // The services are updated concurrently, so one that fails must not hide the others.
+    ErrorList errors;
+    for (const std::string& service : response.services()) {
+      out_ += "Updating service " + service + "\n";
+      if (command.detach) continue;
+      const Status converged = follow_service(client_, output_, service, false, out_);
+      if (!converged) errors.add(converged.error().wrap("service " + service));
+    }
+    return errors.empty() ? ok_status() : Status(errors.join());
+  }
+
   Status operator()(const FileListCommand& command) {
     control::ListFilesRequest request;
     request.set_kind(kind_of(command.config));
@@ -73,14 +101,11 @@ class Executor {
   Status operator()(const FileInspectCommand& command) {
     Value::Array items;
     for (const std::string& name : command.names) {
-      control::InspectFileRequest request;
-      request.set_kind(kind_of(command.config));
-      request.set_file(name);
-      const auto response = SHOAL_TRY(client_.call(kInspectFile, request));
+      const services::File file = SHOAL_TRY(inspect(command.config, name));
       if (command.pretty) {
-        out_ += (out_.empty() ? "" : "\n") + file_text(response.file());
+        out_ += (out_.empty() ? "" : "\n") + file_text(file);
       } else {
-        items.push_back(file_document(response.file()));
+        items.push_back(file_document(file));
       }
     }
     if (!command.pretty) out_ += SHOAL_TRY(render_inspect(output_.format, items));
@@ -104,6 +129,29 @@ class Executor {
   }
 
  private:
+  Result<services::File> inspect(bool config, const std::string& name) {
+    control::InspectFileRequest request;
+    request.set_kind(kind_of(config));
+    request.set_file(name);
+    return SHOAL_TRY(client_.call(kInspectFile, request)).file();
+  }
+
+  // The request repeats the labels, so it is made again if the file has changed in between.
+  Result<control::UpdateFileResponse> replace_data(services::File file, const std::string& data) {
+    for (int tries = 1;; ++tries) {
+      control::UpdateFileRequest request;
+      request.set_file(file.id());
+      request.set_replace_data(true);
+      *request.mutable_wanted() = file;
+      request.mutable_wanted()->set_data(data);
+      auto updated = client_.call(kUpdateFile, request);
+      if (updated || updated.error().reason != ErrorReason::kOutOfSequence || tries == kMaxTries) {
+        return updated;
+      }
+      file = SHOAL_TRY(inspect(file.kind() == services::CONFIG, file.id()));
+    }
+  }
+
   Client& client_;
   const Output& output_;
   std::string& out_;

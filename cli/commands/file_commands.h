@@ -15,6 +15,12 @@ struct FileCreateCommand {
   std::string path;  // "-": standard input
   std::map<std::string, std::string> labels;
 };
+struct FileUpdateCommand {
+  bool config = false;
+  std::string name;
+  std::string path;  // "-": standard input
+  bool detach = false;
+};
 struct FileListCommand {
   bool config = false;
   std::vector<std::string> filters;
@@ -29,7 +35,7 @@ struct FileRemoveCommand {
   std::vector<std::string> names;
 };
 
-using FileCommand =
-    std::variant<FileCreateCommand, FileListCommand, FileInspectCommand, FileRemoveCommand>;
+using FileCommand = std::variant<FileCreateCommand, FileUpdateCommand, FileListCommand,
+                                 FileInspectCommand, FileRemoveCommand>;
 
 }  // namespace shoal::cli

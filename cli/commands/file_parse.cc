@@ -34,6 +34,18 @@ void add_kind(CLI::App& app, bool config, Output& output,
       ->required();
   add_pairs(create, "-l,--label", made->labels, "Set a label: KEY=VALUE; repeatable");
 
+  auto [update, updated] = leaf<FileUpdateCommand>(
+      all, config, take, "update", "Change the content of a " + noun + " and update its services");
+  update->add_option(name, updated->name, "Name or ID of the " + noun)->required();
+  update
+      ->add_option("FILE", updated->path, "File to read the content from, or - for standard input")
+      ->required();
+  update
+      ->add_flag("-d,--detach", updated->detach,
+                 "Exit immediately instead of waiting for the services to converge")
+      ->check(boolean_value());
+  update->add_flag("-q,--quiet", output.quiet, "Hide progress output");
+
   auto [list, listed] = leaf<FileListCommand>(all, config, take, "ls", "List " + noun + "s");
   add_repeatable(list, "-f,--filter", listed->filters,
                  "Filter by KEY=VALUE (keys: id, label, name); repeatable");
