@@ -46,6 +46,10 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
   cluster_api_->set_health_source(
       [this](const Node& node) { return dispatcher_->core().health_of(node); });
   cluster_api_->set_node_relay(std::bind_front(&DispatcherServer::call_node, dispatcher_.get()));
+  cluster_api_->set_exec_ports(
+      {[this](const NodeId& node) { return dispatcher_->core().stream_of(node).has_value(); },
+       std::bind_front(&DispatcherServer::call_node, dispatcher_.get()),
+       std::bind_front(&DispatcherServer::emit_service_event, dispatcher_.get())});
   cluster_api_->set_yield([this] { return succession_->yield(); });
   machine_->listen({.applied =
                         [this](const std::vector<Change>& changes) {

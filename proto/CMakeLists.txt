@@ -3,8 +3,8 @@ shoal_proto(proto_objects HOT FILES common services)
 shoal_proto(proto_store HOT FILES raft store DEPS proto_objects)
 # The calls of the command line.
 shoal_proto(proto_calls
-  FILES archives container_control containers control control_ca control_cluster control_rebalance
-        events external images resources streams
+  FILES agent_exec archives container_control containers control control_ca control_cluster
+        control_rebalance events external images resources streams
   DEPS proto_objects)
 shoal_proto(proto_diagnostics SMALL
   FILES agent_host agent_ingress agent_paths agent_ports agent_trace bugreport doctor finding metrics

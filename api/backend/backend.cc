@@ -5,6 +5,7 @@
 #include "api/backend/cluster_router.h"
 #include "api/backend/event_streams.h"
 #include "api/backend/registry_routes.h"
+#include "api/backend/task_exec_routes.h"
 #include "manager/backup/backup.h"
 #include "proto/resources.pb.h"
 #include "worker/runtime/containers.h"
@@ -21,6 +22,7 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
   add_detach_route(routes_, runtime, cluster);
   add_external_routes(routes_, external);
   add_stream_routes(routes_, runtime);
+  add_task_exec_routes(routes_, cluster, runtime);
   add_image_routes(routes_, runtime);
   add_archive_routes(routes_, runtime);
   add_event_routes(routes_, runtime.stop_token());

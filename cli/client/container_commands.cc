@@ -18,6 +18,7 @@
 #include "cli/client/id_file.h"
 #include "cli/client/image_pull.h"
 #include "cli/client/registry_commands.h"
+#include "cli/client/service_exec.h"
 #include "cli/client/service_log.h"
 #include "cli/client/session.h"
 #include "cli/render/render.h"
@@ -359,6 +360,10 @@ class Executor {
     request.set_open_stdin(command.interactive);
     request.set_detach(command.detach);
     request.set_privileged(command.privileged);
+    if (command.in_service) {
+      exit_code_ = SHOAL_TRY(exec_in_service(client_, request));
+      return ok_status();
+    }
     const auto prepared = SHOAL_TRY(client_.call(kExec, request));
     containers::StartExecRequest start;
     start.set_container(command.container);

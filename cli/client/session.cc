@@ -11,6 +11,7 @@
 #include <csignal>
 #include <cstring>
 #include <string_view>
+#include <utility>
 
 namespace shoal::cli {
 namespace {
@@ -36,28 +37,12 @@ class RawTerminal {
   const bool raw_;
 };
 
-bool write_all(int to, const char* data, size_t size) {
-  while (size > 0) {
-    const ssize_t some = write(to, data, size);
-    if (some < 0 && errno == EINTR) continue;
-    if (some < 0 && errno == EAGAIN) {
-      pollfd ready{to, POLLOUT, 0};
-      poll(&ready, 1, -1);
-      continue;
-    }
-    if (some < 0) return false;
-    data += some;
-    size -= static_cast<size_t>(some);
-  }
-  return true;
-}
-
 // False at the end.
 bool move(int from, int to) {
   std::array<char, 32768> piece{};
   const ssize_t size = read(from, piece.data(), piece.size());
   if (size < 0) return errno == EINTR || errno == EAGAIN;
-  return size > 0 && write_all(to, piece.data(), static_cast<size_t>(size));
+  return size > 0 && write_all(to, {piece.data(), static_cast<size_t>(size)});
 }
 
 Result<UniqueFd> open_pipe(const std::string& path, int flags) {
@@ -76,6 +61,29 @@ void tell_size(const Session::Calls& calls) {
 }
 
 }  // namespace
+
+bool write_all(int to, std::string_view data) {
+  while (!data.empty()) {
+    const ssize_t some = write(to, data.data(), data.size());
+    if (some < 0 && errno == EINTR) continue;
+    if (some < 0 && errno == EAGAIN) {
+      pollfd ready{to, POLLOUT, 0};
+      poll(&ready, 1, -1);
+      continue;
+    }
+    if (some < 0) return false;
+    data.remove_prefix(static_cast<size_t>(some));
+  }
+  return true;
+}
+
+Session Session::relayed(UniqueFd input, UniqueFd end, bool tty) {
+  Session out;
+  out.tty_ = tty;
+  out.in_ = std::move(input);
+  out.out_ = std::move(end);
+  return out;
+}
 
 Result<Session> Session::open(const Pipes& pipes) {
   Session out;
@@ -145,8 +153,8 @@ bool Session::run(const Calls& calls) {
     }
     if (input == Input::kEnded) {
       ends[2].fd = -1;
-      in_ = UniqueFd();
       calls.close_input();
+      in_ = UniqueFd();
     }
   }
   return true;

@@ -4,11 +4,15 @@
 
 #include <functional>
 #include <string>
+#include <string_view>
 
 #include "base/runtime/unique_fd.h"
 #include "base/types/result.h"
 
 namespace shoal::cli {
+
+// Waits for room, also if `to` does not block. Returns false, with errno, if the write fails.
+bool write_all(int to, std::string_view data);
 
 class Session {
  public:
@@ -25,6 +29,9 @@ class Session {
 
   // Before the process starts.
   static Result<Session> open(const Pipes& pipes);
+  // For a process on another node, whose output the caller prints. The session writes its input to
+  // the pipe `input`, if that is valid, and lasts until the pipe `end` has no writer.
+  static Session relayed(UniqueFd input, UniqueFd end, bool tty);
 
   // After it: returns when nobody writes any more, or, false, when Ctrl-P Ctrl-Q is typed at a
   // terminal. That is in raw mode meanwhile.

@@ -60,6 +60,7 @@ struct ListCommand {
   std::vector<std::string> filters;
 };
 struct ExecCommand {
+  bool in_service = false;  // for `service exec`; `container` is then SERVICE[.SLOT]
   std::string container;
   std::vector<std::string> command;
   bool detach = false;

@@ -39,7 +39,21 @@ class Builder {
 
   void add_exec() {
     auto [exec, command] = leaf<ExecCommand>("exec", "Execute a command in a running container");
-    begin_with_program(exec, "CONTAINER COMMAND [ARG...]");
+    add_exec_arguments(exec, command, "exec", "CONTAINER", "a container");
+  }
+
+  void add_service_exec() {
+    auto [exec, command] =
+        leaf<ExecCommand>("exec", "Execute a command in a running task of a service, on any node");
+    command->in_service = true;
+    add_exec_arguments(exec, command, "service exec", "SERVICE[.SLOT]", "a service");
+    exec->footer("For a global service, SLOT is a node's hostname or ID.");
+  }
+
+  void add_exec_arguments(CLI::App* exec, const std::shared_ptr<ExecCommand>& command,
+                          const std::string& name, const std::string& target, const char* noun) {
+    const std::string usage = target + " COMMAND [ARG...]";
+    begin_with_program(exec, usage);
     exec->add_flag("-d,--detach", command->detach, "Run the command in the background");
     exec->add_flag("-i,--interactive", command->interactive, "Keep standard input open");
     exec->add_flag("-t,--tty", command->tty, "Allocate a terminal");
@@ -50,11 +64,10 @@ class Builder {
                      "Working directory inside the container");
     exec->add_option("-u,--user", command->user,
                      "User to run as: USER[:GROUP], as names or numbers");
-    exec->callback([take = take_, exec = exec, command = command] {
-      take_program(*exec, command->container, command->command, "a container");
+    exec->callback([take = take_, exec, command, name, usage, noun] {
+      take_program(*exec, command->container, command->command, noun);
       if (command->command.empty()) {
-        throw CLI::ValidationError("exec",
-                                   "a command is required: shoal exec CONTAINER COMMAND [ARG...]");
+        throw CLI::ValidationError("exec", "a command is required: shoal " + name + " " + usage);
       }
       take(*command);
     });
@@ -215,6 +228,11 @@ void add_container_commands(CLI::App& app, Output& output,
                             const std::function<void(ContainerCommand)>& take) {
   Builder builder(app, output, take);
   for (const ContainerSection& section : kContainerSections) (builder.*section.add)();
+}
+
+void add_service_exec(CLI::App& service, Output& output,
+                      const std::function<void(ContainerCommand)>& take) {
+  Builder(service, output, take).add_service_exec();
 }
 
 bool add_container_command(CLI::App& app, const std::string& name, Output& output,

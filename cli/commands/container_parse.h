@@ -13,6 +13,10 @@ namespace shoal::cli {
 void add_container_commands(CLI::App& app, Output& output,
                             const std::function<void(ContainerCommand)>& take);
 
+// Adds `service exec`, which has the flags of `exec`.
+void add_service_exec(CLI::App& service, Output& output,
+                      const std::function<void(ContainerCommand)>& take);
+
 // Adds the command `name`, and possibly a few related ones. If `name` is not a command of
 // containers or images, it adds nothing and returns false.
 bool add_container_command(CLI::App& app, const std::string& name, Output& output,

@@ -108,6 +108,7 @@ class Parser {
     add_service_commands(
         app_, *app_.get_subcommand("node"), invocation_.output,
         [this](ServiceCommand command) { invocation_.command = std::move(command); });
+    add_service_exec(*app_.get_subcommand("service"), invocation_.output, take_container_);
     add_registry_commands(
         app_, [this](RegistryCommand typed) { invocation_.command = std::move(typed); });
     add_file_commands(app_, invocation_.output,

@@ -45,6 +45,14 @@ bool is_new_in_version_9(ClusterMethod method) {
          method == ClusterMethod::kUpdateFile;
 }
 
+// Only the leader has sessions. A diagnosis must not wait for an election, and a step of an exec
+// must not happen twice, except for its stop.
+bool is_single_try(const ClusterCall& call) {
+  return call.method == ClusterMethod::kCallNode ||
+         (call.method == ClusterMethod::kExecInTask &&
+          !request_of<agent::TaskExecRequest>(call).has_stop());
+}
+
 bool is_yield(const ClusterCall& call) {
   if (call.method != ClusterMethod::kUpdateCluster || call.forwarded) return false;
   const auto& fields = request_of<shoal::control::UpdateClusterRequest>(call).fields();
@@ -90,8 +98,7 @@ void ClusterApi::start(const CallPtr& call) {
       done(status);
     });
   };
-  // Only the leader has sessions, and a diagnosis must not wait for an election.
-  leader_call.single_try = call->method == ClusterMethod::kCallNode;
+  leader_call.single_try = is_single_try(*call);
   if (is_read(call->method) && !leader_call.single_try) {
     // What this manager holds is better than nothing, when no manager can know better.
     leader_call.without_quorum = [this, call](const Error& lost) {
@@ -104,7 +111,7 @@ void ClusterApi::start(const CallPtr& call) {
   leader_call.done = [call](Status status) {
     if (call->running) call->detach();
     if (!status && status.error().reason == ErrorReason::kUnknownMethod &&
-        call->method == ClusterMethod::kCallNode) {
+        (call->method == ClusterMethod::kCallNode || call->method == ClusterMethod::kExecInTask)) {
       status = unimplemented("the leader is too old to relay calls to nodes: upgrade it");
     }
     call->done(std::move(status));
@@ -153,6 +160,8 @@ void ClusterApi::execute(const CallPtr& call, const LeaderCalls::Call& now, Stat
       return remove_file(call, now, std::move(done));
     case ClusterMethod::kCallNode:
       return call_node(call, now.deadline, std::move(done));
+    case ClusterMethod::kExecInTask:
+      return execs_->serve(call, now.deadline, std::move(done));
     default:
       if (is_read(call->method)) return read(call, done);
       return done(
@@ -178,6 +187,9 @@ void ClusterApi::raft_status(const CallPtr& call) {
 }
 
 void ClusterApi::call_node(const CallPtr& call, rpc::Deadline deadline, StatusDone done) {
+  if (request_of<shoal::control::CallNodeRequest>(*call).method() == rpc::kExecOnNode.name) {
+    return done(permission_denied("CallNode cannot run commands in tasks: use ExecInTask"));
+  }
   node_relay_(
       request_of<shoal::control::CallNodeRequest>(*call),
       std::chrono::duration_cast<Duration>(deadline - rpc::Deadline::clock::now()),

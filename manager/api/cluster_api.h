@@ -13,6 +13,7 @@
 #include "manager/api/leader_calls.h"
 #include "manager/api/log_calls.h"
 #include "manager/api/raft_members.h"
+#include "manager/api/task_exec_relay.h"
 #include "manager/control/commands.h"
 #include "proto/control.pb.h"
 
@@ -32,6 +33,7 @@ class ClusterApi final : public ClusterHandler {
   using NodeRelay = std::function<void(const shoal::control::CallNodeRequest&, Duration timeout,
                                        std::function<void(Result<std::string>)>)>;
   void set_node_relay(NodeRelay relay) { node_relay_ = std::move(relay); }
+  void set_exec_ports(TaskExecRelay::Ports ports) { execs_.emplace(replica_, std::move(ports)); }
 
   // Supplies the way to serve `shoal raft yield`, which concerns this manager and needs no leader.
   void set_yield(std::function<Status()> yield) { yield_ = std::move(yield); }
@@ -87,6 +89,7 @@ class ClusterApi final : public ClusterHandler {
   LogCalls& logs_;
   HealthOf health_of_;
   NodeRelay node_relay_;
+  std::optional<TaskExecRelay> execs_;
   std::function<Status()> yield_;
   std::shared_ptr<int> alive_ = std::make_shared<int>();
 };

@@ -9,6 +9,7 @@
 #include <unordered_map>
 #include <unordered_set>
 
+#include "base/runtime/events.h"
 #include "base/runtime/strand.h"
 #include "manager/api/replica.h"
 #include "manager/dispatcher/dispatcher.h"
@@ -50,6 +51,9 @@ class DispatcherServer final : public DispatchService {
   // Sends the call over the node's session. `done` is called once, on the strand.
   void call_node(const shoal::control::CallNodeRequest& request, Duration timeout,
                  RelayedCalls::Done done);
+  // Emits the event here, and sends it to the other managers.
+  void emit_service_event(const std::string& service_id, const std::string& action,
+                          const events::Attributes& attributes);
 
   grpc::ServerBidiReactor<grpc::ByteBuffer, grpc::ByteBuffer>* Session(
       grpc::CallbackServerContext* context) override;
@@ -79,6 +83,7 @@ class DispatcherServer final : public DispatchService {
   void receive(StreamId id, const dispatch::WorkerMessage& message);
   void receive_health(StreamId id, const dispatch::Health& health);
   void emit_on_managers(const dispatch::NodeEvent& event);
+  void send_to_managers(const dispatch::ManagerMessage& message);
   Result<StreamId> callable_stream(const Node& node) const;
   void attach(const Unary& call, const dispatch::AttachEndpointRequest& request,
               dispatch::AttachEndpointResponse* response);

@@ -88,6 +88,21 @@ void DispatcherServer::emit_on_managers(const dispatch::NodeEvent& event) {
                {event.attributes().begin(), event.attributes().end()}, events::Scope::kSwarm);
   dispatch::ManagerMessage message;
   *message.mutable_node_event() = event;
+  send_to_managers(message);
+}
+
+void DispatcherServer::emit_service_event(const std::string& service_id, const std::string& action,
+                                          const events::Attributes& attributes) {
+  events::emit("service", action, service_id, attributes, events::Scope::kSwarm);
+  dispatch::ManagerMessage message;
+  dispatch::ServiceEvent& event = *message.mutable_service_event();
+  event.set_service_id(service_id);
+  event.set_action(action);
+  event.mutable_attributes()->insert(attributes.begin(), attributes.end());
+  send_to_managers(message);
+}
+
+void DispatcherServer::send_to_managers(const dispatch::ManagerMessage& message) {
   for (const Node* node : replica_.store().nodes()) {
     if (node->spec.role != Role::kManager || node->id == replica_.self()) continue;
     const std::optional<StreamId> stream = core_.stream_of(node->id);

@@ -56,6 +56,8 @@
   SHOAL_CLUSTER_RPC(X, RemoveFile, kWrite) \
   SHOAL_CLUSTER_RPC(X, GetRaftStatus, kRead) \
   SHOAL_CLUSTER_RPC(X, CallNode, kRead) \
+  X(ExecInTask, "control.Cluster/ExecInTask", kWrite, agent, TaskExecRequest, \
+    agent, TaskExecResponse) \
   X(Calls, "control.Cluster/Calls", kWrite, control, CallBatch, control, AnswerBatch) \
   SHOAL_CONTAINERS_RPC(X, CreateContainer, Create, kWrite) \
   SHOAL_CONTAINERS_RPC(X, StartContainer, Start, kWrite) \
@@ -86,6 +88,9 @@
   SHOAL_STREAMS_RPC(X, PrepareExec, kWrite) \
   SHOAL_STREAMS_RPC(X, InspectExec, kRead) \
   SHOAL_STREAMS_RPC(X, ResizeExec, kWrite) \
+  X(FollowTaskExec, "streams.Streams/FollowTaskExec", kWrite, agent, TaskExec, \
+    agent, TaskExecResponse) \
+  X(ExecOnNode, "agent.Exec/ExecOnNode", kWrite, agent, TaskExecRequest, agent, TaskExecResponse) \
   SHOAL_CONTAINERS_RPC(X, ListImages, ListImages, kRead) \
   SHOAL_CONTAINERS_RPC(X, LoadImages, LoadImages, kWrite) \
   SHOAL_CONTAINERS_RPC(X, ImportImage, ImportImage, kWrite) \
@@ -207,7 +212,7 @@ constexpr const MethodInfo& info(MethodId id) { return kMethods[static_cast<size
 
 // The paths of the methods that managers answer begin with this prefix.
 inline constexpr char kClusterPrefix[] = "/shoal.control.Cluster/";
-// The paths of the methods that a manager may call on any node, through kCallNode.
+// The paths of the methods that a manager may call on any node, through the leader.
 inline constexpr char kAgentPrefix[] = "/shoal.agent.";
 
 // A method together with the types of its messages.

@@ -5,6 +5,7 @@
 #include <set>
 #include <string>
 
+#include "proto/agent_exec.pb.h"
 #include "proto/agent_host.pb.h"
 #include "proto/agent_ingress.pb.h"
 #include "proto/agent_paths.pb.h"
@@ -43,21 +44,26 @@ TEST(RpcTable, EachRowHasTheMessagesOfItsRpc) {
 
 TEST(RpcTable, EachRpcHasOneRow) {
   std::multiset<std::string> declared;
-  for (const auto* file :
-       {control::InitRequest::descriptor()->file(), containers::Container::descriptor()->file(),
-        streams::Exec::descriptor()->file(), containers::TopRequest::descriptor()->file(),
-        images::DiskUsage::descriptor()->file(), archives::Change::descriptor()->file(),
-        events::Event::descriptor()->file(), resources::Filter::descriptor()->file(),
-        external::Owner::descriptor()->file(), diagnose::RunDoctorRequest::descriptor()->file(),
-        diagnose::ExplainPathRequest::descriptor()->file(),
-        diagnose::GetOverviewRequest::descriptor()->file(),
-        diagnose::GetMetricsRequest::descriptor()->file(),
-        diagnose::CollectReportRequest::descriptor()->file(),
-        agent::CheckHostRequest::descriptor()->file(),
-        agent::ListenForProbesRequest::descriptor()->file(),
-        agent::ListPathsRequest::descriptor()->file(),
-        agent::DescribeWorkloadRequest::descriptor()->file(),
-        agent::TracePublishedPortRequest::descriptor()->file()}) {
+  for (const auto* file : {control::InitRequest::descriptor()->file(),
+                           containers::Container::descriptor()->file(),
+                           streams::Exec::descriptor()->file(),
+                           containers::TopRequest::descriptor()->file(),
+                           images::DiskUsage::descriptor()->file(),
+                           archives::Change::descriptor()->file(),
+                           events::Event::descriptor()->file(),
+                           resources::Filter::descriptor()->file(),
+                           external::Owner::descriptor()->file(),
+                           diagnose::RunDoctorRequest::descriptor()->file(),
+                           diagnose::ExplainPathRequest::descriptor()->file(),
+                           diagnose::GetOverviewRequest::descriptor()->file(),
+                           diagnose::GetMetricsRequest::descriptor()->file(),
+                           diagnose::CollectReportRequest::descriptor()->file(),
+                           agent::TaskExec::descriptor()->file(),
+                           agent::CheckHostRequest::descriptor()->file(),
+                           agent::ListenForProbesRequest::descriptor()->file(),
+                           agent::ListPathsRequest::descriptor()->file(),
+                           agent::DescribeWorkloadRequest::descriptor()->file(),
+                           agent::TracePublishedPortRequest::descriptor()->file()}) {
     for (int i = 0; i < file->service_count(); ++i) {
       const auto& service = *file->service(i);
       for (int k = 0; k < service.method_count(); ++k) {

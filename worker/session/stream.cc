@@ -98,6 +98,7 @@ void Stream::take_answer_chunk(dispatch::CallAnswer& out) {
   const dispatch::CallAnswer& answer = answers_due_.front();
   out.set_id(answer.id());
   out.set_error_code(answer.error_code());
+  out.set_error_details(answer.error_details());
   out.set_chunk(answer.chunk().substr(answer_sent_, manager::kRelayedChunk));
   answer_sent_ += out.chunk().size();
   out.set_more(answer_sent_ < answer.chunk().size());
@@ -164,6 +165,10 @@ void Stream::OnReadDone(bool ok) {
   } else if (in_.has_node_event()) {
     const dispatch::NodeEvent& event = in_.node_event();
     events::emit("node", event.action(), event.node_id(),
+                 {event.attributes().begin(), event.attributes().end()}, events::Scope::kSwarm);
+  } else if (in_.has_service_event()) {
+    const dispatch::ServiceEvent& event = in_.service_event();
+    events::emit("service", event.action(), event.service_id(),
                  {event.attributes().begin(), event.attributes().end()}, events::Scope::kSwarm);
   }
   in_.Clear();

@@ -92,8 +92,9 @@ Result<std::optional<Session::Input>> from_wire(const dispatch::ManagerMessage& 
       return Input(Session::HeartbeatAck{});
     case dispatch::ManagerMessage::kReadLogs:
       return Input(SHOAL_TRY(manager::wire::from_wire(message.read_logs())));
-    case dispatch::ManagerMessage::kCall:  // The Stream handles these two without the Session.
+    case dispatch::ManagerMessage::kCall:  // The Stream handles these without the Session.
     case dispatch::ManagerMessage::kNodeEvent:
+    case dispatch::ManagerMessage::kServiceEvent:
     case dispatch::ManagerMessage::MESSAGE_NOT_SET:
       break;
   }

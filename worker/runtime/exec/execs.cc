@@ -33,22 +33,26 @@ Result<ContainerPtr> Execs::exec_target(const std::string& reference) {
 }
 
 Result<streams::CreateExecResponse> Execs::create(const streams::CreateExecRequest& request) {
-  if (request.exec().process().command().empty()) {
-    return invalid_argument("No exec command specified");
-  }
-  const ContainerPtr of = SHOAL_TRY(exec_target(request.exec().process().container()));
+  streams::CreateExecResponse response;
+  response.set_id(new_id());
   streams::Exec exec = request.exec();
-  exec.set_id(new_id());
+  exec.set_id(response.id());
+  SHOAL_TRY(add(std::move(exec)));
+  return response;
+}
+
+Status Execs::add(streams::Exec exec) {
+  if (exec.process().command().empty()) return invalid_argument("No exec command specified");
+  const ContainerPtr of = SHOAL_TRY(exec_target(exec.process().container()));
   exec.mutable_process()->set_container(of->id());
   exec.clear_running();
   exec.clear_exit_code();
   exec.clear_pid();
-  streams::CreateExecResponse response;
-  response.set_id(exec.id());
   const std::lock_guard lock(table_.mutex());
+  if (exec_table_.find(exec.id()) != nullptr) return conflict("the exec already exists");
   exec_table_.add(exec);
   emit_exec_event(of->record, "exec_create", exec);
-  return response;
+  return ok_status();
 }
 
 // Creates the process of a recorded exec. `response.exec` is set only if this call has claimed it.

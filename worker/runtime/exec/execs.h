@@ -25,6 +25,8 @@ class Execs {
 
   // An exec is created, prepared and started, in this order. exec() does the first two steps.
   Result<streams::CreateExecResponse> create(const streams::CreateExecRequest& request);
+  // Like create(), with the ID that `exec` already has.
+  Status add(streams::Exec exec);
   Result<streams::PrepareExecResponse> prepare(const streams::PrepareExecRequest& request);
   Result<containers::ExecResponse> exec(const containers::ExecRequest& request);
   Result<containers::StartExecResponse> start(const containers::StartExecRequest& request);

@@ -1,0 +1,18 @@
+// The routes of `shoal service exec`: on the manager that the client asks, and on the task's node.
+#pragma once
+
+#include <functional>
+
+#include "api/backend/routes.h"
+#include "base/types/time.h"
+
+namespace shoal::api {
+
+// Runs a job after a delay, on any thread. It returns false if the daemon is stopping.
+using RunLater = std::function<bool(Duration, std::function<void()>)>;
+
+// `cluster` and `runtime` must outlive `routes`.
+void add_task_output_route(Routes& routes, rpc::Handler& cluster, RunLater later);
+void add_task_exec_routes(Routes& routes, rpc::Handler& cluster, worker::Containers& runtime);
+
+}  // namespace shoal::api

@@ -1,0 +1,14 @@
+// `shoal service exec`: this terminal or these pipes as the input and output of a command in a task
+// on any node. The data travels through the daemon (agent_exec.proto).
+#pragma once
+
+#include "cli/client/client.h"
+#include "proto/containers.pb.h"
+
+namespace shoal::cli {
+
+// `process.container` names the service and its slot. Returns the command's exit code, or 0 if the
+// command continues in the background.
+Result<int32_t> exec_in_service(Client& client, const containers::ExecRequest& process);
+
+}  // namespace shoal::cli

@@ -1,0 +1,26 @@
+// The limits of `shoal service exec`, which its client, the managers and the task's node share.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+
+#include "model/relay_limits.h"
+
+namespace shoal::manager {
+
+// The most that one step carries of standard input, standard output or standard error.
+inline constexpr size_t kTaskExecChunk = 128U << 10;
+// Each exec has up to three calls pending, and diagnoses must still find room.
+inline constexpr size_t kMaxTaskExecsPerNode = 32;
+// A node answers a step after this time if the process has neither output nor room for input.
+inline constexpr Duration kTaskExecWait = std::chrono::seconds(2);
+// A process has this time between SIGHUP and SIGKILL.
+inline constexpr Duration kTaskExecGrace = std::chrono::seconds(2);
+inline constexpr Duration kTaskExecStepTimeout = kMaxRelayedCallTime;
+// A node stops a process for which no step has arrived in this time.
+inline constexpr Duration kTaskExecLease = std::chrono::seconds(15);
+
+static_assert(kTaskExecChunk < kMaxRelayedRequest && 2 * kTaskExecChunk < kMaxRelayedResponse);
+static_assert(3 * kMaxTaskExecsPerNode < kMaxRelayedCallsPerNode);
+
+}  // namespace shoal::manager

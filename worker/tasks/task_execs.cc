@@ -1,0 +1,132 @@
+#include "worker/tasks/task_execs.h"
+
+#include <utility>
+
+#include "base/runtime/log.h"
+#include "model/spec/limits.h"
+#include "model/task_exec_limits.h"
+#include "worker/runtime/container.h"
+#include "worker/tasks/task_container.h"
+#include "worker/tasks/task_process.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr Duration kLeaseCheckInterval = std::chrono::seconds(1);
+
+// The ID becomes part of a path.
+bool is_exec_id(const std::string& id) {
+  constexpr size_t kDigits = 64;
+  return id.size() == kDigits && id.find_first_not_of("0123456789abcdef") == std::string::npos;
+}
+
+// Only the node sets the task label, so this never returns a user's own container.
+Result<ContainerPtr> container_for_exec(Containers& runtime, const agent::TaskExec& exec) {
+  const ContainerPtr container = SHOAL_TRY(runtime.table().running(exec.container()));
+  const std::lock_guard lock(runtime.table().mutex());
+  const auto& labels = container->spec().labels();
+  const auto task = labels.find(kTaskLabel);
+  if (task != labels.end() && task->second == exec.task_id()) return container;
+  return permission_denied("container " + exec.container() + " does not belong to task " +
+                           exec.task_id());
+}
+
+Error exec_is_gone() {
+  return not_found("the node has stopped the command, because its client was unreachable");
+}
+
+}  // namespace
+
+Result<agent::TaskExecResponse> TaskExecs::serve(const agent::TaskExecRequest& request) {
+  const std::string& id = request.exec().id();
+  agent::TaskExecResponse response;
+  if (request.has_start()) {
+    SHOAL_TRY(start(request.exec(), request.start()));
+    return response;
+  }
+  const std::shared_ptr<TaskProcess> process = request.has_stop() ? take(id) : renew(id);
+  if (process == nullptr) return exec_is_gone();
+  if (request.has_read()) {
+    response = process->read();
+    if (response.has_exit_code() && take(id) == nullptr) return exec_is_gone();
+  } else if (request.has_write()) {
+    response.set_written(SHOAL_TRY(process->write(request.write())));
+  } else if (!request.has_stop()) {
+    return invalid_argument("the request has no step that this node knows");
+  } else if (request.stop().detach()) {
+    process->detach();
+  } else if (const std::optional<int32_t> code = process->hang_up()) {
+    response.set_exit_code(*code);
+  }
+  return response;
+}
+
+Status TaskExecs::start(const agent::TaskExec& exec, const agent::TaskExecRequest::Start& start) {
+  streams::Exec wanted;
+  if (!is_exec_id(exec.id()) || !wanted.mutable_process()->ParseFromString(start.process())) {
+    return invalid_argument("the exec request is malformed");
+  }
+  SHOAL_TRY(check_exec_limits(wanted.process()));
+  const ContainerPtr container = SHOAL_TRY(container_for_exec(runtime_, exec));
+  wanted.set_id(exec.id());
+  wanted.mutable_size()->set_height(start.size().height());
+  wanted.mutable_size()->set_width(start.size().width());
+  const auto process = std::make_shared<TaskProcess>(runtime_, container, exec.id());
+  if (wanted.process().detach()) return process->start(std::move(wanted));
+  {
+    const std::lock_guard lock(mutex_);
+    if (execs_.size() >= manager::kMaxTaskExecsPerNode) {
+      return resource_exhausted("the node already runs " + std::to_string(execs_.size()) +
+                                " commands for `shoal service exec`: wait for one to exit");
+    }
+    // The entry reserves the place. Steps find the process only once it has started.
+    if (!execs_.try_emplace(exec.id()).second) return conflict("the exec is already running");
+  }
+  const Status started = process->start(std::move(wanted));
+  {
+    const std::lock_guard lock(mutex_);
+    if (!started) {
+      execs_.erase(exec.id());
+      return started;
+    }
+    execs_[exec.id()].process = process;
+  }
+  check_lease(exec.id(), 0);
+  return ok_status();
+}
+
+std::shared_ptr<TaskProcess> TaskExecs::renew(const std::string& id) {
+  const std::lock_guard lock(mutex_);
+  const auto found = execs_.find(id);
+  if (found == execs_.end()) return nullptr;
+  found->second.renewed = true;
+  return found->second.process;
+}
+
+std::shared_ptr<TaskProcess> TaskExecs::take(const std::string& id) {
+  const std::lock_guard lock(mutex_);
+  const auto found = execs_.find(id);
+  if (found == execs_.end() || found->second.process == nullptr) return nullptr;
+  return std::move(execs_.extract(found).mapped().process);
+}
+
+// Checks are counted instead of time, so a daemon that was suspended stops no command.
+void TaskExecs::check_lease(const std::string& id, int idle_checks) {
+  {
+    const std::lock_guard lock(mutex_);
+    const auto found = execs_.find(id);
+    if (found == execs_.end()) return;
+    idle_checks = std::exchange(found->second.renewed, false) ? 0 : idle_checks + 1;
+  }
+  const auto again = [self = shared_from_this(), id, idle_checks] {
+    self->check_lease(id, idle_checks);
+  };
+  const bool expired = idle_checks * kLeaseCheckInterval >= manager::kTaskExecLease;
+  if (!expired && runtime_.crew().after(kLeaseCheckInterval, again)) return;
+  if (const std::shared_ptr<TaskProcess> process = take(id)) {
+    log::info("tasks", "stopping a command of service exec that has lost its client exec={}", id);
+    process->hang_up();
+  }
+}
+
+}  // namespace shoal::worker
