@@ -53,7 +53,7 @@ std::optional<EventSubject> event_subject(const Object& object) {
     const std::string& name = network->is_removed() ? network->removed_name : network->spec.name;
     return EventSubject{"network", network->id.str(), name, {}};
   }
-  if (const auto* file = std::get_if<TaskFile>(&object)) {
+  if (const auto* file = std::get_if<TaskFile>(&object); file != nullptr && !file->superseded) {
     const char* const type = file->kind == FileKind::kSecret ? "secret" : "config";
     return EventSubject{type, file->id.str(), file->name, {}};
   }

@@ -63,10 +63,11 @@ void keep_pins(const Store& store, const Service* before, TaskSpec& task) {
 
 }  // namespace
 
-void pin_files(const Store& store, const Service* before, TaskSpec& task) {
+void pin_files(const Store& store, const Service* before, TaskSpec& task, bool new_revision) {
   keep_pins(store, before, task);
-  // A new revision would run a job again, which a new file alone must not do.
-  if (before == nullptr || (before->is_job() && task == before->spec.task)) return;
+  if (before == nullptr) return;
+  // Other pins would run a job again, which a new version alone must not do.
+  if (before->is_job() && !new_revision && task == before->spec.task) return;
   for (const TaskFile* file : awaited_files(store, *before)) {
     const uint64_t version = newest_version_for(store, *before, *file);
     for (FileUse& use : task.files) {
@@ -91,7 +92,7 @@ void note_pins(const Store& store, const Service& before, const UpdateService& o
   // A rollout that neither a rollback nor an unchanged job has followed still waits.
   const bool followed = !op.rollback && after.spec.task != before.spec.task;
   if (followed || awaited_files(store, before).empty()) note_pins(store, after);
-  const bool only_files = !op.rollback && op.spec == before.spec;
+  const bool only_files = followed && !op.new_revision && op.spec == before.spec;
   after.spec_version_before_files = only_files ? before.spec_version : 0;
   if (joins_file_update(before, op)) after.previous = before.previous;
 }
@@ -111,6 +112,7 @@ UpdateService file_update_of(const Service& service) {
   op.id = service.id;
   op.spec_version = service.spec_version;
   op.spec = service.spec;
+  op.ingress_vip = true;  // A rollout implies that all managers know this field.
   return op;
 }
 

@@ -28,8 +28,10 @@ inline constexpr Duration kRolloutDelay = std::chrono::seconds(2);
 using FileVersion = std::pair<TaskFileId, uint64_t>;
 
 // Sets the versions in `task`, which is to replace that of `before`, or to be a new service's
-// (null). Idempotent.
-void pin_files(const Store& store, const Service* before, TaskSpec& task);
+// (null). A job gets newer versions only if it runs again: `task` differs, or `new_revision` is
+// set. Idempotent.
+void pin_files(const Store& store, const Service* before, TaskSpec& task,
+               bool new_revision = false);
 // Whether `op` was made from the spec that `service` had before new files alone changed it. Such an
 // update is in sequence, and forms one step for a rollback with that change.
 bool joins_file_update(const Service& service, const UpdateService& op);

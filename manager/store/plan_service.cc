@@ -186,7 +186,7 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
     return conflict(name + " does not have a previous spec to roll back to");
   }
   ServiceSpec spec = op.rollback ? *before->previous : op.spec;
-  if (!op.rollback) pin_files(*this, before, spec.task);
+  if (!op.rollback) pin_files(*this, before, spec.task, op.new_revision);
   if (spec == before->spec) {
     const auto& given = op.registry_credentials;
     if (!given || given == credentials_for(*before, spec.task.image)) return Plan{*before, {}};

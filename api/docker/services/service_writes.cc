@@ -154,7 +154,8 @@ Status update_service(Exchange& exchange) {
     SHOAL_TRY(complete_request(exchange, sent, request));
   }
   // The managers check the version again, but they take 0 to mean any version.
-  if (version != stored.spec_version()) return out_of_sequence("service");
+  const bool before_files = version != 0 && version == stored.spec_version_before_files();
+  if (version != stored.spec_version() && !before_files) return out_of_sequence("service");
   const auto updated = exchange.call(rpc::kUpdateService, std::move(request));
   if (!updated) return write_error(updated.error());
   return exchange.respond(200,
