@@ -7,6 +7,7 @@
 #include "manager/api/ca_rotation.h"
 #include "manager/api/file_calls.h"
 #include "manager/api/raft_status.h"
+#include "manager/api/rebalance_call.h"
 #include "manager/control/down_nodes.h"
 #include "manager/control/encryption.h"
 #include "manager/control/queries.h"
@@ -152,6 +153,8 @@ void ClusterApi::execute(const CallPtr& call, const LeaderCalls::Call& now, Stat
       return update_service(call, now, std::move(done));
     case ClusterMethod::kRemoveService:
       return remove_service(call, now, std::move(done));
+    case ClusterMethod::kRebalanceServices:
+      return rebalance_services(replica_, call, std::move(done));
     case ClusterMethod::kCreateFile:
       return create_file(call, now, std::move(done));
     case ClusterMethod::kUpdateFile:
