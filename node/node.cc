@@ -137,6 +137,7 @@ void Node::start_containers() {
             agent_settings(paths_, config_),      strand_,       clock_,        *containers_, parts,
             [this] { return health_warnings(); }, probe_manager, missing_.names};
         add_host_check_routes(routes, context);
+        add_standalone_container_route(routes);
         add_port_probe_routes(routes, context);
         add_path_routes(routes, context);
         add_trace_routes(routes, context);

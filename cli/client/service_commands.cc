@@ -10,6 +10,7 @@
 #include "base/runtime/until.h"
 #include "cli/client/container_spec.h"
 #include "cli/client/filters.h"
+#include "cli/client/maintenance.h"
 #include "cli/client/registry_commands.h"
 #include "cli/client/service_follow.h"
 #include "cli/client/service_log.h"
@@ -149,6 +150,10 @@ class Executor {
     for (const std::string& service : command.services) SHOAL_TRY(add(service, ""));
     for (const std::string& node : command.nodes) SHOAL_TRY(add("", node));
     return print_list(kTaskColumns, task_rows(std::move(tasks), wall_now(), full_ids()));
+  }
+
+  Status operator()(const MaintenanceCommand& command) {
+    return execute_maintenance_command(client_, output_, command, out_);
   }
 
   // Printed as it comes.

@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "cli/commands/maintenance_commands.h"
 #include "model/settings/flags.h"
 
 namespace shoal::cli {
@@ -66,6 +67,6 @@ struct ServiceLogsCommand {
 
 using ServiceCommand = std::variant<ServiceCreateCommand, ServiceUpdateCommand, ServiceScaleCommand,
                                     ServiceRemoveCommand, ServiceListCommand, ServiceInspectCommand,
-                                    TaskListCommand, ServiceLogsCommand>;
+                                    TaskListCommand, ServiceLogsCommand, MaintenanceCommand>;
 
 }  // namespace shoal::cli

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "cli/commands/maintenance_parse.h"
 #include "cli/commands/option_kinds.h"
 #include "cli/commands/setting_flags.h"
 #include "model/settings/container_table.h"
@@ -210,6 +211,7 @@ void add_service_commands(CLI::App& app, CLI::App& node, Output& output,
   builder.add_changes();
   builder.add_views(&node);
   builder.add_logs();
+  add_maintenance_commands(*service, node, output, take);
 }
 
 }  // namespace shoal::cli

@@ -73,6 +73,7 @@ struct AgentContext {
 };
 
 void add_host_check_routes(api::BlockingRoutes& routes, const AgentContext& node);
+void add_standalone_container_route(api::BlockingRoutes& routes);
 void add_port_probe_routes(api::BlockingRoutes& routes, const AgentContext& node);
 void add_path_routes(api::BlockingRoutes& routes, const AgentContext& node);
 void add_trace_routes(api::BlockingRoutes& routes, const AgentContext& node);
