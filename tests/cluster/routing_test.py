@@ -15,6 +15,7 @@ from lab import slow, wait_until
 from published import PublishedTest, both_protocols
 
 MESH, BRIDGE, HOST_MODE = 8080, 8081, 8082
+OWN_PRIORITIES = [8352, 8353, 8354]
 # The addresses of h1 and of the router, without the last number, and a client behind the router.
 UPLINKS = {"first": {4: ("198.18.1.", "198.51.100.1"), 6: ("fd18:1::", "fd51::1")},
            "second": {4: ("198.18.2.", "198.51.100.2"), 6: ("fd18:2::", "fd51::2")}}
@@ -59,6 +60,12 @@ class Routing(PublishedTest):
         for host, inside in (("h2", cls.task), ("h1", cls.local_task), ("h1", cls.container)):
             cls.addClassCleanup(cls.serve(host, inside, 80))
 
+    def setUp(self):
+        super().setUp()
+        # Shoal's rules move ahead of a test's own rules, and return a moment after these are gone.
+        wait_until(lambda: self.priorities(4) == self.priorities(6) == OWN_PRIORITIES,
+                   "only Shoal's rules exist, at their usual priorities")
+
     @classmethod
     def sh(cls, script, inside=(), host="h1"):
         return cls.lab.on(host, *inside, "sh", "-ec", script).stdout
@@ -89,6 +96,11 @@ class Routing(PublishedTest):
 
     def rules(self):
         return self.sh("ip -4 rule; ip -6 rule")
+
+    def priorities(self, family):
+        """Returns the priorities of all rules except the kernel's own."""
+        rules = json.loads(self.sh(f"ip -j -{family} rule"))
+        return [rule["priority"] for rule in rules if rule["priority"] not in (0, 32766, 32767)]
 
     def assert_answers(self, uplink="first", on_link=False, ports=(MESH, BRIDGE, HOST_MODE)):
         """Every port answers in each of its families, and the server sees the client's address."""
