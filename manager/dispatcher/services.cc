@@ -1,6 +1,9 @@
 // The Dispatcher's part of services: who is told what, and when a task may stop.
+#include <algorithm>
+#include <array>
+
+#include "base/crypto/crypto.h"
 #include "manager/dispatcher/dispatcher.h"
-#include "manager/store/file_versions.h"
 #include "model/registry.h"
 
 namespace shoal::manager {
@@ -10,6 +13,17 @@ namespace {
 bool may_have_to_pull(const Task& task) {
   return task.desired == TaskState::kRunning && task.status.state >= TaskState::kAssigned &&
          task.status.state <= TaskState::kPreparing;
+}
+
+// The ID under which a node gets the pinned version. Nodes assume that an ID's data never changes,
+// and may need several versions at once. The first version has the file's own ID.
+TaskFileId delivery_id(const FileUse& use) {
+  if (use.data_version == 1) return use.file;
+  const std::string name = use.file.str() + '/' + std::to_string(use.data_version);
+  const crypto::Sha256 digest = crypto::sha256(as_bytes(name));
+  std::array<uint8_t, 16> random{};
+  std::copy_n(digest.begin(), random.size(), random.begin());
+  return TaskFileId::from_random(random);
 }
 
 }  // namespace

@@ -1,9 +1,7 @@
 #include "manager/store/file_versions.h"
 
 #include <algorithm>
-#include <array>
 
-#include "base/crypto/crypto.h"
 #include "model/container/project.h"
 
 namespace shoal::manager {
@@ -153,15 +151,6 @@ bool may_release_pin(const Change& change) {
   }
   return std::holds_alternative<Service>(change.object) ||
          std::holds_alternative<TaskFile>(change.object);
-}
-
-TaskFileId delivery_id(const FileUse& use) {
-  if (use.data_version == 1) return use.file;
-  const std::string name = use.file.str() + '/' + std::to_string(use.data_version);
-  const crypto::Sha256 digest = crypto::sha256(as_bytes(name));
-  std::array<uint8_t, 16> random{};
-  std::copy_n(digest.begin(), random.size(), random.begin());
-  return TaskFileId::from_random(random);
 }
 
 }  // namespace shoal::manager

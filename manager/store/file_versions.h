@@ -52,8 +52,4 @@ std::set<FileVersion> pinned_versions(const Store& store);
 // Whether pinned_versions() can have shrunk by this change.
 bool may_release_pin(const Change& change);
 
-// The ID under which a node gets the pinned version. Nodes assume that an ID's data never changes,
-// and may need several versions at once. The first version has the file's own ID.
-TaskFileId delivery_id(const FileUse& use);
-
 }  // namespace shoal::manager
