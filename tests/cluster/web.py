@@ -53,10 +53,10 @@ class Outside:
         run(*self.enter, "ip", "address", "replace", f"{self.v4}/24", "dev", "fabric")
         run(*self.enter, "ip", "address", "replace", f"{self.v6}/64", "dev", "fabric", "nodad")
 
-    def targets(self):
+    def targets(self, hosts=None):
         """Each host by both of its addresses, as the program takes them."""
         return [f"{host}={env[family]}" for family in ("ADDRESS", "ADDRESS6")
-                for host, env in self.hosts.items()]
+                for host, env in self.hosts.items() if hosts is None or host in hosts]
 
     def ask(self, port, count, rate, protocol="tcp", targets=None):
         """So many requests; returns them."""
@@ -76,9 +76,9 @@ def parse(text):
 class Visitors:
     """Requests at a steady pace from `with` to its end; then `requests` has them all."""
 
-    def __init__(self, outside, port, rate):
+    def __init__(self, outside, port, rate, hosts=None):
         self.command = [*outside.enter, str(PROGRAM), "ask", "tcp", str(rate), "0", str(port),
-                        *outside.targets()]
+                        *outside.targets(hosts)]
         self.requests = []
 
     def __enter__(self):
