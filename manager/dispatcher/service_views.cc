@@ -37,7 +37,7 @@ auto place_of(Backends& backends, const TaskId& task) {
 }  // namespace
 
 bool is_leaving(const Store& store, const Task& task) {
-  if (task.desired != TaskState::kRunning) return true;
+  if (!is_wanted(task)) return true;
   const Node* node = store.node(task.node_id);
   return node != nullptr && is_shutting_down(*node);
 }

@@ -5,13 +5,14 @@
 #include "base/crypto/crypto.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "model/registry.h"
+#include "model/task_conditions.h"
 
 namespace shoal::manager {
 namespace {
 
 // Only a node that has yet to prepare a task receives the task's registry credentials.
 bool may_have_to_pull(const Task& task) {
-  return task.desired == TaskState::kRunning && task.status.state >= TaskState::kAssigned &&
+  return is_wanted(task) && task.status.state >= TaskState::kAssigned &&
          task.status.state <= TaskState::kPreparing;
 }
 
@@ -111,8 +112,8 @@ std::map<TaskFileId, const TaskFile*> Dispatcher::files_of(const NodeId& node) c
   if (store_.file_bytes() == 0) return out;
   for (const Task* task : store_.tasks_of_node(node)) {
     // One that is pending waits for the node to have room.
-    const bool needs_them = task->desired == TaskState::kRunning && !task->is_over() &&
-                            task->status.state != TaskState::kPending;
+    const bool needs_them =
+        is_wanted(*task) && !task->is_over() && task->status.state != TaskState::kPending;
     if (!needs_them) continue;
     const Service* service = store_.service(task->service_id);
     const TaskSpec* spec = service == nullptr ? nullptr : service->task_of(task->revision);

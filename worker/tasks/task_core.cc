@@ -71,6 +71,7 @@ void TaskCore::take(const AssignedTask& task, bool complete, Moment at) {
   held.assigned = true;
   held.disposal = task.task.desired == TaskState::kRemove ? Kind::kRemove : Kind::kKeepVolumes;
   held.wanted = task.task.desired <= TaskState::kRunning;
+  held.held_back = task.task.desired == TaskState::kReady;
   // A new leader asks anew who still sends to it; it is on its way out all the same.
   held.may_stop = held.may_stop || (task.stop && !held.wanted);
   // For a wanted task, the leader answers a shutdown of the host, which may be over by now.
@@ -85,6 +86,9 @@ void TaskCore::take(const AssignedTask& task, bool complete, Moment at) {
         task.service_name + "." + (slot != 0 ? std::to_string(slot) : task.task.node_id.str());
   }
   const TaskStatus& known = task.task.status;
+  if (known.state == TaskState::kAssigned || known.state == TaskState::kReady) {
+    held.note = known.message;
+  }
   // After a start of this daemon the managers remember; and a task that they gave up is over.
   if (known.state > held.status.state && !is_over(held.status)) {
     held.status = known;
@@ -352,6 +356,7 @@ void TaskCore::go_on(const TaskId& id, Held& held, Moment at) {
   if (held.has(State::kMade)) {
     if (held.may_stop || !held.wanted) return become(id, held, TaskState::kShutdown, "", at);
     if (host_stopping_) return;
+    if (held.held_back) return become(id, held, TaskState::kReady, held.note, at);
     if (const TaskId* blocker = blocker_of(held)) {
       blocked_.insert(id);
       return become(id, held, TaskState::kReady, "waiting for task " + blocker->str() + " to stop",

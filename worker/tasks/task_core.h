@@ -22,6 +22,7 @@
 //     start its replacement. An unhealthy one is reported as stopping first (task_conditions.h).
 //   - A task does not start while an outgoing container of its slot runs on this node, or one with
 //     mounts that the managers do not know, as after a restore.
+//   - A task whose desired state is ready gets its image and its container, and then waits.
 //   - An image is looked for, or pulled, once for all tasks that wait for it.
 //   - After a pull failed, the next task of that revision waits before it pulls (pull_backoff.h).
 //   - What keeps a task from running is told while it does: an image that does not come, a health
@@ -124,6 +125,7 @@ class TaskCore {
     bool assigned = false;                                   // else its container is to go
     TaskStep::Kind disposal = TaskStep::Kind::kKeepVolumes;  // once it is not assigned
     bool wanted = false;
+    bool held_back = false;  // Its desired state is ready, so it must not start yet.
     bool may_stop = false;
     bool drained = false;      // No node sends it new connections.
     bool interrupted = false;  // Its container was stopped before this daemon started.
@@ -131,6 +133,7 @@ class TaskCore {
     bool finding = false;  // a step kFind is under way
     bool busy = false;     // a step about its container is under way
     std::string image;     // with its digest, if the service is pinned
+    std::string note;      // the managers' explanation of why it is held back
     PullBackoff::Key pull_key;
     Backoff step_backoff{kTryAgain, kMaxTryAgain};
     manager::TaskStatus status;
