@@ -100,7 +100,8 @@ void Scheduler::remove_task(const NodeId& node, const Service& service, const Ta
   load.reserved.nano_cpus -= spec.reserved.nano_cpus;
   load.reserved.memory -= spec.reserved.memory;
   for (const ServicePort& port : service.spec.ports) {
-    if (port.mode == PublishMode::kHost) load.ports.erase({port.protocol, port.published});
+    const auto held = load.ports.find({port.protocol, port.published});
+    if (port.mode == PublishMode::kHost && held != load.ports.end()) load.ports.erase(held);
   }
 }
 
@@ -110,9 +111,10 @@ void Scheduler::count_stopping(const NodeId& node, const ServiceId& service, boo
   std::map<ServiceId, size_t>& counts = found->second.stopping;
   if (stopping) {
     ++counts[service];
-  } else if (const auto count = counts.find(service);
-             count != counts.end() && --count->second == 0) {
-    counts.erase(count);
+    ++found->second.stopping_tasks;
+  } else if (const auto count = counts.find(service); count != counts.end()) {
+    --found->second.stopping_tasks;
+    if (--count->second == 0) counts.erase(count);
   }
 }
 
@@ -218,7 +220,7 @@ Scheduler::Placed Scheduler::place(const Service& service, const TaskSpec& spec,
                          failures->second.size() == kMostFailures &&
                          failures->second.front() + kFailuresWithin >= now;
     return Branch::Place(failing || lacks_runtime(load.node), load.active_tasks(service.id),
-                         load.tasks, load.node.id, &load);
+                         load.tasks - load.stopping_tasks, load.node.id, &load);
   };
 
   Branch root;

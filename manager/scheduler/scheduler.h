@@ -60,9 +60,10 @@ class Scheduler {
     Resources capacity;
     Resources reserved;
     size_t tasks = 0;
+    size_t stopping_tasks = 0;
     std::map<ServiceId, size_t> of_service;
     std::map<ServiceId, size_t> stopping;           // a part of of_service
-    std::set<std::pair<Protocol, uint16_t>> ports;  // held on the host itself
+    std::multiset<std::pair<Protocol, uint16_t>> ports;  // held on the host itself
     std::map<ServiceId, std::vector<WallTime>> failures;
 
     size_t active_tasks(const ServiceId& service) const;
