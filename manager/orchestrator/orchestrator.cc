@@ -2,9 +2,13 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 
+#include "manager/orchestrator/placer.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/scheduler/constraint.h"
+#include "manager/scheduler/platform.h"
+#include "manager/store/file_versions.h"
 #include "manager/store/stable_addresses.h"
 #include "model/node_conditions.h"
 
@@ -17,17 +21,25 @@ bool is_same_ground(const Node& a, const Node& b) {
          a.addresses == b.addresses;
 }
 
-bool is_pending(const Task& task, const Service& service) {
-  return task.status.state == TaskState::kPending && task.desired == TaskState::kRunning &&
-         task.revision == service.revision;
-}
-
 std::vector<Constraint> constraints_of(const TaskSpec& spec) {
   std::vector<Constraint> out;
   for (const std::string& text : spec.placement.constraints) {
     if (auto constraint = Constraint::parse(text)) out.push_back(*std::move(constraint));
   }
   return out;
+}
+
+UpdateService rollback_of(const Store& store, const Service& service, const TaskId& failed) {
+  UpdateService back;
+  back.id = service.id;
+  back.spec_version = service.spec_version;
+  back.rollback = true;
+  if (!store.check_version(kServiceUpdatesVersion).ok()) return back;
+  back.automatic = true;
+  back.ingress_vip = true;
+  back.rollback_message =
+      "update rolled back due to failure or early termination of task " + failed.str();
+  return back;
 }
 
 }  // namespace
@@ -45,7 +57,7 @@ void Orchestrator::become_leader() {
 void Orchestrator::step_down() {
   leading_ = false;
   scheduler_ = Scheduler();
-  counted_.clear();
+  loads_.clear();
   services_.clear();
   down_.clear();
   dirty_.clear();
@@ -99,6 +111,9 @@ void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
       note_task(*task, change.removed, now);
     } else if (const auto* node = std::get_if<Node>(&change.object)) {
       note_node(*node, change.removed);
+    } else if (const auto* file = std::get_if<TaskFile>(&change.object)) {
+      if (change.removed || file->superseded) continue;
+      for (const Service* user : users_of_other_data(store_, *file)) dirty_.insert(user->id);
     }
   }
 }
@@ -125,25 +140,11 @@ void Orchestrator::note_node(const Node& node, bool removed) {
 void Orchestrator::note_task(const Task& task, bool removed, WallTime now) {
   const TaskState state = task.status.state;
   const bool failed = !removed && (state == TaskState::kFailed || state == TaskState::kRejected);
-  if (failed && counted_.contains(task.id)) {
+  if (failed && loads_.node_of(task.id) != nullptr) {
     scheduler_.note_failure(task.node_id, task.service_id, now);
   }
   recount(task.id);
   dirty_.insert(task.service_id);
-}
-
-void Orchestrator::count(const TaskId& id, const NodeId& node, const ServiceId& service,
-                         uint64_t revision) {
-  const auto known = services_.find(service);
-  if (known == services_.end() || known->second->task_of(revision) == nullptr) return;
-  counted_.insert_or_assign(id, Counted{node, known->second, revision});
-}
-
-void Orchestrator::set_stopping(const TaskId& id, bool stopping) {
-  const auto known = counted_.find(id);
-  if (known == counted_.end() || known->second.stopping == stopping) return;
-  known->second.stopping = stopping;
-  scheduler_.count_stopping(known->second.node, known->second.service->id, stopping);
 }
 
 // Makes the scheduler's counts follow what the store says of a task.
@@ -151,25 +152,19 @@ void Orchestrator::recount(const TaskId& id) {
   const Task* task = store_.task(id);
   const bool there = task != nullptr && task->status.state != TaskState::kPending &&
                      !task->node_id.empty() && !task->is_over();
-  const bool stopping = there && task->desired != TaskState::kRunning;
-  const auto known = counted_.find(id);
-  if (known != counted_.end()) {
-    const Counted& was = known->second;
-    if (there && was.node == task->node_id) return set_stopping(id, stopping);
-    set_stopping(id, false);
-    scheduler_.remove_task(was.node, *was.service, *was.service->task_of(was.revision));
-    counted_.erase(known);
-  }
-  if (!there) return;
-  count(id, task->node_id, task->service_id, task->revision);
-  if (const auto now = counted_.find(id); now != counted_.end()) {
-    const Service& service = *now->second.service;
-    scheduler_.add_task(task->node_id, service, *service.task_of(task->revision));
-    set_stopping(id, stopping);
-  }
+  if (!there) return loads_.remove(id);
+  const NodeId* counted = loads_.node_of(id);
+  if (counted != nullptr && *counted == task->node_id) return loads_.set_desired(id, task->desired);
+  loads_.remove(id);
+  const auto known = services_.find(task->service_id);
+  const TaskSpec* spec =
+      known == services_.end() ? nullptr : known->second->task_of(task->revision);
+  if (spec == nullptr) return;
+  loads_.add({id, task->node_id, task->slot, known->second, spec->reserved, task->desired});
 }
 
-Surroundings Orchestrator::surroundings(const Service& service, const SlotHomes& homes) const {
+Surroundings Orchestrator::surroundings(const Service& service, const SlotHomes& homes,
+                                        Rooms& rooms) const {
   std::map<uint64_t, std::vector<Constraint>> former;
   for (const auto& [revision, spec] : service.former) former[revision] = constraints_of(spec);
   Surroundings around;
@@ -191,15 +186,24 @@ Surroundings Orchestrator::surroundings(const Service& service, const SlotHomes&
     const Node* node = store_.node(id);
     return node != nullptr && node->status.state != NodeState::kDown;
   };
-  for (const auto& [id, since] : down_) {
+  around.suits = [this, &service, wanted = constraints_of(service.spec.task)](const NodeId& id) {
     const Node* node = store_.node(id);
-    if (node != nullptr && is_cut_off(*node)) around.cut_off.insert(id);
-  }
-  if (homes.stable()) {
+    return node != nullptr &&
+           supports_platform(node->description, service.spec.task.placement.platforms) &&
+           std::ranges::all_of(wanted, [node](const Constraint& one) { return one.allows(*node); });
+  };
+  around.upgraded = store_.check_version(kServiceUpdatesVersion).ok();
+  around.room = std::bind_front(&Rooms::for_successor, &rooms);
+  around.room_at_target = std::bind_front(&Rooms::at_target, &rooms);
+  around.lacks_node = std::bind_front(&Rooms::lacks_node, &rooms);
+  for (const Node* node : store_.nodes()) {
+    const Availability availability = node->spec.availability;
+    if (is_cut_off(*node)) around.cut_off.insert(node->id);
+    const bool serves = node->status.state != NodeState::kDown || is_cut_off(*node);
+    if (availability == Availability::kDrain && serves) around.draining.insert(node->id);
     // An update must not stop a task whose replacement would have to wait for the same node.
-    for (const Node* node : store_.nodes()) {
-      const bool paused = node->spec.availability == Availability::kPause || is_cut_off(*node);
-      if (paused) around.paused.insert(node->id);
+    if (homes.stable() && (availability == Availability::kPause || is_cut_off(*node))) {
+      around.paused.insert(node->id);
     }
   }
   if (!service.is_global()) return around;
@@ -262,94 +266,40 @@ void Orchestrator::remember_homes(const Service& service, const SlotHomes& homes
   std::erase_if(last_homes_, [this](const auto& item) { return !store_.find_service(item.first); });
 }
 
-void Orchestrator::place_at_home(const Service& service, const SlotHomes& homes, PlacedTask& task) {
-  const auto take = [&](const NodeId& node) {
-    if (scheduler_.obstacle_on(node, service, service.spec.task).empty()) task.node = node;
-    return !task.node.empty();
-  };
-  const std::span<const Home> own = homes.of(task.slot);
-  for (const Home& home : own) {
-    if (home.released && !homes.stable()) continue;
-    if (take(home.task->node_id)) return;
-    if (homes.stable() && !home.released) {
-      const std::string reason =
-          scheduler_.obstacle_on(home.task->node_id, service, service.spec.task);
-      const HealthWarning warning = waiting_slot_warning(store_, homes, home, reason);
-      task.message = warning.text();
-      std::vector<HealthWarning>& warnings = warnings_[service.id];
-      const auto count = std::ranges::count(warnings, warning.code, &HealthWarning::code);
-      if (static_cast<size_t>(count) >= kMaxSlotsInWarning) return;
-      const std::string name = service.spec.name + "." + std::to_string(task.slot);
-      warnings.push_back({warning.code, "task " + name + ": " + warning.cause, warning.remedy});
-      return;
-    }
-    const Node* same_host = homes.rejoined(home);
-    if ((same_host != nullptr && take(same_host->id)) || homes.stable()) return;
-  }
-  const auto former = last_homes_.find(service.spec.name);
-  if (!own.empty() || !homes.has_volumes() || former == last_homes_.end()) return;
-  if (const auto node = former->second.find(task.slot); node != former->second.end()) {
-    take(node->second);
-  }
-}
-
 void Orchestrator::place(const Service& service, const SlotHomes& homes,
                          const std::vector<NewTask>& fresh, WallTime now, ChangeTasks& change) {
-  std::vector<PlacedTask> wanted;  // without a node yet
-  std::map<TaskId, std::string> said;
-  const auto holds = [](const std::vector<TaskId>& ids, const TaskId& id) {
-    return std::find(ids.begin(), ids.end(), id) != ids.end();
-  };
-  const auto wait = [&](PlacedTask task, std::string why) {
-    look_later(service.id, now + kPendingAgain);
-    const auto before = said.find(task.id);
-    if (before != said.end() && before->second == why) return;
-    task.message = std::move(why);
-    change.create.push_back(std::move(task));
-  };
-  // Tasks that have their own node come first, so that the others do not take their room.
-  const auto add = [&](PlacedTask task) {
-    task.predecessor = homes.predecessor({task.slot, task.node});
-    if (!service.is_global()) {
-      place_at_home(service, homes, task);
-    } else if (const std::string reason = scheduler_.refuses(task.node, service, service.spec.task);
-               !reason.empty()) {
-      task.message = "node " + store_.node_name(task.node) + " cannot run the task " + reason;
-    }
-    if (std::string why = task.message; !why.empty()) return wait(std::move(task), std::move(why));
-    if (task.node.empty()) return wanted.push_back(std::move(task));
-    scheduler_.add_task(task.node, service, service.spec.task);
-    count(task.id, task.node, service.id, service.revision);
-    change.create.push_back(std::move(task));
-  };
+  std::set<TaskId> ending(change.stop.begin(), change.stop.end());
+  ending.insert(change.remove.begin(), change.remove.end());
+  const std::set<TaskId> starting(change.start.begin(), change.start.end());
+  std::vector<PlacedTask> tasks;
   for (const Task* task : store_.tasks_of(service.id)) {
-    // Few are: all of a large service are not looked for among all that go.
-    if (!is_pending(*task, service)) continue;
-    if (holds(change.remove, task->id) || holds(change.stop, task->id)) continue;
-    said.emplace(task->id, task->status.message);
-    add({task->id, task->slot, task->attempt, task->node_id, {}});
-  }
-  for (const NewTask& task : fresh) {
-    if (wanted.size() + change.create.size() >= kMaxTasksAtOnce) {
-      dirty_.insert(service.id);
-      break;
-    }
-    std::array<uint8_t, 16> random;
-    rng_.fill(random);
-    add({TaskId::from_random(random), task.slot, task.attempt, task.node, {}});
-  }
-  if (wanted.empty()) return;
-  const Scheduler::Placed places = scheduler_.place(service, service.spec.task, wanted.size(), now);
-  for (size_t i = 0; i < wanted.size(); ++i) {
-    PlacedTask& task = wanted[i];
-    if (i >= places.nodes.size()) {
-      wait(std::move(task), places.refusal);
+    if (!is_pending(*task) || !is_wanted(*task) || task->revision != service.revision ||
+        ending.contains(task->id)) {
       continue;
     }
-    task.node = places.nodes[i];
-    count(task.id, task.node, service.id, service.revision);
-    change.create.push_back(std::move(task));
+    const bool ready = task->desired == TaskState::kReady && !starting.contains(task->id);
+    tasks.push_back({task->id, task->slot, task->attempt, task->node_id, {}, {}, ready, {}});
   }
+  if (fresh.size() > kMaxTasksAtOnce) dirty_.insert(service.id);
+  for (const NewTask& task : std::span(fresh).first(std::min(fresh.size(), kMaxTasksAtOnce))) {
+    std::array<uint8_t, 16> random;
+    rng_.fill(random);
+    const TaskId id = TaskId::from_random(random);
+    tasks.push_back({id, task.slot, task.attempt, task.node, {}, {}, task.ready, task.note});
+  }
+  if (tasks.empty()) return;
+  // A pending replica must not take the room that an old task leaves to its successor.
+  std::ranges::stable_partition(tasks, &PlacedTask::ready);
+  const auto former = last_homes_.find(service.spec.name);
+  Placer placer({store_, scheduler_, loads_, services_.at(service.id), homes,
+                 former == last_homes_.end() ? nullptr : &former->second, now});
+  change.create = placer.place(std::move(tasks));
+  for (; change.create.size() > kMaxTasksAtOnce; change.create.pop_back()) {
+    loads_.remove(change.create.back().id);
+    dirty_.insert(service.id);
+  }
+  if (placer.leaves_pending()) look_later(service.id, now + kPendingAgain);
+  for (const HealthWarning& warning : placer.warnings()) warnings_[service.id].push_back(warning);
 }
 
 std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
@@ -361,43 +311,56 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
     if (change.forget.empty()) return std::nullopt;
     return Operation(std::move(change));
   }
-  const std::vector<const Task*> tasks = store_.tasks_of(id);
+  if (const std::optional<WallTime> due = files_due_at(store_, *service)) {
+    if (*due <= now) return Operation(file_update_of(*service));
+    look_later(id, *due);
+  }
   const SlotHomes homes(store_, *service, summarize_);
   remember_homes(*service, homes);
+  Rooms rooms(store_, scheduler_, loads_, *service, homes);
+  ServicePlan plan =
+      plan_tasks(*service, store_.tasks_of(id), surroundings(*service, homes, rooms), now);
   auto warnings = service_warnings(store_, *service, homes, summarize_(service->spec.task).labels);
-  if (!warnings.empty()) warnings_[id] = std::move(warnings);
-  ServicePlan plan = plan_tasks(*service, tasks, surroundings(*service, homes), now);
-  if (plan.look_again) look_later(id, *plan.look_again);
-  if (plan.roll_back) {
-    UpdateService back;
-    back.id = id;
-    back.spec_version = service->spec_version;
-    back.rollback = true;
-    return Operation(std::move(back));
+  if (!plan.undrained.empty()) {
+    warnings.push_back(waiting_drain_warning(store_, *service, *plan.undrained.front()));
   }
+  if (!warnings.empty()) warnings_[id] = std::move(warnings);
+  if (plan.look_again) look_later(id, *plan.look_again);
+  if (!plan.roll_back.empty()) return Operation(rollback_of(store_, *service, plan.roll_back));
+  if (plan.cancel_moves.empty()) return carry_out(*service, homes, std::move(plan), now);
+  MoveTasks cancel;
+  for (const TaskId& task : plan.cancel_moves) cancel.moves.push_back({task, NodeId()});
+  return Operation(std::move(cancel));
+}
+
+std::optional<Operation> Orchestrator::carry_out(const Service& service, const SlotHomes& homes,
+                                                 ServicePlan plan, WallTime now) {
   ChangeTasks change;
-  change.service = id;
-  change.revision = service->revision;
+  change.service = service.id;
+  change.revision = service.revision;
+  change.start = std::move(plan.start);
+  change.adopt = std::move(plan.adopt);
   change.stop = std::move(plan.stop);
   change.remove = std::move(plan.remove);
   change.forget = std::move(plan.forget);
   const std::vector<TaskId>& released = homes.released_tasks();
   change.forget.insert(change.forget.end(), released.begin(), released.end());
   // A node that is removed takes its slot along.
-  for (const Task* task : tasks) {
-    if (service->is_global() && store_.node(task->node_id) == nullptr)
+  for (const Task* task : store_.tasks_of(service.id)) {
+    if (service.is_global() && store_.node(task->node_id) == nullptr)
       change.forget.push_back(task->id);
   }
   change.update = std::move(plan.update);
-  for (const TaskId& task : change.stop) set_stopping(task, true);
-  for (const TaskId& task : change.remove) set_stopping(task, true);
-  place(*service, homes, plan.create, now, change);
+  for (const TaskId& task : change.stop) loads_.set_desired(task, TaskState::kShutdown);
+  for (const TaskId& task : change.remove) loads_.set_desired(task, TaskState::kRemove);
+  place(service, homes, plan.create, now, change);
   const bool nothing = change.create.empty() && change.stop.empty() && change.remove.empty() &&
-                       change.forget.empty() && !change.update;
+                       change.forget.empty() && change.start.empty() && change.adopt.empty() &&
+                       !change.update;
   if (!nothing) return Operation(std::move(change));
   const Endpoint* unused = homes.unused_endpoint();
   if (unused == nullptr) return std::nullopt;
-  look_later(id, now + kRefusedAgain);  // There may be more.
+  look_later(service.id, now + kRefusedAgain);  // There may be more.
   return Operation(DetachEndpoint{unused->id, unused->node_id});
 }
 

@@ -19,7 +19,9 @@
 #include "base/ports/ports.h"
 #include "base/types/health_warning.h"
 #include "manager/orchestrator/plan_tasks.h"
+#include "manager/orchestrator/rooms.h"
 #include "manager/orchestrator/slot_homes.h"
+#include "manager/orchestrator/task_loads.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/store.h"
 #include "model/command.h"
@@ -63,41 +65,29 @@ class Orchestrator {
   std::vector<HealthWarning> warnings() const;
 
  private:
-  // A task as the scheduler counts it. The service is as it was then: what is taken away again has
-  // to be what was put.
-  struct Counted {
-    NodeId node;
-    std::shared_ptr<const Service> service;
-    uint64_t revision = 0;
-    bool stopping = false;
-  };
-
   void look_at_all();
   void look_later(const ServiceId& service, WallTime time);
   void note_service(const Service& service);
   void note_node(const Node& node, bool removed);
   void note_task(const Task& task, bool removed, WallTime now);
-  void count(const TaskId& id, const NodeId& node, const ServiceId& service, uint64_t revision);
-  void set_stopping(const TaskId& id, bool stopping);
   void recount(const TaskId& id);
   std::optional<Operation> plan(const ServiceId& id, WallTime now);
+  std::optional<Operation> carry_out(const Service& service, const SlotHomes& homes,
+                                     ServicePlan plan, WallTime now);
   // Of one node; no reports when no task of the service is due.
   ReportTasks orphans(const ServiceId& id, WallTime now);
   ChangeTasks forget_left_over(const ServiceId& id) const;
   void place(const Service& service, const SlotHomes& homes, const std::vector<NewTask>& fresh,
              WallTime now, ChangeTasks& change);
-  // Gives `task` a node that holds its slot's data, or else the message of a stable slot that must
-  // wait. Leaves both empty if the task may run anywhere.
-  void place_at_home(const Service& service, const SlotHomes& homes, PlacedTask& task);
   void remember_homes(const Service& service, const SlotHomes& homes);
-  Surroundings surroundings(const Service& service, const SlotHomes& homes) const;
+  Surroundings surroundings(const Service& service, const SlotHomes& homes, Rooms& rooms) const;
 
   const Store& store_;
   Rng& rng_;
   const SummarizeContainer summarize_;
   bool leading_ = false;
   Scheduler scheduler_;
-  std::unordered_map<TaskId, Counted> counted_;
+  TaskLoads loads_{scheduler_};
   std::unordered_map<ServiceId, std::shared_ptr<const Service>> services_;
   std::map<NodeId, std::optional<WallTime>> down_;  // since the first plan that knew of it
   std::set<ServiceId> dirty_;

@@ -5,6 +5,10 @@
 #include <set>
 #include <tuple>
 
+#include "manager/orchestrator/adoption.h"
+#include "manager/orchestrator/plan_moves.h"
+#include "manager/orchestrator/plan_update.h"
+#include "manager/orchestrator/replacer.h"
 #include "manager/orchestrator/restart_policy.h"
 #include "manager/orchestrator/slots.h"
 #include "model/settings/service_labels.h"
@@ -23,6 +27,7 @@ void remove_slot(const Surroundings& around, Slots& slots, Slots::iterator victi
   for (const Task* task : victim->second.tasks) {
     (task->is_over() && !around.retains(*task) ? plan.forget : plan.remove).push_back(task->id);
   }
+  if (const Task* ready = victim->second.ready) plan.remove.push_back(ready->id);
   slots.erase(victim);
 }
 
@@ -32,8 +37,9 @@ void shrink(const Service& service, const Surroundings& around, Slots& slots, Se
   using Worth = std::tuple<bool, bool, int64_t>;
   std::map<NodeId, std::set<Worth>> homes;
   for (const auto& [key, slot] : slots) {
-    const Task* task = slot.fresh != nullptr ? slot.fresh : slot.old;
-    homes[task == nullptr ? NodeId() : task->node_id].emplace(task != nullptr, slot.runs(),
+    const Task* task = slot.current();
+    const bool stays = slot.runs() && !slot.draining;
+    homes[task == nullptr ? NodeId() : task->node_id].emplace(task != nullptr, stays,
                                                               -static_cast<int64_t>(key.first));
   }
   // Of each node the one that would go first, and how it compares with the others'.
@@ -64,6 +70,7 @@ void choose_slots(const Service& service, const Surroundings& around,
       for (const Task* task : {slot.old, slot.fresh}) {
         if (task != nullptr) plan.stop.push_back(task->id);
       }
+      if (slot.ready != nullptr) plan.remove.push_back(slot.ready->id);
     }
     std::erase_if(slots, [&](const auto& item) { return !wanted.contains(item.first.second); });
     for (const NodeId& node : wanted) slots.try_emplace({0, node});
@@ -87,91 +94,167 @@ void choose_slots(const Service& service, const Surroundings& around,
   }
 }
 
-void fill(const Service& service, const Slots& slots, WallTime now, ServicePlan& plan) {
-  size_t at_work = std::count_if(slots.begin(), slots.end(),
-                                 [](const auto& item) { return item.second.is_inhabited(); });
+// Gives each empty slot its next task.
+void fill(const Service& service, const Slots& slots, WallTime now, Replacer& replacer,
+          ServicePlan& plan) {
+  // As in Swarm, a job's task that waits for its restart counts against the concurrency.
+  const auto is_at_work = [&](const Slot& slot) {
+    if (slot.is_inhabited() || slot.ready != nullptr) return true;
+    return slot.last != nullptr && !is_done(service, slot) && next_start(service, slot, now);
+  };
+  const uint32_t limit = service.is_job() ? service.spec.most_concurrent : 0;
+  size_t at_work = 0;
+  for (const auto& [key, slot] : slots) at_work += limit != 0 && is_at_work(slot) ? 1 : 0;
   for (const auto& [key, slot] : slots) {
-    if (slot.is_inhabited() || slot.leaves || is_done(service, slot)) continue;
-    const uint32_t most = service.spec.most_concurrent;
-    if (service.is_job() && most != 0 && at_work >= most) break;
+    if (slot.is_inhabited() || is_done(service, slot)) continue;
     const std::optional<NextStart> next = next_start(service, slot, now);
-    if (!next) continue;
-    if (next->at > now) {
-      look_at(plan, next->at);
+    if (!next || (limit != 0 && !is_at_work(slot) && at_work++ >= limit)) continue;
+    if (!is_ahead(plan, next->at, now) && !slot.leaves) {
+      replacer.start(slot, next->attempt);
       continue;
     }
-    plan.create.push_back({key.first, key.second, next->attempt});
-    ++at_work;
+    // Preparing a task is what fails in a rejection, so the delay has to come before it.
+    const Task* last = slot.last;
+    const bool rejected =
+        last != nullptr && last->revision == service.revision &&
+        (last->status.state == TaskState::kRejected || last->desired == TaskState::kReady);
+    if (!rejected || slot.ready != nullptr) replacer.prepare(slot, next->attempt);
   }
 }
 
-// Tasks whose node does not keep them are stopped by the way, and leave a slot that is free.
-// `occupied` receives the slots with a task that must end, but is still alive on a node that
-// answers. That includes the slots of removed replicas, which are not part of the result.
-Slots find_slots(const Service& service, std::span<const Task* const> tasks,
-                 const Surroundings& around, std::set<SlotKey>& occupied, ServicePlan& plan) {
-  std::vector<const Task*> ordered(tasks.begin(), tasks.end());
-  std::ranges::sort(ordered, [](const Task* a, const Task* b) { return is_older(*a, *b); });
+// Sorts the tasks of a service into slots. Tasks that must not stay are stopped along the way.
+class SlotFinder {
+ public:
+  SlotFinder(const Service& service, const Surroundings& around, ServicePlan& plan)
+      : service_(service), around_(around), plan_(plan), drains_late_(drains_late(service)) {}
+
+  // Tasks must be added from the oldest to the newest.
+  void add(const Task& task) {
+    const bool outdated = task.revision != service_.revision;
+    if (task.desired == TaskState::kRemove) {
+      const bool gone = task.is_over() && !around_.retains(task);
+      if (gone || task.node_id.empty()) plan_.forget.push_back(task.id);
+      return note_outgoing(task);
+    }
+    if (outdated && service_.is_job() && task.is_over()) {
+      return earlier_runs[key_of(service_, task)].push_back(&task);
+    }
+    if (outdated && (service_.is_job() || is_pending(task))) return remove(task);
+    Slot& slot = slots[key_of(service_, task)];
+    if (task.desired != TaskState::kReady || task.is_over()) return add_to(slot, task);
+    if (outdated || is_evicted(task) || slot.ready != nullptr) return remove(task);
+    slot.ready = &task;
+  }
+
   Slots slots;
-  for (const Task* task : ordered) {
-    const bool placed = !task->node_id.empty();
-    const bool answers = placed && around.answers(task->node_id);
-    const auto note_outgoing = [&] {
-      const bool alive = !task->is_over() && task->status.state != TaskState::kPending;
-      if (answers && alive) occupied.insert(key_of(service, *task));
-    };
-    if (task->desired == TaskState::kRemove) {
-      if ((task->is_over() && !around.retains(*task)) || !placed) plan.forget.push_back(task->id);
-      note_outgoing();
-      continue;
-    }
-    // Of an earlier run of the job.
-    if (service.is_job() && task->revision != service.revision) {
-      (task->is_over() ? plan.forget : plan.remove).push_back(task->id);
-      note_outgoing();
-      continue;
-    }
-    Slot& slot = slots[key_of(service, *task)];
-    slot.last = task;
-    slot.tasks.push_back(task);
-    const bool stopped = task->desired != TaskState::kRunning;
-    if (stopped && !around.keeps(task->node_id, task->revision)) slot.evicted.insert(task);
-    if (placed && !answers && task->status.state == TaskState::kAssigned) slot.unaccepted = task;
-    slot.paused = around.paused.contains(task->node_id);
-    if (task->is_over()) {
-      slot.over.push_back(task);
-    } else if (stopped) {
-      slot.leaves = slot.leaves || (answers && around.keeps(task->node_id, task->revision));
-      note_outgoing();
-    } else if (placed && (!around.keeps(task->node_id, task->revision) || around.strands(*task))) {
-      plan.stop.push_back(task->id);
-      note_outgoing();
-    } else if (const Task*& place = task->revision == service.revision ? slot.fresh : slot.old;
-               place == nullptr) {
-      place = task;
-    } else {
-      plan.remove.push_back(task->id);  // two leaders filled the slot
-      note_outgoing();
+  // The slots with a task that must end, but is still alive on a node that answers. That includes
+  // the slots of removed replicas, which are not in `slots`.
+  std::set<SlotKey> occupied;
+  std::set<std::pair<SlotKey, NodeId>> holders;  // the same slots, with the nodes of those tasks
+  std::map<SlotKey, std::vector<const Task*>> earlier_runs;  // of a job, oldest first
+
+ private:
+  bool answers(const Task& task) const {
+    return !task.node_id.empty() && around_.answers(task.node_id);
+  }
+  bool is_evicted(const Task& task) const {
+    return !task.node_id.empty() &&
+           (!around_.keeps(task.node_id, task.revision) || around_.strands(task));
+  }
+  void note_outgoing(const Task& task) {
+    if (answers(task) && !task.is_over() && !is_pending(task)) {
+      occupied.insert(key_of(service_, task));
+      holders.emplace(key_of(service_, task), task.node_id);
     }
   }
-  return slots;
-}
+  void remove(const Task& task) {
+    plan_.remove.push_back(task.id);
+    note_outgoing(task);
+  }
+
+  void add_to(Slot& slot, const Task& task) {
+    const bool draining =
+        drains_late_ && is_serving(task.status) && around_.draining.contains(task.node_id);
+    if (task.is_over()) {
+      slot.over.push_back(&task);
+    } else if (!is_wanted(task)) {
+      slot.leaves = slot.leaves || (answers(task) && around_.keeps(task.node_id, task.revision));
+      note_outgoing(task);
+    } else if (is_evicted(task) && !draining) {
+      plan_.stop.push_back(task.id);
+      note_outgoing(task);
+    } else {
+      const bool stays = task.revision == service_.revision && !draining && task.move_to.empty();
+      const Task*& place = stays ? slot.fresh : slot.old;
+      // Two leaders filled the slot, or the reason for a replacement has gone.
+      if (place != nullptr) return remove(task);
+      place = &task;
+      slot.draining = slot.draining || draining;
+    }
+    slot.last = &task;
+    slot.tasks.push_back(&task);
+    slot.paused = around_.paused.contains(task.node_id);
+    if (!is_wanted(task) && !around_.keeps(task.node_id, task.revision)) slot.evicted.insert(&task);
+    if (!answers(task) && task.status.state == TaskState::kAssigned) slot.unaccepted = &task;
+  }
+
+  const Service& service_;
+  const Surroundings& around_;
+  ServicePlan& plan_;
+  const bool drains_late_;
+};
 
 // Enforces stop-first. A withdrawn task is removed, so the restart policy does not count it.
 void hold_back(const std::set<SlotKey>& occupied, Slots& slots, ServicePlan& plan) {
-  const auto withdraw = [&plan](const Task*& task) {
+  const auto withdraw = [&plan](Slot& slot, const Task*& task) {
     if (task == nullptr || task->status.state >= TaskState::kStarting) return;
     plan.remove.push_back(task->id);
+    std::erase(slot.tasks, task);
+    slot.last = slot.tasks.empty() ? nullptr : slot.tasks.back();
     task = nullptr;
   };
   for (auto& [key, slot] : slots) {
     // A start-first update can leave two tasks to a stop-first one.
-    if (slot.old != nullptr) withdraw(slot.fresh);
-    if (slot.fresh != nullptr) withdraw(slot.old);
+    if (slot.old != nullptr) withdraw(slot, slot.fresh);
+    if (slot.fresh != nullptr) withdraw(slot, slot.old);
     if (!occupied.contains(key)) continue;
     slot.leaves = true;
-    withdraw(slot.old);
-    withdraw(slot.fresh);
+    withdraw(slot, slot.old);
+    withdraw(slot, slot.fresh);
+  }
+}
+
+// Forgets the oldest ended tasks of a slot. As in Swarm, the limit includes the live tasks.
+void trim_history(const Service& service, const Surroundings& around, const Slot& slot,
+                  bool rebalancing, ServicePlan& plan) {
+  if (slot.over.empty()) return;
+  const size_t live = slot.tasks.size() - slot.over.size() + (slot.ready != nullptr ? 1 : 0);
+  size_t kept = around.task_history - std::min(live, around.task_history);
+  if (slot.fresh == nullptr || !slot.runs()) {
+    // The restart policy reads the last task, and the delay after rejections reads several.
+    const bool rejected = slot.over.back()->status.state == TaskState::kRejected;
+    kept = std::max(kept, rejected ? kTaskHistory : size_t{1});
+  }
+  for (size_t i = 0; i + kept < slot.over.size(); ++i) {
+    const Task& task = *slot.over[i];
+    const bool counted = (service.is_job() && task.status.state == TaskState::kComplete) ||
+                         (rebalancing && !task.move_to.empty()) ||
+                         is_in_restart_window(service, slot, task) ||
+                         is_record_of_update(service, slot, task);
+    if (!counted && !around.retains(task)) plan.forget.push_back(task.id);
+  }
+}
+
+// The tasks of a job's earlier runs get the part of the history that the current run leaves.
+void trim_earlier_runs(const Surroundings& around, const SlotFinder& found, ServicePlan& plan) {
+  // An older manager may give the next run the revision of an earlier one.
+  const size_t limit = around.upgraded ? around.task_history : 0;
+  for (const auto& [key, tasks] : found.earlier_runs) {
+    const auto slot = found.slots.find(key);
+    const size_t current = slot == found.slots.end() ? 0 : slot->second.tasks.size();
+    for (size_t i = 0; i < tasks.size() && tasks.size() - i + current > limit; ++i) {
+      plan.forget.push_back(tasks[i]->id);
+    }
   }
 }
 
@@ -186,25 +269,38 @@ bool stops_first(const Service& service) {
 
 ServicePlan plan_tasks(const Service& service, std::span<const Task* const> tasks,
                        const Surroundings& around, WallTime now) {
-  ServicePlan plan;
-  std::set<SlotKey> occupied;
-  Slots slots = find_slots(service, tasks, around, occupied, plan);
-  choose_slots(service, around, occupied, slots, plan);
-  if (stops_first(service)) hold_back(occupied, slots, plan);
-  fill(service, slots, now, plan);
-  if (!service.is_job()) plan_update(service, slots, now, plan);
-  for (const auto& [key, slot] : slots) {
-    // A job counts what it has done.
-    if (is_done(service, slot) || slot.over.empty()) continue;
-    // The restart policy reads the last task, and the delay after rejections reads several.
-    const bool rejected = slot.over.back()->status.state == TaskState::kRejected;
-    const size_t kept = std::max(around.task_history, rejected ? kTaskHistory : size_t{1});
-    for (size_t i = 0; i + kept < slot.over.size(); ++i) {
-      const Task& task = *slot.over[i];
-      if (is_in_restart_window(service, slot, task) || around.retains(task)) continue;
-      plan.forget.push_back(slot.over[i]->id);
+  std::vector<const Task*> ordered(tasks.begin(), tasks.end());
+  std::ranges::sort(ordered, [](const Task* a, const Task* b) { return is_older(*a, *b); });
+  ServicePlan plan = plan_adoption(service, ordered, around);
+  if (!plan.adopt.empty()) return plan;
+
+  SlotFinder found(service, around, plan);
+  for (const Task* task : ordered) found.add(*task);
+  Slots& slots = found.slots;
+  choose_slots(service, around, found.occupied, slots, plan);
+  // The next task of a stable slot can take over the addresses only from one that has ended.
+  const bool prepares = around.upgraded && !parse_service_labels(service.spec).stable;
+  for (auto& [key, slot] : slots) {
+    slot.key = key;
+    slot.prepares = prepares;
+    // A ready task may have been given the room of any task of its slot on the same node.
+    if (slot.ready != nullptr && found.holders.contains({key, slot.ready->node_id})) {
+      slot.leaves = true;
     }
   }
+  if (stops_first(service)) hold_back(found.occupied, slots, plan);
+
+  Replacer replacer(service, around, slots, found.occupied, plan);
+  fill(service, slots, now, replacer, plan);
+  bool rebalancing = false;
+  if (!service.is_job()) {
+    plan_drain(service, slots, now, replacer, plan);
+    rebalancing = plan_rebalance(service, around, slots, now, replacer, plan);
+    plan_update(service, around, slots, now, replacer, plan);
+  }
+  replacer.finish();
+  for (const auto& [key, slot] : slots) trim_history(service, around, slot, rebalancing, plan);
+  trim_earlier_runs(around, found, plan);
   return plan;
 }
 

@@ -7,11 +7,14 @@
 //   ended       a task that exited gets a successor as the restart policy says, after its delay
 //   evicted     so does a task whose node is drained or lost, but without the delay
 //   told to     one that an update stopped gets a successor; with stop-first, once it has stopped
+//   ready       a successor that must wait is created at once, in the desired state ready
 //   stop-first  no task starts while another of its slot is alive on a node that answers, whatever
 //               ended that one; a replacement that has not started when such a node returns is
 //               withdrawn, and created again later
+//   adopted     a task outlasts a change of placement if its node still qualifies
 //   update      tasks of other revisions are replaced, so many at once; it pauses, or is rolled
 //               back, when too many of the new ones fail
+//   moved       a drain follows the update order, and a rebalance all update settings
 #pragma once
 
 #include <functional>
@@ -25,8 +28,16 @@
 
 namespace shoal::manager {
 
-// Tasks of a slot that are over and still shown (Docker's --task-history-limit).
+// Tasks of a slot that are shown, including the current one (Docker's --task-history-limit).
 inline constexpr size_t kTaskHistory = kDefaultTaskHistory;
+
+// Whether the successor of a task can be placed.
+struct Room {
+  enum class Kind { kFree, kAfterStop, kNone };
+
+  Kind kind = Kind::kFree;
+  std::string reason;  // for kAfterStop: what the old task holds
+};
 
 // What the service's tasks stand on.
 struct Surroundings {
@@ -41,6 +52,22 @@ struct Surroundings {
   size_t task_history = kTaskHistory;
   // Whether an ended task must stay, as the record of a slot's data or addresses (slot_homes.h).
   std::function<bool(const Task&)> retains = [](const Task&) { return false; };
+  // Whether all managers can store ready and adopted tasks (kServiceUpdatesVersion).
+  bool upgraded = false;
+  // Whether a node satisfies the constraints and platforms of the wanted revision.
+  std::function<bool(const NodeId&)> suits = [](const NodeId&) { return true; };
+  std::set<NodeId> draining = {};  // These nodes are drained, but their tasks still serve.
+  // The room for the successor of `old`. `ready` is that successor if it exists, or else null.
+  std::function<Room(const Task& old, const Task* ready)> room = [](const Task&, const Task*) {
+    return Room();
+  };
+  // The room on Task::move_to. kAfterStop means that other tasks are about to leave that node.
+  std::function<Room::Kind(const Task&)> room_at_target = [](const Task&) {
+    return Room::Kind::kFree;
+  };
+  // Whether a pending task waits for a suitable node, and not for something else, such as an
+  // address.
+  std::function<bool(const Task&)> lacks_node = [](const Task&) { return true; };
 
   bool strands(const Task& task) const {
     return task.status.state < TaskState::kRunning && cut_off.contains(task.node_id);
@@ -51,17 +78,23 @@ struct NewTask {
   uint32_t slot = 0;
   NodeId node;  // of a global service
   uint32_t attempt = 0;
+  bool ready = false;     // It is prepared, but does not start yet.
+  std::string note = {};  // why a ready task waits, if that needs an explanation
 
   friend bool operator==(const NewTask&, const NewTask&) = default;
 };
 
 struct ServicePlan {
   std::vector<NewTask> create;         // of the wanted revision
+  std::vector<TaskId> start;           // desired kReady -> kRunning
   std::vector<TaskId> stop;            // -> desired kShutdown: shown as what was before
   std::vector<TaskId> remove;          // -> desired kRemove: one replica less
   std::vector<TaskId> forget;          // over, and shown no longer
   std::optional<UpdateStatus> update;  // changed
-  bool roll_back = false;              // to the spec before
+  TaskId roll_back;                    // the task whose failure causes a rollback
+  std::vector<TaskId> adopt;           // become tasks of the wanted revision
+  std::vector<TaskId> cancel_moves;    // lose their Task::move_to
+  std::vector<const Task*> undrained;  // keep running on a drained node, for want of a successor
   std::optional<WallTime> look_again;  // when time alone changes the answer
 };
 

@@ -1,17 +1,38 @@
-// Rolling updates; see plan_tasks.h.
+#include "manager/orchestrator/plan_update.h"
+
 #include <algorithm>
 #include <string>
+#include <tuple>
 
 #include "manager/orchestrator/restart_policy.h"
-#include "manager/orchestrator/slots.h"
 
 namespace shoal::manager {
 namespace {
 
+// An update's message is a summary that details may follow.
+constexpr std::string_view kDetailSeparator = "; ";
+// The whole message must stay below the 1,024 bytes that a command may carry.
+constexpr size_t kMaxDetail = 400;
+
+bool is_rolling_back(const Service& service) {
+  return service.update.state == UpdateState::kRollingBack;
+}
+
+const UpdateConfig& config_of(const Service& service) {
+  return is_rolling_back(service) ? service.spec.rollback : service.spec.update;
+}
+
+bool is_of_update(const Service& service, const Task& task) {
+  return task.revision == service.revision && task.created_at >= service.update.started_at;
+}
+
 // Whether this update made it, and it ended by itself.
 bool ended_in_update(const Service& service, const Task& task) {
-  return task.is_over() && task.revision == service.revision &&
-         task.desired == TaskState::kRunning && task.created_at >= service.update.started_at;
+  return task.is_over() && is_wanted(task) && is_of_update(service, task);
+}
+
+bool is_outdated(const Service& service, const Slot& slot) {
+  return slot.old != nullptr && slot.old->revision != service.revision;
 }
 
 // The restart policy applies to an update's own failed tasks.
@@ -19,131 +40,251 @@ std::optional<NextStart> next_in_update(const Service& service, const Slot& slot
   return ended_in_update(service, *slot.last) ? next_start(service, slot, now) : NextStart();
 }
 
-// Slots in which a task of this update ended too soon, however often.
-size_t count_failures(const Service& service, const Slots& slots, const UpdateConfig& how) {
-  const auto failed = [&](const Task* task) {
-    const TaskStatus& status = task->status;
-    return ended_in_update(service, *task) &&
-           (status.running_at == WallTime() || status.at - status.running_at < how.monitor);
-  };
-  return static_cast<size_t>(std::ranges::count_if(
-      slots, [&](const auto& item) { return std::ranges::any_of(item.second.over, failed); }));
+const Task* first_failure(const Service& service, const Slot& slot) {
+  const auto found = std::ranges::find_if(slot.over, [&](const Task* task) {
+    return is_of_update(service, *task) && ended_early(*task, config_of(service));
+  });
+  return found == slot.over.end() ? nullptr : *found;
 }
 
-void fail(const Service& service, const UpdateConfig& how, size_t failures, bool back, WallTime now,
-          ServicePlan& plan) {
-  UpdateStatus status = service.update;
-  status.completed_at = now;
-  status.message = std::to_string(failures) + (failures == 1 ? " task" : " tasks") +
-                   " of the new revision failed: see \"shoal service ps " + service.spec.name +
-                   "\"";
-  if (how.on_failure == FailureAction::kRollback && !back && service.previous) {
-    plan.roll_back = true;
-    return;
+// Returns the task from which the slot's delay and monitoring period count: the update's first task
+// that ran, or else its first failure. Later restarts must not prolong the update.
+const Task* first_outcome(const Service& service, const Slot& slot) {
+  const auto found = std::ranges::find_if(slot.tasks, [&](const Task* task) {
+    return is_of_update(service, *task) && task->status.running_at != WallTime();
+  });
+  return found == slot.tasks.end() ? first_failure(service, slot) : *found;
+}
+
+std::string shortened(std::string text) {
+  if (text.size() <= kMaxDetail) return text;
+  size_t end = kMaxDetail;
+  // Do not cut a UTF-8 sequence.
+  while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U) --end;
+  text.resize(end);
+  return text + "...";
+}
+
+class Updater {
+ public:
+  Updater(const Service& service, const Surroundings& around, const Slots& slots, WallTime now,
+          Replacer& replacer, ServicePlan& plan)
+      : service_(service),
+        around_(around),
+        slots_(slots),
+        now_(now),
+        replacer_(replacer),
+        plan_(plan),
+        how_(config_of(service)),
+        back_(is_rolling_back(service)) {}
+
+  void run() {
+    size_t failures = 0;
+    const Task* failed = nullptr;
+    for (const auto& [key, slot] : slots_) {
+      const Task* task = first_failure(service_, slot);
+      if (task == nullptr) continue;
+      ++failures;
+      if (failed == nullptr || task->status.at > failed->status.at) failed = task;
+    }
+    if (failed != nullptr && exceeds_failure_ratio(how_, failures, slots_.size())) {
+      return fail(*failed);
+    }
+    for (const auto& [key, slot] : slots_) {
+      if (!slot.paused) assess(slot);
+    }
+    if (!due_.empty() || busy_ + stalled_ != 0 || waits_) {
+      take_turns();
+      const std::string& message = service_.update.message;
+      return report(service_.update, message.substr(0, message.find(kDetailSeparator)));
+    }
+    if (given_up_ != nullptr) return fail(*given_up_);
+    UpdateStatus status = service_.update;
+    status.state = back_ ? UpdateState::kRolledBack : UpdateState::kCompleted;
+    status.completed_at = now_;
+    report(std::move(status), back_ ? "rollback completed" : "update completed");
   }
-  status.state = back ? UpdateState::kRollbackPaused : UpdateState::kPaused;
-  plan.update = std::move(status);
-}
 
-// How far an update is.
-struct Progress {
-  std::vector<const Slot*> due;  // whose old task may be replaced now
-  size_t busy = 0;               // slots that count against the parallelism
-  bool waits = false;            // for a new task to be trusted, or to be tried again
-  size_t given_up = 0;           // slots that keep their old task: the restart policy says no more
-};
+ private:
+  void fail(const Task& task) {
+    if (how_.on_failure == FailureAction::kRollback && !back_ && service_.previous) {
+      plan_.roll_back = task.id;
+      return;
+    }
+    plan_.update = service_.update;
+    plan_.update->state = back_ ? UpdateState::kRollbackPaused : UpdateState::kPaused;
+    plan_.update->message = std::string(back_ ? "rollback" : "update") +
+                            " paused due to failure or early termination of task " + task.id.str();
+  }
 
-Progress progress_of(const Service& service, const Slots& slots, const UpdateConfig& how,
-                     WallTime now, ServicePlan& plan) {
-  Progress out;
-  const auto is_ahead = [&](WallTime time) {
-    if (time > now) look_at(plan, time);
-    return time > now;
-  };
-  for (const auto& [key, slot] : slots) {
-    if (slot.paused) continue;
-    if (slot.old != nullptr && slot.fresh == nullptr) {
-      const std::optional<NextStart> next = next_in_update(service, slot, now);
-      if (!next) {
-        ++out.given_up;
-      } else if (is_ahead(next->at)) {
-        out.waits = true;
-      } else {
-        out.due.push_back(&slot);
+  void report(UpdateStatus status, std::string message) {
+    std::string reason = status.stop_first_reason;
+    if (reason.empty()) reason = replacer_.stop_first_reason();
+    if (around_.upgraded) status.stop_first_reason = reason;
+    if (!reason.empty()) {
+      message.append(kDetailSeparator).append("start-first fell back to stop-first (");
+      message.append(reason).append(")");
+    }
+    if (!waits_for_.empty()) message.append(kDetailSeparator).append(shortened(waits_for_));
+    status.message = std::move(message);
+    if (status != service_.update) plan_.update = std::move(status);
+  }
+
+  // The message names only the first slot that the update waits for.
+  void wait_for(const Slot& slot, const std::string& what) {
+    if (!waits_for_.empty()) return;
+    const auto& [number, node] = slot.key;
+    waits_for_ = "waiting for task " + service_.spec.name + "." +
+                 (service_.is_global() ? node.str() : std::to_string(number)) + what;
+  }
+
+  void assess(const Slot& slot) {
+    const bool outdated = is_outdated(service_, slot);
+    if (outdated && slot.fresh == nullptr) return assess_unreplaced(slot);
+    const Task* task = slot.current();
+    const Task* outcome = outdated && !slot.runs() ? nullptr : first_outcome(service_, slot);
+    const bool stopping = task == nullptr ? slot.leaves : is_stopping(task->status);
+    if (outcome != nullptr && !stopping) {
+      const bool ran = outcome->status.running_at != WallTime();
+      const WallTime since = ran ? outcome->status.running_at : outcome->status.at;
+      if (is_ahead(plan_, since + how_.delay, now_)) {
+        ++busy_;
+        ++resting_;
       }
-    } else if (slot.runs()) {
-      if (slot.fresh->created_at < service.update.started_at) continue;
-      const WallTime since = slot.fresh->status.running_at;
-      if (is_ahead(since + how.delay)) ++out.busy;
-      if (is_ahead(since + how.monitor)) out.waits = true;
-    } else {
-      // A slot whose new task ended waits for its restart, which is no reason to wait for it.
-      const bool ended = slot.fresh == nullptr && !slot.leaves && slot.last != nullptr &&
-                         slot.last->revision == service.revision && slot.last->is_over();
-      const bool stays_empty = !slot.is_inhabited() && !next_start(service, slot, now);
-      if (!ended && !stays_empty) ++out.busy;
+      if (!outcome->is_over() && is_ahead(plan_, since + how_.monitor, now_)) waits_ = true;
+    } else if (task != nullptr && is_pending(*task)) {
+      ++(around_.lacks_node(*task) ? stalled_ : busy_);
+      wait_for(slot, ": " + task->status.message);
+      if (outdated && !slot.draining) due_.push_back(&slot);
+    } else if (task != nullptr ? !slot.runs() : is_being_refilled(slot)) {
+      ++busy_;
+      note_slow(slot, stopping);
     }
   }
-  return out;
-}
 
-// An update that went past a paused node goes on when that is active again.
-void resume(const Service& service, const Slots& slots, WallTime now, ServicePlan& plan) {
+  // A slot that only waits for a restart is no reason to hold up the update.
+  bool is_being_refilled(const Slot& slot) const {
+    const Task* last = slot.last;
+    const bool ended = last != nullptr && last->revision == service_.revision && last->is_over();
+    return (!ended || slot.leaves) && next_start(service_, slot, now_);
+  }
+
+  void assess_unreplaced(const Slot& slot) {
+    const std::optional<NextStart> next = next_in_update(service_, slot, now_);
+    if (!next) {
+      given_up_ = slot.last;
+      return;
+    }
+    note_retry(slot);
+    if (slot.draining || is_ahead(plan_, next->at, now_)) {
+      waits_ = true;
+      if (slot.draining) wait_for(slot, " to leave its drained node");
+    } else {
+      due_.push_back(&slot);
+    }
+  }
+
+  void note_retry(const Slot& slot) {
+    if (first_failure(service_, slot) == nullptr) return;
+    wait_for(slot, ": its replacement failed, and is tried again");
+  }
+
+  void note_slow(const Slot& slot, bool stopping) {
+    if (is_outdated(service_, slot)) note_retry(slot);
+    const Task* newest = slot.ready != nullptr ? slot.ready : slot.last;
+    const WallTime since =
+        std::max(service_.update.started_at, newest == nullptr ? now_ : newest->created_at);
+    if (is_ahead(plan_, since + kSlowStep, now_)) return;
+    wait_for(slot, stopping ? " to stop" : " to start");
+  }
+
+  void take_turns() {
+    // A slot that has begun keeps its turn. A slot that keeps failing is not to hold up the others,
+    // and a task that does not run is no loss.
+    std::ranges::stable_sort(due_, {}, [&](const Slot* slot) {
+      return std::tuple(slot->ready == nullptr, ended_in_update(service_, *slot->last),
+                        slot->runs());
+    });
+    const size_t limit = how_.parallelism == 0 ? slots_.size() : how_.parallelism;
+    // Docker's client only looks at the nodes that have a new task. It would report success during
+    // the delay if it did not see the next one.
+    bool announce = service_.is_global() && resting_ >= limit;
+    for (const Slot* slot : due_) {
+      const uint32_t attempt =
+          slot->fresh != nullptr
+              ? slot->fresh->attempt
+              : next_in_update(service_, *slot, now_).value_or(NextStart()).attempt;
+      const bool has_turn = busy_ < limit;
+      const bool overtakes = slot->fresh == nullptr && busy_ + stalled_ >= limit;
+      if (has_turn &&
+          (!overtakes || around_.room(*slot->old, slot->ready).kind != Room::Kind::kNone)) {
+        // The room that was found is taken now, so the next plan must look again.
+        if (replacer_.replace(*slot, attempt)) busy_ = overtakes ? limit : busy_ + 1;
+        if (slot->ready != nullptr) note_slow(*slot, false);
+      } else if (slot->fresh == nullptr && (announce || slot->ready != nullptr)) {
+        replacer_.prepare(*slot, attempt);
+      }
+      announce = false;
+    }
+  }
+
+  const Service& service_;
+  const Surroundings& around_;
+  const Slots& slots_;
+  const WallTime now_;
+  Replacer& replacer_;
+  ServicePlan& plan_;
+  const UpdateConfig& how_;
+  const bool back_;
+
+  std::vector<const Slot*> due_;    // whose old task may be replaced now
+  size_t busy_ = 0;                 // slots that count against the parallelism
+  size_t resting_ = 0;              // those of them that only wait for the delay
+  size_t stalled_ = 0;              // slots whose new task has no suitable node
+  bool waits_ = false;              // for a new task to be trusted, or to be tried again
+  const Task* given_up_ = nullptr;  // a failed replacement that the restart policy does not retry
+  std::string waits_for_;
+};
+
+// Begins an update that the change of the spec did not begin.
+void begin(const Service& service, const Slots& slots, WallTime now, ServicePlan& plan) {
   const UpdateState state = service.update.state;
-  if (state != UpdateState::kCompleted && state != UpdateState::kRolledBack) return;
-  const auto is_behind = [](const auto& item) {
-    return item.second.old != nullptr && item.second.fresh == nullptr && !item.second.paused;
+  const auto any = [&](const auto& test) {
+    return std::ranges::any_of(slots, [&](const auto& item) { return test(item.second); });
   };
-  if (std::ranges::none_of(slots, is_behind)) return;
-  plan.update.emplace();
-  plan.update->state =
-      state == UpdateState::kCompleted ? UpdateState::kUpdating : UpdateState::kRollingBack;
-  plan.update->started_at = now;
-  plan.update->message = "resuming on a node that is no longer paused";
+  // The old tasks had all exited. Their replacements are monitored all the same.
+  const auto has_exited = [&](const Slot& slot) {
+    return !slot.is_inhabited() && slot.last != nullptr && is_wanted(*slot.last) &&
+           slot.last->is_over() && slot.last->revision != service.revision;
+  };
+  // An update that went past a paused node goes on when that is active again.
+  const auto is_behind = [&](const Slot& slot) {
+    return is_outdated(service, slot) && slot.fresh == nullptr && !slot.paused;
+  };
+  if (state == UpdateState::kNone && any(has_exited)) {
+    plan.update = {UpdateState::kUpdating, now, {}, "update in progress", {}};
+  } else if ((state == UpdateState::kCompleted || state == UpdateState::kRolledBack) &&
+             any(is_behind)) {
+    const bool back = state == UpdateState::kRolledBack;
+    plan.update = {back ? UpdateState::kRollingBack : UpdateState::kUpdating,
+                   now,
+                   {},
+                   "resuming on a node that is no longer paused",
+                   {}};
+  }
 }
 
 }  // namespace
 
-void plan_update(const Service& service, const Slots& slots, WallTime now, ServicePlan& plan) {
-  // Of start-first; also when the update was paused since the new one was made.
-  for (const auto& [key, slot] : slots) {
-    if (slot.old != nullptr && slot.fresh != nullptr && slot.runs())
-      plan.stop.push_back(slot.old->id);
-  }
-  const bool back = service.update.state == UpdateState::kRollingBack;
-  if (service.update.state != UpdateState::kUpdating && !back) {
-    return resume(service, slots, now, plan);
-  }
-  const UpdateConfig& how = back ? service.spec.rollback : service.spec.update;
-  const size_t failures = count_failures(service, slots, how);
-  if (how.on_failure != FailureAction::kContinue &&
-      static_cast<double>(failures) > how.most_failures * static_cast<double>(slots.size())) {
-    return fail(service, how, failures, back, now, plan);
-  }
+void plan_update(const Service& service, const Surroundings& around, const Slots& slots,
+                 WallTime now, Replacer& replacer, ServicePlan& plan) {
+  if (!is_under_way(service.update)) return begin(service, slots, now, plan);
+  Updater(service, around, slots, now, replacer, plan).run();
+}
 
-  auto [due, busy, waits, given_up] = progress_of(service, slots, how, now, plan);
-  if (due.empty() && busy == 0 && !waits) {
-    if (given_up > 0) return fail(service, how, given_up, back, now, plan);
-    plan.update = service.update;
-    plan.update->state = back ? UpdateState::kRolledBack : UpdateState::kCompleted;
-    plan.update->completed_at = now;
-    plan.update->message = back ? "rollback completed" : "update completed";
-    return;
-  }
-  // What does not run is no loss; and a slot that keeps failing is not to hold up the others.
-  std::ranges::stable_sort(due, {}, [&](const Slot* slot) {
-    return std::pair(ended_in_update(service, *slot->last), slot->runs());
-  });
-  const size_t most = how.parallelism == 0 ? slots.size() : how.parallelism;
-  for (const Slot* slot : due) {
-    if (busy++ >= most) break;
-    if (stops_first(service)) {
-      plan.stop.push_back(slot->old->id);
-      continue;
-    }
-    plan.create.push_back({slot->old->slot, service.is_global() ? slot->old->node_id : NodeId(),
-                           next_in_update(service, *slot, now).value_or(NextStart()).attempt});
-  }
+bool is_record_of_update(const Service& service, const Slot& slot, const Task& task) {
+  return is_under_way(service.update) &&
+         (&task == first_failure(service, slot) || &task == first_outcome(service, slot));
 }
 
 }  // namespace shoal::manager

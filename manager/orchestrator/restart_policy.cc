@@ -33,11 +33,19 @@ Duration restart_delay(const Restart& policy, const Slot& slot, const Task& last
 // Returns the task whose end left the slot empty. That is the newest task, unless an older task
 // outlived it, as happens when a start-first update is rolled back.
 const Task* last_to_end(const Service& service, const Slot& slot) {
-  if (slot.last == nullptr || slot.last->revision == service.revision) return slot.last;
   const Task* found = slot.last;
+  if (found == nullptr) return nullptr;
+  if (found->revision == service.revision) {
+    // A drain or a rebalance keeps the old task if its successor fails.
+    for (const Task* task : slot.over) {
+      const bool outlived = found->is_over() && task->version > found->version;
+      if (outlived && is_wanted(*task) && task->revision == service.revision) found = task;
+    }
+    return found;
+  }
   for (const Task* task : slot.tasks) {
     if (task->revision != service.revision) continue;
-    const bool alive = task->desired == TaskState::kRunning && !task->is_over();
+    const bool alive = is_wanted(*task) && !task->is_over();
     if (alive || task->version > slot.last->version) found = task;
   }
   return found;
@@ -45,16 +53,20 @@ const Task* last_to_end(const Service& service, const Slot& slot) {
 
 // An update stops only tasks of other revisions. A rollback can make such a revision current again.
 bool was_stopped_by_update(const Service& service, const Slot& slot, const Task& task) {
-  if (task.desired == TaskState::kRunning || task.created_at >= service.updated_at) return false;
+  if (is_wanted(task) || task.created_at >= service.updated_at) return false;
   if (service.update.state == UpdateState::kRollingBack) return true;
-  const bool restored = service.previous && service.previous->task != service.spec.task;
+  const bool restored = service.update.state == UpdateState::kRolledBack ||
+                        (service.previous && service.previous->task != service.spec.task);
   return restored && !slot.evicted.contains(&task) &&
          task.status.at < service.updated_at + kMaxStopTime;
 }
 
 // swarmkit dates a restart at the failure that caused it, which is before the restart delay.
-bool restarted_within_window(const Restart& policy, const Task& task, WallTime until) {
-  return until - task.created_at < policy.window - policy.delay;
+// A ready task is created at that time. After a rejection, the next task is created only later.
+bool restarted_within_window(const Restart& policy, const Slot& slot, const Task& task,
+                             WallTime until) {
+  const bool late = !slot.prepares || task.status.state == TaskState::kRejected;
+  return until - task.created_at < policy.window - (late ? policy.delay : Duration());
 }
 
 uint32_t count_restarts(const Service& service, const Slot& slot, const Task& last, WallTime now) {
@@ -66,7 +78,7 @@ uint32_t count_restarts(const Service& service, const Slot& slot, const Task& la
   for (const Task* task : slot.tasks) {
     const uint32_t attempt = task->revision == service.revision ? task->attempt : 0;
     if (attempt == 0) restarts = 0;
-    if (attempt != 0 && attempt != previous && restarted_within_window(policy, *task, end)) {
+    if (attempt != 0 && attempt != previous && restarted_within_window(policy, slot, *task, end)) {
       ++restarts;
     }
     previous = attempt;
@@ -79,15 +91,18 @@ uint32_t count_restarts(const Service& service, const Slot& slot, const Task& la
 std::optional<NextStart> next_start(const Service& service, const Slot& slot, WallTime now) {
   const Task* last = last_to_end(service, slot);
   if (last == nullptr) return NextStart();
-  // To move a task that never started is not a restart.
-  if (last == slot.unaccepted && last->revision == service.revision) {
+  // Neither a rebalance nor the move of a task that never started is a restart.
+  const bool rebalanced = !last->move_to.empty() && !is_wanted(*last);
+  if ((last == slot.unaccepted || rebalanced) && last->revision == service.revision) {
     return NextStart{WallTime(), last->attempt};
   }
   const Restart& policy = service.spec.task.restart;
-  const bool exited = last->desired == TaskState::kRunning && last->is_over();
+  const bool exited = is_wanted(*last) && last->is_over();
   const WallTime at = exited ? last->status.at + policy.delay : WallTime();
   if (last->revision != service.revision || was_stopped_by_update(service, slot, *last)) {
-    return NextStart{at, 0};
+    // An update may be the fix, so it does not wait for the restart delay.
+    const bool updates = is_under_way(service.update) || last->status.at <= service.updated_at;
+    return NextStart{updates ? WallTime() : at, 0};
   }
   if (policy.condition == RestartCondition::kNone) return std::nullopt;
   const bool on_failure = policy.condition == RestartCondition::kOnFailure || service.is_job();
@@ -106,7 +121,7 @@ bool is_in_restart_window(const Service& service, const Slot& slot, const Task& 
   const Restart& policy = service.spec.task.restart;
   return policy.window != Duration() && task.revision == service.revision && task.attempt != 0 &&
          slot.last->attempt - task.attempt < policy.most_attempts &&
-         restarted_within_window(policy, task, slot.last->created_at);
+         restarted_within_window(policy, slot, task, slot.last->created_at);
 }
 
 }  // namespace shoal::manager

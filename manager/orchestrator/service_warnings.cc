@@ -44,6 +44,15 @@ HealthWarning waiting_slot_warning(const Store& store, const SlotHomes& homes, c
           remedy + homes.release_command({&home, 1})};
 }
 
+HealthWarning waiting_drain_warning(const Store& store, const Service& service, const Task& task) {
+  const std::string& name = service.spec.name;
+  return {"drain-waiting",
+          "task " + name + "." + std::to_string(task.slot) + " keeps running on drained node " +
+              store.node_name(task.node_id) + ", because its replacement does not start",
+          "see `shoal service ps --no-trunc " + name + "`; to stop the task regardless, run " +
+              "`shoal service update --update-order stop-first " + name + "`"};
+}
+
 const Node* node_without_stable_slots(const Store& store) {
   for (const Node* node : store.nodes()) {
     if (node->description.state_version < kStableSlotsVersion) return node;

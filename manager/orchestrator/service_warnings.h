@@ -19,6 +19,9 @@ std::vector<HealthWarning> service_warnings(const Store& store, const Service& s
 HealthWarning waiting_slot_warning(const Store& store, const SlotHomes& homes, const Home& home,
                                    const std::string& reason);
 
+// Explains why `task` keeps running on its drained node.
+HealthWarning waiting_drain_warning(const Store& store, const Service& service, const Task& task);
+
 // Returns a node whose shoald cannot keep the promises of shoal.stable, or null.
 const Node* node_without_stable_slots(const Store& store);
 

@@ -26,22 +26,27 @@ inline bool is_older(const Task& a, const Task& b) {
 // Returns true if a slot's task must have ended before its replacement starts.
 bool stops_first(const Service& service);
 
+inline bool is_pending(const Task& task) { return task.status.state == TaskState::kPending; }
+
 struct Slot {
-  const Task* old = nullptr;         // is to run, of another revision
+  SlotKey key;
+  // Is to run until it is replaced: it is of another revision, or has to move to another node.
+  const Task* old = nullptr;
   const Task* fresh = nullptr;       // is to run, of the wanted revision
+  const Task* ready = nullptr;       // is prepared as the next one; the other fields omit it
   const Task* last = nullptr;        // the newest of all, whatever became of it
   const Task* unaccepted = nullptr;  // its node went down before it accepted the task
   bool leaves = false;               // a task that was told to stop has not yet, and will say so
   bool paused = false;               // its node, so that no update can come by it
+  bool prepares = false;             // A successor that must wait is created as ready.
+  bool draining = false;             // the node of `old`
   std::vector<const Task*> over;     // oldest first
   std::vector<const Task*> tasks;    // all of them, oldest first
   std::set<const Task*> evicted;     // stopped, and on a node that they may no longer use
 
-  bool runs() const {
-    const Task* task = fresh != nullptr ? fresh : old;
-    return task != nullptr && is_serving(task->status);
-  }
-  bool is_inhabited() const { return old != nullptr || fresh != nullptr; }
+  const Task* current() const { return fresh != nullptr ? fresh : old; }
+  bool runs() const { return is_inhabited() && is_serving(current()->status); }
+  bool is_inhabited() const { return current() != nullptr; }
 };
 
 using Slots = std::map<SlotKey, Slot>;
@@ -50,7 +55,26 @@ inline void look_at(ServicePlan& plan, WallTime time) {
   if (!plan.look_again || time < *plan.look_again) plan.look_again = time;
 }
 
-// Replaces tasks of earlier revisions. `slots`: what is to stay of them.
-void plan_update(const Service& service, const Slots& slots, WallTime now, ServicePlan& plan);
+// Returns true if `time` is in the future, and then has the plan made again at that time.
+inline bool is_ahead(ServicePlan& plan, WallTime time, WallTime now) {
+  if (time > now) look_at(plan, time);
+  return time > now;
+}
+
+inline bool is_under_way(const UpdateStatus& update) {
+  return update.state == UpdateState::kUpdating || update.state == UpdateState::kRollingBack;
+}
+
+// Returns true if the task ended by itself before it had run for the monitoring period.
+inline bool ended_early(const Task& task, const UpdateConfig& how) {
+  const TaskStatus& status = task.status;
+  return task.is_over() && is_wanted(task) &&
+         (status.running_at == WallTime() || status.at - status.running_at < how.monitor);
+}
+
+inline bool exceeds_failure_ratio(const UpdateConfig& how, size_t failures, size_t slots) {
+  return how.on_failure != FailureAction::kContinue &&
+         static_cast<double>(failures) > how.most_failures * static_cast<double>(slots);
+}
 
 }  // namespace shoal::manager

@@ -1,0 +1,30 @@
+// Moves running tasks to other nodes without a new revision. Private to this folder.
+//
+// A drain moves all tasks of the node at the same time, in the service's update order. Under
+// start-first, a task serves until its successor does. If the successor stays pending or keeps
+// failing, the task is stopped all the same, unless no replica serves on a node that stays.
+//
+// A rebalance moves the tasks that have Task::move_to, by all update settings. A move that is
+// impossible is canceled, and so are the remaining moves when too many successors fail.
+#pragma once
+
+#include "manager/orchestrator/replacer.h"
+
+namespace shoal::manager {
+
+// A drain stops waiting for a successor after this many failures.
+inline constexpr uint32_t kMaxDrainFailures = 3;
+// A move waits at most this long for other services to make room, since they may wait for it too.
+inline constexpr Duration kMaxWaitForRoom = std::chrono::minutes(10);
+
+// Returns true if the service's tasks keep serving on a drained node until they have successors.
+bool drains_late(const Service& service);
+
+void plan_drain(const Service& service, const Slots& slots, WallTime now, Replacer& replacer,
+                ServicePlan& plan);
+
+// Returns true while a task is still to be moved.
+bool plan_rebalance(const Service& service, const Surroundings& around, const Slots& slots,
+                    WallTime now, Replacer& replacer, ServicePlan& plan);
+
+}  // namespace shoal::manager

@@ -1,0 +1,23 @@
+// Rolling updates and rollbacks. Private to this folder.
+//
+// A slot counts against the parallelism from its first step until the update delay has passed since
+// its new task began to run or failed. A slot whose new task has no suitable node does not hold up
+// the slots whose successors do have room. It does hold up the others, so a mistyped constraint
+// stops no more tasks than the parallelism allows.
+#pragma once
+
+#include "manager/orchestrator/replacer.h"
+
+namespace shoal::manager {
+
+// The update's message names a task that takes longer than this to start or to stop.
+inline constexpr Duration kSlowStep = std::chrono::seconds(30);
+
+// Replaces the tasks of other revisions, and keeps the update's status.
+void plan_update(const Service& service, const Surroundings& around, const Slots& slots,
+                 WallTime now, Replacer& replacer, ServicePlan& plan);
+
+// Returns true if the running update still reads this ended task. A slot has at most two.
+bool is_record_of_update(const Service& service, const Slot& slot, const Task& task);
+
+}  // namespace shoal::manager

@@ -1,0 +1,76 @@
+#include "manager/orchestrator/replacer.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace shoal::manager {
+
+Replacer::Replacer(const Service& service, const Surroundings& around, const Slots& slots,
+                   const std::set<SlotKey>& occupied, ServicePlan& plan)
+    : service_(service),
+      around_(around),
+      slots_(slots),
+      plan_(plan),
+      stops_first_(stops_first(service)) {
+  const auto is_placed = [](const Task* task) { return task != nullptr && !is_pending(*task); };
+  for (const auto& [key, slot] : slots) {
+    if (is_placed(slot.fresh) && (slot.old != nullptr || slot.leaves)) frees_room_ = true;
+  }
+  const auto is_removed = [&](const SlotKey& key) { return !slots.contains(key); };
+  frees_room_ = frees_room_ || !plan.remove.empty() || std::ranges::any_of(occupied, is_removed);
+}
+
+void Replacer::start(const Slot& slot, uint32_t attempt) {
+  if (slot.ready == nullptr) {
+    plan_.create.push_back({slot.key.first, slot.key.second, attempt});
+    return;
+  }
+  needed_.insert(slot.ready);
+  plan_.start.push_back(slot.ready->id);
+}
+
+void Replacer::prepare(const Slot& slot, uint32_t attempt, std::string note) {
+  if (slot.ready != nullptr) {
+    needed_.insert(slot.ready);
+  } else if (slot.prepares) {
+    plan_.create.push_back({slot.key.first, slot.key.second, attempt, true, std::move(note)});
+  }
+}
+
+bool Replacer::replace(const Slot& slot, uint32_t attempt) {
+  if (stops_first_) {
+    plan_.stop.push_back(slot.old->id);
+    prepare(slot, attempt);
+    return true;
+  }
+  const Room room = around_.room(*slot.old, slot.ready);
+  if (room.kind != Room::Kind::kAfterStop) {
+    if (slot.fresh != nullptr) return false;
+    start(slot, attempt);
+    frees_room_ = frees_room_ || room.kind == Room::Kind::kFree;
+    return true;
+  }
+  if (frees_room_ && slot.ready == nullptr && !service_.is_global()) return slot.fresh == nullptr;
+  stop_first_reason_ = room.reason;
+  if (slot.fresh != nullptr) plan_.remove.push_back(slot.fresh->id);
+  prepare(slot, attempt, "the old task stops first (" + room.reason + ")");
+  // A node with an older shoald cannot prepare the task, which then stays pending.
+  const bool prepared = slot.ready != nullptr &&
+                        (slot.ready->status.state == TaskState::kReady || is_pending(*slot.ready));
+  if (prepared || !slot.prepares) plan_.stop.push_back(slot.old->id);
+  return true;
+}
+
+void Replacer::finish() {
+  for (const auto& [key, slot] : slots_) {
+    // This also holds if the update was paused after it had created the successor.
+    if (slot.old != nullptr && slot.fresh != nullptr && slot.runs()) {
+      plan_.stop.push_back(slot.old->id);
+    }
+    if (slot.ready != nullptr && !needed_.contains(slot.ready)) {
+      plan_.remove.push_back(slot.ready->id);
+    }
+  }
+}
+
+}  // namespace shoal::manager

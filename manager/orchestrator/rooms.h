@@ -1,0 +1,37 @@
+// Rooms tells a plan whether the successor of a task can be placed, and whether the old task is all
+// that is in its way. An object serves one plan of one service.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "manager/orchestrator/slot_homes.h"
+#include "manager/orchestrator/task_loads.h"
+
+namespace shoal::manager {
+
+class Rooms {
+ public:
+  Rooms(const Store& store, const Scheduler& scheduler, TaskLoads& loads, const Service& service,
+        const SlotHomes& homes)
+      : store_(store), scheduler_(scheduler), loads_(loads), service_(service), homes_(homes) {}
+
+  // These three are Surroundings::room, room_at_target and lacks_node.
+  Room for_successor(const Task& old, const Task* ready);
+  Room::Kind at_target(const Task& task);
+  bool lacks_node(const Task& pending);
+
+ private:
+  std::string obstacle_on(const NodeId& node) const;
+  Room in_place_of(const Task& old);
+  bool has_room();
+
+  const Store& store_;
+  const Scheduler& scheduler_;
+  TaskLoads& loads_;
+  const Service& service_;
+  const SlotHomes& homes_;
+  std::optional<bool> has_room_;
+};
+
+}  // namespace shoal::manager

@@ -1,0 +1,66 @@
+// TaskLoads keeps the scheduler's counts in step with the tasks that are placed and have not ended.
+//
+// A ready task does not start until the older task of its slot has ended, so on the same node the
+// two count as one. The successor thereby keeps the old task's ports, place and reservation.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <span>
+#include <tuple>
+#include <unordered_map>
+#include <vector>
+
+#include "manager/scheduler/scheduler.h"
+
+namespace shoal::manager {
+
+class TaskLoads {
+ public:
+  struct Load {
+    TaskId id;
+    NodeId node;
+    uint32_t slot = 0;
+    // The service as it was when the task was added, since the same ports must be taken away.
+    std::shared_ptr<const Service> service;
+    Resources reserved;
+    TaskState desired = TaskState::kRunning;
+    bool hidden = false;  // during without()
+  };
+
+  explicit TaskLoads(Scheduler& scheduler) : scheduler_(scheduler) {}
+
+  // Forgets all tasks, and leaves the scheduler as it is.
+  void clear();
+  // Returns the node on which the task counts, or null.
+  const NodeId* node_of(const TaskId& id) const;
+  void add(Load load);
+  // These two ignore a task that does not count.
+  void remove(const TaskId& id);
+  void set_desired(const TaskId& id, TaskState desired);
+
+  // Returns what `ask` returns while `tasks` do not count.
+  template <typename Ask>
+  auto without(std::span<const TaskId> tasks, const Ask& ask) {
+    hide(tasks, true);
+    auto answer = ask();
+    hide(tasks, false);
+    return answer;
+  }
+
+ private:
+  using Key = std::tuple<NodeId, ServiceId, uint32_t>;  // a slot on one node
+  using Group = std::vector<Load>;
+
+  void hide(std::span<const TaskId> tasks, bool hidden);
+  template <typename Edit>
+  void edit(const TaskId& id, const Edit& change);
+  // Adds the group to the scheduler's counts, or takes it away.
+  void count(const Group& group, bool add);
+
+  Scheduler& scheduler_;
+  std::unordered_map<TaskId, Key> keys_;
+  std::map<Key, Group> groups_;
+};
+
+}  // namespace shoal::manager
