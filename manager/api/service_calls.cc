@@ -68,7 +68,19 @@ shoal::control::ServiceState to_wire(const control::ServiceView& view) {
   out.set_running(view.running);
   out.set_current(view.current);
   out.set_completed(view.completed);
+  out.set_stopping(view.stopping);
+  out.set_given_up(view.given_up);
   return out;
+}
+
+// Released clients expect only the virtual IPs on the service's own networks in `vips`.
+void add_vips(const Store& store, const ServiceId& id, shoal::control::ServiceState& state,
+              google::protobuf::RepeatedPtrField<common::Endpoint>& vips) {
+  const Network* ingress = store.ingress();
+  for (const Endpoint* vip : store.vips_of(id)) {
+    const bool on_ingress = ingress != nullptr && vip->network_id == ingress->id;
+    *(on_ingress ? state.mutable_ingress_vip() : vips.Add()) = wire::to_wire(*vip);
+  }
 }
 
 void add_task_details(const Store& store, const std::vector<control::TaskView>& views,
@@ -163,6 +175,7 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
     const auto& asked = request_of<shoal::control::UpdateServiceRequest>(*call);
     control::ServiceChange wanted{asked.service(), asked.spec_version(), {}};
     wanted.credentials = SHOAL_TRY(wire::credentials_in(asked));
+    wanted.run_job_again = asked.run_job_again();
     if (!asked.rollback()) wanted.spec = SHOAL_TRY(spec_of(replica_.store(), asked.spec()));
     const Store& store = replica_.store();
     Command command = SHOAL_TRY(control::update_service_once(store, request, wanted, draw()));
@@ -216,10 +229,7 @@ Status ClusterApi::answer_service_read(const ClusterCall& call) {
     for (const auto& view : control::list_services(store, response.details())) {
       shoal::control::ServiceState& state = *response.add_services();
       state = to_wire(view);
-      if (!response.details()) continue;
-      for (const Endpoint* vip : store.vips_of(view.service.id)) {
-        *state.add_vips() = wire::to_wire(*vip);
-      }
+      if (response.details()) add_vips(store, view.service.id, state, *state.mutable_vips());
     }
     return ok_status();
   }
@@ -228,9 +238,7 @@ Status ClusterApi::answer_service_read(const ClusterCall& call) {
     const auto view = SHOAL_TRY(control::inspect_service(store, asked.service()));
     auto& response = response_of<shoal::control::InspectServiceResponse>(call);
     *response.mutable_service() = to_wire(view);
-    for (const Endpoint* vip : store.vips_of(view.service.id)) {
-      *response.add_vips() = wire::to_wire(*vip);
-    }
+    add_vips(store, view.service.id, *response.mutable_service(), *response.mutable_vips());
     return ok_status();
   }
   if (call.method != ClusterMethod::kListTasks) return internal_error("this call is not a read");

@@ -5,6 +5,7 @@
 
 #include "manager/control/port_totals.h"
 #include "manager/control/queries.h"
+#include "manager/orchestrator/plan_tasks.h"
 #include "manager/scheduler/constraint.h"
 #include "manager/store/file_versions.h"
 #include "model/bound_port.h"
@@ -64,22 +65,49 @@ std::set<NodeId> nodes_of(const Store& store, const Service& service) {
   return out;
 }
 
+// Whether the restart policy allows no further task of a job that has no live task.
+bool has_ended(const Store& store, const Service& job, const std::set<NodeId>& eligible) {
+  Surroundings around;
+  around.keeps = [](const NodeId&, uint64_t) { return true; };
+  around.answers = [](const NodeId&) { return true; };
+  around.eligible.assign(eligible.begin(), eligible.end());
+  // The time does not matter: a restart is either due now, or the plan looks again later.
+  const ServicePlan plan = plan_tasks(job, store.tasks_of(job.id), around, WallTime());
+  return plan.create.empty() && !plan.look_again;
+}
+
+bool is_on_live_node(const Store& store, const Task& task) {
+  const Node* node = store.node(task.node_id);
+  return node != nullptr && node->status.state != NodeState::kDown;
+}
+
 ServiceView view_of(const Store& store, const Service& service) {
   ServiceView out;
   out.service = service;
   std::set<NodeId> nodes;
   if (service.is_global()) nodes = nodes_of(store, service);
+  bool idle = true;
   for (const Task* task : store.tasks_of(service.id)) {
     const bool current = task->revision == service.revision;
-    if (current && task->status.state == TaskState::kComplete) ++out.completed;
-    if (task->desired != TaskState::kRunning || task->is_over()) continue;
-    // On a paused node a task stays.
-    if (service.is_global() && !task->node_id.empty()) nodes.insert(task->node_id);
-    if (!is_serving(task->status)) continue;
-    ++out.running;
-    if (current) ++out.current;
+    const bool completed = current && task->status.state == TaskState::kComplete;
+    const bool live = is_wanted(*task) && !task->is_over();
+    idle = idle && task->is_over();
+    if (completed) ++out.completed;
+    // A task stays on a paused node, and a completion counts after its node was drained.
+    const bool counts = live || (completed && service.is_job());
+    if (counts && service.is_global() && !task->node_id.empty()) nodes.insert(task->node_id);
+    if (task->status.state != TaskState::kRunning || (service.is_job() && !current)) continue;
+    if (live && is_serving(task->status)) {
+      ++out.running;
+      if (current) ++out.current;
+    } else if (is_on_live_node(store, *task)) {
+      ++out.stopping;
+    }
   }
   out.wanted = service.is_global() ? static_cast<uint32_t>(nodes.size()) : service.spec.replicas;
+  if (service.is_job() && idle && out.completed < out.wanted && has_ended(store, service, nodes)) {
+    out.given_up = out.wanted - out.completed;
+  }
   return out;
 }
 
@@ -147,6 +175,11 @@ Status check_image_digest(std::string_view digest) {
                           ": expected sha256: and 64 hexadecimal digits");
 }
 
+bool gets_ingress_vip(const Store& store, const ServiceSpec& spec) {
+  return std::ranges::count(spec.ports, PublishMode::kIngress, &ServicePort::mode) != 0 &&
+         store.check_version(kServiceUpdatesVersion).ok();
+}
+
 // Credentials are stored under the registry of `image`, and are refused for any other registry.
 Status bind_credentials(std::optional<RegistryCredentials>& credentials, const std::string& image) {
   if (!credentials) return ok_status();
@@ -199,6 +232,7 @@ Result<Command> create_service_once(const Store& store, const Request& request, 
     SHOAL_TRY(check_bound_ports(store, op.spec, {}));
     SHOAL_TRY(check_engine_labels(store, op.spec));
     SHOAL_TRY(check_port_totals(store, op.spec, nullptr));
+    op.ingress_vip = gets_ingress_vip(store, op.spec);
     command = SHOAL_TRY(propose(store, std::move(op), draw));
   }
   command.request = request.id;
@@ -218,7 +252,13 @@ Result<Command> update_service_once(const Store& store, const Request& request,
     // A Docker client reads back the ForceUpdate that it sent.
     if (!op.spec.docker_form.empty()) op.spec.force_offset += force - op.spec.task.force;
     op.spec.task.force = force;
-    pin_files(store, found, op.spec.task);
+    pin_files(store, found, op.spec.task, found->is_job() && change.run_job_again);
+  }
+  if (store.check_version(kServiceUpdatesVersion)) {
+    const TaskSpec& task = op.rollback && found->previous ? found->previous->task : op.spec.task;
+    // The tasks of earlier runs stay as history, so each run of a job needs its own revision.
+    op.new_revision = found->is_job() && (change.run_job_again || task != found->spec.task);
+    if (op.rollback) op.rollback_message = "manually requested rollback";
   }
   const bool changed_since = request.since != 0 && found->spec_version > request.since;
   const UpdateState state = found->update.state;
@@ -230,6 +270,7 @@ Result<Command> update_service_once(const Store& store, const Request& request,
   }
   op.registry_credentials = std::move(change.credentials);
   const ServiceSpec& next = op.rollback && found->previous ? *found->previous : op.spec;
+  op.ingress_vip = gets_ingress_vip(store, next);
   SHOAL_TRY(check_port_totals(store, next, found));
   SHOAL_TRY(bind_credentials(op.registry_credentials, next.task.image));
   return propose(store, std::move(op), draw);
@@ -304,6 +345,9 @@ TaskView view_task(const Store& store, const Task& task) {
     out.image_digest = spec->image_digest;
   }
   if (task.status.state < TaskState::kAssigned || task.is_over()) return out;
+  out.ports = task.status.ports;
+  // A ready task does not hold its ports yet.
+  if (!out.ports.empty() || task.desired == TaskState::kReady) return out;
   for (const ServicePort& port : service->ports) {
     if (port.mode == PublishMode::kHost && port.published != 0) out.ports.push_back(port);
   }

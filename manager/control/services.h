@@ -27,6 +27,7 @@ struct ServiceChange {
   uint64_t spec_version = 0;                       // that `spec` was made from; 0: any
   std::optional<ServiceSpec> spec;                 // none: the one before
   std::optional<RegistryCredentials> credentials;  // none: the stored ones stay
+  bool run_job_again = false;                      // even if its task spec stays the same
 };
 Result<Command> update_service_once(const Store& store, const Request& request,
                                     ServiceChange change, Draw draw);
@@ -45,6 +46,8 @@ struct ServiceView {
   uint32_t running = 0;    // of them, those that do
   uint32_t current = 0;    // of these, those of the wanted revision
   uint32_t completed = 0;  // of a job
+  uint32_t stopping = 0;   // tasks that get no more traffic but still run
+  uint32_t given_up = 0;   // of a job that has ended: the slots that did not complete
 };
 // Sorted by name, and without former revisions.
 std::vector<ServiceView> list_services(const Store& store, bool with_previous = false);

@@ -28,6 +28,7 @@ void stamp(TaskStatus& status, const TaskStatus& known, WallTime wall) {
 }  // namespace
 
 void TaskReports::take(const NodeId& node, std::vector<TaskReport> reports, WallTime wall) {
+  const bool stores_details = store_.check_version(kServiceUpdatesVersion).ok();
   for (TaskReport& report : reports) {
     const Task* task = store_.task(report.id);
     if (task == nullptr || task->node_id != node) continue;
@@ -35,6 +36,10 @@ void TaskReports::take(const NodeId& node, std::vector<TaskReport> reports, Wall
     const auto before = waiting.reports.find(report.id);
     const TaskStatus& known = before == waiting.reports.end() ? task->status : before->second;
     stamp(report.status, known, wall);
+    if (!stores_details || report.status.state != TaskState::kRunning) {
+      report.status.pid = 0;
+      report.status.ports.clear();
+    }
     if (!is_news(known, report.status)) continue;
     waiting.reports.insert_or_assign(report.id, std::move(report.status));
   }

@@ -22,14 +22,15 @@ using PortKey = std::tuple<uint16_t, Protocol, PublishMode>;
 PortKey port_key(const ServicePort& port) { return {port.target, port.protocol, port.mode}; }
 
 // The revision of `spec`: the present one, a former one that it is equal to, or a new one.
-void set_task(Service& service, const TaskSpec& spec) {
-  if (spec == service.spec.task) return;
+void set_task(Service& service, const TaskSpec& spec, bool always_new) {
+  if (spec == service.spec.task && !always_new) return;
   const uint64_t newest = service.former.empty()
                               ? service.revision
                               : std::max(service.revision, service.former.rbegin()->first);
   service.former.emplace(service.revision, service.spec.task);
-  const auto known = std::find_if(service.former.begin(), service.former.end(),
-                                  [&](const auto& item) { return item.second == spec; });
+  const auto known =
+      std::find_if(service.former.begin(), service.former.end(),
+                   [&](const auto& item) { return !always_new && item.second == spec; });
   service.revision = known == service.former.end() ? newest + 1 : known->first;
   if (known != service.former.end()) service.former.erase(known);
 }
@@ -46,6 +47,32 @@ Service with_credentials(Service service, const RegistryCredentials& credentials
     service.update = {UpdateState::kRollingBack, now, {}, "rollback in progress"};
   }
   return service;
+}
+
+// The networks of the result are those on which the service is to have a virtual IP.
+Service with_ingress(Service service, const NetworkId& ingress) {
+  if (service.has_ingress() && !ingress.empty()) {
+    service.spec.task.networks.push_back({ingress, {}, {}});
+  }
+  return service;
+}
+
+// `outdated`: a live task has another revision than `after`.
+UpdateStatus first_status(const UpdateService& op, const Service& after, bool outdated,
+                          WallTime now) {
+  if (!op.rollback) {
+    if (!outdated || after.is_job()) return {};
+    return {UpdateState::kUpdating, now, {}, "update in progress", {}};
+  }
+  // As in Swarm, the orchestrator ends such a rollback, after it has watched the restored tasks.
+  if (!op.rollback_message.empty() && !after.is_job()) {
+    return {UpdateState::kRollingBack, now, {}, op.rollback_message, {}};
+  }
+  if (outdated && !after.is_job()) {
+    return {UpdateState::kRollingBack, now, {}, "rollback in progress", {}};
+  }
+  // No task of the other revision is left: the update that failed began with none.
+  return {UpdateState::kRolledBack, now, now, "rollback completed", {}};
 }
 
 }  // namespace
@@ -126,7 +153,10 @@ Status Store::plan_vips(const Service& service, const Context& context, Plan& pl
   SeededRng rng(context.seed);
   for (const NetworkId& id : wanted) {
     const NetworkState& state = *find_state(id);
+    // Published ports work without a virtual IP, so the lack of one is no reason to refuse.
+    const bool optional = id == ingress_;
     if (const Endpoint* const other = name_holder(state, service.spec.name, EndpointId())) {
+      if (optional) continue;
       return already_exists(
           "endpoint \"" + other->spec.name + "\" already exists on network \"" +
           state.network.spec.name + "\" (" + place_of(*other) +
@@ -139,7 +169,8 @@ Status Store::plan_vips(const Service& service, const Context& context, Plan& pl
     vip.network_id = id;
     vip.service_id = service.id;
     vip.spec.name = service.spec.name;
-    SHOAL_TRY(lease(state, std::move(vip), rng, context, plan.changes));
+    const auto leased = lease(state, std::move(vip), rng, context, plan.changes);
+    if (!leased && !optional) return leased.error();
   }
   return ok_status();
 }
@@ -164,7 +195,7 @@ Result<Store::Plan> Store::plan(const CreateService& op, const Context& context)
   made.created_at = made.updated_at = context.now;
   made.version = made.spec_version = context.index;
   Plan result;
-  SHOAL_TRY(plan_vips(made, context, result));
+  SHOAL_TRY(plan_vips(op.ingress_vip ? with_ingress(made, ingress_) : made, context, result));
   result.changes.push_back({made, false});
   result.answer = std::move(made);
   return result;
@@ -187,7 +218,7 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
   }
   ServiceSpec spec = op.rollback ? *before->previous : op.spec;
   if (!op.rollback) pin_files(*this, before, spec.task, op.new_revision);
-  if (spec == before->spec) {
+  if (spec == before->spec && !op.new_revision && !op.automatic) {
     const auto& given = op.registry_credentials;
     if (!given || given == credentials_for(*before, spec.task.image)) return Plan{*before, {}};
     const Service after = with_credentials(*before, *given, context.now, context.index);
@@ -206,10 +237,11 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
 
   Service after = *before;
   after.ports = SHOAL_TRY(publish(spec, before));
-  set_task(after, spec.task);
+  set_task(after, spec.task, op.new_revision);
   after.previous = before->spec;
   after.spec = spec;
   note_pins(*this, *before, op, after);
+  if (op.automatic) after.previous.reset();
   after.updated_at = context.now;
   after.version = after.spec_version = context.index;
   std::set<uint64_t> used;
@@ -220,17 +252,9 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
   }
   std::erase_if(after.former, [&](const auto& item) { return !used.contains(item.first); });
   update_credentials(after, op.registry_credentials);
-  after.update = {};
-  if (outdated && !after.is_job()) {
-    after.update.state = op.rollback ? UpdateState::kRollingBack : UpdateState::kUpdating;
-    after.update.started_at = context.now;
-    after.update.message = op.rollback ? "rollback in progress" : "update in progress";
-  } else if (op.rollback) {
-    // No task of the other revision is left: the update that failed began with none.
-    after.update = {UpdateState::kRolledBack, context.now, context.now, "rollback completed"};
-  }
+  after.update = first_status(op, after, outdated, context.now);
   Plan result;
-  SHOAL_TRY(plan_vips(after, context, result));
+  SHOAL_TRY(plan_vips(op.ingress_vip ? with_ingress(after, ingress_) : after, context, result));
   result.changes.push_back({after, false});
   result.answer = std::move(after);
   return result;

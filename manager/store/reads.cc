@@ -101,7 +101,8 @@ Result<const Endpoint*> Store::find_endpoint(const NetworkId& network_id,
     for (auto it = endpoint_names_.lower_bound(text);
          it != endpoint_names_.end() && (*it)->spec.name == name && named.size() <= kNamedInRefusal;
          ++it) {
-      named.push_back(*it);
+      // A service's name means its virtual IP on a network of its own.
+      if (!(*it)->is_vip() || (*it)->network_id != ingress_) named.push_back(*it);
     }
   }
   if (named.size() == 1) return named.front();

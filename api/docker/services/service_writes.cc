@@ -141,6 +141,7 @@ Status update_service(Exchange& exchange) {
   request.set_service(stored.id());
   request.set_spec_version(version);
   request.set_rollback(exchange.query("rollback") == "previous");
+  request.set_run_job_again(true);
   SentSpec sent;
   if (!request.rollback()) {
     sent = SHOAL_TRY(read_sent_spec(exchange));
