@@ -6,11 +6,14 @@
 namespace shoal::manager {
 namespace {
 
+constexpr char kUpdateState[] = "updatestate";
+
 struct EventSubject {
   const char* type;
   std::string id;
   std::string name;
   events::Attributes watched;  // An update reports these values as KEY.old and KEY.new.
+  WallTime updated_at = {};
 };
 
 EventSubject subject_of(const Service& service) {
@@ -22,7 +25,7 @@ EventSubject subject_of(const Service& service) {
                                      "rollback_started",
                                      "rollback_paused",
                                      "rollback_completed"};
-  EventSubject subject{"service", service.id.str(), service.spec.name, {}};
+  EventSubject subject{"service", service.id.str(), service.spec.name, {}, service.updated_at};
   const TaskSpec& task = service.spec.task;
   const bool shows_digest = !task.image_digest.empty() && task.image.find('@') == std::string::npos;
   subject.watched["image"] = shows_digest ? task.image + "@" + task.image_digest : task.image;
@@ -30,7 +33,7 @@ EventSubject subject_of(const Service& service) {
     subject.watched["replicas"] = std::to_string(service.spec.replicas);
   }
   if (service.update.state != UpdateState::kNone) {
-    subject.watched["updatestate"] = kStates[static_cast<size_t>(service.update.state)];
+    subject.watched[kUpdateState] = kStates[static_cast<size_t>(service.update.state)];
   }
   return subject;
 }
@@ -60,12 +63,25 @@ std::optional<EventSubject> event_subject(const Object& object) {
   return std::nullopt;
 }
 
+events::Attributes differences(const events::Attributes& before, const events::Attributes& after) {
+  events::Attributes out;
+  for (const auto& [key, value] : after) {
+    const auto old = before.find(key);
+    const bool had_value = old != before.end();
+    if (had_value && old->second == value) continue;
+    if (had_value) out[key + ".old"] = old->second;
+    out[key + ".new"] = value;
+  }
+  return out;
+}
+
 }  // namespace
 
 void ClusterEvents::rebuild(const Store& store) {
   known_.clear();
+  unannounced_.clear();
   const auto know = [this](EventSubject subject) {
-    known_[std::move(subject.id)] = std::move(subject.watched);
+    known_[std::move(subject.id)] = {std::move(subject.watched), subject.updated_at};
   };
   for (const Service* service : store.services()) know(subject_of(*service));
   for (const Node* node : store.nodes()) know(subject_of(*node));
@@ -89,28 +105,48 @@ void ClusterEvents::applied(uint64_t index, const std::vector<Change>& changes) 
     if (retired && change.removed) continue;
     note(change.object, change.removed || retired, index > last_old_index_);
   }
+  if (unannounced_.empty()) return;
+  for (const Change& change : changes) {
+    const auto* task = std::get_if<Task>(&change.object);
+    if (task != nullptr) begin_update(task->service_id, index > last_old_index_);
+  }
+}
+
+void ClusterEvents::begin_update(const ServiceId& service, bool is_news) {
+  const auto name = unannounced_.extract(service);
+  if (name.empty()) return;
+  known_[service.str()].watched[kUpdateState] = "updating";
+  if (!is_news) return;
+  events::emit("service", "update", service.str(),
+               {{"name", name.mapped()}, {"updatestate.new", "updating"}}, events::Scope::kSwarm);
 }
 
 void ClusterEvents::note(const Object& object, bool removed, bool is_news) {
   std::optional<EventSubject> subject = event_subject(object);
   if (!subject) return;
-  events::Attributes attributes{{"name", subject->name}};
   const auto [known, created] = known_.try_emplace(subject->id);
-  if (!created && !removed) {
-    for (const auto& [key, value] : subject->watched) {
-      const auto old = known->second.find(key);
-      const bool had_value = old != known->second.end();
-      if (had_value && old->second == value) continue;
-      if (had_value) attributes[key + ".old"] = old->second;
-      attributes[key + ".new"] = value;
+  const auto* service = std::get_if<Service>(&object);
+  const bool only_status =
+      service != nullptr && !created && !removed && known->second.updated_at == service->updated_at;
+  if (only_status && service->update.state != UpdateState::kNone) {
+    begin_update(service->id, is_news);
+  } else if (service != nullptr) {
+    unannounced_.erase(service->id);
+    if (!removed && service->update.state == UpdateState::kUpdating) {
+      unannounced_.emplace(service->id, subject->name);
+      subject->watched.erase(kUpdateState);
     }
   }
+  events::Attributes attributes;
+  if (!created && !removed) attributes = differences(known->second.watched, subject->watched);
   if (removed) {
     known_.erase(known);
   } else {
-    known->second = std::move(subject->watched);
+    known->second = {std::move(subject->watched), subject->updated_at};
   }
-  if (!is_news) return;
+  // An update's message changes with each task that the update waits for.
+  if (!is_news || (only_status && attributes.empty())) return;
+  attributes["name"] = subject->name;
   const char* const action = removed ? "remove" : created ? "create" : "update";
   events::emit(subject->type, action, std::move(subject->id), std::move(attributes),
                events::Scope::kSwarm);

@@ -3,9 +3,14 @@
 // A change holds only the new record, so this class remembers the few values of each object that an
 // update event reports as old. Changes of tasks and endpoints cost only a check of their type.
 //
+// The store changes a service's spec and starts its update in one step, but Swarm reports two
+// events. The second one, "updating", follows when the orchestrator first acts on the update. An
+// update that replaces no task never has it.
+//
 // Thread rule: strand.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <unordered_map>
@@ -31,9 +36,16 @@ class ClusterEvents {
   void applied(uint64_t index, const std::vector<Change>& changes);
 
  private:
-  void note(const Object& object, bool removed, bool is_news);
+  struct Known {
+    events::Attributes watched;
+    WallTime updated_at;  // of a service's spec or credentials
+  };
 
-  std::unordered_map<std::string, events::Attributes> known_;  // by object ID
+  void note(const Object& object, bool removed, bool is_news);
+  void begin_update(const ServiceId& service, bool is_news);
+
+  std::unordered_map<std::string, Known> known_;  // by object ID
+  std::map<ServiceId, std::string> unannounced_;  // the names of services whose update is to begin
   uint64_t last_old_index_ = UINT64_MAX;
   bool caught_up_ = false;
 };

@@ -33,5 +33,52 @@ TEST(ClusterEvents, OldEntriesAreSilentButGiveTheOldValues) {
   EXPECT_EQ(records[1]->action, "remove");
 }
 
+TEST(ClusterEvents, AnUpdateHasSwarmsEvents) {
+  using Events = std::vector<events::Attributes>;
+  ClusterEvents cluster;
+  cluster.started(0);
+  Service service;
+  service.spec.name = "web";
+  uint64_t index = 0;
+  const auto events_of = [&](const std::vector<Change>& changes) {
+    const uint64_t first = events::process_log().read(0, 0).end;
+    cluster.applied(++index, changes);
+    Events out;
+    for (const auto& record : events::process_log().read(first, SIZE_MAX).records) {
+      out.push_back(record->attributes);
+    }
+    return out;
+  };
+  const auto change_spec = [&](const std::string& image) {
+    service.spec.task.image = image;
+    service.update.state = UpdateState::kUpdating;
+    ++service.updated_at.nanoseconds;
+    return events_of({{service, false}});
+  };
+  service.spec.task.image = "a";
+  service.update.state = UpdateState::kCompleted;
+  events_of({{service, false}});
+
+  EXPECT_EQ(change_spec("b"), (Events{{{"name", "web"}, {"image.old", "a"}, {"image.new", "b"}}}));
+  const events::Attributes updating{{"name", "web"}, {"updatestate.new", "updating"}};
+  EXPECT_EQ(events_of({{Task(), false}}), Events{updating});
+  service.update.message = "waiting";
+  EXPECT_EQ(events_of({{service, false}, {Task(), false}}), Events());
+  service.update.state = UpdateState::kCompleted;
+  const events::Attributes completed{
+      {"name", "web"}, {"updatestate.old", "updating"}, {"updatestate.new", "completed"}};
+  EXPECT_EQ(events_of({{service, false}}), Events{completed});
+
+  // An update that leaves the tasks to a paused node changes none of them.
+  change_spec("c");
+  service.update.state = UpdateState::kCompleted;
+  EXPECT_EQ(events_of({{service, false}}), (Events{updating, completed}));
+
+  // After a change of placement, the orchestrator keeps the tasks and withdraws the status.
+  EXPECT_EQ(change_spec("c").size(), 1U);
+  service.update = {};
+  EXPECT_EQ(events_of({{Task(), false}, {service, false}}), Events());
+}
+
 }  // namespace
 }  // namespace shoal::manager
