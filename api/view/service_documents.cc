@@ -101,14 +101,30 @@ Value docker_service(const services::Service& service, const VirtualIps& vips) {
   return service_with(spec_as_sent, service, vips);
 }
 
+// Docker lists the ingress network first, and has no IPv6 there.
+VirtualIps docker_vips(const control::ServiceState& state, const VirtualIps& others) {
+  VirtualIps out;
+  if (state.has_ingress_vip()) {
+    common::Endpoint& vip = *out.Add();
+    vip.set_network_id(state.ingress_vip().network_id());
+    for (const std::string& address : state.ingress_vip().addresses()) {
+      if (address.find(':') == std::string::npos) vip.add_addresses(address);
+    }
+  }
+  out.MergeFrom(others);
+  return out;
+}
+
 // For a job, DesiredTasks counts the tasks that may run at the same time.
 Value docker_service_status(const control::ServiceState& state) {
   const services::ServiceSpec& spec = state.service().spec();
   const uint32_t completed = is_job(spec) ? state.completed() : 0;
   uint32_t desired = state.wanted();
-  if (spec.mode() == services::GLOBAL_JOB) desired -= std::min(desired, completed);
+  if (spec.mode() == services::GLOBAL_JOB) {
+    desired -= std::min(desired, completed + state.given_up());
+  }
   if (spec.most_concurrent() != 0) desired = spec.most_concurrent();
-  return task_counts(state.running(), desired, completed);
+  return task_counts(state.running() + state.stopping(), desired, completed);
 }
 
 Value service_document(const control::InspectServiceResponse& response) {

@@ -11,6 +11,8 @@ using VirtualIps = google::protobuf::RepeatedPtrField<common::Endpoint>;
 
 // The specs are as the client sent them. A predefined network has its name as its Target.
 Value docker_service(const services::Service& service, const VirtualIps& vips);
+// Adds the virtual IP on the ingress network to those on the service's own networks.
+VirtualIps docker_vips(const control::ServiceState& state, const VirtualIps& others);
 Value docker_service_status(const control::ServiceState& state);
 
 // The specs have every member, with the value that is in effect.

@@ -2,13 +2,11 @@
 
 #include <algorithm>
 #include <map>
-#include <set>
 #include <tuple>
 
 #include "api/view/container_view.h"
 #include "base/codec/unicode.h"
 #include "model/container/image_name.h"
-#include "model/port.h"
 #include "model/registry.h"
 #include "model/settings/service_ports.h"
 #include "model/settings/service_spec.h"
@@ -104,31 +102,6 @@ bool is_same_image(const std::string& a, const std::string& b) {
   const Result<std::string> first = whole_image_name(a);
   const Result<std::string> second = whole_image_name(b);
   return first && second ? *first == *second : a == b;
-}
-
-std::vector<services::Port> host_ports_of(const containers::ContainerStatus& container) {
-  // A port has one entry for each address of the host.
-  std::set<std::tuple<uint32_t, uint32_t, PortProtocol>> unique;
-  for (const common::Endpoint& endpoint : container.endpoints()) {
-    for (const std::string& text : endpoint.ports()) {
-      const Result<PortSpec> parsed = parse_port_spec(text);
-      const PortSpec spec = parsed ? *parsed : PortSpec();
-      if (!spec.host) continue;
-      for (uint32_t i = 0; i < spec.port.size(); ++i) {
-        unique.emplace(spec.port.first + i, spec.host->first + i, spec.protocol);
-      }
-    }
-  }
-  std::vector<services::Port> out;
-  for (const auto& [target, published, protocol] : unique) {
-    services::Port& port = out.emplace_back();
-    port.set_target(target);
-    port.set_published(published);
-    if (protocol == PortProtocol::kUdp) port.set_protocol(services::UDP);
-    if (protocol == PortProtocol::kSctp) port.set_protocol(services::SCTP);
-    port.set_mode(services::HOST);
-  }
-  return out;
 }
 
 std::string ports_text(const google::protobuf::RepeatedPtrField<services::Port>& ports) {

@@ -33,9 +33,6 @@ std::string ports_text(const google::protobuf::RepeatedPtrField<services::Port>&
 // Returns whether two names are spellings of one reference, such as "busybox" and "busybox:latest".
 bool is_same_image(const std::string& a, const std::string& b);
 
-// Returns the ports that a task's container publishes on its host, each one once.
-std::vector<services::Port> host_ports_of(const containers::ContainerStatus& container);
-
 // Returns an empty spec if the task's container cannot be decoded, so that a list can still be
 // shown.
 containers::ContainerSpec readable_container(const services::TaskSpec& task);

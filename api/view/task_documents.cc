@@ -7,9 +7,58 @@
 #include "api/view/values.h"
 #include "model/settings/service_ports.h"
 #include "model/settings/spec_schema.h"
+#include "model/spec/host_ports.h"
+#include "model/task_conditions.h"
+#include "model/wire/service_wire.h"
 
 namespace shoal::cli {
 namespace {
+
+using manager::TaskState;
+
+// Swarm's message names the last step that the task took, also after a failure.
+std::string last_step(const services::TaskStatus& status) {
+  switch (static_cast<TaskState>(status.state())) {
+    case TaskState::kPending:
+      return "pending task scheduling";
+    case TaskState::kAssigned:
+      return "scheduler assigned task to node";
+    case TaskState::kReady:
+      return "prepared";
+    case TaskState::kRunning:
+      return "started";
+    case TaskState::kComplete:
+      return "finished";
+    case TaskState::kFailed:
+      return status.running_at() != 0 || status.exit_code() != 0 ? "started" : "starting";
+    case TaskState::kRejected:
+      return "preparing";
+    default:
+      return state_name(status.state());
+  }
+}
+
+// Tools read the exit code from Swarm's words. The node's explanation follows them.
+std::string task_error(const services::TaskStatus& status) {
+  if (status.state() <= kTaskShutdown || status.exit_code() <= 0) return status.message();
+  const std::string code = std::to_string(status.exit_code());
+  const std::string repeated = "exit code " + code + ": ";
+  const size_t skipped = status.message().starts_with(repeated) ? repeated.size() : 0;
+  return "task: non-zero exit (" + code + "): " + status.message().substr(skipped);
+}
+
+Value port_status(const control::ListedTask& listed, const containers::ContainerStatus* local) {
+  Value::Array ports;
+  if (local != nullptr) {
+    for (const manager::ServicePort& port : host_ports_of(*local)) {
+      ports.push_back(settings::service_port_value(manager::wire::to_wire(port)));
+    }
+  }
+  if (ports.empty() && listed.task().status().state() == kTaskRunning) {
+    for (const auto& port : listed.ports()) ports.push_back(settings::service_port_value(port));
+  }
+  return ports.empty() ? Value::object({}) : Value::object({{"Ports", ports}});
+}
 
 Value task_status(const control::ListedTask& listed, const containers::ContainerStatus* local) {
   const services::TaskStatus& status = listed.task().status();
@@ -17,27 +66,19 @@ Value task_status(const control::ListedTask& listed, const containers::Container
   // A running task has a message only if something is wrong, and `service ps` shows only Err.
   const bool is_error = !status.message().empty() &&
                         (state == kTaskPending || state == kTaskRunning || state > kTaskShutdown);
-  std::string message = is_error ? "" : status.message();
-  if (message.empty()) {
-    message = state == kTaskRunning    ? "started"
-              : state == kTaskComplete ? "finished"
-                                       : state_name(state);
-  }
+  const bool explained = !is_error && !status.message().empty();
   Value out = Value::object({{"Timestamp", to_rfc3339({status.at()})},
                              {"State", state_name(state)},
-                             {"Message", std::move(message)}});
-  if (is_error) out.set("Err", status.message());
+                             {"Message", explained ? status.message() : last_step(status)}});
+  if (is_error) out.set("Err", task_error(status));
   if (!status.container().empty()) {
+    const int64_t pid = local == nullptr ? int64_t{status.pid()} : int64_t{local->pid()};
+    const bool exited = status.exit_code() != manager::kStoppingExitCode;
     out.set("ContainerStatus", Value::object({{"ContainerID", status.container()},
-                                              {"PID", local == nullptr ? 0 : local->pid()},
-                                              {"ExitCode", status.exit_code()}}));
+                                              {"PID", pid},
+                                              {"ExitCode", exited ? status.exit_code() : 0}}));
   }
-  std::vector<services::Port> published;
-  if (local != nullptr) published = host_ports_of(*local);
-  if (published.empty()) published.assign(listed.ports().begin(), listed.ports().end());
-  Value::Array ports;
-  for (const services::Port& port : published) ports.push_back(settings::service_port_value(port));
-  out.set("PortStatus", ports.empty() ? Value::object({}) : Value::object({{"Ports", ports}}));
+  out.set("PortStatus", port_status(listed, local));
   return out;
 }
 
@@ -102,7 +143,8 @@ Value docker_task_spec(const services::Service* service, const control::ListedTa
 std::string docker_desired_state(const services::Task& task, bool is_job) {
   const uint32_t state = task.status().state();
   if (task.desired() > kTaskRunning) return state_name(task.desired());
-  if (is_job && state <= kTaskComplete) return state_name(kTaskComplete);
+  const bool started = task.desired() == kTaskRunning;
+  if (is_job && started && state <= kTaskComplete) return state_name(kTaskComplete);
   return state_name(state <= kTaskRunning ? task.desired() : kTaskShutdown);
 }
 

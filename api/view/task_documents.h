@@ -21,7 +21,7 @@ inline constexpr uint32_t kTaskOrphaned = 832;
 struct TaskDetails {
   Value spec;  // from docker_task_spec()
   bool is_job = false;
-  // Only the task's node knows the process ID and the host ports that it allocated.
+  // Only for a task of this node whose status lacks the process ID or the host ports.
   const containers::ContainerStatus* container = nullptr;
   std::vector<const common::Network*> networks;  // one for each endpoint; null if it was removed
 };

@@ -5,6 +5,7 @@
 
 #include "model/container/project.h"
 #include "model/port.h"
+#include "model/spec/host_ports.h"
 #include "model/spec/task_spec.h"
 
 namespace shoal::worker {
@@ -153,6 +154,8 @@ std::optional<std::pair<TaskId, TaskContainer>> task_of(const ContainerNews& new
   const std::string& name = news.container.spec().name();
   out.slot = name.substr(0, name.rfind('.'));
   out.has_mounts = !news.container.spec().mounts().empty();
+  out.pid = static_cast<uint32_t>(status.pid());
+  out.ports = host_ports_of(status);
   if (news.gone) {
     out.state = TaskContainer::State::kGone;
   } else if (status.state() == containers::ContainerStatus::CREATED) {

@@ -414,6 +414,13 @@ void TaskCore::become(const TaskId& id, Held& held, TaskState state, std::string
   status.state = state;
   status.message = std::move(said);
   if (held.container) status.container = held.container->id;
+  // is_known() ignores these two, because older managers do not store them.
+  const bool runs = state == TaskState::kRunning && held.has(State::kRuns);
+  status.pid = runs ? held.container->pid : 0;
+  status.ports.clear();
+  if (runs && held.container->ports.size() <= manager::kMaxReportedPorts) {
+    status.ports = held.container->ports;
+  }
   tell(id, held, at);
 }
 

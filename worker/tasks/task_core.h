@@ -61,6 +61,8 @@ struct TaskContainer {
   bool stopped = false;  // A user, this daemon or a shutdown of the host stopped it.
   std::string slot;      // "SERVICE.SLOT", from its name
   bool has_mounts = false;
+  uint32_t pid = 0;
+  std::vector<manager::ServicePort> ports;  // on its host
 };
 
 struct TaskStep {

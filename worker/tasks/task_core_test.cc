@@ -472,6 +472,17 @@ TEST_F(TaskCoreTest, AStopThatKeepsFailingBacksOff) {
 }
 
 // Two threads may bring news of one container in the wrong order.
+TEST_F(TaskCoreTest, ARunningTaskReportsItsProcessAndPorts) {
+  assign({task('a', TaskState::kStarting)});
+  const std::vector<manager::ServicePort> ports{{.target = 80, .published = 32768}};
+  look({{id_of('a'), {.id = "a", .state = State::kRuns, .pid = 4711, .ports = ports}}});
+  const manager::TaskStatus status = told().at(0).status;
+  EXPECT_EQ(status.pid, 4711U);
+  EXPECT_EQ(status.ports, ports);
+  change('a', State::kEnded);
+  EXPECT_EQ(told().at(0).status.pid, 0U);
+}
+
 TEST_F(TaskCoreTest, OlderNewsArePassedOver) {
   run('a');
   (void)told();

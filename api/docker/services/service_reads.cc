@@ -10,9 +10,9 @@
 namespace shoal::api::docker::swarm_services {
 namespace {
 
-Result<Value> service_document(const services::Service& service, const cli::VirtualIps& vips,
+Result<Value> service_document(const control::ServiceState& state, const cli::VirtualIps& vips,
                                NetworkDirectory& networks) {
-  Value out = cli::docker_service(service, vips);
+  Value out = cli::docker_service(state.service(), cli::docker_vips(state, vips));
   for (const char* path :
        {"Spec", "Spec.TaskTemplate", "PreviousSpec", "PreviousSpec.TaskTemplate"}) {
     if (Value* const owner = settings::value_at(out, path))
@@ -78,7 +78,7 @@ Status list_services(Exchange& exchange) {
   // The text of a document needs far less memory than its tree.
   std::string body = "[";
   for (const control::ServiceState& state : list.services()) {
-    Value document = SHOAL_TRY(service_document(state.service(), state.vips(), networks));
+    Value document = SHOAL_TRY(service_document(state, state.vips(), networks));
     if (with_status) document.set("ServiceStatus", cli::docker_service_status(state));
     body.append(body.size() > 1 ? "," : "").append(document.json());
   }
@@ -88,7 +88,7 @@ Status list_services(Exchange& exchange) {
 Status inspect_service(Exchange& exchange) {
   const control::InspectServiceResponse found = SHOAL_TRY(find_service(exchange));
   NetworkDirectory networks(exchange);
-  Value document = SHOAL_TRY(service_document(found.service().service(), found.vips(), networks));
+  Value document = SHOAL_TRY(service_document(found.service(), found.vips(), networks));
   if (exchange.query_bool("insertDefaults")) {
     settings::insert_spec_defaults(*settings::member_of(&document, "Spec"));
   }

@@ -33,8 +33,9 @@ Result<std::set<std::string>> parse_desired_states(const std::vector<std::string
   return out;
 }
 
-// The managers know neither process IDs nor the host ports that a node allocated. This node adds
-// them for its own tasks, unless its container runtime does not answer.
+// The managers lack the process ID of a task that started before an upgrade, and the host ports of
+// a task that has very many. This node adds them for its own tasks, unless its container runtime
+// does not answer.
 class LocalContainers {
  public:
   explicit LocalContainers(Exchange& exchange) : exchange_(exchange) {}
@@ -94,7 +95,7 @@ class TaskDocuments {
       SHOAL_TRY(networks_.show_targets(spec->second));
     }
     cli::TaskDetails details{spec->second, is_job_task(task)};
-    if (task.status().state() == cli::kTaskRunning) {
+    if (task.status().state() == cli::kTaskRunning && lacks_details(task)) {
       details.container = containers_.find(task.status().container());
     }
     for (const common::Endpoint& endpoint : listed.endpoints()) {
@@ -104,6 +105,13 @@ class TaskDocuments {
   }
 
  private:
+  bool lacks_details(const services::Task& task) const {
+    if (task.status().pid() == 0) return true;
+    const services::Service* const service = service_of(task);
+    return service != nullptr && task.status().ports().empty() &&
+           std::ranges::count(service->ports(), services::HOST, &services::Port::mode) != 0;
+  }
+
   LocalContainers containers_;
   NetworkDirectory networks_;
   std::map<std::string, const services::Service*> services_;
