@@ -31,6 +31,14 @@ std::optional<Error> failure_of(const services::Service& service, bool rollback)
   }
 }
 
+Error failure_of_job(const control::ServiceState& state) {
+  return conflict("job failed: " + std::to_string(state.given_up()) + " out of " +
+                  std::to_string(state.wanted()) +
+                  " tasks did not complete, and the restart policy allows no further attempt: "
+                  "check the tasks with `shoal service ps " +
+                  state.service().spec().name() + "`");
+}
+
 // A service that shrank keeps any of its slots: those beyond `wanted` get the lines of the others.
 std::map<uint32_t, uint32_t> lines_of_slots(const std::vector<control::ListedTask>& tasks,
                                             uint32_t wanted) {
@@ -94,7 +102,14 @@ ServiceProgress::Picture ServiceProgress::look(const control::ServiceState& stat
   out.failed = failure_of(service, rollback_);
   const UpdateStatus::State update = service.update().state();
   const bool back = update == UpdateStatus::ROLLING_BACK || update == UpdateStatus::ROLLED_BACK;
-  if (back) out.lines.push_back("rollback: " + service.update().message());
+  const bool under_way = update == UpdateStatus::UPDATING || update == UpdateStatus::ROLLING_BACK;
+  saw_update_ = saw_update_ || under_way;
+  // The message says what the update waits for, and whether it fell back to stop-first.
+  if (back) {
+    out.lines.push_back("rollback: " + service.update().message());
+  } else if (saw_update_ && update != UpdateStatus::NONE) {
+    out.lines.push_back("update: " + service.update().message());
+  }
   const uint32_t there = job ? state.completed() : state.current();
   out.lines.push_back((job ? "job progress: " : "overall progress: ") + std::to_string(there) +
                       " out of " + std::to_string(state.wanted()) + (job ? " complete" : " tasks"));
@@ -104,11 +119,14 @@ ServiceProgress::Picture ServiceProgress::look(const control::ServiceState& stat
   if (job) {
     out.done = there >= state.wanted();
     if (out.done) out.lines.emplace_back("job complete");
+    if (!out.done && state.given_up() != 0) out.failed = failure_of_job(state);
     return out;
   }
-  const bool under_way = update == UpdateStatus::UPDATING || update == UpdateStatus::ROLLING_BACK;
   if (under_way || there != state.wanted() || state.running() != there) {
     stable_since_.reset();
+    // An update completes in spite of the failures that its settings tolerate, and leaves out
+    // paused nodes. Docker's client returns then, too.
+    out.done = saw_update_ && update == UpdateStatus::COMPLETED;
     return out;
   }
   // What ends an update has watched its tasks already.

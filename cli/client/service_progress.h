@@ -31,6 +31,7 @@ class ServiceProgress {
 
  private:
   const bool rollback_;
+  bool saw_update_ = false;  // Otherwise a completed update is an earlier command's.
   std::optional<Instant> stable_since_;
 };
 

@@ -151,6 +151,35 @@ TEST(ServiceProgress, AnUpdateEndsAsTheManagersSay) {
   EXPECT_TRUE(ServiceProgress(true).look(web, {}, Instant{0}).done);
 }
 
+TEST(ServiceProgress, ShowsWhatAnUpdateWaitsForAndReturnsWhenItHasCompleted) {
+  control::ServiceState web = state(2, 1);
+  auto& update = *web.mutable_service()->mutable_update();
+  update.set_state(services::UpdateStatus::COMPLETED);
+  ServiceProgress progress(false);
+  EXPECT_FALSE(progress.look(web, {}, Instant{0}).done) << "that was an earlier command's update";
+  update.set_state(services::UpdateStatus::UPDATING);
+  update.set_message("update in progress; waiting for task web.2 to stop");
+  auto picture = progress.look(web, {}, Instant{0});
+  EXPECT_FALSE(picture.done);
+  EXPECT_EQ(picture.lines.front(), "update: update in progress; waiting for task web.2 to stop");
+  update.set_state(services::UpdateStatus::COMPLETED);
+  update.set_message("update completed; start-first fell back to stop-first");
+  picture = progress.look(web, {}, Instant{0});
+  EXPECT_TRUE(picture.done);
+  EXPECT_THAT(picture.lines, Contains(HasSubstr("fell back to stop-first")));
+  EXPECT_THAT(picture.lines, Contains("overall progress: 1 out of 2 tasks"));
+}
+
+TEST(ServiceProgress, AJobThatWasGivenUpFails) {
+  control::ServiceState job = state(2, 0);
+  job.mutable_service()->mutable_spec()->set_mode(services::REPLICATED_JOB);
+  job.set_completed(1);
+  job.set_given_up(1);
+  const auto picture = ServiceProgress(false).look(job, {}, Instant{0});
+  ASSERT_TRUE(picture.failed);
+  EXPECT_THAT(picture.failed->message, HasSubstr("1 out of 2 tasks did not complete"));
+}
+
 TEST(ServiceProgress, AJobIsDoneWhenAllHaveCompleted) {
   control::ServiceState job = state(2, 0);
   job.mutable_service()->mutable_spec()->set_mode(services::REPLICATED_JOB);
