@@ -11,8 +11,9 @@
 //
 // This is a minimum-cost flow with convex costs. A greedy pass gets close, and cycle canceling
 // (Klein, 1967) finishes it. The result is optimal unless services compete for a node's
-// reservations or host ports, which is bin packing. Planning again from the result moves nothing.
-// Pure.
+// reservations or host ports, which is bin packing. The moves can be made in any order in which
+// each finds room. If they could wait for each other's room in a circle, the plan uses only room
+// that is free now. Only in that case can a second plan improve the result. Pure.
 #pragma once
 
 #include <cstddef>

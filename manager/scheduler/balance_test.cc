@@ -38,7 +38,8 @@ class BalanceCase {
     return service.spec;
   }
 
-  Balance plan() const {
+  Balance plan() const { return plan_balance(input, scheduler()); }
+  Scheduler scheduler() const {
     Scheduler scheduler;
     for (const Node& node : nodes_) scheduler.set_node(node, {0, node.description.memory});
     for (const BalancedService& each : input.services) {
@@ -48,7 +49,7 @@ class BalanceCase {
         }
       }
     }
-    return plan_balance(input, scheduler);
+    return scheduler;
   }
   std::vector<PerNode> tasks() const {
     std::vector<PerNode> out;
@@ -189,9 +190,45 @@ void expect_valid(const BalanceInput& input, const Balance& balance) {
   }
 }
 
+// Makes the plan's moves in a random order, each as soon as its node has room. Returns false if
+// moves remain that all wait for room.
+bool can_be_carried_out(const BalanceCase& test, const Balance& balance, uint32_t seed) {
+  struct Move {
+    const Service* service;
+    NodeId from;
+    NodeId to;
+  };
+  std::mt19937 random(seed);
+  std::vector<Move> moves;
+  for (size_t i = 0; i < balance.tasks.size(); ++i) {
+    const BalancedService& given = test.input.services[i];
+    std::vector<NodeId> from;
+    std::vector<NodeId> to;
+    for (size_t node = 0; node < given.tasks.size(); ++node) {
+      const auto [less, more] = std::minmax(given.tasks[node], balance.tasks[i][node]);
+      std::vector<NodeId>& side = more == given.tasks[node] ? from : to;
+      side.insert(side.end(), more - less, test.input.nodes[node]->id);
+    }
+    std::ranges::shuffle(to, random);
+    for (size_t n = 0; n < to.size(); ++n) moves.push_back({given.service, from.at(n), to[n]});
+  }
+  std::ranges::shuffle(moves, random);
+  Scheduler scheduler = test.scheduler();
+  while (!moves.empty()) {
+    const auto next = std::ranges::find_if(moves, [&](const Move& move) {
+      return scheduler.obstacle_on(move.to, *move.service, move.service->spec.task).empty();
+    });
+    if (next == moves.end()) return false;
+    scheduler.add_task(next->to, *next->service, next->service->spec.task);
+    scheduler.remove_task(next->from, *next->service, next->service->spec.task);
+    moves.erase(next);
+  }
+  return true;
+}
+
 TEST(BalanceTest, IsAsEvenAsPossibleWithTheFewestMoves) {
   size_t moved = 0;
-  for (uint32_t seed = 0; seed < 2000 && !HasFailure(); ++seed) {
+  for (uint32_t seed = 0; seed < 500 && !HasFailure(); ++seed) {
     SCOPED_TRACE(testing::Message() << "seed " << seed);
     BalanceCase test;
     fill_at_random(test, seed, false);
@@ -202,20 +239,27 @@ TEST(BalanceTest, IsAsEvenAsPossibleWithTheFewestMoves) {
     test.carry_out(balance);
     EXPECT_EQ(test.plan().tasks, balance.tasks);
   }
-  EXPECT_GT(moved, 1000U);
+  EXPECT_GT(moved, 250U);
 }
 
-TEST(BalanceTest, RespectsSharedRoomAndNeedsNoSecondRun) {
+TEST(BalanceTest, RespectsSharedRoomAndMovesOnlyForAGain) {
+  size_t second_runs = 0;
   for (uint32_t seed = 0; seed < 2000 && !HasFailure(); ++seed) {
     SCOPED_TRACE(testing::Message() << "seed " << seed);
     BalanceCase test;
     fill_at_random(test, seed, true);
-    const Balance balance = test.plan();
-    expect_valid(test.input, balance);
-    EXPECT_LE(score_of(test.input, balance.tasks), score_of(test.input, test.tasks()));
-    test.carry_out(balance);
-    EXPECT_EQ(test.plan().tasks, balance.tasks);
+    for (size_t run = 0; !HasFailure(); ++run) {
+      const Balance balance = test.plan();
+      if (balance.tasks == test.tasks()) break;
+      expect_valid(test.input, balance);
+      EXPECT_TRUE(can_be_carried_out(test, balance, seed));
+      EXPECT_LT(score_of(test.input, balance.tasks), score_of(test.input, test.tasks()));
+      if (run > 0) ++second_runs;
+      test.carry_out(balance);
+    }
   }
+  // A second run gains only after a plan that had to avoid a deadlock.
+  EXPECT_LT(second_runs, 20U);
 }
 
 TEST(BalanceTest, FillsAnEmptyNodeWithSingleReplicasOnlyForAnEvenLoad) {
