@@ -104,6 +104,13 @@ HandoverReport DrainProgress::look(const common::Node& node, const SlotTasks& sl
     const DrainStep step = drain_step(old, successors);
     ++counts[step.stage];
     handovers.push_back({name + ": " + step.text, step.stage == DrainStage::kDone});
+    if (step.stage == DrainStage::kDone && successors) {
+      // The message of a running task says that its data stayed behind.
+      const std::string& message = successors->newest->task().status().message();
+      if (successors->serve() && !message.empty()) {
+        end.warnings.push_back("task " + name + " is " + step.text + " (" + message + ")");
+      }
+    }
     if (step.stage == DrainStage::kMoving || step.stage == DrainStage::kDone) continue;
     const bool is_error = old != nullptr || step.stage == DrainStage::kFailing;
     // The tasks of one service share their remedy.

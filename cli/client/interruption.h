@@ -4,19 +4,23 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <string_view>
 
 namespace shoal::cli {
 
 class Interruption {
  public:
-  Interruption() {
+  // `advice` must outlive the object.
+  explicit Interruption(std::string_view advice = "Use `shoal service ps` to check progress.") {
+    advice_ = advice;
     struct sigaction action {};
     action.sa_handler = [](int) {
       constexpr int kInterrupted = 130;  // 128 plus SIGINT, as in a shell
-      constexpr char kText[] =
-          "\nOperation continuing in background. Use `shoal service ps` to check progress.\n";
-      const ssize_t written = write(STDERR_FILENO, kText, sizeof kText - 1);
-      _exit(written < 0 ? 1 : kInterrupted);
+      const auto say = [](std::string_view text) {
+        return write(STDERR_FILENO, text.data(), text.size()) >= 0;
+      };
+      const bool said = say("\nOperation continuing in background. ") && say(advice_) && say("\n");
+      _exit(said ? kInterrupted : 1);
     };
     sigaction(SIGINT, &action, &before_);
   }
@@ -25,6 +29,7 @@ class Interruption {
   Interruption& operator=(const Interruption&) = delete;
 
  private:
+  static inline std::string_view advice_;  // for the signal handler
   struct sigaction before_ {};
 };
 

@@ -20,6 +20,7 @@ constexpr std::chrono::milliseconds kHandoverPollInterval{250};
 // Long enough for an election, and for a restart of the local daemon.
 constexpr Duration kMaxOutage = std::chrono::minutes(1);
 constexpr int kMaxNamedContainers = 10;
+constexpr std::string_view kWaitAgain = "Run the same command again to wait for it.";
 
 Instant monotonic_now() {
   return Instant{std::chrono::steady_clock::now().time_since_epoch().count()};
@@ -30,7 +31,7 @@ void warn_user(const std::string& text) {
 }
 
 // Paints what `look` reports until that is done.
-Result<HandoverReport> watch_handovers(const Client& client, const Output& output,
+Result<HandoverReport> watch_handovers(const Client& client, bool quiet,
                                        const std::function<Result<HandoverReport>(Client&)>& look) {
   Painter painter;
   for (Instant answered = monotonic_now();; std::this_thread::sleep_for(kHandoverPollInterval)) {
@@ -40,7 +41,7 @@ Result<HandoverReport> watch_handovers(const Client& client, const Output& outpu
     if (!fresh.notice().empty()) report = unavailable(fresh.notice());
     if (report) {
       answered = monotonic_now();
-      if (!output.quiet) painter.paint(report->lines);
+      if (!quiet) painter.paint(report->lines);
       if (report->done) return report;
       continue;
     }
@@ -123,7 +124,7 @@ class MaintenanceExecutor {
     // Tasks that move before the first poll must be listed too.
     progress.look(node, SHOAL_TRY(slots_of_node(client_, node.id(), {})), monotonic_now());
     SHOAL_TRY(set_availability(command.node, "drain"));
-    const Interruption interruption;
+    const Interruption interruption(kWaitAgain);
     flush();
     std::string quorum;
     const auto look = [&](Client& client) -> Result<HandoverReport> {
@@ -137,7 +138,7 @@ class MaintenanceExecutor {
       if (report.done) quorum = quorum_warning(node, SHOAL_TRY(list_nodes(client)));
       return report;
     };
-    const HandoverReport end = SHOAL_TRY(watch_handovers(client_, output_, look));
+    const HandoverReport end = SHOAL_TRY(watch_handovers(client_, output_.quiet, look));
     for (const std::string& warning : end.warnings) warn_user(warning);
     if (end.error) return *end.error;
     const std::string containers = container_warning(client_, node);
@@ -162,9 +163,10 @@ class MaintenanceExecutor {
           "all managers first");
     }
     if (!plan) return plan.error();
-    out_ += rebalance_plan_text(*plan, nodes, command.dry_run);
+    out_ += output_.json && !output_.quiet ? rebalance_plan_json(*plan)
+                                           : rebalance_plan_text(*plan, nodes, command.dry_run);
     if (command.dry_run || command.detach || plan->moves().empty()) return ok_status();
-    const Interruption interruption;
+    const Interruption interruption(kWaitAgain);
     flush();
     return follow_moves(*plan);
   }
@@ -202,7 +204,8 @@ class MaintenanceExecutor {
       SHOAL_TRY(add_tasks_of(client, services, tasks));
       return progress->look(group_by_slot(std::move(tasks)), down, monotonic_now());
     };
-    const HandoverReport end = SHOAL_TRY(watch_handovers(client_, output_, look));
+    const HandoverReport end =
+        SHOAL_TRY(watch_handovers(client_, output_.quiet || output_.json, look));
     return end.error ? Status(*end.error) : ok_status();
   }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "api/view/value.h"
 #include "model/services.h"
 
 namespace shoal::cli {
@@ -87,6 +88,26 @@ std::string rebalance_plan_text(const control::RebalanceServicesResponse& plan,
   }
   if (plan.moves().empty()) out += "Nothing to move.\n";
   return out;
+}
+
+std::string rebalance_plan_json(const control::RebalanceServicesResponse& plan) {
+  Value moves = Value::array();
+  for (const PlannedMove& move : plan.moves()) {
+    moves.push(Value::object({{"Service", move.service()},
+                              {"Slot", move.slot()},
+                              {"TaskID", move.task_id()},
+                              {"From", move.from()},
+                              {"To", move.to()},
+                              {"InProgress", move.in_progress()}}));
+  }
+  Value stays = Value::array();
+  for (const auto& stay : plan.stays()) {
+    stays.push(Value::object({{"Service", stay.service()},
+                              {"Slot", stay.slot()},
+                              {"Node", stay.node()},
+                              {"Reason", stay.reason()}}));
+  }
+  return Value::object({{"Moves", std::move(moves)}, {"Stays", std::move(stays)}}).json(4) + "\n";
 }
 
 HandoverReport RebalanceProgress::look(const SlotTasks& slots, const std::set<std::string>& down,

@@ -13,6 +13,8 @@ namespace shoal::cli {
 // Lists the moves, the tasks that stay, and the nodes that can get no tasks.
 std::string rebalance_plan_text(const control::RebalanceServicesResponse& plan,
                                 const control::ListNodesResponse& nodes, bool dry_run);
+// Returns one object with the arrays "Moves" and "Stays".
+std::string rebalance_plan_json(const control::RebalanceServicesResponse& plan);
 
 class RebalanceProgress {
  public:

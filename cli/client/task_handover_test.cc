@@ -105,6 +105,15 @@ TEST_F(DrainProgressTest, WarnsAboutASuccessorWithoutAPlace) {
   EXPECT_THAT(end.warnings, ElementsAre("task web.1 is not running (pending: no suitable node)"));
 }
 
+TEST_F(DrainProgressTest, WarnsAboutDataThatStayedBehind) {
+  shut_down(add_task("h1", TaskState::kRunning));
+  services::Task& fresh = add_task("h2", TaskState::kStarting);
+  fresh.mutable_status()->set_message("data stayed behind");
+  EXPECT_THAT(look().warnings, IsEmpty());
+  set_state(fresh, TaskState::kRunning, TaskState::kRunning);
+  EXPECT_THAT(look().warnings, ElementsAre("task web.1 is running on h2 (data stayed behind)"));
+}
+
 TEST_F(DrainProgressTest, FailsIfATaskMustKeepRunningOnTheNode) {
   add_task("h1", TaskState::kRunning);
   add_task("", TaskState::kPending);
@@ -230,6 +239,11 @@ TEST_F(RebalanceProgressTest, PrintsThePlan) {
             "web.1 would move from h1 to h3\nThe tasks of db stay: an update is paused\n"
             "Node h2 gets no tasks: it is drained\n");
   EXPECT_EQ(rebalance_plan_text({}, {}, false), "Nothing to move.\n");
+  std::string json = rebalance_plan_json(answer);
+  std::erase_if(json, [](char c) { return c == ' ' || c == '\n'; });
+  EXPECT_EQ(json, R"({"Moves":[{"Service":"web","Slot":1,"TaskID":"task1","From":"h1","To":"h3",)"
+                  R"("InProgress":false}],"Stays":[{"Service":"db","Slot":0,"Node":"",)"
+                  R"("Reason":"anupdateispaused"}]})");
 }
 
 }  // namespace

@@ -37,6 +37,7 @@ void add_maintenance_commands(CLI::App& service, CLI::App& node, Output& output,
       ->add_flag("-d,--detach", balanced->detach,
                  "Exit immediately instead of waiting for the tasks to move")
       ->check(boolean_value());
+  rebalance->add_flag("--json", output.json, "Print the plan as JSON, and no progress");
   rebalance->add_flag("-q,--quiet", output.quiet, "Hide progress output");
 }
 
