@@ -149,6 +149,21 @@ Value network_services(const Endpoints& endpoints, const std::map<std::string, P
   return out;
 }
 
+// Swarm's record of a predefined network stands for the network of that name on each node.
+Value predefined_swarm_network(const common::Network& network) {
+  const Value driver = Value::object({{"Name", network.spec().driver()}});
+  Value out =
+      swarm_object(network.id(), network.version(), network.created_at(), network.updated_at());
+  out.set("Spec",
+          Value::object({{"Name", network.spec().name()},
+                         {"Labels", Value::object({{"com.docker.swarm.predefined", "true"}})},
+                         {"DriverConfiguration", driver},
+                         {"Scope", "swarm"}}));
+  out.set("DriverState", driver);
+  out.set("IPAMOptions", Value::object({{"Driver", Value::object({})}}));
+  return out;
+}
+
 }  // namespace
 
 const char* scope_of(const common::NetworkSpec& spec) {
@@ -214,6 +229,7 @@ Value docker_network_document(const common::Network& network, const Endpoints& e
 
 Value swarm_network_document(const common::Network& network) {
   const common::NetworkSpec& spec = network.spec();
+  if (spec.driver() != "overlay") return predefined_swarm_network(network);
   Value driver = Value::object({{"Name", spec.driver()}});
   if (!spec.options().empty()) driver.set("Options", map_value(spec.options()));
   const std::string& name = network.removed_name().empty() ? spec.name() : network.removed_name();

@@ -16,6 +16,13 @@ namespace {
 
 using manager::TaskState;
 
+// The managers keep such a task as rejected, because it has never used its volumes. Swarm calls it
+// failed.
+bool failed_to_start(const services::TaskStatus& status) {
+  return static_cast<TaskState>(status.state()) == TaskState::kRejected &&
+         !status.container().empty();
+}
+
 // Swarm's message names the last step that the task took, also after a failure.
 std::string last_step(const services::TaskStatus& status) {
   switch (static_cast<TaskState>(status.state())) {
@@ -30,9 +37,9 @@ std::string last_step(const services::TaskStatus& status) {
     case TaskState::kComplete:
       return "finished";
     case TaskState::kFailed:
-      return status.running_at() != 0 || status.exit_code() != 0 ? "started" : "starting";
+      return status.running_at() != 0 ? "started" : "starting";
     case TaskState::kRejected:
-      return "preparing";
+      return failed_to_start(status) ? "starting" : "preparing";
     default:
       return state_name(status.state());
   }
@@ -40,6 +47,7 @@ std::string last_step(const services::TaskStatus& status) {
 
 // Tools read the exit code from Swarm's words. The node's explanation follows them.
 std::string task_error(const services::TaskStatus& status) {
+  if (failed_to_start(status)) return "starting container failed: " + status.message();
   if (status.state() <= kTaskShutdown || status.exit_code() <= 0) return status.message();
   const std::string code = std::to_string(status.exit_code());
   const std::string repeated = "exit code " + code + ": ";
@@ -68,10 +76,10 @@ Value task_status(const control::ListedTask& listed, const containers::Container
                         (state == kTaskPending || state == kTaskRunning || state > kTaskShutdown);
   const bool explained = !is_error && !status.message().empty();
   Value out = Value::object({{"Timestamp", to_rfc3339({status.at()})},
-                             {"State", state_name(state)},
+                             {"State", failed_to_start(status) ? "failed" : state_name(state)},
                              {"Message", explained ? status.message() : last_step(status)}});
   if (is_error) out.set("Err", task_error(status));
-  if (!status.container().empty()) {
+  if (static_cast<TaskState>(state) >= TaskState::kStarting) {
     const int64_t pid = local == nullptr ? int64_t{status.pid()} : int64_t{local->pid()};
     const bool exited = status.exit_code() != manager::kStoppingExitCode;
     out.set("ContainerStatus", Value::object({{"ContainerID", status.container()},
@@ -114,6 +122,9 @@ Value docker_task(const control::ListedTask& listed, TaskDetails details) {
   Value::Array attachments;
   for (const common::Endpoint& endpoint : listed.endpoints()) {
     attachments.push_back(task_attachment(endpoint, details.networks[attachments.size()]));
+  }
+  for (const common::Network* network : details.networks_without_address) {
+    attachments.push_back(Value::object({{"Network", swarm_network_document(*network)}}));
   }
   if (!attachments.empty()) out.set("NetworksAttachments", std::move(attachments));
   if (details.is_job) out.set("JobIteration", job_iteration(task.revision()));

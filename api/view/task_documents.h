@@ -24,6 +24,8 @@ struct TaskDetails {
   // Only for a task of this node whose status lacks the process ID or the host ports.
   const containers::ContainerStatus* container = nullptr;
   std::vector<const common::Network*> networks;  // one for each endpoint; null if it was removed
+  // The other networks of its spec: predefined ones, and overlays before and after its lease.
+  std::vector<const common::Network*> networks_without_address;
 };
 
 Value docker_task(const control::ListedTask& listed, TaskDetails details);

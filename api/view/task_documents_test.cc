@@ -18,7 +18,7 @@ control::ListedTask listed_in(TaskState state, const std::string& message = "", 
   status.set_state(static_cast<uint32_t>(state));
   status.set_message(message);
   status.set_exit_code(code);
-  status.set_container("c");
+  if (state != TaskState::kRejected) status.set_container("c");
   return out;
 }
 
@@ -30,7 +30,10 @@ TEST(TaskDocuments, TheMessageIsSwarmsLastStep) {
   EXPECT_EQ(status_of(listed_in(TaskState::kPending, "no suitable node"), "Message"),
             "pending task scheduling");
   EXPECT_EQ(status_of(listed_in(TaskState::kReady), "Message"), "prepared");
-  EXPECT_EQ(status_of(listed_in(TaskState::kFailed, "why", 3), "Message"), "started");
+  auto failed = listed_in(TaskState::kFailed, "why", 3);
+  EXPECT_EQ(status_of(failed, "Message"), "starting");
+  failed.mutable_task()->mutable_status()->set_running_at(1);
+  EXPECT_EQ(status_of(failed, "Message"), "started");
   EXPECT_EQ(status_of(listed_in(TaskState::kRejected, "no such image"), "Message"), "preparing");
 }
 
@@ -40,6 +43,16 @@ TEST(TaskDocuments, AnErrorBeginsWithSwarmsWordsForTheExitCode) {
   EXPECT_EQ(status_of(listed_in(TaskState::kFailed, "unhealthy", 137), "Err"),
             "task: non-zero exit (137): unhealthy");
   EXPECT_EQ(status_of(listed_in(TaskState::kRejected, "no such image"), "Err"), "no such image");
+}
+
+TEST(TaskDocuments, ATaskIsRejectedOnlyBeforeItHasAContainer) {
+  auto listed = listed_in(TaskState::kRejected, "not found");
+  EXPECT_EQ(status_of(listed, "State"), "rejected");
+  EXPECT_EQ(status_of(listed, "ContainerStatus"), R"({"ContainerID":"","PID":0,"ExitCode":0})");
+  listed.mutable_task()->mutable_status()->set_container("c");
+  EXPECT_EQ(status_of(listed, "State"), "failed");
+  EXPECT_EQ(status_of(listed, "Message"), "starting");
+  EXPECT_EQ(status_of(listed, "Err"), "starting container failed: not found");
 }
 
 TEST(TaskDocuments, ATaskOnAnotherNodeHasItsProcessAndPorts) {

@@ -4,6 +4,7 @@
 
 #include "model/registry.h"
 #include "model/task_conditions.h"
+#include "worker/runtime/lifecycle/rules.h"
 
 namespace shoal::worker {
 namespace {
@@ -157,6 +158,9 @@ void TaskCore::done(const TaskStep& step, const Result<std::string>& result, Mom
   const bool begins = step.kind == Kind::kMake || step.kind == Kind::kStart;
   const bool is_gone = !result && result.error().code == ErrorClass::kNotFound;
   if (begins && !result) {
+    if (step.kind == Kind::kStart && !is_over(held.status)) {
+      held.status.exit_code = lifecycle::exit_code_of_failure(result.error());
+    }
     become(step.task, held, TaskState::kRejected, result.error().message, at);
   } else if (step.kind == Kind::kMake) {
     held.container = TaskContainer{.id = *result};

@@ -281,6 +281,7 @@ TEST_F(TaskCoreTest, AStartThatFailsIsRejected) {
   ASSERT_EQ(reports.size(), 1U);
   EXPECT_EQ(reports[0].status.state, TaskState::kRejected);
   EXPECT_EQ(reports[0].status.message, "port 80 is taken");
+  EXPECT_EQ(reports[0].status.exit_code, 128);
   EXPECT_THAT(core_.take_steps(), IsEmpty());
 }
 

@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "base/runtime/log.h"
+#include "worker/runtime/containerd/bind_source.h"
 #include "worker/tasks/task_image.h"
 
 namespace shoal::worker {
@@ -19,6 +20,14 @@ std::string service_name_of(const Catalogue& catalogue, const TaskId& id) {
 }
 
 Result<std::string> make_container(Containers& containers, containers::ContainerSpec spec) {
+  // As in Swarm, such a task is rejected before it has a container. Only the start knows which
+  // sockets stand for Docker's, and need not exist.
+  for (const containers::Mount& mount : spec.mounts()) {
+    if (mount.type() != "bind" || mount.make_source()) continue;
+    if (mount.source().find(".sock") == std::string::npos) {
+      SHOAL_TRY(check_bind_source(mount.source()));
+    }
+  }
   containers::CreateRequest create;
   *create.mutable_spec() = std::move(spec);
   const auto created = SHOAL_TRY(containers.create(create));

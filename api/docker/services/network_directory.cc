@@ -38,6 +38,10 @@ Result<const common::Network*> NetworkDirectory::find(const std::string& id) {
   return found == networks_.end() ? nullptr : &found->second;
 }
 
+Result<const common::Network*> NetworkDirectory::find_target(const Value& attachment) {
+  return find(target_in(attachment));
+}
+
 // An ID wins over a name, an overlay's name over a local network's, and these over a prefix.
 Result<std::string> NetworkDirectory::resolve(const std::string& reference) {
   if (is_predefined_network(reference)) return reference;

@@ -20,6 +20,8 @@ class NetworkDirectory {
   Status show_targets(Value& owner);
   // Returns nullptr if no network has this ID.
   Result<const common::Network*> find(const std::string& id);
+  // The same for an attachment whose Target is an ID.
+  Result<const common::Network*> find_target(const Value& attachment);
 
  private:
   Status load();

@@ -101,6 +101,13 @@ class TaskDocuments {
     for (const common::Endpoint& endpoint : listed.endpoints()) {
       details.networks.push_back(SHOAL_TRY(networks_.find(endpoint.network_id())));
     }
+    if (const Value* const attachments = spec->second.find("Networks")) {
+      for (const Value& attachment : *attachments->as_array()) {
+        const common::Network* const network = SHOAL_TRY(networks_.find_target(attachment));
+        if (network == nullptr || std::ranges::count(details.networks, network) != 0) continue;
+        details.networks_without_address.push_back(network);
+      }
+    }
     return cli::docker_task(listed, std::move(details));
   }
 

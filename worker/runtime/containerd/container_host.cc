@@ -12,6 +12,7 @@
 
 #include "model/spec/security_options.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/containerd/bind_source.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/docker_socket.h"
 #include "worker/runtime/containerd/host_devices.h"
@@ -144,9 +145,7 @@ Status ContainerHost::prepare_bind(const containers::Mount& mount) const {
   if (mount.make_source() && std::filesystem::create_directories(mount.source(), error)) {
     chmod(mount.source().c_str(), 0755);  // whoever the container is
   }
-  if (std::filesystem::exists(mount.source(), error)) return ok_status();
-  return invalid_argument(
-      "invalid mount config for type \"bind\": bind source path does not exist: " + mount.source());
+  return check_bind_source(mount.source());
 }
 
 // Before version 1.1.8, runc gives a tmpfs the mode of the directory that it covers.
