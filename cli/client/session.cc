@@ -127,7 +127,7 @@ Session::Input Session::send_input() {
 bool Session::run(const Calls& calls) {
   const RawTerminal terminal(tty_ && in_.valid());
   if (tty_) {
-    tell_size(calls);
+    resized = 1;
     struct sigaction action {};
     action.sa_handler = [](int) { resized = 1; };
     sigaction(SIGWINCH, &action, nullptr);
@@ -137,12 +137,11 @@ bool Session::run(const Calls& calls) {
   while (ends[0].fd >= 0 || ends[1].fd >= 0) {
     if (in_.valid())
       ends[2] = unsent_.empty() ? pollfd{0, POLLIN, 0} : pollfd{in_.get(), POLLOUT, 0};
-    const int ready = poll(ends.data(), ends.size(), -1);
-    if (resized) {
+    while (resized) {  // The size may change again during the call.
       resized = 0;
       tell_size(calls);
     }
-    if (ready < 0) continue;
+    if (poll(ends.data(), ends.size(), -1) < 0) continue;
     if (ends[0].revents != 0 && !move(out_.get(), 1)) ends[0].fd = -1;
     if (ends[1].revents != 0 && !move(err_.get(), 2)) ends[1].fd = -1;
     if (ends[2].revents == 0) continue;
