@@ -12,6 +12,8 @@
 
 #include "model/task_exec_limits.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/containerd/host_files.h"
+#include "worker/runtime/exec/exec_hangup.h"
 #include "worker/runtime/logs/log_pipes.h"
 
 namespace shoal::worker {
@@ -30,6 +32,10 @@ void read_exec_chunk(UniqueFd& pipe, std::string& chunk) {
 
 }  // namespace
 
+std::string TaskProcess::hangup_marker() const {
+  return runtime_.table().io_of(container_) + shim_id_ + kHangupMarker;
+}
+
 Status TaskProcess::open_pipes(const containers::ExecResponse& pipes) {
   const auto failed = [] {
     return unavailable(std::string("cannot open the command's pipes: ") + std::strerror(errno));
@@ -45,7 +51,7 @@ Status TaskProcess::open_pipes(const containers::ExecResponse& pipes) {
   // The input has no reader yet, so it cannot be opened only for writing.
   const bool opened = left_.valid() && open(pipes.stdin(), O_RDWR, in_) &&
                       open(pipes.stdout(), O_RDONLY, out_) && open(pipes.stderr(), O_RDONLY, err_);
-  return opened ? ok_status() : Status(failed());
+  return opened ? make_pipe(hangup_marker()) : Status(failed());
 }
 
 Status TaskProcess::start(streams::Exec exec) {
@@ -61,7 +67,7 @@ Status TaskProcess::start(streams::Exec exec) {
   const auto prepared = SHOAL_TRY(execs.prepare(preparation));
   if (!prepared.error().empty()) return invalid_argument(prepared.error());
   shim_id_ = prepared.pipes().exec();
-  if (const Status opened = open_pipes(prepared.pipes()); !opened) {
+  if (const Status opened = detached ? ok_status() : open_pipes(prepared.pipes()); !opened) {
     execs.processes().forget(container_, shim_id_);
     return opened;
   }
@@ -139,12 +145,17 @@ Result<uint32_t> TaskProcess::write(const agent::TaskExecRequest::Write& request
 }
 
 void TaskProcess::detach() {
+  unlink(hangup_marker().c_str());
+  stop_relaying();
+}
+
+void TaskProcess::stop_relaying() {
   eventfd_write(left_.get(), 1);
   runtime_.execs().processes().discard_output(container_, shim_id_);
 }
 
 std::optional<int32_t> TaskProcess::hang_up() {
-  detach();
+  stop_relaying();
   std::optional<int32_t> code = wait_for_exit(Duration::zero());
   for (const int signal : {SIGHUP, SIGKILL}) {
     if (code || pid_ <= 1) break;

@@ -34,7 +34,9 @@ class TaskProcess : public std::enable_shared_from_this<TaskProcess> {
   std::optional<int32_t> hang_up();
 
  private:
+  std::string hangup_marker() const;
   Status open_pipes(const containers::ExecResponse& pipes);
+  void stop_relaying();
   // Returns nothing if the process still runs after `time`.
   std::optional<int32_t> wait_for_exit(Duration time);
 

@@ -16,6 +16,7 @@
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/task_calls.h"
 #include "worker/runtime/emit_event.h"
+#include "worker/runtime/exec/exec_hangup.h"
 #include "worker/runtime/logs/log_pipes.h"
 #include "worker/runtime/paused.h"
 
@@ -237,7 +238,7 @@ void ExecProcesses::forget(const ContainerPtr& of, const std::string& exec) {
   request.set_container_id(of->id());
   request.set_exec_id(exec);
   (void)containerd_.call(kDeleteProcess, request);  // it may have gone with its container
-  for (const char* pipe : {".in", ".out", ".err"}) {
+  for (const char* pipe : {".in", ".out", ".err", kHangupMarker}) {
     unlink((table_.io_of(of) + exec + pipe).c_str());
   }
   const std::lock_guard lock(table_.mutex());
@@ -284,7 +285,8 @@ void ExecProcesses::adopt(const ContainerPtr& of) {
 }
 
 // Deletes an exec of an earlier daemon once it has ended and its client has left. A user's process
-// runs on. A health check is killed, because nobody reads its output or enforces its timeout.
+// runs on, unless its client depended on that daemon. A health check is killed, because nobody
+// reads its output or enforces its timeout.
 void ExecProcesses::reap(const ContainerPtr& of, const std::string& exec, Duration waited) {
   const auto again = [this, of, exec, waited] {
     retry_later(crew_, waited, [this, of, exec](Duration delay) { reap(of, exec, delay); });
@@ -303,6 +305,9 @@ void ExecProcesses::reap(const ContainerPtr& of, const std::string& exec, Durati
     return has_client ? again() : forget(of, exec);
   }
   if (health_check) kill(of, exec);
+  if (pipe_exists(table_.io_of(of) + exec + kHangupMarker)) {
+    hang_up_exec(containerd_, crew_, of->id(), exec);
+  }
   containerd_.wait(of->id(), exec, [again](const Result<containerd::WaitResponse>&) { again(); });
 }
 
