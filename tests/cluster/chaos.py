@@ -232,7 +232,7 @@ class Chaos:
     def problem_of_ports(self, tasks):
         endpoints = self.lab.json(HOSTS[0], "endpoint", "ls", "ingress", "--json")
         names = sorted(row["Name"] for row in endpoints if not row["Name"].startswith("ingress-"))
-        if names != sorted(tasks):
+        if names != sorted([*tasks, *SERVICES]):
             return f"on the ingress network are {names}"
         backends = sorted(address for row in endpoints if row["Name"] in tasks
                           for address in re.findall(r"([\w.:]+)/", row["Addresses"]))

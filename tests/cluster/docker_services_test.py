@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """Services, tasks and their logs through the Docker Engine API."""
 import copy
+import ipaddress
 import json
 import struct
+import time
 
 from containers import main
 from lab import wait_until
@@ -190,10 +192,73 @@ class Services(SlotsTest):
         self.assertEqual(sorted(listed.splitlines()),
                          ["batch 0/2 (2/2 completed)", "everywhere 0/0 (2/2 completed)"])
         self.docker("service", "update", "--force", "batch")
-        self.assertEqual(self.inspect("batch")["JobStatus"]["JobIteration"], {"Index": 1})
+        # `docker stack deploy` sends such an update, which changes nothing.
+        self.docker("service", "update", "--no-resolve-image", "batch")
+        self.lab.shoal("h1", "service", "update", "--label-add", "a=b", "batch")
+        self.assertEqual(self.inspect("batch")["JobStatus"]["JobIteration"], {"Index": 2})
         self.assertEqual(sorted((t.get("Slot", 0), t["JobIteration"]["Index"], t["DesiredState"])
                                 for t in self.tasks(service="batch")),
-                         [(0, 1, "complete"), (1, 1, "complete")])
+                         [(slot, run, "complete") for slot in (0, 1) for run in (0, 1, 2)])
+
+        self.addCleanup(self.api, "DELETE", "/services/broken")
+        failed = self.lab.shoal("h1", "service", "create", "--name", "broken", "--no-resolve-image",
+                                "--mode", "replicated-job", "--restart-condition", "none",
+                                "busybox", "sh", "-c", "echo why; exit 3", check=False)
+        self.assertIn("job failed: 1 out of 1 tasks did not complete", failed.stderr)
+        self.assertNotEqual(failed.returncode, 0)
+        [task] = self.tasks(service="broken")
+        self.assertRegex(task["Status"]["Err"], r"^task: non-zero exit \(3\)")
+        self.assertIn("why", self.docker("service", "logs", "broken").stdout)
+
+    def test_an_automatic_rollback_cannot_be_rolled_back(self):
+        self.create_with_client("guarded", *QUICK, "--update-failure-action", "rollback",
+                                "busybox", "sh", "-c", SCRIPT)
+        good = self.inspect("guarded")
+        self.docker("service", "update", "-d", "--no-resolve-image", "--entrypoint", "/missing",
+                    "guarded")
+        wait_until(lambda: self.inspect("guarded").get("UpdateStatus", {}).get("State") ==
+                   "rollback_completed", "the update is rolled back")
+        self.assertNotIn("PreviousSpec", self.inspect("guarded"))
+        refused = self.docker("service", "rollback", "-d", "guarded", check=False)
+        self.assertIn("does not have a previous spec", refused.stderr)
+        self.assertEqual(self.inspect("guarded")["Spec"], good["Spec"])
+        self.assertIn(("failed", 127), [
+            (task["Status"]["State"], task["Status"].get("ContainerStatus", {}).get("ExitCode"))
+            for task in self.tasks(service="guarded")])
+
+        events = self.api.request("GET", "/events", since=0, until=time.time(),
+                                  filters={"service": [good["ID"]]}).body.splitlines()
+        attributes = [json.loads(line)["Actor"]["Attributes"] for line in events]
+        self.assertEqual([(each.get("updatestate.old"), each["updatestate.new"])
+                          for each in attributes if "updatestate.new" in each],
+                         [(None, "updating"), ("updating", "rollback_started"),
+                          ("rollback_started", "rollback_completed")])
+
+    def test_a_task_on_another_node_has_its_process_and_ports(self):
+        spec = {**simple("far"), "EndpointSpec": {"Ports": [
+            {"TargetPort": 80, "PublishMode": "host"}, {"TargetPort": 81}]}}
+        spec["TaskTemplate"]["Placement"] = {"Constraints": ["node.hostname==h2"]}
+        self.create(spec)
+        status = self.running("far")[0]["Status"]
+        [container] = self.lab.json("h2", "inspect", status["ContainerStatus"]["ContainerID"])
+        self.assertEqual(status["ContainerStatus"]["PID"], container["State"]["Pid"])
+        self.assertEqual(status["PortStatus"]["Ports"], [{
+            "Protocol": "tcp", "TargetPort": 80, "PublishMode": "host", "PublishedPort":
+            int(container["NetworkSettings"]["Ports"]["80/tcp"][0]["HostPort"])}])
+        ingress = self.api("GET", "/networks/ingress")
+        [vip] = self.inspect("far")["Endpoint"]["VirtualIPs"]
+        self.assertEqual(vip["NetworkID"], ingress["Id"])
+        self.assertEqual(str(ipaddress.ip_interface(vip["Addr"]).network),
+                         ingress["IPAM"]["Config"][0]["Subnet"])
+
+    def test_a_missing_bind_source_rejects_the_task(self):
+        self.create(simple("unbound", Mounts=[
+            {"Type": "bind", "Source": "/no/such/directory", "Target": "/data"}]))
+        status = wait_until(lambda: [task["Status"] for task in self.tasks(service="unbound")
+                                     if "Err" in task["Status"]], "the task ends")[0]
+        self.assertEqual((status["State"], status["ContainerStatus"]["ContainerID"]),
+                         ("rejected", ""))
+        self.assertIn("bind source path does not exist: /no/such/directory", status["Err"])
 
     def test_tasks_and_their_logs(self):
         network = self.overlay("front")
@@ -233,7 +298,11 @@ class Services(SlotsTest):
     def test_the_host_network(self):
         self.create_with_client("onhost", "-d", "--no-resolve-image", "--network", "host",
                                 "--constraint", "node.hostname==h1", "busybox", "sh", "-c", SCRIPT)
-        container = self.running("onhost")[0]["Status"]["ContainerStatus"]["ContainerID"]
+        [task] = self.running("onhost")
+        [attachment] = task["NetworksAttachments"]
+        self.assertEqual(attachment["Network"]["DriverState"], {"Name": "host"})
+        self.assertNotIn("Addresses", attachment)
+        container = task["Status"]["ContainerStatus"]["ContainerID"]
         self.assertEqual(self.api("GET", f"/containers/{container}/json")["HostConfig"]
                          ["NetworkMode"], "host")
         self.docker("service", "update", "-d", "--network-rm", "host", "onhost")
