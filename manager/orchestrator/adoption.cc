@@ -35,9 +35,9 @@ ServicePlan plan_adoption(const Service& service, std::span<const Task* const> t
   bool replaced = false;
   for (const Task* task : tasks) {
     replaced = replaced || task->created_at > service.update.started_at;
+    if (task->desired == TaskState::kRemove) continue;
     const bool ready = task->desired == TaskState::kReady && !task->is_over();
-    if (task->desired == TaskState::kRemove || ready) continue;
-    last[key_of(service, *task)] = task;
+    if (!ready) last[key_of(service, *task)] = task;
     if (!is_wanted(*task) || task->is_over()) continue;
     if (task->revision == service.revision) {
       ++kept[task->node_id];

@@ -14,7 +14,10 @@ class OrchestratorTest : public StoreTest {
  protected:
   OrchestratorTest() {
     run(network_op("shop"));
-    for (const char* name : {"h1", "h2", "h3"}) set_state(name, NodeState::kReady);
+    for (const char* name : {"h1", "h2", "h3"}) {
+      set_state(name, NodeState::kReady);
+      set_version(name, state_version());
+    }
     orchestrator_.become_leader();
   }
 
@@ -25,6 +28,12 @@ class OrchestratorTest : public StoreTest {
     UpdateNode op;
     op.id = id_of<NodeId>(node);
     op.status = NodeStatus{state, "", {}};
+    apply(op);
+  }
+  void set_version(const std::string& node, uint32_t version) {
+    UpdateNode op{.id = id_of<NodeId>(node)};
+    op.description = store_.node(op.id)->description;
+    op.description->state_version = version;
     apply(op);
   }
   void set_availability(const std::string& node, Availability availability) {
@@ -56,6 +65,7 @@ class OrchestratorTest : public StoreTest {
       EXPECT_LT(count, 50U) << "it never comes to rest";
       if (count > 50) return count;
       for (auto& proposal : proposals) {
+        EXPECT_TRUE(store_.check_version(version_of(proposal.operation)).ok());
         const Outcome outcome = run(std::move(proposal.operation));
         orchestrator_.applied(outcome.changes, now_);
         orchestrator_.answered(proposal.service, outcome.answer.ok(), now_);
@@ -70,11 +80,10 @@ class OrchestratorTest : public StoreTest {
         if (node->status.state != NodeState::kReady) continue;
         ReportTasks news{node->id, {}};
         for (const Task* task : store_.tasks_of_node(node->id)) {
-          if (task->is_over()) continue;
+          if (task->is_over() || (slow_to_stop_ && !is_wanted(*task))) continue;
           TaskStatus status;
           status.at = now_;
-          status.state =
-              task->desired == TaskState::kRunning ? TaskState::kRunning : TaskState::kShutdown;
+          status.state = std::min(task->desired, TaskState::kShutdown);
           if (node->id == rejecting_) status.state = TaskState::kRejected;
           if (status.state == TaskState::kRunning) status.running_at = now_;
           if (status.state != task->status.state) news.reports.push_back({task->id, status});
@@ -103,6 +112,7 @@ class OrchestratorTest : public StoreTest {
   }
 
   NodeId rejecting_;  // all its tasks, as one without their image does
+  bool slow_to_stop_ = false;  // No task stops while this is set.
   SeededRng rng_{5};
   Orchestrator orchestrator_{store_, rng_, summarize};
 };

@@ -50,9 +50,11 @@ TEST_F(OrchestratorTest, TasksOfALostOrDrainedNodeAreElsewhere) {
   EXPECT_EQ(running().size(), 2U);
   EXPECT_FALSE(running().contains("h3"));
   set_availability("h2", Availability::kDrain);
-  const size_t before = store_.task_count();
-  propose();
-  EXPECT_EQ(store_.task_count(), before) << "the old tasks have to stop first";
+  const size_t before = running()["h1"];
+  slow_to_stop_ = true;
+  pass(5);
+  EXPECT_EQ(running(), (Nodes{{"h1", before}})) << "the old tasks have to stop first";
+  slow_to_stop_ = false;
   pass(2);
   EXPECT_EQ(running(), (Nodes{{"h1", 3}}));
 }
@@ -334,7 +336,8 @@ TEST_P(OrchestratorSeedTest, WhateverHappensItEndsAsWanted) {
       ReportTasks news{node->id, {}};
       for (const Task* task : store_.tasks_of_node(node->id)) {
         TaskStatus status{TaskState::kRunning, now_, now_, "", 0, ""};
-        if (task->desired != TaskState::kRunning) status.state = TaskState::kShutdown;
+        if (task->desired == TaskState::kReady) status = {TaskState::kReady, now_};
+        if (!is_wanted(*task)) status.state = TaskState::kShutdown;
         if (faulty && dice.below(10) == 0) status.state = TaskState::kFailed;
         if (status.state > task->status.state) news.reports.push_back({task->id, status});
       }

@@ -141,8 +141,8 @@ class SlotFinder {
     }
     if (outdated && (service_.is_job() || is_pending(task))) return remove(task);
     Slot& slot = slots[key_of(service_, task)];
-    if (task.desired != TaskState::kReady || task.is_over()) return add_to(slot, task);
-    if (outdated || is_evicted(task) || slot.ready != nullptr) return remove(task);
+    if (task.desired != TaskState::kReady || task.is_over() || outdated) return add_to(slot, task);
+    if (is_evicted(task) || slot.ready != nullptr) return remove(task);
     slot.ready = &task;
   }
 
@@ -177,7 +177,9 @@ class SlotFinder {
         drains_late_ && is_serving(task.status) && around_.draining.contains(task.node_id);
     if (task.is_over()) {
       slot.over.push_back(&task);
-    } else if (!is_wanted(task)) {
+    } else if (task.desired != TaskState::kRunning) {
+      // A ready task of another revision will never start.
+      if (task.desired == TaskState::kReady) plan_.stop.push_back(task.id);
       slot.leaves = slot.leaves || (answers(task) && around_.keeps(task.node_id, task.revision));
       note_outgoing(task);
     } else if (is_evicted(task) && !draining) {

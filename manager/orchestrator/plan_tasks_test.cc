@@ -11,6 +11,7 @@ namespace {
 using std::chrono::seconds;
 
 // A cluster that does as it is told: a second for each step of a task, and what tests make fail.
+// It has an older manager, so no task is created as ready (Surroundings::upgraded).
 class PlanTasksTest : public testing::Test {
  protected:
   PlanTasksTest() {
@@ -55,7 +56,7 @@ class PlanTasksTest : public testing::Test {
       tasks_.push_back(task);
     }
     if (plan.update) service_.update = *plan.update;
-    if (plan.roll_back) {
+    if (!plan.roll_back.empty()) {
       change(ServiceSpec(*service_.previous), UpdateState::kRollingBack);
     }
   }
@@ -252,7 +253,9 @@ TEST_F(PlanTasksTest, AFailedUpdatePauses) {
   broken_ = {2};
   EXPECT_EQ(run(40), 2U) << "the others run on";
   EXPECT_EQ(service_.update.state, UpdateState::kPaused);
-  EXPECT_NE(service_.update.message.find("shoal service ps web"), std::string::npos);
+  EXPECT_TRUE(service_.update.message.starts_with(
+      "update paused due to failure or early termination of task 0"));
+  EXPECT_EQ(service_.update.completed_at, WallTime());
   change_image();
   run(30);
   EXPECT_EQ(running(3), 3U) << "a further one goes on";

@@ -35,6 +35,14 @@ bool is_outdated(const Service& service, const Slot& slot) {
   return slot.old != nullptr && slot.old->revision != service.revision;
 }
 
+// Returns the slot's newest task of another revision, or null if the update only added the slot.
+const Task* replaced_task(const Service& service, const Slot& slot) {
+  const auto found = std::find_if(slot.tasks.rbegin(), slot.tasks.rend(), [&](const Task* task) {
+    return task->revision != service.revision;
+  });
+  return found == slot.tasks.rend() ? nullptr : *found;
+}
+
 // The restart policy applies to an update's own failed tasks.
 std::optional<NextStart> next_in_update(const Service& service, const Slot& slot, WallTime now) {
   return ended_in_update(service, *slot.last) ? next_start(service, slot, now) : NextStart();
@@ -144,20 +152,30 @@ class Updater {
     const Task* task = slot.current();
     const Task* outcome = outdated && !slot.runs() ? nullptr : first_outcome(service_, slot);
     const bool stopping = task == nullptr ? slot.leaves : is_stopping(task->status);
+    // An added replica takes no turn, but the update ends only when that replica runs too.
+    const bool added = replaced_task(service_, slot) == nullptr;
+    const auto hold_up = [&] {
+      busy_ += added ? 0 : 1;
+      waits_ = true;
+    };
     if (outcome != nullptr && !stopping) {
       const bool ran = outcome->status.running_at != WallTime();
       const WallTime since = ran ? outcome->status.running_at : outcome->status.at;
-      if (is_ahead(plan_, since + how_.delay, now_)) {
+      if (!added && is_ahead(plan_, since + how_.delay, now_)) {
         ++busy_;
         ++resting_;
       }
       if (!outcome->is_over() && is_ahead(plan_, since + how_.monitor, now_)) waits_ = true;
     } else if (task != nullptr && is_pending(*task)) {
-      ++(around_.lacks_node(*task) ? stalled_ : busy_);
+      if (around_.lacks_node(*task)) {
+        ++stalled_;
+      } else {
+        hold_up();
+      }
       wait_for(slot, ": " + task->status.message);
       if (outdated && !slot.draining) due_.push_back(&slot);
     } else if (task != nullptr ? !slot.runs() : is_being_refilled(slot)) {
-      ++busy_;
+      hold_up();
       note_slow(slot, stopping);
     }
   }
@@ -284,7 +302,8 @@ void plan_update(const Service& service, const Surroundings& around, const Slots
 
 bool is_record_of_update(const Service& service, const Slot& slot, const Task& task) {
   return is_under_way(service.update) &&
-         (&task == first_failure(service, slot) || &task == first_outcome(service, slot));
+         (&task == first_failure(service, slot) || &task == first_outcome(service, slot) ||
+          &task == replaced_task(service, slot));
 }
 
 }  // namespace shoal::manager

@@ -17,7 +17,7 @@ inline constexpr Duration kSlowStep = std::chrono::seconds(30);
 void plan_update(const Service& service, const Surroundings& around, const Slots& slots,
                  WallTime now, Replacer& replacer, ServicePlan& plan);
 
-// Returns true if the running update still reads this ended task. A slot has at most two.
+// Returns true if the running update still reads this ended task. A slot has at most three.
 bool is_record_of_update(const Service& service, const Slot& slot, const Task& task);
 
 }  // namespace shoal::manager

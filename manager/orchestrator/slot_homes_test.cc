@@ -15,7 +15,6 @@ using testing::StartsWith;
 class SlotHomesTest : public OrchestratorTest {
  protected:
   SlotHomesTest() {
-    for (const char* name : {"h1", "h2", "h3"}) set_version(name, state_version());
     db_.task.container = "data";
     db_.task.restart.delay = Duration::zero();
     SetClusterSettings settings;
@@ -23,12 +22,6 @@ class SlotHomesTest : public OrchestratorTest {
     apply(settings);
   }
 
-  void set_version(const std::string& node, uint32_t version) {
-    UpdateNode op{.id = id_of<NodeId>(node)};
-    op.description = store_.node(op.id)->description;
-    op.description->state_version = version;
-    apply(op);
-  }
   // Starts the service on h3, which the scheduler would choose last.
   void start(bool stable) {
     if (stable) db_.labels[kStableLabel] = "true";

@@ -23,10 +23,7 @@ class StopFirstTest : public OrchestratorTest,
     wanted_.task.placement.constraints = {"node.labels.out!=yes"};
     wanted_.task.restart.delay = Duration::zero();
     wanted_.update.on_failure = wanted_.rollback.on_failure = FailureAction::kContinue;
-    UpdateNode upgrade{.id = id_of<NodeId>("h1")};
-    upgrade.description = store_.node(upgrade.id)->description;
-    upgrade.description->state_version = state_version();
-    apply(upgrade);
+    set_version("h3", kDockerApiVersion);  // This node cannot hold a ready task.
     SetClusterSettings settings;
     settings.settings.task_history = static_cast<uint32_t>(dice_.below(3));
     apply(settings);
@@ -56,12 +53,15 @@ class StopFirstTest : public OrchestratorTest,
   TaskStatus advance(const Task& task, bool faulty) {
     TaskStatus status = task.status;
     status.at = now_;
-    if (task.desired != TaskState::kRunning || is_stopping(status)) {
+    const bool waits = task.desired == TaskState::kReady && task.node_id != id_of<NodeId>("h3");
+    if (!is_wanted(task) || is_stopping(status)) {
       containers_.erase(task.id);
       status.state = is_stopping(status) ? TaskState::kFailed : TaskState::kShutdown;
     } else if (status.state == TaskState::kAssigned) {
       status.state = TaskState::kPreparing;
-    } else if (status.state == TaskState::kPreparing) {
+    } else if (waits) {
+      status.state = TaskState::kReady;
+    } else if (status.state < TaskState::kRunning) {
       start(task);
       status = {TaskState::kRunning, now_, now_, "", 0, "container"};
     } else if (faulty && dice_.below(20) == 0) {

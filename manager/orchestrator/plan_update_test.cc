@@ -1,0 +1,174 @@
+// The course and the status of an update, adopted tasks, changed files, and the runs of a job.
+#include "manager/orchestrator/handover_fixture.h"
+#include "manager/store/file_versions.h"
+
+namespace shoal::manager {
+namespace {
+
+using std::chrono::seconds;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
+using PlanUpdateTest = HandoverTest;
+
+// Docker's client reports success when all tasks of the new revision run.
+TEST_F(PlanUpdateTest, AGlobalUpdateAlwaysShowsATaskThatDoesNotRunYet) {
+  web_.mode = ServiceMode::kGlobal;
+  web_.update.delay = seconds(8);
+  start();
+  release();
+  for (int i = 0; i < 40 && count("r2 running/running") < 3; ++i) {
+    EXPECT_TRUE(std::ranges::any_of(tasks(), [](const Task* task) {
+      return task->revision == 2 && task->status.state < TaskState::kRunning;
+    }));
+    EXPECT_GE(serving().size(), 2U);
+    pass();
+  }
+  EXPECT_EQ(count("r2 running/running"), 3U);
+}
+
+TEST_F(PlanUpdateTest, APendingReplicaDoesNotBlockTheOthers) {
+  web_.replicas = 4;
+  web_.task.placement.most_per_node = 1;
+  start();
+  for (const UpdateOrder order : {UpdateOrder::kStopFirst, UpdateOrder::kStartFirst}) {
+    web_.update.order = order;
+    release();
+    EXPECT_EQ(fewest_during(30), 2U);
+    EXPECT_EQ(count("r" + std::to_string(service().revision) + " running/running"), 3U);
+    EXPECT_EQ(status().state, UpdateState::kUpdating);
+    EXPECT_THAT(status().message, HasSubstr("waiting for task web.4: no suitable node"));
+  }
+}
+
+TEST_F(PlanUpdateTest, AnAddedReplicaTakesNoTurn) {
+  web_.replicas = 2;
+  web_.update.delay = seconds(100);
+  start();
+  web_.replicas = 3;
+  release();
+  pass(50);
+  EXPECT_EQ(count("r2 running/running"), 2U);
+  EXPECT_EQ(count("r1 running/running"), 1U);
+}
+
+TEST_F(PlanUpdateTest, TheDelayHoldsWithoutAHistory) {
+  SetClusterSettings settings;
+  settings.settings.task_history = 0;
+  apply(settings);
+  web_.replicas = 2;
+  web_.update.delay = seconds(20);
+  start();
+  release();
+  pass(20);
+  EXPECT_EQ(count("r2 running/running"), 1U);
+  pass(30);
+  EXPECT_EQ(history(), (Lines{"r2 running/running", "r2 running/running"}));
+}
+
+TEST_F(PlanUpdateTest, APauseAndARollbackNameTheFailedTask) {
+  start();
+  release();
+  pass(2);
+  TaskId failed = tasks().back()->id;
+  fail(*tasks().back());
+  EXPECT_EQ(status().message,
+            "update paused due to failure or early termination of task " + failed.str());
+  EXPECT_EQ(status().completed_at, WallTime());
+
+  web_.update.on_failure = FailureAction::kRollback;
+  release();
+  pass(3);
+  failed = tasks().back()->id;
+  fail(*tasks().back());
+  EXPECT_EQ(status().message,
+            "update rolled back due to failure or early termination of task " + failed.str());
+  pass(2);
+  failed = tasks().back()->id;
+  fail(*tasks().back());
+  EXPECT_EQ(status().message,
+            "rollback paused due to failure or early termination of task " + failed.str());
+}
+
+TEST_F(PlanUpdateTest, AChangeOfPlacementKeepsTheTasksThatQualify) {
+  web_.replicas = 3;
+  start();
+  const std::set<TaskId> before = serving();
+  web_.task.placement = {{"node.labels.out!=yes"}, {"node.labels.zone"}, 1, {}};
+  change();
+  pass(10);
+  EXPECT_EQ(serving(), before);
+  EXPECT_EQ(history(), Lines(3, "r2 running/running"));
+  EXPECT_EQ(status().state, UpdateState::kNone);
+
+  web_.task.placement = {.constraints = {"node.hostname!=h3"}};
+  change();
+  pass(10);
+  EXPECT_EQ(tasks().size(), 4U);
+  EXPECT_FALSE(running().contains("h3"));
+  EXPECT_EQ(status().state, UpdateState::kCompleted);
+}
+
+TEST_F(PlanUpdateTest, ALowerMaximumPerNodeReplacesOnlyTheSurplus) {
+  web_.replicas = 3;
+  start({"h1"});
+  web_.task.placement.most_per_node = 2;
+  change();
+  pass(10);
+  EXPECT_EQ(running()["h1"], 2U);
+  EXPECT_EQ(tasks().size(), 4U);
+}
+
+TEST_F(PlanUpdateTest, AChangeOfPlacementDoesNotShortenTheRestartDelay) {
+  web_.task.restart.delay = seconds(30);
+  start();
+  fail(*tasks()[0]);
+  pass();
+  web_.task.placement.constraints = {"node.labels.out!=yes"};
+  change();
+  pass(10);
+  EXPECT_EQ(history(), (Lines{"r2 failed/running", "r2 ready/ready"}));
+}
+
+TEST_F(PlanUpdateTest, AChangeOfPlacementAndImageReplacesAllTasks) {
+  start();
+  web_.task.placement.constraints = {"node.labels.out!=yes"};
+  release();
+  pass(10);
+  EXPECT_EQ(history(), (Lines{"r1 shutdown/shutdown", "r2 running/running"}));
+}
+
+TEST_F(PlanUpdateTest, AServiceFollowsAChangedFileWhenNoRedeployComes) {
+  TaskFile file;
+  file.id = id_of<TaskFileId>("key");
+  file.name = "key";
+  file.data = "old";
+  apply(CreateFile{file});
+  web_.task.files = {{file.id, FileKind::kSecret, "key", "/run/secrets/key"}};
+  start();
+  apply(SetFileData{file.id, 0, {}, "new", true});
+  propose();
+  EXPECT_EQ(service().revision, 1U);
+  EXPECT_EQ(orchestrator_.next_deadline(), now_ + kRolloutDelay);
+  pass(5);
+  EXPECT_EQ(service().spec.task.files[0].data_version, 2U);
+  EXPECT_EQ(history(), (Lines{"r1 shutdown/shutdown", "r2 running/running"}));
+}
+
+TEST_F(PlanUpdateTest, EarlierRunsOfAJobStayInItsHistory) {
+  web_.mode = ServiceMode::kReplicatedJob;
+  start();
+  for (size_t run = 1; run <= 8; ++run) {
+    ASSERT_EQ(serving().size(), 1U);
+    const Task task = *tasks().back();
+    apply(ReportTasks{task.node_id, {{task.id, {TaskState::kComplete, now_}}}});
+    pass(10);
+    EXPECT_THAT(serving(), IsEmpty());
+    EXPECT_EQ(tasks().size(), std::min(run, kTaskHistory));
+    release();
+    pass();
+  }
+}
+
+}  // namespace
+}  // namespace shoal::manager
