@@ -52,9 +52,11 @@ ServicePlan plan_adoption(const Service& service, std::span<const Task* const> t
                                 [](const Task* task) { return is_serving(task->status); });
   const uint32_t limit = service.spec.task.placement.most_per_node;
   for (const Task* task : outdated) {
-    if (qualifies(*task) && (limit == 0 || ++kept[task->node_id] <= limit)) {
-      plan.adopt.push_back(task->id);
-    }
+    if (!qualifies(*task)) continue;
+    const bool surplus = limit != 0 && ++kept[task->node_id] > limit;
+    const bool has_nowhere_to_go = surplus && is_serving(task->status) &&
+                                   around.room(*task, nullptr).kind == Room::Kind::kNone;
+    if (!surplus || has_nowhere_to_go) plan.adopt.push_back(task->id);
   }
   const bool all = plan.adopt.size() == outdated.size();
   // The restart policy still decides about a slot whose task has exited.

@@ -1,6 +1,7 @@
 // Keeps tasks across a change of placement. A task becomes one of the wanted revision if its own
 // revision differs only in constraints, preferences, platforms or the maximum per node, and its
-// node still qualifies. The update then replaces the other tasks. Private to this folder.
+// node still qualifies. A task above a lowered maximum stays only if no other node has room for it.
+// The update then replaces the other tasks. Private to this folder.
 #pragma once
 
 #include <span>

@@ -29,6 +29,19 @@ std::vector<Constraint> constraints_of(const TaskSpec& spec) {
   return out;
 }
 
+// A task of a former revision holds the host-mode ports that the service had then.
+std::shared_ptr<const Service> with_ports_of(const Task& task,
+                                             std::shared_ptr<const Service> service) {
+  if (task.revision == service->revision) return service;
+  const bool previous =
+      service->previous && service->previous->task == *service->task_of(task.revision);
+  if (!previous && task.status.ports.empty()) return service;
+  const auto former = std::make_shared<Service>();
+  former->id = service->id;
+  former->spec.ports = previous ? service->previous->ports : task.status.ports;
+  return former;
+}
+
 UpdateService rollback_of(const Store& store, const Service& service, const TaskId& failed) {
   UpdateService back;
   back.id = service.id;
@@ -160,7 +173,8 @@ void Orchestrator::recount(const TaskId& id) {
   const TaskSpec* spec =
       known == services_.end() ? nullptr : known->second->task_of(task->revision);
   if (spec == nullptr) return;
-  loads_.add({id, task->node_id, task->slot, known->second, spec->reserved, task->desired});
+  loads_.add({id, task->node_id, task->slot, with_ports_of(*task, known->second), spec->reserved,
+              task->desired});
 }
 
 Surroundings Orchestrator::surroundings(const Service& service, const SlotHomes& homes,

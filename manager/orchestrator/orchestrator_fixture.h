@@ -111,7 +111,7 @@ class OrchestratorTest : public StoreTest {
     return out;
   }
 
-  NodeId rejecting_;  // all its tasks, as one without their image does
+  NodeId rejecting_;           // all its tasks, as one without their image does
   bool slow_to_stop_ = false;  // No task stops while this is set.
   SeededRng rng_{5};
   Orchestrator orchestrator_{store_, rng_, summarize};

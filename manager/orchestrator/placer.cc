@@ -26,7 +26,7 @@ bool Placer::take(const NodeId& node, PlacedTask& task) const {
   return !task.node.empty();
 }
 
-void Placer::choose_home(PlacedTask& task) {
+void Placer::choose_home(const Earlier& earlier, PlacedTask& task) {
   const SlotHomes& homes = context_.homes;
   const std::span<const Home> own = homes.of(task.slot);
   for (const Home& home : own) {
@@ -39,6 +39,12 @@ void Placer::choose_home(PlacedTask& task) {
       if (warnings_.size() >= kMaxSlotsInWarning) return;
       const std::string name = service_.spec.name + "." + std::to_string(task.slot);
       warnings_.push_back({warning.code, "task " + name + ": " + warning.cause, warning.remedy});
+      return;
+    }
+    const auto is_free = [&] { return obstacle_on(home.task->node_id).empty(); };
+    if (!task.ready && !homes.stable() && context_.loads.without(earlier.alive, is_free)) {
+      task.message = "waiting for the previous task to stop, because the slot's data is on node " +
+                     homes.node_name(home) + " (" + reason + ")";
       return;
     }
     const Node* same_host = homes.rejoined(home);
@@ -63,7 +69,7 @@ void Placer::choose_own_node(const Earlier& earlier, PlacedTask& task) {
     return;
   }
   const bool moves = earlier.newest != nullptr && !earlier.newest->move_to.empty();
-  if (!moves || !take(earlier.newest->move_to, task)) choose_home(task);
+  if (!moves || !take(earlier.newest->move_to, task)) choose_home(earlier, task);
 }
 
 // The tasks do not count on the nodes yet.

@@ -49,7 +49,7 @@ class Placer {
   bool take(const NodeId& node, PlacedTask& task) const;
   // Sets the task's node, or the message with which it waits, or neither if any node will do.
   void choose_own_node(const Earlier& earlier, PlacedTask& task);
-  void choose_home(PlacedTask& task);
+  void choose_home(const Earlier& earlier, PlacedTask& task);
   Scheduler::Placed schedule(size_t count);
   void settle(PlacedTask task);
 

@@ -79,15 +79,14 @@ bool plan_rebalance(const Service& service, const Surroundings& around, const Sl
   std::vector<const Slot*> marked;
   for (const auto& [key, slot] : slots) {
     if (!is_marked(slot)) continue;
-    const bool outdated = slot.old->revision != service.revision;
-    // A running update places the successors of its own tasks, and takes precedence over the rest.
-    if (outdated != is_under_way(service.update) || slot.draining)
+    // An update and a drain replace the task anyway, and may wait for a long time.
+    if (slot.old->revision != service.revision || is_under_way(service.update) || slot.draining) {
       plan.cancel_moves.push_back(slot.old->id);
+    }
     since = std::min(slot.old->move_requested_at, since.value_or(slot.old->move_requested_at));
     marked.push_back(&slot);
   }
-  if (!since || !plan.cancel_moves.empty() || is_under_way(service.update))
-    return since.has_value();
+  if (!since || !plan.cancel_moves.empty()) return since.has_value();
 
   const UpdateConfig& how = service.spec.update;
   std::vector<const Slot*> due;

@@ -5,7 +5,8 @@
 // failing, the task is stopped all the same, unless no replica serves on a node that stays.
 //
 // A rebalance moves the tasks that have Task::move_to, by all update settings. A move that is
-// impossible is canceled, and so are the remaining moves when too many successors fail.
+// impossible is canceled, and so are the remaining moves when too many successors fail or
+// an update begins.
 #pragma once
 
 #include "manager/orchestrator/replacer.h"

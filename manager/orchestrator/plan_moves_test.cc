@@ -126,6 +126,15 @@ TEST_F(PlanMovesTest, AMoveToAnUnsuitableNodeIsCanceled) {
   EXPECT_EQ(history(), Lines{"r1 running/running"});
 }
 
+TEST_F(PlanMovesTest, AnUpdateCancelsTheRebalance) {
+  web_.replicas = 3;
+  start({"h1"});
+  move_to({"h2", "h3"});
+  web_.task.placement.constraints = {"node.hostname==mistyped"};
+  change();
+  EXPECT_FALSE(is_moving());
+}
+
 TEST_F(PlanMovesTest, AFailedSuccessorCancelsTheRebalance) {
   web_.replicas = 3;
   start({"h1"});

@@ -103,8 +103,8 @@ class Updater {
     }
     if (!due_.empty() || busy_ + stalled_ != 0 || waits_) {
       take_turns();
-      const std::string& message = service_.update.message;
-      return report(service_.update, message.substr(0, message.find(kDetailSeparator)));
+      const UpdateStatus& status = service_.update;
+      return report(status, status.message.substr(0, status.message.find(kDetailSeparator)));
     }
     if (given_up_ != nullptr) return fail(*given_up_);
     UpdateStatus status = service_.update;
@@ -184,7 +184,8 @@ class Updater {
   bool is_being_refilled(const Slot& slot) const {
     const Task* last = slot.last;
     const bool ended = last != nullptr && last->revision == service_.revision && last->is_over();
-    return (!ended || slot.leaves) && next_start(service_, slot, now_);
+    const std::optional<NextStart> next = next_start(service_, slot, now_);
+    return next && (!ended || slot.leaves || next->at <= now_);
   }
 
   void assess_unreplaced(const Slot& slot) {

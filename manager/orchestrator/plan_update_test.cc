@@ -119,6 +119,55 @@ TEST_F(PlanUpdateTest, ALowerMaximumPerNodeReplacesOnlyTheSurplus) {
   EXPECT_EQ(tasks().size(), 4U);
 }
 
+TEST_F(PlanUpdateTest, ALowerMaximumPerNodeStopsNoTaskThatHasNowhereToGo) {
+  web_.replicas = 2;
+  web_.task.placement.constraints = {"node.hostname==h2"};
+  start();
+  web_.task.placement.most_per_node = 1;
+  change();
+  pass(10);
+  EXPECT_EQ(history(), Lines(2, "r2 running/running"));
+  EXPECT_EQ(status().state, UpdateState::kNone);
+}
+
+TEST_F(PlanUpdateTest, AResumedUpdateDoesNotCountTheFailuresBeforeIt) {
+  web_.update.order = UpdateOrder::kStartFirst;
+  web_.task.restart.condition = RestartCondition::kNone;
+  start();
+  release();
+  fail(*tasks().back());
+  ASSERT_EQ(status().state, UpdateState::kPaused);
+  pass();
+  web_.update.order = UpdateOrder::kStopFirst;
+  change();
+  pass(2);
+  EXPECT_EQ(count("r2 running/running"), 1U);
+  EXPECT_EQ(status().state, UpdateState::kUpdating) << "the new task is still being monitored";
+}
+
+TEST_F(PlanUpdateTest, AnUpdateRevivesASlotThatWasGivenUp) {
+  web_.task.restart.condition = RestartCondition::kNone;
+  start();
+  fail(*tasks()[0]);
+  release();
+  EXPECT_EQ(status().state, UpdateState::kUpdating);
+  fail(*tasks().back());
+  EXPECT_EQ(status().state, UpdateState::kPaused);
+}
+
+TEST_F(PlanUpdateTest, ANewLeaderKnowsThePortsOfOldTasks) {
+  web_.ports = {kHostPort};
+  web_.task.placement.constraints = {"node.hostname==h2"};
+  web_.update.order = UpdateOrder::kStartFirst;
+  start();
+  web_.ports[0].published = 8081;
+  web_.task.force = 1;
+  update(web_);
+  orchestrator_.become_leader();
+  EXPECT_EQ(fewest_during(10), 1U);
+  EXPECT_EQ(status().message, "update completed");
+}
+
 TEST_F(PlanUpdateTest, AChangeOfPlacementDoesNotShortenTheRestartDelay) {
   web_.task.restart.delay = seconds(30);
   start();

@@ -107,6 +107,19 @@ TEST_F(ReplacerTest, AReadyTaskDoesNotLeaveItsVolumeBeforeItIsDue) {
   EXPECT_EQ(running(), (Nodes{{"h3", 1}}));
 }
 
+TEST_F(ReplacerTest, AReplicaThatIsAddedAgainWaitsForTheRoomAtItsVolume) {
+  web_.task.container = "data";
+  web_.ports = {kHostPort};
+  web_.update.order = UpdateOrder::kStartFirst;
+  start({"h3"});
+  for (const uint32_t replicas : {0U, 1U}) {
+    web_.replicas = replicas;
+    change();
+  }
+  pass(3);
+  EXPECT_EQ(running(), (Nodes{{"h3", 1}}));
+}
+
 TEST_F(ReplacerTest, StartFirstFallsBackWhenTheOldTaskHoldsThePort) {
   web_.mode = ServiceMode::kGlobal;
   web_.ports = {kHostPort};

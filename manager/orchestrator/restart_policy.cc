@@ -36,10 +36,13 @@ const Task* last_to_end(const Service& service, const Slot& slot) {
   const Task* found = slot.last;
   if (found == nullptr) return nullptr;
   if (found->revision == service.revision) {
-    // A drain or a rebalance keeps the old task if its successor fails.
-    for (const Task* task : slot.over) {
+    // Start-first keeps the old task if its successor fails. That task may exit afterwards, or a
+    // later update may stop it.
+    const bool resumed = found->status.at <= service.update.started_at;
+    for (const Task* task : slot.tasks) {
       const bool outlived = found->is_over() && task->version > found->version;
-      if (outlived && is_wanted(*task) && task->revision == service.revision) found = task;
+      const bool updated = resumed && task->revision != service.revision;
+      if (outlived && (is_wanted(*task) || updated)) found = task;
     }
     return found;
   }

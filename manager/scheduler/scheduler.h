@@ -62,7 +62,7 @@ class Scheduler {
     size_t tasks = 0;
     size_t stopping_tasks = 0;
     std::map<ServiceId, size_t> of_service;
-    std::map<ServiceId, size_t> stopping;           // a part of of_service
+    std::map<ServiceId, size_t> stopping;                // a part of of_service
     std::multiset<std::pair<Protocol, uint16_t>> ports;  // held on the host itself
     std::map<ServiceId, std::vector<WallTime>> failures;
 
