@@ -1,4 +1,5 @@
 // `shoal`: parse, call the daemon, print. Results on stdout, one-sentence errors on stderr.
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <cstdio>
@@ -12,8 +13,17 @@
 
 namespace {
 
+// A socket or pipe must not get the number of a closed standard stream. Reading the substitute
+// returns nothing, and writing to it still fails.
+void reserve_standard_streams() {
+  for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
+    if (fcntl(stream, F_GETFD) < 0) open("/dev/null", O_RDONLY);
+  }
+}
+
 int run(int argc, char** argv) {
   using namespace shoal;
+  reserve_standard_streams();
   const cli::EscapedWarnings escaped_warnings;
   const auto parsed = cli::parse(std::vector<std::string>(argv + 1, argv + argc));
   if (const auto* message = std::get_if<cli::Message>(&parsed)) {
