@@ -5,6 +5,7 @@
 #include "base/codec/text.h"
 #include "base/codec/unicode.h"
 #include "manager/control/exec_target.h"
+#include "model/relay_limits.h"
 #include "proto/containers.pb.h"
 #include "proto/rpc/table.h"
 
@@ -13,9 +14,16 @@ namespace {
 
 // Every manager keeps its recent events in memory.
 constexpr size_t kMaxEventCommand = 4096;
+// The rest of a relayed request holds the names of the service and the task.
+constexpr size_t kMaxProcessBytes = kMaxRelayedRequest - 4096;
 
 // As in Docker, an event shows the command with its arguments, and never the environment.
 Result<std::string> command_line_of(const agent::TaskExecRequest::Start& start) {
+  if (start.process().size() > kMaxProcessBytes) {
+    return invalid_argument("the command and its environment variables exceed " +
+                            std::to_string(kMaxProcessBytes >> 10U) +
+                            " KiB: pass large data on standard input, with -i");
+  }
   containers::ExecRequest process;
   if (!process.ParseFromString(start.process())) {
     return invalid_argument("the command, its variables and its flags must be valid UTF-8");

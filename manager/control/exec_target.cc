@@ -10,6 +10,10 @@
 namespace shoal::manager::control {
 namespace {
 
+// `service ps` shows this much of a task's ID. A mistyped service name could match a shorter
+// prefix.
+constexpr size_t kMinTaskIdPrefix = 12;
+
 struct ServiceAndSlot {
   const Service* service = nullptr;
   std::optional<std::string_view> slot;
@@ -39,11 +43,26 @@ bool has_running_container(const Task& task) {
          !task.status.container.empty();
 }
 
+Result<ExecTarget> exec_target_of(const Store& store, const Task& task) {
+  const Service* const service = store.service(task.service_id);
+  if (service == nullptr) {
+    return not_found("the service of task " + task.id.str() + " was removed");
+  }
+  if (has_running_container(task)) return ExecTarget{service, &task};
+  return not_found("task " + task.id.str() + " is not running: list the service's tasks with " +
+                   "`shoal service ps " + service->spec.name + "`");
+}
+
 }  // namespace
 
 Result<ExecTarget> find_exec_target(const Store& store, std::string_view text,
                                     const std::function<bool(const NodeId&)>& is_reachable) {
-  const ServiceAndSlot target = SHOAL_TRY(split_exec_target(store, text));
+  const Result<ServiceAndSlot> named = split_exec_target(store, text);
+  if (!named && text.size() >= kMinTaskIdPrefix) {
+    if (const auto task = store.find_task(text)) return exec_target_of(store, **task);
+  }
+  if (!named) return named.error();
+  const ServiceAndSlot& target = *named;
   const std::string& name = target.service->spec.name;
   std::vector<const Task*> tasks = store.tasks_of(target.service->id);
   std::erase_if(tasks, [&](const Task* task) {

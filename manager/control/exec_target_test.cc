@@ -83,6 +83,17 @@ TEST_F(ExecTargetTest, ASlotNamesItsTask) {
   }
 }
 
+TEST_F(ExecTargetTest, ATasksIdMustBeLongEnoughToBeNoMistypedName) {
+  add_service("s1", "web");
+  add_task("s1", "one", 1, "h1", TaskState::kFailed);
+  add_task("s1", "two", 2, "h2");
+  const std::string id = id_of<TaskId>("two").str();
+  EXPECT_EQ(chosen(id), "two");
+  EXPECT_EQ(chosen(id.substr(0, 12)), "two");
+  EXPECT_EQ(chosen("two"), "no such service: two");
+  EXPECT_THAT(chosen(id_of<TaskId>("one").str()), testing::HasSubstr("is not running"));
+}
+
 TEST_F(ExecTargetTest, OnlyATaskWhoseContainerRunsQualifies) {
   add_service("s1", "web");
   add_task("s1", "failed", 1, "h1", TaskState::kFailed);
