@@ -17,7 +17,7 @@ set(suites control_socket demotion dns_upstreams
     address advertise connectivity isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
     firewall vxlan_sources cleanup clones cut_off systemd
     readme lifecycle clocks ca_rotation ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
-    teardown encryption injection containers health adoption volumes services ingress secrets logs tasks parity
+    teardown encryption injection containers health adoption volumes services ingress secrets logs service_exec tasks parity
     backend input messages spellings many_ports port_ranges routing plugin_protocol load_images pull_images logins runtime completion links scheduling mounts
     host_access mtu no_ipv6 old_kernel newer_nft compose
     bugreport diagnosis doctor doctor_host metrics paths trace ui why
