@@ -59,6 +59,15 @@ TEST_F(ServiceCredentials, OnlyTheNodeThatPreparesATaskReceivesThem) {
   EXPECT_THAT(sent('a'), IsEmpty());
 }
 
+TEST_F(ServiceCredentials, AReadyTaskReceivesThemAndIsNotToldToStop) {
+  ChangeTasks op = change(service_);
+  op.create = {{.id = draw_id<TaskId>(), .slot = 1, .node = node_id('a'), .ready = true}};
+  run(op);
+  advance(kPushInterval);
+  EXPECT_FALSE(told<Assignments>('a').back().tasks.at(0).stop);
+  EXPECT_THAT(sent('a'), ElementsAre("first"));
+}
+
 TEST_F(ServiceCredentials, NewCredentialsReachAWaitingTaskAndReplaceNoTask) {
   place(service_, 'a');
   sent('a');

@@ -42,11 +42,12 @@ class FilesTest : public DispatcherTest {
     }
     return spec;
   }
-  void place(char task, char node) {
+  void place(char task, char node, bool ready = false) {
     ChangeTasks change;
     change.service = id<ServiceId>('w');
     change.revision = store_.service(change.service)->revision;
     change.create = {{id<TaskId>(task), 1, 0, node_id(node), ""}};
+    change.create[0].ready = ready;
     run(change);
   }
   void become(char task, TaskState state) {
@@ -70,6 +71,13 @@ class FilesTest : public DispatcherTest {
     return out;
   }
 };
+
+TEST_F(FilesTest, AReadyTaskHasItBeforeItStarts) {
+  make_secret('s');
+  run(CreateService{id<ServiceId>('w'), web("s")});
+  place('t', 'a', true);
+  EXPECT_EQ(news('a'), "+s");
+}
 
 TEST_F(FilesTest, OnlyNodesWithATaskThatUsesItHaveOneWhileItDoes) {
   make_secret('s');

@@ -331,21 +331,6 @@ TEST(WireTest, OnlyACommandThatReusesAddressesNeedsVersion7) {
   }
 }
 
-TEST(WireTest, OnlyANewLeadersCommandRequestsAMac) {
-  AttachEndpoint attach;
-  for (const Operation& each : operations()) {
-    if (const auto* found = std::get_if<AttachEndpoint>(&each)) attach = *found;
-  }
-  attach.spec.mac = Mac({2, 0, 0, 0, 0, 1});
-  const std::string bytes = wire::encode_command({{1}, 2, attach});
-  const auto mac_in = [](const std::string& entry) {
-    return std::get<AttachEndpoint>(wire::decode_command(entry)->operation).spec.mac;
-  };
-  EXPECT_EQ(mac_in(bytes), attach.spec.mac);
-  // A second version field replaces the first.
-  EXPECT_EQ(mac_in(bytes + "\x08\x01"), std::nullopt);
-}
-
 TEST(WireTest, ANewerFormatIsRefusedWithAdvice) {
   // Field 1 (version), a varint, comes last and wins.
   const uint32_t next = state_version() + 1;

@@ -1,0 +1,47 @@
+// Fields of commands that only newer managers understand.
+#include <gtest/gtest.h>
+
+#include <string>
+#include <vector>
+
+#include "manager/wire/store_wire.h"
+
+namespace shoal::manager {
+namespace {
+
+constexpr char kId[] = "aaaaaaaaaaaaaaaaaaaaaaaaa";
+
+TEST(WireTest, OnlyANewLeadersCommandRequestsAMac) {
+  AttachEndpoint attach{EndpointId(kId), NetworkId(kId), NodeId(kId), {"web", {}, {}}};
+  attach.spec.mac = Mac({2, 0, 0, 0, 0, 1});
+  const std::string bytes = wire::encode_command({{1}, 2, attach});
+  const auto mac_in = [](const std::string& entry) {
+    return std::get<AttachEndpoint>(wire::decode_command(entry)->operation).spec.mac;
+  };
+  EXPECT_EQ(mac_in(bytes), attach.spec.mac);
+  // A second version field replaces the first.
+  EXPECT_EQ(mac_in(bytes + "\x08\x01"), std::nullopt);
+}
+
+TEST(WireTest, ReadyAndAdoptedTasksNeedTheVersionOfServiceUpdates) {
+  const ChangeTasks plain{.service = ServiceId(kId), .revision = 2};
+  EXPECT_LT(version_of(plain), kServiceUpdatesVersion);
+  std::vector<ChangeTasks> changes(4, plain);
+  changes[0].create = {{.id = TaskId(kId), .node = NodeId(kId), .ready = true, .note = "why"}};
+  changes[1].start = {TaskId(kId)};
+  changes[2].adopt = {TaskId(kId)};
+  changes[3].update = UpdateStatus{.state = UpdateState::kUpdating, .stop_first_reason = "port"};
+  for (const ChangeTasks& change : changes) {
+    EXPECT_EQ(version_of(change), kServiceUpdatesVersion);
+    const auto command = wire::decode_command(wire::encode_command({{1}, 2, change}));
+    ASSERT_TRUE(command.ok()) << command.error().message;
+    const auto& back = std::get<ChangeTasks>(command->operation);
+    EXPECT_EQ(back.create, change.create);
+    EXPECT_EQ(back.start, change.start);
+    EXPECT_EQ(back.adopt, change.adopt);
+    EXPECT_EQ(back.update, change.update);
+  }
+}
+
+}  // namespace
+}  // namespace shoal::manager
