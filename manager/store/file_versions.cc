@@ -145,9 +145,14 @@ std::set<FileVersion> pinned_versions(const Store& store) {
   return out;
 }
 
-bool may_release_pin(const Change& change) {
+bool may_release_pin(const Store& store, const Change& change) {
   if (const auto* task = std::get_if<Task>(&change.object)) {
-    return change.removed || task->is_over();
+    if (!change.removed && !task->is_over()) return false;
+    // A service that was removed, or has dropped the revision, has a change of its own.
+    const Service* service = store.service(task->service_id);
+    if (service == nullptr) return false;
+    const auto former = service->former.find(task->revision);
+    return former != service->former.end() && former->second.files != service->spec.task.files;
   }
   return std::holds_alternative<Service>(change.object) ||
          std::holds_alternative<TaskFile>(change.object);

@@ -49,7 +49,7 @@ std::vector<const Service*> users_of_other_data(const Store& store, const TaskFi
 
 // The versions of all current and previous specs, and of the revisions that tasks still run.
 std::set<FileVersion> pinned_versions(const Store& store);
-// Whether pinned_versions() can have shrunk by this change.
-bool may_release_pin(const Change& change);
+// Whether this committed change can have shrunk pinned_versions(), which reads every service.
+bool may_release_pin(const Store& store, const Change& change);
 
 }  // namespace shoal::manager

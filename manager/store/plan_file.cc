@@ -141,7 +141,8 @@ void Store::carry_out(const SetFileData& op, const Context& context, std::vector
 }
 
 void Store::erase_unpinned_files(std::vector<Change>& changes) {
-  if (superseded_files_.empty() || std::ranges::none_of(changes, may_release_pin)) return;
+  const auto may_release = [this](const Change& change) { return may_release_pin(*this, change); };
+  if (superseded_files_.empty() || std::ranges::none_of(changes, may_release)) return;
   const std::set<FileVersion> pinned = pinned_versions(*this);
   const size_t first = changes.size();
   for (const auto& [key, earlier] : superseded_files_) {
