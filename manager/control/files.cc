@@ -86,11 +86,14 @@ Result<std::optional<Command>> update_file(const Store& store, std::string_view 
   const bool sets_data =
       replace_data || (has_rolling_updates(wanted.labels) && !wanted.data.empty());
   const bool same_data = crypto::constant_time_equal(as_bytes(wanted.data), as_bytes(found->data));
-  const bool renames = !wanted.name.empty() && wanted.name != found->name;
-  if (renames || !(sets_data || same_data || wanted.data.empty())) {
-    return invalid_argument(
-        "only updates to Labels are allowed: to change the name or the data of " + noun + " \"" +
-        found->name + "\", create a " + noun + " with another name");
+  const std::string refusal = "only updates to Labels are allowed: ";
+  const std::string described = noun + " \"" + found->name + "\"";
+  if (!wanted.name.empty() && wanted.name != found->name) {
+    return invalid_argument(refusal + described + " cannot be renamed, so create another " + noun);
+  }
+  if (!sets_data && !same_data && !wanted.data.empty()) {
+    return invalid_argument(refusal + "to change the data of " + described +
+                            " and update its services, add the label shoal.update=rolling to it");
   }
   if (replace_data || (sets_data && !same_data)) SHOAL_TRY(check_data_can_change(store, *found));
   if (sets_data && (!same_data || !users_of_other_data(store, *found).empty())) {

@@ -70,5 +70,124 @@ TEST_F(FilesTest, ATargetIsWhereDockerHasIt) {
   EXPECT_EQ(target_of(site, "/etc/site.conf"), "/etc/site.conf");
 }
 
+class FileUpdateTest : public FilesTest {
+ protected:
+  FileUpdateTest() {
+    set_manager_version(kServiceUpdatesVersion);
+    accept(create_file_once(store_, request("a"), file("key"), draw()));
+  }
+  void set_manager_version(uint32_t version) {
+    UpdateNode op{.id = id_of<NodeId>("h1")};
+    op.description = store_.node(op.id)->description;
+    op.description->state_version = version;
+    EXPECT_EQ(refusal(op), "");
+  }
+  void create_service(const std::string& name, ServiceMode mode = ServiceMode::kReplicated) {
+    ServiceSpec spec{.name = name, .mode = mode};
+    spec.task.image = "image";
+    spec.task.files = {{key().id, FileKind::kSecret, "key", "/key"}};
+    EXPECT_EQ(refusal(CreateService{id_of<ServiceId>(name), spec, {}}), "");
+  }
+  const TaskFile& key() { return **store_.find_file(FileKind::kSecret, "key"); }
+
+  // Applies the update, and returns what it changes or why it is refused.
+  std::string update(const std::string& data, const Labels& labels, bool replace_data = false) {
+    TaskFile wanted = file("key");
+    wanted.data = data;
+    wanted.labels = labels;
+    const auto planned = update_file(store_, "key", wanted, draw(), replace_data);
+    if (!planned) return planned.error().message;
+    const std::optional<Command>& command = *planned;
+    if (!command) return "nothing";
+    accept(*command);
+    const auto* op = std::get_if<SetFileData>(&command->operation);
+    if (op == nullptr) return "labels";
+    EXPECT_EQ(version_of(*op), kServiceUpdatesVersion);
+    return op->deferred ? "deferred data" : "data";
+  }
+
+  const Labels rolling_{{"shoal.update", "rolling"}};
+};
+
+TEST_F(FileUpdateTest, ADockerClientNeedsTheLabelInItsRequest) {
+  const std::string refused =
+      "only updates to Labels are allowed: to change the data of secret \"key\" and update its "
+      "services, add the label shoal.update=rolling to it";
+  EXPECT_EQ(update("two", {}), refused);
+  EXPECT_EQ(update("two", rolling_), "deferred data");
+  EXPECT_EQ(update("two", rolling_), "nothing");
+  EXPECT_EQ(update("", rolling_), "nothing");
+  EXPECT_EQ(update("three", {}), refused);
+  EXPECT_EQ(update("two", {}), "labels");
+  EXPECT_EQ(key().data, "two");
+}
+
+TEST_F(FileUpdateTest, TheLabelDoesNotAllowAnotherName) {
+  TaskFile wanted = file("other");
+  wanted.labels = rolling_;
+  const auto planned = update_file(store_, "key", wanted, draw());
+  ASSERT_FALSE(planned.ok());
+  EXPECT_THAT(planned.error().message, HasSubstr("secret \"key\" cannot be renamed"));
+}
+
+TEST_F(FileUpdateTest, ShoalsOwnCommandNeedsNoLabel) {
+  EXPECT_EQ(update("content", {}, true), "nothing");
+  EXPECT_EQ(update("two", {}, true), "data");
+  EXPECT_THAT(update("", {}, true), HasSubstr("has 0 bytes"));
+  const TaskFile shown = *inspect_file(store_, FileKind::kSecret, "key");
+  EXPECT_EQ(shown.data_version, 2U);
+  EXPECT_EQ(shown.data, "");
+}
+
+TEST_F(FileUpdateTest, EqualDataUpdatesOnlyAServiceThatWasRolledBack) {
+  create_service("web");
+  create_service("api");
+  EXPECT_EQ(update("two", {}, true), "data");
+  EXPECT_THAT(rollout_of(store_, key()).services, testing::ElementsAre("api", "web"));
+  EXPECT_EQ(update("two", {}, true), "nothing");
+  EXPECT_EQ(refusal(UpdateService{.id = id_of<ServiceId>("web"), .rollback = true}), "");
+  EXPECT_EQ(update("two", {}), "nothing") << "Without the label, a redeploy leaves it.";
+  EXPECT_EQ(update("two", {}, true), "data");
+  EXPECT_THAT(rollout_of(store_, key()).services, testing::ElementsAre("web"));
+  EXPECT_EQ(key().data_version, 2U);
+}
+
+TEST_F(FileUpdateTest, AJobIsNamedButNotUpdated) {
+  create_service("migrate", ServiceMode::kReplicatedJob);
+  EXPECT_EQ(update("two", {}, true), "data");
+  const Rollout rollout = rollout_of(store_, key());
+  EXPECT_THAT(rollout.services, testing::IsEmpty());
+  EXPECT_THAT(rollout.jobs, testing::ElementsAre("migrate"));
+}
+
+TEST_F(FileUpdateTest, AnOlderManagerPreventsOnlyNewData) {
+  set_manager_version(kDockerApiVersion);
+  EXPECT_EQ(update("content", rolling_), "labels");
+  EXPECT_EQ(update("content", rolling_), "nothing");
+  EXPECT_THAT(update("two", rolling_), HasSubstr("manager h1 runs an older version"));
+  EXPECT_THAT(update("two", {}, true), HasSubstr("cannot change the content of secret \"key\""));
+}
+
+TEST_F(FileUpdateTest, AnInvalidLabelIsRefusedUnlessItIsStored) {
+  const Labels invalid{{"shoal.update", "true"}};
+  EXPECT_THAT(update("two", invalid), HasSubstr("invalid value \"true\" for label shoal.update"));
+  EXPECT_THAT(update("", {{"shoal.allow", "web"}}), HasSubstr("unknown label shoal.allow"));
+  EXPECT_EQ(update("", {{"shoal.owner", "ann"}}), "labels");
+  TaskFile other = file("other");
+  other.labels = invalid;
+  EXPECT_FALSE(create_file_once(store_, request("b"), other, draw()).ok());
+  EXPECT_EQ(refusal(SetFileLabels{key().id, 0, invalid}), "");
+  EXPECT_EQ(update("content", invalid), "nothing");
+  EXPECT_THAT(update("two", invalid), HasSubstr("only updates to Labels"));
+}
+
+TEST_F(FileUpdateTest, AClientCannotCreateAnEarlierVersion) {
+  TaskFile other = file("other");
+  other.superseded = true;
+  other.data_version = 7;
+  accept(create_file_once(store_, request("b"), other, draw()));
+  EXPECT_EQ(inspect_file(store_, FileKind::kSecret, "other")->data_version, 1U);
+}
+
 }  // namespace
 }  // namespace shoal::manager::control
