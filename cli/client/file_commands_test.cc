@@ -40,6 +40,30 @@ TEST(FileCommands, AsDockerHasThem) {
   EXPECT_TRUE(std::holds_alternative<Message>(parse({"secret", "create", "password"})));
 }
 
+TEST(FileCommands, UpdateTakesANameAndAFile) {
+  const auto update = parsed<FileUpdateCommand>({"config", "update", "-d", "site", "site.conf"});
+  EXPECT_TRUE(update.config);
+  EXPECT_TRUE(update.detach);
+  EXPECT_EQ(update.name, "site");
+  EXPECT_EQ(update.path, "site.conf");
+  EXPECT_FALSE(parsed<FileUpdateCommand>({"secret", "update", "key", "-"}).detach);
+  EXPECT_TRUE(std::holds_alternative<Message>(parse({"secret", "update", "key"})));
+}
+
+TEST(FileCommands, ShowTheVersionAndTheTimeOfTheLastUpdate) {
+  constexpr int64_t kHour = 3'600'000'000'000;
+  services::File file;
+  file.set_created_at(kHour);
+  EXPECT_THAT(file_text(file), HasSubstr("Data version:    1\n"));
+  EXPECT_THAT(file_document(file).find("UpdatedAt")->text(), HasSubstr("T01:00:00"));
+  file.set_updated_at(5 * kHour);
+  file.set_data_version(3);
+  EXPECT_THAT(file_text(file), HasSubstr("Data version:    3\n"));
+  EXPECT_EQ(file_document(file).find("DataVersion")->json(), "3");
+  EXPECT_THAT(file_document(file).find("UpdatedAt")->text(), HasSubstr("T05:00:00"));
+  EXPECT_EQ(file_row(file, {8 * kHour}).find("UpdatedAt")->text(), "3 hours ago");
+}
+
 Status change_files(const settings::ListFlag& flag, services::FileKind kind,
                     services::TaskSpec& task) {
   services::ServiceSpec spec;

@@ -118,6 +118,31 @@ TEST_F(FilesTest, AnUpdateBringsTheNewOneWithItsTasks) {
   EXPECT_EQ(news('a'), "-s");
 }
 
+// A node finds a task's data by the ID in its spec alone, and knows nothing of versions.
+TEST_F(FilesTest, EachTaskGetsItsOwnVersionAndNoNodeGetsAnother) {
+  const auto data_of_tasks = [&](StreamId stream) {
+    std::map<TaskFileId, std::string> files;
+    std::vector<std::string> out;
+    for (const Assignments& one : told<Assignments>(stream)) {
+      for (const TaskFile& file : one.files) files[file.id] = file.data;
+      for (const AssignedTask& task : one.tasks) out.push_back(files[task.spec.files.at(0).file]);
+    }
+    EXPECT_EQ(files.size(), out.size());
+    return out;
+  };
+  make_secret('s');
+  run(CreateService{id<ServiceId>('w'), web("s")});
+  place('1', 'a');
+  run(SetFileData{id<TaskFileId>('s'), 0, {}, "second"});
+  place('2', 'a');
+  place('3', 'b');
+  EXPECT_THAT(data_of_tasks('a'), ElementsAre("content", "second"));
+  EXPECT_THAT(data_of_tasks('b'), ElementsAre("second"));
+  run(SetFileData{id<TaskFileId>('s'), 0, {}, "third"});
+  register_node(100, 'a');
+  EXPECT_THAT(data_of_tasks(100), ElementsAre("content", "second"));
+}
+
 TEST_F(FilesTest, ANodeThatComesBackIsToldAllOfItsOwnAgain) {
   make_secret('s');
   run(CreateService{id<ServiceId>('w'), web("s")});
