@@ -55,7 +55,7 @@ struct FileUse {
   std::string target;  // absolute, in the container
   uint32_t uid = 0;
   uint32_t gid = 0;
-  uint32_t mode = 0444;  // as chmod's
+  uint32_t mode = 0444;       // as chmod's
   uint64_t data_version = 1;  // The managers choose it, whatever a client sends.
 
   friend bool operator==(const FileUse&, const FileUse&) = default;
