@@ -179,6 +179,8 @@ class ServiceJudge {
     for (const ListedTask* task : tasks_) {
       const std::string& reason = task->task().status().message();
       if (state_of(*task) != TaskState::kPending || !is_wanted(*task) || reason.empty()) continue;
+      // A ready task is not due to start yet.
+      if (static_cast<TaskState>(task->task().desired()) == TaskState::kReady) continue;
       if (changing && now_ - WallTime{task->task().created_at()} < kPlacementTime) continue;
       ++count;
       if (text.evidence.size() < kMaxReasons)

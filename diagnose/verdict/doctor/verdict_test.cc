@@ -261,6 +261,12 @@ TEST_F(DoctorTasks, ACrashLoopCountsWhileItsTaskRuns) {
   EXPECT_EQ(codes(1), Words{"WARNING task-failing"});
 }
 
+TEST_F(DoctorTasks, APendingTaskThatIsNotDueToStartIsNoFinding) {
+  add(TaskState::kPending, 900);
+  tasks_.mutable_tasks(0)->mutable_task()->set_desired(static_cast<uint32_t>(TaskState::kReady));
+  EXPECT_EQ(codes(0), Words{});
+}
+
 TEST_F(DoctorTasks, APendingTaskMayWaitForOneThatIsStopping) {
   add(TaskState::kPending, 995);
   EXPECT_EQ(codes(0), Words{"ERROR task-unschedulable"});
