@@ -50,7 +50,7 @@ HealthWarning waiting_drain_warning(const Store& store, const Service& service, 
           "task " + name + "." + std::to_string(task.slot) + " keeps running on drained node " +
               store.node_name(task.node_id) + ", because its replacement does not start",
           "see `shoal service ps --no-trunc " + name + "`; to stop the task regardless, run " +
-              "`shoal service update --update-order stop-first " + name + "`"};
+              "`shoal service update --detach --update-order stop-first " + name + "`"};
 }
 
 const Node* node_without_stable_slots(const Store& store) {
