@@ -15,7 +15,8 @@ struct DrainStep {
 };
 
 // `old` is null if the task has ended. `successors` is absent if the task gets none.
-DrainStep drain_step(const services::Task* old, const std::optional<Successors>& successors) {
+DrainStep drain_step(const services::Task* old, const std::optional<Successors>& successors,
+                     bool recovered) {
   const bool stopping = old != nullptr && !should_run(*old);
   if (!successors) {
     return old != nullptr ? DrainStep{DrainStage::kMoving, "stopping"}
@@ -28,10 +29,12 @@ DrainStep drain_step(const services::Task* old, const std::optional<Successors>&
   const auto state = static_cast<manager::TaskState>(successors->newest->task().status().state());
   const bool arrived = successors->serve() || state == manager::TaskState::kComplete;
   const std::string text = successors->state_text();
-  if (stopping) return {DrainStage::kMoving, text + ", old task stopping"};
+  if (stopping) return {DrainStage::kMoving, "stopping, new task " + text};
+  if (successors->failed != nullptr && !recovered && state != manager::TaskState::kComplete) {
+    return {DrainStage::kFailing, successors->failure_text() + (arrived ? "; now " + text : "")};
+  }
   if (arrived) return {old == nullptr ? DrainStage::kDone : DrainStage::kMoving, text};
   if (successors->are_pending()) return {DrainStage::kUnplaced, text};
-  if (successors->failed != nullptr) return {DrainStage::kFailing, successors->failure_text()};
   return {DrainStage::kMoving, text};
 }
 
@@ -54,7 +57,7 @@ bool gets_successor(const SlotId& id, const std::vector<control::ListedTask>& sl
 }  // namespace
 
 // An ended task counts until a later task of its slot has run, so that a second `drain --wait`
-// continues where the first one was interrupted.
+// continues where the first one was interrupted. It also counts while that task reports a problem.
 void DrainProgress::note_leaving(const std::string& node_id, const SlotTasks& slots) {
   const auto shutdown = static_cast<uint32_t>(manager::TaskState::kShutdown);
   for (const auto& [id, tasks] : slots) {
@@ -68,9 +71,17 @@ void DrainProgress::note_leaving(const std::string& node_id, const SlotTasks& sl
         leaving_.try_emplace({listed->service() + slot, task.id()},
                              Leaving{id, listed->service(), task.created_at()});
       }
-      replaced = replaced || here || task.status().running_at() != 0;
+      const bool has_problem = should_run(task) && !task.status().message().empty();
+      replaced = replaced || here || (task.status().running_at() != 0 && !has_problem);
     }
   }
+}
+
+bool DrainProgress::has_recovered(const Successors& successors, Instant now) {
+  if (!successors.serve()) return false;
+  const Instant since =
+      serving_since_.try_emplace(successors.newest->task().id(), now).first->second;
+  return now - since >= kDrainRecoveryTime;
 }
 
 std::set<std::string> DrainProgress::services() const {
@@ -101,7 +112,8 @@ HandoverReport DrainProgress::look(const common::Node& node, const SlotTasks& sl
     }
     std::optional<Successors> successors;
     if (gets_successor(leaving.slot, slot)) successors = find_successors(slot, leaving.created_at);
-    const DrainStep step = drain_step(old, successors);
+    const DrainStep step =
+        drain_step(old, successors, successors && has_recovered(*successors, now));
     ++counts[step.stage];
     handovers.push_back({name + ": " + step.text, step.stage == DrainStage::kDone});
     if (step.stage == DrainStage::kDone && successors) {
@@ -121,7 +133,7 @@ HandoverReport DrainProgress::look(const common::Node& node, const SlotTasks& sl
                           "); to stop it anyway, run `shoal service update --detach " +
                           "--update-order stop-first " + leaving.service + "`"));
     } else if (is_error) {
-      errors.add(conflict("the replacement of task " + name + " does not start (" + step.text +
+      errors.add(conflict("the replacement of task " + name + " keeps failing (" + step.text +
                           "): check it with `shoal service ps " + leaving.service + "`"));
     } else {
       end.warnings.push_back("task " + name + " is not running (" + step.text + ")");

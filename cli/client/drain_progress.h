@@ -19,6 +19,9 @@ namespace shoal::cli {
 inline constexpr Duration kDrainSettleTime = std::chrono::seconds(3);
 // The same if a successor has failed. It allows several attempts at the default restart delay.
 inline constexpr Duration kDrainFailureTime = std::chrono::seconds(30);
+// How long a successor must run if an earlier one has failed, because a program that keeps crashing
+// also runs for a moment each time. It is the default monitor period of an update.
+inline constexpr Duration kDrainRecoveryTime = std::chrono::seconds(5);
 
 class DrainProgress {
  public:
@@ -35,8 +38,10 @@ class DrainProgress {
   };
 
   void note_leaving(const std::string& node_id, const SlotTasks& slots);
+  bool has_recovered(const Successors& successors, Instant now);
 
   std::map<std::pair<std::string, std::string>, Leaving> leaving_;  // by "web.1" and task ID
+  std::map<std::string, Instant> serving_since_;                    // by task ID
   std::optional<Instant> stuck_since_;
 };
 

@@ -53,7 +53,7 @@ MoveStep move_step(const PlannedMove& move, const SlotTasks& slots,
   if (successors.newest == nullptr || (stays && !starting)) {
     return {MoveStage::kMoving, stopping ? "stopping" : "waiting"};
   }
-  if (stopping) return {MoveStage::kMoving, successors.state_text() + ", old task stopping"};
+  if (stopping) return {MoveStage::kMoving, "stopping, new task " + successors.state_text()};
   if (stays) return {MoveStage::kMoving, successors.state_text()};
   if (successors.serve()) return {MoveStage::kDone, successors.state_text()};
   if (successors.failed != nullptr) return {MoveStage::kFailed, successors.failure_text()};

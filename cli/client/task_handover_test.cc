@@ -69,7 +69,7 @@ TEST_F(DrainProgressTest, WaitsForTheSuccessorAndForTheOldTask) {
   set_state(fresh, TaskState::kRunning, TaskState::kRunning);
   EXPECT_FALSE(look().done);
   set_state(old, TaskState::kShutdown, TaskState::kRunning);
-  EXPECT_EQ(look().lines[1], "web.1: running on h2, old task stopping");
+  EXPECT_EQ(look().lines[1], "web.1: stopping, new task running on h2");
   shut_down(old);
   const HandoverReport end = look();
   EXPECT_TRUE(end.done && !end.error && end.warnings.empty());
@@ -112,6 +112,8 @@ TEST_F(DrainProgressTest, WarnsAboutDataThatStayedBehind) {
   EXPECT_THAT(look().warnings, IsEmpty());
   set_state(fresh, TaskState::kRunning, TaskState::kRunning);
   EXPECT_THAT(look().warnings, ElementsAre("task web.1 is running on h2 (data stayed behind)"));
+  progress_ = DrainProgress();
+  EXPECT_THAT(look().warnings, ElementsAre("task web.1 is running on h2 (data stayed behind)"));
 }
 
 TEST_F(DrainProgressTest, FailsIfATaskMustKeepRunningOnTheNode) {
@@ -132,6 +134,33 @@ TEST_F(DrainProgressTest, GivesAFailedSuccessorTimeToRestart) {
   const HandoverReport end = look(kDrainFailureTime);
   ASSERT_TRUE(end.done && end.error);
   EXPECT_THAT(end.error->message, HasSubstr("(rejected on h2: no such image)"));
+}
+
+TEST_F(DrainProgressTest, DoesNotMistakeACrashLoopForASuccess) {
+  services::Task& old = add_task("h1", TaskState::kRunning);
+  look();
+  shut_down(old);
+  services::Task* fresh = &add_task("h2", TaskState::kStarting);
+  HandoverReport report;
+  for (int attempt = 0; attempt < 100 && !report.done; ++attempt) {
+    set_state(*fresh, TaskState::kShutdown, TaskState::kFailed);
+    fresh = &add_task("h2", TaskState::kRunning);
+    report = look(std::chrono::seconds(2));
+  }
+  ASSERT_TRUE(report.done && report.error);
+  EXPECT_THAT(report.error->message, HasSubstr("(failed on h2; now running on h2)"));
+}
+
+TEST_F(DrainProgressTest, AcceptsASuccessorThatRecovers) {
+  shut_down(add_task("h1", TaskState::kRunning));
+  add_task("h2", TaskState::kRejected);
+  services::Task& fresh = add_task("", TaskState::kPending);
+  look();
+  EXPECT_FALSE(look(kDrainSettleTime).done);
+  set_state(fresh, TaskState::kRunning, TaskState::kRunning);
+  EXPECT_FALSE(look().done);
+  const HandoverReport end = look(kDrainRecoveryTime);
+  EXPECT_TRUE(end.done && !end.error && end.warnings.empty());
 }
 
 TEST_F(DrainProgressTest, DoesNotWaitForANodeThatIsDown) {
