@@ -23,7 +23,7 @@ set(suites control_socket demotion dns_upstreams
     bugreport diagnosis doctor doctor_host metrics paths trace ui why
     cni external fast_path floating libnetwork multicast own_settings shared_resolver spoofing
     file_updates
-    partition rounds gossip quickstart)
+    maintenance partition rounds gossip quickstart)
 set(docker_suites archives cluster containers events http images runtime services shop socket streams tools)
 list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})
