@@ -87,7 +87,7 @@ class MaintenanceTest(ShutdownTest):
         """Returns the node of each service whose task runs."""
         rows = self.lab.shoal("h1", "service", "ps", *PORTS, "--filter", "desired-state=running",
                               "--format", "{{.Name}} {{.Node}} {{.CurrentState}}").stdout
-        return {row.split(".")[0]: row.split()[1] for row in rows.splitlines() if "Running" in row}
+        return dict(re.findall(r"(\w+)\.1 (h\d) Running", rows))
 
     def other(self, host):
         return next(other for other in self.hosts if other != host)
