@@ -5,7 +5,6 @@
 #include <functional>
 #include <thread>
 
-#include "base/types/error_reason.h"
 #include "cli/client/drain_progress.h"
 #include "cli/client/interruption.h"
 #include "cli/client/node_commands.h"
@@ -92,8 +91,11 @@ std::string container_warning(Client& client, const common::Node& node) {
   const auto answer = client.call(kCallNode, request);
   agent::ListStandaloneContainersResponse found;
   if (!answer || !found.ParseFromString(answer->response())) {
-    return "cannot list the containers of node " + host + " (" +
-           (answer ? "malformed answer" : answer.error().message) +
+    std::string cause = answer ? "malformed answer" : answer.error().message;
+    if (!answer && answer.error().code == ErrorClass::kUnimplemented) {
+      cause = "that node or the leader runs an older shoald";
+    }
+    return "cannot list the containers of node " + host + " (" + cause +
            "): check them with `shoal ps` on that node";
   }
   if (found.names().empty()) return "";
@@ -156,19 +158,13 @@ class MaintenanceExecutor {
     request.mutable_services()->Add(command.services.begin(), command.services.end());
     request.set_dry_run(command.dry_run);
     const auto nodes = SHOAL_TRY(list_nodes(client_));
-    const auto plan = client_.call(kRebalanceServices, request);
-    if (!plan && plan.error().reason == ErrorReason::kUnknownMethod) {
-      return unimplemented(
-          "this node or the leader runs an older shoald, which cannot rebalance services: upgrade "
-          "all managers first");
-    }
-    if (!plan) return plan.error();
-    out_ += output_.json && !output_.quiet ? rebalance_plan_json(*plan)
-                                           : rebalance_plan_text(*plan, nodes, command.dry_run);
-    if (command.dry_run || command.detach || plan->moves().empty()) return ok_status();
+    const auto plan = SHOAL_TRY(client_.call(kRebalanceServices, request));
+    out_ += output_.json && !output_.quiet ? rebalance_plan_json(plan)
+                                           : rebalance_plan_text(plan, nodes, command.dry_run);
+    if (command.dry_run || command.detach || plan.moves().empty()) return ok_status();
     const Interruption interruption(kWaitAgain);
     flush();
-    return follow_moves(*plan);
+    return follow_moves(plan);
   }
 
  private:

@@ -111,9 +111,13 @@ void ClusterApi::start(const CallPtr& call) {
   leader_call.outlived = true;
   leader_call.done = [call](Status status) {
     if (call->running) call->detach();
-    if (!status && status.error().reason == ErrorReason::kUnknownMethod &&
-        (call->method == ClusterMethod::kCallNode || call->method == ClusterMethod::kExecInTask)) {
-      status = unimplemented("the leader is too old to relay calls to nodes: upgrade it");
+    if (!status && status.error().reason == ErrorReason::kUnknownMethod) {
+      // With that reason, the client would blame this node's daemon.
+      const bool relayed =
+          call->method == ClusterMethod::kCallNode || call->method == ClusterMethod::kExecInTask;
+      status = unimplemented(relayed ? "the leader is too old to relay calls to nodes: upgrade it"
+                                     : "the leader runs an older shoald, which does not support "
+                                       "this request: upgrade all managers first");
     }
     call->done(std::move(status));
   };
