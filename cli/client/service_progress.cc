@@ -4,6 +4,7 @@
 #include <map>
 
 #include "api/view/service_view.h"
+#include "model/settings/service_codecs.h"
 
 namespace shoal::cli {
 namespace {
@@ -60,6 +61,7 @@ void add_tasks(const control::ServiceState& state, const std::vector<control::Li
   std::map<std::string, const control::ListedTask*> newest;  // by what stands before the colon
   const bool global = state.service().spec().mode() == services::GLOBAL ||
                       state.service().spec().mode() == services::GLOBAL_JOB;
+  const bool job = settings::is_job(state.service().spec());
   std::vector<std::string> places;
   for (uint32_t slot = 1; !global && slot <= state.wanted(); ++slot) {
     places.push_back(std::to_string(slot) + "/" + std::to_string(state.wanted()));
@@ -67,6 +69,7 @@ void add_tasks(const control::ServiceState& state, const std::vector<control::Li
   const std::map<uint32_t, uint32_t> line_of = lines_of_slots(tasks, state.wanted());
   for (const control::ListedTask& task : tasks) {
     if (task.task().desired() > kRunning) continue;
+    if (job && task.task().revision() != state.service().revision()) continue;
     const std::string place = global ? task.node()
                                      : std::to_string(line_of.at(task.task().slot())) + "/" +
                                            std::to_string(state.wanted());
@@ -96,8 +99,7 @@ ServiceProgress::Picture ServiceProgress::look(const control::ServiceState& stat
                                                const std::vector<control::ListedTask>& tasks,
                                                Instant now) {
   const services::Service& service = state.service();
-  const services::Mode mode = service.spec().mode();
-  const bool job = mode == services::REPLICATED_JOB || mode == services::GLOBAL_JOB;
+  const bool job = settings::is_job(service.spec());
   Picture out;
   out.failed = failure_of(service, rollback_);
   const UpdateStatus::State update = service.update().state();

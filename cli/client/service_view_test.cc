@@ -170,6 +170,16 @@ TEST(ServiceProgress, ShowsWhatAnUpdateWaitsForAndReturnsWhenItHasCompleted) {
   EXPECT_THAT(picture.lines, Contains("overall progress: 1 out of 2 tasks"));
 }
 
+TEST(ServiceProgress, TheTasksOfAJobsEarlierRunAreNoProgress) {
+  control::ServiceState job = state(1, 0);
+  job.mutable_service()->mutable_spec()->set_mode(services::REPLICATED_JOB);
+  job.mutable_service()->set_revision(2);
+  control::ListedTask earlier = task("a", 1, 576, 1);
+  earlier.mutable_task()->set_revision(1);
+  EXPECT_THAT(ServiceProgress(false).look(job, {earlier}, Instant{0}).lines,
+              ElementsAre("job progress: 0 out of 1 complete", "1/1: "));
+}
+
 TEST(ServiceProgress, AJobThatWasGivenUpFails) {
   control::ServiceState job = state(2, 0);
   job.mutable_service()->mutable_spec()->set_mode(services::REPLICATED_JOB);
