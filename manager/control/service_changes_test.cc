@@ -2,6 +2,7 @@
 #include "manager/control/services.h"
 #include "manager/dispatcher/task_reports.h"
 #include "manager/store/store_fixture.h"
+#include "model/ingress.h"
 #include "model/task_conditions.h"
 
 namespace shoal::manager::control {
@@ -181,7 +182,7 @@ TEST_F(ServiceChangesTest, AnIngressPortBringsAVirtualIpOnTheIngressNetwork) {
   EXPECT_EQ(ingress_vips(), 1U);
 }
 
-TEST_F(ServiceChangesTest, AFullIngressNetworkRefusesNoService) {
+TEST_F(ServiceChangesTest, VirtualIpsNeverExhaustTheIngressNetwork) {
   CreateNetwork ingress = network_op("ingress");
   ingress.spec.attachable = false;
   ingress.spec.ingress = true;
@@ -195,6 +196,16 @@ TEST_F(ServiceChangesTest, AFullIngressNetworkRefusesNoService) {
   }
   EXPECT_EQ(store_.vips_of(id_of<ServiceId>("web1")).size(), 1U);
   EXPECT_TRUE(store_.vips_of(id_of<ServiceId>("web8")).empty());
+
+  const auto addresses = store_.vips_of(id_of<ServiceId>("web1")).at(0)->addresses;
+  ServiceSpec last = spec_with("web");
+  last.ports.push_back({80, 80, Protocol::kTcp, PublishMode::kIngress, {}});
+  create(last);
+  EXPECT_EQ(store_.endpoints_of_task(add_task(TaskState::kRunning)).at(0)->addresses, addresses);
+  EXPECT_TRUE(store_.vips_of(id_of<ServiceId>("web1")).empty());
+  AttachEndpoint own = attach_op("ingress", "h1", "own");
+  own.spec.name = ingress_endpoint_name(node_);
+  EXPECT_EQ(refusal(own), "");
 }
 
 TEST_F(ServiceChangesTest, ARunningTaskHasTheProcessAndThePortsThatItsNodeReports) {

@@ -92,7 +92,19 @@ Result<Endpoint> Store::lease(const NetworkState& state, Endpoint endpoint, Rng&
                               const Context& context, std::vector<Change>& changes) {
   const auto reuse =
       context.reuse_quarantined ? AddressSpace::Reuse::kOldest : AddressSpace::Reuse::kNever;
-  auto choice = SHOAL_TRY(state.addresses.choose(endpoint.spec.addresses, context.now, reuse));
+  auto chosen = state.addresses.choose(endpoint.spec.addresses, context.now, reuse);
+  // No traffic uses a virtual IP on the ingress network, so it yields to a task or a node.
+  if (!chosen && state.network.spec.ingress && !endpoint.is_vip() &&
+      endpoint.spec.addresses.empty()) {
+    const auto vip = std::ranges::find_if(state.endpoints,
+                                          [](const auto& named) { return named.second->is_vip(); });
+    if (vip != state.endpoints.end()) {
+      changes.push_back({*vip->second, true});
+      chosen = AddressSpace::Choice();
+      chosen->addresses = vip->second->addresses;
+    }
+  }
+  auto choice = SHOAL_TRY(std::move(chosen));
   endpoint.addresses = std::move(choice.addresses);
   if (endpoint.spec.mac) {
     endpoint.mac = *endpoint.spec.mac;
