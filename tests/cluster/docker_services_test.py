@@ -240,7 +240,8 @@ class Services(SlotsTest):
         spec["TaskTemplate"]["Placement"] = {"Constraints": ["node.hostname==h2"]}
         self.create(spec)
         status = self.running("far")[0]["Status"]
-        [container] = self.lab.json("h2", "inspect", status["ContainerStatus"]["ContainerID"])
+        worker = type(self.api)(self.sockets["h2"])
+        container = worker("GET", f"/containers/{status['ContainerStatus']['ContainerID']}/json")
         self.assertEqual(status["ContainerStatus"]["PID"], container["State"]["Pid"])
         self.assertEqual(status["PortStatus"]["Ports"], [{
             "Protocol": "tcp", "TargetPort": 80, "PublishMode": "host", "PublishedPort":
