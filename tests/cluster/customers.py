@@ -7,7 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from ctypes import CDLL, get_errno
 
-from lab import run
+from lab import run, wait_until
 
 PORT = 8080
 CLONE_NEWNET = 0x40000000
@@ -76,3 +76,19 @@ class Customers:
         self.done.set()
         for client in self.clients:
             client.result()
+
+
+class Readers(Customers):
+    """These clients only load the page. Their `with` block begins once the page is served."""
+
+    def __enter__(self):
+        wait_until(lambda: not any(self.pool.submit(self.visit, address).exception()
+                                   for address in self.addresses), "the page is served")
+        return super().__enter__()
+
+    def __exit__(self, *_):
+        super().__exit__()
+        self.pool.shutdown()
+
+    def visit(self, address):
+        self.pages.append(self.request(address, "/"))
