@@ -19,7 +19,7 @@ set(suites control_socket demotion dns_upstreams
     readme lifecycle clocks ca_rotation ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
     teardown encryption injection containers health adoption volumes services ingress secrets logs service_exec tasks parity
     backend input messages spellings many_ports port_ranges routing plugin_protocol load_images pull_images logins runtime completion links scheduling mounts
-    host_access mtu no_ipv6 old_kernel newer_nft compose
+    host_access mtu no_ipv6 old_kernel newer_nft compose stacks updates
     bugreport diagnosis doctor doctor_host metrics paths trace ui why
     cni external fast_path floating libnetwork multicast own_settings shared_resolver spoofing
     file_updates
@@ -99,7 +99,7 @@ foreach(suite IN ITEMS containers health adoption runtime tasks logs volumes lin
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
 # The Docker API again, with current clients and with streams of 1 GiB.
-foreach(suite IN LISTS docker_suites ITEMS docker_compose)
+foreach(suite IN LISTS docker_suites ITEMS docker_compose stacks updates)
   add_test(NAME clients_${suite}
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/with-new-clients
             ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py -v)

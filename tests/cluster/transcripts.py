@@ -21,7 +21,7 @@ OTHER_CODE = re.compile(r"( {4}|\t|\s*>)\s*\S|.*(```|~~~|<pre\b|<code\b)")
 EXAMPLE_ADDRESS = re.compile(r"\b192\.0\.2\.(\d+)\b")
 EXAMPLE_TOKEN = "SWMTKN-1-..."
 # The test types faster than a person, so it repeats these queries until the cluster has caught up.
-QUERY = re.compile(r"\b(curl|wget|ls|ps)\b")
+QUERY = re.compile(r"\b(curl|wget|ls|ps|services|inspect|logs)\b")
 # Tests run as root already, and the real sudo would drop the lab's environment.
 SUDO = 'sudo() { "$@"; }\n'
 
@@ -86,6 +86,7 @@ class TranscriptTest(ClusterTest):
         """Runs a step and compares its output. With `check`, it must also exit with 0."""
         self.assertIn(step.host, self.hosts, step.command)
         command, expected = self.fill_in(step.command), self.fill_in(step.output)
+        expected = re.sub(r"\A\.\.\.\n", "...", expected)  # It may stand for no line at all.
         if EXAMPLE_TOKEN in command:
             command = command.replace(EXAMPLE_TOKEN, self.token)
         if command.startswith("export "):
