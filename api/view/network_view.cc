@@ -152,8 +152,8 @@ Value network_services(const Endpoints& endpoints, const std::map<std::string, P
 // Swarm's record of a predefined network stands for the network of that name on each node.
 Value predefined_swarm_network(const common::Network& network) {
   const Value driver = Value::object({{"Name", network.spec().driver()}});
-  Value out =
-      swarm_object(network.id(), network.version(), network.created_at(), network.updated_at());
+  // The record is never updated, so it keeps the first version.
+  Value out = swarm_object(network.id(), 1, network.created_at(), network.updated_at());
   out.set("Spec",
           Value::object({{"Name", network.spec().name()},
                          {"Labels", Value::object({{"com.docker.swarm.predefined", "true"}})},
