@@ -9,9 +9,9 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 
-class FilesTest : public DispatcherTest {
+class SentFiles : public DispatcherTest {
  protected:
-  FilesTest() {
+  SentFiles() {
     for (const char c : {'a', 'b'}) {
       add_node(c);
       register_node(static_cast<StreamId>(c), c);
@@ -72,14 +72,14 @@ class FilesTest : public DispatcherTest {
   }
 };
 
-TEST_F(FilesTest, AReadyTaskHasItBeforeItStarts) {
+TEST_F(SentFiles, AReadyTaskHasItBeforeItStarts) {
   make_secret('s');
   run(CreateService{id<ServiceId>('w'), web("s")});
   place('t', 'a', true);
   EXPECT_EQ(news('a'), "+s");
 }
 
-TEST_F(FilesTest, OnlyNodesWithATaskThatUsesItHaveOneWhileItDoes) {
+TEST_F(SentFiles, OnlyNodesWithATaskThatUsesItHaveOneWhileItDoes) {
   make_secret('s');
   make_secret('x');
   run(CreateService{id<ServiceId>('w'), web("s")});
@@ -99,7 +99,7 @@ TEST_F(FilesTest, OnlyNodesWithATaskThatUsesItHaveOneWhileItDoes) {
   EXPECT_EQ(news('b'), "");
 }
 
-TEST_F(FilesTest, AnUpdateBringsTheNewOneWithItsTasks) {
+TEST_F(SentFiles, AnUpdateBringsTheNewOneWithItsTasks) {
   make_secret('s');
   make_secret('x');
   run(CreateService{id<ServiceId>('w'), web("s")});
@@ -119,7 +119,7 @@ TEST_F(FilesTest, AnUpdateBringsTheNewOneWithItsTasks) {
 }
 
 // A node finds a task's data by the ID in its spec alone, and knows nothing of versions.
-TEST_F(FilesTest, EachTaskGetsItsOwnVersionAndNoNodeGetsAnother) {
+TEST_F(SentFiles, EachTaskGetsItsOwnVersionAndNoNodeGetsAnother) {
   const auto data_of_tasks = [&](StreamId stream) {
     std::map<TaskFileId, std::string> files;
     std::vector<std::string> out;
@@ -143,7 +143,7 @@ TEST_F(FilesTest, EachTaskGetsItsOwnVersionAndNoNodeGetsAnother) {
   EXPECT_THAT(data_of_tasks(100), ElementsAre("content", "second"));
 }
 
-TEST_F(FilesTest, ANodeThatComesBackIsToldAllOfItsOwnAgain) {
+TEST_F(SentFiles, ANodeThatComesBackIsToldAllOfItsOwnAgain) {
   make_secret('s');
   run(CreateService{id<ServiceId>('w'), web("s")});
   place('1', 'a');

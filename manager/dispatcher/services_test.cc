@@ -11,7 +11,9 @@ using std::chrono::milliseconds;
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 
-TEST_F(ServicesTest, ANodeIsGreetedWithItsTasksAndAllServices) {
+using DispatchTest = ServicesTest;  // manager/control has a suite named ServicesTest.
+
+TEST_F(DispatchTest, ANodeIsGreetedWithItsTasksAndAllServices) {
   NetworkSpec mesh;
   mesh.name = "ingress";
   mesh.ingress = true;
@@ -61,7 +63,7 @@ TEST_F(ServicesTest, ANodeIsGreetedWithItsTasksAndAllServices) {
   EXPECT_THAT(told<Assignments>('c')[0].tasks, IsEmpty()) << "another node's";
 }
 
-TEST_F(ServicesTest, ATaskComesWithItsAddressesAndEndsWithoutThem) {
+TEST_F(DispatchTest, ATaskComesWithItsAddressesAndEndsWithoutThem) {
   const ServiceId web = create(spec_of("web"));
   clear();
   const TaskId task = place(web, 'a');
@@ -89,7 +91,7 @@ TEST_F(ServicesTest, ATaskComesWithItsAddressesAndEndsWithoutThem) {
   EXPECT_THAT(told<Assignments>('b'), IsEmpty()) << "it never took connections";
 }
 
-TEST_F(ServicesTest, ServicesAreToldWhenTheirViewIsAnother) {
+TEST_F(DispatchTest, ServicesAreToldWhenTheirViewIsAnother) {
   std::vector<ServiceId> services;
   for (int i = 0; i < 100; ++i) services.push_back(create(spec_of("s" + std::to_string(i))));
   const TaskId task = place(services[7], 'a');
@@ -125,7 +127,7 @@ TEST_F(ServicesTest, ServicesAreToldWhenTheirViewIsAnother) {
   EXPECT_GT(round('b'), 0U);
 }
 
-TEST_F(ServicesTest, TasksAreToldOtherLabelsAndPortsOfTheirService) {
+TEST_F(DispatchTest, TasksAreToldOtherLabelsAndPortsOfTheirService) {
   ServiceSpec spec = spec_of("web");
   const ServiceId web = create(spec);
   run_one(web, 'a');
@@ -141,7 +143,7 @@ TEST_F(ServicesTest, TasksAreToldOtherLabelsAndPortsOfTheirService) {
   EXPECT_THAT(told<Assignments>('b'), IsEmpty());
 }
 
-TEST_F(ServicesTest, ATaskStopsWhenNoNodeLeadsToIt) {
+TEST_F(DispatchTest, ATaskStopsWhenNoNodeLeadsToIt) {
   const ServiceId web = create(spec_of("web"));
   const TaskId task = run_one(web, 'a');
   const uint64_t before = round('b');
@@ -161,7 +163,7 @@ TEST_F(ServicesTest, ATaskStopsWhenNoNodeLeadsToIt) {
   EXPECT_THAT(last('a').removed_endpoints, ::testing::SizeIs(1));
 }
 
-TEST_F(ServicesTest, ATaskOfARemovedServiceStopsInTheSameWay) {
+TEST_F(DispatchTest, ATaskOfARemovedServiceStopsInTheSameWay) {
   const ServiceId web = create(spec_of("web"));
   const TaskId task = run_one(web, 'a');
   run(RemoveService{web});
@@ -175,7 +177,7 @@ TEST_F(ServicesTest, ATaskOfARemovedServiceStopsInTheSameWay) {
   EXPECT_EQ(may_stop(task), true);
 }
 
-TEST_F(ServicesTest, WhoSaysNothingIsWaitedForThreeSeconds) {
+TEST_F(DispatchTest, WhoSaysNothingIsWaitedForThreeSeconds) {
   const TaskId task = run_one(create(spec_of("web")), 'a');
   stop(task);
   follow('a');
@@ -185,7 +187,7 @@ TEST_F(ServicesTest, WhoSaysNothingIsWaitedForThreeSeconds) {
   EXPECT_EQ(may_stop(task), true);
 }
 
-TEST_F(ServicesTest, WhoHasJustGoneIsWaitedForUntilItIsDown) {
+TEST_F(DispatchTest, WhoHasJustGoneIsWaitedForUntilItIsDown) {
   const TaskId task = run_one(create(spec_of("web")), 'a');
   stop(task);
   follow('a');
@@ -201,7 +203,7 @@ TEST_F(ServicesTest, WhoHasJustGoneIsWaitedForUntilItIsDown) {
   EXPECT_EQ(may_stop(task), true);
 }
 
-TEST_F(ServicesTest, WhoComesBackFollowsAnew) {
+TEST_F(DispatchTest, WhoComesBackFollowsAnew) {
   const TaskId task = run_one(create(spec_of("web")), 'a');
   stop(task);
   follow('b');
@@ -213,7 +215,7 @@ TEST_F(ServicesTest, WhoComesBackFollowsAnew) {
   EXPECT_EQ(may_stop(task), true);
 }
 
-TEST_F(ServicesTest, ATaskThatTookNoConnectionsStopsAtOnce) {
+TEST_F(DispatchTest, ATaskThatTookNoConnectionsStopsAtOnce) {
   const ServiceId web = create(spec_of("web"));
   const TaskId task = place(web, 'a');
   become(task, TaskState::kStarting);
@@ -223,7 +225,7 @@ TEST_F(ServicesTest, ATaskThatTookNoConnectionsStopsAtOnce) {
   EXPECT_EQ(may_stop(task), true);
 }
 
-TEST_F(ServicesTest, ANewLeaderWaitsForAllNodesAnew) {
+TEST_F(DispatchTest, ANewLeaderWaitsForAllNodesAnew) {
   const TaskId task = run_one(create(spec_of("web")), 'a');
   stop(task);
   const uint64_t former = round('a');
@@ -252,7 +254,7 @@ TEST_F(ServicesTest, ANewLeaderWaitsForAllNodesAnew) {
   EXPECT_EQ(may_stop(task), true);
 }
 
-TEST_F(ServicesTest, ReportsAreOfTheNodesOwnTasksAndNews) {
+TEST_F(DispatchTest, ReportsAreOfTheNodesOwnTasksAndNews) {
   const ServiceId web = create(spec_of("web"));
   const TaskId task = place(web, 'a');
   const size_t before = proposed_;
@@ -279,7 +281,7 @@ TEST_F(ServicesTest, ReportsAreOfTheNodesOwnTasksAndNews) {
   EXPECT_EQ(closed_[10], closed_[9]);
 }
 
-TEST_F(ServicesTest, TimesOfTasksAreTheLeadersWhateverTheNodesClockSays) {
+TEST_F(DispatchTest, TimesOfTasksAreTheLeadersWhateverTheNodesClockSays) {
   const ServiceId web = create(spec_of("web"));
   const WallTime begin{1'700'000'000'000'000'000};
   for (const Duration ahead : {std::chrono::hours(1), std::chrono::hours(-1)}) {
@@ -304,7 +306,7 @@ TEST_F(ServicesTest, TimesOfTasksAreTheLeadersWhateverTheNodesClockSays) {
   }
 }
 
-TEST_F(ServicesTest, AFloodOfReportsIsOneCommandInTwentyMilliseconds) {
+TEST_F(DispatchTest, AFloodOfReportsIsOneCommandInTwentyMilliseconds) {
   const ServiceId web = create(spec_of("web"));
   const TaskId task = place(web, 'a');
   const TaskId other = place(web, 'a');
@@ -322,7 +324,7 @@ TEST_F(ServicesTest, AFloodOfReportsIsOneCommandInTwentyMilliseconds) {
 }
 
 // Views of thousands of tasks are not sent to all nodes with each of them.
-TEST_F(ServicesTest, ALargeServiceIsToldLessOften) {
+TEST_F(DispatchTest, ALargeServiceIsToldLessOften) {
   const ServiceId web = create(spec_of("web"));
   constexpr uint32_t kTasks = kSmallView + 40;
   std::vector<TaskReport> reports = place_many(web, kTasks);
@@ -344,7 +346,7 @@ TEST_F(ServicesTest, ALargeServiceIsToldLessOften) {
   EXPECT_EQ(may_stop(late.id), false) << "nodes still lead to it";
 }
 
-TEST_F(ServicesTest, ALargeServiceIsToldToAllInOnePiece) {
+TEST_F(DispatchTest, ALargeServiceIsToldToAllInOnePiece) {
   const ServiceId web = create(spec_of("web"));
   blocked_ = {'a', 'b'};
   create(spec_of("other"));  // these batches stay under way
@@ -358,7 +360,7 @@ TEST_F(ServicesTest, ALargeServiceIsToldToAllInOnePiece) {
   EXPECT_EQ(shared_['a'].back(), shared_['b'].back());
 }
 
-TEST_F(ServicesTest, ABusySessionGetsTheLastStateOfServicesInOneBatch) {
+TEST_F(DispatchTest, ABusySessionGetsTheLastStateOfServicesInOneBatch) {
   const ServiceId web = create(spec_of("web"));
   blocked_.insert('b');
   create(spec_of("other"));  // this batch stays under way
@@ -379,7 +381,7 @@ TEST_F(ServicesTest, ABusySessionGetsTheLastStateOfServicesInOneBatch) {
   EXPECT_EQ(may_stop(first), true);
 }
 
-TEST_F(ServicesTest, AHostThatShutsDownLeavesLoadBalancingBeforeItsTasksMayStop) {
+TEST_F(DispatchTest, AHostThatShutsDownLeavesLoadBalancingBeforeItsTasksMayStop) {
   const TaskId task = run_one(create(spec_of("web")), 'a');
   clear();
   dispatcher_.health_reported('a', {{kShuttingDownCode, "cause", "remedy"}});
@@ -399,7 +401,7 @@ TEST_F(ServicesTest, AHostThatShutsDownLeavesLoadBalancingBeforeItsTasksMayStop)
   EXPECT_EQ(views('b').back().backends.size(), 1U);
 }
 
-TEST_F(ServicesTest, LargeTasksComeInSeveralMessages) {
+TEST_F(DispatchTest, LargeTasksComeInSeveralMessages) {
   ServiceSpec spec = spec_of("web");
   spec.task.container = std::string(512U << 10, 'x');
   const ServiceId web = create(spec);
