@@ -22,8 +22,14 @@ const UpdateConfig& config_of(const Service& service) {
   return is_rolling_back(service) ? service.spec.rollback : service.spec.update;
 }
 
+// An update that resumes an earlier one takes over the tasks that have neither run nor ended yet.
 bool is_of_update(const Service& service, const Task& task) {
-  return task.revision == service.revision && task.created_at >= service.update.started_at;
+  if (task.revision != service.revision) return false;
+  const WallTime since = service.update.started_at;
+  const TaskStatus& status = task.status;
+  if (task.created_at >= since) return true;
+  if (status.running_at != WallTime()) return status.running_at > since;
+  return !task.is_over() || status.at > since;
 }
 
 // Whether this update made it, and it ended by itself.
@@ -55,13 +61,31 @@ const Task* first_failure(const Service& service, const Slot& slot) {
   return found == slot.over.end() ? nullptr : *found;
 }
 
+// Returns the task that was waiting to take over when the slot's old task ended, or null.
+const Task* direct_successor(const Service& service, const Slot& slot) {
+  const Task* replaced = replaced_task(service, slot);
+  if (replaced == nullptr || !replaced->is_over()) return nullptr;
+  const WallTime end = replaced->status.at;
+  const auto took_over = [&](const Task* task) {
+    return task != nullptr && is_of_update(service, *task) && is_wanted(*task) &&
+           task->created_at <= end && (!task->is_over() || task->status.at > end);
+  };
+  const auto found = std::ranges::find_if(slot.tasks, took_over);
+  if (found != slot.tasks.end()) return *found;
+  return took_over(slot.ready) ? slot.ready : nullptr;
+}
+
 // Returns the task from which the slot's delay and monitoring period count: the update's first task
 // that ran, or else its first failure. Later restarts must not prolong the update.
 const Task* first_outcome(const Service& service, const Slot& slot) {
   const auto found = std::ranges::find_if(slot.tasks, [&](const Task* task) {
     return is_of_update(service, *task) && task->status.running_at != WallTime();
   });
-  return found == slot.tasks.end() ? first_failure(service, slot) : *found;
+  if (found != slot.tasks.end()) return *found;
+  // Failures while the old task still served do not end the turn of the task that replaces it.
+  const Task* direct = direct_successor(service, slot);
+  if (direct == nullptr) return first_failure(service, slot);
+  return direct->is_over() ? direct : nullptr;
 }
 
 std::string shortened(std::string text) {
@@ -167,14 +191,17 @@ class Updater {
       }
       if (!outcome->is_over() && is_ahead(plan_, since + how_.monitor, now_)) waits_ = true;
     } else if (task != nullptr && is_pending(*task)) {
-      if (around_.lacks_node(*task)) {
+      // A task that waits for the old one's room at its volume must get a turn, to fall back.
+      const bool blocked =
+          outdated && around_.room(*slot.old, nullptr).kind == Room::Kind::kAfterStop;
+      if (blocked || around_.lacks_node(*task)) {
         ++stalled_;
       } else {
         hold_up();
       }
       wait_for(slot, ": " + task->status.message);
       if (outdated && !slot.draining) due_.push_back(&slot);
-    } else if (task != nullptr ? !slot.runs() : is_being_refilled(slot)) {
+    } else if (task != nullptr ? !slot.runs() : slot.leaves || is_being_refilled(slot)) {
       hold_up();
       note_slow(slot, stopping);
     }
@@ -185,7 +212,7 @@ class Updater {
     const Task* last = slot.last;
     const bool ended = last != nullptr && last->revision == service_.revision && last->is_over();
     const std::optional<NextStart> next = next_start(service_, slot, now_);
-    return next && (!ended || slot.leaves || next->at <= now_);
+    return next && (!ended || next->at <= now_);
   }
 
   void assess_unreplaced(const Slot& slot) {

@@ -219,5 +219,44 @@ TEST_F(PlanUpdateTest, EarlierRunsOfAJobStayInItsHistory) {
   }
 }
 
+TEST_F(PlanUpdateTest, AResumedUpdateMonitorsTheTaskThatWasAlreadyPrepared) {
+  start();
+  slow_to_stop_ = true;
+  release();
+  pass(2);
+  web_.update.monitor = seconds(10);
+  change();
+  slow_to_stop_ = false;
+  pass(3);
+  fail(*tasks().back());
+  EXPECT_EQ(status().state, UpdateState::kPaused);
+}
+
+TEST_F(PlanUpdateTest, ASlotKeepsItsTurnUntilItsOldTaskHasStopped) {
+  web_.replicas = 3;
+  web_.task.restart.condition = RestartCondition::kNone;
+  web_.update.on_failure = FailureAction::kContinue;
+  start();
+  slow_to_stop_ = true;
+  release();
+  const Task successor = *tasks().back();
+  apply(ReportTasks{successor.node_id, {{successor.id, {TaskState::kRejected, now_}}}});
+  EXPECT_EQ(fewest_during(10), 2U);
+}
+
+TEST_F(PlanUpdateTest, ANewLeaderKnowsThatAnOldTaskHasNoPorts) {
+  web_.task.placement.constraints = {"node.hostname==h2"};
+  web_.update.order = UpdateOrder::kStartFirst;
+  start();
+  web_.ports = {kHostPort};
+  web_.task.force = 1;
+  update(web_);
+  web_.task.image += "+";
+  update(web_);
+  orchestrator_.become_leader();
+  EXPECT_EQ(fewest_during(10), 1U);
+  EXPECT_EQ(status().message, "update completed");
+}
+
 }  // namespace
 }  // namespace shoal::manager
