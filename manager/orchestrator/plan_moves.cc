@@ -1,7 +1,9 @@
 #include "manager/orchestrator/plan_moves.h"
 
 #include <algorithm>
+#include <iterator>
 #include <optional>
+#include <set>
 
 #include "manager/orchestrator/restart_policy.h"
 
@@ -15,14 +17,24 @@ bool is_marked(const Slot& slot) { return slot.old != nullptr && !slot.old->move
 
 enum class Move { kNone, kDue, kBusy, kFailed, kStuck };
 
-// Returns how far the slot is with a move that was requested at `since` or later.
+// Returns how far the slot is with its last move. `since` is the time of the oldest open request.
 Move state_of_move(const Service& service, const Slot& slot, WallTime since, WallTime now,
                    ServicePlan& plan) {
   const UpdateConfig& how = service.spec.update;
-  const auto moved = std::find_if(slot.tasks.rbegin(), slot.tasks.rend(), [&](const Task* task) {
-    return !task->move_to.empty() && task->move_requested_at >= since;
-  });
+  const auto moved = std::find_if(slot.tasks.rbegin(), slot.tasks.rend(),
+                                  [&](const Task* task) { return !task->move_to.empty(); });
   if (moved == slot.tasks.rend()) return Move::kNone;
+  const auto is_busy = [&] {
+    return !slot.runs() || is_ahead(plan, slot.fresh->status.running_at + how.delay, now);
+  };
+  if ((*moved)->move_requested_at < since) {
+    // The move of an earlier request keeps its turn, but its failures do not count again.
+    if (moved == slot.tasks.rbegin()) {
+      return slot.old == nullptr && next_start(service, slot, now) ? Move::kBusy : Move::kNone;
+    }
+    const bool succeeds = *std::prev(moved) == slot.fresh;
+    return succeeds && !is_pending(*slot.fresh) && is_busy() ? Move::kBusy : Move::kNone;
+  }
   const auto failed = [&](const Task* task) {
     return task->created_at >= (*moved)->move_requested_at && ended_early(*task, how);
   };
@@ -32,8 +44,7 @@ Move state_of_move(const Service& service, const Slot& slot, WallTime since, Wal
     return next_start(service, slot, now) ? Move::kBusy : Move::kNone;
   }
   if (is_pending(*slot.fresh)) return Move::kStuck;
-  const bool busy = !slot.runs() || is_ahead(plan, slot.fresh->status.running_at + how.delay, now);
-  return busy ? Move::kBusy : Move::kNone;
+  return is_busy() ? Move::kBusy : Move::kNone;
 }
 
 }  // namespace
@@ -43,11 +54,14 @@ bool drains_late(const Service& service) {
          service.spec.task.restart.condition != RestartCondition::kNone;
 }
 
-void plan_drain(const Service& service, const Slots& slots, WallTime now, Replacer& replacer,
-                ServicePlan& plan) {
+void plan_drain(const Service& service, const Surroundings& around, const Slots& slots,
+                WallTime now, Replacer& replacer, ServicePlan& plan) {
   const auto serves = [](const Task* task) { return task != nullptr && is_serving(task->status); };
+  const std::set<TaskId> stopped(plan.stop.begin(), plan.stop.end());
   const bool others_serve = std::ranges::any_of(slots, [&](const auto& item) {
-    return serves(item.second.fresh) || (serves(item.second.old) && !item.second.draining);
+    const Slot& slot = item.second;
+    return serves(slot.fresh) ||
+           (serves(slot.old) && !slot.draining && !stopped.contains(slot.old->id));
   });
   for (const auto& [key, slot] : slots) {
     if (!slot.draining || serves(slot.fresh)) continue;
@@ -60,13 +74,14 @@ void plan_drain(const Service& service, const Slots& slots, WallTime now, Replac
     } else if (last.is_over() && is_wanted(last) && last.revision == service.revision) {
       next = next_start(service, slot, now);
     }
+    const bool pending = slot.fresh != nullptr && is_pending(*slot.fresh);
     const bool stuck = !next || next->attempt >= first + kMaxDrainFailures ||
-                       (slot.fresh != nullptr && is_pending(*slot.fresh));
+                       (pending && around.lacks_node(*slot.fresh));
     if (stuck && others_serve) {
       plan.stop.push_back(slot.old->id);
       continue;
     }
-    if (stuck) plan.undrained.push_back(slot.old);
+    if (stuck || pending) plan.undrained.push_back(slot.old);
     if (slot.fresh == nullptr && next && !is_ahead(plan, next->at, now)) {
       replacer.start(slot, next->attempt);
     }

@@ -21,8 +21,9 @@ inline constexpr Duration kMaxWaitForRoom = std::chrono::minutes(10);
 // Returns true if the service's tasks keep serving on a drained node until they have successors.
 bool drains_late(const Service& service);
 
-void plan_drain(const Service& service, const Slots& slots, WallTime now, Replacer& replacer,
-                ServicePlan& plan);
+// Call this after the other steps, since a task that they stop does not serve.
+void plan_drain(const Service& service, const Surroundings& around, const Slots& slots,
+                WallTime now, Replacer& replacer, ServicePlan& plan);
 
 // Returns true while a task is still to be moved.
 bool plan_rebalance(const Service& service, const Surroundings& around, const Slots& slots,

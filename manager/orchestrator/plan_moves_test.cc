@@ -147,5 +147,31 @@ TEST_F(PlanMovesTest, AFailedSuccessorCancelsTheRebalance) {
   EXPECT_EQ(count("r1 rejected/running"), 1U);
 }
 
+TEST_F(PlanMovesTest, ADrainKeepsATaskWhoseSuccessorHasJustGotANode) {
+  web_.replicas = 2;
+  start({"h1", "h2"});
+  set_availability("h3", Availability::kPause);
+  set_availability("h1", Availability::kDrain);
+  drain("h2");
+  pass(2);
+  set_availability("h1", Availability::kActive);
+  EXPECT_EQ(fewest_during(5), 2U);
+  EXPECT_EQ(running(), (Nodes{{"h1", 2}}));
+}
+
+TEST_F(PlanMovesTest, ASecondRebalanceWaitsForTheMoveOfTheFirst) {
+  web_.replicas = 2;
+  web_.update.order = UpdateOrder::kStopFirst;
+  start({"h1"});
+  slow_to_stop_ = true;
+  move_to({"h2"});
+  pass(2);
+  apply(MoveTasks{{{*serving().begin(), id_of<NodeId>("h3")}}});
+  EXPECT_EQ(fewest_during(5), 1U);
+  slow_to_stop_ = false;
+  EXPECT_EQ(fewest_during(10), 1U);
+  EXPECT_EQ(running(), (Nodes{{"h2", 1}, {"h3", 1}}));
+}
+
 }  // namespace
 }  // namespace shoal::manager

@@ -108,6 +108,11 @@ void fill(const Service& service, const Slots& slots, WallTime now, Replacer& re
   for (const auto& [key, slot] : slots) {
     if (slot.is_inhabited() || is_done(service, slot)) continue;
     const std::optional<NextStart> next = next_start(service, slot, now);
+    // The end of a task on a down node has no date yet, so its restart window moves with the time.
+    const Duration window = service.spec.task.restart.window;
+    if (!next && window != Duration() && !slot.last->is_over()) {
+      is_ahead(plan, slot.last->created_at + window, now);
+    }
     if (!next || (limit != 0 && !is_at_work(slot) && at_work++ >= limit)) continue;
     if (!is_ahead(plan, next->at, now) && !slot.leaves) {
       replacer.start(slot, next->attempt);
@@ -296,9 +301,9 @@ ServicePlan plan_tasks(const Service& service, std::span<const Task* const> task
   fill(service, slots, now, replacer, plan);
   bool rebalancing = false;
   if (!service.is_job()) {
-    plan_drain(service, slots, now, replacer, plan);
     rebalancing = plan_rebalance(service, around, slots, now, replacer, plan);
     plan_update(service, around, slots, now, replacer, plan);
+    plan_drain(service, around, slots, now, replacer, plan);
   }
   replacer.finish();
   for (const auto& [key, slot] : slots) trim_history(service, around, slot, rebalancing, plan);
