@@ -29,13 +29,21 @@ std::vector<Constraint> constraints_of(const TaskSpec& spec) {
   return out;
 }
 
-// A task of a former revision holds the host-mode ports that the service had then.
-std::shared_ptr<const Service> with_ports_of(const Task& task,
+// A task of a former revision holds the host-mode ports that the service had then. A change of
+// these ports also changes TaskSpec::force.
+std::shared_ptr<const Service> with_ports_of(const Store& store, const Task& task,
                                              std::shared_ptr<const Service> service) {
+  const TaskSpec& own = *service->task_of(task.revision);
+  if (own.force == service->spec.task.force && task.status.ports.empty()) return service;
   if (task.revision == service->revision) return service;
-  const bool previous =
-      service->previous && service->previous->task == *service->task_of(task.revision);
-  if (!previous && task.status.ports.empty()) return service;
+  const bool previous = service->previous && service->previous->task == own;
+  // An empty report is ambiguous if the task may have more ports than a report can carry.
+  const Node* node = store.node(task.node_id);
+  const bool has_none = task.status.state == TaskState::kRunning && node != nullptr &&
+                        node->description.state_version >= kServiceUpdatesVersion &&
+                        store.check_version(kServiceUpdatesVersion).ok() &&
+                        service->spec.ports.size() <= kMaxReportedPorts;
+  if (!previous && !has_none && task.status.ports.empty()) return service;
   const auto former = std::make_shared<Service>();
   former->id = service->id;
   former->spec.ports = previous ? service->previous->ports : task.status.ports;
@@ -173,8 +181,8 @@ void Orchestrator::recount(const TaskId& id) {
   const TaskSpec* spec =
       known == services_.end() ? nullptr : known->second->task_of(task->revision);
   if (spec == nullptr) return;
-  loads_.add({id, task->node_id, task->slot, with_ports_of(*task, known->second), spec->reserved,
-              task->desired});
+  loads_.add({id, task->node_id, task->slot, with_ports_of(store_, *task, known->second),
+              spec->reserved, task->desired});
 }
 
 Surroundings Orchestrator::surroundings(const Service& service, const SlotHomes& homes,
@@ -365,6 +373,7 @@ std::optional<Operation> Orchestrator::carry_out(const Service& service, const S
       change.forget.push_back(task->id);
   }
   change.update = std::move(plan.update);
+  for (const TaskId& task : change.start) loads_.set_desired(task, TaskState::kRunning);
   for (const TaskId& task : change.stop) loads_.set_desired(task, TaskState::kShutdown);
   for (const TaskId& task : change.remove) loads_.set_desired(task, TaskState::kRemove);
   place(service, homes, plan.create, now, change);
@@ -397,6 +406,7 @@ std::vector<Orchestrator::Proposal> Orchestrator::take_proposals(WallTime now) {
     std::vector<TaskId>& placed = proposed_[id];
     if (const auto* change = std::get_if<ChangeTasks>(&*operation)) {
       for (const PlacedTask& task : change->create) placed.push_back(task.id);
+      placed.insert(placed.end(), change->start.begin(), change->start.end());
       placed.insert(placed.end(), change->stop.begin(), change->stop.end());
       placed.insert(placed.end(), change->remove.begin(), change->remove.end());
     }

@@ -14,7 +14,8 @@ Replacer::Replacer(const Service& service, const Surroundings& around, const Slo
       stops_first_(stops_first(service)) {
   const auto is_placed = [](const Task* task) { return task != nullptr && !is_pending(*task); };
   for (const auto& [key, slot] : slots) {
-    if (is_placed(slot.fresh) && (slot.old != nullptr || slot.leaves)) frees_room_ = true;
+    const bool doubled = is_placed(slot.fresh) && slot.old != nullptr;
+    if (doubled || (is_placed(slot.current()) && slot.leaves)) frees_room_ = true;
   }
   const auto is_removed = [&](const SlotKey& key) { return !slots.contains(key); };
   frees_room_ = frees_room_ || !plan.remove.empty() || std::ranges::any_of(occupied, is_removed);
@@ -26,7 +27,8 @@ void Replacer::start(const Slot& slot, uint32_t attempt) {
     return;
   }
   needed_.insert(slot.ready);
-  plan_.start.push_back(slot.ready->id);
+  // The ready task may have been given the room of a task that is still stopping.
+  if (!slot.leaves) plan_.start.push_back(slot.ready->id);
 }
 
 void Replacer::prepare(const Slot& slot, uint32_t attempt, std::string note) {

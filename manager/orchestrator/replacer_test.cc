@@ -190,5 +190,49 @@ TEST_F(ReplacerTest, StartFirstWaitsIfStoppingTheOldTaskWouldNotHelp) {
   EXPECT_THAT(status().message, HasSubstr("waiting for task web.1: no suitable node"));
 }
 
+TEST_F(ReplacerTest, StartFirstWaitsForTheRoomOfAnEarlierTaskThatIsStopping) {
+  web_.task.placement = {.constraints = {"node.hostname!=h3"}, .most_per_node = 1};
+  web_.update.order = UpdateOrder::kStartFirst;
+  start({"h1"});
+  slow_to_stop_ = true;
+  release();
+  pass(8);
+  release();
+  pass(5);
+  EXPECT_EQ(history(), (Lines{"r1 running/shutdown", "r2 running/running"}));
+  slow_to_stop_ = false;
+  EXPECT_EQ(fewest_during(10), 1U);
+  EXPECT_EQ(status().message, "update completed");
+}
+
+TEST_F(ReplacerTest, APendingTaskFallsBackOnceOnlyTheOldTaskHoldsTheRoomAtItsVolume) {
+  web_.replicas = 2;
+  web_.task.container = "data";
+  web_.update.order = UpdateOrder::kStartFirst;
+  start({"h1"});
+  for (const char* name : {"h2", "h3"}) set_availability(name, Availability::kPause);
+  web_.task.placement.most_per_node = 1;
+  release();
+  const uint32_t waiting = tasks().back()->slot;
+  const Task other = *tasks()[tasks()[0]->slot == waiting ? 1 : 0];
+  for (const char* name : {"h2", "h3"}) set_availability(name, Availability::kActive);
+  fail(other);
+  pass(20);
+  EXPECT_EQ(status().state, UpdateState::kCompleted);
+  EXPECT_EQ(count("r2 running/running"), 2U);
+}
+
+TEST_F(ReplacerTest, AnEvictedTaskIsReplacedWhenItsRestartWindowHasPassed) {
+  web_.task.restart = {.delay = {}, .most_attempts = 1, .window = std::chrono::seconds(30)};
+  start();
+  fail(*tasks()[0]);
+  pass(3);
+  set_state(store_.node_name(tasks().back()->node_id), NodeState::kDown);
+  pass(10);
+  EXPECT_THAT(serving(), IsEmpty());
+  pass(25);
+  EXPECT_EQ(serving().size(), 1U);
+}
+
 }  // namespace
 }  // namespace shoal::manager

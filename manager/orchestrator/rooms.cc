@@ -31,6 +31,9 @@ Room Rooms::for_successor(const Task& old, const Task* ready) {
   if (ready != nullptr && !is_pending(*ready)) {
     if (ready->node_id != old.node_id) return {};
     std::string reason = loads_.without({&ready->id, 1}, [&] { return obstacle_on(old.node_id); });
+    if (reason.empty() && promised_.try_emplace(old.node_id, ready).first->second != ready) {
+      reason = "another replica takes the free room on the node";
+    }
     return {reason.empty() ? Room::Kind::kFree : Room::Kind::kAfterStop, std::move(reason)};
   }
   if (!old.move_to.empty() && obstacle_on(old.move_to).empty()) return {};

@@ -2,6 +2,7 @@
 // that is in its way. An object serves one plan of one service.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 
@@ -32,6 +33,8 @@ class Rooms {
   const Service& service_;
   const SlotHomes& homes_;
   std::optional<bool> has_room_;
+  // The ready task that may start beside its old task. It does not count on the node yet.
+  std::map<NodeId, const Task*> promised_;
 };
 
 }  // namespace shoal::manager
