@@ -15,5 +15,8 @@ set_source_files_properties(store_scale_test.cc PROPERTIES COMPILE_OPTIONS -fsan
 # Randomized tests and simulations, which spend their time in their own code.
 shoal_test(property_test OPTIMIZED SOURCES store_oracle.cc ../lin/oracle.cc
   ../sim/lifecycle/fake_host.cc ../sim/lifecycle/observer.cc ../sim/lifecycle/simulation.cc
+  ../sim/orchestrator/fake_nodes.cc ../sim/orchestrator/proposal_rules.cc ../sim/orchestrator/rest_rules.cc
+  ../sim/orchestrator/simulation.cc ../sim/orchestrator/start_rules.cc ../sim/orchestrator/stop_rules.cc
+  ../sim/orchestrator/timeline.cc ../sim/orchestrator/update_rules.cc ../sim/orchestrator/workload.cc
   FOLDERS . ../lin ../sim ../../gossip ../../worker/overlay/paths
-  DEPS gossip_sim_world lin_history_file manager_store worker_runtime_core)
+  DEPS gossip_sim_world lin_history_file manager_core manager_store worker_runtime_core)
