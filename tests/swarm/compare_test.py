@@ -55,7 +55,7 @@ def found(ours, theirs=None):
 class Comparison(unittest.TestCase):
     def assert_unlisted(self, ours, *keys):
         self.assertLessEqual(set(keys), {each.key for each in found(ours)
-                                         if not listed.entry_for(each)})
+                                         if not listed.entries_for(each)})
 
     def test_ids_versions_and_the_choice_of_a_node_do_not_count(self):
         self.assertEqual(found(recording(prefix="b", node="node-2")), [])
@@ -109,8 +109,9 @@ class Listed(unittest.TestCase):
     def test_a_missing_event_is_not_accepted(self):
         bare, paused = "swarm update name=x", "swarm update name=x updatestate.new=paused"
         for shoal, accepted in (([paused], True), ([bare], False), ("<absent>", False)):
-            difference = Difference("web", 1, "update", "service events", [[bare, paused]], shoal)
-            self.assertEqual(bool(listed.entry_for(difference)), accepted, shoal)
+            difference = Difference("web", 1, "update", "service events", [[bare, paused]], shoal,
+                                    {})
+            self.assertEqual(bool(listed.entries_for(difference)), accepted, shoal)
 
 
 class Scenarios(unittest.TestCase):

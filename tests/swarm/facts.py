@@ -50,6 +50,8 @@ def leaves(value, path=""):
         for key, member in value.items():
             yield from leaves(member, f"{path}.{key}")
     elif isinstance(value, list) and value and isinstance(value[0], dict):
+        if path.endswith("PortStatus.Ports"):  # dockerd builds this list from a map.
+            value = sorted(value, key=lambda port: port["TargetPort"])
         for index, member in enumerate(value):
             yield from leaves(member, f"{path}.{index}")
     elif value is not None:
@@ -81,6 +83,7 @@ class Run:
     def plain(self, text):
         for name, placeholder in self.names.items():
             text = text.replace(name, placeholder)
+        text = re.sub(r"\btask [0-9a-z]{25}\b", "task <task>", text)  # It may be unlisted by now.
         text = re.sub(r"\b([0-9a-f]{64}|[0-9a-z]{25})\b", "<id>", text)
         return re.sub(r"\b10\.\d+\.\d+\.\d+", "<address>", text)
 
@@ -130,7 +133,7 @@ class StepFacts:
                 return "<earlier>"
             return "<in this step>" if time_of(value) <= self.after["ended"] else "<future>"
         if isinstance(value, str):
-            return self.run.plain(value)
+            return "<number>" if path.endswith(".vxlanid_list") else self.run.plain(value)
         allocated = path.endswith(".PublishedPort") and value >= 30000
         arbitrary = allocated or path.endswith((".Version.Index", ".PID"))
         return "<number>" if value and arbitrary else value
@@ -187,6 +190,9 @@ class StepFacts:
             if not is_live(task) and not self._changed(task):
                 continue
             origin = "old" if task["ID"] in self.old else "new"
+            if (origin, task["Status"]["State"]) == ("new", "shutdown") and \
+                    self._rolled_back_by_itself():
+                continue  # The rollback stopped it at an arbitrary point of its start.
             condition = f"{self.run.label(task['ServiceID'])}task[{origin} {version_of(task)} " \
                 f"{task['Status']['State']}]"
             document = {key: value for key, value in task.items() if key != "Slot"}
@@ -196,6 +202,10 @@ class StepFacts:
 
     def _changed(self, task):
         return task["ID"] not in self.old or state_of(task) != state_of(self.old[task["ID"]])
+
+    def _rolled_back_by_itself(self):
+        return self.step.title != "rollback" and any(
+            "new=rollback_started" in event for event in self.values.get("service events", []))
 
     def replacements(self):
         """Notes what became of each slot. In a step on a node, the number of slots is arbitrary."""
@@ -208,6 +218,10 @@ class StepFacts:
                     fate = "is gone" if not now else \
                         f"is now {state_of(now)}" if self._changed(now) else "stays"
                     parts.append(f"{version_of(task)} {task['Status']['State']} {fate}")
+            # An automatic rollback races with the failures and restarts of the rejected version.
+            if new and self._rolled_back_by_itself():
+                parts.append("an update was tried")
+                new = list(filter(is_live, new))
             parts += [f"new {version_of(task)} {state_of(task)}" for task in new]
             if not parts:
                 continue
@@ -262,6 +276,8 @@ class StepFacts:
             tasks = [task for task in tasks if "start" in self.run.journal[task["ID"]] and
                      self.run.journal[task["ID"]]["start"] < self.after["ended"]]
             for first, second in zip(tasks, tasks[1:]):
+                if first["ServiceID"] != second["ServiceID"]:
+                    continue
                 ended, started = self.run.journal[first["ID"]], self.run.journal[second["ID"]]
                 if ended.get("stop", self.after["ended"]) < self.after["ended"]:
                     if ended.get("exit", ended["stop"]) < started["start"]:
@@ -271,7 +287,8 @@ class StepFacts:
                     else:
                         order = "new task started while old task was stopping"
                     self.note(f"{label}order[{self._configured_order()}]", order)
-                elif first["Status"]["State"] in ("failed", "complete"):
+                elif first["Status"]["State"] in ("failed", "complete") and \
+                        version_of(first) == version_of(second):
                     policy = first["Spec"].get("RestartPolicy", {})
                     waited = started["start"] - ended.get("exit", self.after["begun"])
                     self.note(f"{label}restart[after {first['Status']['State']}]",
@@ -285,7 +302,7 @@ class StepFacts:
 
     def pace(self):
         """Notes how many slots changed at a time, if the step gave each of them one good task."""
-        intervals = []
+        intervals, serving, revived = [], [], False
         for (label, _), (old, new) in self.slots.items():
             if label or not new:
                 continue
@@ -294,7 +311,15 @@ class StepFacts:
             stops = [self.run.journal[task["ID"]].get("stop") for task in old if is_live(task)]
             begin = min([time_of(new[0]["CreatedAt"]), *filter(None, stops)])
             intervals.append((begin, time_of(new[0]["Status"]["Timestamp"])))
+            if any(task["Status"]["State"] == "running" for task in old):
+                serving.append(intervals[-1])
+            elif old and "JobIteration" not in new[0]:
+                revived = True
         if len(intervals) < 2 or self.step.node or self.step.signal:
+            return
+        if revived:
+            self.values["slots at a time, with empty ones"] = most_at_once(intervals)
+            self.values["serving slots at a time"] = serving and most_at_once(serving)
             return
         self.values["slots at a time"] = width = most_at_once(intervals)
         key = "RollbackConfig" if self.step.title == "rollback" else "UpdateConfig"
@@ -372,8 +397,8 @@ def facts_of(scenario, recording):
         elif not after["settled"]:
             facts.values["slots"] = RESTLESS
         else:
-            for collect in (facts.clients, facts.services, facts.tasks, facts.replacements,
-                            facts.history, facts.order, facts.pace, facts.events):
+            for collect in (facts.clients, facts.services, facts.events, facts.tasks,
+                            facts.replacements, facts.history, facts.order, facts.pace):
                 collect()
             facts.placement(unavailable)
         result.append(facts.result())

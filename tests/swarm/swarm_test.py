@@ -3,12 +3,12 @@
 
 Swarm's recordings are kept in ~/.cache/shoal, so a later run needs Swarm only for new scenarios.
 Both systems have races. A scenario with an unlisted difference therefore runs again on both sides,
-and the difference counts if Shoal shows it in every run and Swarm in none. A broken guarantee
-counts even if Shoal shows it only once.
+and passes if one run of Shoal has none. A broken guarantee counts even if Shoal shows it only once.
 """
 import argparse
 import fnmatch
 import hashlib
+import multiprocessing
 import os
 import re
 import signal
@@ -35,7 +35,7 @@ def parse_arguments():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("patterns", nargs="*", metavar="PATTERN",
                         help="run only the matching scenarios, such as 'drain-*' or seed-7")
-    parser.add_argument("--jobs", type=int, default=12 * os.cpu_count(),
+    parser.add_argument("--jobs", type=int, default=10 * os.cpu_count(),
                         help="scenarios that run at the same time")
     parser.add_argument("--repeats", type=int, default=2,
                         help="how often a scenario with an unlisted difference runs again")
@@ -74,10 +74,25 @@ def record_on(side, scenarios, recordings, jobs):
         else:
             recordings.add(scenario, recording)
 
-    if scenarios:
-        begun = time.monotonic()
+    def record_group(group):
         with side() as cluster:
-            record(cluster, scenarios, jobs, done)
+            record(cluster, group, jobs, done)
+
+    # The scenarios that change nodes mostly wait for each other, so they get a second cluster.
+    groups = [[each for each in scenarios if bool(each.schedule()) == changes_nodes]
+              for changes_nodes in (False, True)]
+    processes = [multiprocessing.get_context("fork").Process(target=record_group, args=(group,))
+                 for group in groups if group]
+    begun = time.monotonic()
+    try:
+        for process in processes:
+            process.start()
+        for process in processes:
+            process.join()
+    finally:
+        for process in multiprocessing.active_children():
+            process.terminate()
+    if scenarios:
         print(f"ran {len(scenarios)} scenarios on {side.NAME} in {time.monotonic() - begun:.0f} s")
 
 
@@ -89,8 +104,8 @@ class Verdict:
                         for side in (swarm, shoal))
         self.ran = bool(theirs and ours)
         found = [list(differences(scenario, theirs, facts)) for facts in ours if theirs]
-        self.listed = [each for one in found for each in one if listed.entry_for(each)]
-        unlisted = [[each for each in one if not listed.entry_for(each)] for one in found]
+        self.listed = [each for one in found for each in one if listed.entries_for(each)]
+        unlisted = [[each for each in one if not listed.entries_for(each)] for one in found]
         # One clean run is needed. Differences that move between keys from run to run still count.
         self.failures = min(unlisted, key=len, default=[])
         others = [each for one in unlisted if one is not self.failures for each in one]
@@ -123,7 +138,8 @@ def report(verdicts, arguments):
             print(f"UNLISTED {each}")
         if not verdict.ran:
             print(f"NOT RUN {name}")
-    seen = [listed.entry_for(each) for verdict in verdicts.values() for each in verdict.listed]
+    seen = [entry for verdict in verdicts.values() for each in verdict.listed
+            for entry in listed.entries_for(each)]
     stale = [] if arguments.patterns else \
         [entry for entry in listed.ENTRIES if entry not in seen and not entry.racy]
     for entry in stale:
@@ -135,6 +151,13 @@ def report(verdicts, arguments):
     return passed == len(verdicts) and not stale
 
 
+def stop(*_):
+    """A second signal must not interrupt the removal of the clusters."""
+    for number in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(number, lambda *_: None)
+    raise KeyboardInterrupt
+
+
 def main():
     arguments = parse_arguments()
     scenarios = [each for each in WRITTEN + [sequence(seed) for seed in range(SEQUENCES)]
@@ -142,7 +165,8 @@ def main():
     if not scenarios:
         sys.exit(f"no scenario matches {' '.join(arguments.patterns)}: see scenarios.py")
     find_programs()
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    signal.signal(signal.SIGINT, stop)
+    signal.signal(signal.SIGTERM, stop)
     with tempfile.TemporaryDirectory() as directory:
         verdicts = compare(scenarios, Recordings(swarm_cache()),
                            Recordings(arguments.keep or directory), arguments)
