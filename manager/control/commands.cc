@@ -36,6 +36,18 @@ std::string random_bytes(Rng& rng, size_t size) {
   return {bytes.begin(), bytes.end()};
 }
 
+// The state may hold data that only the managers' version can read. A node of an older version
+// would halt on it, or silently lose it. Version 0 is that of a node that has not described itself.
+Status check_can_manage(const Store& store, const Node& node) {
+  const uint32_t version = node.description.state_version;
+  if (version == 0 || version >= state_version() || !store.check_version(version + 1)) {
+    return ok_status();
+  }
+  return conflict("node " + printable(node.description.hostname) +
+                  " runs an older shoald than the managers, so it cannot become one: upgrade it "
+                  "first");
+}
+
 bool has_family(const std::vector<Prefix>& pools, Family family) {
   return std::any_of(pools.begin(), pools.end(),
                      [family](const Prefix& pool) { return pool.ip.family() == family; });
@@ -192,6 +204,7 @@ Result<Command> detach_endpoint(const Store& store, std::string_view network,
 }
 
 Result<Command> create_node(const Store& store, Node node, Draw draw) {
+  if (node.spec.role == Role::kManager) SHOAL_TRY(check_can_manage(store, node));
   if (node.id.empty()) node.id = random_id<NodeId>(draw.rng);
   return propose(store, CreateNode{std::move(node)}, draw);
 }
@@ -206,6 +219,9 @@ Result<Command> update_node(const Store& store, std::string_view node, const Nod
   // Older managers cannot repeat the check when they apply the command.
   if (store.check_version(kDockerApiVersion)) op.expected_version = change.version;
   if (change.name) op.spec->name = *change.name;
+  if (change.role == Role::kManager && found.spec.role != Role::kManager) {
+    SHOAL_TRY(check_can_manage(store, found));
+  }
   if (change.role) op.spec->role = *change.role;
   if (change.availability) op.spec->availability = *change.availability;
   if (change.labels) {
