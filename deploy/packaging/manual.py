@@ -3,7 +3,7 @@
 
 To update the committed reference:
 
-    deploy/packaging/manual.py build/release/bin >docs/reference/cli.md
+    deploy/packaging/manual.py build/release/bin --reference docs/reference
 """
 import argparse
 import re
@@ -305,16 +305,8 @@ def reference_section(command: Command, owners: dict[Option, Command], earlier: 
     return blocks + (["\n".join(lines)] if lines else [])
 
 
-def reference(roots: list[Command]) -> str:
-    blocks = ["# Command reference",
-              "This page is generated from `--help` by `deploy/packaging/manual.py`. Each entry "
-              "starts with the command's arguments. An argument without a description is an "
-              "object's name or ID, or is described above. A shared flag links to the command "
-              "that describes it, `--NAME-add` takes the values of `--NAME`, and `...` means "
-              "that a flag may be repeated. Every command "
-              "takes `--help`. As in Docker, `ls` is also `list`, `rm` is also `remove`, and the "
-              "top-level commands for containers, images and the cluster also exist under "
-              "`container`, `image` and `swarm`."]
+def reference(blocks: list[str], roots: list[Command]) -> str:
+    """Returns a page that begins with `blocks`."""
     arguments: dict[str, str] = {}
     for root in roots:
         # A group of commands needs no entry, because each of its commands has one.
@@ -327,12 +319,35 @@ def reference(roots: list[Command]) -> str:
     return "\n\n".join(blocks) + "\n"
 
 
+def write_reference(roots: list[Command], directory: Path) -> None:
+    client, *others = roots
+    source = "This page is generated from `--help` by `deploy/packaging/manual.py`."
+    pages = {
+        "cli.md": reference(
+            ["# Command reference",
+             f"{source} Each entry starts with the command's arguments. An argument without a "
+             "description is an object's name or ID, or is described above. A shared flag links "
+             "to the command that describes it, `--NAME-add` takes the values of `--NAME`, and "
+             "`...` means that a flag may be repeated. Every command takes `--help`. As in Docker, "
+             "`ls` is also `list`, `rm` is also `remove`, and the top-level commands for "
+             "containers, images and the cluster also exist under `container`, `image` and "
+             "`swarm`. `shoald` and `shoal-state` have [their own page](shoald.md)."], [client]),
+        "shoald.md": reference(
+            ["# The daemon and its state tool",
+             f"{source} It has the notation of the [command reference](cli.md)."], others)}
+    for name, text in pages.items():
+        (directory / name).write_text(text, encoding="utf-8")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("directory", type=Path, help="the directory of the built programs")
-    parser.add_argument("--share", type=Path, metavar="DIR",
-                        help="write man pages and completions here instead of the reference")
+    output = parser.add_mutually_exclusive_group(required=True)
+    output.add_argument("--reference", type=Path, metavar="DIR",
+                        help="write the pages of the command reference here")
+    output.add_argument("--share", type=Path, metavar="DIR",
+                        help="write man pages and completions here")
     parser.add_argument("--emulator", default="", metavar="WORD;WORD",
                         help="the command that runs cross-built programs, as a CMake list")
     options = parser.parse_args()
@@ -341,7 +356,7 @@ def main() -> None:
     if options.share:
         write_share(programs, roots, options.share)
     else:
-        sys.stdout.write(reference(roots))
+        write_reference(roots, options.reference)
 
 
 if __name__ == "__main__":

@@ -353,10 +353,13 @@ class Source(Case):
         self.assertEqual(set(re.findall(r"-Werror|gtest|gmock|ldns", rules)), set())
 
     def test_the_command_reference_is_current(self):
-        generated = run(ROOT / "deploy/packaging/manual.py", BIN)
-        self.assertTrue((ROOT / "docs/reference/cli.md").read_text() == generated,
-                        f"it is stale: run deploy/packaging/manual.py {BIN} >docs/reference/cli.md")
-        self.assertLess(len(generated.split()), 5000)
+        run(ROOT / "deploy/packaging/manual.py", BIN, "--reference", self.scratch)
+        remedy = f"run deploy/packaging/manual.py {BIN} --reference docs/reference"
+        for page in "cli.md", "shoald.md":
+            generated = (self.scratch / page).read_text()
+            self.assertTrue((ROOT / "docs/reference" / page).read_text() == generated,
+                            f"{page} is stale: {remedy}")
+            self.assertLess(len(generated.split()), 5000)
 
     def test_help_text_is_escaped(self):
         text = r".a\b <c> *d* [e] `f*` it's -g é"
@@ -366,7 +369,9 @@ class Source(Case):
                 f"  {'--flag TEXT':28}{text}\nEND\n")
             (self.scratch / name).chmod(0o755)
         generator = [ROOT / "deploy/packaging/manual.py", self.scratch]
-        self.assertIn(r".a\\b \<c\> \*d\* \[e\] `f*` it's -g é", run(*generator))
+        run(*generator, "--reference", self.scratch)
+        self.assertIn(r".a\\b \<c\> \*d\* \[e\] `f*` it's -g é",
+                      (self.scratch / "cli.md").read_text())
         run(*generator, "--share", self.scratch)
         self.assertIn(text, run("man", "-l", self.scratch / "man1/shoal.1"))
 
