@@ -77,6 +77,13 @@ void DrainProgress::note_leaving(const std::string& node_id, const SlotTasks& sl
   }
 }
 
+bool DrainProgress::has_settled(size_t moving, size_t failing, size_t done, Instant now) {
+  if (moving > 0) stuck_since_.reset();
+  if (moving > 0 || done == leaving_.size()) return moving == 0;
+  if (!stuck_since_) stuck_since_ = now;
+  return now - *stuck_since_ >= (failing > 0 ? kDrainFailureTime : kDrainSettleTime);
+}
+
 bool DrainProgress::has_recovered(const Successors& successors, Instant now) {
   if (!successors.serve()) return false;
   const Instant since =
@@ -143,14 +150,16 @@ HandoverReport DrainProgress::look(const common::Node& node, const SlotTasks& sl
   end.lines.push_back("overall progress: " + std::to_string(counts[DrainStage::kDone]) +
                       " out of " + std::to_string(leaving_.size()) + " tasks");
   add_handover_lines(handovers, end.lines);
-  if (counts[DrainStage::kMoving] > 0) {
-    stuck_since_.reset();
+  const size_t done = counts[DrainStage::kDone];
+  if (!has_settled(counts[DrainStage::kMoving], counts[DrainStage::kFailing], done, now)) {
+    settled_since_.reset();
     return {std::move(end.lines), false, {}, {}};
   }
-  if (counts[DrainStage::kDone] < leaving_.size()) {
-    if (!stuck_since_) stuck_since_ = now;
-    const Duration limit = counts[DrainStage::kFailing] > 0 ? kDrainFailureTime : kDrainSettleTime;
-    if (now - *stuck_since_ < limit) return {std::move(end.lines), false, {}, {}};
+  if (!settled_since_) settled_since_ = now;
+  const Duration left = monitor_ - (now - *settled_since_);
+  if (errors.empty() && done > 0 && left > Duration()) {
+    end.lines.push_back(verification_line(left));
+    return {std::move(end.lines), false, {}, {}};
   }
   end.done = true;
   if (unconfirmed) {

@@ -27,6 +27,8 @@ class DrainProgress {
  public:
   // `slots` holds all tasks of the services that have a task on the node, and of services().
   HandoverReport look(const common::Node& node, const SlotTasks& slots, Instant now);
+  // Sets how long the successors must run without a failure. The default is zero.
+  void set_monitor(Duration monitor) { monitor_ = monitor; }
   // Returns the IDs of the services whose tasks are leaving the node.
   std::set<std::string> services() const;
 
@@ -38,11 +40,15 @@ class DrainProgress {
   };
 
   void note_leaving(const std::string& node_id, const SlotTasks& slots);
+  // Returns true if nothing moves any more, or if the rest has been stuck for long enough.
+  bool has_settled(size_t moving, size_t failing, size_t done, Instant now);
   bool has_recovered(const Successors& successors, Instant now);
 
   std::map<std::pair<std::string, std::string>, Leaving> leaving_;  // by "web.1" and task ID
   std::map<std::string, Instant> serving_since_;                    // by task ID
   std::optional<Instant> stuck_since_;
+  std::optional<Instant> settled_since_;
+  Duration monitor_{};
 };
 
 // Returns a warning if the managers have no quorum without this node, or else "".

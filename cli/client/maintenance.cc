@@ -125,6 +125,7 @@ class MaintenanceExecutor {
     DrainProgress progress;
     // Tasks that move before the first poll must be listed too.
     progress.look(node, SHOAL_TRY(slots_of_node(client_, node.id(), {})), monotonic_now());
+    progress.set_monitor(SHOAL_TRY(longest_monitor(client_, progress.services())));
     SHOAL_TRY(set_availability(command.node, "drain"));
     const Interruption interruption(kWaitAgain);
     flush();

@@ -139,10 +139,7 @@ HandoverReport RebalanceProgress::look(const SlotTasks& slots, const std::set<st
   if (!stable_since_) stable_since_ = now;
   const Duration left = monitor_ - (now - *stable_since_);
   out.done = left <= Duration();
-  const auto seconds = std::chrono::ceil<std::chrono::seconds>(left).count();
-  out.lines.push_back(out.done ? "verify: Moved " + task_count(done)
-                               : "verify: Waiting " + std::to_string(seconds) +
-                                     " seconds to verify that tasks are stable...");
+  out.lines.push_back(out.done ? "verify: Moved " + task_count(done) : verification_line(left));
   return out;
 }
 

@@ -70,6 +70,12 @@ Successors find_successors(const std::vector<control::ListedTask>& slot, int64_t
   return out;
 }
 
+std::string verification_line(Duration left) {
+  const auto seconds = std::chrono::ceil<std::chrono::seconds>(left).count();
+  return "verify: Waiting " + std::to_string(seconds) +
+         " seconds to verify that tasks are stable...";
+}
+
 void add_handover_lines(const std::vector<HandoverLine>& handovers,
                         std::vector<std::string>& lines) {
   size_t shown = 0;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/types/result.h"
+#include "base/types/time.h"
 #include "proto/control.pb.h"
 
 namespace shoal::cli {
@@ -49,6 +50,9 @@ struct HandoverReport {
   std::vector<std::string> warnings;
   std::optional<Error> error;
 };
+
+// Returns the line that counts down the monitor period.
+std::string verification_line(Duration left);
 
 // Appends the lines of the handovers. If there are many, it omits finished ones first.
 struct HandoverLine {

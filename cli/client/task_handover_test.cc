@@ -151,6 +151,20 @@ TEST_F(DrainProgressTest, DoesNotMistakeACrashLoopForASuccess) {
   EXPECT_THAT(report.error->message, HasSubstr("(failed on h2; now running on h2)"));
 }
 
+TEST_F(DrainProgressTest, WatchesTheSuccessorForTheMonitorPeriod) {
+  progress_.set_monitor(std::chrono::seconds(2));
+  services::Task& old = add_task("h1", TaskState::kRunning);
+  look();
+  shut_down(old);
+  services::Task& fresh = add_task("h2", TaskState::kRunning);
+  EXPECT_EQ(look().lines.back(), "verify: Waiting 2 seconds to verify that tasks are stable...");
+  EXPECT_FALSE(look(std::chrono::seconds(1)).done);
+  EXPECT_TRUE(DrainProgress(progress_).look(node_, slots(), now_ + std::chrono::seconds(1)).done);
+  set_state(fresh, TaskState::kRunning, TaskState::kFailed);
+  EXPECT_FALSE(look(std::chrono::seconds(1)).done);
+  EXPECT_TRUE(look(kDrainFailureTime).error);
+}
+
 TEST_F(DrainProgressTest, AcceptsASuccessorThatRecovers) {
   shut_down(add_task("h1", TaskState::kRunning));
   add_task("h2", TaskState::kRejected);
