@@ -243,6 +243,7 @@ class StepFacts:
                         for task in self.now.values() if is_live(task))
         if self.step.placed or (self.spec and "Global" in self.spec["Mode"]):
             self.values["live tasks by node"] = dict(sorted(hosts.items()))
+        self.values["active nodes"] = len(self.run.nodes) - len(unavailable)
         self.values["new tasks on unavailable nodes"] = sum(
             self.run.nodes.get(task.get("NodeID")) in unavailable for task in self.new)
         if not self.old:

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from compare import ABSENT, Rule, explanation, text_of
 from facts import RESTLESS
+from sequences import ANY_LINUX
 
 
 @dataclass
@@ -80,6 +81,7 @@ WITH_ATTEMPTS = {"service[old].Spec.TaskTemplate.RestartPolicy.MaxAttempts": "[1
 IS_GLOBAL = {"service[old].Spec.Mode.Global": "{}"}
 IS_JOB = {"service[old].JobStatus.LastExecution": "<(earlier|in this step)>"}
 OLD_TASK_OUTLIVES_FAILURE = r'.*"v\S+ running stays; new v\S+ failed, desired shutdown": \d.*'
+ON_ALL_NODES = one_of(ABSENT, re.escape(text_of([ANY_LINUX])))
 ONLY_RUNNING = r'\{("v\S+ running": \d(, )?)+\}'
 
 UPDATES = [
@@ -269,10 +271,10 @@ DOCUMENTS = [
     Entry("A global service's desired count omits nodes whose task has failed, as in `2/2`.",
           "It counts every eligible node, as in `2/3`.",
           "`service ls` shows that a task is missing.",
-          [Rule(service(r"ServiceStatus\.DesiredTasks"), "[0-2]", "[23]",
-                when={f"service[{age}].Spec.Mode.{mode}": "{}"},
-                test=lambda swarm, shoal: shoal > swarm)
-           for age in ("old", "new") for mode in ("Global", "GlobalJob")]),
+          [Rule(service(r"ServiceStatus\.DesiredTasks"), "[0-2]", count, when={
+              f"service[{age}].Spec.Mode.{mode}": "{}", "active nodes": count,
+              f"service[{age}].Spec.TaskTemplate.Placement.Constraints": ON_ALL_NODES})
+           for age in ("old", "new") for mode in ("Global", "GlobalJob") for count in "23"]),
     Entry("A task that has ended still shows its addresses.", "It shows none.",
           "The addresses are released, and may belong to another task.",
           [Rule(r"task\[.* (shutdown|failed|complete)\]\.NetworksAttachments\.\d\.Addresses",
