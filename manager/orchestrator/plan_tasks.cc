@@ -258,7 +258,10 @@ void trim_earlier_runs(const Surroundings& around, const SlotFinder& found, Serv
   const size_t limit = around.upgraded ? around.task_history : 0;
   for (const auto& [key, tasks] : found.earlier_runs) {
     const auto slot = found.slots.find(key);
-    const size_t current = slot == found.slots.end() ? 0 : slot->second.tasks.size();
+    size_t current = 0;
+    if (slot != found.slots.end()) {
+      current = slot->second.tasks.size() + (slot->second.ready != nullptr ? 1 : 0);
+    }
     for (size_t i = 0; i < tasks.size() && tasks.size() - i + current > limit; ++i) {
       plan.forget.push_back(tasks[i]->id);
     }

@@ -219,6 +219,23 @@ TEST_F(PlanUpdateTest, EarlierRunsOfAJobStayInItsHistory) {
   }
 }
 
+TEST_F(PlanUpdateTest, AReadyTaskOfAJobCountsTowardsItsHistory) {
+  web_.mode = ServiceMode::kReplicatedJob;
+  start();
+  for (size_t run = 0; run < kTaskHistory; ++run) {
+    const Task task = *tasks().back();
+    apply(ReportTasks{task.node_id, {{task.id, {TaskState::kComplete, now_}}}});
+    pass();
+    web_.task.restart.delay = seconds(60);
+    release();
+    pass(2);
+  }
+  fail(*tasks().back());
+  pass(2);
+  ASSERT_EQ(tasks().back()->desired, TaskState::kReady);
+  EXPECT_EQ(tasks().size(), kTaskHistory);
+}
+
 TEST_F(PlanUpdateTest, AResumedUpdateMonitorsTheTaskThatWasAlreadyPrepared) {
   start();
   slow_to_stop_ = true;

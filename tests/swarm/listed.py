@@ -218,8 +218,7 @@ HISTORY = [
           "They stay, up to the task history limit.",
           "The log of a failed migration survives the next run, and old containers do not pile up.",
           [Rule(r"history\[.*", shoal=r'\["lists [1-5]"\]', when=IS_JOB,
-                test=lambda swarm, shoal: listed_tasks(shoal) in (5, listed_tasks(swarm) + 1)),
-           Rule(r"history\[5 ended.* still in use\]", shoal=r'\["lists 6"\]', when=IS_JOB)]),
+                test=lambda swarm, shoal: listed_tasks(shoal) in (5, listed_tasks(swarm) + 1))]),
     Entry("A replaced task that never had a node stays in the history, and makes `service logs` "
           "exit with 1.", "The task is deleted, and `service logs` skips pending tasks.",
           "The logs are complete, and an outdated error does not push real tasks out of the "
