@@ -194,7 +194,11 @@ class SlotFinder {
       const bool stays = task.revision == service_.revision && !draining && task.move_to.empty();
       const Task*& place = stays ? slot.fresh : slot.old;
       // Two leaders filled the slot, or the reason for a replacement has gone.
-      if (place != nullptr) return remove(task);
+      if (place != nullptr) {
+        if (is_serving(place->status) || !is_serving(task.status)) return remove(task);
+        remove(*place);
+        std::erase(slot.tasks, place);
+      }
       place = &task;
       slot.draining = slot.draining || draining;
     }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 #include <tuple>
+#include <utility>
 
 #include "manager/orchestrator/restart_policy.h"
 
@@ -41,12 +42,16 @@ bool is_outdated(const Service& service, const Slot& slot) {
   return slot.old != nullptr && slot.old->revision != service.revision;
 }
 
-// Returns the slot's newest task of another revision, or null if the update only added the slot.
+// Returns the slot's task of another revision that is or was the last to end, or null if the update
+// only added the slot. Newer ones are successors that failed in an earlier update.
 const Task* replaced_task(const Service& service, const Slot& slot) {
-  const auto found = std::find_if(slot.tasks.rbegin(), slot.tasks.rend(), [&](const Task* task) {
-    return task->revision != service.revision;
-  });
-  return found == slot.tasks.rend() ? nullptr : *found;
+  const auto end_of = [](const Task* task) { return std::pair(!task->is_over(), task->status.at); };
+  const Task* found = nullptr;
+  for (const Task* task : slot.tasks) {
+    if (task->revision == service.revision) continue;
+    if (found == nullptr || end_of(task) >= end_of(found)) found = task;
+  }
+  return found;
 }
 
 // The restart policy applies to an update's own failed tasks.

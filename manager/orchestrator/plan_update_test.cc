@@ -275,5 +275,22 @@ TEST_F(PlanUpdateTest, ANewLeaderKnowsThatAnOldTaskHasNoPorts) {
   EXPECT_EQ(status().message, "update completed");
 }
 
+TEST_F(PlanUpdateTest, AnUpdateAfterRejectedOnesCompletesOnlyWhenItsTaskRuns) {
+  web_.ports = {kHostPort};
+  web_.task.placement.constraints = {"node.hostname==h2"};
+  web_.update.order = UpdateOrder::kStartFirst;
+  web_.update.on_failure = FailureAction::kContinue;
+  start();
+  for (int i = 0; i < 2; ++i) {
+    pass();
+    release();
+    const Task successor = *tasks().back();
+    apply(ReportTasks{successor.node_id, {{successor.id, {TaskState::kRejected, now_}}}});
+  }
+  for (int i = 0; i < 30 && status().state == UpdateState::kUpdating; ++i) pass();
+  EXPECT_EQ(status().state, UpdateState::kCompleted);
+  EXPECT_EQ(count("r3 running/running"), 1U);
+}
+
 }  // namespace
 }  // namespace shoal::manager

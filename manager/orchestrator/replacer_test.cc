@@ -234,5 +234,17 @@ TEST_F(ReplacerTest, AnEvictedTaskIsReplacedWhenItsRestartWindowHasPassed) {
   EXPECT_EQ(serving().size(), 1U);
 }
 
+TEST_F(ReplacerTest, OfTwoOutdatedTasksTheServingOneStays) {
+  web_.update.order = UpdateOrder::kStartFirst;
+  create(web_);
+  propose();
+  now_ = now_ + std::chrono::seconds(1);
+  release();
+  const Task newer = *tasks().back();
+  apply(ReportTasks{newer.node_id, {{newer.id, {TaskState::kRunning, now_, now_}}}});
+  release();
+  EXPECT_EQ(serving(), std::set{newer.id});
+}
+
 }  // namespace
 }  // namespace shoal::manager
