@@ -116,6 +116,10 @@ void check_history(const Timeline& timeline, const ServiceRecord& service) {
         allowed = std::max<size_t>(allowed, kDefaultTaskHistory + 2);
       }
     }
+    // A node that no longer qualifies keeps the tasks that an update was still reading.
+    if (service.service.is_global() && !timeline.eligible(history.front()->task.node_id, service)) {
+      allowed += 3;
+    }
     if (kept > allowed) timeline.fail(service, "a slot's history exceeds the limit", slot);
     if (history.size() > allowed + 1) timeline.report().saw("a slot's history is trimmed");
   }

@@ -32,8 +32,9 @@ void StopJudge::find_removed_slots() {
   for (const auto& [slot, history] : service.slots) {
     if (service.slots.size() - removed_slots_.size() <= service.spec().replicas) return;
     const bool stays = slot_has(slot, nullptr, [this](const TaskRecord& record) {
-      const bool stopped = std::ranges::count(change.stop, record.task.id) != 0;
-      const bool goes = ends(record) && (!stopped || record.pending());
+      const bool only_stopped = std::ranges::count(change.stop, record.task.id) != 0 &&
+                                std::ranges::count(change.remove, record.task.id) == 0;
+      const bool goes = ends(record) && (!only_stopped || record.pending());
       return !service.is_past(record) && !goes;
     });
     if (!stays) removed_slots_.insert(slot);

@@ -93,9 +93,10 @@ void Timeline::change_leader() {
     const Task& task = record->task;
     const auto owner = services_.find(task.service_id);
     const bool removed = owner == services_.end();
-    const bool other = removed || record->spec.force != owner->second.spec().task.force;
+    const bool other = !removed && record->spec.force != owner->second.spec().task.force;
     const bool reported = task.status.state == TaskState::kRunning && is_current(task.node_id);
-    tasks_.at(task.id).ports_unknown = removed || (other && !(reported && upgraded()));
+    tasks_.at(task.id).ports_unknown = other && !(reported && upgraded());
+    tasks_.at(task.id).uncounted = removed;
   }
 }
 
@@ -260,7 +261,8 @@ bool Timeline::has_room_among(const NodeId& node, const ServiceRecord& service, 
   int64_t memory = spec.reserved.memory;
   uint32_t replicas = 1;
   for (const TaskRecord* other : alive_) {
-    if (other->task.node_id != node || !counts(*other)) continue;
+    if (other->task.node_id != node || !counts(*other) || (other->uncounted && !certainly))
+      continue;
     memory += other->spec.reserved.memory;
     if (other->task.service_id == service.service.id) ++replicas;
     for (const ServicePort& port : service.spec().ports) {
@@ -291,12 +293,14 @@ bool Timeline::fits(const NodeId& node, const ServiceRecord& service,
 
 bool Timeline::fits_anywhere(const ServiceRecord& service, const TaskRecord& record) const {
   if (service.service.is_global()) return fits(record.task.node_id, service);
+  const NodeId home = service.home_of(record.slot);
+  // A task waits for its home if only the tasks of its own slot are in the way.
+  if (!home.empty() && fits(home, service, record.slot)) return fits(home, service);
   if (service.stable()) {
     // A task that has not reported its start may be running all the same.
     for (const TaskRecord* other : service.tasks) {
       if (other->slot == record.slot && other->alive()) return fits(other->task.node_id, service);
     }
-    const NodeId home = service.home_of(record.slot);
     if (!home.empty()) return fits(home, service);
   }
   return std::ranges::any_of(store_.nodes(),

@@ -36,6 +36,7 @@ struct TaskRecord {
   bool forgotten = false;  // The store no longer has it.
   // A new leader cannot know the host ports of this outdated task, since it has not reported them.
   bool ports_unknown = false;
+  bool uncounted = false;  // Its service was removed before the leader took over.
   bool adopted = false;    // It was kept across a change of placement.
   bool relabeled = false;  // The labels of its node changed while it was alive.
 

@@ -119,7 +119,8 @@ void check_move_pace(const Timeline& timeline, const ServiceRecord& service,
   for (const auto& [slot, since] : service.moved) {
     const TaskRecord* record = replacement_in(service, service.moved, slot);
     if (record == nullptr || decision.moved.contains(slot)) continue;
-    if (is_busy(timeline, service, decision, *record)) ++count;
+    const bool drained = timeline.availability(record->task.node_id) == Availability::kDrain;
+    if (!drained && is_busy(timeline, service, decision, *record)) ++count;
   }
   const uint32_t limit = service.spec().update.parallelism;
   if (limit != 0 && count > limit) {
@@ -203,8 +204,15 @@ void check_unfinished(const Timeline& timeline, const ServiceRecord& service) {
                 return old->wanted() && timeline.outdated(service, *old) &&
                        std::ranges::any_of(service.history_of(old->slot), failed);
               });
+  // A task that keeps failing frees its room again and again, but only for a moment.
+  const bool churns = std::ranges::any_of(service.tasks, [&](const TaskRecord* record) {
+    return record->exited &&
+           timeline.now() <= record->task.status.at + service.spec().task.restart.delay;
+  });
   for (const TaskRecord* record : service.tasks) {
-    if (!record->pending() || timeline.fits_anywhere(service, *record)) continue;
+    if (!record->pending()) continue;
+    real = real || (churns && record->wanted());
+    if (timeline.fits_anywhere(service, *record)) continue;
     real = true;
     for (const TaskRecord* old : service.history_of(record->slot)) {
       if (old->serving() && timeline.fits(old->task.node_id, service, old->slot)) {
