@@ -52,9 +52,10 @@ Cause StopJudge::cause_of(const TaskRecord& record) const {
   if (timeline.availability(node) == Availability::kDrain) return Cause::kDrain;
   // A task that has not started may be withdrawn while another task occupies its slot.
   const bool started = record.task.status.state >= TaskState::kStarting;
-  if (!started && slot_has(record.slot, &record, [&](auto& other) { return occupies(other); })) {
-    return Cause::kSurplus;
-  }
+  const auto is_there = [this](const TaskRecord& other) {
+    return other.alive() && !other.standby() && timeline.reachable(other.task.node_id);
+  };
+  if (!started && slot_has(record.slot, &record, is_there)) return Cause::kSurplus;
   if (timeline.outdated(service, record)) return Cause::kUpdate;
   if (record.marked()) return Cause::kRebalance;
   const bool doubled = slot_has(record.slot, &record, [this](const TaskRecord& other) {
