@@ -171,6 +171,7 @@ class Recorder:
         client.join(1)
         begun = now = since = time.time()
         last, old = None, {task["ID"] for task in self.tasks}
+        versions = [service["Version"] for service in self.services]
         while now - begun < STEP_SECONDS:
             view = self.cluster.view_after(now)
             now = view.time
@@ -192,6 +193,8 @@ class Recorder:
             if last is None or state[:3] != last[:3] or (state != last and not self.tasks):
                 since = now
             last = state
+            if state[3] and versions == [service["Version"] for service in self.services]:
+                continue  # On a busy machine, the client may not have sent its request yet.
             if now - since >= slowdown() * max(
                     quiet_seconds(self.services, self.tasks, state[3]), self._lingering()):
                 if state[3] or not client.results or client.results[-1]["time"] < now:
