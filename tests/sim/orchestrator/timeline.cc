@@ -181,6 +181,8 @@ void Timeline::note_progress(ServiceRecord& service, TaskRecord& record, const T
   if (!record.alive()) return;
   if (unplaced) {
     record.assigned_at = now_;
+    // The labels may have changed while the proposal was under way.
+    record.relabeled = !satisfies(task.node_id, record.spec.placement);
     alive_.push_back(&record);
   }
   if (record.wanted() && !record.live()) record.released_at = now_;
