@@ -14,6 +14,19 @@ struct DrainStep {
   std::string text;
 };
 
+std::string task_state(const std::string& task, const std::string& state,
+                       const std::string& detail) {
+  return "task " + task + " is " + state + " (" + detail + ")";
+}
+
+Error still_runs(const std::string& task, const std::string& service, const std::string& host,
+                 const DrainStep& step) {
+  return conflict("task " + task + " still runs on node " + host +
+                  ", because its replacement is not running (" + step.text +
+                  "); to stop it anyway, run `shoal service update --detach " +
+                  "--update-order stop-first " + service + "`");
+}
+
 // `old` is null if the task has ended. `successors` is absent if the task gets none.
 DrainStep drain_step(const services::Task* old, const std::optional<Successors>& successors,
                      bool recovered) {
@@ -127,7 +140,7 @@ HandoverReport DrainProgress::look(const common::Node& node, const SlotTasks& sl
       // The message of a running task says that its data stayed behind.
       const std::string& message = successors->newest->task().status().message();
       if (successors->serve() && !message.empty()) {
-        end.warnings.push_back("task " + name + " is " + step.text + " (" + message + ")");
+        end.warnings.push_back(task_state(name, step.text, message));
       }
     }
     if (step.stage == DrainStage::kMoving || step.stage == DrainStage::kDone) continue;
@@ -135,15 +148,12 @@ HandoverReport DrainProgress::look(const common::Node& node, const SlotTasks& sl
     // The tasks of one service share their remedy.
     if (is_error && !blamed.insert(leaving.service).second) continue;
     if (old != nullptr) {
-      errors.add(conflict("task " + name + " still runs on node " + host +
-                          ", because its replacement is not running (" + step.text +
-                          "); to stop it anyway, run `shoal service update --detach " +
-                          "--update-order stop-first " + leaving.service + "`"));
+      errors.add(still_runs(name, leaving.service, host, step));
     } else if (is_error) {
       errors.add(conflict("the replacement of task " + name + " keeps failing (" + step.text +
                           "): check it with `shoal service ps " + leaving.service + "`"));
     } else {
-      end.warnings.push_back("task " + name + " is not running (" + step.text + ")");
+      end.warnings.push_back(task_state(name, "not running", step.text));
     }
   }
 

@@ -40,7 +40,7 @@ std::vector<SlotPosition> slot_positions(const Store& store, const Service& serv
   }
   std::vector<SlotPosition> out;
   out.reserve(slots.size());
-  for (auto& [key, slot] : slots) out.push_back(std::move(slot));
+  for (const auto& [key, slot] : slots) out.push_back(slot);
   return out;
 }
 

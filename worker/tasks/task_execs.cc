@@ -82,7 +82,7 @@ Status TaskExecs::start(const agent::TaskExec& exec, const agent::TaskExecReques
     // The entry reserves the place. Steps find the process only once it has started.
     if (!execs_.try_emplace(exec.id()).second) return conflict("the exec is already running");
   }
-  const Status started = process->start(std::move(wanted));
+  Status started = process->start(std::move(wanted));
   {
     const std::lock_guard lock(mutex_);
     if (!started) {

@@ -67,7 +67,7 @@ Status TaskProcess::start(streams::Exec exec) {
   const auto prepared = SHOAL_TRY(execs.prepare(preparation));
   if (!prepared.error().empty()) return invalid_argument(prepared.error());
   shim_id_ = prepared.pipes().exec();
-  if (const Status opened = detached ? ok_status() : open_pipes(prepared.pipes()); !opened) {
+  if (Status opened = detached ? ok_status() : open_pipes(prepared.pipes()); !opened) {
     execs.processes().forget(container_, shim_id_);
     return opened;
   }
