@@ -119,6 +119,7 @@ struct VolumeCreateCommand {
   std::string name;  // empty: one is made up
   std::map<std::string, std::string> labels;
   std::map<std::string, std::string> options;
+  std::string driver{};
 };
 struct VolumeListCommand {
   std::vector<std::string> filters;
