@@ -56,6 +56,17 @@ std::string last_line(std::string text) {
   return text.size() > kToldText ? "..." + text.substr(text.size() - kToldText) : text;
 }
 
+// Searches the whole lines from `seen` on, and advances `seen`. A fatal line becomes the last one.
+bool ends_at_fatal_line(std::string& complaint, size_t& seen, const ProgramOptions& options) {
+  if (!options.is_fatal) return false;
+  for (size_t end = 0; (end = complaint.find('\n', seen)) != complaint.npos; seen = end + 1) {
+    if (!options.is_fatal(std::string_view(complaint).substr(seen, end - seen))) continue;
+    complaint.resize(end);
+    return true;
+  }
+  return false;
+}
+
 // The descriptor is `lowest` or higher, so that placing one input does not overwrite another.
 Result<UniqueFd> memory_file(const std::string& content, int lowest) {
   const UniqueFd file(memfd_create("input", MFD_CLOEXEC));
@@ -121,15 +132,18 @@ Result<std::string> run_program(const std::vector<std::string>& arguments, Durat
   std::string complaint;
   const auto end = std::chrono::steady_clock::now() + time;
   bool late = false;
+  bool fatal = false;
+  size_t seen = 0;
   std::array<pollfd, 2> ends{{{out.read.get(), POLLIN, 0}, {err.read.get(), POLLIN, 0}}};
-  while (!late && (ends[0].fd >= 0 || ends[1].fd >= 0)) {
+  while (!late && !fatal && (ends[0].fd >= 0 || ends[1].fd >= 0)) {
     poll(ends.data(), ends.size(), kLookMs);
     if (ends[0].revents != 0 && !take(ends[0].fd, printed)) ends[0].fd = -1;
     if (ends[1].revents != 0 && !take(ends[1].fd, complaint)) ends[1].fd = -1;
+    fatal = ends_at_fatal_line(complaint, seen, options);
     late = stop.stop_requested() || std::chrono::steady_clock::now() > end ||
            (options.keep_going && !options.keep_going());
   }
-  if (late) kill(pid, SIGKILL);
+  if (late || fatal) kill(pid, SIGKILL);
   int status = 0;
   while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
   }

@@ -4,6 +4,7 @@
 #include <functional>
 #include <stop_token>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/types/result.h"
@@ -16,6 +17,9 @@ struct ProgramOptions {
   std::vector<std::string> inputs;
   // Called about five times a second. Returning false has the same effect as running out of time.
   std::function<bool()> keep_going;
+  // Called with each line of the program's standard error. Returning true kills the program, which
+  // then counts as having failed with that line.
+  std::function<bool(std::string_view)> is_fatal{};
 
   // Returns the path at which the program can read `content`.
   std::string add_input(std::string content);

@@ -50,6 +50,7 @@ enum class ErrorReason : uint16_t {
   kRegistryDeniedAccess = 63,  // The subject is the registry's host.
   kRegistryNeedsLogin = 64,    // The subject is the registry's host.
   kRegistryConnectionBroken = 65,
+  kRegistryRateLimited = 66,  // The registry answered with status 429.
 };
 
 }  // namespace shoal
