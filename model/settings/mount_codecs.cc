@@ -96,6 +96,20 @@ Value volume_options_value(const containers::Mount& mount) {
   return out;
 }
 
+Value tmpfs_options_value(const containers::Mount& mount) {
+  Value out = Value::object({{"SizeBytes", mount.tmpfs_bytes()}, {"Mode", mount.tmpfs_mode()}});
+  Value options;
+  for (const std::string& text : mount.tmpfs_options()) {
+    const size_t equals = text.find('=');
+    Value words;
+    words.push(text.substr(0, equals));
+    if (equals != text.npos) words.push(text.substr(equals + 1));
+    options.push(std::move(words));
+  }
+  if (!options.is_null()) out.set("Options", std::move(options));
+  return out;
+}
+
 Value mount_value(const containers::Mount& mount) {
   Value out = Value::object({{"Type", mount.type()},
                              {"Source", mount.anonymous() ? "" : mount.source()},
@@ -107,9 +121,8 @@ Value mount_value(const containers::Mount& mount) {
   if (Value volume = volume_options_value(mount); !volume.as_object()->empty()) {
     out.set("VolumeOptions", std::move(volume));
   }
-  if (mount.tmpfs_bytes() != 0 || mount.tmpfs_mode() != 0) {
-    out.set("TmpfsOptions",
-            Value::object({{"SizeBytes", mount.tmpfs_bytes()}, {"Mode", mount.tmpfs_mode()}}));
+  if (mount.tmpfs_bytes() != 0 || mount.tmpfs_mode() != 0 || !mount.tmpfs_options().empty()) {
+    out.set("TmpfsOptions", tmpfs_options_value(mount));
   }
   return out;
 }

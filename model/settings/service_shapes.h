@@ -26,7 +26,8 @@ inline constexpr Shape kBindOptions[] = {
 inline constexpr Shape kVolumeOptions[] = {
     {"NoCopy", kFlag}, {"Labels", kStringMap}, {"Subpath"},
     {"DriverConfig", kObject, kPointer, kDriver}};
-inline constexpr Shape kTmpfsOptions[] = {{"SizeBytes", kInt}, {"Mode", kUint}};
+inline constexpr Shape kTmpfsOptions[] = {
+    {"SizeBytes", kInt}, {"Mode", kUint}, {"Options", kStringLists}};
 inline constexpr Shape kMount[] = {
     {"Type", kString, kKeep, {}, "bind"}, {"Source"}, {"Target"}, {"ReadOnly", kFlag},
     {"Consistency"}, {"BindOptions", kObject, kPointer, kBindOptions},

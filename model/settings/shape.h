@@ -21,6 +21,7 @@ enum class JsonType : uint8_t {
   kUint,
   kFloat,
   kStrings,
+  kStringLists,
   kStringMap,
   kObject,
   kObjects

@@ -176,6 +176,7 @@ class Normalizer {
       case JsonType::kObject:
         return object(in, field.members);
       case JsonType::kStrings:
+      case JsonType::kStringLists:
       case JsonType::kObjects:
         return list(field, in);
     }
@@ -193,9 +194,13 @@ class Normalizer {
     Value::Array out;
     if (const Value::Array* items = in.as_array()) {
       for (const Value& item : *items) {
-        out.push_back(field.type == JsonType::kStrings
-                          ? scalar<std::string>(item, "an array of strings")
-                          : object(item, field.members));
+        if (field.type == JsonType::kStrings) {
+          out.push_back(scalar<std::string>(item, "an array of strings"));
+        } else if (field.type == JsonType::kStringLists) {
+          out.push_back(list({.type = JsonType::kStrings}, item));
+        } else {
+          out.push_back(object(item, field.members));
+        }
       }
     } else if (!in.is_null()) {
       wrong_type("an array");
