@@ -36,7 +36,7 @@ std::vector<HealthWarning> Node::health_warnings() const {
   std::vector<HealthWarning> out = health::current();
   add_each(out, "kernel-feature-missing", missing_.sentences,
            "restart shoald after the host has been given this feature");
-  for (const std::string& warning : config_.security_warnings) {
+  for (const std::string& warning : config_.health_warnings) {
     out.push_back({"setting-ignored", "daemon.json: " + warning,
                    "remove the key if this host does not depend on it"});
   }

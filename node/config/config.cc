@@ -388,7 +388,7 @@ Result<Config> interpret(const Table& root, Dialect dialect) {
       SHOAL_TRY(valid);
     } else {
       out.notes.push_back(passed->warning);
-      if (passed->affects_security) out.security_warnings.push_back(passed->warning);
+      if (passed->affects_security) out.health_warnings.push_back(passed->warning);
     }
   }
   SHOAL_TRY(default_bridge_of(out));

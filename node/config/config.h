@@ -16,6 +16,7 @@
 #include "node/config/document.h"
 #include "vxlan/filter/host_table.h"
 #include "worker/host/local/pools.h"
+#include "worker/runtime/container_defaults.h"
 
 namespace shoal::node {
 
@@ -62,6 +63,10 @@ struct Config {
   std::vector<std::string> insecure_registries;
   // Mirrors of Docker Hub, in order: "http[s]://HOST[:PORT][/PATH]" without a trailing slash.
   std::vector<std::string> registry_mirrors;
+  // The proxies for registries. The daemon exports them as HTTP_PROXY, HTTPS_PROXY and NO_PROXY.
+  std::optional<std::string> http_proxy, https_proxy, no_proxy;
+  std::optional<worker::DefaultUlimits> default_ulimits;
+  std::optional<uint32_t> default_stop_timeout;  // seconds
 
   // Read again on SIGHUP.
   std::optional<std::string> log_level;  // debug, info, warn, error
@@ -77,8 +82,8 @@ struct Config {
   std::optional<std::map<std::string, std::map<std::string, std::string>>> default_network_opts;
   std::optional<std::vector<Prefix>> gwbridge_subnets;  // one of a family at most
 
-  std::vector<std::string> notes;              // One warning for each setting that has no effect.
-  std::vector<std::string> security_warnings;  // The notes that `shoal status` shows too.
+  std::vector<std::string> notes;            // One warning for each setting that has no effect.
+  std::vector<std::string> health_warnings;  // The notes about settings that dockerd would apply.
 
   friend bool operator==(const Config&, const Config&) = default;
 };

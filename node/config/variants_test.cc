@@ -110,7 +110,7 @@ TEST(DaemonJson, EachSettingWithoutEffectGivesOneWarning) {
   for (const auto& [json, warning] : cases) {
     Config config = accepted(json);
     EXPECT_THAT(config.notes, ElementsAre(HasSubstr(warning))) << json;
-    EXPECT_THAT(config.security_warnings, IsEmpty()) << json;
+    EXPECT_THAT(config.health_warnings, IsEmpty()) << json;
     EXPECT_FALSE(config.fixed_cidr_v6 || config.default_gateway_v6 || config.bridge) << json;
   }
 }
@@ -155,7 +155,7 @@ TEST(DaemonJson, AMissingProtectionIsAStatusWarning) {
       {"iptables", "false"}};
   for (const auto& [key, value] : cases) {
     const Config config = accepted(std::string("{\"").append(key).append("\": ") + value + "}");
-    EXPECT_THAT(config.security_warnings, ElementsAre(HasSubstr(key)));
+    EXPECT_THAT(config.health_warnings, ElementsAre(HasSubstr(key)));
     EXPECT_THAT(config.notes, Contains(HasSubstr(key)));
   }
 }

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/types/result.h"
+#include "worker/runtime/container_defaults.h"
 #include "worker/runtime/images/registry_settings.h"
 
 namespace shoal::worker {
@@ -19,6 +20,7 @@ struct RuntimePlaces {
   // Lets clients that are not root open a pipe below `directory`. It may be empty.
   std::function<Status(const std::string& pipe)> share_pipe{};
   std::string docker_socket{};  // Shoal's Docker API; see docker_socket.h
+  ContainerDefaults defaults{};
 
   // Returns `response` once its client can open the pipes that it names.
   template <typename Response>
