@@ -5,6 +5,7 @@
 #include <functional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "model/services.h"
 
@@ -13,6 +14,7 @@ namespace shoal::manager {
 struct ContainerSummary {
   std::set<std::string> local_volumes;  // named volumes whose data is on the task's node
   Labels labels;
+  std::vector<std::string> ignored;  // see model/settings/ignored_settings.h
 };
 
 using SummarizeContainer = std::function<ContainerSummary(const TaskSpec&)>;

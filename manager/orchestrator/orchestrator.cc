@@ -342,7 +342,7 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   Rooms rooms(store_, scheduler_, loads_, *service, homes);
   ServicePlan plan =
       plan_tasks(*service, store_.tasks_of(id), surroundings(*service, homes, rooms), now);
-  auto warnings = service_warnings(store_, *service, homes, summarize_(service->spec.task).labels);
+  auto warnings = service_warnings(store_, *service, homes, summarize_(service->spec.task));
   if (!plan.undrained.empty()) {
     warnings.push_back(waiting_drain_warning(store_, *service, *plan.undrained.front()));
   }

@@ -62,10 +62,10 @@ const Node* node_without_stable_slots(const Store& store) {
 
 std::vector<HealthWarning> service_warnings(const Store& store, const Service& service,
                                             const SlotHomes& homes,
-                                            const Labels& container_labels) {
+                                            const ContainerSummary& container) {
   std::vector<HealthWarning> out;
   const std::string subject = "service \"" + service.spec.name + "\": ";
-  for (const LabelProblem& problem : find_label_problems(service.spec, container_labels)) {
+  for (const LabelProblem& problem : find_label_problems(service.spec, container.labels)) {
     out.push_back({"service-label-ignored", subject + problem.cause, problem.remedy});
   }
   if (const Node* older = homes.stable() ? node_without_stable_slots(store) : nullptr) {
@@ -73,6 +73,10 @@ std::vector<HealthWarning> service_warnings(const Store& store, const Service& s
                    subject + "label shoal.stable is not fully enforced, because node " +
                        store.node_name(older->id) + " runs an older shoald",
                    "upgrade or remove that node"});
+  }
+  for (const std::string& setting : container.ignored) {
+    out.push_back({"setting-ignored", subject + "Shoal does not apply " + setting,
+                   "remove the setting from the service"});
   }
   warn_of_left_data(service, homes, out);
   return out;

@@ -13,7 +13,8 @@ namespace shoal::manager {
 inline constexpr size_t kMaxSlotsInWarning = 3;
 
 std::vector<HealthWarning> service_warnings(const Store& store, const Service& service,
-                                            const SlotHomes& homes, const Labels& container_labels);
+                                            const SlotHomes& homes,
+                                            const ContainerSummary& container);
 
 // Explains why a stable slot has no running task. `reason` is why its node is unsuitable.
 HealthWarning waiting_slot_warning(const Store& store, const SlotHomes& homes, const Home& home,

@@ -3,6 +3,7 @@
 #include "base/template/characters.h"
 #include "base/template/template.h"
 #include "model/port.h"
+#include "model/settings/ignored_settings.h"
 #include "model/spec/container_rules.h"
 
 namespace shoal {
@@ -138,6 +139,7 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
   containers::ContainerSpec spec;
   if (!spec.ParseFromString(task.container)) return out;
   out.labels.insert(spec.labels().begin(), spec.labels().end());
+  out.ignored = settings::ignored_settings(spec, true);
   for (const containers::Mount& mount : spec.mounts()) {
     if (is_lasting_local_volume(mount)) out.local_volumes.insert(mount.source());
   }

@@ -107,6 +107,7 @@ Status ContainerRenamer::rename_now(const ContainerPtr& of, const std::string& n
   }
   old_name = of->spec().name();
   of->record.mutable_spec()->set_name(name);
+  if (!of->gone) table_.add(of);
   containers::ContainerStatus& status = *of->record.mutable_status();
   status.clear_renaming();
   for (common::Endpoint& endpoint : *status.mutable_endpoints()) {

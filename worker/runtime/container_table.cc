@@ -124,7 +124,7 @@ Result<ContainerPtr> ContainerTable::reserve(containers::ContainerSpec spec) {
   const bool own = spec.network_mode().empty() || spec.network_mode() == "none";
   if (spec.hostname().empty() && own) spec.set_hostname(of->id().substr(0, kShortContainerId));
   *of->record.mutable_spec() = std::move(spec);
-  containers_[of->id()] = of;
+  add(of);
   return of;
 }
 
@@ -159,11 +159,15 @@ ContainerPtr ContainerTable::departed(const std::string& id) const {
   return found == departed_.end() ? nullptr : found->second.container.lock();
 }
 
-void ContainerTable::add(const ContainerPtr& of) { containers_[of->id()] = of; }
+void ContainerTable::add(const ContainerPtr& of) {
+  containers_[of->id()] = of;
+  ignored_.add(of->record);
+}
 
 void ContainerTable::erase(const ContainerPtr& of) {
   of->gone = true;
   containers_.erase(of->id());
+  ignored_.remove(of->id());
   if (of->spec().auto_remove()) {
     departed_[of->id()] = {of->record.status().exit_code(), of};
     departures_.push_back(of->id());

@@ -21,6 +21,7 @@
 #include "base/types/result.h"
 #include "base/types/time.h"
 #include "proto/containers.pb.h"
+#include "worker/runtime/ignored_setting_warnings.h"
 
 namespace shoal::worker {
 
@@ -90,6 +91,7 @@ class ContainerTable {
   ContainerPtr get(const std::string& id) const;  // null for an unknown ID
   // Returns null once the removal and all readers of the log are done.
   ContainerPtr departed(const std::string& id) const;
+  // Adds a container, or takes note of its new name.
   void add(const ContainerPtr& of);
   // Marks the container as gone, and frees its name.
   void erase(const ContainerPtr& of);
@@ -113,6 +115,7 @@ class ContainerTable {
   std::deque<std::string> departures_;              // the keys of departed_, oldest first
   std::shared_ptr<const Listener> listener_;
   uint64_t news_ = 0;  // told so far
+  IgnoredSettingWarnings ignored_;
 };
 
 }  // namespace shoal::worker
