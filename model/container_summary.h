@@ -15,6 +15,8 @@ struct ContainerSummary {
   std::set<std::string> local_volumes;  // named volumes whose data is on the task's node
   Labels labels;
   std::vector<std::string> ignored;  // see model/settings/ignored_settings.h
+  std::string log_driver;            // Empty means the default of the task's node.
+  bool has_log_options = false;      // It has options that a worker of 0.2.0 ignores.
 };
 
 using SummarizeContainer = std::function<ContainerSummary(const TaskSpec&)>;

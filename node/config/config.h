@@ -67,6 +67,8 @@ struct Config {
   std::optional<std::string> http_proxy, https_proxy, no_proxy;
   std::optional<worker::DefaultUlimits> default_ulimits;
   std::optional<uint32_t> default_stop_timeout;  // seconds
+  std::optional<std::string> log_driver;         // the default of containers
+  std::optional<std::map<std::string, std::string>> log_opts;
 
   // Read again on SIGHUP.
   std::optional<std::string> log_level;  // debug, info, warn, error

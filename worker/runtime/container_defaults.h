@@ -19,6 +19,8 @@ using DefaultUlimits = std::map<std::string, DefaultUlimit>;  // by name, such a
 struct ContainerDefaults {
   DefaultUlimits ulimits;
   std::optional<uint32_t> stop_timeout;  // seconds
+  std::string log_driver{};              // Empty means json-file.
+  std::map<std::string, std::string> log_options{};
 };
 
 }  // namespace shoal::worker
