@@ -1,18 +1,47 @@
-// The check that a bind mount's source exists, which a task makes earlier than a container does.
+// Decides which directory of the host a bind mount gets, and with which propagation.
+//
+// A source under /var/lib/docker that is missing or empty gets the same path under the runtime's
+// directory (docker_directory.h). The container's record keeps that decision, so a restart never
+// changes the container's files. Shoal creates nothing under /var/lib/docker. A volume's device is
+// not a bind mount, and is never replaced.
+//
+// Thread rule: any thread. The calls block, and look at the calling thread's mount namespace.
 #pragma once
 
-#include <filesystem>
 #include <string>
 
 #include "base/types/result.h"
+#include "proto/containers.pb.h"
+#include "worker/runtime/containerd/oci_spec.h"
 
 namespace shoal::worker {
 
-inline Status check_bind_source(const std::string& source) {
-  std::error_code error;
-  if (std::filesystem::exists(source, error)) return ok_status();
-  return invalid_argument(
-      "invalid mount config for type \"bind\": bind source path does not exist: " + source);
-}
+inline constexpr char kDockerRoot[] = "/var/lib/docker";
+
+struct BindRoots {
+  std::string own;  // the runtime's directory
+  std::string docker = kDockerRoot;
+};
+
+// Returns true if `path` is `directory` or lies below it. It resolves no links.
+bool is_path_within(const std::string& path, const std::string& directory);
+
+// Returns false if resolve_bind() does not look at the file system for this mount.
+bool binds_docker_directory(const containers::Mount& mount, const std::string& root = kDockerRoot);
+
+// Sets the mount's substitute_source and default_propagation. It fails if the source is under
+// Docker's directory, exists in neither place, and may not be created.
+Status resolve_bind(const BindRoots& roots, containers::Mount& mount);
+
+// Returns the path that is mounted.
+const std::string& bind_source_of(const containers::Mount& mount);
+
+// Creates the source if the mount asks for that, and fails if the source is missing.
+Status prepare_bind_source(const BindRoots& roots, const containers::Mount& mount);
+Status check_bind_source(const std::string& source);
+
+// A container that binds a path at the same path expects the paths from the Docker API, such as
+// LogPath, to be valid for it. So this also mounts each such substitute at its own path.
+void add_substitute_paths(const containers::ContainerSpec& spec, OciContainer& container);
 
 }  // namespace shoal::worker

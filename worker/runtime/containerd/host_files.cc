@@ -10,6 +10,7 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
+#include <climits>
 #include <cstring>
 #include <filesystem>
 #include <sstream>
@@ -24,6 +25,8 @@ namespace {
 
 constexpr size_t kMostAccounts = 1U << 20;  // bytes of an image's passwd or group
 constexpr int kStartTimeField = 22;         // of /proc/PID/stat
+// Block lists make some hosts files very large.
+constexpr size_t kMaxHostsBytes = 256U << 20;
 
 int64_t since_boot() {
   timespec now{};
@@ -114,6 +117,17 @@ Status make_container_directory(const std::string& directory, const SpaceNames& 
                        render_direct_resolv_conf(names, resolvers ? *resolvers : "")));
   SHOAL_TRY(write_file(directory + "/names/hosts", render_hosts(names)));
   return write_file(directory + "/names/hostname", names.hostname + "\n");
+}
+
+Status copy_hosts_of_host(const std::string& directory, const containers::ContainerSpec& spec) {
+  if (spec.network_mode() != "host" || !spec.names().hosts().empty()) return ok_status();
+  const Result<std::string> hosts = read_file("/etc/hosts", kMaxHostsBytes);
+  if (!hosts && hosts.error().code == ErrorClass::kNotFound) return ok_status();
+  if (!hosts) return hosts.error().wrap("cannot copy the host's /etc/hosts");
+  std::array<char, HOST_NAME_MAX + 1> host{};
+  gethostname(host.data(), host.size() - 1);
+  const std::string own_name = spec.hostname() == host.data() ? "" : spec.hostname();
+  return write_file(directory + "/names/hosts", render_host_network_hosts(*hosts, own_name));
 }
 
 UniqueFd open_inside(const UniqueFd& root, const std::string& path, int flags, uint64_t resolve) {

@@ -7,6 +7,7 @@
 
 #include "base/runtime/unique_fd.h"
 #include "base/types/result.h"
+#include "proto/containers.pb.h"
 #include "worker/runtime/containerd/oci_spec.h"
 #include "worker/sandbox/naming/space_names.h"
 
@@ -28,6 +29,10 @@ std::vector<OciDevice> host_devices();
 // DIRECTORY with names/ (as a namespace without networks has them), log/ and io/.
 Status make_container_directory(const std::string& directory, const SpaceNames& names,
                                 const std::string& resolv_conf);
+
+// Gives a container on the host network the host's current /etc/hosts. As in Docker, a container
+// with extra hosts keeps its own file, so that they can override the host's names.
+Status copy_hosts_of_host(const std::string& directory, const containers::ContainerSpec& spec);
 
 // Links in `root` lead nowhere else. `flags` and `resolve`: of openat2(2), whose errno stays.
 UniqueFd open_inside(const UniqueFd& root, const std::string& path, int flags,

@@ -193,7 +193,9 @@ json::object linux_of(const OciContainer& container) {
   json::array namespaces;
   namespaces.emplace_back(json::object{{"type", "mount"}});
   if (!container.host_uts) namespaces.emplace_back(json::object{{"type", "uts"}});
-  if (!container.host_ipc) namespaces.emplace_back(json::object{{"type", "ipc"}});
+  json::object ipc{{"type", "ipc"}};
+  if (!container.ipc_namespace.empty()) ipc["path"] = container.ipc_namespace;
+  if (!container.host_ipc) namespaces.emplace_back(std::move(ipc));
   json::object pid{{"type", "pid"}};
   if (!container.pid_namespace.empty()) pid["path"] = container.pid_namespace;
   if (!container.host_pid) namespaces.emplace_back(std::move(pid));

@@ -106,6 +106,7 @@ struct OciContainer {
   std::optional<std::vector<std::string>> masked_paths;  // These replace the default lists.
   std::optional<std::vector<std::string>> readonly_paths;
   bool host_ipc = false;
+  std::string ipc_namespace;  // The path of a namespace to join. Empty means a new one.
   bool no_shm = false;
   bool host_uts = false;
   std::vector<std::string> create_hook;  // A program of the host and its arguments, or empty.

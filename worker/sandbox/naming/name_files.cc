@@ -104,6 +104,12 @@ std::string render_hosts(const SpaceNames& names) {
   return out;
 }
 
+std::string render_host_network_hosts(std::string host, const std::string& hostname) {
+  if (hostname.empty()) return host;
+  if (!host.empty() && !host.ends_with('\n')) host += '\n';
+  return host + "127.0.1.1\t" + hostname + "\n";
+}
+
 std::string merge_resolv_conf(const std::string& before, const std::string& now,
                               const std::string& next) {
   return now == before || now.empty() ? next : now;

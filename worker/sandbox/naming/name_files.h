@@ -24,6 +24,8 @@ std::string render_resolv_conf(const SpaceNames& names, std::string_view host);
 std::string render_direct_resolv_conf(const SpaceNames& names, std::string_view host);
 // Loopback, the hosts asked for, and the hostname at the endpoints' addresses.
 std::string render_hosts(const SpaceNames& names);
+// Returns `host`, the host's own hosts file, with a line for `hostname` unless that is empty.
+std::string render_host_network_hosts(std::string host, const std::string& hostname);
 
 // What is to be in a file that holds `now`, where we wrote `before` and want `next`. As with
 // Docker, a resolv.conf that the workload changed is its own, and lines that it added to hosts
