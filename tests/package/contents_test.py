@@ -277,9 +277,14 @@ class DockerPackage(FakeBuild):
         for _ in range(2):
             self.assertEqual(self.script("postinst", "configure"), "")
             self.script("postrm", "upgrade")
-            self.assertEqual(os.readlink(self.link), "/run/shoal/docker.sock")
+            self.assertEqual(os.readlink(self.link), "shoal/docker.sock")
         self.script("postrm", "remove")
         self.assertFalse(self.link.is_symlink())
+
+    def test_an_upgrade_makes_the_link_relative(self):
+        self.link.symlink_to("/run/shoal/docker.sock")
+        self.assertEqual(self.script("postinst", "configure"), "")
+        self.assertEqual(os.readlink(self.link), "shoal/docker.sock")
 
     def test_the_socket_of_docker_is_left_alone(self):
         self.enterContext(socket.socket(socket.AF_UNIX)).bind(str(self.link))
@@ -290,7 +295,7 @@ class DockerPackage(FakeBuild):
     @unittest.skipUnless(shutil.which("systemd-tmpfiles"), "systemd-tmpfiles is not installed")
     def test_a_boot_creates_the_link_but_replaces_nothing(self):
         self.boot()
-        self.assertEqual(os.readlink(self.link), "/run/shoal/docker.sock")
+        self.assertEqual(os.readlink(self.link), "shoal/docker.sock")
         self.link.unlink()
         self.enterContext(socket.socket(socket.AF_UNIX)).bind(str(self.link))
         self.boot()
