@@ -9,6 +9,7 @@
 #include "base/types/ip.h"
 #include "base/types/time.h"
 #include "base/version/version.h"
+#include "model/container/storage_driver.h"
 
 namespace shoal::cli {
 namespace {
@@ -95,7 +96,7 @@ Value engine_info_document(const resources::SystemDescription& system, const Val
                         {"ContainersStopped", system.containers() - system.containers_running() -
                                                   system.containers_paused()},
                         {"Images", system.images()},
-                        {"Driver", "overlayfs"},
+                        {"Driver", kInfoStorageDriver},
                         {"DriverStatus", Value(Value::Array(1, snapshotter))},
                         {"Plugins", driver_names()},
                         {"MemoryLimit", true},

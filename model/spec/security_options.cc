@@ -122,13 +122,17 @@ Status check_security_options(const containers::ContainerSpec& spec) {
 
 Status check_ipc_mode(const containers::ContainerSpec& spec) {
   const std::string& ipc = spec.ipc_mode();
-  if (ipc.starts_with("container:")) {
-    return invalid_argument("IPC mode " + quote_input(ipc) +
-                            " is not supported: use host, or share a volume at /dev/shm");
+  if (ipc.starts_with("container:") && ipc != "container:") {
+    for (const containers::Mount& mount : spec.mounts()) {
+      if (!clean_path(mount.target()).starts_with("/dev/shm/")) continue;
+      return invalid_argument("cannot mount " + quote_input(mount.target()) +
+                              " inside the /dev/shm of another container: choose another target");
+    }
+    return ok_status();
   }
   if (!ipc.empty() && ipc != "private" && ipc != "shareable" && ipc != "host" && ipc != "none") {
     return invalid_argument("invalid IPC mode: " + quote_input(ipc) +
-                            ": expected private, shareable, host or none");
+                            ": expected private, shareable, container:NAME, host or none");
   }
   return ok_status();
 }

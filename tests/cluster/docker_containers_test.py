@@ -99,7 +99,7 @@ class Containers(DockerTest):
                           {"Image": "app:1"}, platform="linux/s390x")
         for host, words in (({"VolumesFrom": ["absent"]}, "No such container"),
                             ({"Links": ["absent:db"]}, "could not get container"),
-                            ({"IpcMode": "container:taken"}, "not supported"),
+                            ({"IpcMode": "container:absent"}, "No such container"),
                             ({"Memory": 1024}, "Minimum memory limit")):
             self.assert_fails(400, words, *create, {"Image": "busybox", "HostConfig": host})
         self.api("POST", path + "/start")

@@ -24,6 +24,7 @@ Result<std::string> make_container(Containers& containers, containers::Container
   // sockets stand for Docker's, and need not exist.
   for (const containers::Mount& mount : spec.mounts()) {
     if (mount.type() != "bind" || mount.make_source()) continue;
+    if (binds_docker_directory(mount)) continue;  // Creating the container checks this source.
     if (mount.source().find(".sock") == std::string::npos) {
       SHOAL_TRY(check_bind_source(mount.source()));
     }

@@ -80,6 +80,11 @@ const std::string& bind_source_of(const containers::Mount& mount) {
   return mount.substitute_source().empty() ? mount.source() : mount.substitute_source();
 }
 
+std::string bind_propagation_of(const containers::Mount& mount) {
+  if (!mount.propagation().empty()) return mount.propagation();
+  return mount.default_propagation().empty() ? "rprivate" : mount.default_propagation();
+}
+
 Status prepare_bind_source(const BindRoots& roots, const containers::Mount& mount) {
   const std::string& source = bind_source_of(mount);
   if (mount.substitute_source().empty() && binds_docker_directory(mount, roots.docker)) {

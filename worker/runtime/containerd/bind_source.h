@@ -35,6 +35,7 @@ Status resolve_bind(const BindRoots& roots, containers::Mount& mount);
 
 // Returns the path that is mounted.
 const std::string& bind_source_of(const containers::Mount& mount);
+std::string bind_propagation_of(const containers::Mount& mount);
 
 // Creates the source if the mount asks for that, and fails if the source is missing.
 Status prepare_bind_source(const BindRoots& roots, const containers::Mount& mount);

@@ -9,6 +9,7 @@
 #include "base/runtime/log.h"
 #include "worker/runtime/container_project.h"
 #include "worker/runtime/containerd/container_record.h"
+#include "worker/runtime/containerd/docker_directory.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/leftovers.h"
 
@@ -90,6 +91,11 @@ void ContainerAdopter::adopt_one(const containerd::Container& stored,
     const std::lock_guard lock(table_.mutex());
     table_.add(of);
     records_.report_project(*of);
+  }
+  // A container of an earlier release lacks these entries.
+  if (const Status made = make_docker_entries(places_.directory, of->id()); !made) {
+    log::warn(kLog, "cannot create a container's files for monitoring agents id={} error={}",
+              of->id(), made.error().message);
   }
   processes_.adopt(of);
   const std::string name = of->spec().name();

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <filesystem>
 
 #include "model/spec/security_options.h"
 #include "worker/runtime/container.h"
@@ -18,6 +17,7 @@
 #include "worker/runtime/containerd/host_devices.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/seccomp_file.h"
+#include "worker/runtime/containerd/shared_ipc.h"
 #include "worker/runtime/containerd/systemd_slice.h"
 #include "worker/runtime/files/file_placeholder.h"
 #include "worker/runtime/files/mount_namespace.h"
@@ -73,6 +73,19 @@ std::string pid_peer_of(const containers::ContainerSpec& spec) {
   return mode.starts_with(kPidOfContainer) ? mode.substr(kPidOfContainer.size()) : "";
 }
 
+// No process has the PID 0, so a start that needs a container which has just stopped fails.
+uint32_t pid_of_container(ContainerTable& table, const std::string& id) {
+  const std::lock_guard lock(table.mutex());
+  const ContainerPtr other = table.get(id);
+  return other == nullptr ? 0 : other->record.status().pid();
+}
+
+Status check_ipc_peer(ContainerTable& table, const std::string& peer) {
+  const ContainerPtr other = SHOAL_TRY(table.running(peer));
+  const std::lock_guard lock(table.mutex());
+  return check_ipc_shareable(other->spec());
+}
+
 }  // namespace
 
 Result<containers::ContainerSpec> ContainerHost::complete_spec(containers::ContainerSpec spec,
@@ -84,6 +97,18 @@ Result<containers::ContainerSpec> ContainerHost::complete_spec(containers::Conta
     const ContainerPtr other = SHOAL_TRY(table_.find(peer));
     const std::lock_guard lock(table_.mutex());
     spec.set_pid_mode(std::string(kPidOfContainer) + other->id());
+  }
+  if (const std::string peer = ipc_peer_of(spec); !peer.empty()) {
+    const Result<ContainerPtr> other = table_.find(peer);
+    // Clients take kNotFound from a create for a missing image, and pull it.
+    if (!other) return invalid_argument("invalid IPC mode: " + other.error().message);
+    const std::lock_guard lock(table_.mutex());
+    spec.set_ipc_mode("container:" + (*other)->id());
+  }
+  for (containers::Mount& mount : *spec.mutable_mounts()) {
+    const auto resolve = [&] { return resolve_bind({places_.directory}, mount); };
+    SHOAL_TRY(binds_docker_directory(mount) ? in_mount_namespace_of(places_.socket, resolve)
+                                            : resolve());
   }
   return spec;
 }
@@ -108,7 +133,8 @@ Status ContainerHost::prepare_host(const containers::ContainerSpec& spec,
     if (mount.propagation().empty() || is_docker_socket(mount.source(), places_.docker_socket)) {
       continue;
     }
-    const std::string& source = mount.type() == "volume" ? mount.volume_path() : mount.source();
+    const std::string& source =
+        mount.type() == "volume" ? mount.volume_path() : bind_source_of(mount);
     SHOAL_TRY(in_mount_namespace_of(
         places_.socket, [&] { return check_propagation_source(source, mount.propagation()); }));
   }
@@ -124,13 +150,20 @@ Status ContainerHost::prepare_start(const ContainerPtr& of) {
     const Result<ContainerPtr> other = table_.running(peer);
     if (!other) return other.error().wrap("cannot join the PID namespace of another container");
   }
+  const std::string ipc_peer = ipc_peer_of(spec);
+  if (!ipc_peer.empty()) {
+    const Status joinable = check_ipc_peer(table_, ipc_peer);
+    if (!joinable) return joinable.error().wrap("failed to join IPC namespace");
+  }
+  SHOAL_TRY(copy_hosts_of_host(table_.directory_of(of), spec));
   const SecurityOptions security = SHOAL_TRY(parse_security_options(spec));
   const std::string profile =
       SHOAL_TRY(apparmor_.profile_for(security.apparmor, spec.privileged(), stopping_));
   {
     const std::lock_guard lock(table_.mutex());
     // Without the cached root file system, the start writes the OCI spec again.
-    if (!peer.empty() || !spec.devices().empty() || profile != of->process.apparmor_profile) {
+    if (!peer.empty() || !ipc_peer.empty() || !spec.devices().empty() ||
+        profile != of->process.apparmor_profile) {
       of->rootfs.clear();
     }
     of->process.apparmor_profile = profile;
@@ -141,11 +174,13 @@ Status ContainerHost::prepare_start(const ContainerPtr& of) {
 Status ContainerHost::prepare_bind(const containers::Mount& mount) const {
   if (mount.type() != "bind" || is_docker_socket(mount.source(), places_.docker_socket))
     return ok_status();
-  std::error_code error;
-  if (mount.make_source() && std::filesystem::create_directories(mount.source(), error)) {
-    chmod(mount.source().c_str(), 0755);  // whoever the container is
-  }
-  return check_bind_source(mount.source());
+  const auto prepare = [&] { return prepare_bind_source({places_.directory}, mount); };
+  return binds_docker_directory(mount) ? in_mount_namespace_of(places_.socket, prepare) : prepare();
+}
+
+Status ContainerHost::mount_shared_shm(const ContainerPtr& of, uint32_t pid) const {
+  const std::string peer = ipc_peer_of(of->spec());
+  return peer.empty() ? ok_status() : share_shm(pid_of_container(table_, peer), of->spec(), pid);
 }
 
 // Before version 1.1.8, runc gives a tmpfs the mode of the directory that it covers.
@@ -181,15 +216,15 @@ OciContainer ContainerHost::oci_container_of(const containers::ContainerSpec& sp
     mount.type = "bind";
     mount.source = volumes_.store().path_of(mount.source);
   }
+  add_substitute_paths(spec, container);
   add_init(spec, container);
   add_devices(spec, container);
   container.kernel = running_kernel();
   if (const std::string peer = pid_peer_of(spec); !peer.empty()) {
-    const std::lock_guard lock(table_.mutex());
-    const ContainerPtr other = table_.get(peer);
-    // No process has the PID 0, so the start fails if the other container has just stopped.
-    const uint32_t pid = other == nullptr ? 0 : other->record.status().pid();
-    container.pid_namespace = "/proc/" + std::to_string(pid) + "/ns/pid";
+    container.pid_namespace = "/proc/" + std::to_string(pid_of_container(table_, peer)) + "/ns/pid";
+  }
+  if (const std::string peer = ipc_peer_of(spec); !peer.empty()) {
+    container.ipc_namespace = "/proc/" + std::to_string(pid_of_container(table_, peer)) + "/ns/ipc";
   }
   return container;
 }

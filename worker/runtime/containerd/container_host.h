@@ -1,5 +1,5 @@
-// ContainerHost provides what a container needs from its host: an init, devices, another PID
-// namespace, an AppArmor profile and mount propagation. It writes the result into the OCI spec.
+// ContainerHost provides what a container needs from its host: an init, devices, another PID or
+// IPC namespace, an AppArmor profile and bind mounts. It writes the result into the OCI spec.
 //
 // Thread rule: any thread, with the table's lock free. The calls block.
 #pragma once
@@ -39,7 +39,8 @@ class ContainerHost {
   // Creates the source of a bind mount that asks for it, and fails if the source is missing. It
   // does nothing for other mounts.
   Status prepare_bind(const containers::Mount& mount) const;
-  // After the task has been created.
+  // The next two calls come after the task has been created.
+  Status mount_shared_shm(const ContainerPtr& of, uint32_t pid) const;
   static void restore_tmpfs_modes(const ContainerPtr& of, uint32_t pid);
 
   // `names_of` is the container whose resolv.conf, hosts and hostname are mounted.

@@ -14,6 +14,7 @@
 #include "model/spec/mount_rules.h"
 #include "model/spec/security_options.h"
 #include "worker/runtime/containerd/accounts.h"
+#include "worker/runtime/containerd/bind_source.h"
 #include "worker/runtime/containerd/systemd_slice.h"
 #include "worker/runtime/images/image_platform.h"
 
@@ -37,14 +38,13 @@ std::vector<std::string> tmpfs_options_of(const containers::Mount& mount) {
 }
 
 OciMount oci_mount_of(const containers::Mount& mount) {
-  OciMount out{mount.type(), mount.source(), clean_path(mount.target()), {}};
+  OciMount out{mount.type(), bind_source_of(mount), clean_path(mount.target()), {}};
   if (mount.type() == "tmpfs") {
     out.source = "tmpfs";
     out.options = tmpfs_options_of(mount);
   } else {
     const std::string& recursive = mount.bind_recursive();
-    out.options = {recursive == "disabled" ? "bind" : "rbind",
-                   mount.propagation().empty() ? "rprivate" : mount.propagation()};
+    out.options = {recursive == "disabled" ? "bind" : "rbind", bind_propagation_of(mount)};
     // "ro" alone leaves the mounts below the source writable.
     if (mount.read_only() && recursive != "writable") out.options.emplace_back("rro");
   }

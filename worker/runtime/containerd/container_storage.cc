@@ -10,6 +10,7 @@
 #include "worker/runtime/containerd/accounts.h"
 #include "worker/runtime/containerd/container_record.h"
 #include "worker/runtime/containerd/container_spec.h"
+#include "worker/runtime/containerd/docker_directory.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/leftovers.h"
 #include "worker/runtime/emit_event.h"
@@ -44,6 +45,7 @@ Status ContainerStorage::make(const ContainerPtr& of, const Images::Found& image
   const std::string directory = table_.directory_of(of);
   const SpaceNames names = SHOAL_TRY(first_names_of(spec));
   SHOAL_TRY(make_container_directory(directory, names, places_.resolv_conf));
+  SHOAL_TRY(make_docker_entries(places_.directory, of->id()));
   containerd::PrepareSnapshotRequest prepare;
   prepare.set_snapshotter(kSnapshotter);
   prepare.set_key(of->id());

@@ -5,6 +5,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "worker/runtime/containerd/docker_directory.h"
 #include "worker/runtime/containerd/task_calls.h"
 #include "worker/runtime/files/mount_namespace.h"
 #include "worker/runtime/images/image_writer.h"
@@ -37,7 +38,10 @@ bool is_marked_removed(const std::string& directory) {
   return std::filesystem::exists(directory + kRemovedMarker, error);
 }
 
-bool has_log(const std::string& directory) { return !file_names_in(directory + "/log").empty(); }
+bool has_log(const std::string& root, const std::string& id) {
+  return !file_names_in(root + "/" + id + "/log").empty() ||
+         !file_names_in(docker_container_directory(root, id)).empty();
+}
 
 // Returns false if that cannot be established.
 bool is_snapshot_unchanged(Containerd& client, const std::string& id) {
@@ -57,11 +61,12 @@ void remove_leftover(Containerd& client, const std::string& root, const std::str
                      bool has_snapshot) {
   const std::string directory = root + "/" + id;
   if (!is_marked_removed(directory) &&
-      (has_log(directory) || (has_snapshot && !is_snapshot_unchanged(client, id)))) {
+      (has_log(root, id) || (has_snapshot && !is_snapshot_unchanged(client, id)))) {
     return log::warn(kLog,
                      "kept the files of a container that containerd does not know; delete them if "
-                     "you do not need them id={} directory={} snapshot={} namespace={}",
-                     id, directory, has_snapshot ? id : "-", client.space());
+                     "you do not need them id={} directory={} snapshot={} namespace={} logs={}",
+                     id, directory, has_snapshot ? id : "-", client.space(),
+                     docker_container_directory(root, id));
   }
   const auto remove_both = [&]() -> Status {
     containerd::RemoveSnapshotRequest request;
@@ -69,9 +74,7 @@ void remove_leftover(Containerd& client, const std::string& root, const std::str
     request.set_key(id);
     if (has_snapshot) SHOAL_TRY(client.call(kRemoveSnapshot, request));
     SHOAL_TRY(check_nothing_mounted(directory));
-    std::error_code error;
-    std::filesystem::remove_all(directory, error);
-    return error ? Status(internal_error(error.message())) : ok_status();
+    return remove_container_directories(root, id);
   };
   if (const Status removed = remove_both(); !removed) {
     return log::warn(kLog, "cannot remove the leftovers of a container id={} error={}", id,
@@ -104,7 +107,7 @@ std::vector<std::string> remove_leftovers(Containerd& client, const std::string&
   std::vector<std::string> unfinished;
   for (const std::string& id : stored) {
     const std::string directory = std::filesystem::path(root) / id;
-    if (writable.contains(id) || (has_log(directory) && !is_marked_removed(directory))) continue;
+    if (writable.contains(id) || (has_log(root, id) && !is_marked_removed(directory))) continue;
     unfinished.push_back(id);
   }
   std::set<std::string> ids = writable;

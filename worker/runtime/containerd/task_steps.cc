@@ -88,6 +88,7 @@ Result<uint32_t> TaskSteps::create(const ContainerPtr& of) {
 }
 
 Status TaskSteps::start(const ContainerPtr& of, uint32_t pid) {
+  SHOAL_TRY(host_.mount_shared_shm(of, pid));
   SHOAL_TRY(mount_docker_sockets(of->spec(), pid, places_.docker_socket, table_.directory_of(of)));
   SHOAL_TRY(streams_.before_start(of));
   // A shutdown that begins after this check finds the task in containerd, and stops it.
