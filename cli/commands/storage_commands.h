@@ -20,6 +20,14 @@ struct PushCommand {
   bool all_tags = false;
   bool insecure = false;
 };
+struct CommitCommand {
+  std::string container;
+  std::string name;
+  std::string author;
+  std::string message;
+  std::vector<std::string> changes;
+  bool pause = true;
+};
 
 struct PruneFlags {
   bool force = false;
