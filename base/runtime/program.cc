@@ -7,10 +7,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <csignal>
 #include <cstring>
+#include <utility>
 
 #include "base/runtime/unique_fd.h"
 
@@ -137,8 +139,14 @@ Result<std::string> run_program(const std::vector<std::string>& arguments, Durat
   std::array<pollfd, 2> ends{{{out.read.get(), POLLIN, 0}, {err.read.get(), POLLIN, 0}}};
   while (!late && !fatal && (ends[0].fd >= 0 || ends[1].fd >= 0)) {
     poll(ends.data(), ends.size(), kLookMs);
+    const size_t forwarded = complaint.size();
     if (ends[0].revents != 0 && !take(ends[0].fd, printed)) ends[0].fd = -1;
     if (ends[1].revents != 0 && !take(ends[1].fd, complaint)) ends[1].fd = -1;
+    if (options.on_output) {
+      printed.append(complaint, forwarded);
+      if (!printed.empty()) options.on_output(std::exchange(printed, {}));
+      complaint.erase(0, complaint.size() - std::min(complaint.size(), 2 * kToldText));
+    }
     fatal = ends_at_fatal_line(complaint, seen, options);
     late = stop.stop_requested() || std::chrono::steady_clock::now() > end ||
            (options.keep_going && !options.keep_going());

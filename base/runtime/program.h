@@ -17,6 +17,8 @@ struct ProgramOptions {
   std::vector<std::string> inputs;
   // Called about five times a second. Returning false has the same effect as running out of time.
   std::function<bool()> keep_going;
+  // Receives the standard output and error as they arrive. The result is then empty.
+  std::function<void(std::string_view)> on_output{};
   // Called with each line of the program's standard error. Returning true kills the program, which
   // then counts as having failed with that line.
   std::function<bool(std::string_view)> is_fatal{};

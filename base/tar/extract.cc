@@ -133,9 +133,14 @@ class Extractor {
     return path;
   }
 
+  Status admit(uint64_t bytes) const {
+    return options_.admit ? options_.admit(bytes) : ok_status();
+  }
+
   Status add() {
     name_ = entry_text(archive_entry_pathname(entry_), archive_entry_pathname_utf8(entry_));
     const Components place = SHOAL_TRY(locate(name_));
+    SHOAL_TRY(admit(static_cast<uint64_t>(archive_entry_size(entry_))));
     const bool is_directory = archive_entry_filetype(entry_) == AE_IFDIR;
     if (place.size() == base_.size()) {
       return is_directory ? ok_status() : unsafe_entry(name_, "would replace the destination");
@@ -181,6 +186,7 @@ class Extractor {
     parent = open_prefix(base_.size());
     for (size_t i = base_.size(); parent.valid() && i + 1 < place.size(); ++i) {
       if (mkdirat(parent.get(), place[i].c_str(), 0700) == 0) {
+        SHOAL_TRY(admit(0));
         const UniqueFd made =
             open_confined(parent.get(), place[i], O_RDONLY | O_DIRECTORY, Links::kNoMounts);
         if (!made.valid() || fchmod(made.get(), 0755) != 0) return file_error("create", path_);

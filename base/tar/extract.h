@@ -35,6 +35,9 @@ struct ExtractOptions {
   // `new_top` is then put before every name.
   std::string old_top;
   std::string new_top;
+  // Called for each file, link and directory with the size of its content, before that is written.
+  // An error ends the extraction.
+  std::function<Status(uint64_t bytes)> admit;
 };
 
 Status extract(int root, const Source& source, const ExtractOptions& options);
