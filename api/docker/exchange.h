@@ -122,6 +122,20 @@ class Exchange {
                           });
   }
 
+  // Like stream(), but first copies the body into a pipe, which the request's `path` names. The
+  // method must read the pipe to its end before it sends a message.
+  template <typename Request, typename Response, typename Take>
+  Status upload_and_stream(const rpc::Method<Request, Response>& method,
+                           std::type_identity_t<Request> request, Take take) {
+    const auto in = std::make_shared<Request>(std::move(request));
+    return stream_untyped(
+        method.id, in,
+        [&take](const Message& piece) -> Status {
+          return take(static_cast<const Response&>(piece));
+        },
+        [&in](const std::string& path) { in->set_path(path); });
+  }
+
   // Like call(), but sets the request's `path` to a pipe and copies the body into it meanwhile.
   template <typename Request, typename Response>
   Result<Response> upload(const rpc::Method<Request, Response>& method,
@@ -147,7 +161,8 @@ class Exchange {
   Status call_untyped(rpc::MethodId method, const std::shared_ptr<const Message>& request,
                       const std::shared_ptr<Message>& response, rpc::Deadline deadline);
   Status stream_untyped(rpc::MethodId method, const std::shared_ptr<const Message>& request,
-                        const std::function<Status(const Message&)>& take);
+                        const std::function<Status(const Message&)>& take,
+                        const std::function<void(const std::string&)>& set_path = {});
   Status upload_untyped(rpc::MethodId method, const std::shared_ptr<const Message>& request,
                         const std::shared_ptr<Message>& response,
                         const std::function<void(const std::string&)>& set_path);

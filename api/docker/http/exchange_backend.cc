@@ -97,17 +97,17 @@ Status finish_call(Exchange::State& state, const PendingCall& call, rpc::Deadlin
   return call.status;
 }
 
-// Copies the body until it ends or the call is done.
-Status copy_body_to_pipe(Exchange::State& state, const PendingCall& call, int pipe,
-                         uint64_t& copied) {
+// Copies the body until it ends or the backend has answered, which `waker` signals.
+Status copy_body_to_pipe(Exchange::State& state, const Waker& waker,
+                         const std::function<bool()>& is_answered, int pipe, uint64_t& copied) {
   std::vector<char> buffer(kCopyBufferBytes);
   std::span<const char> rest;
   while (true) {
-    clear_wake(call.waker);
-    if (call.done || (rest.empty() && state.parser.is_done())) return ok_status();
+    clear_wake(waker);
+    if (is_answered() || (rest.empty() && state.parser.is_done())) return ok_status();
     if (rest.empty()) {
       const Instant deadline = monotonic_now() + kUploadStallTimeout;
-      const size_t size = SHOAL_TRY(state.read_body(buffer, deadline, call.waker->get()));
+      const size_t size = SHOAL_TRY(state.read_body(buffer, deadline, waker->get()));
       rest = {buffer.data(), size};
     }
     const ssize_t written = ::write(pipe, rest.data(), rest.size());
@@ -115,8 +115,8 @@ Status copy_body_to_pipe(Exchange::State& state, const PendingCall& call, int pi
       rest = rest.subspan(static_cast<size_t>(written));
       copied += static_cast<uint64_t>(written);
     } else if (errno == EAGAIN || errno == EINTR) {
-      SHOAL_TRY(state.connection.wait(0, Instant::max(), {pipe, POLLOUT, 0},
-                                      {call.waker->get(), POLLIN, 0}));
+      SHOAL_TRY(
+          state.connection.wait(0, Instant::max(), {pipe, POLLOUT, 0}, {waker->get(), POLLIN, 0}));
     } else {
       return internal_error("cannot pass the request body to the daemon");
     }
@@ -132,6 +132,28 @@ void mark_as_truncated(int pipe, uint64_t copied) {
   [[maybe_unused]] const ssize_t written = ::write(pipe, "!", 1);
 }
 
+struct UploadPipe {
+  UniqueFd reader;
+  UniqueFd writer;
+};
+
+Result<UploadPipe> open_upload_pipe(const std::function<void(const std::string&)>& set_path) {
+  std::array<int, 2> ends{};
+  if (pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0) {
+    return unavailable("the daemon has too many open files: try again later");
+  }
+  set_path("/proc/" + std::to_string(getpid()) + "/fd/" + std::to_string(ends[0]));
+  return UploadPipe{UniqueFd(ends[0]), UniqueFd(ends[1])};
+}
+
+Status upload_body(Exchange::State& state, const Waker& waker,
+                   const std::function<bool()>& is_answered, UniqueFd writer) {
+  uint64_t copied = 0;
+  Status sent = copy_body_to_pipe(state, waker, is_answered, writer.get(), copied);
+  if (!sent) mark_as_truncated(writer.get(), copied);
+  return sent;
+}
+
 // Hands a stream's messages from the backend's threads to the connection's thread, one at a time.
 class StreamMailbox final : public rpc::Stream {
  public:
@@ -141,8 +163,8 @@ class StreamMailbox final : public rpc::Stream {
     std::optional<Status> end;  // only after the last message
   };
 
-  StreamMailbox(std::shared_ptr<const ProtoMessage> own_request, Waker waker)
-      : own_request_(std::move(own_request)), waker_(std::move(waker)) {
+  StreamMailbox(std::shared_ptr<const ProtoMessage> own_request, Waker waker, UniqueFd upload)
+      : own_request_(std::move(own_request)), upload_(std::move(upload)), waker_(std::move(waker)) {
     request = own_request_.get();
   }
 
@@ -176,6 +198,11 @@ class StreamMailbox final : public rpc::Stream {
     return is_gone_;
   }
 
+  bool has_delivery() {
+    const std::lock_guard lock(mutex_);
+    return message_ || end_;
+  }
+
   Delivery take() {
     const std::lock_guard lock(mutex_);
     if (message_) return {std::move(message_), std::exchange(written_, nullptr), std::nullopt};
@@ -196,6 +223,7 @@ class StreamMailbox final : public rpc::Stream {
 
  private:
   const std::shared_ptr<const ProtoMessage> own_request_;
+  const UniqueFd upload_;  // The request names this descriptor by its number.
   std::mutex mutex_;  // guards the members below
   Waker waker_;       // null after close()
   std::unique_ptr<ProtoMessage> message_;
@@ -218,13 +246,20 @@ Status Exchange::call_untyped(rpc::MethodId method, const std::shared_ptr<const 
 }
 
 Status Exchange::stream_untyped(rpc::MethodId method, const std::shared_ptr<const Message>& request,
-                                const std::function<Status(const Message&)>& take) {
+                                const std::function<Status(const Message&)>& take,
+                                const std::function<void(const std::string&)>& set_path) {
+  UploadPipe pipe;
+  if (set_path) pipe = SHOAL_TRY(open_upload_pipe(set_path));
   const Waker waker = SHOAL_TRY(state_.connection.waker());
-  const auto mailbox = std::make_shared<StreamMailbox>(request, waker);
+  const auto mailbox = std::make_shared<StreamMailbox>(request, waker, std::move(pipe.reader));
   mailbox->method = method;
   const auto close = [](StreamMailbox* open) { open->close(); };
   const std::unique_ptr<StreamMailbox, decltype(close)> closer(mailbox.get(), close);
   backend().open(mailbox);
+  if (set_path) {
+    const auto is_answered = [&mailbox] { return mailbox->has_delivery(); };
+    SHOAL_TRY(upload_body(state_, waker, is_answered, std::move(pipe.writer)));
+  }
   while (true) {
     const StreamMailbox::Delivery delivery = mailbox->take();
     if (delivery.end) return *delivery.end;
@@ -241,21 +276,11 @@ Status Exchange::stream_untyped(rpc::MethodId method, const std::shared_ptr<cons
 Status Exchange::upload_untyped(rpc::MethodId method, const std::shared_ptr<const Message>& request,
                                 const std::shared_ptr<Message>& response,
                                 const std::function<void(const std::string&)>& set_path) {
-  std::array<int, 2> ends{};
-  if (pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0) {
-    return unavailable("the daemon has too many open files: try again later");
-  }
-  UniqueFd writer(ends[1]);
-  UniqueFd reader(ends[0]);
-  set_path("/proc/" + std::to_string(getpid()) + "/fd/" + std::to_string(reader.get()));
-  const auto call =
-      SHOAL_TRY(start_call(state_, method, request, response, rpc::kNoDeadline, std::move(reader)));
-  uint64_t copied = 0;
-  if (Status sent = copy_body_to_pipe(state_, *call, writer.get(), copied); !sent) {
-    mark_as_truncated(writer.get(), copied);
-    return sent;
-  }
-  writer = UniqueFd();
+  UploadPipe pipe = SHOAL_TRY(open_upload_pipe(set_path));
+  const auto call = SHOAL_TRY(
+      start_call(state_, method, request, response, rpc::kNoDeadline, std::move(pipe.reader)));
+  const auto is_answered = [&call] { return call->done.load(); };
+  SHOAL_TRY(upload_body(state_, call->waker, is_answered, std::move(pipe.writer)));
   return finish_call(state_, *call, rpc::kNoDeadline);
 }
 
