@@ -14,13 +14,6 @@ Handler swarm_handler(Handler handler) {
   };
 }
 
-Status refuse_unread(const JsonInput& body) {
-  SHOAL_TRY(body.status());
-  const std::vector<std::string> unread = body.unread();
-  if (unread.empty()) return ok_status();
-  return invalid_argument(unread.front() + " is not supported: remove it from the request");
-}
-
 Status read_prune_filters(const Exchange& exchange, std::initializer_list<std::string_view> keys,
                           resources::PruneRequest& out) {
   SHOAL_TRY(exchange.filters(*out.mutable_filters()));

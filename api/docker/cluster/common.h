@@ -20,10 +20,6 @@ void add_secret_routes(Router& router);  // and those of configs
 // failed precondition in the swarm.
 Handler swarm_handler(Handler handler);
 
-// Returns the body's first mistake, or refuses the first member that has a value and was not read.
-// It is for the routes whose response has no place for a warning.
-Status refuse_unread(const JsonInput& body);
-
 // Reads the query's filters into `out`. A prune takes fewer keys than the list of the same objects.
 Status read_prune_filters(const Exchange& exchange, std::initializer_list<std::string_view> keys,
                           resources::PruneRequest& out);

@@ -189,7 +189,7 @@ Status connect_container(Exchange& exchange) {
   control::AttachRequest request;
   const std::string reference = body["Container"].string();
   settings::read_endpoint(body["EndpointConfig"], *request.mutable_spec());
-  SHOAL_TRY(refuse_unread(body));
+  SHOAL_TRY(body.status());
   const containers::Container container = SHOAL_TRY(find_container(exchange, reference));
   if (!container.spec().network_mode().empty()) {
     return invalid_argument(
@@ -197,11 +197,16 @@ Status connect_container(Exchange& exchange) {
         "to any other network");
   }
   // The container's record keeps this text, and lists the network under it until it has started.
-  request.set_network(SHOAL_TRY(find_network(exchange)).network().spec().name());
+  const common::NetworkSpec network = SHOAL_TRY(find_network(exchange)).network().spec();
+  request.set_network(network.name());
   request.set_netns("endpoint:" + container.spec().name());
   const auto attached = exchange.call(rpc::kAttach, request);
   if (attached) return exchange.respond(200);
   if (attached.error().reason != ErrorReason::kAlreadyConnected) return attached.error();
+  // Clients match these two texts.
+  if (network.driver() == "overlay") {
+    return conflict(container.spec().name() + " is already attached to network " + network.name());
+  }
   return permission_denied("endpoint with name " + container.spec().name() +
                            " already exists in network " + request.network());
 }
@@ -212,7 +217,7 @@ Status disconnect_container(Exchange& exchange) {
   control::DetachRequest request;
   const std::string reference = body["Container"].string();
   request.set_force(body["Force"].boolean());
-  SHOAL_TRY(refuse_unread(body));
+  SHOAL_TRY(body.status());
   const auto container = find_container(exchange, reference);
   if (!container && !request.force()) return container.error();
   const auto network = find_network(exchange);

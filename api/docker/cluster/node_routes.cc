@@ -55,7 +55,7 @@ Status update_node(Exchange& exchange) {
   // The spec is replaced whole, so a missing value must not make a drained node active.
   if (!body["Availability"].has_value()) body["Availability"].reject("a value is required");
   spec.set_availability(read_availability(body["Availability"]));
-  SHOAL_TRY(refuse_unread(body));
+  SHOAL_TRY(body.status());
   request.set_version(SHOAL_TRY(version_in_query(exchange, "node")));
 
   const common::Node node = SHOAL_TRY(find_node(exchange));

@@ -51,7 +51,7 @@ Result<services::File> FileRoutes::read_spec(Exchange& exchange) const {
   if (body["Driver"].has_value()) {
     body["Driver"].reject("external secret stores are not supported; send the value as Data");
   }
-  SHOAL_TRY(refuse_unread(body));
+  SHOAL_TRY(body.status());
   return file;
 }
 

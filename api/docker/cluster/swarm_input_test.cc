@@ -38,7 +38,7 @@ TEST(SwarmInput, TheSpecOfAnInspectChangesNothing) {
   const JsonInput body =
       *JsonInput::parse(cli::cluster_info_document(cluster).find("Spec")->json());
   const SwarmSpec spec = read_swarm_spec(body);
-  EXPECT_TRUE(refuse_unread(body).ok());
+  EXPECT_TRUE(body.status().ok());
   EXPECT_EQ(spec.settings.SerializeAsString(), settings.SerializeAsString());
   EXPECT_EQ(spec.heartbeat_ms, 1500U);
   EXPECT_EQ(spec.cert_expiry_seconds, 7200U);
@@ -50,12 +50,12 @@ TEST(SwarmInput, SettingsThatCannotBeHonouredAreRefused) {
         std::pair(R"({"Raft": {"KeepOldSnapshots": 2}})", "KeepOldSnapshots"),
         std::pair(R"({"Raft": {"ElectionTick": 3}})", "ElectionTick"),
         std::pair(R"({"CAConfig": {"SigningCAKey": "x"}})", "SigningCAKey"),
-        std::pair(R"({"CAConfig": {"ExternalCA": {"URL": "x"}}})", "ExternalCA"),
+        std::pair(R"({"CAConfig": {"ExternalCAs": [{"URL": "x"}]}})", "ExternalCAs"),
         std::pair(R"({"TaskDefaults": {"LogDriver": {"Name": "syslog"}}})", "LogDriver"),
         std::pair(R"({"Orchestration": {"TaskHistoryRetentionLimit": -1}})", "TaskHistory")}) {
     const JsonInput body = *JsonInput::parse(json);
     read_swarm_spec(body);
-    const Status status = refuse_unread(body);
+    const Status status = body.status();
     ASSERT_FALSE(status.ok()) << json;
     EXPECT_THAT(status.error().message, testing::HasSubstr(field));
   }

@@ -75,7 +75,7 @@ Status init_swarm(Exchange& exchange) {
   request.set_dispatcher_heartbeat_ms(spec.heartbeat_ms);
   request.set_cert_expiry_seconds(spec.cert_expiry_seconds);
   const bool force = body["ForceNewCluster"].boolean();
-  SHOAL_TRY(refuse_unread(body));
+  SHOAL_TRY(body.status());
 
   const bool is_new = !is_in_swarm(SHOAL_TRY(exchange.call(rpc::kStatus, {})));
   if (!is_new && !force) return already_in_swarm();
@@ -102,7 +102,7 @@ Status join_swarm(Exchange& exchange) {
   read_node_settings(body, request);
   request.set_token(body["JoinToken"].string());
   for (const std::string& remote : body["RemoteAddrs"].strings()) request.add_remotes(remote);
-  SHOAL_TRY(refuse_unread(body));
+  SHOAL_TRY(body.status());
   if (is_in_swarm(SHOAL_TRY(exchange.call(rpc::kStatus, {})))) return already_in_swarm();
   const auto joined = exchange.call(rpc::kJoin, request, rpc::kNoDeadline);
   if (joined) return exchange.respond(200);
@@ -186,7 +186,7 @@ Status update_swarm_keys(Exchange& exchange, bool was_locked, bool autolock) {
 Status update_swarm(Exchange& exchange) {
   const JsonInput body = SHOAL_TRY(exchange.json_body());
   const SwarmSpec spec = read_swarm_spec(body);
-  SHOAL_TRY(refuse_unread(body));
+  SHOAL_TRY(body.status());
   const uint64_t version = SHOAL_TRY(version_in_query(exchange, "swarm"));
   const auto cluster = SHOAL_TRY(exchange.call(rpc::kInspectCluster, {}));
   if (version != cluster.version()) return out_of_sequence("swarm");
@@ -209,7 +209,7 @@ Status unlock_swarm(Exchange& exchange) {
   const JsonInput body = SHOAL_TRY(exchange.json_body());
   control::UnlockRequest request;
   request.set_unlock_key(body["UnlockKey"].string());
-  SHOAL_TRY(refuse_unread(body));
+  SHOAL_TRY(body.status());
   const auto unlocked = exchange.call(rpc::kUnlock, request, rpc::kNoDeadline);
   if (unlocked) return exchange.respond(200);
   const Error& error = unlocked.error();

@@ -45,7 +45,7 @@ Status create_volume(Exchange& exchange) {
     body["ClusterVolumeSpec"].reject(
         "cluster volumes are not supported; use a local volume that mounts NFS or CIFS");
   }
-  SHOAL_TRY(refuse_unread(body));
+  SHOAL_TRY(body.status());
   if (!driver.empty() && driver != "local") {
     return not_found("plugin \"" + driver +
                      "\" not found: volume plugins are not supported; use the local driver, whose "
