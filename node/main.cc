@@ -33,6 +33,7 @@
 #include "node/limit_watch.h"
 #include "node/node.h"
 #include "node/options.h"
+#include "node/proxy_environment.h"
 #include "node/state_main.h"
 #include "node/stop_containers.h"
 #include "node/systemd_notifier.h"
@@ -307,6 +308,7 @@ int main(int argc, char** argv) {
   int exit_code = 0;
   const auto options = shoal::node::parse_options(argc, argv, exit_code);
   if (!options) return exit_code;
+  shoal::node::export_proxies(options->config);
   shoal::log::set_level(options->log_level);
   if (options->json_logs) shoal::node::use_json_logs();
   const shoal::Status ran = shoal::node::run(*options);

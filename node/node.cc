@@ -124,7 +124,9 @@ void Node::start_containers() {
       .logger = std::filesystem::path(program).parent_path() / "shoal-log",
       .registries = {config_.insecure_registries, config_.registry_mirrors},
       .share_pipe = [this](const std::string& pipe) { return group_.share_pipe(pipe); },
-      .docker_socket = paths_.docker_socket()};
+      .docker_socket = paths_.docker_socket(),
+      .defaults = {config_.default_ulimits.value_or(worker::DefaultUlimits()),
+                   config_.default_stop_timeout}};
   containers_ =
       std::make_unique<worker::Containers>(std::move(places), attachments_.for_containers());
   backend_ = std::make_unique<api::Backend>(

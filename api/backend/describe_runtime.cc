@@ -1,10 +1,13 @@
 // The part of DescribeSystem that comes from the container runtime's settings.
+#include <cstdlib>
+
 #include "api/backend/routes.h"
 #include "base/codec/text.h"
 #include "base/codec/unicode.h"
 #include "base/crypto/crypto.h"
 #include "base/runtime/files.h"
 #include "proto/resources.pb.h"
+#include "worker/runtime/containerd/container_record.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containers.h"
 
@@ -22,6 +25,19 @@ std::string engine_id(const std::string& directory) {
   return id;
 }
 
+// Returns a proxy variable as Go's programs read it, without the credentials of a URL.
+std::string proxy_variable(const char* upper, const char* lower) {
+  const char* value = std::getenv(upper);
+  if (value == nullptr || *value == '\0') value = std::getenv(lower);
+  std::string text = value == nullptr ? "" : value;
+  if (const size_t at = text.rfind('@'); at != std::string::npos) {
+    const size_t scheme = text.find("://");
+    const size_t start = scheme < at ? scheme + 3 : 0;
+    text.replace(start, at - start, "xxxxx:xxxxx");
+  }
+  return escape_line(text);
+}
+
 }  // namespace
 
 resources::SystemDescription describe_runtime(const worker::Containers& runtime) {
@@ -35,6 +51,11 @@ resources::SystemDescription describe_runtime(const worker::Containers& runtime)
   for (const std::string& mirror : places.registries.registry_mirrors) {
     system.add_registry_mirrors(mirror);
   }
+  system.set_http_proxy(proxy_variable("HTTP_PROXY", "http_proxy"));
+  system.set_https_proxy(proxy_variable("HTTPS_PROXY", "https_proxy"));
+  system.set_no_proxy(proxy_variable("NO_PROXY", "no_proxy"));
+  system.set_containerd_socket(escape_line(places.socket));
+  system.set_containerd_namespace(worker::containerd_namespace_of(places.directory));
   system.set_swap_limit(worker::counts_swap());
   const Result<std::string> apparmor = read_file("/sys/module/apparmor/parameters/enabled");
   system.set_apparmor(apparmor && apparmor->starts_with('Y'));

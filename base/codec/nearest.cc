@@ -35,4 +35,8 @@ std::string_view nearest(std::string_view tried, std::span<const std::string_vie
   return found == known.end() ? std::string_view() : *found;
 }
 
+bool resembles(std::string_view tried, std::string_view known) {
+  return distance(tried.substr(0, kMeasured), known) <= 2;
+}
+
 }  // namespace shoal

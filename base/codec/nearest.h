@@ -11,4 +11,7 @@ namespace shoal {
 // measuring it would take its time.
 std::string_view nearest(std::string_view tried, std::span<const std::string_view> known);
 
+// Returns whether `tried` is at most two edits away from `known`.
+bool resembles(std::string_view tried, std::string_view known);
+
 }  // namespace shoal

@@ -10,6 +10,7 @@
 #include "model/container/log_tag.h"
 #include "model/container/long_names.h"
 #include "model/container/name_rules.h"
+#include "model/container/ulimit.h"
 #include "model/mac_address.h"
 #include "model/port.h"
 #include "model/quote.h"
@@ -37,11 +38,6 @@ constexpr std::array<std::pair<std::string_view, int>, 31> kSignals = {
      {"TTIN", SIGTTIN}, {"TTOU", SIGTTOU},     {"URG", SIGURG},   {"XCPU", SIGXCPU},
      {"XFSZ", SIGXFSZ}, {"VTALRM", SIGVTALRM}, {"PROF", SIGPROF}, {"WINCH", SIGWINCH},
      {"IO", SIGIO},     {"PWR", SIGPWR},       {"SYS", SIGSYS}}};
-
-// By getrlimit(2).
-constexpr std::array kUlimits = {"core",    "cpu",      "data",   "fsize",      "locks",
-                                 "memlock", "msgqueue", "nice",   "nofile",     "nproc",
-                                 "rss",     "rtprio",   "rttime", "sigpending", "stack"};
 
 Status check_memory_limits(const containers::Resources& limits) {
   const int64_t memory = limits.memory();
@@ -89,17 +85,7 @@ Status check_cpu_limits(const containers::Resources& limits) {
 
 Status check_ulimits(const containers::ContainerSpec& spec) {
   for (const containers::Ulimit& limit : spec.ulimits()) {
-    const bool known = std::any_of(kUlimits.begin(), kUlimits.end(),
-                                   [&](const char* name) { return limit.name() == name; });
-    if (!known) {
-      return invalid_argument(
-          "invalid ulimit type: " + limit.name().substr(0, 64) +
-          ": expected a resource from getrlimit(2), such as nofile, nproc or memlock");
-    }
-    const auto soft = static_cast<uint64_t>(limit.soft());
-    if (soft <= static_cast<uint64_t>(limit.hard())) continue;
-    return invalid_argument("ulimit soft limit must be less than or equal to hard limit: " +
-                            std::to_string(limit.soft()) + " > " + std::to_string(limit.hard()));
+    SHOAL_TRY(check_ulimit(limit.name(), limit.soft(), limit.hard()));
   }
   return ok_status();
 }

@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 #include <functional>
+#include <iterator>
 
 #include "base/codec/nearest.h"
 #include "model/ipam/subnet_index.h"
@@ -13,6 +14,7 @@
 #include "node/config/docker_keys.h"
 #include "node/config/docker_values.h"
 #include "node/config/registries.h"
+#include "node/config/runtime_keys.h"
 #include "node/config/value_errors.h"
 #include "worker/dns/policy/forwarder.h"
 #include "worker/host/drivers/bridge_options.h"
@@ -351,16 +353,32 @@ const std::vector<Key>& keys() {
       key("gwbridge-subnets", false, &Config::gwbridge_subnets, gwbridge_subnets_of),
       list_key("insecure-registries", &Config::insecure_registries, insecure_registries_of),
       list_key("registry-mirrors", &Config::registry_mirrors, registry_mirrors_of),
+      {"proxies", true, take_proxies},
+      key("default-ulimits", true, &Config::default_ulimits, default_ulimits_of),
+      key("default-stop-timeout", true, &Config::default_stop_timeout, seconds_of<0, INT32_MAX>),
   };
   return all;
 }
 
-Error unknown(const Value& value, std::string_view name, Dialect dialect) {
+// Every release of Docker adds keys, so a daemon.json may hold one that Shoal does not know. A key
+// that resembles a known one is a mistake, which dockerd refuses too.
+Result<IgnoredKey> ignored_key(const Value& value, std::string_view name, Dialect dialect) {
   std::vector<std::string_view> names;
+  bool only_for_toml = false;
   for (const Key& key : keys()) {
     if (dialect == Dialect::kShoal || key.docker) names.push_back(key.name);
+    only_for_toml = only_for_toml || key.name == name;
   }
-  const std::string_view close = nearest(manager::folded(name), names);
+  if (dialect == Dialect::kDocker) {
+    if (auto known = docker_key(name, value)) return std::move(*known);
+    if (only_for_toml) return wrong(value, told(name), "unknown key; it works only in shoald.toml");
+    std::ranges::copy(ignored_docker_keys(), std::back_inserter(names));
+  }
+  const std::string lower = manager::folded(name);
+  const std::string_view close = nearest(lower, names);
+  if (dialect == Dialect::kDocker && !resembles(lower, close)) {
+    return IgnoredKey{"unknown option " + told(name) + " is ignored", true};
+  }
   return wrong(value, told(name), "unknown key; did you mean " + told(close) + "?");
 }
 
@@ -374,21 +392,21 @@ Result<Config> interpret(const Table& root, Dialect dialect) {
     const auto known = std::find_if(keys().begin(), keys().end(),
                                     [&name = name](const Key& key) { return key.name == name; });
     const bool taken = known != keys().end() && (dialect == Dialect::kShoal || known->docker);
-    const auto passed =
-        taken || dialect == Dialect::kShoal ? std::nullopt : docker_key(name, value);
-    if (!taken && !passed) return unknown(value, name, dialect);
+    IgnoredKey ignored;
+    if (!taken) ignored = SHOAL_TRY(ignored_key(value, name, dialect));
     if (dialect == Dialect::kDocker && is_empty_text(value)) continue;
     if (taken) {
       const Status valid = known->take(value, name, out);
       // dockerd accepts any hostname here, and 0.1.0 started with such a daemon.json.
       if (!valid && dialect == Dialect::kDocker && name == "metrics-addr") {
         out.notes.push_back("the metrics are off: " + valid.error().message);
+        out.health_warnings.push_back(out.notes.back());
         continue;
       }
       SHOAL_TRY(valid);
     } else {
-      out.notes.push_back(passed->warning);
-      if (passed->affects_security) out.health_warnings.push_back(passed->warning);
+      out.notes.push_back(ignored.warning);
+      if (ignored.has_effect_in_docker) out.health_warnings.push_back(ignored.warning);
     }
   }
   SHOAL_TRY(default_bridge_of(out));
@@ -454,6 +472,14 @@ std::vector<std::string> fixed_differences(const Config& running, const Config& 
     out.emplace_back("insecure-registries");
   }
   if (running.registry_mirrors != wanted.registry_mirrors) out.emplace_back("registry-mirrors");
+  if (running.http_proxy != wanted.http_proxy || running.https_proxy != wanted.https_proxy ||
+      running.no_proxy != wanted.no_proxy) {
+    out.emplace_back("proxies");
+  }
+  if (running.default_ulimits != wanted.default_ulimits) out.emplace_back("default-ulimits");
+  if (running.default_stop_timeout != wanted.default_stop_timeout) {
+    out.emplace_back("default-stop-timeout");
+  }
   return out;
 }
 

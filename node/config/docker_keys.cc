@@ -1,29 +1,40 @@
 #include "node/config/docker_keys.h"
 
 #include <algorithm>
-#include <initializer_list>
+#include <utility>
 
 namespace shoal::node {
 namespace {
 
-// Each name is surrounded by spaces.
-constexpr std::string_view kUnsupportedKeys =
-    " add-runtime allow-nondistributable-artifacts api-cors-header authorization-plugins builder"
-    " cdi-spec-dirs cgroup-parent cluster-advertise cluster-store cluster-store-opts containerd"
-    " containerd-namespace containerd-plugin-namespace containerd-plugins-namespace cpu-rt-period"
-    " cpu-rt-runtime cri-containerd data-root debug default-cgroupns-mode default-ipc-mode"
-    " default-runtime default-shm-size default-ulimits deprecated-key-path disable-legacy-registry"
-    " exec-opts exec-root experimental features graph group hosts http-proxy https-proxy init"
-    " init-path labels live-restore log-driver log-opts max-concurrent-downloads"
-    " max-concurrent-uploads max-download-attempts min-api-version"
-    " network-diagnostic-port no-new-privileges no-proxy node-generic-resources nri-opts"
-    " oom-score-adjust pidfile proxies raw-logs restart rootless runtimes seccomp-profile"
-    " selinux-enabled shutdown-timeout storage-driver storage-opts swarm-raft-election-tick"
-    " swarm-raft-heartbeat-tick tls tlscacert tlscert tlskey tlsverify userns-remap"
+// These keys change what dockerd does for its containers or its clients. Spaces separate the names.
+constexpr std::string_view kUnappliedKeys =
+    "cdi-spec-dirs cgroup-parent cpu-rt-period cpu-rt-runtime data-root debug"
+    " default-cgroupns-mode default-ipc-mode default-shm-size exec-opts hosts init init-path labels"
+    " log-driver log-opts max-concurrent-downloads max-concurrent-uploads max-download-attempts"
+    " node-generic-resources nri-opts runtimes shutdown-timeout storage-driver storage-opts"
+    " swarm-raft-election-tick swarm-raft-heartbeat-tick tls tlscacert tlscert tlskey tlsverify";
+
+constexpr std::string_view kInertKeys =
+    // These describe dockerd's own process, or enable what Shoal always does.
+    "builder containerd containerd-namespace containerd-plugin-namespace"
+    " containerd-plugins-namespace cri-containerd exec-root experimental features group"
+    " live-restore min-api-version network-diagnostic-port pidfile raw-logs"
+    // Docker has removed these.
+    " allow-nondistributable-artifacts api-cors-header cluster-advertise cluster-store"
+    " cluster-store-opts deprecated-key-path disable-legacy-registry graph oom-score-adjust restart"
     // dockerd accepts the names of its flags as keys too, and ignores them.
-    " authorization-plugin cdi-spec-dir config-file default-address-pool default-network-opt"
-    " default-ulimit dns-opt exec-opt feature host insecure-registry label log-opt"
-    " node-generic-resource registry-mirror storage-opt validate ";
+    " add-runtime authorization-plugin cdi-spec-dir config-file default-address-pool"
+    " default-network-opt default-ulimit dns-opt exec-opt feature host http-proxy https-proxy"
+    " insecure-registry label log-opt no-proxy node-generic-resource registry-mirror storage-opt"
+    " validate";
+
+// With these values, dockerd does what Shoal does.
+constexpr std::pair<std::string_view, std::string_view> kMatchingValues[] = {
+    {"default-ipc-mode", "private"},   {"default-runtime", "io.containerd.runc.v2"},
+    {"default-runtime", "runc"},       {"default-shm-size", "64M"},
+    {"log-driver", "json-file"},       {"seccomp-profile", "builtin"},
+    {"seccomp-profile", "unconfined"}, {"storage-driver", "overlay2"},
+    {"storage-driver", "overlayfs"}};
 
 struct KeyReason {
   std::string_view key;
@@ -51,14 +62,28 @@ constexpr KeyReason kSecurityKeys[] = {
     {"userns-remap", "containers lack this protection, so their root user is root on the host"},
 };
 
-// Reports whether the value of a security key asks for more than Shoal does anyway.
-bool asks_for_protection(const Value& value) {
+// Reports whether a value asks for more than Shoal does anyway.
+bool asks_for_more(std::string_view key, const Value& value) {
   if (const auto* flag = std::get_if<bool>(&value.held)) return *flag;
+  if (const auto* number = std::get_if<int64_t>(&value.held)) return *number != 0;
   if (const auto* list = std::get_if<List>(&value.held)) return !list->empty();
+  if (const auto* table = std::get_if<Table>(&value.held)) return !table->empty();
   const auto* text = std::get_if<std::string>(&value.held);
-  const std::initializer_list<std::string_view> defaults = {"builtin", "unconfined", "runc",
-                                                            "io.containerd.runc.v2"};
-  return text == nullptr || std::ranges::find(defaults, *text) == defaults.end();
+  return text == nullptr ||
+         std::ranges::count(kMatchingValues, std::pair(key, std::string_view(*text))) == 0;
+}
+
+void add_words(std::string_view text, std::vector<std::string_view>& out) {
+  while (!text.empty()) {
+    out.push_back(text.substr(0, text.find(' ')));
+    text.remove_prefix(std::min(out.back().size() + 1, text.size()));
+  }
+}
+
+bool has_word(std::string_view text, std::string_view word) {
+  std::vector<std::string_view> words;
+  add_words(text, words);
+  return std::ranges::count(words, word) != 0;
 }
 
 }  // namespace
@@ -66,19 +91,27 @@ bool asks_for_protection(const Value& value) {
 std::optional<IgnoredKey> docker_key(std::string_view key, const Value& value) {
   const std::string ignored = "option \"" + std::string(key) + "\" is ignored";
   for (const auto& [name, reason] : kSecurityKeys) {
-    if (name != key || !asks_for_protection(value)) continue;
+    if (name != key || !asks_for_more(key, value)) continue;
     return IgnoredKey{"unsupported " + ignored + ": " + std::string(reason), true};
   }
   for (const auto& [name, reason] : kUnnecessaryKeys) {
     if (name != key) continue;
     // An administrator who turns Docker's rules off may not expect ports to be reachable.
-    const bool rules_off = key.ends_with("tables") && !asks_for_protection(value);
+    const bool rules_off = key.ends_with("tables") && !asks_for_more(key, value);
     return IgnoredKey{ignored + ": " + std::string(reason), rules_off};
   }
-  const bool known = key.find(' ') == key.npos &&
-                     kUnsupportedKeys.find(" " + std::string(key) + " ") != std::string_view::npos;
-  if (!known) return std::nullopt;
-  return IgnoredKey{"unsupported " + ignored, false};
+  if (std::ranges::count(ignored_docker_keys(), key) == 0) return std::nullopt;
+  return IgnoredKey{"unsupported " + ignored,
+                    has_word(kUnappliedKeys, key) && asks_for_more(key, value)};
+}
+
+std::vector<std::string_view> ignored_docker_keys() {
+  std::vector<std::string_view> out;
+  add_words(kUnappliedKeys, out);
+  add_words(kInertKeys, out);
+  for (const KeyReason& each : kUnnecessaryKeys) out.push_back(each.key);
+  for (const KeyReason& each : kSecurityKeys) out.push_back(each.key);
+  return out;
 }
 
 }  // namespace shoal::node

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "node/config/document.h"
 
@@ -13,11 +14,13 @@ namespace shoal::node {
 
 struct IgnoredKey {
   std::string warning;
-  // The administrator may rely on the key for security, so `shoal status` repeats the warning.
-  bool affects_security = false;
+  // dockerd would behave differently, so `shoal status` repeats the warning.
+  bool has_effect_in_docker = false;
 };
 
 // Returns nothing if dockerd, in versions 20.10 to 29, does not know `key` either.
 std::optional<IgnoredKey> docker_key(std::string_view key, const Value& value);
+// Returns all keys that docker_key() knows.
+std::vector<std::string_view> ignored_docker_keys();
 
 }  // namespace shoal::node

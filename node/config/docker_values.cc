@@ -31,6 +31,12 @@ std::optional<Prefix> find_prefix(Table& table, std::string_view key) {
   return prefix ? std::optional(*prefix) : std::nullopt;
 }
 
+// Notes a setting that dockerd would apply.
+void note_unapplied(const std::string& warning, Config& out) {
+  out.notes.push_back(warning);
+  out.health_warnings.push_back(warning);
+}
+
 void ignore_key(Table& root, const std::string& key, const std::string& reason, Config& out) {
   if (!is_given(root, key)) return;
   root.erase(key);
@@ -74,9 +80,12 @@ void adapt_default_bridge(Table& root, Config& out) {
     }
     return;
   }
-  if (bridge != nullptr && manager::folded(*bridge) != "none") {
-    ignore_key(root, "bridge", "Shoal creates its own default bridge instead of " + told(*bridge),
-               out);
+  if (bridge != nullptr && !bridge->empty() && manager::folded(*bridge) != "none") {
+    note_unapplied(
+        "option \"bridge\" is ignored: Shoal creates its own default bridge instead of " +
+            told(*bridge),
+        out);
+    root.erase("bridge");
   }
   const bool* ipv6 = find_value<bool>(root, "ipv6");
   if (ipv6 == nullptr || !*ipv6) {
@@ -182,8 +191,9 @@ Status adapt_network_options(Table& root, Config& out) {
                    "a single host cannot decide which networks are encrypted: remove the option, "
                    "and use `shoal init --encrypt-by-default` or `network create -o encrypted`");
     }
-    out.notes.push_back("default-network-opts for driver " + told(driver) +
-                        " are ignored: pass them to `network create` with -o");
+    note_unapplied("default-network-opts for driver " + told(driver) +
+                       " are ignored: pass them to `network create` with -o",
+                   out);
   }
   std::erase_if(*drivers, [](const auto& item) { return item.first != "bridge"; });
   if (auto* bridge = find_value<Table>(*drivers, "bridge"))

@@ -100,7 +100,9 @@ TEST(DaemonJson, EachSettingWithoutEffectGivesOneWarning) {
       {R"({"bip6": "2001:db8::1/64"})", "\"bip6\" is ignored"},
       {R"({"default-gateway": "172.17.0.254"})", "\"default-gateway\" is ignored"},
       {R"({"default-network-opts": {"bridge": {"colour": "red"}}})", "bridge option \"colour\""},
-      {R"({"bridge": "br0"})", "instead of \"br0\""},
+      {R"({"storage-driver": "overlay2"})", "\"storage-driver\" is ignored"},
+      {R"({"init": false})", "\"init\" is ignored"},
+      {R"({"http-proxy": "http://proxy"})", "\"http-proxy\" is ignored"},
       {R"({"dns-opts": ["ndots: 1"]})", "\"ndots: 1\" is ignored"},
       {R"({"insecure-registry": ["hub"]})", "\"insecure-registry\" is ignored"},
       {R"({"cluster-store": "consul://db"})", "\"cluster-store\" is ignored"},
@@ -157,6 +159,52 @@ TEST(DaemonJson, AMissingProtectionIsAStatusWarning) {
     const Config config = accepted(std::string("{\"").append(key).append("\": ") + value + "}");
     EXPECT_THAT(config.health_warnings, ElementsAre(HasSubstr(key)));
     EXPECT_THAT(config.notes, Contains(HasSubstr(key)));
+  }
+}
+
+TEST(DaemonJson, ASettingThatDockerdWouldApplyIsAStatusWarning) {
+  const std::pair<const char*, const char*> cases[] = {
+      {R"({"bridge": "br0"})", "instead of \"br0\""},
+      {R"({"init": true})", "\"init\" is ignored"},
+      {R"({"data-root": "/srv/docker"})", "\"data-root\" is ignored"},
+      {R"({"storage-driver": "zfs"})", "\"storage-driver\" is ignored"},
+      {R"({"default-network-opts": {"overlay": {"a": "b"}}})", "driver \"overlay\""},
+      {R"({"key-of-a-later-docker": 1})", "unknown option \"key-of-a-later-docker\""}};
+  for (const auto& [json, warning] : cases) {
+    const Config config = accepted(json);
+    EXPECT_THAT(config.health_warnings, ElementsAre(HasSubstr(warning))) << json;
+    EXPECT_EQ(config.notes, config.health_warnings) << json;
+    EXPECT_FALSE(config.bridge) << json;
+  }
+  EXPECT_THAT(error_of(Dialect::kDocker, R"({"userns-remp": "default"})"),
+              HasSubstr("did you mean \"userns-remap\"?"));
+  EXPECT_THAT(error_of(Dialect::kShoal, "key-of-a-later-docker = 1"), HasSubstr("unknown key"));
+}
+
+TEST(DaemonJson, ProxiesAndContainerDefaultsAreRead) {
+  const Config config = accepted(R"({"default-stop-timeout": 30,
+    "proxies": {"http-proxy": "http://a:3128", "https-proxy": "", "no-proxy": "*.example"},
+    "default-ulimits": {"nofile": {"Name": "nofile", "Soft": 2345, "Hard": 4000},
+                        "memlock": {"soft": -1, "hard": -1}}})");
+  EXPECT_THAT(config.notes, IsEmpty());
+  EXPECT_EQ(config.default_stop_timeout, 30U);
+  EXPECT_EQ(config.http_proxy, "http://a:3128");
+  EXPECT_EQ(config.https_proxy, std::nullopt);
+  EXPECT_EQ(config.no_proxy, "*.example");
+  EXPECT_EQ(config.default_ulimits,
+            worker::DefaultUlimits({{"memlock", {-1, -1}}, {"nofile", {2345, 4000}}}));
+  EXPECT_THAT(fixed_differences(Config(), config),
+              ElementsAre("proxies", "default-ulimits", "default-stop-timeout"));
+
+  const std::pair<const char*, const char*> mistakes[] = {
+      {R"({"proxies": {"ftp-proxy": "x"}})", "expected http-proxy"},
+      {R"({"proxies": {"http-proxy": "a\u0000b"}})", "control characters"},
+      {R"({"default-ulimits": {"files": {"Soft": 1, "Hard": 1}}})", "invalid ulimit type: files"},
+      {R"({"default-ulimits": {"nofile": {"Soft": 2, "Hard": 1}}})", "2 > 1"},
+      {R"({"default-ulimits": {"nofile": {"Soft": "2"}}})", "must be an integer"},
+      {R"({"default-stop-timeout": -1})", "must be from 0"}};
+  for (const auto& [json, error] : mistakes) {
+    EXPECT_THAT(error_of(Dialect::kDocker, json), HasSubstr(error));
   }
 }
 

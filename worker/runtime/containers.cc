@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "base/runtime/log.h"
+#include "worker/runtime/apply_defaults.h"
 #include "worker/runtime/containerd/container_record.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/host_files.h"
@@ -49,6 +50,7 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
   const Took took;
   const Images::Found image = SHOAL_TRY(images_.find(request.spec().image()));
   containers::ContainerSpec spec = SHOAL_TRY(host_.complete_spec(request.spec(), *image.config));
+  apply_defaults(places_.defaults, spec);
   SHOAL_TRY(links_.resolve(spec));
   const ContainerPtr of = SHOAL_TRY(table_.reserve(std::move(spec)));
   driver_.reconfigure(of);

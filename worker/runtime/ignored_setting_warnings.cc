@@ -1,7 +1,7 @@
 #include "worker/runtime/ignored_setting_warnings.h"
 
 #include "model/settings/ignored_settings.h"
-#include "worker/runtime/containerd/container_spec.h"
+#include "worker/runtime/container.h"
 #include "worker/runtime/containerd/host_files.h"
 
 namespace shoal::worker {
@@ -14,7 +14,7 @@ constexpr size_t kMaxContainersInWarning = 3;
 
 void IgnoredSettingWarnings::add(const containers::Container& container) {
   const containers::ContainerSpec& spec = container.spec();
-  if (spec.labels().contains(std::string(kTaskLabels) + "task.id")) return;
+  if (is_task_spec(spec)) return;
   std::string list;
   for (const std::string& setting : settings::ignored_settings(spec, has_unified_cgroups())) {
     list += (list.empty() ? "" : ", ") + setting;
