@@ -104,8 +104,6 @@ Result<Value> image_inspect_document(const images::ImageDetails& image, int api_
        {"Parent", ""},
        {"Comment", comment},
        {"Created", created.empty() ? kGoZeroTime : created},
-       {"Container", config["container"].string()},
-       {"ContainerConfig", image_settings(config["container_config"])},
        {"DockerVersion", config["docker_version"].string()},
        {"Author", config["author"].string()},
        {"Config", image_settings(config["config"])},
@@ -118,6 +116,10 @@ Result<Value> image_inspect_document(const images::ImageDetails& image, int api_
         Value::object({{"LastTagTime", tagged == 0 ? kGoZeroTime : to_rfc3339({tagged})}})}});
   if (config["variant"].has_value()) document.set("Variant", config["variant"].string());
   if (api_version < 44) document.set("VirtualSize", summary.bytes());
+  if (api_version < 45) {
+    document.set("Container", config["container"].string());
+    document.set("ContainerConfig", image_settings(config["container_config"]));
+  }
   return document;
 }
 

@@ -1,6 +1,5 @@
 #include "api/view/released_shapes.h"
 
-#include "api/view/api_version.h"
 #include "api/view/file_view.h"
 #include "api/view/network_view.h"
 #include "api/view/node_view.h"
@@ -80,7 +79,8 @@ Value volume_document(const containers::Volume& volume) {
 
 Value info_document(const resources::SystemDescription& system) {
   const std::string& cluster = system.status().cluster_id();
-  return reshaped(engine_info_document(system, {}, api::docker::kNewestApiVersion, false),
+  constexpr int kReleasedApiVersion = 44;  // Later versions omit members.
+  return reshaped(engine_info_document(system, {}, kReleasedApiVersion, false),
                   {{"Debug", std::nullopt},  // only the daemon knows it
                    {"LoggingDriver", "local"},
                    {"ServerVersion", system.status().version()},

@@ -85,7 +85,7 @@ TEST(ReleasedShapes, InfoHasShoalsVersionAndTheClusterIdOnAWorker) {
   EXPECT_EQ(json_at(info_document(system), {"Swarm", "Cluster"}), "absent");
   system.mutable_status()->set_cluster_id("c1");
   const Value docker = engine_info_document(system, {}, 44, false);
-  EXPECT_EQ(json_at(docker, {"ServerVersion"}), R"("25.0.0")");
+  EXPECT_EQ(json_at(docker, {"ServerVersion"}), R"("28.1.0")");
   EXPECT_EQ(json_at(docker, {"Swarm", "Nodes"}), "absent");
   const Value shoal = info_document(system);
   EXPECT_EQ(json_at(shoal, {"ServerVersion"}), R"("0.3.0")");

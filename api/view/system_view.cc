@@ -89,66 +89,81 @@ Value engine_info_document(const resources::SystemDescription& system, const Val
   const Value unknown_commit = Value::object({{"ID", "N/A"}, {"Expected", "N/A"}});
   const WallTime now = WallTime{} + std::chrono::system_clock::now().time_since_epoch();
   const Value snapshotter = Value::array({"driver-type", "io.containerd.snapshotter.v1"});
-  return Value::object({{"ID", system.engine_id()},
-                        {"Containers", system.containers()},
-                        {"ContainersRunning", system.containers_running()},
-                        {"ContainersPaused", system.containers_paused()},
-                        {"ContainersStopped", system.containers() - system.containers_running() -
-                                                  system.containers_paused()},
-                        {"Images", system.images()},
-                        {"Driver", kInfoStorageDriver},
-                        {"DriverStatus", Value(Value::Array(1, snapshotter))},
-                        {"Plugins", driver_names()},
-                        {"MemoryLimit", true},
-                        {"SwapLimit", system.swap_limit()},
-                        {"CpuCfsPeriod", true},
-                        {"CpuCfsQuota", true},
-                        {"CPUShares", true},
-                        {"CPUSet", true},
-                        {"PidsLimit", true},
-                        {"OomKillDisable", false},
-                        {"IPv4Forwarding", system.ipv4_forwarding()},
-                        {"BridgeNfIptables", system.bridge_netfilter_v4()},
-                        {"BridgeNfIp6tables", system.bridge_netfilter_v6()},
-                        {"Debug", debug},
-                        // Docker fills in these three for its own debugging.
-                        {"NFd", 0},
-                        {"NGoroutines", 0},
-                        {"NEventsListener", 0},
-                        {"SystemTime", to_rfc3339(now)},
-                        {"LoggingDriver", "json-file"},
-                        {"CgroupDriver", "cgroupfs"},
-                        {"CgroupVersion", std::to_string(system.cgroup_version())},
-                        {"KernelVersion", system.kernel_version()},
-                        {"OperatingSystem", system.operating_system()},
-                        {"OSVersion", system.os_version()},
-                        {"OSType", "linux"},
-                        {"Architecture", system.architecture()},
-                        {"NCPU", system.cpus()},
-                        {"MemTotal", system.memory_bytes()},
-                        {"IndexServerAddress", "https://index.docker.io/v1/"},
-                        {"RegistryConfig", registry_config(system)},
-                        {"GenericResources", Value::array()},
-                        {"DockerRootDir", system.containers_directory()},
-                        {"HttpProxy", ""},
-                        {"HttpsProxy", ""},
-                        {"NoProxy", ""},
-                        {"Name", system.hostname()},
-                        {"Labels", Value::array()},
-                        {"ExperimentalBuild", false},
-                        {"ServerVersion", api::docker::kEngineVersion},
-                        {"Runtimes", Value::object({{"runc", Value::object({{"path", "runc"}})}})},
-                        {"DefaultRuntime", "runc"},
-                        {"Swarm", swarm_info(system, cluster)},
-                        {"LiveRestoreEnabled", true},
-                        {"Isolation", ""},
-                        {"InitBinary", "docker-init"},
-                        {"ContainerdCommit", unknown_commit},
-                        {"RuncCommit", unknown_commit},
-                        {"InitCommit", unknown_commit},
-                        {"SecurityOptions", security_options(system, api_version)},
-                        {"CDISpecDirs", Value::array()},
-                        {"Warnings", std::move(warnings)}});
+  Value info =
+      Value::object({{"ID", system.engine_id()},
+                     {"Containers", system.containers()},
+                     {"ContainersRunning", system.containers_running()},
+                     {"ContainersPaused", system.containers_paused()},
+                     {"ContainersStopped", system.containers() - system.containers_running() -
+                                               system.containers_paused()},
+                     {"Images", system.images()},
+                     {"Driver", kInfoStorageDriver},
+                     {"DriverStatus", Value(Value::Array(1, snapshotter))},
+                     {"Plugins", driver_names()},
+                     {"MemoryLimit", true},
+                     {"SwapLimit", system.swap_limit()},
+                     {"CpuCfsPeriod", true},
+                     {"CpuCfsQuota", true},
+                     {"CPUShares", true},
+                     {"CPUSet", true},
+                     {"PidsLimit", true},
+                     {"OomKillDisable", false},
+                     {"IPv4Forwarding", system.ipv4_forwarding()},
+                     {"BridgeNfIptables", system.bridge_netfilter_v4()},
+                     {"BridgeNfIp6tables", system.bridge_netfilter_v6()},
+                     {"Debug", debug},
+                     // Docker fills in these three for its own debugging.
+                     {"NFd", 0},
+                     {"NGoroutines", 0},
+                     {"NEventsListener", 0},
+                     {"SystemTime", to_rfc3339(now)},
+                     {"LoggingDriver", "json-file"},
+                     {"CgroupDriver", "cgroupfs"},
+                     {"CgroupVersion", std::to_string(system.cgroup_version())},
+                     {"KernelVersion", system.kernel_version()},
+                     {"OperatingSystem", system.operating_system()},
+                     {"OSVersion", system.os_version()},
+                     {"OSType", "linux"},
+                     {"Architecture", system.architecture()},
+                     {"NCPU", system.cpus()},
+                     {"MemTotal", system.memory_bytes()},
+                     {"IndexServerAddress", "https://index.docker.io/v1/"},
+                     {"RegistryConfig", registry_config(system)},
+                     {"GenericResources", Value::array()},
+                     {"DockerRootDir", system.containers_directory()},
+                     {"HttpProxy", system.http_proxy()},
+                     {"HttpsProxy", system.https_proxy()},
+                     {"NoProxy", system.no_proxy()},
+                     {"Name", system.hostname()},
+                     {"Labels", Value::array()},
+                     {"ExperimentalBuild", false},
+                     {"ServerVersion", api::docker::kEngineVersion},
+                     {"Runtimes", Value::object({{"runc", Value::object({{"path", "runc"}})}})},
+                     {"DefaultRuntime", "runc"},
+                     {"Swarm", swarm_info(system, cluster)},
+                     {"LiveRestoreEnabled", true},
+                     {"Isolation", ""},
+                     {"InitBinary", "docker-init"},
+                     {"ContainerdCommit", unknown_commit},
+                     {"RuncCommit", unknown_commit},
+                     {"InitCommit", unknown_commit},
+                     {"SecurityOptions", security_options(system, api_version)},
+                     {"CDISpecDirs", Value::array()},
+                     {"Warnings", std::move(warnings)}});
+  if (api_version >= 46) {
+    const Value namespaces =
+        Value::object({{"Containers", system.containerd_namespace()}, {"Plugins", ""}});
+    info.set("Containerd",
+             Value::object({{"Address", system.containerd_socket()}, {"Namespaces", namespaces}}));
+  }
+  if (api_version < 49) return info;
+  return reshaped(std::move(info),
+                  {{"FirewallBackend", Value::object({{"Driver", "nftables"}})},
+                   {"RegistryConfig.AllowNondistributableArtifactsCIDRs", std::nullopt},
+                   {"RegistryConfig.AllowNondistributableArtifactsHostnames", std::nullopt},
+                   {"ContainerdCommit.Expected", std::nullopt},
+                   {"RuncCommit.Expected", std::nullopt},
+                   {"InitCommit.Expected", std::nullopt}});
 }
 
 Value engine_version_document() {
@@ -212,6 +227,11 @@ std::string info_text(const Value& info) {
   line("CPUs", info, "NCPU");
   out += " Total Memory: " + gibibytes(*info.find("MemTotal")->as<uint64_t>()) + "\n";
   line("Name", info, "Name");
+  for (const auto& [label, key] : {std::pair("HTTP Proxy", "HttpProxy"),
+                                   {"HTTPS Proxy", "HttpsProxy"},
+                                   {"No Proxy", "NoProxy"}}) {
+    if (!member_text(info, key).empty()) line(label, info, key);
+  }
   line("Live Restore Enabled", info, "LiveRestoreEnabled");
   for (const Value& warning : *info.find("Warnings")->as_array()) {
     out += "WARNING: " + warning.text() + "\n";

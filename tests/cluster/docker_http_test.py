@@ -57,14 +57,14 @@ class Server(DockerTest):
             ping = self.api.request(method, "/_ping")
             self.assertEqual(
                 (ping.status, ping.body, ping.headers["Api-Version"], ping.headers["Swarm"]),
-                (200, body, "1.44", "active/manager"))
+                (200, body, "1.49", "active/manager"))
         version = self.response(self.connect(b"GET /v1.24/version HTTP/1.0\r\n\r\n")).json()
-        self.assertEqual((version["ApiVersion"], version["MinAPIVersion"]), ("1.44", "1.24"))
+        self.assertEqual((version["ApiVersion"], version["MinAPIVersion"]), ("1.49", "1.24"))
         self.assertIn("Server: Shoal", self.docker("version").stdout)
-        for prefix, text in ((b"1.23", "too old"), (b"1.45", "too new")):
+        for prefix, text in ((b"1.23", "too old"), (b"1.50", "too new")):
             refused = self.response(self.connect(b"GET /v%s/info HTTP/1.1\r\n\r\n" % prefix))
             self.assert_error(refused, 400, text)
-            self.assertEqual(refused.headers["Api-Version"], "1.44")
+            self.assertEqual(refused.headers["Api-Version"], "1.49")
 
     def test_info(self):
         self.container("sleeper", "--network", "none", "busybox", "sleep", "1000")

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "api/docker/containers/lookup.h"
+#include "api/docker/containers/version_rules.h"
 #include "api/view/container_documents.h"
 #include "api/view/container_view.h"
 #include "base/codec/option_text.h"
@@ -45,6 +46,7 @@ Status post_container_create(Exchange& exchange) {
   containers::CreateRequest request;
   containers::ContainerSpec& spec = *request.mutable_spec();
   spec = SHOAL_TRY(settings::read_container(body, warnings));
+  SHOAL_TRY(apply_create_rules(exchange.api_version(), body, spec, warnings));
   spec.set_name(name);
   spec.set_platform(exchange.query("platform"));
   // With the entrypoint [] and no command, the image's command runs on its own.
@@ -91,6 +93,7 @@ Status get_container_list(Exchange& exchange) {
   std::string text = "[";
   for (const containers::Container& container : all) {
     Value entry = cli::container_summary(container, now);
+    adapt_summary(exchange.api_version(), container, entry);
     const auto size = measured.sizes().find(container.id());
     if (size != measured.sizes().end()) cli::add_container_size(size->second, entry);
     text.append(text.size() > 1 ? "," : "").append(entry.json());
@@ -104,6 +107,7 @@ Status get_container_details(Exchange& exchange) {
   const auto found = exchange.call(rpc::kInspectContainer, std::move(request));
   if (!found) return container_error(found.error(), exchange.id());
   Value document = cli::container_details(*found);
+  adapt_details(exchange.api_version(), found->container(), document);
   if (exchange.query_bool("size")) {
     containers::MeasureRequest measure;
     measure.add_ids(found->container().id());

@@ -1,0 +1,96 @@
+#include "api/docker/containers/version_rules.h"
+
+#include <algorithm>
+#include <map>
+
+#include "api/view/values.h"
+#include "base/codec/option_text.h"
+#include "model/quote.h"
+#include "model/settings/container_json.h"
+#include "model/settings/spec_schema.h"
+
+namespace shoal::api::docker {
+namespace {
+
+constexpr int kSubpathVersion = 45;
+constexpr int kExactAliasesVersion = 45;
+constexpr int kListedAnnotationsVersion = 46;
+constexpr int kNoSysctlMigrationVersion = 48;
+constexpr int kVolumeDriverWarningVersion = 48;
+constexpr char kEndpointSysctls[] = "com.docker.network.endpoint.sysctls";
+
+// The runtime sets a container's sysctls before its interfaces exist. Older clients can still name
+// eth0, whose sysctls become an option of the first endpoint.
+Status migrate_interface_sysctls(int api_version, containers::ContainerSpec& spec,
+                                 std::vector<std::string>& warnings) {
+  if (!spec.network_mode().empty()) return ok_status();
+  const std::map<std::string, std::string> sorted(spec.sysctls().begin(), spec.sysctls().end());
+  for (const auto& [key, value] : sorted) {
+    const std::vector<std::string> parts = split_at(key, '.');
+    if (parts.size() != 5 || parts[0] != "net" || !parts[3].starts_with("eth")) continue;
+    std::string moved = "net." + parts[1] + "." + parts[2] + ".IFNAME." + parts[4];
+    moved.append("=").append(value);
+    if (api_version >= kNoSysctlMigrationVersion || parts[3] != "eth0") {
+      return invalid_argument("interface specific sysctl setting " + quote_input(key) +
+                              " must be supplied using driver option '" + kEndpointSysctls +
+                              "' of the endpoint, as " + quote_input(moved));
+    }
+    // The endpoint's own value comes last, and therefore takes precedence.
+    auto& options = *settings::first_endpoint(spec)->mutable_driver_options();
+    std::string& list = options[kEndpointSysctls];
+    list.insert(0, list.empty() ? moved : moved + ",");
+    spec.mutable_sysctls()->erase(key);
+    warnings.push_back("Migrated sysctl " + quote_input(key) + " to driver option " +
+                       kEndpointSysctls);
+  }
+  return ok_status();
+}
+
+}  // namespace
+
+Status apply_create_rules(int api_version, const JsonInput& body, containers::ContainerSpec& spec,
+                          std::vector<std::string>& warnings) {
+  const JsonInput host = body["HostConfig"];
+  bool lacks_driver = false;
+  for (const JsonInput& mount : host["Mounts"].items()) {
+    const JsonInput options = mount["VolumeOptions"];
+    if (api_version < kSubpathVersion && options["Subpath"].has_value()) {
+      return invalid_argument("VolumeOptions.Subpath needs API v1.45 or newer");
+    }
+    if (mount["Type"].string() != "volume") continue;
+    lacks_driver = lacks_driver || !options["DriverConfig"]["Name"].has_value();
+  }
+  // Older clients print this warning themselves.
+  if (api_version >= kVolumeDriverWarningVersion && lacks_driver &&
+      host["VolumeDriver"].has_value()) {
+    warnings.emplace_back(
+        "--volume-driver does not apply to the volumes of --mount: use --mount "
+        "type=volume,volume-driver=NAME");
+  }
+  return migrate_interface_sysctls(api_version, spec, warnings);
+}
+
+// Older versions of Compose connect a container again if its short ID is not an alias.
+void adapt_details(int api_version, const containers::Container& container, Value& document) {
+  if (api_version >= kExactAliasesVersion) return;
+  Value* const networks = settings::value_at(document, "NetworkSettings.Networks");
+  for (auto& [name, endpoint] : *networks->mutable_object()) {
+    if (name == "bridge" || name == "host" || name == "none") continue;
+    Value& aliases = *settings::member_of(&endpoint, "Aliases");
+    if (aliases.is_null()) aliases = Value::array();
+    for (const std::string& alias :
+         {cli::shown_id(container.id(), false), container.spec().hostname()}) {
+      const auto is_same = [&alias](const Value& each) { return each.text() == alias; };
+      if (std::ranges::none_of(*aliases.as_array(), is_same)) aliases.push(alias);
+    }
+  }
+}
+
+void adapt_summary(int api_version, const containers::Container& container, Value& document) {
+  const auto& annotations = container.spec().annotations();
+  if (api_version < kListedAnnotationsVersion || annotations.empty()) return;
+  settings::put_member(settings::member_of(&document, "HostConfig"), "Annotations",
+                       cli::map_value(annotations));
+}
+
+}  // namespace shoal::api::docker
