@@ -243,14 +243,20 @@ def figures(name, times):
           f"max {ordered[-1]:.3f} s", flush=True)
 
 
-def rounds(lab, number, seed, history):
-    """Carries out all of it; the times of the first write after a kill, by the role killed."""
+def rounds(lab, number, seed, history, leader_kills=0):
+    """Carries out all of it; the times of the first write after a kill, by the role killed.
+
+    Further rounds kill the leader until that has happened `leader_kills` times.
+    """
     run_ = Rounds(lab, seed, history)
     run_.start_load()
     try:
         for i in range(number):
             victim, led, took = run_.round(i)
             print(f"round {i + 1}: {victim}{' (leader)' if led else ''} {took:.3f} s", flush=True)
+        while len(run_.times["leader"]) < leader_kills:
+            victim, _, took = run_.round(LEADER_EVERY)
+            print(f"further round: {victim} (leader) {took:.3f} s", flush=True)
     finally:
         outcomes = run_.stop_load()
     print(f"outcomes: {json.dumps(outcomes, indent=1)}")

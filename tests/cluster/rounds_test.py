@@ -11,6 +11,8 @@ from lab import Lab, main
 ROUNDS = 6
 SEED = 7
 NEW_LEADER = 1.0  # seconds, median, from the kill of a leader to a write that was called after it
+# About one election in ten needs a second vote, so the median of a few kills says little.
+LEADER_KILLS = 11
 
 
 class KillRounds(unittest.TestCase):
@@ -21,8 +23,8 @@ class KillRounds(unittest.TestCase):
         os.close(handle)
         lab.up(kill_rounds.HOSTS, kill_rounds.MANAGERS)
         try:
-            times = kill_rounds.rounds(lab, ROUNDS, SEED, path)
-            self.assertGreaterEqual(len(times["leader"]), ROUNDS // kill_rounds.LEADER_EVERY)
+            times = kill_rounds.rounds(lab, ROUNDS, SEED, path, LEADER_KILLS)
+            self.assertGreaterEqual(len(times["leader"]), LEADER_KILLS)
             self.assertLess(statistics.median(times["leader"]), NEW_LEADER)
         except BaseException:
             print(f"the history is kept in {path}")
