@@ -164,7 +164,9 @@ Value mount_points_document(const containers::ContainerSpec& spec) {
   for (const containers::Mount& mount : spec.mounts()) {
     if (mount.type() == "tmpfs" && mount.short_form()) continue;  // It is in HostConfig.Tmpfs.
     if (mount.type() == "bind" && mount.propagation().empty()) {
-      out.push(reshaped(mount_point_value(mount), {{"Propagation", "rprivate"}}));
+      const std::string& chosen = mount.default_propagation();
+      out.push(reshaped(mount_point_value(mount),
+                        {{"Propagation", chosen.empty() ? "rprivate" : chosen}}));
     } else {
       out.push(mount_point_value(mount));
     }
