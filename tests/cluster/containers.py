@@ -47,9 +47,9 @@ class Containerd:
         self.log = open(self.directory / "log", "wb")
         self.start()
 
-    def start(self):
+    def start(self, *wrapper):
         self.process = subprocess.Popen(
-            ["containerd", "--config", self.config, "--root", self.directory / "root",
+            [*wrapper, "containerd", "--config", self.config, "--root", self.directory / "root",
              "--state", self.directory / "state", "--address", self.socket],
             stdin=subprocess.DEVNULL, stdout=self.log, stderr=self.log, start_new_session=True)
         wait_until(self.socket.exists, "containerd listens")

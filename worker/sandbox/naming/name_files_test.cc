@@ -40,5 +40,10 @@ TEST(HostsFile, HasLoopbackAndWhatWasAskedFor) {
   EXPECT_TRUE(text.ends_with("\n10.0.0.7\tweb1\n"));
 }
 
+TEST(HostsFile, IsTheHostsOnTheHostNetwork) {
+  EXPECT_EQ(render_host_network_hosts("10.0.0.1 db", ""), "10.0.0.1 db");
+  EXPECT_EQ(render_host_network_hosts("10.0.0.1 db", "web"), "10.0.0.1 db\n127.0.1.1\tweb\n");
+}
+
 }  // namespace
 }  // namespace shoal::worker

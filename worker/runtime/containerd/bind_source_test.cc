@@ -1,0 +1,133 @@
+#include "worker/runtime/containerd/bind_source.h"
+
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+
+#include "worker/runtime/containerd/container_spec.h"
+
+namespace shoal::worker {
+namespace {
+
+class BindSourceTest : public testing::Test {
+ protected:
+  static std::string new_directory() {
+    std::string path = testing::TempDir() + "binds-XXXXXX";
+    return mkdtemp(path.data());
+  }
+  ~BindSourceTest() override { std::filesystem::remove_all(directory_); }
+
+  static void put(const std::string& path) {
+    std::filesystem::create_directories(std::filesystem::path(path).parent_path());
+    std::ofstream(path) << "data";
+  }
+
+  static containers::Mount bind_of(const std::string& source, bool make_source = false) {
+    containers::Mount mount;
+    mount.set_type("bind");
+    mount.set_source(source);
+    mount.set_target(source);
+    mount.set_make_source(make_source);
+    return mount;
+  }
+
+  containers::Mount resolved(containers::Mount mount) const {
+    EXPECT_TRUE(resolve_bind(roots_, mount).ok()) << mount.source();
+    return mount;
+  }
+
+  // `path` is relative to Docker's directory.
+  std::string source_for(const std::string& path, bool make_source = false) const {
+    const containers::Mount mount = resolved(bind_of(docker_ + path, make_source));
+    return bind_source_of(mount);
+  }
+
+  const std::string directory_ = new_directory();
+  const std::string own_ = directory_ + "/shoal/containers";
+  const std::string docker_ = directory_ + "/docker";
+  const BindRoots roots_{own_, docker_};
+};
+
+TEST_F(BindSourceTest, AMissingSourceGetsShoalsEquivalent) {
+  EXPECT_EQ(source_for("/"), own_);
+  EXPECT_EQ(source_for("//volumes/"), own_ + "/volumes");
+  EXPECT_EQ(source_for("/containers"), own_ + "/containers");
+  const containers::Mount made = resolved(bind_of(docker_ + "/plugins/a", true));
+  EXPECT_TRUE(prepare_bind_source(roots_, made).ok());
+  EXPECT_TRUE(std::filesystem::is_directory(own_ + "/plugins/a"));
+  containers::Mount absent = bind_of(docker_ + "/absent");
+  EXPECT_FALSE(resolve_bind(roots_, absent).ok());
+  EXPECT_FALSE(std::filesystem::exists(docker_));
+}
+
+TEST_F(BindSourceTest, OtherPathsAndVolumesAreLeftAlone) {
+  EXPECT_EQ(source_for("-old", true), docker_ + "-old");
+  EXPECT_EQ(source_for("/../other", true), docker_ + "/../other");
+  containers::Mount volume = bind_of(docker_);
+  volume.set_type("volume");
+  volume.set_substitute_source("/sent/by/a/client");
+  EXPECT_EQ(resolved(volume).substitute_source(), "");
+}
+
+TEST_F(BindSourceTest, LeftoversAreNoData) {
+  std::filesystem::create_directories(docker_ + "/volumes");
+  put(docker_ + "/network/files/lb_abc/hosts");
+  EXPECT_EQ(source_for(""), own_);
+  put(docker_ + "/network/files/local-kv.db");
+  EXPECT_EQ(source_for(""), docker_);
+  EXPECT_EQ(source_for("/volumes"), own_ + "/volumes");
+}
+
+TEST_F(BindSourceTest, DockersDataIsNeverHidden) {
+  put(own_ + "/volumes/db/_data/file");
+  std::filesystem::create_directories(docker_ + "/volumes/db/_data/empty");
+  for (const char* path : {"", "/volumes", "/volumes/db/_data"}) {
+    EXPECT_EQ(source_for(path), docker_ + path);
+  }
+  put(docker_ + "/containers/id/id-json.log");
+  EXPECT_EQ(source_for("/containers"), docker_ + "/containers");
+  EXPECT_EQ(source_for("/containers/id/id-json.log"), docker_ + "/containers/id/id-json.log");
+}
+
+TEST_F(BindSourceTest, AnEmptyDirectoryWithoutEquivalentStaysAndIsNeverCreatedAgain) {
+  std::filesystem::create_directories(docker_ + "/mine");
+  const containers::Mount mount = resolved(bind_of(docker_ + "/mine", true));
+  EXPECT_EQ(bind_source_of(mount), docker_ + "/mine");
+  std::filesystem::remove_all(docker_);
+  EXPECT_FALSE(prepare_bind_source(roots_, mount).ok());
+  EXPECT_FALSE(std::filesystem::exists(docker_));
+}
+
+TEST_F(BindSourceTest, ABindThatOverlapsTheDaemonsDirectoryIsASlaveByDefault) {
+  for (const std::string& source : {std::string("/"), directory_, own_ + "/volumes", docker_}) {
+    EXPECT_EQ(bind_propagation_of(resolved(bind_of(source))), "rslave") << source;
+  }
+  EXPECT_EQ(bind_propagation_of(resolved(bind_of(own_ + "-old"))), "rprivate");
+  containers::Mount chosen = bind_of("/");
+  chosen.set_propagation("rshared");
+  EXPECT_EQ(bind_propagation_of(resolved(chosen)), "rshared");
+  containers::Mount read_only = bind_of("/");
+  read_only.set_bind_recursive("readonly");
+  EXPECT_EQ(bind_propagation_of(resolved(read_only)), "rprivate");
+}
+
+TEST_F(BindSourceTest, ASubstituteAlsoAppearsAtItsOwnPathUnlessAMountCoversThat) {
+  containers::ContainerSpec spec;
+  *spec.add_mounts() = resolved(bind_of(docker_ + "/containers"));
+  const auto has_own_path = [&] {
+    OciContainer container = container_of(spec, {}, "/names");
+    add_substitute_paths(spec, container);
+    return container.mounts.back().target == own_ + "/containers";
+  };
+  EXPECT_TRUE(has_own_path());
+  *spec.add_mounts() = bind_of(directory_ + "/shoal");
+  EXPECT_FALSE(has_own_path());
+  spec.mutable_mounts()->RemoveLast();
+  spec.mutable_mounts(0)->set_target("/logs");
+  EXPECT_FALSE(has_own_path());
+}
+
+}  // namespace
+}  // namespace shoal::worker
