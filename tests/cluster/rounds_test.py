@@ -11,7 +11,7 @@ from lab import Lab, main
 ROUNDS = 6
 SEED = 7
 NEW_LEADER = 1.0  # seconds, median, from the kill of a leader to a write that was called after it
-# About one election in ten needs a second vote, so the median of a few kills says little.
+# An election after a split vote takes longer than that, so the median of a few kills says little.
 LEADER_KILLS = 11
 
 
