@@ -76,6 +76,12 @@ struct NetworkSpec {
   bool config_only = false;  // a template, of one host: the configuration of others
   std::string config_from;   // of one host: the template that subnets, options and labels are of
   Unknown unknown;
+  // The managers store this bridge, macvlan or ipvlan network without subnets, VNI or endpoints.
+  // Each node that needs it creates a local network with the same ID. An overlay has no such mark.
+  bool swarm_scope = false;
+  bool no_ipv6 = false;  // IPv6 was disabled explicitly, which overrides the option enable_ipv6
+  // The original values of options that the managers changed or removed. They are only displayed.
+  std::map<std::string, std::string> sent_options{};
 
   friend bool operator==(const NetworkSpec&, const NetworkSpec&) = default;
 };

@@ -41,7 +41,10 @@ Network network() {
               .ipam_driver = "plugin",
               .ipam_options = {{"pool", "x"}},
               .config_only = true,
-              .config_from = "lan"};
+              .config_from = "lan",
+              .swarm_scope = true,
+              .no_ipv6 = true,
+              .sent_options = {{"encrypted", "false"}}};
   out.subnets = {
       {prefix("10.0.0.0/24"), ip("10.0.0.1"), {}, {}},
       {prefix("fd00::/64"), ip("fd00::1"), prefix("fd00::100/120"), {{"router", ip("fd00::9")}}}};

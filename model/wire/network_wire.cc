@@ -79,6 +79,9 @@ common::NetworkSpec to_wire(const NetworkSpec& spec) {
   out.mutable_ipam_options()->insert(spec.ipam_options.begin(), spec.ipam_options.end());
   out.set_config_only(spec.config_only);
   out.set_config_from(spec.config_from);
+  out.set_swarm_scope(spec.swarm_scope);
+  out.set_no_ipv6(spec.no_ipv6);
+  out.mutable_sent_options()->insert(spec.sent_options.begin(), spec.sent_options.end());
   put_unknown(spec.unknown, out);
   return out;
 }
@@ -102,6 +105,9 @@ Result<NetworkSpec> from_wire(const common::NetworkSpec& spec) {
   out.ipam_options = SHOAL_TRY(labels(spec.ipam_options(), "IPAM options"));
   out.config_only = spec.config_only();
   out.config_from = SHOAL_TRY(text(spec.config_from(), "the config-only network's name", kMaxText));
+  out.swarm_scope = spec.swarm_scope();
+  out.no_ipv6 = spec.no_ipv6();
+  out.sent_options = SHOAL_TRY(labels(spec.sent_options(), "options"));
   out.unknown = SHOAL_TRY(unknown_of(spec));
   return out;
 }
