@@ -80,6 +80,8 @@ uint32_t version_of(const Operation& operation) {
   if (std::holds_alternative<SetFileData>(operation)) return kServiceUpdatesVersion;
   if (std::holds_alternative<MoveTasks>(operation)) return kServiceUpdatesVersion;
   if (keeps_addresses(operation)) return kStableSlotsVersion;
+  const auto* network = std::get_if<CreateNetwork>(&operation);
+  if (network != nullptr && network->spec.swarm_scope) return kServiceUpdatesVersion;
   const auto* attach = std::get_if<AttachEndpoint>(&operation);
   if (attach != nullptr && attach->spec.name.size() > kMaxShortName) return kDockerApiVersion;
   if (attach != nullptr && attach->spec.mac) return kDockerApiVersion;
@@ -100,7 +102,6 @@ uint32_t version_of(const Operation& operation) {
     if (!spec->task.files.empty()) return kFilesVersion;
   }
   if (operation.index() >= Operation(CreateService()).index()) return 4;
-  const auto* network = std::get_if<CreateNetwork>(&operation);
   if (network != nullptr && network->spec.ingress) return 4;
   if (network == nullptr || !is_encrypted(network->spec)) return 1;
   return is_by_esp(network->spec) ? 3 : 2;

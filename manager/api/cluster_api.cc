@@ -10,6 +10,7 @@
 #include "manager/api/rebalance_call.h"
 #include "manager/control/down_nodes.h"
 #include "manager/control/encryption.h"
+#include "manager/control/network_spec.h"
 #include "manager/control/queries.h"
 #include "manager/security/token.h"
 #include "model/wire/checks.h"
@@ -255,6 +256,8 @@ void ClusterApi::create_network(const CallPtr& call, const LeaderCalls::Call& no
     SHOAL_CHECK(network != nullptr, "making a network answers with it");
     auto& response = response_of<shoal::control::CreateNetworkResponse>(*call);
     *response.mutable_network() = wire::to_wire(*network);
+    for (const auto& warning : control::overlay_warnings(network->spec))
+      response.add_warnings(warning);
     if (is_encrypted(network->spec)) {
       for (const auto& warning :
            control::encryption_warnings(network->spec, replica_.store().nodes())) {

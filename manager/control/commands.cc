@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <iterator>
 #include <set>
 
 #include "base/crypto/crypto.h"
@@ -140,9 +141,14 @@ Result<Command> create_network(const Store& store, NetworkSpec spec,
   CreateNetwork op;
   op.id = random_id<NetworkId>(draw.rng);
   const Cluster* cluster = store.cluster();
+  const auto sent = spec.options;
   op.spec =
       SHOAL_TRY(normalise(std::move(spec), cluster != nullptr && cluster->encrypt_by_default));
+  // Its subnets and options concern only the nodes.
+  if (op.spec.swarm_scope) return propose(store, op, draw);
   choose_back_end(op.spec, store.nodes());
+  std::ranges::set_difference(sent, op.spec.options,
+                              std::inserter(op.spec.sent_options, op.spec.sent_options.end()));
   if (cluster != nullptr && draws_subnets(op.spec)) {
     op.avoid = SHOAL_TRY(routes_to_avoid(host_routes, cluster->address_pools));
     size_ingress_subnet(store, *cluster, op);

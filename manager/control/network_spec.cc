@@ -4,24 +4,25 @@
 #include <array>
 #include <charconv>
 
-#include "base/codec/nearest.h"
 #include "base/types/error_reason.h"
 #include "manager/control/encryption.h"
 #include "model/ipam/ipam_driver.h"
 #include "model/ipam/subnet_index.h"
 #include "model/lan_options.h"
+#include "model/network_options.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager::control {
 namespace {
 
 constexpr std::string_view kOverlay = "overlay";
-// Drivers that Docker's users know and that may come.
+// The drivers of local networks.
 constexpr std::string_view kOtherDrivers[] = {"bridge", "host", "ipvlan", "macvlan", "none"};
 constexpr std::string_view kMtuOption = "com.docker.network.driver.mtu";
-constexpr std::array<std::string_view, 7> kOptions = {
-    kEncryptedOption, kEncryptionOption,    kMtuOption,       kVniOption,
-    kMulticastOption, kMulticastRateOption, kSpoofCheckOption};
+// Docker's "dsr" shows a task its client's address, which Shoal always does.
+constexpr std::array<std::string_view, 8> kOptions = {
+    kEncryptedOption, kEncryptionOption,    kMtuOption,        kVniOption,
+    kMulticastOption, kMulticastRateOption, kSpoofCheckOption, "dsr"};
 constexpr uint32_t kSmallestMtu = 68;  // RFC 791
 constexpr uint32_t kLargestMtu = 65535;
 
@@ -29,8 +30,8 @@ Status check_driver(std::string_view driver) {
   if (driver == kOverlay) return ok_status();
   const auto* end = std::end(kOtherDrivers);
   if (std::find(std::begin(kOtherDrivers), end, driver) != end) {
-    return unimplemented("driver \"" + std::string(driver) +
-                         "\" is not supported yet: use \"overlay\"");
+    return invalid_argument("driver \"" + std::string(driver) +
+                            "\" creates local networks: add --scope swarm, or use \"overlay\"");
   }
   return invalid_argument("unknown driver \"" + printable(driver) + "\": use \"overlay\"")
       .because(ErrorReason::kUnknownDriver);
@@ -77,20 +78,31 @@ Status settle_encryption(std::map<std::string, std::string>& options, bool by_de
 }
 
 Status check_options(const std::map<std::string, std::string>& options) {
-  for (const auto& [key, value] : options) {
-    if (key == kMtuOption) SHOAL_TRY(check_mtu(value));
-    if (std::find(kOptions.begin(), kOptions.end(), key) != kOptions.end()) continue;
-    return invalid_argument("unknown option \"" + printable(key) +
-                            "\" for an overlay network: did you mean \"" +
-                            std::string(nearest(key, kOptions)) + "\"?");
+  const auto mtu = options.find(std::string(kMtuOption));
+  if (mtu != options.end()) SHOAL_TRY(check_mtu(mtu->second));
+  return check_supported_options(options);
+}
+
+// The node that received the request has checked the options, because only it has the drivers.
+Status check_swarm_scope(const NetworkSpec& spec) {
+  if (!can_have_swarm_scope(spec.driver) || spec.config_only || spec.ingress) {
+    return invalid_argument("only a bridge, ipvlan or macvlan network can be given swarm scope");
   }
-  return ok_status();
+  if (!spec.no_ipv4) return ok_status();
+  return invalid_argument(
+      "IPv4 cannot be disabled in a Swarm scoped network: remove --ipv4=false, or set it on a "
+      "config-only network");
 }
 
 }  // namespace
 
 Result<NetworkSpec> normalise(NetworkSpec spec, bool encrypt_by_default) {
   if (spec.driver.empty()) spec.driver = kOverlay;
+  spec.sent_options.clear();
+  if (spec.swarm_scope) {
+    SHOAL_TRY(check_swarm_scope(spec));
+    return spec;
+  }
   SHOAL_TRY(check_driver(spec.driver));
   if (spec.config_only || !spec.config_from.empty()) {
     return invalid_argument(
@@ -107,6 +119,10 @@ Result<NetworkSpec> normalise(NetworkSpec spec, bool encrypt_by_default) {
     if (subnet.subnet && subnet.subnet->ip.is_v6()) spec.ipv6 = true;
   }
   return spec;
+}
+
+std::vector<std::string> overlay_warnings(const NetworkSpec& spec) {
+  return spec.swarm_scope ? std::vector<std::string>() : ignored_options(spec, kOptions);
 }
 
 Result<std::vector<Prefix>> routes_to_avoid(std::span<const HostRoute> routes,

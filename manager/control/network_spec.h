@@ -15,10 +15,12 @@ namespace shoal::manager::control {
 // well into a raft entry, and no site has as many disjoint ones inside its overlays' pools.
 inline constexpr size_t kMaxAvoid = 4096;
 
-// kUnimplemented (drivers), kInvalidArgument (an unknown driver or
-// option). What comes out has the option `encrypted` only if the network is to be encrypted;
-// `encrypt_by_default` is the cluster's.
+// kInvalidArgument (a driver or an option's value), kUnimplemented (an option). An overlay that
+// comes out has the option `encrypted` only if it is to be encrypted; `encrypt_by_default` is the
+// cluster's.
 Result<NetworkSpec> normalise(NetworkSpec spec, bool encrypt_by_default = false);
+// Returns a warning for each option of an overlay that has no effect.
+std::vector<std::string> overlay_warnings(const NetworkSpec& spec);
 
 // Of the routes those that overlap a pool, each once, without default routes and without those
 // inside others, sorted. kResourceExhausted beyond kMaxAvoid.

@@ -18,8 +18,7 @@ TEST(NetworkSpecTest, Drivers) {
   spec.driver = "";
   EXPECT_EQ(normalise(spec)->driver, "overlay");
   spec.driver = "macvlan";
-  EXPECT_EQ(normalise(spec).error(),
-            unimplemented("driver \"macvlan\" is not supported yet: use \"overlay\""));
+  EXPECT_THAT(normalise(spec).error().message, HasSubstr("add --scope swarm"));
   spec.driver = "weave";
   EXPECT_EQ(normalise(spec).error(), invalid_argument("unknown driver \"weave\": use \"overlay\"")
                                          .because(ErrorReason::kUnknownDriver));
@@ -44,7 +43,31 @@ TEST(NetworkSpecTest, OptionsAreNeverDroppedSilently) {
   spec.options["encrypted"] = "false";
   EXPECT_EQ(normalise(spec)->options.size(), 1U);
   spec.options["dsr"] = "";
-  EXPECT_THAT(normalise(spec).error().message, HasSubstr("unknown option \"dsr\""));
+  EXPECT_THAT(overlay_warnings(*normalise(spec)), ElementsAre());
+  spec.options["com.docker.network.advertise_addr_ms"] = "100";
+  EXPECT_EQ(normalise(spec).error().code, ErrorClass::kUnimplemented);
+}
+
+TEST(NetworkSpecTest, OptionsWithoutEffectInDockerAreKeptWithAWarning) {
+  NetworkSpec spec;
+  spec.options = {{"com.docker.network.enable_ipv6", "true"}, {"encrypt", ""}};
+  spec.ipam_options["team"] = "billing";
+  const Result<NetworkSpec> made = normalise(spec);
+  ASSERT_TRUE(made.ok()) << made.error().message;
+  EXPECT_EQ(*made, spec);
+  EXPECT_THAT(overlay_warnings(*made),
+              ElementsAre(HasSubstr("\"team\" is ignored"), HasSubstr("enable_ipv6\" is ignored"),
+                          HasSubstr("the nearest option is \"encrypted\"")));
+}
+
+TEST(NetworkSpecTest, OnlyLocalDriversGetSwarmScope) {
+  NetworkSpec spec{.driver = "macvlan", .config_from = "lan", .swarm_scope = true};
+  EXPECT_EQ(*normalise(spec, true), spec) << "encryption by default is for overlays";
+  spec.no_ipv4 = true;
+  EXPECT_THAT(normalise(spec).error().message, HasSubstr("IPv4 cannot be disabled"));
+  for (const char* driver : {"overlay", "host", "weave"}) {
+    EXPECT_FALSE(normalise({.driver = driver, .swarm_scope = true}).ok()) << driver;
+  }
 }
 
 // "encrypted", "clear", or the refusal.
@@ -79,17 +102,13 @@ TEST(NetworkSpecTest, ABackEndOfEncryptionCanBeChosen) {
               HasSubstr("contradict each other"));
 }
 
-TEST(NetworkSpecTest, OptionsOfOtherDriversAndBadValuesAreRefused) {
+TEST(NetworkSpecTest, BadValuesAreRefused) {
   const auto refusal = [](const std::string& key, const std::string& value) {
     NetworkSpec spec;
     spec.options[key] = value;
     const auto made = normalise(spec);
     return made ? "accepted" : made.error().message;
   };
-  EXPECT_THAT(refusal("com.docker.network.bridge.enable_icc", "false"),
-              HasSubstr("for an overlay"));
-  EXPECT_THAT(refusal("com.docker.network.driver.mtoo", "1400"),
-              HasSubstr("did you mean \"com.docker.network.driver.mtu\"?"));
   for (const char* mtu : {"0", "68", "9000", "65535"}) {
     EXPECT_EQ(refusal("com.docker.network.driver.mtu", mtu), "accepted") << mtu;
   }

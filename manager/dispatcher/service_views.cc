@@ -133,6 +133,8 @@ bool ServiceViews::renew_service(const Service& service, Told& told, News& news)
   const auto vips = store_.vips_of(service.id);
   const std::string project = project_of(service.spec.labels);
   for (const NetworkUse& use : service.spec.task.networks) {
+    const Network* const stored = store_.network(use.network);
+    if (stored != nullptr && stored->spec.swarm_scope) continue;
     ServiceView::Network network{use.network, use.aliases, {}};
     if (!project.empty()) network.aliases.push_back(project_tag(project));
     for (const Endpoint* vip : vips) {

@@ -10,6 +10,7 @@
 #include "manager/scheduler/platform.h"
 #include "manager/store/file_versions.h"
 #include "manager/store/stable_addresses.h"
+#include "manager/store/swarm_scope.h"
 #include "model/node_conditions.h"
 
 namespace shoal::manager {
@@ -115,6 +116,7 @@ std::optional<WallTime> Orchestrator::next_deadline() const {
 
 void Orchestrator::note_service(const Service& service) {
   services_[service.id] = std::make_shared<const Service>(service);
+  scheduler_.set_uses_swarm_scope(service.id, uses_swarm_scope(store_, service));
   dirty_.insert(service.id);
 }
 
@@ -124,6 +126,7 @@ void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
     if (const auto* service = std::get_if<Service>(&change.object)) {
       if (change.removed) {
         services_.erase(service->id);
+        scheduler_.set_uses_swarm_scope(service->id, false);
         dirty_.insert(service->id);
       } else {
         note_service(*service);

@@ -5,6 +5,7 @@
 
 #include "manager/scheduler/constraint.h"
 #include "manager/scheduler/platform.h"
+#include "model/command.h"
 #include "model/node_conditions.h"
 #include "model/rules/rules.h"
 
@@ -84,6 +85,14 @@ void Scheduler::put(Load& load, const Service& service, const TaskSpec& spec) {
   }
 }
 
+void Scheduler::set_uses_swarm_scope(const ServiceId& service, bool uses) {
+  if (uses) {
+    on_swarm_scope_.insert(service);
+  } else {
+    on_swarm_scope_.erase(service);
+  }
+}
+
 void Scheduler::add_task(const NodeId& node, const Service& service, const TaskSpec& spec) {
   const auto found = loads_.find(node);
   if (found != loads_.end()) put(found->second, service, spec);
@@ -128,7 +137,7 @@ void Scheduler::note_failure(const NodeId& node, const ServiceId& service, WallT
 }
 
 std::optional<Scheduler::Obstacle> Scheduler::why_not(const Load& load, const Service& service,
-                                                      const TaskSpec& spec) {
+                                                      const TaskSpec& spec) const {
   const Node& node = load.node;
   if (is_cut_off(node)) return Obstacle{"no session with the managers", "see `shoal node ls`"};
   if (node.status.state != NodeState::kReady) return Obstacle{"status is not ready", ""};
@@ -163,6 +172,10 @@ std::optional<Scheduler::Obstacle> Scheduler::why_not(const Load& load, const Se
   if (limit != 0 && own != load.of_service.end() && own->second >= limit) {
     return Obstacle{"replica limit of " + std::to_string(limit) + " reached",
                     "raise --replicas-max-per-node or add a node"};
+  }
+  if (node.description.state_version < kStableSlotsVersion &&
+      on_swarm_scope_.contains(service.id)) {
+    return Obstacle{"shoald is too old for swarm-scoped local networks", "upgrade shoald"};
   }
   const auto& features = node.description.features;  // none: not known
   const bool sctp = features.empty() ||

@@ -35,6 +35,9 @@ class Scheduler {
   void remove_node(const NodeId& id);
   const Node* node(const NodeId& id) const;  // as it was set; null: not known
 
+  // An older node would run the task of such a service without that network.
+  void set_uses_swarm_scope(const ServiceId& service, bool uses);
+
   // Tasks that are on a node and not over. A node that is not known is passed over.
   void add_task(const NodeId& node, const Service& service, const TaskSpec& spec);
   void remove_task(const NodeId& node, const Service& service, const TaskSpec& spec);
@@ -77,12 +80,13 @@ class Scheduler {
     friend auto operator<=>(const Obstacle&, const Obstacle&) = default;
   };
 
-  static std::optional<Obstacle> why_not(const Load& load, const Service& service,
-                                         const TaskSpec& spec);
+  std::optional<Obstacle> why_not(const Load& load, const Service& service,
+                                  const TaskSpec& spec) const;
   static std::string explain(const std::map<Obstacle, size_t>& obstacles);
   static void put(Load& load, const Service& service, const TaskSpec& spec);
 
   std::map<NodeId, Load> loads_;
+  std::set<ServiceId> on_swarm_scope_;  // services with a swarm-scoped local network
 };
 
 }  // namespace shoal::manager

@@ -62,6 +62,7 @@ void Store::put(const Network& network) {
   network_index_.emplace(network.id, &it->second);
   network_names_.emplace(network.spec.name, network.id);
   for (const Subnet& subnet : network.subnets) subnets_.add(subnet.prefix, network.spec.name);
+  if (network.spec.swarm_scope) return;
   vnis_.take(network.vni, network.spec.name);
   if (network.spec.ingress) ingress_ = network.id;
   const auto requested = requested_vni(network.spec);
@@ -75,7 +76,7 @@ void Store::put(const Network& network) {
 void Store::unindex(const Network& network) {
   network_names_.erase(network.spec.name);
   for (const Subnet& subnet : network.subnets) subnets_.remove(subnet.prefix);
-  vnis_.release(network.vni);
+  if (!network.spec.swarm_scope) vnis_.release(network.vni);
   if (network.spec.ingress) ingress_ = NetworkId();
 }
 
@@ -243,7 +244,7 @@ Status Store::check_loaded(const Object& object) const {
     Status operator()(const Network& network) const {
       bool fits = !store.networks_.contains(network.id) &&
                   !store.network_names_.contains(network.spec.name) &&
-                  store.vnis_.check(network.vni).ok() &&
+                  (network.spec.swarm_scope || store.vnis_.check(network.vni).ok()) &&
                   !(network.spec.ingress && !store.ingress_.empty());
       for (size_t i = 0; i < network.subnets.size(); ++i) {
         const Prefix& prefix = network.subnets[i].prefix;

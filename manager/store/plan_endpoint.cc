@@ -15,6 +15,11 @@ Status Store::check_attach(const AttachEndpoint& op, const NetworkState*& state)
   }
   state = found;
   const std::string& network_name = state->network.spec.name;
+  if (state->network.spec.swarm_scope) {
+    return conflict("node " + node_name(op.node_id) + " cannot use the swarm-scoped network \"" +
+                    network_name +
+                    "\" yet: try again, and upgrade shoald there if it is older than 0.3.0");
+  }
   const bool of_node =
       state->network.spec.ingress && op.spec.name == ingress_endpoint_name(op.node_id);
   if (!state->network.spec.attachable && !of_node) {

@@ -29,10 +29,11 @@ Result<Store::Plan> Store::plan(const CreateNetwork& op, const Context& context)
   Network made;
   made.id = op.id;
   made.spec = op.spec;
-  const Pools pools{cluster_->address_pools, cluster_->mask_length_v4, cluster_->mask_length_v6};
-  made.subnets = SHOAL_TRY(plan_subnets(op.spec, pools, subnets_, op.avoid));
   made.created_at = made.updated_at = context.now;
   made.version = context.index;
+  if (op.spec.swarm_scope) return Plan{made, {{made, false}}};
+  const Pools pools{cluster_->address_pools, cluster_->mask_length_v4, cluster_->mask_length_v6};
+  made.subnets = SHOAL_TRY(plan_subnets(op.spec, pools, subnets_, op.avoid));
 
   Plan result;
   if (const auto asked = SHOAL_TRY(requested_vni(op.spec))) {

@@ -145,7 +145,9 @@ Result<std::vector<ServicePort>> Store::publish(const ServiceSpec& spec,
 Status Store::plan_vips(const Service& service, const Context& context, Plan& plan) const {
   std::set<NetworkId> wanted;
   if (service.spec.endpoint_mode == EndpointMode::kVip && !service.is_job()) {
-    for (const NetworkUse& use : service.spec.task.networks) wanted.insert(use.network);
+    for (const NetworkUse& use : service.spec.task.networks) {
+      if (!network(use.network)->spec.swarm_scope) wanted.insert(use.network);
+    }
   }
   for (const Endpoint* vip : vips_of(service.id)) {
     if (wanted.erase(vip->network_id) == 0) plan_release(*vip, context.now, plan.changes);

@@ -137,6 +137,7 @@ void Store::place_task(const Service& service, const PlacedTask& placed, Rng& rn
   std::vector<const Endpoint*> kept;
   if (predecessor != nullptr && predecessor->is_over()) kept = endpoints_of_task(predecessor->id);
   for (const NetworkUse& use : uses) {
+    if (network(use.network)->spec.swarm_scope) continue;  // The node allocates the endpoint.
     Endpoint endpoint;
     std::array<uint8_t, 16> random;
     rng.fill(random);

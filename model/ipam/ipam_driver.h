@@ -15,8 +15,10 @@ inline bool has_ipam_plugin(const NetworkSpec& spec) {
   return !has_default_ipam(spec) && !has_null_ipam(spec);
 }
 
-// Returns kInvalidArgument for a setting that a built-in IPAM driver would ignore. Only new
-// networks are checked, because stored networks and old raft entries may have such settings.
+// Returns kInvalidArgument for subnets with the null IPAM driver. Only new networks are checked,
+// because stored networks and old raft entries may have such settings.
 Status check_ipam_settings(const NetworkSpec& spec);
+// Returns a warning for each IPAM option that nothing reads.
+std::vector<std::string> ipam_warnings(const NetworkSpec& spec);
 
 }  // namespace shoal::manager
