@@ -33,6 +33,13 @@ bool has_network(const worker::Catalogue* catalogue, std::string_view name) {
                      [&](const auto& item) { return item.second->spec.name == name; });
 }
 
+std::optional<manager::Network> find_in_cluster(const worker::Catalogue* catalogue,
+                                                const std::string& reference) {
+  if (catalogue == nullptr) return std::nullopt;
+  Result<manager::Network> found = catalogue->find_network(reference);
+  return found ? std::optional(std::move(*found)) : std::nullopt;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Config& config,
@@ -88,7 +95,10 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
     part->networks_ = std::make_unique<worker::LocalNetworks>(worker::LocalPorts{
         *part->kernel_, *part->host_ports_, *part->sandboxes_, *part->disk_, clock, rng, post,
         [catalogue] { return subnets_of(catalogue()); },
-        [catalogue](std::string_view name) { return has_network(catalogue(), name); }, make_timer});
+        [catalogue](std::string_view name) { return has_network(catalogue(), name); }, make_timer,
+        [catalogue](const std::string& reference) {
+          return find_in_cluster(catalogue(), reference);
+        }});
     part->networks_->use_plugins(part->plugins_->ports(), part->plugins_->take_ledger());
     part->configure(config);
     return part->networks_->start(loaded.networks, loaded.endpoints, routes);

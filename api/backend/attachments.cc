@@ -156,8 +156,10 @@ void Attachments::attach(control::AttachRequest request, rpc::Deadline deadline,
                          Done<control::AttachResponse> done) {
   strand_.post([this, request = std::move(request), deadline, done = std::move(done)] {
     if (const Status running = parts_.require_running(); !running) return done(running.error());
-    const bool local =
-        parts_.local != nullptr && request.endpoint_id().empty() && is_local(request.network());
+    const bool may_be_local = parts_.local != nullptr && request.endpoint_id().empty();
+    std::optional<manager::Network> swarm_scoped;
+    if (may_be_local) swarm_scoped = parts_.local->swarm_networks().find(request.network());
+    const bool local = may_be_local && (swarm_scoped || is_local(request.network()));
     if (const Status possible = local ? ok_status() : require_cluster(); !possible) {
       return done(possible.error());
     }
@@ -177,6 +179,11 @@ void Attachments::attach(control::AttachRequest request, rpc::Deadline deadline,
       // Who starts a workload next wants its names.
       parts_.after_name_files([done, attached] { done(to_wire(attached)); });
     };
+    if (swarm_scoped) {
+      return parts_.local->swarm_networks().attach<worker::Attached>(
+          *swarm_scoped, request.for_task(), std::move(*out),
+          std::bind_front(&worker::LocalNetworks::attach, parts_.local), answer);
+    }
     if (local) return parts_.local->attach(std::move(*out), answer);
     parts_.worker->attach(std::move(*out), answer);
   });
@@ -230,10 +237,9 @@ Result<manager::Network> Attachments::find_network(const std::string& network) c
 bool Attachments::host_known(const std::string& network) const {
   if (parts_.local == nullptr) return false;
   if (parts_.host_gateway_known()) return true;
-  if (!is_local(network)) return false;
-  const auto found = parts_.local->book().find_network(network);
+  const auto found = find_network(network);
   // What is wrong with the network's name is the attach's to say.
-  return !found.ok() || worker::has_host(**found);
+  return !found.ok() || parts_.local->knows_host(found->spec);
 }
 
 void Attachments::detach(control::DetachRequest request, Done<control::DetachResponse> done) {

@@ -119,13 +119,21 @@ class ExternalService {
   Status attach(const Request& request, const Reply<Response>& reply) const {
     worker::AttachRequest asked = SHOAL_TRY(read_attach(request));
     asked.deadline = attach_deadline(context_.clock, reply.deadline());
-    const manager::Network* const network = SHOAL_TRY(find_local(asked.network));
+    worker::SwarmNetworks& swarm = parts().local->swarm_networks();
+    const std::optional<manager::Network> swarm_scoped = swarm.find(asked.network);
+    const manager::Network* network = swarm_scoped ? &*swarm_scoped : nullptr;
+    if (network == nullptr) network = SHOAL_TRY(find_local(asked.network));
     if (network != nullptr && asked.handed_over) {
       return invalid_argument("network " + network->spec.name + " has the driver " +
                               network->spec.driver + ": dockerd can use only overlay networks");
     }
     const auto scope = network != nullptr ? worker::Scope::kLocal : worker::Scope::kOverlay;
-    endpoints().attach(scope, std::move(asked), answer_with_endpoint(reply));
+    const auto run = std::bind_front(&worker::ExternalEndpoints::attach, &endpoints(), scope);
+    if (swarm_scoped) {
+      swarm.attach(*swarm_scoped, false, std::move(asked), run, answer_with_endpoint(reply));
+    } else {
+      run(std::move(asked), answer_with_endpoint(reply));
+    }
     return ok_status();
   }
 

@@ -5,6 +5,7 @@
 #include "base/runtime/events.h"
 #include "model/wire/common_wire.h"
 #include "proto/control.pb.h"
+#include "worker/host/drivers/network_options.h"
 
 namespace shoal::api {
 namespace {
@@ -24,6 +25,26 @@ events::Attributes network_attributes(const manager::NetworkSpec& spec) {
   return {{"name", spec.name}, {"type", spec.driver}};
 }
 
+void add_warnings(const manager::NetworkSpec& spec, const ClusterCall& call) {
+  for (const std::string& warning : worker::creation_warnings(spec)) {
+    response_of<control::CreateNetworkResponse>(call).add_warnings(warning);
+  }
+}
+
+// The managers store a swarm-scoped network, but have no drivers to check it with. Returns true if
+// the call is refused.
+bool check_for_managers(const manager::NetworkSpec& spec, ClusterCall& call) {
+  if (const Status valid = worker::check_swarm_network(spec); !valid) {
+    call.done(valid);
+    return true;
+  }
+  call.done = [&call, spec, done = std::move(call.done)](const Status& status) {
+    if (status.ok()) add_warnings(spec, call);
+    done(status);
+  };
+  return false;
+}
+
 bool create(LocalNetworks& local, const std::shared_ptr<ClusterCall>& call) {
   const auto& wire = request_of<control::CreateNetworkRequest>(*call).spec();
   const auto* end = std::end(kLocalDrivers);
@@ -36,10 +57,12 @@ bool create(LocalNetworks& local, const std::shared_ptr<ClusterCall>& call) {
     call->done(spec.error());
     return true;
   }
+  if (spec->swarm_scope) return check_for_managers(*spec, *call);
   local.create(std::move(*spec), [call](const Result<manager::Network>& made) {
     if (!made) return call->done(made.error());
     events::emit("network", "create", made->id.str(), network_attributes(made->spec));
     *response_of<control::CreateNetworkResponse>(*call).mutable_network() = to_wire(*made);
+    add_warnings(made->spec, *call);
     call->done(ok_status());
   });
   return true;
@@ -49,6 +72,12 @@ bool remove(LocalNetworks& local, const std::shared_ptr<ClusterCall>& call) {
   const std::string& network = request_of<control::RemoveNetworkRequest>(*call).network();
   if (!local.is_local_network(network)) return false;
   const auto found = local.book().find_network(network);
+  if (found && (*found)->spec.swarm_scope) {
+    // The managers remove the network, and this node's instance goes with its last task.
+    const Status unused = worker::check_only_tasks(local.book(), **found);
+    if (!unused) call->done(unused);
+    return !unused;
+  }
   const auto attributes = found ? network_attributes((*found)->spec) : events::Attributes();
   local.remove(network, [call, attributes](const Result<NetworkId>& removed) {
     if (!removed) return call->done(removed.error());
@@ -102,6 +131,15 @@ bool inspect_endpoint(const LocalNetworks& local, const ClusterCall& call) {
   return true;
 }
 
+// A swarm-scoped network is listed once, as the managers store it.
+void add_networks(const control::ListNetworksResponse& own, control::ListNetworksResponse& all) {
+  for (const common::Network& network : own.networks()) {
+    const auto is_same = [&](const common::Network& other) { return other.id() == network.id(); };
+    if (network.spec().swarm_scope() && std::ranges::any_of(all.networks(), is_same)) continue;
+    *all.add_networks() = network;
+  }
+}
+
 }  // namespace
 
 bool answer_locally(LocalNetworks& local, const std::shared_ptr<ClusterCall>& call) {
@@ -152,7 +190,7 @@ void add_local(const LocalNetworks& local, ClusterCall& call) {
   call.done = [&call, networks = std::move(networks), endpoints = std::move(endpoints),
                done = std::move(call.done)](const Status& status) {
     if (status.ok() && call.method == ClusterMethod::kListNetworks) {
-      call.response->MergeFrom(networks);
+      add_networks(networks, response_of<control::ListNetworksResponse>(call));
     } else if (status.ok()) {
       call.response->MergeFrom(endpoints);
     }

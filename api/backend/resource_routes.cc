@@ -10,6 +10,7 @@
 #include "api/backend/routes.h"
 #include "api/backend/task_search.h"
 #include "base/runtime/events.h"
+#include "model/network_options.h"
 
 namespace shoal::api {
 namespace {
@@ -231,7 +232,7 @@ void prune_volumes(rpc::Handler& backend, const Filters& filters, const StreamPt
       });
 }
 
-// A scope is no choice of its own: it says which drivers are meant.
+// Returns the network's driver, which the scope chooses if the spec names none.
 Result<std::string> driver_in_scope(const common::NetworkSpec& spec, const std::string& scope) {
   const bool swarm = scope == "swarm";
   if (scope.empty()) return spec.driver();
@@ -250,8 +251,9 @@ Result<std::string> driver_in_scope(const common::NetworkSpec& spec, const std::
     return invalid_argument(
         "cannot use --scope local with the overlay driver: remove --scope, or use --driver bridge");
   }
-  return unimplemented("cannot use --scope swarm with driver " + spec.driver() +
-                       ": only overlay networks span the cluster; remove --scope and create the "
+  if (manager::can_have_swarm_scope(spec.driver())) return spec.driver();
+  return unimplemented("cannot use --scope swarm with driver " + quote_input(spec.driver()) +
+                       ": use overlay, bridge, ipvlan or macvlan, or remove --scope and create the "
                        "network on each host");
 }
 
@@ -301,6 +303,7 @@ void add_resource_routes(Routes& routes, rpc::Handler& backend) {
     if (!driver) return reply(driver.error());
     control::CreateNetworkRequest create = request.create();
     create.mutable_spec()->set_driver(*driver);
+    create.mutable_spec()->set_swarm_scope(request.scope() == "swarm" && *driver != "overlay");
     backend.call(rpc::kCreateNetwork, std::move(create), reply.deadline(), reply);
   });
 }

@@ -159,7 +159,8 @@ TEST_F(ResourceRoutes, AScopeSaysWhichDriversAreMeant) {
   EXPECT_EQ(driver("local", "macvlan"), "macvlan");
   EXPECT_EQ(driver("swarm", "overlay"), "overlay");
   EXPECT_THAT(driver("local", "overlay"), HasSubstr("error: "));
-  EXPECT_THAT(driver("swarm", "macvlan"), HasSubstr("error: "));
+  EXPECT_EQ(driver("swarm", "macvlan"), "macvlan");
+  EXPECT_THAT(driver("swarm", "weave"), HasSubstr("error: cannot use --scope swarm"));
   EXPECT_THAT(driver("global", ""), HasSubstr("expected local or swarm"));
   EXPECT_EQ(driver("local", "", true),
             "error: cannot use --scope with --config-only: set the scope on the networks that use "

@@ -8,15 +8,19 @@
 namespace shoal::cli {
 namespace {
 
-// A template has none of its own, but those that it gives.
+// A template has none of its own, but those that it gives. So has the managers' record of a
+// swarm-scoped network.
 const google::protobuf::RepeatedPtrField<common::Subnet>& subnets_of(
     const common::Network& network) {
-  return network.spec().config_only() ? network.spec().subnets() : network.subnets();
+  const bool allocated = !network.spec().config_only() &&
+                         (!network.spec().swarm_scope() || !network.subnets().empty());
+  return allocated ? network.subnets() : network.spec().subnets();
 }
 
 bool has_ipv6(const common::Network& network) {
   const auto& subnets = subnets_of(network);
-  return (network.spec().config_only() && network.spec().ipv6()) ||
+  return ((network.spec().config_only() || network.spec().swarm_scope()) &&
+          network.spec().ipv6()) ||
          std::any_of(subnets.begin(), subnets.end(), [](const auto& subnet) {
            return subnet.subnet().find(':') != std::string::npos;
          });
@@ -167,7 +171,7 @@ Value predefined_swarm_network(const common::Network& network) {
 }  // namespace
 
 const char* scope_of(const common::NetworkSpec& spec) {
-  return spec.driver() == "overlay" ? "swarm" : "local";
+  return spec.driver() == "overlay" || spec.swarm_scope() ? "swarm" : "local";
 }
 
 Value network_row(const common::Network& network, bool full) {
@@ -227,9 +231,24 @@ Value docker_network_document(const common::Network& network, const Endpoints& e
   return out;
 }
 
+common::Network network_as_sent(common::Network network) {
+  common::NetworkSpec& spec = *network.mutable_spec();
+  for (const auto& [key, value] : spec.sent_options()) (*spec.mutable_options())[key] = value;
+  // Docker shows the allocated gateways of overlays, and of the networks that it creates itself.
+  if (spec.driver() == "overlay" || spec.name() == "bridge" || spec.name() == "shoal_gwbridge") {
+    return network;
+  }
+  for (common::Subnet& subnet : *network.mutable_subnets()) {
+    for (const common::Subnet& sent : spec.subnets()) {
+      if (sent.subnet() == subnet.subnet() && sent.gateway().empty()) subnet.clear_gateway();
+    }
+  }
+  return network;
+}
+
 Value swarm_network_document(const common::Network& network) {
   const common::NetworkSpec& spec = network.spec();
-  if (spec.driver() != "overlay") return predefined_swarm_network(network);
+  if (spec.driver() != "overlay" && !spec.swarm_scope()) return predefined_swarm_network(network);
   Value driver = Value::object({{"Name", spec.driver()}});
   if (!spec.options().empty()) driver.set("Options", map_value(spec.options()));
   const std::string& name = network.removed_name().empty() ? spec.name() : network.removed_name();
@@ -241,6 +260,9 @@ Value swarm_network_document(const common::Network& network) {
   if (spec.attachable()) asked.set("Attachable", true);
   if (spec.ingress()) asked.set("Ingress", true);
   asked.set("IPAMOptions", swarm_ipam_document(spec.subnets()));
+  if (!spec.config_from().empty()) {
+    asked.set("ConfigFrom", Value::object({{"Network", spec.config_from()}}));
+  }
   asked.set("Scope", "swarm");
 
   Value out =

@@ -22,6 +22,9 @@ Value docker_network_document(
     const common::Network& network,
     const google::protobuf::RepeatedPtrField<common::Endpoint>& endpoints = {},
     const EndpointContext& context = {});
+// Clients of the Docker API compare a network with their request. This restores the options that
+// the managers changed, and leaves out a gateway that was not sent with its subnet.
+common::Network network_as_sent(common::Network network);
 // Returns one member of that document's Containers.
 Value network_member(const common::Endpoint& endpoint);
 // Returns the Network of a task's NetworksAttachments. Its shape is not that of GET /networks.

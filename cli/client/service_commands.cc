@@ -237,7 +237,9 @@ class Executor {
     const auto response = SHOAL_TRY(client_.call(kListNetworks, control::ListNetworksRequest()));
     for (std::string& name : names) {
       for (const common::Network& network : response.networks()) {
-        if (network.spec().driver() == "overlay" && network.spec().name() == name) {
+        const bool in_cluster =
+            network.spec().driver() == "overlay" || network.spec().swarm_scope();
+        if (in_cluster && network.spec().name() == name) {
           name = network.id();
         }
       }

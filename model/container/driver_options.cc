@@ -1,18 +1,17 @@
 #include "model/container/driver_options.h"
 
 #include <algorithm>
-#include <array>
 
-#include "base/codec/nearest.h"
 #include "model/quote.h"
 
 namespace shoal::manager {
 namespace {
 
 constexpr std::string_view kSysctls = "com.docker.network.endpoint.sysctls";
-constexpr std::array<std::string_view, 2> kKnown = {kIfnameOption, kSysctls};
 // What Docker's users write where the interface's name belongs: they do not know it yet.
 constexpr std::string_view kPlaceholder = "IFNAME";
+// Docker's client turns the value of --network into lower case.
+constexpr std::string_view kLowerPlaceholder = "ifname";
 constexpr size_t kMaxSysctls = 64;  // an interface has some ninety in all
 constexpr size_t kLongestWord = 64;
 constexpr size_t kMaxIfname = 15;  // the kernel's IFNAMSIZ, without the terminator
@@ -41,7 +40,8 @@ Result<InterfaceSysctl> parse_sysctl(std::string_view text) {
   const std::string_view table = cut(key, '.');
   const std::string_view link = cut(key, '.');
   const bool known = net && (family == "ipv4" || family == "ipv6" || family == "mpls") &&
-                     (table == "conf" || table == "neigh") && link == kPlaceholder;
+                     (table == "conf" || table == "neigh") &&
+                     (link == kPlaceholder || link == kLowerPlaceholder);
   if (!known || !is_word(key, "_")) {
     return invalid_argument(
         "invalid endpoint sysctl " + quote_input(text) +
@@ -57,8 +57,7 @@ Result<InterfaceSysctl> parse_sysctl(std::string_view text) {
 
 }  // namespace
 
-Result<DriverOptions> parse_driver_options(const std::map<std::string, std::string>& options,
-                                           UnknownOptions unknown) {
+Result<DriverOptions> parse_driver_options(const std::map<std::string, std::string>& options) {
   DriverOptions out;
   for (const auto& [key, value] : options) {
     if (key == kIfnameOption) {
@@ -72,17 +71,13 @@ Result<DriverOptions> parse_driver_options(const std::map<std::string, std::stri
         }
         out.sysctls.push_back(SHOAL_TRY(parse_sysctl(cut(rest, ','))));
       }
-    } else if (unknown == UnknownOptions::kRefused) {
-      return invalid_argument("unknown endpoint option " + quote_input(key) + ": did you mean " +
-                              std::string(nearest(key, kKnown)) + "?");
     }
   }
   return out;
 }
 
 Status check_driver_options(const std::map<std::string, std::string>& options) {
-  const std::string name =
-      SHOAL_TRY(parse_driver_options(options, UnknownOptions::kRefused)).ifname;
+  const std::string name = SHOAL_TRY(parse_driver_options(options)).ifname;
   if (name.size() <= kMaxIfname && name.find_first_of(" /:\t\n%") == std::string::npos &&
       name != "." && name != "..") {
     return ok_status();

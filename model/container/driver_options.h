@@ -26,12 +26,8 @@ struct DriverOptions {
   std::vector<InterfaceSysctl> sysctls;
 };
 
-// Unknown keys are accepted only for a network plugin, which receives them.
-enum class UnknownOptions { kRefused, kPassedOver };
-
-// Returns kInvalidArgument for a bad value or an unknown key.
-Result<DriverOptions> parse_driver_options(const std::map<std::string, std::string>& options,
-                                           UnknownOptions unknown);
+// Returns kInvalidArgument for a bad value. As in Docker, only a network plugin reads other keys.
+Result<DriverOptions> parse_driver_options(const std::map<std::string, std::string>& options);
 // Checks all that can be known about an overlay endpoint's options without its namespace.
 Status check_driver_options(const std::map<std::string, std::string>& options);
 

@@ -93,6 +93,9 @@ Status read_without_endpoint(const JsonInput& endpoints, const std::string& mode
     if (name != mode && name != "default") return conflict_with_mode("network " + name, mode);
     common::EndpointSpec endpoint;
     read_endpoint(settings, endpoint);
+    // These have no effect without an interface, and Docker accepts them.
+    endpoint.clear_driver_options();
+    endpoint.clear_gateway_priority();
     if (endpoint.ByteSizeLong() != 0)
       return conflict_with_mode("aliases, links or addresses", mode);
   }

@@ -49,6 +49,8 @@ class NetworkDriver {
   // Returns null for a network that the driver does not know (yet).
   virtual const manager::Network* network(const NetworkId& id) const = 0;
   virtual NameLimits name_limits(const NetworkId& id) const = 0;
+  // Returns the addresses of "host-gateway" for a namespace that is on no bridge network.
+  virtual std::vector<Ip> host_addresses(const NamespaceRef& /*space*/) const { return {}; }
 
   // Checks that the namespace exists, may join the network and has no interface `ifname`. The
   // result identifies the namespace permanently. kNotFound means that the namespace is gone.

@@ -16,9 +16,22 @@ auto search_order(const SandboxResolvers::Member& member) {
                     record.ifname.empty(), record.ifname.size(), std::string_view(record.ifname));
 }
 
+// Returns this host's addresses on the first bridge that leads out, or else `otherwise`.
+std::vector<Ip> bridge_gateways(const std::vector<SandboxResolvers::Member>& members,
+                                const std::vector<Ip>& otherwise) {
+  std::vector<Ip> out;
+  for (const auto& [endpoint, network] : members) {
+    if (network == nullptr || !has_host(*network) || network->spec.internal) continue;
+    for (const manager::Subnet& subnet : network->subnets) out.push_back(subnet.gateway);
+    return out;
+  }
+  return otherwise;
+}
+
 }  // namespace
 
-Status SandboxResolvers::sync(const NamespaceRef& space, std::vector<Member> members) {
+Status SandboxResolvers::sync(const NamespaceRef& space, std::vector<Member> members,
+                              const std::vector<Ip>& host) {
   // The networks "host" and "none" have no DNS records.
   std::erase_if(members, [](const Member& member) {
     if (member.network == nullptr) return false;
@@ -49,6 +62,9 @@ Status SandboxResolvers::sync(const NamespaceRef& space, std::vector<Member> mem
     if (network == nullptr) continue;
     may_forward = may_forward || !network->spec.internal;
     add_names(names, endpoint->record.endpoint, *network);
+  }
+  for (HostGateway& gateway : names.gateways) {
+    if (gateway.ips.empty()) gateway.ips = bridge_gateways(members, host);
   }
   if (resolver.port != 0) {
     SHOAL_TRY(server_.update(key, std::move(networks), may_forward));

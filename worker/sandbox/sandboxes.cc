@@ -1,5 +1,6 @@
 #include "worker/sandbox/sandboxes.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/runtime/log.h"
@@ -15,6 +16,12 @@ namespace {
 void log_store_error(const Status& status) {
   if (status) return;
   log::error("sandbox", "cannot update an endpoint record error={}", status.error().message);
+}
+
+bool has_extra_hosts(const EndpointTable& table, const NamespaceRef& space) {
+  return std::ranges::any_of(table.in_namespace(space_key(space)), [](const SandboxEndpoint* each) {
+    return !each->record.endpoint.spec.names.hosts.empty();
+  });
 }
 
 }  // namespace
@@ -124,11 +131,22 @@ std::vector<SandboxResolvers::Member> Sandboxes::members(const NamespaceRef& spa
 
 Status Sandboxes::sync_resolver(const NamespaceRef& space) {
   const uint16_t port = resolvers_.port(space);
-  Status served = resolvers_.sync(space, members(space));
+  const NetworkDriver* const local = slot(Scope::kLocal).driver;
+  std::vector<Ip> host;
+  if (local != nullptr && has_extra_hosts(table_, space)) host = local->host_addresses(space);
+  Status served = resolvers_.sync(space, members(space), host);
   if (resolvers_.port(space) != port) {
     for (const SandboxEndpoint* each : table_.in_namespace(space_key(space))) table_.touch(*each);
   }
   return served;
+}
+
+void Sandboxes::review_host_gateway(const NamespaceRef& space) {
+  if (resolvers_.port(space) == 0 || !has_extra_hosts(table_, space)) return;
+  if (const Status served = sync_resolver(space); !served) {
+    log::warn("sandbox", "cannot update the address of host-gateway error={}",
+              served.error().message);
+  }
 }
 
 Status Sandboxes::sync(Scope scope, const NamespaceRef& space) {

@@ -83,6 +83,8 @@ class Sandboxes {
   void resume_removal(Scope scope, Attachment record, bool allocated);
   // Updates the namespace's resolver, and then the driver's desired state for the namespace.
   Status sync(Scope scope, const NamespaceRef& space);
+  // NetworkDriver::host_addresses() may have changed for this namespace.
+  void review_host_gateway(const NamespaceRef& space);
 
   void attach(Scope scope, AttachRequest request, std::function<void(Result<Attached>)> done);
   // `endpoint` is a name, an ID or an ID prefix. Without a `network`, it must be unique among the

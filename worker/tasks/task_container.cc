@@ -5,6 +5,7 @@
 
 #include "model/container/project.h"
 #include "model/port.h"
+#include "model/rules/rules.h"
 #include "model/spec/host_ports.h"
 #include "model/spec/task_spec.h"
 
@@ -13,36 +14,51 @@ namespace {
 
 constexpr char kDefaultNetwork[] = "bridge";
 
-// In the order of the service's networks; the ingress network, which it does not name, is last.
-std::vector<const manager::Endpoint*> endpoints_of(const AssignedTask& task,
-                                                   const Catalogue& catalogue) {
-  std::vector<const manager::Endpoint*> out;
+// Returns the task's attachments in the order of the service's networks. The ingress network, which
+// the service does not name, is last.
+std::vector<containers::Attachment> task_attachments(const AssignedTask& task,
+                                                     const Catalogue& catalogue) {
+  std::vector<containers::Attachment> out;
+  const auto add = [&out](const NetworkId& network, const manager::Labels& options) {
+    out.emplace_back().set_network(network.str());
+    out.back().mutable_spec()->mutable_driver_options()->insert(options.begin(), options.end());
+  };
   for (const auto& [id, endpoint] : catalogue.endpoints()) {
-    if (endpoint.task_id == task.task.id) out.push_back(&endpoint);
+    if (endpoint.task_id != task.task.id) continue;
+    add(endpoint.network_id, endpoint.spec.driver_options);
+    out.back().set_endpoint_id(id.str());
   }
   const auto& uses = task.spec.networks;
-  const auto place = [&](const manager::Endpoint* endpoint) {
-    return std::find_if(uses.begin(), uses.end(), [&](const manager::NetworkUse& use) {
-      return use.network == endpoint->network_id;
-    });
-  };
-  std::sort(out.begin(), out.end(),
-            [&](const auto* a, const auto* b) { return place(a) < place(b); });
+  for (const manager::NetworkUse& use : uses) {
+    const auto network = catalogue.networks().find(use.network);
+    if (network == catalogue.networks().end() || !network->second->spec.swarm_scope) continue;
+    // This node allocates the endpoint, and only its own containers resolve the names.
+    add(use.network, use.driver_options);
+    auto& aliases = *out.back().mutable_spec()->mutable_aliases();
+    aliases.Assign(use.aliases.begin(), use.aliases.end());
+    const bool has_room = use.aliases.size() < manager::kMaxAliases;
+    if (has_room && std::ranges::count(use.aliases, task.service_name) == 0) {
+      *aliases.Add() = task.service_name;
+    }
+  }
+  std::ranges::sort(out, {}, [&uses](const containers::Attachment& each) {
+    return std::ranges::find(uses, NetworkId(each.network()), &manager::NetworkUse::network);
+  });
   return out;
 }
 
 void add_networks(containers::ContainerSpec& spec, const AssignedTask& task,
                   const Catalogue& catalogue) {
   if (!spec.network_mode().empty()) return;
+  const auto publishes = [](const manager::NetworkSpec& network) {
+    return !network.internal && (!network.swarm_scope || network.driver == "bridge");
+  };
   containers::Attachment* outward = nullptr;  // that ports are published by
-  for (const manager::Endpoint* endpoint : endpoints_of(task, catalogue)) {
-    containers::Attachment& attachment = *spec.add_networks();
-    attachment.set_network(endpoint->network_id.str());
-    attachment.set_endpoint_id(endpoint->id.str());
-    attachment.mutable_spec()->mutable_driver_options()->insert(
-        endpoint->spec.driver_options.begin(), endpoint->spec.driver_options.end());
-    const auto network = catalogue.networks().find(endpoint->network_id);
-    const bool leads_out = network != catalogue.networks().end() && !network->second->spec.internal;
+  for (containers::Attachment& each : task_attachments(task, catalogue)) {
+    containers::Attachment& attachment = *spec.add_networks() = std::move(each);
+    const auto network = catalogue.networks().find(NetworkId(attachment.network()));
+    const bool leads_out =
+        network != catalogue.networks().end() && publishes(network->second->spec);
     if (outward == nullptr && leads_out) outward = &attachment;
   }
   if (spec.networks().empty()) {

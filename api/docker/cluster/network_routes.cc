@@ -5,6 +5,7 @@
 #include "api/view/network_view.h"
 #include "base/types/error_reason.h"
 #include "model/settings/container_json.h"
+#include "model/wire/common_wire.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -21,6 +22,10 @@ Result<control::InspectNetworkResponse> inspect_reference(Exchange& exchange,
   control::InspectNetworkRequest request;
   request.set_network(reference);
   return exchange.call(rpc::kInspectNetwork, request);
+}
+
+bool has_swarm_scope(const common::NetworkSpec& spec) {
+  return cli::scope_of(spec) == std::string_view("swarm");
 }
 
 // Finds the network that the route's {id} names. `scope` may be empty.
@@ -57,7 +62,7 @@ Status list_networks(Exchange& exchange) {
   const auto found = SHOAL_TRY(exchange.call(rpc::kFindNetworks, request));
   Value list = Value::array();
   for (const common::Network& network : found.networks()) {
-    list.push(cli::docker_network_document(network));
+    list.push(cli::docker_network_document(cli::network_as_sent(network)));
   }
   return exchange.respond(200, list);
 }
@@ -79,8 +84,8 @@ Status inspect_network(Exchange& exchange) {
       }
     }
   }
-  return exchange.respond(
-      200, cli::docker_network_document(network.network(), network.endpoints(), context));
+  return exchange.respond(200, cli::docker_network_document(cli::network_as_sent(network.network()),
+                                                            network.endpoints(), context));
 }
 
 void read_network_spec(const JsonInput& body, common::NetworkSpec& spec) {
@@ -97,6 +102,8 @@ void read_network_spec(const JsonInput& body, common::NetworkSpec& spec) {
   spec.set_config_only(body["ConfigOnly"].boolean());
   spec.set_config_from(body["ConfigFrom"]["Network"].string());
   read_string_map(body["Options"], *spec.mutable_options());
+  // The field overrides the option, which Docker then does not show either.
+  if (body["EnableIPv4"].boolean()) spec.mutable_options()->erase("com.docker.network.enable_ipv4");
   read_string_map(body["Labels"], *spec.mutable_labels());
   const JsonInput ipam = body["IPAM"];
   if (const std::string name = ipam["Driver"].string(); name != "default") {
@@ -120,7 +127,6 @@ Error network_name_in_use(const std::string& name) {
 // Compose takes every 409 for a name that is in use, so other refusals must have another status.
 Error network_create_error(Exchange& exchange, const common::NetworkSpec& spec,
                            const Error& error) {
-  const bool overlay = spec.driver() == "overlay";
   if (error.reason == ErrorReason::kNameInUse && error.subject == spec.name()) {
     return network_name_in_use(spec.name());
   }
@@ -128,7 +134,7 @@ Error network_create_error(Exchange& exchange, const common::NetworkSpec& spec,
   if (error.code == ErrorClass::kUnimplemented) return invalid_argument(error.message);
   if (spec.driver() == "host" || spec.driver() == "null") return permission_denied(error.message);
   if (error.code != ErrorClass::kConflict && error.code != ErrorClass::kAlreadyExists) return error;
-  if (!overlay) return permission_denied(error.message);
+  if (!has_swarm_scope(spec)) return permission_denied(error.message);
   const Status manager = require_manager(exchange);
   return manager ? invalid_argument(error.message) : manager.error();
 }
@@ -138,7 +144,10 @@ Status create_network(Exchange& exchange) {
   resources::CreateScopedNetworkRequest request;
   common::NetworkSpec& spec = *request.mutable_create()->mutable_spec();
   read_network_spec(body, spec);
+  // Older clients always send the field.
+  spec.set_no_ipv6(exchange.api_version() >= 46 && body["EnableIPv6"].present() && !spec.ipv6());
   const std::string scope = body["Scope"].string();
+  spec.set_swarm_scope(scope == "swarm" && spec.driver() != "overlay");
   if (!spec.config_only() || scope != "local") request.set_scope(scope);
   SHOAL_TRY(body.status());
   if (is_predefined_network(spec.name()) || spec.name() == "default") {
@@ -146,7 +155,7 @@ Status create_network(Exchange& exchange) {
                              " network");
   }
   // The managers do not know this host's own networks, which would hide the new one.
-  if (spec.driver() == "overlay") {
+  if (has_swarm_scope(spec)) {
     const auto other = inspect_reference(exchange, spec.name());
     if (other && other->network().spec().name() == spec.name()) {
       return network_name_in_use(spec.name());
@@ -175,13 +184,27 @@ Status remove_network(Exchange& exchange) {
   if (removed) return exchange.respond(204);
   const Error& error = removed.error();
   if (error.code != ErrorClass::kConflict) return error;
-  if (network.spec().driver() == "overlay") {
+  if (has_swarm_scope(network.spec())) {
     SHOAL_TRY(require_manager(exchange));
     return invalid_argument(error.message);
   }
   if (network.spec().config_only()) return permission_denied(error.message);
   return permission_denied("error while removing network: network " + name + " id " + network.id() +
                            " has active endpoints: " + error.message);
+}
+
+// Docker replaces the settings of a container that is not running.
+Status connect_again(Exchange& exchange, const containers::Container& container,
+                     const control::AttachRequest& request) {
+  if (request.spec().ByteSizeLong() == 0) return exchange.respond(200);
+  // The container must not lose the network to settings that cannot be read.
+  SHOAL_TRY(manager::wire::from_wire(request.spec()));
+  control::DetachRequest detach;
+  detach.set_network(request.network());
+  detach.set_endpoint(container.spec().name());
+  SHOAL_TRY(exchange.call(rpc::kDetach, detach));
+  SHOAL_TRY(exchange.call(rpc::kAttach, request));
+  return exchange.respond(200);
 }
 
 Status connect_container(Exchange& exchange) {
@@ -203,8 +226,9 @@ Status connect_container(Exchange& exchange) {
   const auto attached = exchange.call(rpc::kAttach, request);
   if (attached) return exchange.respond(200);
   if (attached.error().reason != ErrorReason::kAlreadyConnected) return attached.error();
+  if (container.status().pid() == 0) return connect_again(exchange, container, request);
   // Clients match these two texts.
-  if (network.driver() == "overlay") {
+  if (has_swarm_scope(network)) {
     return conflict(container.spec().name() + " is already attached to network " + network.name());
   }
   return permission_denied("endpoint with name " + container.spec().name() +

@@ -10,8 +10,8 @@ namespace {
 using settings::is_predefined_network;
 using settings::put_member;
 
-bool is_overlay_network(const common::Network& network) {
-  return network.spec().driver() == "overlay";
+bool is_cluster_network(const common::Network& network) {
+  return network.spec().driver() == "overlay" || network.spec().swarm_scope();
 }
 
 std::string target_in(const Value& attachment) {
@@ -50,7 +50,7 @@ Result<std::string> NetworkDirectory::resolve(const std::string& reference) {
   for (const auto& [id, network] : networks_) {
     if (!reference.empty() && id.starts_with(reference)) by_prefix.push_back(&network);
     if (network.spec().name() != reference) continue;
-    if (found == nullptr || (found->id() != reference && is_overlay_network(network))) {
+    if (found == nullptr || (found->id() != reference && is_cluster_network(network))) {
       found = &network;
     }
   }
@@ -60,11 +60,11 @@ Result<std::string> NetworkDirectory::resolve(const std::string& reference) {
   }
   if (found == nullptr && by_prefix.empty()) return not_found("network " + shown + " not found");
   if (found == nullptr) found = by_prefix.front();
-  if (is_overlay_network(*found)) return found->id();
+  if (is_cluster_network(*found)) return found->id();
   if (is_predefined_network(found->spec().name())) return found->spec().name();
   return permission_denied("The network " + found->spec().name() +
                            " cannot be used with services, because it exists only on this host. "
-                           "Create a network with the overlay driver.");
+                           "Create a network with the overlay driver, or with --scope swarm.");
 }
 
 Status NetworkDirectory::resolve_targets(Value* attachments) {

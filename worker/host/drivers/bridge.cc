@@ -11,7 +11,8 @@ namespace {
 constexpr uint32_t kSmallestMtuV6 = 1280;  // RFC 8200, section 5
 
 BridgeOptions options_of(const manager::Network& network) {
-  const Result<BridgeOptions> options = parse_bridge_options(network.spec.options);
+  const Result<BridgeOptions> options =
+      parse_bridge_options(network.spec.options, UnknownKeys::kIgnored);
   SHOAL_CHECK(options.ok(), "a network is made of a spec that was validated");
   return *options;
 }
@@ -34,7 +35,8 @@ bool has_v6(const manager::Network& network) {
 }  // namespace
 
 Status BridgeDriver::validate(const manager::NetworkSpec& spec) const {
-  const BridgeOptions options = SHOAL_TRY(parse_bridge_options(spec.options));
+  const BridgeOptions options =
+      SHOAL_TRY(parse_bridge_options(spec.options, UnknownKeys::kIgnored));
   if (spec.ingress) {
     return invalid_argument(
         "an ingress network cannot use driver \"bridge\": use the overlay driver");

@@ -8,20 +8,25 @@
 #include "base/codec/nearest.h"
 #include "base/types/error_reason.h"
 #include "model/lan_options.h"
+#include "worker/host/drivers/network_options.h"
 #include "worker/host/drivers/option_values.h"
 
 namespace shoal::worker {
 namespace {
-
-// Docker's, whose meaning is not there yet.
-constexpr std::array<std::string_view, 1> kOthers = {"com.docker.network.bridge.default_bridge"};
 
 struct Known {
   std::string_view key;
   Status (*parse)(std::string_view key, std::string_view value, BridgeOptions& out);
 };
 
-constexpr std::array<Known, 8> kKnown = {{
+constexpr std::array<Known, 9> kKnown = {{
+    {"com.docker.network.bridge.default_bridge",
+     [](std::string_view key, std::string_view value, BridgeOptions& /*out*/) -> Status {
+       if (const Result<bool> is = parse_bool_option(key, value); is && !*is) return ok_status();
+       return unimplemented("option " + std::string(key) +
+                            " can only be false, because the default "
+                            "bridge is the network \"bridge\": remove the option");
+     }},
     {manager::kSpoofCheckOption,
      [](std::string_view key, std::string_view value, BridgeOptions& out) -> Status {
        out.spoof_check =
@@ -70,9 +75,8 @@ constexpr std::array<Known, 8> kKnown = {{
      }},
 }};
 
-Error unknown(std::string_view key) {
-  std::vector<std::string_view> names(kGatewayOptions.begin(), kGatewayOptions.end());
-  for (const Known& known : kKnown) names.push_back(known.key);
+Error unknown_key(std::string_view key) {
+  const std::vector<std::string_view> names = bridge_option_names();
   return invalid_argument("unknown option " + told_option(key) +
                           " for a bridge network: did you mean \"" +
                           std::string(nearest(key, names)) + "\"?")
@@ -81,7 +85,14 @@ Error unknown(std::string_view key) {
 
 }  // namespace
 
-Result<BridgeOptions> parse_bridge_options(const std::map<std::string, std::string>& options) {
+std::vector<std::string_view> bridge_option_names() {
+  std::vector<std::string_view> names(kGatewayOptions.begin(), kGatewayOptions.end());
+  for (const Known& known : kKnown) names.push_back(known.key);
+  return names;
+}
+
+Result<BridgeOptions> parse_bridge_options(const std::map<std::string, std::string>& options,
+                                           UnknownKeys unknown) {
   BridgeOptions out;
   for (const auto& [key, value] : options) {
     const auto known = std::find_if(kKnown.begin(), kKnown.end(),
@@ -91,14 +102,15 @@ Result<BridgeOptions> parse_bridge_options(const std::map<std::string, std::stri
     } else if (std::find(kGatewayOptions.begin(), kGatewayOptions.end(), key) !=
                kGatewayOptions.end()) {
       SHOAL_TRY(parse_gateway_option(key, value, out.gateway));
-    } else if (std::find(kOthers.begin(), kOthers.end(), key) != kOthers.end()) {
-      return unimplemented("option " + key + " is not supported yet: remove it");
+    } else if (unknown == UnknownKeys::kIgnored || key == kEnableIpv4Option ||
+               key == kEnableIpv6Option) {
+      continue;
     } else if (key == manager::kMulticastOption || key == manager::kMulticastRateOption) {
       return invalid_argument("option " + key +
                               " applies only to overlay networks, because a bridge network has no "
                               "other hosts: remove it");
     } else {
-      return unknown(key);
+      return unknown_key(key);
     }
   }
   return out;

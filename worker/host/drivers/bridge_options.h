@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "base/types/ip.h"
 #include "base/types/result.h"
@@ -25,8 +27,13 @@ struct BridgeOptions {
   friend bool operator==(const BridgeOptions&, const BridgeOptions&) = default;
 };
 
-// kInvalidArgument for a bad value, or a key that is none, naming the nearest; kUnimplemented for
-// Docker's others.
-Result<BridgeOptions> parse_bridge_options(const std::map<std::string, std::string>& options);
+// The configuration file is strict, and a network is as lenient as in Docker.
+enum class UnknownKeys { kRefused, kIgnored };
+
+// kInvalidArgument for a bad value, or for a refused key, naming the nearest; kUnimplemented for
+// what Docker honors and Shoal does not.
+Result<BridgeOptions> parse_bridge_options(const std::map<std::string, std::string>& options,
+                                           UnknownKeys unknown = UnknownKeys::kRefused);
+std::vector<std::string_view> bridge_option_names();
 
 }  // namespace shoal::worker

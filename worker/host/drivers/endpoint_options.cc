@@ -6,9 +6,8 @@
 
 namespace shoal::worker {
 
-Result<EndpointOptions> parse_endpoint_options(const std::map<std::string, std::string>& options,
-                                               Others others) {
-  const manager::DriverOptions parsed = SHOAL_TRY(manager::parse_driver_options(options, others));
+Result<EndpointOptions> parse_endpoint_options(const std::map<std::string, std::string>& options) {
+  const manager::DriverOptions parsed = SHOAL_TRY(manager::parse_driver_options(options));
   EndpointOptions out{parsed.ifname};
   for (const manager::InterfaceSysctl& sysctl : parsed.sysctls) {
     out.sysctls.push_back({sysctl.family, sysctl.table, sysctl.name, sysctl.value});
@@ -16,9 +15,8 @@ Result<EndpointOptions> parse_endpoint_options(const std::map<std::string, std::
   return out;
 }
 
-Status take_ifname(const std::map<std::string, std::string>& options, std::string& ifname,
-                   Others others) {
-  const EndpointOptions parsed = SHOAL_TRY(parse_endpoint_options(options, others));
+Status take_ifname(const std::map<std::string, std::string>& options, std::string& ifname) {
+  const EndpointOptions parsed = SHOAL_TRY(parse_endpoint_options(options));
   if (parsed.ifname.empty() || parsed.ifname == ifname) return ok_status();
   if (!ifname.empty()) {
     return invalid_argument("conflicting interface names: " + quote_input(ifname) + " and option " +

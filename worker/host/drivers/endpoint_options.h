@@ -22,18 +22,13 @@ struct EndpointOptions {
   friend bool operator==(const EndpointOptions&, const EndpointOptions&) = default;
 };
 
-// Whose the keys are that Shoal does not know: nobody's, or a plugin's.
-using Others = manager::UnknownOptions;
-
-// kInvalidArgument for a bad value, for a setting that is not the interface's own, and for a key
-// that is none, naming the nearest. Whether the kernel has the setting is found when it is set.
-Result<EndpointOptions> parse_endpoint_options(const std::map<std::string, std::string>& options,
-                                               Others others = Others::kRefused);
+// kInvalidArgument for a bad value, and for a setting that is not the interface's own. Whether the
+// kernel has the setting is found when it is set. Other keys are ignored.
+Result<EndpointOptions> parse_endpoint_options(const std::map<std::string, std::string>& options);
 
 // The above, and the interface's name from there when `ifname` is empty. kInvalidArgument also when
 // both say one and differ.
-Status take_ifname(const std::map<std::string, std::string>& options, std::string& ifname,
-                   Others others = Others::kRefused);
+Status take_ifname(const std::map<std::string, std::string>& options, std::string& ifname);
 
 // Of one endpoint. What gossip tells of it has room for 16 addresses.
 inline constexpr size_t kMostLinkLocal = 8;

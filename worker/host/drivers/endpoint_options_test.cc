@@ -40,9 +40,17 @@ TEST(EndpointOptionsTest, OnlyTheInterfacesOwnSettings) {
   EXPECT_THAT(parse_endpoint_options({{kSysctls, many}}).error().message, HasSubstr("64"));
 }
 
-TEST(EndpointOptionsTest, AnUnknownKeyIsRefusedNamingTheNearest) {
-  EXPECT_THAT(parse_endpoint_options({{"com.docker.network.endpoint.sysctl", "x"}}).error().message,
-              HasSubstr("did you mean com.docker.network.endpoint.sysctls?"));
+TEST(EndpointOptionsTest, AnUnknownKeyIsIgnored) {
+  const auto parsed = parse_endpoint_options({{"team", "billing"}, {kIfname, "lan0"}});
+  ASSERT_TRUE(parsed.ok()) << parsed.error().message;
+  EXPECT_EQ(*parsed, EndpointOptions{"lan0"});
+}
+
+TEST(EndpointOptionsTest, DockersClientSendsThePlaceholderInLowerCase) {
+  const auto parsed = parse_endpoint_options({{kSysctls, "net.ipv4.conf.ifname.log_martians=1"}});
+  ASSERT_TRUE(parsed.ok()) << parsed.error().message;
+  EXPECT_EQ(parsed->sysctls,
+            (std::vector<vxlan::LinkSysctl>{{"ipv4", "conf", "log_martians", "1"}}));
 }
 
 TEST(EndpointOptionsTest, TheNameIsSaidOnce) {

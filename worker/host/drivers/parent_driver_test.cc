@@ -78,9 +78,6 @@ TEST(ParentOptionsTest, WhatIsUnknownNamesTheNearest) {
               HasSubstr("\"private\""));
   EXPECT_THAT(refusal(LinkKind::kIpvlan, "ipvlan_mode", "l4").message, HasSubstr("l2, l3, l3s"));
   EXPECT_THAT(refusal(LinkKind::kIpvlan, "ipvlan_flag", "").message, HasSubstr("vepa"));
-  EXPECT_THAT(refusal(LinkKind::kMacvlan, "ipvlan_mode", "l2").message,
-              HasSubstr("\"macvlan_mode\""));
-  EXPECT_THAT(refusal(LinkKind::kIpvlan, "parnet", "eth0").message, HasSubstr("\"parent\""));
 }
 
 TEST(ParentDriverTest, EndpointsAreLinksUponTheParent) {

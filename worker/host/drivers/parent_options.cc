@@ -111,22 +111,21 @@ constexpr std::array<Known, 7> kKnown = {{
 
 }  // namespace
 
-Result<ParentOptions> parse_parent_options(LinkKind kind,
-                                           const std::map<std::string, std::string>& options) {
+std::vector<std::string_view> parent_option_names(LinkKind kind) {
   std::vector<std::string_view> names;
   for (const Known& known : kKnown) {
     if (known.kind == kind || known.kind == LinkKind::kOther) names.push_back(known.key);
   }
+  return names;
+}
+
+Result<ParentOptions> parse_parent_options(LinkKind kind,
+                                           const std::map<std::string, std::string>& options) {
   ParentOptions out;
-  for (const auto& [key, value] : options) {
-    if (std::find(names.begin(), names.end(), key) == names.end()) {
-      return invalid_argument("unknown option " + told_option(key) + " for driver " +
-                              std::string(vxlan::child_kind(kind)) + ": did you mean \"" +
-                              std::string(nearest(key, names)) + "\"?");
-    }
-    const auto* const known = std::find_if(
-        kKnown.begin(), kKnown.end(), [&key = key](const Known& each) { return each.key == key; });
-    SHOAL_TRY(known->parse(key, value, out));
+  for (const Known& known : kKnown) {
+    if (known.kind != kind && known.kind != LinkKind::kOther) continue;
+    const auto given = options.find(std::string(known.key));
+    if (given != options.end()) SHOAL_TRY(known.parse(known.key, given->second, out));
   }
   return out;
 }

@@ -13,6 +13,8 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "base/types/result.h"
 #include "vxlan/model/model.h"
@@ -38,9 +40,9 @@ struct ParentOptions {
   friend bool operator==(const ParentOptions&, const ParentOptions&) = default;
 };
 
-// `kind`: kMacvlan or kIpvlan. kInvalidArgument for a bad value, or a key that is none of that
-// driver's, naming the nearest.
+// `kind`: kMacvlan or kIpvlan. kInvalidArgument for a bad value. Other keys are ignored.
 Result<ParentOptions> parse_parent_options(vxlan::LinkKind kind,
                                            const std::map<std::string, std::string>& options);
+std::vector<std::string_view> parent_option_names(vxlan::LinkKind kind);
 
 }  // namespace shoal::worker

@@ -4,6 +4,7 @@
 
 #include "base/types/check.h"
 #include "base/types/error_reason.h"
+#include "model/container/long_names.h"
 #include "model/ipam/ipam_driver.h"
 #include "model/ipam/subnet_plan.h"
 #include "model/rules/rules.h"
@@ -58,7 +59,14 @@ Status Book::check_new(const manager::NetworkSpec& spec, const Driver& driver, M
   // Docker allows spaces inside the name of a local network, and its clients' tests rely on that.
   std::string joined = named.name;
   std::ranges::replace(joined, ' ', '_');
-  if (!named.name.ends_with(' ') && manager::check_name("network", joined)) named.name = joined;
+  if (!named.name.ends_with(' ') && is_endpoint_name(joined)) {
+    // Only the names of the cluster's networks are limited to one DNS label, as in Docker.
+    named.name = joined.substr(0, manager::kMaxNameLength);
+  } else if (joined.size() > manager::kMaxNameLength) {
+    return invalid_argument("invalid network name " + told(spec.name) +
+                            ": expected 1 to 255 letters, digits, \"_\", \".\" and \"-\", starting "
+                            "with a letter or digit");
+  }
   if (users) SHOAL_TRY(manager::check_network_spec(named));
   SHOAL_TRY(driver.validate(spec));
   if (users && networks_.size() >= kMaxLocalNetworks) {

@@ -13,6 +13,26 @@ bool LocalNetworks::is_local_network(const std::string& reference) const {
   return exact || !ports_.cluster_has_network(reference);
 }
 
+bool LocalNetworks::knows_host(const manager::NetworkSpec& spec) const {
+  if (spec.driver == "host" || spec.driver == "null") return false;
+  return spec.driver == "bridge" || (spec.driver == "overlay" && !spec.internal) ||
+         book_->network(default_bridge_) != nullptr;
+}
+
+// A namespace without a gateway endpoint has no route to this host. As in Docker, it gets the
+// default bridge's address all the same. Docker's bridges have no IPv6 by default, so the services
+// that users run on the host for their containers often listen only on IPv4.
+std::vector<Ip> LocalNetworks::host_addresses(const NamespaceRef& space) const {
+  const auto bridge =
+      book_->find_network(gwbridge_.has_leg(space_key(space)) ? kGwbridgeName : kDefaultBridge);
+  std::vector<Ip> out;
+  if (!bridge) return out;
+  for (const manager::Subnet& subnet : (*bridge)->subnets) {
+    if (subnet.gateway.is_v4()) out.push_back(subnet.gateway);
+  }
+  return out;
+}
+
 Result<NetworkId> LocalNetworks::resolve(const std::string& network) const {
   return SHOAL_TRY(book_->find_network(network))->id;
 }
@@ -105,6 +125,8 @@ void LocalNetworks::release(const manager::Endpoint& endpoint, bool /*awaited*/,
   if (endpoint.network_id == default_bridge_ && !bridge_problem_.empty()) {
     review_default_bridge([] {});
   }
+  const manager::Network* const network = book_->network(endpoint.network_id);
+  if (network != nullptr && network->spec.swarm_scope) swarm_networks_.remove_unused();
   // The plugin allocation journal keeps what a plugin still holds, so the record may go now.
   ports_.sandboxes.on_released(Scope::kLocal, endpoint.id);
   plugins_->leave(endpoint.id, [done = std::move(done)](const Status&) { done(); });
@@ -120,7 +142,7 @@ void LocalNetworks::join(const Attachment& record, const Done<void>& done) {
         const JoinAnswer* const answer = plugins_->answer(record.endpoint.id);
         if (!joined || answer == nullptr || !answer->link.empty()) return done(joined);
         const manager::EndpointSpec& spec = record.endpoint.spec;
-        const auto options = parse_endpoint_options(spec.driver_options, Others::kPassedOver);
+        const auto options = parse_endpoint_options(spec.driver_options);
         const bool has_sysctls = options.ok() && !options->sysctls.empty();
         if (record.ifname.empty() && spec.link_local.empty() && !has_sysctls) return done(joined);
         done(invalid_argument("the plugin of network \"" + record.network_name +

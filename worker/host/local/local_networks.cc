@@ -3,9 +3,11 @@
 #include <algorithm>
 
 #include "base/runtime/log.h"
+#include "base/runtime/mirrored_file.h"
 #include "base/types/error_reason.h"
 #include "vxlan/netlink/ipv6_support.h"
 #include "worker/host/drivers/endpoint_options.h"
+#include "worker/host/drivers/network_options.h"
 #include "worker/host/local/published.h"
 
 namespace shoal::worker {
@@ -29,7 +31,9 @@ bool asks_for_ipv6(const manager::NetworkSpec& spec) {
 }  // namespace
 
 LocalNetworks::LocalNetworks(LocalPorts ports)
-    : ports_(std::move(ports)), gwbridge_(ports_, gwbridge_home()) {}
+    : ports_(std::move(ports)),
+      gwbridge_(ports_, gwbridge_home()),
+      swarm_networks_(ports_, swarm_home()) {}
 
 LocalNetworks::~LocalNetworks() { stop(); }
 
@@ -84,7 +88,12 @@ Status LocalNetworks::start(const LocalRecords& records, const EndpointRecords& 
   restore_plugin_egress(attachments);
   start_plugins();
   // Published when they are held, so that nobody has them in between.
-  take_ports_again([this] { refresh_kernel([this](const HostPass&) { plugins_->settle(); }); });
+  take_ports_again([this] {
+    refresh_kernel([this](const HostPass&) {
+      plugins_->settle();
+      swarm_networks_.remove_unused();
+    });
+  });
   return ok_status();
 }
 
@@ -129,6 +138,11 @@ void LocalNetworks::take_ports_again(std::function<void()> done) {
 
 void LocalNetworks::create(manager::NetworkSpec spec,
                            std::function<void(Result<manager::Network>)> done) {
+  create_as(draw_id<NetworkId>(), std::move(spec), std::move(done));
+}
+
+void LocalNetworks::create_as(const NetworkId& id, manager::NetworkSpec spec,
+                              std::function<void(Result<manager::Network>)> done) {
   if (stopping_) return done(daemon_stopping());
   Result<manager::NetworkSpec> configured = book_->configured(std::move(spec));
   if (!configured) return done(configured.error());
@@ -137,8 +151,8 @@ void LocalNetworks::create(manager::NetworkSpec spec,
       found != settings_.default_options.end()) {
     spec.options.insert(found->second.begin(), found->second.end());  // what is asked for wins
   }
+  if (const Status read = read_family_options(spec); !read) return done(read.error());
   done = unanswered_.keep(std::move(done));
-  const NetworkId id = draw_id<NetworkId>();
   // A plugin is not asked for a network that cannot be created.
   if (const Status possible = check_creation(spec); !possible) return done(possible.error());
   const bool plugins = !spec.config_only && plugin::Plugins::concerned(spec);
@@ -161,7 +175,7 @@ void LocalNetworks::create_whole(const NetworkId& id, manager::NetworkSpec spec,
 void LocalNetworks::create_at(const NetworkId& id, const manager::NetworkSpec& spec,
                               const std::vector<Prefix>& routes,
                               std::function<void(Result<manager::Network>)> done) {
-  if (ports_.cluster_has_network(spec.name)) {
+  if (!spec.swarm_scope && ports_.cluster_has_network(spec.name)) {
     return done(already_exists("network \"" + spec.name.substr(0, kToldText) +
                                "\" already exists in the cluster: choose another name")
                     .because(ErrorReason::kNameInUse, spec.name));
@@ -325,7 +339,7 @@ HostEndpoint LocalNetworks::wanted_of(const SandboxEndpoint& local,
     wanted.open = open_ports_of(endpoint);
   }
   // It was read when the attach was asked for.
-  auto options = parse_endpoint_options(record.endpoint.spec.driver_options, Others::kPassedOver);
+  auto options = parse_endpoint_options(record.endpoint.spec.driver_options);
   if (options) wanted.desired.sysctls = std::move(options->sysctls);
   for (const Prefix& address : link_local_of(record.endpoint.spec)) {
     wanted.desired.addresses.push_back(address);
@@ -358,7 +372,11 @@ Gwbridge::Home LocalNetworks::gwbridge_home() {
         const SandboxEndpoint* const out = way_out(locals_in(space));
         return out == nullptr ? nullptr : &out->record.endpoint;
       },
-      .egress_changed = [this](const NamespaceRef& space) { update_wanted(space); },
+      .egress_changed =
+          [this](const NamespaceRef& space) {
+            update_wanted(space);
+            ports_.sandboxes.review_host_gateway(space);
+          },
       .egress_applied = [this](const std::string& space) { tell_ways_out(space); },
       .depart =
           [this](const Attachment& leg) {
@@ -371,6 +389,20 @@ Gwbridge::Home LocalNetworks::gwbridge_home() {
           },
       .refresh_kernel =
           [this](std::function<void(const HostPass&)> done) { refresh_kernel(std::move(done)); }};
+}
+
+SwarmNetworks::Home LocalNetworks::swarm_home() {
+  using Finished = std::function<void(Status)>;
+  return {.book = [this]() -> const Book& { return *book_; },
+          .create =
+              [this](const manager::Network& network, const Finished& done) {
+                create_as(network.id, network.spec,
+                          [done](const auto& made) { done(status_of(made)); });
+              },
+          .remove =
+              [this](const NetworkId& id, const Finished& done) {
+                remove(id.str(), [done](const auto& removed) { done(status_of(removed)); });
+              }};
 }
 
 std::vector<std::string> LocalNetworks::problems() const {

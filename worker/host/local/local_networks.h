@@ -21,6 +21,7 @@
 #include "worker/host/local/gwbridge.h"
 #include "worker/host/local/ports.h"
 #include "worker/host/local/predefined.h"
+#include "worker/host/local/swarm_networks.h"
 #include "worker/host/plugins/plugins.h"
 #include "worker/sandbox/sandboxes.h"
 
@@ -50,6 +51,7 @@ class LocalNetworks final : private NetworkDriver {
   void use_plugins(plugin::Plugins::Ports ports, plugin::Ledger ledger);
   // Of namespaces on overlays.
   Gwbridge& gwbridge() { return gwbridge_; }
+  SwarmNetworks& swarm_networks() { return swarm_networks_; }
   Sandboxes& sandboxes() { return ports_.sandboxes; }
   // Goes on from what is on disk. kDataLoss when it cannot be: the daemon must not run on it.
   // `routes`: of this host, which the default bridge keeps off. One that cannot be as configured
@@ -89,6 +91,8 @@ class LocalNetworks final : private NetworkDriver {
   // Returns whether a name, ID or ID prefix means a network of this host. An ambiguous prefix does,
   // so that it is refused here. A prefix that is also the name of an overlay means the overlay.
   bool is_local_network(const std::string& reference) const;
+  // Returns whether "host-gateway" has an address for an endpoint of a network with this spec.
+  bool knows_host(const manager::NetworkSpec& spec) const;
   // The one endpoint, attached here, that is meant. kNotFound, kInvalidArgument (ambiguous).
   Result<manager::Endpoint> find_endpoint(const std::string& network,
                                           const std::string& endpoint) const;
@@ -111,6 +115,7 @@ class LocalNetworks final : private NetworkDriver {
   NameLimits name_limits(const NetworkId& id) const override {
     return {.aliases = id != default_bridge_};
   }
+  std::vector<Ip> host_addresses(const NamespaceRef& space) const override;
   void check_namespace(const AttachRequest& request, const std::string& ifname,
                        Done<NamespaceRef> done) override;
   Result<NetworkId> validate(AttachRequest& request) const override;
@@ -137,6 +142,8 @@ class LocalNetworks final : private NetworkDriver {
   bool is_made(const manager::Network& network) const;
 
   void take_ports_again(std::function<void()> done);
+  void create_as(const NetworkId& id, manager::NetworkSpec spec,
+                 std::function<void(Result<manager::Network>)> done);
   void create_whole(const NetworkId& id, manager::NetworkSpec spec,
                     std::function<void(Result<manager::Network>)> done);
   void create_at(const NetworkId& id, const manager::NetworkSpec& spec,
@@ -174,6 +181,7 @@ class LocalNetworks final : private NetworkDriver {
 
   std::vector<LocalPool> all_pools() const;
   Gwbridge::Home gwbridge_home();
+  SwarmNetworks::Home swarm_home();
   HostState desired() const;
   void note_networks();
   // Recomputes the desired kernel state of the local endpoints in a namespace.
@@ -219,6 +227,7 @@ class LocalNetworks final : private NetworkDriver {
   std::shared_ptr<const HostNetworks> wanted_networks_ = std::make_shared<const HostNetworks>();
   std::unique_ptr<plugin::Plugins> plugins_;
   Gwbridge gwbridge_;
+  SwarmNetworks swarm_networks_;
   Unanswered unanswered_;  // creates and removals of networks
   std::vector<std::string> problems_;
 };

@@ -94,10 +94,8 @@ void LocalNetworks::create_with_plugins(const NetworkId& id, const manager::Netw
 }
 
 Status LocalNetworks::read_request(const manager::Network& network, AttachRequest& request) {
-  const bool plugin = is_plugin(network.spec.driver);
-  SHOAL_TRY(take_ifname(request.spec.driver_options, request.ifname,
-                        plugin ? Others::kPassedOver : Others::kRefused));
-  if (!plugin) return ok_status();
+  SHOAL_TRY(take_ifname(request.spec.driver_options, request.ifname));
+  if (!is_plugin(network.spec.driver)) return ok_status();
   size_t ports = 0;
   for (const std::string& text : request.spec.ports) {
     ports += SHOAL_TRY(parse_port_spec(text)).port.size();

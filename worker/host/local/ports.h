@@ -3,6 +3,8 @@
 #pragma once
 
 #include <functional>
+#include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -66,6 +68,8 @@ struct LocalPorts {
   std::function<std::vector<Prefix>()> cluster_subnets;
   std::function<bool(std::string_view name)> cluster_has_network;
   std::function<std::unique_ptr<Timer>()> make_timer;
+  // Looks up a network of the cluster by name, ID or ID prefix. It may be empty.
+  std::function<std::optional<manager::Network>(const std::string&)> cluster_network{};
 };
 
 }  // namespace shoal::worker

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/ipam/ipam_driver.h"
+#include "model/network_options.h"
 #include "worker/host/drivers/driver.h"
 
 namespace shoal::worker {
@@ -29,6 +30,7 @@ Status check_creation(const manager::NetworkSpec& spec) {
   // A config-only network was checked when it was created, possibly by an older version.
   if (spec.config_from.empty()) SHOAL_TRY(manager::check_ipam_settings(spec));
   if (spec.config_only) return ok_status();
+  if (!is_plugin(spec.driver)) SHOAL_TRY(manager::check_supported_options(spec.options));
   if (manager::has_null_ipam(spec) && !is_plugin(spec.driver)) {
     return invalid_argument("driver \"" + spec.driver +
                             "\" needs a subnet, and the null IPAM driver allocates none: remove "

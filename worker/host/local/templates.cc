@@ -57,6 +57,7 @@ Result<manager::NetworkSpec> from_template(manager::NetworkSpec spec,
   spec.subnets = from.subnets;
   spec.no_ipv4 = from.no_ipv4;
   spec.ipv6 = from.ipv6;
+  spec.no_ipv6 = from.no_ipv6;
   spec.ipam_driver = from.ipam_driver;
   spec.ipam_options = from.ipam_options;
   spec.options = from.options;

@@ -34,6 +34,12 @@ Attachments attachments_of(const containers::ContainerSpec& spec) {
 
 bool is_gateway(const std::string& host) { return host.ends_with("host-gateway"); }
 
+// Docker starts a container whose networks cannot publish its ports, such as a macvlan network.
+// `shoal run` refuses it.
+bool may_lack_ports(const containers::ContainerSpec& spec) {
+  return spec.client_settings().contains("NetworkMode") || is_task_spec(spec);
+}
+
 // What the first attachment says of names is the container's, but for links, which are of one
 // network.
 void share_names(const containers::Attachment& first, common::EndpointSpec& to) {
@@ -68,6 +74,7 @@ control::AttachRequest request_of(const containers::ContainerSpec& spec, const A
   request.set_network(all[index].network());
   request.set_pid(pid);
   request.set_endpoint_id(all[index].endpoint_id());
+  request.set_for_task(is_task_spec(spec));
   *request.mutable_spec() = all[index].spec();
   request.mutable_spec()->set_name(spec.name());
   request.mutable_spec()->mutable_names()->set_hostname(spec.hostname());
@@ -161,7 +168,7 @@ Status ContainerEndpoints::attach_all(const ContainerPtr& of, uint32_t pid) {
     const std::lock_guard lock(table_.mutex());
     has_run = of->record.status().started_at() != 0;
   }
-  wanted = share_out(std::move(wanted), has_run);
+  wanted = share_out(std::move(wanted), has_run || may_lack_ports(of->spec()));
   SHOAL_TRY(link_names(of, pid));
   std::vector<common::Endpoint> endpoints;
   // One after the other: the first is eth0.
