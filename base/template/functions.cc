@@ -134,7 +134,7 @@ Result<Value> call_json(const Call& call) { return Value(call.arguments[0]->json
 Result<Value> call_join(const Call& call) {
   std::vector<const Value*> parts;
   const bool swarmkit =
-      call.dialect == Dialect::kTask && call.arguments[0]->as<std::string>() != nullptr;
+      call.dialect != Dialect::kFormat && call.arguments[0]->as<std::string>() != nullptr;
   if (swarmkit) {
     parts.assign(call.arguments.begin() + 1, call.arguments.end());
   } else if (call.arguments.size() != 2) {
@@ -245,6 +245,9 @@ constexpr Function kFunctions[] = {
     {"title", 1, 1, kOrdinary, call_title},
     {"pad", 3, 3, kOrdinary, call_pad},
     {"truncate", 2, 2, kOrdinary, call_truncate},
+    {"env", 1, 1, kLookup, nullptr},
+    {"secret", 1, 1, kLookup, nullptr},
+    {"config", 1, 1, kLookup, nullptr},
 };
 
 }  // namespace

@@ -26,6 +26,7 @@ struct Function {
     kAnd,
     kOr,
     kIndex,
+    kLookup,  // The caller of the template implements it. Only Dialect::kFile has such functions.
   };
 
   std::string_view name;

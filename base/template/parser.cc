@@ -110,6 +110,7 @@ class Parser {
   std::string_view action_;  // the current action
   std::vector<Token> tokens_;
   size_t next_ = 0;
+  size_t action_bytes_ = 0;  // of all actions so far
   bool is_comment_ = false;
   size_t open_ranges_ = 0;
   std::vector<std::pair<std::string_view, size_t>> scope_ = {{"$", 0}};
@@ -129,6 +130,11 @@ Status Parser::read_action() {
   const size_t end = rest_.find("}}");
   action_ = end == std::string_view::npos ? rest_ : rest_.substr(0, end + 2);
   LexedAction lexed = SHOAL_TRY(lex_action(rest_));
+  action_bytes_ += lexed.length;
+  if (tree_.dialect == Dialect::kFile && action_bytes_ > kMaxSourceBytes) {
+    return invalid_argument("the actions of the file together are longer than " +
+                            std::to_string(kMaxSourceBytes) + " bytes");
+  }
   action_ = rest_.substr(0, lexed.length);
   rest_.remove_prefix(lexed.length);
   if (lexed.trims_after) rest_ = trim_left(rest_);
@@ -155,7 +161,8 @@ Result<Parser::Closer> Parser::parse_list(std::vector<Node>& nodes, size_t depth
 
 // See Node::syntax_error. `start` is the source from the beginning of the invalid action.
 Result<Node> Parser::keep_as_plain(std::string_view start, const Error& error, size_t depth) {
-  std::optional<Pipeline> pipeline = depth == 0 ? plain_pipeline(action_) : std::nullopt;
+  const bool lenient = depth == 0 && tree_.dialect != Dialect::kFile;
+  std::optional<Pipeline> pipeline = lenient ? plain_pipeline(action_) : std::nullopt;
   if (!pipeline) return action_error(action_, error);
   rest_ = start.substr(action_.size());
   Node node{Node::Kind::kAction, std::string(action_), *std::move(pipeline)};
@@ -294,7 +301,8 @@ Result<Term> Parser::parse_term(size_t depth) {
   } else if (token.kind == Token::Kind::kWord) {
     term.kind = Term::Kind::kFunction;
     term.function = find_function(token.text);
-    if (term.function == nullptr) {
+    if (term.function == nullptr ||
+        (term.function->kind == Function::Kind::kLookup && tree_.dialect != Dialect::kFile)) {
       return invalid_argument("function " + excerpt(token.text) +
                               " is not defined; a field starts with a dot, as in {{.Name}}");
     }
@@ -328,7 +336,7 @@ Error action_error(std::string_view action, const Error& error) {
 }
 
 Result<Tree> parse_tree(std::string_view source, Dialect dialect) {
-  if (source.size() > kMaxSourceBytes) {
+  if (dialect != Dialect::kFile && source.size() > kMaxSourceBytes) {
     return action_error(source, invalid_argument("it is longer than " +
                                                  std::to_string(kMaxSourceBytes) + " bytes"));
   }

@@ -13,6 +13,9 @@
 namespace shoal::gotemplate {
 namespace {
 
+// A lookup searches the task's variables or files.
+constexpr size_t kLookupSteps = 20;
+
 struct Operand {
   // Points into the data or the tree without owning it, or shares a function's result.
   std::shared_ptr<const Value> value;
@@ -59,8 +62,8 @@ Value escaped_copy(const Value& value) {
 
 class Execution {
  public:
-  Execution(const Tree& tree, Budget& budget, Controls controls)
-      : tree_(tree), budget_(budget), escapes_(controls == Controls::kEscape) {}
+  Execution(const Tree& tree, Budget& budget, Controls controls, const Lookup& lookup)
+      : tree_(tree), budget_(budget), lookup_(lookup), escapes_(controls == Controls::kEscape) {}
 
   Result<std::string> run(const Value& data) {
     const Operand dot = Operand::borrow(data, false);
@@ -88,6 +91,7 @@ class Execution {
 
   const Tree& tree_;
   Budget& budget_;
+  const Lookup& lookup_;
   const bool escapes_;
   std::vector<Operand> variables_;
   const Node* node_ = nullptr;  // the node that is running
@@ -223,6 +227,16 @@ Result<Operand> Execution::apply(const Function& function, std::vector<Operand>&
     }
     return arguments[0].part(at);
   }
+  if (function.kind == Function::Kind::kLookup) {
+    const auto* name = arguments[0].value->as<std::string>();
+    if (name == nullptr) {
+      return invalid_argument("expected a string, got " + type_name(*arguments[0].value));
+    }
+    SHOAL_TRY(spend(budget_, kLookupSteps, name->size()));
+    std::string found = SHOAL_TRY(lookup_(function.name, *name));
+    SHOAL_TRY(spend(budget_, 0, found.size()));
+    return Operand::own(std::move(found), false);
+  }
   std::vector<const Value*> values;
   bool trusted = true;
   for (Operand& argument : arguments) {
@@ -257,8 +271,9 @@ Result<Template> Template::parse(std::string_view source, Dialect dialect) {
   return Template(std::make_shared<const Tree>(std::move(tree)));
 }
 
-Result<std::string> Template::execute(const Value& data, Budget& budget, Controls controls) const {
-  return Execution(*tree_, budget, controls).run(data);
+Result<std::string> Template::execute(const Value& data, Budget& budget, Controls controls,
+                                      const Lookup& lookup) const {
+  return Execution(*tree_, budget, controls, lookup).run(data);
 }
 
 std::string Template::outline() const {

@@ -1,5 +1,6 @@
-// Go's text/template language with Docker's functions. It serves --format and the templates in a
-// service's tasks. docs/reference/templates.md describes the language and where it differs from Go.
+// Go's text/template language with Docker's functions. It serves --format, the templates in a
+// service's tasks, and templated secrets and configs. docs/reference/templates.md describes the
+// language and where it differs from Go.
 //
 // Templates come from users and run inside the daemon, so their size, depth, work and output are
 // bounded. Every failure is a kInvalidArgument that quotes the offending action. A parsed template
@@ -7,6 +8,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -17,7 +19,8 @@
 
 namespace shoal::gotemplate {
 
-// Linux allows no longer command-line argument or environment variable.
+// Linux allows no longer command-line argument or environment variable. In Dialect::kFile, the
+// text between the actions does not count.
 inline constexpr size_t kMaxSourceBytes = size_t{128} * 1024;
 // For blocks and parentheses together. The parser and the evaluator recurse this deep.
 inline constexpr size_t kMaxDepth = 64;
@@ -28,6 +31,8 @@ enum class Dialect {
   kFormat,
   // A task's template: `join` also takes swarmkit's arguments, a separator followed by strings.
   kTask,
+  // A secret or config: as kTask, with the functions `env`, `secret` and `config`.
+  kFile,
 };
 
 // The work that executions may still do. Several executions can share one budget.
@@ -43,14 +48,19 @@ enum class Controls {
   kEscape,
 };
 
+// Returns the result of `env`, `secret` or `config`, which is `function`, for the argument `name`.
+using Lookup =
+    std::function<Result<std::string>(std::string_view function, const std::string& name)>;
+
 struct Tree;
 
 class Template {
  public:
   static Result<Template> parse(std::string_view source, Dialect dialect);
 
+  // Dialect::kFile needs `lookup`.
   Result<std::string> execute(const Value& data, Budget& budget,
-                              Controls controls = Controls::kKeep) const;
+                              Controls controls = Controls::kKeep, const Lookup& lookup = {}) const;
 
   // Returns the template's text with each action replaced by the field that it shows. Table
   // headings are made from it: "{{.ID}}\t{{upper .Name}}" gives ".ID\t.Name".
