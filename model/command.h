@@ -107,6 +107,8 @@ struct RemoveService {
 inline constexpr uint32_t kStableSlotsVersion = 10;
 // The same version, which 0.3.0 brought, for the commands that change how services are updated.
 inline constexpr uint32_t kServiceUpdatesVersion = kStableSlotsVersion;
+// The same version, for the commands that reserve or assign generic resources.
+inline constexpr uint32_t kGenericResourcesVersion = kStableSlotsVersion;
 
 struct PlacedTask {
   TaskId id;
@@ -118,6 +120,7 @@ struct PlacedTask {
   TaskId predecessor;
   bool ready = false;  // Its desired state is kReady, until ChangeTasks::start names it.
   std::string note;    // its message while it is ready on a node
+  GenericResources generic_resources;  // that the task gets on `node`
 
   friend bool operator==(const PlacedTask&, const PlacedTask&) = default;
 };

@@ -26,6 +26,10 @@ inline const char* noun_of(FileKind kind) {
 
 // Of commands that have to do with them, and of nodes that can give them to tasks (version_of()).
 inline constexpr uint32_t kFilesVersion = 5;
+// The same for files with a template driver.
+inline constexpr uint32_t kTemplatedFilesVersion = 10;
+
+inline constexpr char kGoTemplateDriver[] = "golang";
 
 struct TaskFile {
   TaskFileId id;
@@ -43,6 +47,8 @@ struct TaskFile {
   // The raft index and the time of the last request that services move to this data; zero: none.
   uint64_t rollout_index = 0;
   WallTime rollout_at;
+  // kGoTemplateDriver, or empty for plain data. All versions of a file have the same driver.
+  std::string template_driver;
 
   friend bool operator==(const TaskFile&, const TaskFile&) = default;
 };
@@ -57,6 +63,7 @@ struct FileUse {
   uint32_t gid = 0;
   uint32_t mode = 0444;       // as chmod's
   uint64_t data_version = 1;  // The managers choose it, whatever a client sends.
+  bool templated = false;     // The managers copy it from the file.
 
   friend bool operator==(const FileUse&, const FileUse&) = default;
 };

@@ -188,6 +188,17 @@ inline constexpr char kEspFeature[] = "esp";
 // Of one node. Hosts have a handful; of a router's the widest are told.
 inline constexpr size_t kMaxHostRoutes = 128;
 
+// A resource that only the operator knows of, such as a GPU. It is either a number of equal units,
+// or one unit with a name.
+struct GenericResource {
+  std::string kind;
+  int64_t count = 0;
+  std::string name;  // If it is set, `count` is 0.
+
+  friend bool operator==(const GenericResource&, const GenericResource&) = default;
+};
+using GenericResources = std::vector<GenericResource>;
+
 struct NodeDescription {
   std::string hostname;
   std::string os;
@@ -206,6 +217,9 @@ struct NodeDescription {
   // Older versions report neither.
   std::string roots_digest;
   WallTime certificate_expires_at;
+  // These two come from the node's configuration.
+  Labels engine_labels;
+  GenericResources generic_resources;
   Unknown unknown;
 
   friend bool operator==(const NodeDescription&, const NodeDescription&) = default;

@@ -59,6 +59,7 @@ struct ServicePort {
 struct Resources {
   int64_t nano_cpus = 0;  // 1e9 is one processor
   int64_t memory = 0;     // bytes
+  GenericResources generic;
 
   friend bool operator==(const Resources&, const Resources&) = default;
 };
@@ -173,6 +174,8 @@ struct UpdateStatus {
   std::string message;
   // Why a start-first update had to stop an old task first. Empty: it did not.
   std::string stop_first_reason;
+  // `message` without the details of the update's progress. Empty: the usual one of the state.
+  std::string summary;
 
   friend bool operator==(const UpdateStatus&, const UpdateStatus&) = default;
 };
@@ -249,6 +252,7 @@ struct Task {
   // Set by a rebalance: the task is to be replaced by one on this node. Both stay after it ends.
   NodeId move_to;
   WallTime move_requested_at;
+  GenericResources generic_resources;  // that the task was given on its node
 
   bool is_over() const { return status.state > TaskState::kRunning; }
 

@@ -55,7 +55,17 @@ bool prepares_or_adopts(const Operation& operation) {
   if (change == nullptr) return false;
   return !change->start.empty() || !change->adopt.empty() ||
          std::ranges::any_of(change->create, &PlacedTask::ready) ||
-         (change->update && !change->update->stop_first_reason.empty());
+         (change->update &&
+          (!change->update->stop_first_reason.empty() || !change->update->summary.empty()));
+}
+
+bool has_generic_resources(const Operation& operation) {
+  if (const ServiceSpec* spec = service_spec_in(operation)) {
+    return !spec->task.reserved.generic.empty();
+  }
+  const auto* change = std::get_if<ChangeTasks>(&operation);
+  const auto gets_some = [](const PlacedTask& task) { return !task.generic_resources.empty(); };
+  return change != nullptr && std::ranges::any_of(change->create, gets_some);
 }
 
 }  // namespace
@@ -75,6 +85,9 @@ bool prepares_or_adopts(const Operation& operation) {
 // and requested MAC addresses on overlays.
 // Version 10 brought addresses that pass from one task of a stable slot to the next.
 uint32_t version_of(const Operation& operation) {
+  if (has_generic_resources(operation)) return kGenericResourcesVersion;
+  const auto* file = std::get_if<CreateFile>(&operation);
+  if (file != nullptr && !file->file.template_driver.empty()) return kTemplatedFilesVersion;
   if (prepares_or_adopts(operation)) return kServiceUpdatesVersion;
   if (has_swarm_details(operation)) return kServiceUpdatesVersion;
   if (std::holds_alternative<SetFileData>(operation)) return kServiceUpdatesVersion;

@@ -14,6 +14,7 @@ struct FileCreateCommand {
   std::string name;
   std::string path;  // "-": standard input
   std::map<std::string, std::string> labels;
+  std::string template_driver;
 };
 struct FileUpdateCommand {
   bool config = false;

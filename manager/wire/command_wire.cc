@@ -124,6 +124,7 @@ void put(store::Command& out, const ChangeTasks& op) {
     task->set_predecessor(placed.predecessor.str());
     task->set_ready(placed.ready);
     task->set_note(placed.note);
+    *task->mutable_generic_resources() = to_wire(placed.generic_resources);
   }
   for (const TaskId& id : op.stop) message->add_stop(id.str());
   for (const TaskId& id : op.remove) message->add_remove(id.str());
@@ -353,6 +354,7 @@ Result<Operation> read(const store::ChangeTasks& message) {
         out.predecessor = SHOAL_TRY(optional_id<TaskId>(task.predecessor()));
         out.ready = task.ready();
         out.note = SHOAL_TRY(text(task.note(), "a task's note", kMaxText));
+        out.generic_resources = SHOAL_TRY(from_wire(task.generic_resources()));
         return out;
       }));
   op.stop = SHOAL_TRY(task_ids(message.stop()));

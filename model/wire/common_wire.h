@@ -46,6 +46,10 @@ Result<EndpointSpec> from_wire(const common::EndpointSpec& spec);
 common::Endpoint to_wire(const Endpoint& endpoint);
 Result<Endpoint> from_wire(const common::Endpoint& endpoint);
 
+using WireResources = google::protobuf::RepeatedPtrField<common::GenericResource>;
+WireResources to_wire(const GenericResources& resources);
+Result<GenericResources> from_wire(const WireResources& resources);
+
 common::NodeSpec to_wire(const NodeSpec& spec);
 Result<NodeSpec> from_wire(const common::NodeSpec& spec);
 common::NodeDescription to_wire(const NodeDescription& description);

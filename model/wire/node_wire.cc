@@ -22,6 +22,30 @@ Result<NodeState> from_wire(common::NodeState state) {
   return invalid_argument("the node's state must be unknown, ready or down");
 }
 
+WireResources to_wire(const GenericResources& resources) {
+  WireResources out;
+  for (const GenericResource& resource : resources) {
+    common::GenericResource& added = *out.Add();
+    added.set_kind(resource.kind);
+    added.set_count(resource.count);
+    added.set_name(resource.name);
+  }
+  return out;
+}
+
+// The bounds admit all that an older manager keeps as unknown fields of a node's description.
+Result<GenericResources> from_wire(const WireResources& resources) {
+  return list<GenericResource>(
+      resources, "generic resources", kMaxUnknown,
+      [](const common::GenericResource& resource) -> Result<GenericResource> {
+        GenericResource out;
+        out.kind = SHOAL_TRY(text(resource.kind(), "the kind", kMaxUnknown));
+        out.count = resource.count();
+        out.name = SHOAL_TRY(text(resource.name(), "the name", kMaxUnknown));
+        return out;
+      });
+}
+
 common::NodeSpec to_wire(const NodeSpec& spec) {
   common::NodeSpec out;
   out.set_role(to_wire(spec.role));
@@ -57,6 +81,9 @@ common::NodeDescription to_wire(const NodeDescription& description) {
   out.set_memory(description.memory);
   out.set_roots_digest(description.roots_digest);
   out.set_certificate_expires_at(description.certificate_expires_at.nanoseconds);
+  out.mutable_engine_labels()->insert(description.engine_labels.begin(),
+                                      description.engine_labels.end());
+  *out.mutable_generic_resources() = to_wire(description.generic_resources);
   put_unknown(description.unknown, out);
   return out;
 }
@@ -81,6 +108,17 @@ Result<NodeDescription> from_wire(const common::NodeDescription& description) {
   out.memory = description.memory();
   out.roots_digest = SHOAL_TRY(text(description.roots_digest(), "the roots digest", kMaxUnknown));
   out.certificate_expires_at = {description.certificate_expires_at()};
+  out.engine_labels.insert(description.engine_labels().begin(), description.engine_labels().end());
+  out.generic_resources = SHOAL_TRY(from_wire(description.generic_resources()));
+  // As for the tunnel key, the bound is that of a manager that does not know the fields.
+  size_t bytes = 0;
+  for (const auto& [key, value] : out.engine_labels) bytes += 1 + key.size() + value.size();
+  for (const GenericResource& one : out.generic_resources) {
+    bytes += one.kind.size() + one.name.size();
+  }
+  if (bytes > kMaxUnknown) {
+    return invalid_argument("the engine labels and generic resources of the node are too long");
+  }
   out.unknown = SHOAL_TRY(unknown_of(description));
   return out;
 }

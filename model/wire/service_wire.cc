@@ -134,6 +134,7 @@ services::FileUse to_wire(const FileUse& use) {
   out.set_gid(use.gid);
   out.set_mode(use.mode);
   if (use.data_version > 1) out.set_data_version(use.data_version);
+  out.set_templated(use.templated);
   return out;
 }
 
@@ -147,6 +148,7 @@ Result<FileUse> from_wire(const services::FileUse& use) {
   out.gid = use.gid();
   out.mode = use.mode();
   out.data_version = std::max<uint64_t>(use.data_version(), 1);
+  out.templated = use.templated();
   return out;
 }
 
@@ -203,6 +205,7 @@ services::File to_wire(const TaskFile& file) {
   out.set_superseded(file.superseded);
   out.set_rollout_index(file.rollout_index);
   out.set_rollout_at(file.rollout_at.nanoseconds);
+  out.set_template_driver(file.template_driver);
   put_unknown(file.unknown, out);
   return out;
 }
@@ -221,6 +224,7 @@ Result<TaskFile> from_wire(const services::File& file) {
   out.superseded = file.superseded();
   out.rollout_index = file.rollout_index();
   out.rollout_at = {file.rollout_at()};
+  out.template_driver = SHOAL_TRY(text(file.template_driver(), "the template driver", kMaxText));
   out.unknown = SHOAL_TRY(unknown_of(file));
   return out;
 }
@@ -232,6 +236,7 @@ services::TaskSpec to_wire(const TaskSpec& spec) {
   out.set_container(spec.container);
   out.set_reserved_nano_cpus(spec.reserved.nano_cpus);
   out.set_reserved_memory(spec.reserved.memory);
+  *out.mutable_generic_resources() = to_wire(spec.reserved.generic);
   *out.mutable_restart() = to_wire(spec.restart);
   auto& placement = *out.mutable_placement();
   for (const std::string& constraint : spec.placement.constraints) {
@@ -261,6 +266,7 @@ Result<TaskSpec> from_wire(const services::TaskSpec& spec) {
     return invalid_argument("a reservation must not be negative");
   }
   out.reserved = {spec.reserved_nano_cpus(), spec.reserved_memory()};
+  out.reserved.generic = SHOAL_TRY(from_wire(spec.generic_resources()));
   out.restart = SHOAL_TRY(from_wire(spec.restart()));
   out.placement.constraints = SHOAL_TRY(texts(spec.placement().constraints(), "constraints"));
   out.placement.spread = SHOAL_TRY(texts(spec.placement().spread(), "placement preferences"));
@@ -321,6 +327,7 @@ services::UpdateStatus to_wire(const UpdateStatus& status) {
   out.set_completed_at(status.completed_at.nanoseconds);
   out.set_stop_first_reason(status.stop_first_reason);
   out.set_message(status.message);
+  out.set_summary(status.summary);
   return out;
 }
 
@@ -332,6 +339,7 @@ Result<UpdateStatus> from_wire(const services::UpdateStatus& status) {
   out.message = SHOAL_TRY(text(status.message(), "the update's message", kMaxText));
   out.stop_first_reason =
       SHOAL_TRY(text(status.stop_first_reason(), "the update's reason to stop first", kMaxText));
+  out.summary = SHOAL_TRY(text(status.summary(), "the update's summary", kMaxText));
   return out;
 }
 
@@ -424,6 +432,7 @@ services::Task to_wire(const Task& task) {
   out.set_version(task.version);
   out.set_move_to(task.move_to.str());
   out.set_move_requested_at(task.move_requested_at.nanoseconds);
+  *out.mutable_generic_resources() = to_wire(task.generic_resources);
   put_unknown(task.unknown, out);
   return out;
 }
@@ -442,6 +451,7 @@ Result<Task> from_wire(const services::Task& task) {
   out.version = task.version();
   out.move_to = SHOAL_TRY(optional_id<NodeId>(task.move_to()));
   out.move_requested_at = {task.move_requested_at()};
+  out.generic_resources = SHOAL_TRY(from_wire(task.generic_resources()));
   out.unknown = SHOAL_TRY(unknown_of(task));
   return out;
 }

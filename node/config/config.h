@@ -13,6 +13,7 @@
 
 #include "base/types/ip.h"
 #include "base/types/zoned_ip.h"
+#include "model/objects.h"
 #include "node/config/document.h"
 #include "vxlan/filter/host_table.h"
 #include "worker/host/local/pools.h"
@@ -63,6 +64,7 @@ struct Config {
   std::vector<std::string> insecure_registries;
   // Mirrors of Docker Hub, in order: "http[s]://HOST[:PORT][/PATH]" without a trailing slash.
   std::vector<std::string> registry_mirrors;
+  manager::GenericResources node_generic_resources;
   // The proxies for registries. The daemon exports them as HTTP_PROXY, HTTPS_PROXY and NO_PROXY.
   std::optional<std::string> http_proxy, https_proxy, no_proxy;
   std::optional<worker::DefaultUlimits> default_ulimits;
@@ -72,6 +74,7 @@ struct Config {
 
   // Read again on SIGHUP.
   std::optional<std::string> log_level;  // debug, info, warn, error
+  manager::Labels labels;                // the engine's
   // An IP address or an interface. A new value replaces the address that init or join chose.
   std::optional<std::string> advertise_addr, data_path_addr;
   // Upstreams, instead of resolv.conf's.

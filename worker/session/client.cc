@@ -248,6 +248,12 @@ void SessionClient::Impl::set_hostname(std::string hostname) {
   if (stream_) stream_->send_description(manager::wire::to_wire(config_.description));
 }
 
+void SessionClient::Impl::set_engine_labels(manager::Labels labels) {
+  if (config_.description.engine_labels == labels) return;
+  config_.description.engine_labels = std::move(labels);
+  if (stream_) stream_->send_description(manager::wire::to_wire(config_.description));
+}
+
 void SessionClient::Impl::set_certificate(std::string roots_digest, WallTime expires_at) {
   config_.description.roots_digest = std::move(roots_digest);
   config_.description.certificate_expires_at = expires_at;
@@ -273,6 +279,10 @@ void SessionClient::set_addresses(manager::NodeAddresses addresses) {
   impl_->set_addresses(std::move(addresses));
 }
 void SessionClient::set_hostname(std::string hostname) { impl_->set_hostname(std::move(hostname)); }
+
+void SessionClient::set_engine_labels(manager::Labels labels) {
+  impl_->set_engine_labels(std::move(labels));
+}
 void SessionClient::add_managers(const std::vector<HostPort>& managers) {
   impl_->add_managers(managers);
 }

@@ -97,6 +97,8 @@ class SessionClient final : public ManagerCalls {
   void explain_failure(std::string reason);
   // Reports a changed hostname; does not disturb the session.
   void set_hostname(std::string hostname);
+  // The same for the labels of the node's configuration.
+  void set_engine_labels(manager::Labels labels);
   // More addresses at which a manager may be. Without a session, a new one is tried immediately.
   void add_managers(const std::vector<HostPort>& managers);
   // Tells the managers what the host's networking uses now; does not disturb the session.

@@ -48,6 +48,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   }
   void set_host_routes(std::vector<Prefix> routes);
   void set_hostname(std::string hostname);
+  void set_engine_labels(manager::Labels labels);
   void set_certificate(std::string roots_digest, WallTime expires_at);
   void explain_failure(std::string reason) {
     failure_reason_ = std::move(reason);
