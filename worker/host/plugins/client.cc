@@ -14,6 +14,8 @@
 #include <set>
 #include <thread>
 
+#include "worker/host/plugins/answer.h"
+
 namespace shoal::worker::plugin {
 namespace {
 
@@ -25,7 +27,8 @@ using boost::system::error_code;
 // Docker's, version 1.2; plugins compare it.
 constexpr char kMediaType[] = "application/vnd.docker.plugins.v1.2+json";
 constexpr size_t kMaxHeader = 16U << 10;
-constexpr size_t kToldText = 256;  // of a plugin's words, in a message
+// The parser's limits cover neither the line that starts a chunk nor the trailer.
+constexpr size_t kMaxUnparsed = 64U << 10;
 
 using Stream = beast::basic_stream<asio::generic::stream_protocol>;
 using Instant = std::chrono::steady_clock::time_point;
@@ -36,7 +39,8 @@ Error failed(const error_code& error, const std::string& what) {
   if (error == beast::error::timeout) {
     return deadline_exceeded("request timed out (" + what + ")");
   }
-  if (error == http::error::body_limit || error == http::error::header_limit) {
+  if (error == http::error::body_limit || error == http::error::header_limit ||
+      error == http::error::buffer_overflow) {
     return data_loss("response is too large");
   }
   const bool ended = error == http::error::end_of_stream || error == http::error::partial_message;
@@ -44,12 +48,6 @@ Error failed(const error_code& error, const std::string& what) {
     return data_loss("response is not valid HTTP: " + error.message());
   }
   return unavailable("not reachable (" + what + "): " + error.message());
-}
-
-std::string told(const std::string& text) {
-  std::string out;
-  for (const char c : text.substr(0, kToldText)) out += c >= ' ' && c < 0x7f ? c : '?';
-  return out;
 }
 
 // What stands in an answer that is no success: Docker's plugins say why in "Err", old ones plainly.
@@ -76,7 +74,8 @@ Result<Stream::endpoint_type> endpoint_of(const Address& address) {
   return Stream::endpoint_type(asio::local::stream_protocol::endpoint(address.path));
 }
 
-asio::awaitable<Result<std::string>> post(const Address& address, const Call& call, Instant end) {
+asio::awaitable<Result<std::string>> post(const Address& address, const Call& call, Instant end,
+                                          size_t max_bytes) {
   const Result<Stream::endpoint_type> endpoint = endpoint_of(address);
   if (!endpoint) co_return endpoint.error();
   Stream stream(co_await asio::this_coro::executor);
@@ -94,11 +93,13 @@ asio::awaitable<Result<std::string>> post(const Address& address, const Call& ca
   request.prepare_payload();
   co_await http::async_write(stream, request, into(error));
   if (error) co_return failed(error, call.method);
-  beast::flat_buffer buffer;
+  beast::flat_buffer buffer(kMaxUnparsed);
   http::response_parser<http::string_body> parser;
   parser.header_limit(kMaxHeader);
-  parser.body_limit(kMaxAnswer);
-  co_await http::async_read(stream, buffer, parser, into(error));
+  parser.body_limit(max_bytes);
+  // Boost 1.74 forgets that Content-Length is too large if it reads on into the body.
+  co_await http::async_read_header(stream, buffer, parser, into(error));
+  if (!error) co_await http::async_read(stream, buffer, parser, into(error));
   if (error) co_return failed(error, call.method);
   if (parser.get().result() != http::status::ok) co_return refusal(parser.get(), call.method);
   co_return std::move(parser.get().body());
@@ -111,15 +112,15 @@ struct Client::Impl {
 
   asio::awaitable<Status> introduce(const Address& address, const Call& call, Instant end) {
     const Call handshake = activate(call.plugin);
-    const Result<std::string> answer = co_await post(address, handshake, end);
+    const Result<std::string> answer = co_await post(address, handshake, end, kMaxAnswer);
     if (!answer) co_return answer.error();
     const Result<Abilities> abilities = parse_activation(*answer);
     if (!abilities) co_return abilities.error();
-    const bool networks = call.method.starts_with("NetworkDriver.");
-    const bool addresses = call.method.starts_with("IpamDriver.");
-    if ((networks && !abilities->networks) || (addresses && !abilities->addresses)) {
-      co_return invalid_argument(networks ? "does not implement NetworkDriver"
-                                          : "does not implement IpamDriver");
+    const std::string kind = call.method.substr(0, call.method.find('.'));
+    if ((kind == "NetworkDriver" && !abilities->networks) ||
+        (kind == "IpamDriver" && !abilities->addresses) ||
+        (kind == "VolumeDriver" && !abilities->volumes)) {
+      co_return invalid_argument("does not implement " + kind);
     }
     known.insert(call.plugin);
     co_return ok_status();
@@ -140,7 +141,7 @@ struct Client::Impl {
       if (!introduced) co_return introduced.error();
     }
     if (call.method == activate("").method) co_return std::string();
-    Result<std::string> answer = co_await post(*address, call, end);
+    Result<std::string> answer = co_await post(*address, call, end, call.max_answer);
     // It may be another when it is back.
     if (!answer && answer.error().code == ErrorClass::kUnavailable) known.erase(call.plugin);
     co_return answer;

@@ -1,4 +1,4 @@
-// Client: calls of network plugins over HTTP/1.1, each with a connection, a deadline and a bound of
+// Client: calls of plugins over HTTP/1.1, each with a connection, a deadline and a bound of
 // its own: one that hangs or floods harms nobody else.
 //
 // Before the first call of a plugin, and of one that was away, comes the protocol's handshake

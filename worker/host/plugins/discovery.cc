@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <string_view>
 
 #include "base/codec/json.h"
@@ -98,6 +99,23 @@ Result<Address> find_plugin(const Places& places, const std::string& name) {
     }
   }
   return nowhere();
+}
+
+std::set<std::string> list_plugins(const Places& places) {
+  std::vector<std::string> directories = places.specs;
+  directories.push_back(places.sockets);
+  std::set<std::string> names;
+  for (const std::string& directory : directories) {
+    std::error_code error;
+    for (std::filesystem::directory_iterator at(directory, error), end; at != end;
+         at.increment(error)) {
+      std::error_code ignored;
+      const std::string name =
+          at->is_directory(ignored) ? at->path().filename() : at->path().stem();
+      if (find_plugin(places, name)) names.insert(name);
+    }
+  }
+  return names;
 }
 
 }  // namespace shoal::worker::plugin

@@ -1,4 +1,4 @@
-// Where a network plugin takes calls, as Docker finds its plugins:
+// Where a plugin takes calls, as Docker finds its plugins:
 //
 //     /run/docker/plugins/NAME.sock (or NAME/NAME.sock)        its socket
 //     /etc/docker/plugins, /usr/lib/docker/plugins:
@@ -8,6 +8,7 @@
 // Reads files: not on the strand.
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -31,5 +32,8 @@ struct Places {
 // kNotFound, saying where it was looked for; kInvalidArgument for a file that names no address;
 // kUnimplemented for TLS.
 Result<Address> find_plugin(const Places& places, const std::string& name);
+
+// Returns the names of the plugins of every kind that find_plugin() finds.
+std::set<std::string> list_plugins(const Places& places);
 
 }  // namespace shoal::worker::plugin

@@ -2,9 +2,8 @@
 
 #include <algorithm>
 #include <boost/json/serialize.hpp>
-#include <cctype>
 
-#include "base/codec/json.h"
+#include "worker/host/plugins/answer.h"
 
 namespace shoal::worker::plugin {
 namespace {
@@ -20,95 +19,16 @@ constexpr char kPortMap[] = "com.docker.network.portmap";
 constexpr char kMacAddress[] = "com.docker.network.endpoint.macaddress";
 constexpr char kAddressType[] = "RequestAddressType";
 constexpr char kGateway[] = "com.docker.network.gateway";
-constexpr size_t kToldText = 256;      // of a plugin's words, in a message
-constexpr size_t kMaxText = 4096;      // of what is read of an answer
 constexpr size_t kLongestLink = 15;    // the kernel's IFNAMSIZ with its end
 constexpr size_t kLongestPrefix = 11;  // leaves room for a number
 // libnetwork's types.NEXTHOP; its other is CONNECTED, without a next hop.
 constexpr int64_t kNextHop = 0;
-
-// A plugin's words, fit to stand in a message.
-std::string told(std::string_view text) {
-  std::string out;
-  for (const char c : text.substr(0, kToldText)) out += c >= ' ' && c < 0x7f ? c : '?';
-  return text.size() > kToldText ? out + "..." : out;
-}
-
-Error wrong(const std::string& what) { return data_loss("invalid response: " + what); }
 
 json::object strings(const std::map<std::string, std::string>& pairs) {
   json::object out;
   for (const auto& [key, value] : pairs) out[key] = value;
   return out;
 }
-
-// Go's JSON decoder ignores the case of keys, so plugins get away with "err" or "PoolId".
-const json::value* field(const json::object& object, std::string_view key) {
-  if (object.contains(key)) return find_json(object, key);
-  const auto lower = [](unsigned char c) { return std::tolower(c); };
-  for (const auto& entry : object) {
-    const std::string_view name(entry.key().data(), entry.key().size());
-    if (std::ranges::equal(name, key, {}, lower, lower)) return find_json(object, name);
-  }
-  return nullptr;
-}
-
-// The answer's fields, once it says that nothing went wrong.
-class Answer {
- public:
-  static Result<Answer> parse(std::string_view text) {
-    if (text.size() > kMaxAnswer) return wrong("too large");
-    // Go's writers end with a line's end, and some answer nothing to what has no answer.
-    while (!text.empty() && static_cast<unsigned char>(text.back()) <= ' ') text.remove_suffix(1);
-    if (text.empty()) return Answer(json::object());
-    Result<json::value> value = parse_json(text);
-    if (!value) return wrong(value.error().message);
-    if (value->is_null()) return Answer(json::object());
-    if (!value->is_object()) return wrong("expected a JSON object");
-    Answer out(std::move(value->get_object()));
-    for (const char* key : {"Err", "Error"}) {
-      const std::string refusal = SHOAL_TRY(out.text(key));
-      if (!refusal.empty()) return conflict("request failed: " + told(refusal));
-    }
-    return out;
-  }
-
-  // Empty when there is none.
-  Result<std::string> text(std::string_view key) const { return text_of(object_, key); }
-  Result<bool> flag(std::string_view key) const {
-    const json::value* const found = field(object_, key);
-    if (found == nullptr) return false;
-    if (!found->is_bool()) return wrong(std::string(key) + " is not a boolean");
-    return found->get_bool();
-  }
-  // Null when there is none.
-  Result<const json::object*> object(std::string_view key) const {
-    const json::value* const found = field(object_, key);
-    if (found == nullptr || found->is_object()) {
-      return found == nullptr ? nullptr : &found->get_object();
-    }
-    return wrong(std::string(key) + " is not an object");
-  }
-  Result<const json::array*> list(std::string_view key, size_t most) const {
-    const json::value* const found = field(object_, key);
-    if (found == nullptr) return nullptr;
-    if (!found->is_array()) return wrong(std::string(key) + " is not an array");
-    if (found->get_array().size() > most) return wrong(std::string(key) + " is too long");
-    return &found->get_array();
-  }
-  static Result<std::string> text_of(const json::object& object, std::string_view key) {
-    const json::value* const found = field(object, key);
-    if (found == nullptr) return std::string();
-    if (!found->is_string()) return wrong(std::string(key) + " is not a string");
-    const json::string& text = found->get_string();
-    if (text.size() > kMaxText) return wrong(std::string(key) + " is too long");
-    return std::string(text.data(), text.size());
-  }
-
- private:
-  explicit Answer(json::object object) : object_(std::move(object)) {}
-  json::object object_;
-};
 
 json::object named(const NetworkId& network) { return {{"NetworkID", network.view()}}; }
 json::object named(const manager::Endpoint& endpoint) {
@@ -256,6 +176,7 @@ Result<Abilities> parse_activation(std::string_view text) {
   for (size_t i = 0; list != nullptr && i < list->size(); ++i) {
     out.networks = out.networks || (*list)[i] == "NetworkDriver";
     out.addresses = out.addresses || (*list)[i] == "IpamDriver";
+    out.volumes = out.volumes || (*list)[i] == "VolumeDriver";
   }
   return out;
 }

@@ -31,6 +31,7 @@ struct Call {
   std::string plugin;
   std::string method;  // "NetworkDriver.Join"
   std::string body;    // JSON
+  size_t max_answer = kMaxAnswer;
 
   friend bool operator==(const Call&, const Call&) = default;
 };
@@ -61,6 +62,7 @@ struct Addressing {
 struct Abilities {
   bool networks = false;
   bool addresses = false;
+  bool volumes = false;
 };
 Call activate(const std::string& plugin);
 Result<Abilities> parse_activation(std::string_view answer);
