@@ -6,6 +6,7 @@
 #include "model/container/image_name.h"
 #include "model/registry.h"
 #include "model/settings/service_labels.h"
+#include "model/spec/mount_rules.h"
 #include "model/wire/registry_wire.h"
 #include "proto/containers.pb.h"
 #include "proto/control.pb.h"
@@ -74,6 +75,15 @@ bool has_newer_settings(const services::TaskSpec& task) {
          std::ranges::any_of(container.mounts(), has_options);
 }
 
+// An older node would mount the whole volume, or a local volume in place of the plugin's.
+bool has_subpaths_or_plugins(const services::TaskSpec& task) {
+  containers::ContainerSpec container;
+  if (!container.ParseFromString(task.container())) return false;
+  return std::ranges::any_of(container.mounts(), [](const containers::Mount& mount) {
+    return !mount.subpath().empty() || names_volume_plugin(mount.volume_driver());
+  });
+}
+
 // One create or update. Each step starts the next, and the pending callback keeps the object alive.
 template <typename Request, typename Response>
 class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, Response>> {
@@ -134,8 +144,9 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
           manager::image_registry(task().image()));
     }
     const bool depends_on_versions =
-        is_stable() || (pinned_by_client() &&
-                        (!task().placement().platforms().empty() || has_newer_settings(task())));
+        is_stable() || has_subpaths_or_plugins(task()) ||
+        (pinned_by_client() &&
+         (!task().placement().platforms().empty() || has_newer_settings(task())));
     if (!resolve && !depends_on_versions && !request_.has_registry_credentials()) return submit();
     cluster_.call(rpc::kListNodes, {}, reply_.deadline(),
                   [self = this->shared_from_this(), resolve](const auto& list, const std::string&) {
@@ -152,6 +163,12 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
     if (unstable && is_stable()) {
       return reply_(unimplemented("cannot use label shoal.stable, because manager " + *unstable +
                                   " runs an older shoald: upgrade it first"));
+    }
+    const auto without_plugins = older_node(nodes, false, manager::kStableSlotsVersion);
+    if (without_plugins && has_subpaths_or_plugins(task())) {
+      return reply_(
+          unimplemented("cannot use a volume's subpath or a volume plugin, because node " +
+                        *without_plugins + " runs an older shoald: upgrade it first"));
     }
     const auto older_manager = older_node(nodes, true);
     if (request_.has_registry_credentials()) {

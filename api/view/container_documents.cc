@@ -214,7 +214,7 @@ Value mount_point_value(const containers::Mount& mount) {
   if (is_volume) out.set("Name", mount.source());
   out.set("Source", is_volume ? mount.volume_path() : mount.source());
   out.set("Destination", mount.target());
-  if (is_volume) out.set("Driver", "local");
+  if (is_volume) out.set("Driver", mount.volume_plugin().empty() ? "local" : mount.volume_plugin());
   out.set("Mode", mount.short_form() ? settings::short_mount_options(mount) : "");
   out.set("RW", !mount.read_only());
   out.set("Propagation", mount.propagation());

@@ -5,7 +5,9 @@
 
 #include "api/view/released_shapes.h"
 #include "cli/client/filters.h"
+#include "cli/client/image_pull.h"
 #include "cli/render/render.h"
+#include "model/spec/mount_rules.h"
 
 namespace shoal::cli {
 namespace {
@@ -23,12 +25,19 @@ class Executor {
     request.set_name(command.name);
     request.mutable_labels()->insert(command.labels.begin(), command.labels.end());
     request.mutable_options()->insert(command.options.begin(), command.options.end());
-    out_ += SHOAL_TRY(client_.call(kCreateVolume, request)).volume().name() + "\n";
+    request.set_driver(command.driver);
+    const containers::Volume volume = SHOAL_TRY(client_.call(kCreateVolume, request)).volume();
+    if (names_volume_plugin(command.driver) && volume.plugin().empty()) {
+      return unimplemented("volume " + volume.name() +
+                           " is local, because this shoald has no volume plugins: upgrade it");
+    }
+    out_ += volume.name() + "\n";
     return ok_status();
   }
 
   Status operator()(const VolumeListCommand& command) {
-    const auto response = SHOAL_TRY(filtered(command.filters));
+    const auto response = SHOAL_TRY(filtered(command.filters, true));
+    for (const std::string& warning : response.warnings()) print_platform_warning(warning);
     Value::Array rows;
     for (const containers::Volume& volume : response.volumes()) {
       rows.push_back(volume_document(volume));
@@ -43,6 +52,7 @@ class Executor {
     for (const std::string& name : command.volumes) {
       containers::ListVolumesRequest request;
       request.set_name(name);
+      request.set_with_plugins(true);
       const auto response = SHOAL_TRY(client_.call(kListVolumes, request));
       for (const auto& volume : response.volumes()) items.push_back(volume_document(volume));
     }
@@ -53,7 +63,10 @@ class Executor {
   Status operator()(const VolumeRemoveCommand& command) {
     ErrorList errors;
     for (const std::string& name : command.volumes) {
-      const Status removed = remove(name);
+      containers::RemoveVolumeRequest request;
+      request.set_with_plugins(true);
+      request.set_force(command.force);
+      const Status removed = remove(name, request);
       const bool gone = !removed && command.force && removed.error().code == ErrorClass::kNotFound;
       if (removed || gone) {
         out_ += name + "\n";
@@ -93,7 +106,7 @@ class Executor {
 
   // Maps the name of each matching volume that no container uses to its creation time.
   Result<std::map<std::string, int64_t>> unused(const std::vector<std::string>& filters) {
-    const containers::ListVolumesResponse found = SHOAL_TRY(filtered(filters));
+    const containers::ListVolumesResponse found = SHOAL_TRY(filtered(filters, false));
     std::map<std::string, int64_t> out;
     for (const containers::Volume& volume : found.volumes()) {
       // As in the daemon's prune, the name must contain the plain text of every name filter.
@@ -108,15 +121,17 @@ class Executor {
     return out;
   }
 
-  Status remove(const std::string& name) {
-    containers::RemoveVolumeRequest request;
+  Status remove(const std::string& name, containers::RemoveVolumeRequest request = {}) {
     request.set_name(name);
     SHOAL_TRY(client_.call(kRemoveVolume, request));
     return ok_status();
   }
 
-  Result<containers::ListVolumesResponse> filtered(const std::vector<std::string>& filters) {
-    return list_filtered(client_, kListVolumes, kFindVolumes, {}, filters);
+  Result<containers::ListVolumesResponse> filtered(const std::vector<std::string>& filters,
+                                                   bool with_plugins) {
+    containers::ListVolumesRequest request;
+    request.set_with_plugins(with_plugins);
+    return list_filtered(client_, kListVolumes, kFindVolumes, request, filters);
   }
 
   Client& client_;

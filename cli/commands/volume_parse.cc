@@ -20,11 +20,10 @@ void add_volume_commands(CLI::App& app, Output& output,
   };
   auto [create, created] = leaf(VolumeCreateCommand(), "create", "Create a volume on this host");
   create->add_option("NAME", created->name, "Volume name (default: generated)");
-  create->add_option("-d,--driver", "Volume driver; only local is supported")
-      ->check(CLI::IsMember({"local"}));
+  create->add_option("-d,--driver", created->driver, "Volume driver: local or a plugin");
   add_pairs(create, "--label", created->labels, "Set a label: KEY=VALUE; repeatable");
   add_pairs(create, "-o,--opt", created->options,
-            "File system to mount: type=TYPE, device=DEVICE or o=OPTIONS; repeatable");
+            "Driver option; local takes type=TYPE, device=DEVICE, o=OPTIONS; repeatable");
 
   auto [list, listed] = leaf(VolumeListCommand(), "ls", "List volumes");
   add_repeatable(list, "-f,--filter", listed->filters,
@@ -45,7 +44,7 @@ void add_volume_commands(CLI::App& app, Output& output,
   remove->add_flag("-f,--force", removed->force, "Ignore volumes that do not exist");
 
   auto [prune, pruned] =
-      leaf(VolumePruneCommand(), "prune", "Remove all unused volumes, including named ones");
+      leaf(VolumePruneCommand(), "prune", "Remove all unused local volumes, including named ones");
   prune->add_flag("-f,--force", pruned->force, "Do not prompt for confirmation");
   prune->add_flag("-a,--all")->description("Remove named volumes too (always on)");
   add_repeatable(prune, "--filter", pruned->filters,

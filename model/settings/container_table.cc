@@ -295,9 +295,9 @@ constexpr Setting kContainerRows[] = {
     {.field = "client_settings", .codec = &kRecorded, .json = "HostConfig.UsernsMode",
      .flag = "--userns", .help = "User namespace", .choices = "host",
      .refusal = "invalid user namespace mode: expected host"},
+    // The node reads this setting when it names the container's volumes.
     {.field = "client_settings", .codec = &kRecorded, .json = "HostConfig.VolumeDriver",
-     .flag = "--volume-driver", .help = "Volume driver", .choices = "local",
-     .refusal = "volume plugins are not supported: the only driver is local"},
+     .flag = "--volume-driver", .help = "Volume driver"},
     {.field = "sent_json", .codec = &kRefused, .json = "HostConfig.DeviceRequests",
      .refusal = "device requests, such as --gpus, are not supported: pass the device files with "
                 "--device"},

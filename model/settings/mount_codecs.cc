@@ -33,15 +33,13 @@ void read_bind_options(const JsonInput& in, containers::Mount& out) {
 
 void read_volume_options(const JsonInput& in, containers::Mount& out) {
   out.set_no_copy(in["NoCopy"].boolean());
+  out.set_subpath(in["Subpath"].string());
   for (const auto& [key, value] : in["Labels"].string_map()) {
     (*out.mutable_volume_labels())[key] = value;
   }
   out.set_volume_driver(in["DriverConfig"]["Name"].string());
   for (const auto& [key, value] : in["DriverConfig"]["Options"].string_map()) {
     (*out.mutable_volume_options())[key] = value;
-  }
-  if (in["Subpath"].has_value()) {
-    in["Subpath"].reject("subpaths are not supported: mount the whole volume, or use a bind mount");
   }
 }
 
@@ -89,6 +87,7 @@ Value volume_options_value(const containers::Mount& mount) {
   Value out = Value::object({});
   if (mount.no_copy()) out.set("NoCopy", true);
   if (!mount.volume_labels().empty()) out.set("Labels", pairs_value(mount.volume_labels()));
+  if (!mount.subpath().empty()) out.set("Subpath", mount.subpath());
   if (!mount.volume_driver().empty() || !mount.volume_options().empty()) {
     out.set("DriverConfig", Value::object({{"Name", mount.volume_driver()},
                                            {"Options", pairs_value(mount.volume_options())}}));
@@ -184,6 +183,7 @@ Value sent_mount(const JsonInput& in) {
            {"BindOptions", sent_object(bind, std::move(bind_members))},
            {"VolumeOptions", sent_object(volume, {{"NoCopy", volume["NoCopy"].boolean()},
                                                   {"Labels", sent_pairs(volume["Labels"])},
+                                                  {"Subpath", volume["Subpath"].string()},
                                                   {"DriverConfig", config}})},
            {"TmpfsOptions", sent_object(tmpfs, {{"SizeBytes", tmpfs["SizeBytes"].int64()},
                                                 {"Mode", tmpfs["Mode"].uint32()},

@@ -40,6 +40,8 @@ Result<bool> set_typed_field(const std::string& key, const std::string& value,
     mount.set_bind_recursive(SHOAL_TRY(parse_bool(key, value)) ? "disabled" : "");
   } else if (key == "volume-nocopy") {
     mount.set_no_copy(SHOAL_TRY(parse_bool(key, value)));
+  } else if (key == "volume-subpath") {
+    mount.set_subpath(value);
   } else if (key == "volume-driver") {
     mount.set_volume_driver(value);
   } else if (key == "volume-opt") {
@@ -88,7 +90,7 @@ Result<containers::Mount> parse_mount(const std::string& text) {
                            "expected type=, source=, target=, readonly, "
                            "bind-propagation=[r]private|[r]shared|[r]slave, bind-recursive=, "
                            "volume-nocopy, volume-opt=KEY=VALUE, volume-label=, volume-driver=, "
-                           "tmpfs-size= or tmpfs-mode=",
+                           "volume-subpath=, tmpfs-size= or tmpfs-mode=",
                            take, {"readonly", "ro", "volume-nocopy", "bind-nonrecursive"}));
   if (mount.type() == "tmpfs" && !mount.source().empty()) typed_keys.emplace_back("source");
   for (const std::string& key : typed_keys) {

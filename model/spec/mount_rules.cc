@@ -12,6 +12,7 @@ namespace shoal {
 namespace {
 
 constexpr size_t kMaxVolumeOption = 4095;  // mount(2) reads one page of options.
+constexpr size_t kMaxSubpath = 4095;       // PATH_MAX, without the null byte.
 
 constexpr std::array<std::string_view, 20> kTmpfsFlags = {
     "defaults", "exec",       "noexec",   "suid",       "nosuid",      "dev",          "nodev",
@@ -47,12 +48,25 @@ Status check_tmpfs_mount(const containers::Mount& mount) {
   return ok_status();
 }
 
+// The node checks the symbolic links on the path at each start.
+Status check_subpath(const containers::Mount& mount) {
+  const std::string& subpath = mount.subpath();
+  if (mount.source().empty()) {
+    return invalid_argument("must not set Subpath when using anonymous volumes: name the volume");
+  }
+  const std::filesystem::path path = std::filesystem::path(subpath).lexically_normal();
+  if (path.is_absolute() || *path.begin() == ".." || subpath.size() > kMaxSubpath ||
+      subpath.find('\0') != subpath.npos) {
+    return invalid_argument("invalid subpath " + quote_input(subpath) +
+                            ": subpath must be a relative path within the volume");
+  }
+  return ok_status();
+}
+
 Status check_volume_mount(const containers::Mount& mount) {
   if (!mount.source().empty()) SHOAL_TRY(check_volume_name(mount.source()));
-  if (!mount.volume_driver().empty() && mount.volume_driver() != "local") {
-    return invalid_argument("volume driver " + quote_input(mount.volume_driver()) +
-                            " is not supported: the only driver is local");
-  }
+  if (!mount.subpath().empty()) SHOAL_TRY(check_subpath(mount));
+  if (names_volume_plugin(mount.volume_driver())) return check_volume_driver(mount.volume_driver());
   return check_volume_options({mount.volume_options().begin(), mount.volume_options().end()});
 }
 
@@ -79,11 +93,16 @@ Status check_bind_mount(const containers::Mount& mount) {
 
 Status check_mount_type(const containers::Mount& mount) {
   const std::string& type = mount.type();
+  if (type == "cluster") {
+    return invalid_argument(
+        "cluster volumes (CSI) are not supported: use a volume plugin that runs on the hosts, or a "
+        "local volume that mounts NFS or CIFS");
+  }
   if (type != "bind" && type != "volume" && type != "tmpfs") {
     return invalid_argument("unknown mount type \"" + type + "\": expected bind, volume or tmpfs");
   }
   const bool for_volume = !mount.volume_driver().empty() || !mount.volume_options().empty() ||
-                          !mount.volume_labels().empty();
+                          !mount.volume_labels().empty() || !mount.subpath().empty();
   if ((for_volume && type != "volume") || (!mount.bind_recursive().empty() && type != "bind") ||
       (!mount.tmpfs_options().empty() && type != "tmpfs")) {
     return invalid_argument("the " + type + " mount at " + quote_input(mount.target()) +
@@ -111,12 +130,21 @@ bool is_propagation(std::string_view mode) {
   return mode == "private" || mode == "shared" || mode == "slave";
 }
 
+bool names_volume_plugin(std::string_view driver) { return !driver.empty() && driver != "local"; }
+
+Status check_volume_driver(const std::string& driver) {
+  if (driver.find('/') == driver.npos) return ok_status();
+  return invalid_argument("volume driver " + quote_input(driver) +
+                          " is a managed plugin, and these are not supported: run the plugin as a "
+                          "host service with a socket in /run/docker/plugins, and use that name");
+}
+
 Status check_volume_options(const VolumeOptions& options) {
   for (const auto& [key, value] : options) {
     if (key == "size") {
       return invalid_argument(
-          "volume option \"size\" is not supported, because Shoal sets no disk quotas: "
-          "for a tmpfs, use o=size=64m");
+          "quota size requested but no quota support: remove the volume option \"size\", or use "
+          "o=size=64m for a tmpfs");
     }
     if (key != "type" && key != "device" && key != "o") {
       return invalid_argument("invalid volume option " + quote_input(key) +

@@ -20,6 +20,11 @@ std::string clean_path(std::string_view path);
 // Returns true for "private", "shared" and "slave", with or without a leading "r".
 bool is_propagation(std::string_view mode);
 
+// Returns false for "local", and for the empty name, which leaves the choice to the node.
+bool names_volume_plugin(std::string_view driver);
+
+Status check_volume_driver(const std::string& driver);
+// Only for local volumes. A plugin checks its own options.
 Status check_volume_options(const VolumeOptions& options);
 Status check_mounts(const containers::ContainerSpec& spec);
 

@@ -193,7 +193,7 @@ INVALID = [
     ("--mount type=bind,src=data,dst=/d", "", "must be absolute"),
     ("--mount src=data,dst=/d,readonly=yes", "", "expected true or false"),
     ("--mount dst=/d,volume-opt=typo=nfs", "", "invalid volume option"),
-    ("--mount dst=/d,volume-driver=rexray", "", "the only driver is local"),
+    ("--mount dst=/d,volume-driver=rexray/ebs", "", "is a managed plugin"),
     ("--mount type=bind,src=/a,dst=/d,bind-recursive=yes", "", "for bind-recursive"),
     ("--group-add a:b", "--group a:b", "invalid group"),
     ("--mount type=tmpfs,dst=/d --mount type=tmpfs,dst=/d", "", "Duplicate mount point"),

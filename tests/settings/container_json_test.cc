@@ -61,7 +61,7 @@ TEST(CreateInput, RefusalsNameTheField) {
       {R"("StorageOpt": {"size": "1G"})", "HostConfig.StorageOpt"},
       {R"("Memory": "1g")", "HostConfig.Memory: expected a number"},
       {R"("Binds": ["/a:/b:rx"])", "invalid mode: rx"},
-      {R"("Mounts": [{"Type": "volume", "VolumeOptions": {"Subpath": "a"}}])", "Subpath"},
+      {R"("Mounts": [{"Type": "volume", "VolumeOptions": {"Subpath": 1}}])", "Subpath"},
       {R"("Mounts": [{"Type": "bind", "TmpfsOptions": {"Mode": 1}}])", "TmpfsOptions must not"},
       {R"("RestartPolicy": {"Name": "always", "MaximumRetryCount": 2})", "on-failure"},
       {R"("LogConfig": {"Config": {"max-size": "big"}})", "max-size"},

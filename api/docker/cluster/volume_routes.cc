@@ -16,18 +16,22 @@ Error volume_error(const Error& error, const std::string& name) {
 Status list_volumes(Exchange& exchange) {
   resources::FindVolumesRequest request;
   SHOAL_TRY(exchange.filters(*request.mutable_filters()));
+  request.mutable_list()->set_with_plugins(true);
   const auto found = SHOAL_TRY(exchange.call(rpc::kFindVolumes, request));
+  Value warnings;
+  for (const std::string& warning : found.warnings()) warnings.push(warning);
   Value list = Value::array();
   for (const containers::Volume& volume : found.volumes()) {
     list.push(cli::docker_volume_document(volume));
   }
-  return exchange.respond(200,
-                          Value::object({{"Volumes", std::move(list)}, {"Warnings", Value()}}));
+  return exchange.respond(
+      200, Value::object({{"Volumes", std::move(list)}, {"Warnings", std::move(warnings)}}));
 }
 
 Status inspect_volume(Exchange& exchange) {
   containers::ListVolumesRequest request;
   request.set_name(exchange.id());
+  request.set_with_plugins(true);
   const auto found = exchange.call(rpc::kListVolumes, request);
   if (!found) return volume_error(found.error(), exchange.id());
   return exchange.respond(200, cli::docker_volume_document(found->volumes(0)));
@@ -40,18 +44,14 @@ Status create_volume(Exchange& exchange) {
   request.set_anonymous(request.name().empty());
   read_string_map(body["Labels"], *request.mutable_labels());
   read_string_map(body["DriverOpts"], *request.mutable_options());
-  const std::string driver = body["Driver"].string();
+  request.set_driver(body["Driver"].string());
   if (body["ClusterVolumeSpec"].has_value()) {
     body["ClusterVolumeSpec"].reject(
-        "cluster volumes are not supported; use a local volume that mounts NFS or CIFS");
+        "cluster volumes are not supported; use a volume plugin that runs on the hosts, or a local "
+        "volume that mounts NFS or CIFS");
   }
   SHOAL_TRY(body.status());
-  if (!driver.empty() && driver != "local") {
-    return not_found("plugin \"" + driver +
-                     "\" not found: volume plugins are not supported; use the local driver, whose "
-                     "options type, device and o can mount NFS and CIFS");
-  }
-  const auto created = SHOAL_TRY(exchange.call(rpc::kCreateVolume, request));
+  const auto created = SHOAL_TRY(exchange.call(rpc::kCreateVolume, request, rpc::kNoDeadline));
   return exchange.respond(201, cli::docker_volume_document(created.volume()));
 }
 
@@ -66,6 +66,8 @@ Status update_volume(Exchange& exchange) {
 Status remove_volume(Exchange& exchange) {
   containers::RemoveVolumeRequest request;
   request.set_name(exchange.id());
+  request.set_with_plugins(true);
+  request.set_force(exchange.query_bool("force"));
   const auto removed = exchange.call(rpc::kRemoveVolume, request, rpc::kNoDeadline);
   if (removed) return exchange.respond(204);
   const Error error = volume_error(removed.error(), exchange.id());

@@ -15,8 +15,8 @@ constexpr char kNoCommits[] =
     "Shoal does not commit containers: use `docker export` and `docker import`, or build the image "
     "with Docker, BuildKit or Buildah";
 constexpr char kNoManagedPlugins[] =
-    "Shoal does not support managed plugins: run a network plugin as a host service with a socket "
-    "in /run/docker/plugins, and use the local volume driver's options for NFS or CIFS";
+    "Shoal does not support managed plugins: run a network or volume plugin as a host service "
+    "with a socket in /run/docker/plugins";
 constexpr char kNoCheckpoints[] =
     "Shoal does not support checkpoints: use `docker pause` to suspend a container, and keep its "
     "state in a volume";

@@ -130,6 +130,7 @@ Status ContainerHost::prepare_host(const containers::ContainerSpec& spec,
     if (mount.bind_recursive() == "readonly" && !has_recursive_read_only()) {
       return unimplemented("bind-recursive=readonly needs Linux 5.12 or later: remove the option");
     }
+    if (!mount.mount_id().empty()) continue;  // A pinned path is private.
     if (mount.propagation().empty() || is_docker_socket(mount.source(), places_.docker_socket)) {
       continue;
     }
@@ -214,7 +215,9 @@ OciContainer ContainerHost::oci_container_of(const containers::ContainerSpec& sp
     }
     if (mount.type != "volume") continue;
     mount.type = "bind";
-    mount.source = volumes_.store().path_of(mount.source);
+    for (const containers::Mount& each : spec.mounts()) {
+      if (clean_path(each.target()) == mount.target) mount.source = volumes_.source_of(each);
+    }
   }
   add_substitute_paths(spec, container);
   add_init(spec, container);

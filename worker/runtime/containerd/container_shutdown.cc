@@ -11,6 +11,7 @@
 #include "worker/runtime/containerd/apparmor.h"
 #include "worker/runtime/containerd/container_stopper.h"
 #include "worker/runtime/logs/log_pipes.h"
+#include "worker/runtime/volumes/volume_drivers.h"
 
 namespace shoal::worker {
 namespace {
@@ -88,6 +89,9 @@ Status ContainerShutdown::delete_stopped_task(const std::string& id,
     const Status released = volumes_.release(volume.name(), id);
     if (!released) result = released.error().wrap("volume " + volume.name());
   }
+  // The next daemon sends the Unmount calls that get no response in time.
+  VolumePlugins plugins({.change_timeout = std::chrono::seconds(10)}, {});
+  PluginMounts(directory_ + kPluginMountsDirectory, plugins).release(id);
   return result;
 }
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "worker/runtime/volumes/volume_record.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -27,7 +29,7 @@ void emit_start_events(const containers::Container& container) {
     events::emit("volume", "mount", mount.source(),
                  {{"container", container.id()},
                   {"destination", mount.target()},
-                  {"driver", "local"},
+                  {"driver", driver_name(mount.volume_plugin())},
                   {"propagation", mount.propagation()},
                   {"read/write", mount.read_only() ? "false" : "true"}});
   }
@@ -39,7 +41,7 @@ void emit_exit_events(const containers::Container& container) {
   for (const containers::Mount& mount : container.spec().mounts()) {
     if (mount.type() != "volume") continue;
     events::emit("volume", "unmount", mount.source(),
-                 {{"container", container.id()}, {"driver", "local"}});
+                 {{"container", container.id()}, {"driver", driver_name(mount.volume_plugin())}});
   }
   const containers::ContainerStatus& status = container.status();
   const int64_t seconds = (status.finished_at() - status.started_at()) / 1'000'000'000;

@@ -82,6 +82,7 @@ Result<uint32_t> TaskSteps::create(const ContainerPtr& of) {
   }
   SHOAL_TRY(streams_.connect(of, request));
   const auto created = containerd_.call(kCreateTask, request, Containerd::kTaskTime);
+  volumes_.unpin(of);
   if (!created) return start_error(created.error());
   ContainerHost::restore_tmpfs_modes(of, created->pid());
   return created->pid();

@@ -27,6 +27,7 @@ struct MountAttributes {
 };
 constexpr uint64_t kMountReadOnly = 0x1;
 constexpr uint64_t kMountInert = 0x2 | 0x4 | 0x8;  // nosuid, nodev and noexec
+constexpr uint64_t kMountNoSymlinks = 0x200000;
 
 Status set_mount_attributes(const UniqueFd& tree, uint64_t flags, bool recursive) {
   // A copy of a shared mount would pass the mounts that are added to it on to the host.
@@ -38,12 +39,13 @@ Status set_mount_attributes(const UniqueFd& tree, uint64_t flags, bool recursive
   return tar::file_error("set the options of a mount in", "/");
 }
 
-Result<UniqueFd> copy_of_mount(int directory, const std::string& path, bool recursive) {
+Result<UniqueFd> copy_of_mount(int directory, const std::string& path, bool recursive,
+                               uint64_t attributes = kMountInert) {
   const int flags =
       OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH | (recursive ? AT_RECURSIVE : 0);
   UniqueFd tree(static_cast<int>(syscall(SYS_open_tree, directory, path.c_str(), flags)));
   if (!tree.valid()) return tar::file_error("mount", path);
-  SHOAL_TRY(set_mount_attributes(tree, kMountInert, true));
+  SHOAL_TRY(set_mount_attributes(tree, attributes, true));
   return tree;
 }
 
@@ -108,6 +110,10 @@ Status attach_sources(const UniqueFd& root, const std::vector<BindSource>& sourc
 }
 
 }  // namespace
+
+Result<UniqueFd> private_copy_of_mount(const UniqueFd& file, bool follows_links) {
+  return copy_of_mount(file.get(), "", true, follows_links ? 0 : kMountNoSymlinks);
+}
 
 Result<ContainerMounts> mounts_of_process(uint32_t pid, const std::string& id) {
   // The directory stays with its process, even if the PID is reused.

@@ -14,6 +14,10 @@
 
 namespace shoal::worker {
 
+// Returns a detached bind mount of `file`, which is in the calling thread's mount namespace. Unlike
+// the copies below, it keeps the options of the original.
+Result<UniqueFd> private_copy_of_mount(const UniqueFd& file, bool follows_links);
+
 // Returns kNotFound if `pid` is no longer a process of the container `id`.
 Result<ContainerMounts> mounts_of_process(uint32_t pid, const std::string& id);
 

@@ -9,6 +9,7 @@
 
 #include <chrono>
 #include <condition_variable>
+#include <memory>
 #include <mutex>
 #include <optional>
 
@@ -20,6 +21,7 @@ namespace shoal::worker {
 struct ContainerMounts {
   UniqueFd whole;  // with volumes and bind mounts
   UniqueFd bare;   // only the root file system
+  std::shared_ptr<void> volumes;  // keeps the volumes of plugins mounted
 };
 
 class CopyGate {

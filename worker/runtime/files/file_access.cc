@@ -94,7 +94,8 @@ Result<ContainerMounts> FileAccess::mount_stopped(const ContainerPtr& of,
   const Status acquired = volumes_.acquire(of);
   Result<ContainerMounts> mounts = acquired ? mounts_of_spec(rootfs, container, places_.socket)
                                             : Result<ContainerMounts>(acquired.error());
-  volumes_.release(of);
+  const std::shared_ptr<void> volumes = volumes_.release_after_copy(of);
+  if (mounts) mounts->volumes = volumes;
   return mounts;
 }
 

@@ -1,6 +1,7 @@
 #include "worker/runtime/volumes/container_volumes.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <set>
 
 #include "base/runtime/log.h"
@@ -8,6 +9,8 @@
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/host_files.h"
+#include "worker/runtime/volumes/volume_drivers.h"
+#include "worker/runtime/volumes/volume_files.h"
 #include "worker/runtime/volumes/volume_size.h"
 
 namespace shoal::worker {
@@ -21,7 +24,35 @@ void warn_of_volume(const Status& status, const std::string& name, const std::st
             status.error().message);
 }
 
+// As in Docker, --volume-driver applies to --volume and to the image's volumes, but not to --mount.
+std::string requested_driver(const containers::ContainerSpec& spec,
+                             const containers::Mount& mount) {
+  if (mount.inherited()) return mount.volume_plugin();
+  const auto fallback = spec.client_settings().find("VolumeDriver");
+  const bool applies = mount.short_form() && fallback != spec.client_settings().end();
+  return applies ? fallback->second : mount.volume_driver();
+}
+
+// Clients take kNotFound for a missing image or container.
+Error mount_error(Error error) {
+  if (error.code == ErrorClass::kNotFound) error.code = ErrorClass::kInvalidArgument;
+  return error;
+}
+
 }  // namespace
+
+ContainerVolumes::ContainerVolumes(const RuntimePlaces& places, ContainerTable& table,
+                                   std::stop_token stopping, const VolumePluginSettings* plugins)
+    : socket_(places.socket),
+      pins_(places.directory + "/volume-pins/"),
+      table_(table),
+      stopping_(std::move(stopping)),
+      volumes_(places.directory + "/volumes", places.socket),
+      drivers_(std::make_shared<VolumeDrivers>(
+          places.directory, volumes_, plugins != nullptr ? *plugins : VolumePluginSettings(),
+          stopping_)) {}
+
+ContainerVolumes::~ContainerVolumes() = default;
 
 // As in Docker, the container's own mounts take precedence, and then those of later containers.
 Status ContainerVolumes::inherit_volumes(containers::ContainerSpec& spec) {
@@ -51,13 +82,25 @@ Status ContainerVolumes::name_volumes(const ImageConfig& image,
   SHOAL_TRY(add_image_volumes(image, spec));
   for (containers::Mount& mount : *spec.mutable_mounts()) {
     mount.set_anonymous(mount.type() == kVolume && mount.source().empty());
+    std::string plugin;
+    if (mount.type() == kVolume) {
+      plugin = SHOAL_TRY(drivers_->choose_plugin(mount.source(), requested_driver(spec, mount)));
+    }
     if (mount.anonymous()) mount.set_source(new_id());
-    mount.set_volume_path(mount.type() == kVolume ? volumes_.path_of(mount.source()) : "");
+    const bool is_local = mount.type() == kVolume && plugin.empty();
+    mount.set_volume_path(is_local ? volumes_.path_of(mount.source()) : "");
+    mount.set_volume_plugin(plugin);
+    mount.set_mount_id(plugin.empty() && mount.subpath().empty() ? "" : new_id());
+    if (!mount.mount_id().empty() && !mount.propagation().empty() &&
+        !mount.propagation().ends_with("private")) {
+      return invalid_argument("cannot use the propagation " + mount.propagation() +
+                              " with volume " + mount.source() + ": remove the option");
+    }
   }
   return ok_status();
 }
 
-// An anonymous volume is disposable until its container has been created.
+// An anonymous local volume is disposable until its container has been created.
 Status ContainerVolumes::make_volumes(const containers::ContainerSpec& spec,
                                       const std::vector<containerd::Mount>& rootfs) {
   for (const containers::Mount& mount : spec.mounts()) {
@@ -66,28 +109,92 @@ Status ContainerVolumes::make_volumes(const containers::ContainerSpec& spec,
                                               mount.volume_labels().end());
     if (mount.anonymous()) labels[Volumes::kAnonymousLabel] = "";
     const VolumeOptions options(mount.volume_options().begin(), mount.volume_options().end());
-    {
-      const std::lock_guard lock(volumes_turn_);
-      SHOAL_TRY(volumes_.make(mount.source(), labels, options, mount.anonymous()));
-    }
-    if (mount.no_copy() || mount.inherited()) continue;
-    SHOAL_TRY(volumes_.fill(mount.source(), rootfs, mount.target(), stopping_));
+    const auto made =
+        make(mount.source(), mount.volume_plugin(), labels, options, mount.anonymous());
+    if (!made) return mount_error(made.error());
+    if (!mount.no_copy() && !mount.inherited()) SHOAL_TRY(fill(mount, rootfs));
   }
   return ok_status();
+}
+
+Result<containers::Volume> ContainerVolumes::make(const std::string& name,
+                                                  const std::string& plugin,
+                                                  const std::map<std::string, std::string>& labels,
+                                                  const VolumeOptions& options, bool disposable) {
+  const VolumeLocks::Guard guard(names_, name);
+  if (!plugin.empty()) return drivers_->make(name, plugin, labels, options);
+  const std::lock_guard lock(volumes_turn_);
+  return volumes_.make(name, labels, options, disposable);
+}
+
+Status ContainerVolumes::fill(const containers::Mount& mount,
+                              const std::vector<containerd::Mount>& rootfs) {
+  const std::string& name = mount.source();
+  if (mount.mount_id().empty()) return volumes_.fill(name, rootfs, mount.target(), stopping_);
+  const ImageDirectory from = SHOAL_TRY(open_image_directory(rootfs, mount.target(), name));
+  if (!from.directory.valid()) return ok_status();
+  const VolumeLocks::Guard guard(names_, name);
+  // No container has this ID, so recover() releases the volume after a crash.
+  const std::string& user = mount.mount_id();
+  const Result<std::string> root = mount_volume(user, mount);
+  Status filled =
+      root ? copy_if_empty(from, {socket_, name, *root, mount.subpath()}, stopping_) : root.error();
+  drivers_->mounts().release(user);
+  warn_of_volume(volumes_.release(name, user), name, user);
+  return filled;
+}
+
+// Returns the volume's directory.
+Result<std::string> ContainerVolumes::mount_volume(const std::string& user,
+                                                   const containers::Mount& mount) {
+  if (mount.volume_plugin().empty()) {
+    SHOAL_TRY(volumes_.acquire(mount.source(), user));
+    return volumes_.path_of(mount.source());
+  }
+  Result<std::string> root = drivers_->mounts().mount(user, mount);
+  if (root) return root;
+  return mount_error(root.error().wrap("cannot mount volume " + mount.source()));
+}
+
+std::string ContainerVolumes::source_of(const containers::Mount& mount) const {
+  return mount.mount_id().empty() ? volumes_.path_of(mount.source()) : pins_ + mount.mount_id();
 }
 
 Status ContainerVolumes::acquire(const ContainerPtr& of) {
   for (const containers::Mount& mount : of->spec().mounts()) {
-    if (mount.type() == kVolume) SHOAL_TRY(volumes_.acquire(mount.source(), of->id()));
+    if (mount.type() != kVolume) continue;
+    const std::string root = SHOAL_TRY(mount_volume(of->id(), mount));
+    if (mount.mount_id().empty()) continue;
+    SHOAL_TRY(pin_volume_path({socket_, mount.source(), root, mount.subpath()}, source_of(mount)));
   }
   return ok_status();
 }
 
-void ContainerVolumes::release(const ContainerPtr& of) {
+void ContainerVolumes::unpin(const ContainerPtr& of) {
+  for (const containers::Mount& mount : of->spec().mounts()) {
+    if (mount.mount_id().empty()) continue;
+    warn_of_volume(unpin_volume_path(socket_, source_of(mount)), mount.source(), of->id());
+  }
+}
+
+void ContainerVolumes::release_local(const ContainerPtr& of) {
+  unpin(of);
   for (const containers::Mount& mount : of->spec().mounts()) {
     if (mount.type() != kVolume) continue;
     warn_of_volume(volumes_.release(mount.source(), of->id()), mount.source(), of->id());
   }
+}
+
+void ContainerVolumes::release(const ContainerPtr& of) {
+  release_local(of);
+  drivers_->mounts().release(of->id());
+}
+
+std::shared_ptr<void> ContainerVolumes::release_after_copy(const ContainerPtr& of) {
+  release_local(of);
+  return {nullptr, [weak = std::weak_ptr(drivers_), id = of->id()](void*) {
+            if (const auto drivers = weak.lock()) drivers->mounts().release_later(id);
+          }};
 }
 
 void ContainerVolumes::set_disposable(const ContainerPtr& of, bool disposable) {
@@ -104,13 +211,21 @@ void ContainerVolumes::dispose(const ContainerPtr& of) {
   for (const containers::Mount& mount : of->spec().mounts()) {
     if (!mount.anonymous()) continue;
     const std::string& name = mount.source();
-    const std::lock_guard lock(volumes_turn_);
+    const std::string& plugin = mount.volume_plugin();
+    const VolumeLocks::Guard guard(names_, name);
+    std::unique_lock lock(volumes_turn_);
     // recover() may clear the marker while the adoption removes an exited container.
     if (!of->spec().auto_remove() && !volumes_.is_disposable(name)) continue;
     const bool shared =
         std::ranges::any_of(users_of(name), [&](const std::string& id) { return id != of->id(); });
-    warn_of_volume(shared ? volumes_.set_disposable(name, false) : volumes_.remove(name), name,
-                   of->id());
+    if (!shared && plugin.empty()) {
+      warn_of_volume(volumes_.remove(name), name, of->id());
+      continue;
+    }
+    warn_of_volume(volumes_.set_disposable(name, false), name, of->id());
+    lock.unlock();
+    if (shared || of->is_task()) continue;
+    warn_of_volume(drivers_->remove(name, plugin, false), name, of->id());
   }
 }
 
@@ -127,7 +242,13 @@ void ContainerVolumes::recover() {
       }
     }
   }
+  // No container is being started, so every pinned path is a leftover.
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(pins_, error), end; at != end; at.increment(error)) {
+    warn_of_volume(unpin_volume_path(socket_, at->path()), at->path().filename(), "-");
+  }
   volumes_.recover(referenced, active);
+  drivers_->mounts().recover(active);
 }
 
 void ContainerVolumes::keep_anonymous(const ContainerPtr& of) {
@@ -157,10 +278,12 @@ Result<containers::CreateVolumeResponse> ContainerVolumes::create(
     labels[Volumes::kAnonymousLabel] = "";
   }
   SHOAL_TRY(check_volume_name(name));
-  const std::lock_guard lock(volumes_turn_);
+  const bool is_new = request.anonymous() || request.name().empty();
+  const std::string plugin =
+      SHOAL_TRY(drivers_->choose_plugin(is_new ? "" : name, request.driver()));
+  const VolumeOptions options(request.options().begin(), request.options().end());
   containers::CreateVolumeResponse response;
-  *response.mutable_volume() =
-      SHOAL_TRY(volumes_.make(name, labels, {request.options().begin(), request.options().end()}));
+  *response.mutable_volume() = SHOAL_TRY(make(name, plugin, labels, options, false));
   return response;
 }
 
@@ -183,21 +306,38 @@ std::vector<std::string> ContainerVolumes::users_of(const std::string& volume) {
 Result<containers::ListVolumesResponse> ContainerVolumes::list(
     const containers::ListVolumesRequest& request) {
   SHOAL_TRY(table_.ready());
-  std::vector<containers::Volume> volumes;
-  {
-    const std::lock_guard lock(volumes_turn_);
-    if (request.name().empty()) {
-      volumes = volumes_.list();
-    } else {
-      volumes.push_back(SHOAL_TRY(volumes_.find(request.name())));
+  const std::string& name = request.name();
+  containers::ListVolumesResponse response;
+  if (request.with_plugins() && name.empty()) {
+    response = drivers_->list();
+  } else if (request.with_plugins()) {
+    *response.add_volumes() = SHOAL_TRY(drivers_->inspect(name));
+  } else if (const std::lock_guard lock(volumes_turn_); !name.empty()) {
+    *response.add_volumes() = SHOAL_TRY(find_local(name));
+  } else {
+    for (containers::Volume& volume : volumes_.list()) {
+      if (volume.plugin().empty()) *response.add_volumes() = std::move(volume);
     }
   }
-  containers::ListVolumesResponse response;
-  for (containers::Volume& volume : volumes) {
+  for (containers::Volume& volume : *response.mutable_volumes()) {
     for (const std::string& id : users_of(volume.name())) volume.add_containers(id);
-    *response.add_volumes() = std::move(volume);
   }
   return response;
+}
+
+Result<containers::Volume> ContainerVolumes::find_local(const std::string& name) const {
+  Result<containers::Volume> found = volumes_.find(name);
+  if (!found || found->plugin().empty()) return found;
+  return not_found("no such local volume: " + name + ": it belongs to plugin " + found->plugin());
+}
+
+Status ContainerVolumes::check_unused(const std::string& name) {
+  const std::vector<std::string> users = users_of(name);
+  if (users.empty()) return ok_status();
+  return conflict("remove " + name + ": volume is in use by container " +
+                  users.front().substr(0, kShortContainerId) +
+                  (users.size() > 1 ? " and " + std::to_string(users.size() - 1) + " more" : "") +
+                  ": remove the container first with `shoal rm`");
 }
 
 // Who makes a container names its volumes first, and makes them then: none is lost on its way.
@@ -206,22 +346,25 @@ Result<containers::RemoveVolumeResponse> ContainerVolumes::remove(
   SHOAL_TRY(table_.ready());
   containers::RemoveVolumeResponse response;
   // This may take long, so it comes before the lock. The files on a device are not deleted.
-  if (const auto volume = volumes_.find(request.name());
+  if (const auto volume = find_local(request.name());
       volume && request.measure() && volume->options().empty()) {
     const Result<uint64_t> bytes = directory_bytes(volume->path(), stopping_);
     if (bytes) response.set_freed_bytes(*bytes);
   }
-  const std::lock_guard lock(volumes_turn_);
-  const Result<containers::Volume> found = volumes_.find(request.name());
-  if (!found && found.error().code != ErrorClass::kDataLoss) return found.error();
-  const std::vector<std::string> users = users_of(request.name());
-  if (!users.empty()) {
-    return conflict("remove " + request.name() + ": volume is in use by container " +
-                    users.front().substr(0, kShortContainerId) +
-                    (users.size() > 1 ? " and " + std::to_string(users.size() - 1) + " more" : "") +
-                    ": remove the container first with `shoal rm`");
+  const std::string& name = request.name();
+  const VolumeLocks::Guard guard(names_, name);
+  const std::string plugin =
+      request.with_plugins() ? SHOAL_TRY(drivers_->choose_plugin(name, "")) : "";
+  if (!plugin.empty()) {
+    SHOAL_TRY(check_unused(name));
+    SHOAL_TRY(drivers_->remove(name, plugin, request.force()));
+    return response;
   }
-  SHOAL_TRY(volumes_.remove(request.name()));
+  const std::lock_guard lock(volumes_turn_);
+  const Result<containers::Volume> found = find_local(name);
+  if (!found && found.error().code != ErrorClass::kDataLoss) return found.error();
+  SHOAL_TRY(check_unused(name));
+  SHOAL_TRY(volumes_.remove(name));
   return response;
 }
 

@@ -49,6 +49,12 @@ containers::Volume adopt_volume(const std::string& directory, const std::string&
 
 }  // namespace
 
+Status check_same_driver(const containers::Volume& volume, const std::string& plugin) {
+  if (volume.plugin() == plugin) return ok_status();
+  return conflict("volume " + volume.name() + " already exists with the driver " +
+                  driver_name(volume.plugin()) + ": use another name, or omit the driver");
+}
+
 containers::Volume new_volume_record(const std::string& name,
                                      const std::map<std::string, std::string>& labels) {
   containers::Volume volume;

@@ -18,6 +18,13 @@ namespace shoal::worker {
 // The version of the record's format. It rises only when older daemons would misread a record.
 inline constexpr uint32_t kVolumeRecordVersion = 1;
 
+inline std::string driver_name(const std::string& plugin) {
+  return plugin.empty() ? "local" : plugin;
+}
+
+// Returns kConflict unless `volume` belongs to `plugin`, which is empty for the local driver.
+Status check_same_driver(const containers::Volume& volume, const std::string& plugin);
+
 containers::Volume new_volume_record(const std::string& name,
                                      const std::map<std::string, std::string>& labels);
 

@@ -19,14 +19,13 @@
 #include "base/runtime/unique_fd.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/files/mount_namespace.h"
-#include "worker/runtime/images/image_root.h"
 #include "worker/runtime/volumes/volume_device.h"
+#include "worker/runtime/volumes/volume_files.h"
 #include "worker/runtime/volumes/volume_record.h"
 
 namespace shoal::worker {
 namespace {
 
-constexpr std::chrono::minutes kCopyTime{10};
 // No volume's name starts with a dot.
 constexpr char kRemovedPrefix[] = ".removed-";
 
@@ -60,13 +59,12 @@ std::vector<std::string> names_in(const std::string& directory) {
   return out;
 }
 
-// Returns a path by which other programs reach an open directory.
-std::string path_through(const UniqueFd& directory) {
-  return "/proc/" + std::to_string(getpid()) + "/fd/" + std::to_string(directory.get()) + "/.";
-}
-
 VolumeOptions options_of(const containers::Volume& volume) {
   return {volume.options().begin(), volume.options().end()};
+}
+
+bool has_device(const containers::Volume& volume) {
+  return volume.plugin().empty() && !volume.options().empty();
 }
 
 // `to` is there only when it has all, on the disk.
@@ -107,41 +105,24 @@ Status move_into(const std::string& from, const std::string& to, const std::stop
 
 }  // namespace
 
-// Filling and mounting can take minutes, so each volume has a lock of its own.
-class Volumes::VolumeLock {
- public:
-  VolumeLock(Volumes& volumes, std::string name) : volumes_(volumes), name_(std::move(name)) {
-    std::unique_lock lock(volumes_.mutex_);
-    volumes_.unlocked_.wait(lock, [&] { return volumes_.locked_.insert(name_).second; });
-  }
-  ~VolumeLock() {
-    const std::lock_guard lock(volumes_.mutex_);
-    volumes_.locked_.erase(name_);
-    volumes_.unlocked_.notify_all();
-  }
-  VolumeLock(const VolumeLock&) = delete;
-  VolumeLock& operator=(const VolumeLock&) = delete;
-
- private:
-  Volumes& volumes_;
-  const std::string name_;
-};
-
 Result<containers::Volume> Volumes::make(const std::string& name,
                                          const std::map<std::string, std::string>& labels,
-                                         const VolumeOptions& options, bool disposable) {
-  if (!options.empty()) {
+                                         const VolumeOptions& options, bool disposable,
+                                         const std::string& plugin) {
+  if (!options.empty() && plugin.empty()) {
     // The server's name is resolved when the device is mounted.
     SHOAL_TRY(device_mount_of(options, [](const std::string& host) { return host; }));
   }
   const std::lock_guard lock(records_mutex_);
   Result<containers::Volume> found = load(name, labels);
-  if (found && !options.empty() && options != options_of(*found)) {
+  if (found) SHOAL_TRY(check_same_driver(*found, plugin));
+  if (found && plugin.empty() && !options.empty() && options != options_of(*found)) {
     return conflict("volume " + name +
                     " already exists with other options: use another name, or omit the options");
   }
   if (found) return found;
-  const bool restores_options = found.error().code == ErrorClass::kDataLoss && !options.empty();
+  const bool restores_options =
+      found.error().code == ErrorClass::kDataLoss && (!options.empty() || !plugin.empty());
   if (found.error().code != ErrorClass::kNotFound && !restores_options) return found;
   if (!restores_options && names_in(directory_).size() >= kMost) {
     return resource_exhausted("this host has reached the limit of " + std::to_string(kMost) +
@@ -149,6 +130,7 @@ Result<containers::Volume> Volumes::make(const std::string& name,
   }
   containers::Volume volume = new_volume_record(name, labels);
   volume.mutable_options()->insert(options.begin(), options.end());
+  volume.set_plugin(plugin);
   return create(std::move(volume), disposable);
 }
 
@@ -156,24 +138,24 @@ Result<containers::Volume> Volumes::make(const std::string& name,
 Result<containers::Volume> Volumes::create(containers::Volume volume, bool disposable) {
   const std::string directory = directory_ + "/" + volume.name();
   const std::string data = path_of(volume.name());
-  const bool has_device = !volume.options().empty();
+  const bool has_data = volume.options().empty() && volume.plugin().empty();
   SHOAL_TRY(set_aside_unless_directory(directory));
   SHOAL_TRY(set_aside_unless_directory(data));
   const auto write = [&]() -> Status {
-    SHOAL_TRY(make_directories(has_device ? directory : data));
+    SHOAL_TRY(make_directories(has_data ? data : directory));
     // Whoever the container is, it gets there.
     for (const std::string& each : {directory_, directory}) chmod(each.c_str(), 0755);
-    if (!has_device) chmod(data.c_str(), 0755);
+    if (has_data) chmod(data.c_str(), 0755);
     SHOAL_TRY(set_disposable(volume.name(), disposable));
     return write_volume_record(directory, volume);
   };
   if (const Status written = write(); !written) {
-    if (!has_device) rmdir(data.c_str());  // The next call would adopt it.
+    if (has_data) rmdir(data.c_str());  // The next call would adopt it.
     rmdir(directory.c_str());
     return written.error();
   }
-  events::emit("volume", "create", volume.name(), {{"driver", "local"}});
-  volume.set_path(data);
+  events::emit("volume", "create", volume.name(), {{"driver", driver_name(volume.plugin())}});
+  if (volume.plugin().empty()) volume.set_path(data);
   return volume;
 }
 
@@ -192,7 +174,7 @@ Result<containers::Volume> Volumes::load(const std::string& name,
   if (!volume && volume.error().code == ErrorClass::kNotFound) {
     return not_found("no such volume: " + name.substr(0, 64) + ": see `shoal volume ls`");
   }
-  if (volume) volume->set_path(path_of(name));
+  if (volume && volume->plugin().empty()) volume->set_path(path_of(name));
   return volume;
 }
 
@@ -215,10 +197,11 @@ std::vector<containers::Volume> Volumes::list() const {
 Status Volumes::remove(const std::string& name) {
   const Result<containers::Volume> volume = find(name);
   if (!volume && volume.error().code != ErrorClass::kDataLoss) return volume.error();
-  if (!volume || !volume->options().empty()) SHOAL_TRY(unmount(name));
+  if (!volume || has_device(*volume)) SHOAL_TRY(unmount(name));
   const Status discarded = discard(name);
   if (!discarded) return discarded.error().wrap("cannot remove volume " + name);
-  events::emit("volume", "destroy", name, {{"driver", "local"}});
+  events::emit("volume", "destroy", name,
+               {{"driver", driver_name(volume ? volume->plugin() : "")}});
   return ok_status();
 }
 
@@ -246,49 +229,31 @@ Status Volumes::keep(const std::string& name, const std::string& container) {
 
 Status Volumes::fill(const std::string& name, const std::vector<containerd::Mount>& rootfs,
                      const std::string& target, const std::stop_token& stop) {
-  const VolumeLock lock(*this, name);
+  const VolumeLocks::Guard lock(locks_, name);
   const containers::Volume volume = SHOAL_TRY(find(name));
-  const bool has_device = !volume.options().empty();
   std::error_code error;
   const std::string filling = directory_ + "/" + name + "/filling";
   if (!std::filesystem::exists(filling, error)) {
-    if (!has_device && !std::filesystem::is_empty(volume.path(), error)) return ok_status();
-    const Result<UniqueFd> root = open_image_root(rootfs);
-    if (!root) {
-      return root.error().wrap("cannot copy the image's files into volume " + name +
-                               " (the mount option volume-nocopy skips the copy)");
-    }
-    const UniqueFd from = open_inside(*root, target, O_PATH | O_DIRECTORY);
-    if (!from.valid()) return ok_status();  // the image has nothing there
-    if (has_device) {
-      const Status filled = fill_device(volume, path_through(from), stop);
+    if (!has_device(volume) && !std::filesystem::is_empty(volume.path(), error)) return ok_status();
+    const ImageDirectory from = SHOAL_TRY(open_image_directory(rootfs, target, name));
+    if (!from.directory.valid()) return ok_status();
+    if (has_device(volume)) {
+      const Status filled = fill_device(volume, from, stop);
       const Status unmounted = unmount_if_unused(name);
       return filled ? unmounted : filled;
     }
-    SHOAL_TRY(copy_whole(path_through(from), filling, stop));
+    SHOAL_TRY(copy_whole(path_through(from.directory), filling, stop));
   }
   return move_into(filling, volume.path(), stop);
 }
 
-// An interrupted copy is not resumed, because other hosts may have written to the device since.
-Status Volumes::fill_device(const containers::Volume& volume, const std::string& source,
+Status Volumes::fill_device(const containers::Volume& volume, const ImageDirectory& source,
                             const std::stop_token& stop) const {
   const auto as_given = [](const std::string& host) { return host; };
   const DeviceMount device = SHOAL_TRY(device_mount_of(options_of(volume), as_given));
   if (device.type == "tmpfs" || (device.flags & MS_RDONLY) != 0) return ok_status();
   SHOAL_TRY(mount(volume));
-  UniqueFd data;
-  SHOAL_TRY(in_mount_namespace_of(socket_, [&]() -> Status {
-    data = UniqueFd(open(volume.path().c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
-    if (data.valid()) return ok_status();
-    return internal_error("cannot open " + volume.path() + ": " + std::strerror(errno));
-  }));
-  std::error_code error;
-  if (!std::filesystem::is_empty(path_through(data), error)) return ok_status();
-  const auto copied = run_program({"cp", "-a", "--", source, path_through(data)}, kCopyTime, stop);
-  if (copied) return ok_status();
-  return copied.error().wrap("cannot copy the image's files into volume " + volume.name() +
-                             " (the mount option volume-nocopy skips the copy)");
+  return copy_if_empty(source, {socket_, volume.name(), volume.path(), ""}, stop);
 }
 
 Status Volumes::mount(const containers::Volume& volume) const {
@@ -335,8 +300,8 @@ Status Volumes::acquire(const std::string& name, const std::string& user) {
   const Result<containers::Volume> volume = find(name);
   if (!volume && volume.error().code == ErrorClass::kDataLoss) return volume.error();
   // Without a readable record, a plain volume still works, and a device has no mount point.
-  if (!volume || volume->options().empty()) return ok_status();
-  const VolumeLock lock(*this, name);
+  if (!volume || !has_device(*volume)) return ok_status();
+  const VolumeLocks::Guard lock(locks_, name);
   SHOAL_TRY(mount(*volume));
   return write_file_atomic(directory_ + "/" + name + "/users/" + user, "", 0600,
                            Outlives::kProcess);
@@ -346,7 +311,7 @@ Status Volumes::release(const std::string& name, const std::string& user) {
   const std::string users = directory_ + "/" + name + "/users/";
   std::error_code error;
   if (!std::filesystem::exists(users, error)) return ok_status();
-  const VolumeLock lock(*this, name);
+  const VolumeLocks::Guard lock(locks_, name);
   SHOAL_TRY(remove_file(users + user));
   return unmount_if_unused(name);
 }
@@ -386,7 +351,7 @@ Status Volumes::recover_one(const std::string& name, bool referenced,
   const std::string users = directory_ + "/" + name + "/users/";
   std::error_code error;
   if (!std::filesystem::exists(users, error)) return ok_status();
-  const VolumeLock lock(*this, name);
+  const VolumeLocks::Guard lock(locks_, name);
   for (const std::string& user : names_in(users)) {
     if (!active.contains(user)) SHOAL_TRY(remove_file(users + user));
   }

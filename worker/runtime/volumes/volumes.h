@@ -13,11 +13,12 @@
 // A volume with options has a device. Its _data exists only as the mount point of that device, and
 // is never deleted recursively. The kernel and users/ hold all state, so a restart loses nothing.
 //
+// A volume of a plugin has only its record here. The calls of this class never reach a plugin.
+//
 // Thread rule: any thread. The caller serializes make(), remove() and set_disposable(), and does
 // not remove a volume that is in use. The other calls wait only for calls on the same volume.
 #pragma once
 
-#include <condition_variable>
 #include <map>
 #include <mutex>
 #include <set>
@@ -30,8 +31,11 @@
 #include "model/spec/mount_rules.h"
 #include "proto/containerd.pb.h"
 #include "proto/containers.pb.h"
+#include "worker/runtime/volumes/volume_locks.h"
 
 namespace shoal::worker {
+
+struct ImageDirectory;
 
 class Volumes {
  public:
@@ -45,11 +49,12 @@ class Volumes {
   explicit Volumes(std::string directory, std::string socket = "")
       : directory_(std::move(directory)), socket_(std::move(socket)) {}
 
-  // Returns an existing volume unchanged, or kConflict if `options` contradict its options. The
+  // Returns an existing volume unchanged, or kConflict if `options` or `plugin` contradict it. The
   // caller has checked `name`.
   Result<containers::Volume> make(const std::string& name,
                                   const std::map<std::string, std::string>& labels,
-                                  const VolumeOptions& options = {}, bool disposable = false);
+                                  const VolumeOptions& options = {}, bool disposable = false,
+                                  const std::string& plugin = "");
   // Repairs the record if necessary. The errors are those of load_volume_record().
   Result<containers::Volume> find(const std::string& name) const;
   std::vector<containers::Volume> list() const;  // by name
@@ -80,8 +85,6 @@ class Volumes {
   void recover(const std::set<std::string>& referenced, const std::set<std::string>& active);
 
  private:
-  class VolumeLock;
-
   Result<containers::Volume> load(const std::string& name,
                                   const std::map<std::string, std::string>& labels = {}) const;
   Result<containers::Volume> create(containers::Volume volume, bool disposable);
@@ -89,7 +92,7 @@ class Volumes {
   Status unmount(const std::string& name) const;
   Status unmount_if_unused(const std::string& name) const;
   Status discard(const std::string& name) const;
-  Status fill_device(const containers::Volume& volume, const std::string& source,
+  Status fill_device(const containers::Volume& volume, const ImageDirectory& source,
                      const std::stop_token& stop) const;
   Status recover_one(const std::string& name, bool referenced, const std::set<std::string>& active);
 
@@ -97,9 +100,7 @@ class Volumes {
   const std::string socket_;
 
   mutable std::mutex records_mutex_;  // Held to read or write a record, and to rename a directory.
-  std::mutex mutex_;                  // Guards locked_.
-  std::condition_variable unlocked_;
-  std::set<std::string> locked_;
+  VolumeLocks locks_;
 };
 
 }  // namespace shoal::worker
