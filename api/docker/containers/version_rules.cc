@@ -1,6 +1,5 @@
 #include "api/docker/containers/version_rules.h"
 
-#include <algorithm>
 #include <map>
 
 #include "api/view/values.h"
@@ -13,7 +12,6 @@ namespace shoal::api::docker {
 namespace {
 
 constexpr int kSubpathVersion = 45;
-constexpr int kExactAliasesVersion = 45;
 constexpr int kListedAnnotationsVersion = 46;
 constexpr int kNoSysctlMigrationVersion = 48;
 constexpr int kVolumeDriverWarningVersion = 48;
@@ -68,22 +66,6 @@ Status apply_create_rules(int api_version, const JsonInput& body, containers::Co
         "type=volume,volume-driver=NAME");
   }
   return migrate_interface_sysctls(api_version, spec, warnings);
-}
-
-// Older versions of Compose connect a container again if its short ID is not an alias.
-void adapt_details(int api_version, const containers::Container& container, Value& document) {
-  if (api_version >= kExactAliasesVersion) return;
-  Value* const networks = settings::value_at(document, "NetworkSettings.Networks");
-  for (auto& [name, endpoint] : *networks->mutable_object()) {
-    if (name == "bridge" || name == "host" || name == "none") continue;
-    Value& aliases = *settings::member_of(&endpoint, "Aliases");
-    if (aliases.is_null()) aliases = Value::array();
-    for (const std::string& alias :
-         {cli::shown_id(container.id(), false), container.spec().hostname()}) {
-      const auto is_same = [&alias](const Value& each) { return each.text() == alias; };
-      if (std::ranges::none_of(*aliases.as_array(), is_same)) aliases.push(alias);
-    }
-  }
 }
 
 void adapt_summary(int api_version, const containers::Container& container, Value& document) {

@@ -13,8 +13,7 @@ namespace shoal::api::docker {
 Status apply_create_rules(int api_version, const JsonInput& body, containers::ContainerSpec& spec,
                           std::vector<std::string>& warnings);
 
-// These adapt the results of container_details() and container_summary().
-void adapt_details(int api_version, const containers::Container& container, Value& document);
+// Adapts the result of container_summary().
 void adapt_summary(int api_version, const containers::Container& container, Value& document);
 
 }  // namespace shoal::api::docker
