@@ -24,7 +24,7 @@ set(suites control_socket demotion dns_upstreams
     cni external fast_path floating libnetwork multicast own_settings shared_resolver spoofing
     file_updates
     maintenance partition rounds gossip quickstart)
-set(docker_suites archives cluster containers events http images runtime services shop socket streams tools)
+set(docker_suites archives cluster containers events http images runtime services shop socket streams tools versions)
 list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})
 # Only the long tier runs these suites.
@@ -106,6 +106,7 @@ foreach(suite IN LISTS docker_suites ITEMS docker_compose stacks updates)
   set_tests_properties(clients_${suite} PROPERTIES LABELS clients TIMEOUT 900 SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin;SHOAL_STREAM_BYTES=1073741824")
 endforeach()
+shoal_cluster_suite(clients ansible)
 add_test(NAME clients_differential
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/docker_differential_test.py -v)
 set_tests_properties(clients_differential PROPERTIES LABELS clients TIMEOUT 900 SKIP_RETURN_CODE 77
