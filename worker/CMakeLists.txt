@@ -20,7 +20,8 @@ shoal_library(worker_network SHELL FOLDERS . EXCEPT dns runtime tasks
 target_compile_options(worker_network PRIVATE -Wno-mismatched-new-delete)
 
 shoal_library(worker_runtime_core PURE
-  SOURCES runtime/container_names.cc runtime/containerd/accounts.cc runtime/containerd/oci_spec.cc
+  SOURCES runtime/builds/dockerfile.cc
+          runtime/container_names.cc runtime/containerd/accounts.cc runtime/containerd/oci_spec.cc
           runtime/containerd/seccomp.cc runtime/containerd/seccomp_file.cc
           runtime/containerd/systemd_slice.cc runtime/images/image_config.cc
           runtime/images/image_platform.cc runtime/images/image_removal.cc runtime/link_variables.cc

@@ -10,6 +10,7 @@
 #include "base/codec/json.h"
 #include "base/codec/text.h"
 #include "base/crypto/crypto.h"
+#include "worker/runtime/builds/dockerfile.h"
 #include "worker/runtime/images/image_platform.h"
 
 namespace shoal::worker {
@@ -109,6 +110,56 @@ std::vector<std::string> words_of(std::string_view text) {
     if (each.is_string()) out.emplace_back(each.get_string());
   }
   return out;
+}
+
+std::string variable_name(const std::string& entry) { return entry.substr(0, entry.find('=')); }
+
+void set_variable(std::vector<std::string>& env, const std::string& entry) {
+  const auto found = std::ranges::find(env, variable_name(entry), variable_name);
+  (found == env.end() ? env.emplace_back() : *found) = entry;
+}
+
+// Splits the value of a change, in which the image's environment is expanded.
+Result<std::vector<std::string>> change_words(const ImageConfig& config, std::string_view text) {
+  BuildVariables variables;
+  for (const std::string& entry : config.env) {
+    const size_t equals = entry.find('=');
+    if (equals != entry.npos) variables[entry.substr(0, equals)] = entry.substr(equals + 1);
+  }
+  return dockerfile_words(text, variables);
+}
+
+// Text that is not a list of KEY=VALUE is one pair, whose value is taken as it is.
+std::vector<std::string> change_pairs(const ImageConfig& config, std::string_view text,
+                                      const std::string& as_one_pair) {
+  const auto words = change_words(config, text);
+  const auto is_pair = [](const std::string& word) { return word.find('=') != word.npos; };
+  return words && std::ranges::all_of(*words, is_pair) ? *words : std::vector{as_one_pair};
+}
+
+json::object& object_at(json::value& value) {
+  return value.is_object() ? value.get_object() : value.emplace_object();
+}
+
+json::array& array_at(json::value& value) {
+  return value.is_array() ? value.get_array() : value.emplace_array();
+}
+
+// As in Docker, variables, labels, ports and volumes are added, and other settings replaced.
+void merge_config(const json::object& from, json::object& to) {
+  if (!texts_of(from, "Entrypoint").empty()) to.erase("Cmd");
+  for (const char* key : {"Cmd", "Entrypoint", "Healthcheck", "StopSignal", "User", "WorkingDir"}) {
+    const json::value* value = find_json(from, key);
+    if (value != nullptr && *value != json::string() && *value != json::array()) to[key] = *value;
+  }
+  for (const char* key : {"ExposedPorts", "Labels", "Volumes"}) {
+    for (const std::string& name : keys_of(from, key)) {
+      object_at(to[key])[name] = from.at(key).at(name);
+    }
+  }
+  std::vector<std::string> env = texts_of(to, "Env");
+  for (const std::string& entry : texts_of(from, "Env")) set_variable(env, entry);
+  to["Env"] = array_of(env);
 }
 
 }  // namespace
@@ -233,11 +284,15 @@ Status apply_change(ImageConfig& config, std::string_view line) {
   } else if (word == "ENTRYPOINT") {
     config.entrypoint = words_of(rest);
   } else if (word == "ENV") {
-    config.env.push_back(text);
+    for (const std::string& pair : change_pairs(config, rest, text)) set_variable(config.env, pair);
   } else if (word == "EXPOSE") {
-    config.exposed.push_back(text.find('/') == text.npos ? text + "/tcp" : text);
+    for (const std::string& port : SHOAL_TRY(change_words(config, text))) {
+      config.exposed.push_back(port.find('/') == port.npos ? port + "/tcp" : port);
+    }
   } else if (word == "LABEL") {
-    config.labels[text.substr(0, equals)] = text.substr(equals + 1);
+    for (const std::string& pair : change_pairs(config, rest, text)) {
+      config.labels[variable_name(pair)] = pair.substr(pair.find('=') + 1);
+    }
   } else if (word == "STOPSIGNAL") {
     config.stop_signal = text;
   } else if (word == "USER") {
@@ -248,7 +303,9 @@ Status apply_change(ImageConfig& config, std::string_view line) {
     if (const auto list = parse_json(text); list && list->is_array()) paths = words_of(text);
     config.volumes.insert(config.volumes.end(), paths.begin(), paths.end());
   } else if (word == "WORKDIR") {
-    config.working_dir = text;
+    const bool extends = !text.starts_with('/') && !config.working_dir.empty();
+    if (extends && !config.working_dir.ends_with('/')) config.working_dir += '/';
+    config.working_dir = extends ? config.working_dir + text : text;
   } else {
     return invalid_argument("\"" + word.substr(0, 64) +
                             "\" is not a valid change command: expected CMD, ENTRYPOINT, ENV, "
@@ -282,6 +339,48 @@ std::string render_image_config(const ImageConfig& from, const std::string& comm
     whole["history"].emplace_array().emplace_back(
         json::object{{"created", from.created}, {"comment", comment}});
   }
+  return json::serialize(whole);
+}
+
+Result<std::string> render_committed_config(std::string_view base, const ImageCommit& commit) {
+  json::object whole = SHOAL_TRY(document(base, "configuration"));
+  json::object config = object_at(whole["config"]);
+  // The first Config is the container's, which has its whole command.
+  config.erase("Cmd");
+  config.erase("Entrypoint");
+  for (const std::string& text : commit.configs) {
+    if (!text.empty()) merge_config(SHOAL_TRY(document(text, "configuration")), config);
+  }
+  whole["config"] = config;
+  ImageConfig changed = SHOAL_TRY(parse_image_config(json::serialize(whole)));
+  const ImageConfig before = changed;
+  changed.command.clear();
+  for (const std::string& change : commit.changes) SHOAL_TRY(apply_change(changed, change));
+  // As in a Dockerfile, a new entrypoint does not inherit the old command.
+  if (changed.command.empty() &&
+      (changed.entrypoint == before.entrypoint || changed.entrypoint.empty())) {
+    changed.command = before.command;
+  }
+  config.erase("Cmd");
+  config.erase("Entrypoint");
+  const json::object rendered = SHOAL_TRY(document(render_image_config(changed), "configuration"));
+  for (const auto& member : rendered.at("config").get_object())
+    config[member.key()] = member.value();
+  whole["config"] = std::move(config);
+  whole["created"] = commit.created;
+  whole["author"] = commit.author;
+  json::array& history = array_at(whole["history"]);
+  // A history must have an entry for each layer.
+  if (history.empty()) history.resize(before.diff_ids.size(), json::object());
+  std::string command;
+  for (const std::string& word : before.command) command += (command.empty() ? "" : " ") + word;
+  history.emplace_back(json::object{{"created", commit.created},
+                                    {"created_by", command},
+                                    {"author", commit.author},
+                                    {"comment", commit.comment}});
+  array_at(object_at(whole["rootfs"])["diff_ids"]).emplace_back(commit.diff_id);
+  // These describe how the base image was made.
+  for (const char* key : {"comment", "container", "container_config", "parent"}) whole.erase(key);
   return json::serialize(whole);
 }
 

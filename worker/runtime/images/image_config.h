@@ -87,6 +87,18 @@ std::vector<std::string> chain_ids(const std::vector<std::string>& diff_ids);
 Status apply_change(ImageConfig& config, std::string_view line);
 // `comment` becomes the image's history. An empty platform means this host's.
 std::string render_image_config(const ImageConfig& config, const std::string& comment = "");
+
+struct ImageCommit {
+  // JSON as Docker's Config, or empty. Each takes precedence over the ones before it.
+  std::vector<std::string> configs;
+  std::vector<std::string> changes;  // for apply_change()
+  std::string author;
+  std::string comment;
+  std::string created;  // RFC 3339
+  std::string diff_id;  // of the new layer
+};
+// Returns the configuration of an image with one more layer than `base`. kInvalidArgument.
+Result<std::string> render_committed_config(std::string_view base, const ImageCommit& commit);
 std::string render_image_manifest(const ImageManifest& manifest);
 
 // "sha256:" and the digest of `text`.

@@ -26,6 +26,19 @@ constexpr Method<containerd::AddLeaseResourceRequest> kAddToLease{
     "/containerd.services.leases.v1.Leases/AddResource"};
 constexpr Method<containerd::ContentInfoRequest> kContentInfo{
     "/containerd.services.content.v1.Content/Info"};
+constexpr Method<containerd::DiffRequest, containerd::DiffResponse> kComputeDiff{
+    "/containerd.services.diff.v1.Diff/Diff"};
+
+// `directories` are separated by colons, the topmost first. An overlay needs at least two.
+containerd::Mount read_only_layers(const std::string& directories) {
+  containerd::Mount mount;
+  const bool is_overlay = directories.find(':') != std::string::npos;
+  mount.set_type(is_overlay ? "overlay" : "bind");
+  mount.set_source(is_overlay ? "overlay" : directories);
+  mount.add_options(is_overlay ? "lowerdir=" + directories : "rbind");
+  mount.add_options("ro");
+  return mount;
+}
 
 int64_t nanoseconds_since_epoch() {
   return std::chrono::duration_cast<Duration>(std::chrono::system_clock::now().time_since_epoch())
@@ -139,6 +152,25 @@ Status ImageWriter::store(const BlobFile& file) {
     return data_loss("cannot read the layer " + file.blob.digest + ": " + std::strerror(errno));
   }
   return containerd_.write_blob(file.blob, input.get(), {}, lease_);
+}
+
+// The container may have its upper directory mounted, so that becomes a read-only layer here.
+Result<Blob> ImageWriter::store_changes(const std::vector<containerd::Mount>& rootfs) {
+  if (rootfs.size() != 1) return internal_error("containerd returned no overlay for the container");
+  // A container of an image without layers has a bind mount instead of an overlay.
+  std::string upper = rootfs[0].source();
+  std::string lower;
+  for (const std::string& option : rootfs[0].options()) {
+    if (option.starts_with("upperdir=")) upper = option.substr(option.find('=') + 1);
+    if (option.starts_with("lowerdir=")) lower = option.substr(option.find('=') + 1);
+  }
+  containerd::DiffRequest request;
+  request.set_media_type(kLayerType);
+  if (!lower.empty()) *request.add_left() = read_only_layers(lower);
+  *request.add_right() = read_only_layers(lower.empty() ? upper : upper + ":" + lower);
+  const auto diff = call(kComputeDiff, request, Containerd::kUnpackTime);
+  if (!diff) return diff.error().wrap("cannot read the container's changes");
+  return Blob{kLayerType, diff->diff().digest(), diff->diff().size()};
 }
 
 Result<std::string> ImageWriter::unpack(const Blob& layer, const std::string& expected_diff_id,

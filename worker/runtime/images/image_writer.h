@@ -1,4 +1,4 @@
-// ImageWriter puts the images of one load, import or pull into containerd.
+// ImageWriter puts the images of one load, import, pull, build or commit into containerd.
 //
 // It owns a work directory and a lease. The lease keeps all that the writer stores or reuses from
 // containerd's garbage collector until an image refers to it. Both go away with the writer, or with
@@ -9,6 +9,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "worker/runtime/containerd/containerd.h"
 #include "worker/runtime/images/archive_files.h"
@@ -54,6 +55,8 @@ class ImageWriter {
   Result<bool> hold_blob(const std::string& digest);
 
   Status store(const BlobFile& file);
+  // Stores what a container has changed in its image as an uncompressed layer.
+  Result<Blob> store_changes(const std::vector<containerd::Mount>& rootfs);
   // Unpacks a stored layer on top of the snapshot `parent`, and returns its diff ID. Fails with
   // kDataLoss if `expected_diff_id` is neither empty nor that ID.
   Result<std::string> unpack(const Blob& layer, const std::string& expected_diff_id,

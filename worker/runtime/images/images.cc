@@ -118,11 +118,48 @@ Result<containers::Image> Images::import(const containers::ImportImageRequest& r
   return imported;
 }
 
-Status Images::tag(const std::string& reference, const std::string& name) {
-  const std::string whole = SHOAL_TRY(new_image_name(name));
-  if (whole.find('@') != std::string::npos) {
-    return invalid_argument("refusing to create a tag with a digest reference: use NAME[:TAG]");
+Result<ImageManifest> Images::hold_layers(const std::string& id, ImageWriter& writer) {
+  const auto manifest =
+      SHOAL_TRY(manifest_of(SHOAL_TRY(find_record(SHOAL_TRY(names_.list()), id))));
+  SHOAL_TRY(writer.hold_blob(manifest->config.digest));
+  for (const Blob& layer : manifest->layers) SHOAL_TRY(writer.hold_blob(layer.digest));
+  return *manifest;
+}
+
+Result<std::string> Images::create(ImageWriter& writer, const std::string& config_text,
+                                   const std::vector<BlobFile>& layers,
+                                   const std::vector<std::string>& names) {
+  ImageManifest manifest{{kConfigType, digest_of(config_text), std::ssize(config_text)}, {}};
+  for (const BlobFile& layer : layers) {
+    Blob& blob = manifest.layers.emplace_back(layer.blob);
+    // An OCI manifest cannot have Docker's media types.
+    if (!blob.type.starts_with(kLayerType)) {
+      blob.type = std::string(kLayerType) + (blob.type.ends_with("gzip") ? "+gzip" : "");
+    }
   }
+  const ArchivedImage image{
+      {}, SHOAL_TRY(parse_image_documents(render_image_manifest(manifest), config_text)), layers};
+  SHOAL_TRY(unpack_archived(image, writer));
+  const std::string& id = manifest.config.digest;
+  if (names.empty()) SHOAL_TRY(name_image(writer, dangling_name(id), "", image.documents));
+  for (const std::string& name : names) {
+    SHOAL_TRY(name_image(writer, SHOAL_TRY(new_tag_name(name)), "", image.documents));
+  }
+  emit("create", id, id);
+  for (const std::string& name : names) {
+    emit("tag", id, short_image_name(SHOAL_TRY(new_tag_name(name))));
+  }
+  return id;
+}
+
+Result<std::string> new_tag_name(const std::string& text) {
+  std::string whole = SHOAL_TRY(new_image_name(text));
+  if (whole.find('@') == std::string::npos) return whole;
+  return invalid_argument("refusing to create a tag with a digest reference: use NAME[:TAG]");
+}
+
+Status Images::tag(const std::string& reference, const std::string& name) {
+  const std::string whole = SHOAL_TRY(new_tag_name(name));
   const std::string id = SHOAL_TRY(names_.tag(reference, whole));
   emit("tag", id, short_image_name(whole));
   return ok_status();

@@ -28,6 +28,9 @@
 
 namespace shoal::worker {
 
+// Like new_image_name(), but refuses a digest.
+Result<std::string> new_tag_name(const std::string& text);
+
 class Images {
  public:
   struct Found {
@@ -71,6 +74,13 @@ class Images {
   // Does nothing for an image that was loaded or imported.
   Status refresh(const Found& image);
   Status tag(const std::string& reference, const std::string& name);
+  // Keeps an image's configuration and layers while `writer` lives, and returns its manifest.
+  Result<ImageManifest> hold_layers(const std::string& id, ImageWriter& writer);
+  // Stores a built or committed image, and returns its ID. A layer's file is only read if
+  // containerd lacks the blob.
+  Result<std::string> create(ImageWriter& writer, const std::string& config_text,
+                             const std::vector<BlobFile>& layers,
+                             const std::vector<std::string>& names);
 
   Result<std::shared_ptr<const ImageConfig>> config_of(const std::string& id);
   Result<std::shared_ptr<const ImageManifest>> manifest_of(const containerd::Image& record);

@@ -1,0 +1,32 @@
+// Reads as much of a Dockerfile as Shoal needs: its words, and the images that it builds on.
+// buildah interprets everything else, and reports the mistakes. Pure.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/types/result.h"
+
+namespace shoal::worker {
+
+using BuildVariables = std::map<std::string, std::string>;
+
+// Splits `text` at white space, removes quotes and backslashes, and expands $NAME, ${NAME},
+// ${NAME:-WORD} and ${NAME:+WORD}. Fails with kInvalidArgument.
+Result<std::vector<std::string>> dockerfile_words(std::string_view text,
+                                                  const BuildVariables& variables);
+
+// Returns the text to put in the place of an image's name. `platform` may be empty.
+using PinImage =
+    std::function<Result<std::string>(const std::string& name, const std::string& platform)>;
+
+// Returns the Dockerfile with pin()'s answer for each image in FROM, COPY --from and RUN --mount,
+// up to the end of the stage `target`. `predefined` are the arguments that need no ARG.
+Result<std::string> pin_base_images(std::string_view dockerfile, BuildVariables predefined,
+                                    const BuildVariables& arguments, const std::string& target,
+                                    const PinImage& pin);
+
+}  // namespace shoal::worker
