@@ -2,6 +2,7 @@
 // runtime's thread pool because they block.
 #include <atomic>
 
+#include "api/backend/build_routes.h"
 #include "api/backend/image_filters.h"
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
@@ -126,7 +127,7 @@ Status measure_volumes_into(worker::Containers& runtime, images::DiskUsage& usag
   return ok_status();
 }
 
-Result<images::DiskUsage> measure_disk_usage(worker::Containers& runtime,
+Result<images::DiskUsage> measure_disk_usage(worker::Containers& runtime, worker::Buildah& buildah,
                                              const images::DiskUsageRequest& request) {
   images::DiskUsage usage;
   if (request.images()) {
@@ -136,6 +137,8 @@ Result<images::DiskUsage> measure_disk_usage(worker::Containers& runtime,
   }
   if (request.containers()) SHOAL_TRY(measure_containers_into(runtime, usage));
   if (request.volumes()) SHOAL_TRY(measure_volumes_into(runtime, usage));
+  const auto cache = request.build_cache() ? SHOAL_TRY(buildah.measure()) : images::BuildCache();
+  if (cache.bytes() > 0) *usage.mutable_build_cache() = cache;
   return usage;
 }
 
@@ -184,11 +187,12 @@ void add_image_routes(Routes& routes, worker::Containers& runtime) {
   calls.add(rpc::kTagImage, tag_stored_image);
   calls.add(rpc::kRemoveImage, remove_stored_image);
   calls.add(rpc::kResolveImage, resolve_in_registry);
+  const auto buildah = add_build_routes(routes, runtime);
   const auto measuring = std::make_shared<std::atomic<int>>(0);
-  calls.add(rpc::kMeasureDiskUsage, [measuring](worker::Containers& all, const auto& request) {
+  calls.add(rpc::kMeasureDiskUsage, [=](worker::Containers& all, const auto& request) {
     Result<images::DiskUsage> usage =
         conflict("the disk usage is already being measured: try again when that has finished");
-    if (++*measuring <= kMaxDiskMeasurements) usage = measure_disk_usage(all, request);
+    if (++*measuring <= kMaxDiskMeasurements) usage = measure_disk_usage(all, *buildah, request);
     --*measuring;
     return usage;
   });

@@ -36,17 +36,34 @@ Value volume_usage_list(const images::DiskUsage& usage) {
   return list;
 }
 
+Value build_cache_list(const images::DiskUsage& usage) {
+  Value list = Value::array();
+  if (!usage.has_build_cache()) return list;
+  const images::BuildCache& cache = usage.build_cache();
+  const std::string used_at = to_rfc3339({cache.used_at()});
+  list.push(Value::object({{"ID", kBuildCacheId},
+                           {"Type", "regular"},
+                           {"Description", "buildah's store"},
+                           {"InUse", cache.in_use()},
+                           {"Shared", false},
+                           {"Size", cache.bytes()},
+                           {"CreatedAt", used_at},
+                           {"LastUsedAt", used_at},
+                           {"UsageCount", 1}}));
+  return list;
+}
+
 }  // namespace
 
 Value disk_usage_document(const images::DiskUsageRequest& request, const images::DiskUsage& usage,
-                          bool build_cache, int api_version, WallTime now) {
+                          int api_version, WallTime now) {
   Value document = Value::object(
       {{"LayersSize", usage.layer_bytes()},
        {"Images", request.images() ? image_usage_list(usage, api_version) : Value()},
        {"Containers", request.containers() ? container_usage_list(usage, now) : Value()},
        {"Volumes", request.volumes() ? volume_usage_list(usage) : Value()},
-       {"BuildCache", build_cache ? Value::array() : Value()}});
-  if (api_version < 42) document.set("BuilderSize", 0);
+       {"BuildCache", request.build_cache() ? build_cache_list(usage) : Value()}});
+  if (api_version < 42) document.set("BuilderSize", usage.build_cache().bytes());
   return document;
 }
 

@@ -7,8 +7,11 @@
 
 namespace shoal::cli {
 
-// The lists that were not requested are null. The build cache is always empty.
+// The build cache is one record.
+inline constexpr char kBuildCacheId[] = "buildah";
+
+// The lists that were not requested are null.
 Value disk_usage_document(const images::DiskUsageRequest& request, const images::DiskUsage& usage,
-                          bool build_cache, int api_version, WallTime now);
+                          int api_version, WallTime now);
 
 }  // namespace shoal::cli

@@ -105,6 +105,9 @@
   SHOAL_IMAGES_RPC(X, PushImage, kWrite, PushImageRequest, PushProgress) \
   SHOAL_IMAGES_RPC(X, ResolveImage, kRead, ResolveImageRequest, ResolvedImage) \
   SHOAL_IMAGES_RPC(X, MeasureDiskUsage, kRead, DiskUsageRequest, DiskUsage) \
+  SHOAL_IMAGES_RPC(X, BuildImage, kWrite, BuildImageRequest, BuildProgress) \
+  SHOAL_IMAGES_RPC(X, PruneBuildCache, kWrite, PruneBuildCacheRequest, PruneBuildCacheResponse) \
+  SHOAL_IMAGES_RPC(X, CommitContainer, kWrite, CommitContainerRequest, CommitContainerResponse) \
   X(PruneImages, "images.Images/PruneImages", kWrite, resources, PruneRequest, \
     containers, RemoveImageResponse) \
   SHOAL_CONTAINERS_RPC(X, CreateVolume, CreateVolume, kWrite) \

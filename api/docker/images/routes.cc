@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/docker/images/builds.h"
 #include "api/docker/images/names.h"
 #include "api/docker/images/transfers.h"
 #include "api/view/disk_usage_view.h"
@@ -134,10 +135,11 @@ Status handle_disk_usage(Exchange& exchange) {
   request.set_images(wanted("image"));
   request.set_containers(wanted("container"));
   request.set_volumes(wanted("volume"));
+  request.set_build_cache(wanted("build-cache"));
   const auto usage = SHOAL_TRY(exchange.call(rpc::kMeasureDiskUsage, request, rpc::kNoDeadline));
   const WallTime now = WallTime{} + std::chrono::system_clock::now().time_since_epoch();
-  return exchange.respond(200, cli::disk_usage_document(request, usage, wanted("build-cache"),
-                                                        exchange.api_version(), now));
+  return exchange.respond(200,
+                          cli::disk_usage_document(request, usage, exchange.api_version(), now));
 }
 
 }  // namespace
@@ -161,6 +163,7 @@ void add_images_routes(Router& router) {
   router.add("POST", "/auth", handle_registry_login);
   router.add("GET", "/distribution/{name...}/json", handle_distribution);
   router.add("GET", "/system/df", handle_disk_usage);
+  add_build_routes(router);
 }
 
 }  // namespace shoal::api::docker

@@ -11,12 +11,6 @@
 namespace shoal::api::docker {
 namespace {
 
-// The first line begins the response, so an earlier error still gets its own HTTP status.
-Status send_progress(Exchange& exchange, const Value& line) {
-  if (!exchange.has_responded()) SHOAL_TRY(exchange.begin_stream("application/json"));
-  return exchange.write_json_line(line);
-}
-
 Status send_status_line(Exchange& exchange, const std::string& status) {
   return send_progress(exchange, Value::object({{"status", status}}));
 }
@@ -25,10 +19,6 @@ Status send_error_line(Exchange& exchange, const Error& error) {
   return send_progress(exchange,
                        Value::object({{"errorDetail", Value::object({{"message", error.message}})},
                                       {"error", error.message}}));
-}
-
-Status report_transfer_error(Exchange& exchange, const Error& error) {
-  return exchange.has_responded() ? send_error_line(exchange, error) : Status(error);
 }
 
 Value layer_line(const std::string& digest, const char* status, Value detail = Value::object({})) {
@@ -129,11 +119,7 @@ Status import_from_body(Exchange& exchange) {
   if (request.name().find('@') != std::string::npos) {
     return invalid_argument("cannot import digest reference: use NAME[:TAG]");
   }
-  // One parameter may hold several lines of a Dockerfile.
-  for (const std::string& changes : exchange.query_all("changes")) {
-    std::istringstream lines(changes);
-    for (std::string line; std::getline(lines >> std::ws, line);) request.add_changes(line);
-  }
+  for (const std::string& change : requested_changes(exchange)) request.add_changes(change);
   const std::string message = exchange.query("message");
   request.set_comment(message.empty() ? "Imported from -" : message);
   request.set_platform(exchange.query("platform"));
@@ -165,6 +151,25 @@ Status send_push_step(Exchange& exchange, const images::PushProgress& progress) 
 }
 
 }  // namespace
+
+Status send_progress(Exchange& exchange, const Value& line) {
+  if (!exchange.has_responded()) SHOAL_TRY(exchange.begin_stream("application/json"));
+  return exchange.write_json_line(line);
+}
+
+Status report_transfer_error(Exchange& exchange, const Error& error) {
+  return exchange.has_responded() ? send_error_line(exchange, error) : Status(error);
+}
+
+// One parameter may hold several lines of a Dockerfile.
+std::vector<std::string> requested_changes(const Exchange& exchange) {
+  std::vector<std::string> out;
+  for (const std::string& changes : exchange.query_all("changes")) {
+    std::istringstream lines(changes);
+    for (std::string line; std::getline(lines >> std::ws, line);) out.push_back(line);
+  }
+  return out;
+}
 
 Status handle_image_create(Exchange& exchange) {
   return exchange.query("fromImage").empty() ? import_from_body(exchange)

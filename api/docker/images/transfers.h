@@ -5,6 +5,13 @@
 
 namespace shoal::api::docker {
 
+// The first line begins the response, so an earlier error still gets its own HTTP status.
+Status send_progress(Exchange& exchange, const Value& line);
+// Returns the error, or sends it as the last line if the response has begun.
+Status report_transfer_error(Exchange& exchange, const Error& error);
+// Returns the Dockerfile instructions in the query's `changes`.
+std::vector<std::string> requested_changes(const Exchange& exchange);
+
 // POST /images/create pulls or imports.
 Status handle_image_create(Exchange& exchange);
 Status handle_image_load(Exchange& exchange);

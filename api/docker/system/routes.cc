@@ -8,12 +8,6 @@
 namespace shoal::api::docker {
 namespace {
 
-constexpr char kNoBuilds[] =
-    "Shoal does not build images: build with Docker, BuildKit or Buildah, then push the image to "
-    "a registry or import it with `docker load`";
-constexpr char kNoCommits[] =
-    "Shoal does not commit containers: use `docker export` and `docker import`, or build the image "
-    "with Docker, BuildKit or Buildah";
 constexpr char kNoManagedPlugins[] =
     "Shoal does not support managed plugins: run a network or volume plugin as a host service "
     "with a socket in /run/docker/plugins";
@@ -32,7 +26,7 @@ Status ping(Exchange& exchange) {
   if (const auto status = exchange.call(rpc::kStatus, {}, deadline)) {
     exchange.set_header("Swarm", swarm_header(*status));
   }
-  // Clients then use POST /build, whose error they show. BuildKit's handshake would hide it.
+  // Clients that can choose then use POST /build, and not BuildKit.
   exchange.set_header("Builder-Version", "1");
   exchange.set_header("Cache-Control", "no-cache, no-store, must-revalidate");
   exchange.set_header("Pragma", "no-cache");
@@ -72,11 +66,6 @@ Status inspect_plugin(Exchange& exchange) {
   return not_found("plugin \"" + excerpt(exchange.id()) + "\" not found");
 }
 
-// `docker system prune` includes the build cache, which is always empty.
-Status prune_build_cache(Exchange& exchange) {
-  return exchange.respond(200, Value::object({{"CachesDeleted", Value()}, {"SpaceReclaimed", 0}}));
-}
-
 Handler not_offered(const char* message) {
   return [message](Exchange&) -> Status { return unimplemented(message); };
 }
@@ -88,13 +77,6 @@ void add_system_routes(Router& router) {
   router.add("HEAD", "/_ping", ping);
   router.add("GET", "/version", describe_version);
   router.add("GET", "/info", describe_engine);
-
-  router.add("POST", "/build", not_offered(kNoBuilds));
-  router.add("POST", "/build/cancel", not_offered(kNoBuilds));
-  router.add("POST", "/build/prune", prune_build_cache);
-  router.add("POST", "/session", not_offered(kNoBuilds));
-  router.add("POST", "/grpc", not_offered(kNoBuilds));
-  router.add("POST", "/commit", not_offered(kNoCommits));
 
   router.add("GET", "/plugins", list_plugins);
   router.add("GET", "/plugins/{name...}/json", inspect_plugin);

@@ -1,0 +1,91 @@
+#include "api/backend/build_routes.h"
+
+#include <atomic>
+
+#include "api/backend/runtime_calls.h"
+#include "api/backend/stream_senders.h"
+#include "base/runtime/events.h"
+#include "base/runtime/until.h"
+#include "model/container/image_name.h"
+#include "worker/runtime/builds/commit.h"
+#include "worker/runtime/builds/image_build.h"
+#include "worker/runtime/containerd/host_files.h"
+
+namespace shoal::api {
+namespace {
+
+// Compose builds all services at once. Each build occupies a thread of the runtime's pool.
+constexpr int kMaxBuilds = 32;
+
+Status build_with_output(worker::Containers& runtime, worker::Buildah& buildah,
+                         const images::BuildImageRequest& request, rpc::Stream& stream) {
+  std::stop_source stop;
+  const auto request_stop = [stop]() mutable { stop.request_stop(); };
+  const std::stop_callback on_shutdown(runtime.stop_token(), request_stop);
+  stream.on_gone(request_stop);
+  worker::ContainerNetworks networks;
+  networks.attach = std::bind_front(&worker::Containers::connect, &runtime);
+  networks.detach = std::bind_front(&worker::Containers::disconnect, &runtime);
+  images::BuildProgress progress;
+  const auto output = [&](std::string_view text) {
+    progress.set_output(text.data(), text.size());
+    // This fails only after `stop`, which ends the build too.
+    (void)send_and_wait(stream, progress, stop.get_token());
+  };
+  const std::string id =
+      SHOAL_TRY(worker::build_image(runtime.images(), buildah, {networks, runtime.stop_token()},
+                                    request, output, stop.get_token()));
+  progress.Clear();
+  progress.set_image_id(id);
+  return send_and_wait(stream, progress, stop.get_token());
+}
+
+Result<images::PruneBuildCacheResponse> prune_build_cache(
+    worker::Buildah& buildah, const images::PruneBuildCacheRequest& request) {
+  int64_t until = INT64_MAX;
+  for (const resources::Filter& filter : request.filters()) {
+    if (filter.key() == "until" || filter.key() == "unused-for") {
+      until =
+          std::min(until, SHOAL_TRY(parse_until(filter.value(), {worker::wall_now()})).nanoseconds);
+    } else if (filter.key() != "label" && filter.key() != "label!") {
+      return invalid_argument("invalid filter " + quoted_for_error(filter.key()) +
+                              ": the build cache can only be filtered by until");
+    }
+  }
+  images::PruneBuildCacheResponse response;
+  response.set_bytes(SHOAL_TRY(buildah.prune([&](const images::BuildCache& cache) {
+    return cache.used_at() >= until || cache.bytes() <= request.keep_bytes();
+  })));
+  if (response.bytes() > 0) {
+    events::emit("builder", "prune", "", {{"reclaimed", std::to_string(response.bytes())}});
+  }
+  return response;
+}
+
+}  // namespace
+
+std::shared_ptr<worker::Buildah> add_build_routes(Routes& routes, worker::Containers& runtime) {
+  auto buildah = std::make_shared<worker::Buildah>(runtime.places().directory + "/buildah",
+                                                   runtime.stop_token());
+  runtime.crew().post([buildah] { buildah->remove_leftovers(); });
+  const RuntimeCalls calls(routes, runtime);
+  calls.add(rpc::kCommitContainer, worker::commit_container);
+  calls.add(rpc::kPruneBuildCache, [buildah](worker::Containers&, const auto& request) {
+    return prune_build_cache(*buildah, request);
+  });
+  const auto running = std::make_shared<std::atomic<int>>(0);
+  routes.add_stream(rpc::kBuildImage, [=, &runtime](const auto& request, const StreamPtr& stream) {
+    // The request lives as long as the stream.
+    const auto job = [=, &runtime, &request] {
+      Status built = resource_exhausted(std::to_string(kMaxBuilds) +
+                                        " builds are already running: try again later");
+      if (++*running <= kMaxBuilds) built = build_with_output(runtime, *buildah, request, *stream);
+      --*running;
+      stream->finish(built);
+    };
+    if (!runtime.crew().post(job)) stream->finish(stopping_error());
+  });
+  return buildah;
+}
+
+}  // namespace shoal::api
