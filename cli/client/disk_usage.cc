@@ -86,14 +86,20 @@ Result<std::string> disk_usage_summary(const images::DiskUsage& usage, const std
     volumes.add(static_cast<uint64_t>(std::max<int64_t>(each.bytes(), 0)),
                 !each.volume().containers().empty());
   }
+  Value::Array rows = {image_totals(usage).row("Images"), containers.row("Containers"),
+                       volumes.row("Local Volumes")};
+  if (usage.has_build_cache()) {
+    UsageTotals cache;
+    cache.add(usage.build_cache().bytes(), usage.build_cache().in_use());
+    rows.push_back(cache.row("Build Cache"));
+  }
   return render_list(format,
                      {{"TYPE", "{{.Type}}"},
                       {"TOTAL", "{{.TotalCount}}"},
                       {"ACTIVE", "{{.Active}}"},
                       {"SIZE", "{{.Size}}"},
                       {"RECLAIMABLE", "{{.Reclaimable}}"}},
-                     {image_totals(usage).row("Images"), containers.row("Containers"),
-                      volumes.row("Local Volumes")});
+                     rows);
 }
 
 Result<std::string> disk_usage_details(const images::DiskUsage& usage, WallTime now) {

@@ -49,6 +49,8 @@ Error run_docker_client(const DockerCommand& command, const std::string& socket)
        {"DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH"}) {
     unsetenv(name);
   }
+  // The daemon builds without BuildKit. A user who has chosen a builder of buildx keeps it.
+  if (getenv("BUILDX_BUILDER") == nullptr) setenv("DOCKER_BUILDKIT", "0", 0);
   const bool compose = command.name == "compose";
   std::vector<std::string> words = {"docker", command.name};
   if (compose && !has_compose_plugin()) words = {"docker-compose"};

@@ -119,6 +119,16 @@ class Pruner {
     return status;
   }
 
+  Status build_cache() {
+    images::PruneBuildCacheRequest request;
+    *request.mutable_filters() = request_.filters();
+    const auto pruned = client_.call(kPruneBuildCache, request, kForEver);
+    // An older daemon has no build cache.
+    if (!pruned && pruned.error().code != ErrorClass::kUnimplemented) return pruned.error();
+    if (pruned) reclaimed_ += pruned->bytes();
+    return ok_status();
+  }
+
   Status conclude(Status status) {
     if (status || reclaimed_ > 0) out_ += "Total reclaimed space: " + rough_size(reclaimed_) + "\n";
     return status;
@@ -208,6 +218,18 @@ class StorageExecutor {
     });
   }
 
+  Status operator()(const CommitCommand& command) {
+    images::CommitContainerRequest request;
+    request.set_container(command.container);
+    request.set_name(command.name);
+    request.set_author(command.author);
+    request.set_comment(command.message);
+    request.mutable_changes()->Assign(command.changes.begin(), command.changes.end());
+    request.set_no_pause(!command.pause);
+    out_ += SHOAL_TRY(client_.call(kCommitContainer, request, kForEver)).image_id() + "\n";
+    return ok_status();
+  }
+
   Status operator()(const ContainerPruneCommand& command) {
     Pruner pruner(client_, SHOAL_TRY(checked_prune_filters(command)), out_);
     if (!prune_confirmed(command, "This will remove all stopped containers.")) return ok_status();
@@ -239,7 +261,8 @@ class StorageExecutor {
         "This will remove:\n  - all stopped containers\n  - all custom networks that have no "
         "endpoints\n";
     if (command.volumes) warning += "  - all anonymous volumes that no container uses\n";
-    if (!prune_confirmed(command, warning + "  - " + pruned_images_text(command.all_images))) {
+    if (!prune_confirmed(command, warning + "  - " + pruned_images_text(command.all_images) +
+                                      "\n  - the build cache")) {
       return ok_status();
     }
     // The containers go first, because they keep everything else in use.
@@ -248,6 +271,7 @@ class StorageExecutor {
     if (status) status = pruner.networks();
     if (status && command.volumes) status = pruner.anonymous_volumes();
     if (status) status = pruner.images(command.all_images);
+    if (status) status = pruner.build_cache();
     return pruner.conclude(status);
   }
 
@@ -256,6 +280,7 @@ class StorageExecutor {
     request.set_images(true);
     request.set_containers(true);
     request.set_volumes(true);
+    request.set_build_cache(true);
     const images::DiskUsage usage = SHOAL_TRY(client_.call(kMeasureDiskUsage, request, kForEver));
     out_ += SHOAL_TRY(command.verbose ? disk_usage_details(usage, wall_now())
                                       : disk_usage_summary(usage, output_.format));

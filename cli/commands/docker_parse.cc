@@ -11,6 +11,13 @@ void add_docker_commands(CLI::App& root) {
   root.add_subcommand("compose", "Run Docker Compose against this daemon")
       ->add_option("ARGUMENT", "Arguments for `docker compose`, such as: up -d")
       ->expected(0, -1);
+  root.add_subcommand("build", "Run `docker build` against this daemon")
+      ->add_option("ARGUMENT", "Arguments for `docker build`")
+      ->expected(0, -1);
+}
+
+bool is_docker_command(const std::string& name) {
+  return name == "stack" || name == "compose" || name == "build";
 }
 
 DockerCommand split_docker_command(std::vector<std::string>& arguments) {
@@ -18,7 +25,7 @@ DockerCommand split_docker_command(std::vector<std::string>& arguments) {
   while (at < arguments.size() && arguments[at].starts_with("--")) {
     at += arguments[at] == "--socket" || arguments[at] == "--timeout" ? 2 : 1;
   }
-  if (at >= arguments.size() || (arguments[at] != "stack" && arguments[at] != "compose")) return {};
+  if (at >= arguments.size() || !is_docker_command(arguments[at])) return {};
   DockerCommand command{arguments[at],
                         {arguments.begin() + static_cast<ptrdiff_t>(at) + 1, arguments.end()}};
   const std::vector<std::string>& rest = command.arguments;

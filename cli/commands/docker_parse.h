@@ -1,4 +1,4 @@
-// Declares `shoal stack` and `shoal compose`, whose arguments belong to the Docker client.
+// Declares `shoal stack`, `compose` and `build`, whose arguments belong to the Docker client.
 #pragma once
 
 #include <string>
@@ -11,14 +11,15 @@ class App;
 namespace shoal::cli {
 
 struct DockerCommand {
-  std::string name;  // "stack" or "compose"
+  std::string name;  // "stack", "compose" or "build"
   std::vector<std::string> arguments;
 };
 
 // Parsing one of these commands calls no callback: see split_docker_command().
 void add_docker_commands(CLI::App& root);
+bool is_docker_command(const std::string& name);
 
-// Moves everything after `stack` or `compose` out of `arguments`, so that CLI11 cannot interpret
+// Moves everything after such a command out of `arguments`, so that CLI11 cannot interpret
 // it. The name is empty for any other command. A lone --help stays, and shows Shoal's help.
 DockerCommand split_docker_command(std::vector<std::string>& arguments);
 

@@ -65,9 +65,9 @@ class Parser {
     }
     if (!text_.empty()) return Message{text_, 0};
     const std::string& typed = app_.get_subcommands().front()->get_name();
-    if (typed == "stack" || typed == "compose") {
+    if (is_docker_command(typed)) {
       if (docker.name.empty() || app_.count("--timeout") != 0) {
-        return usage_error("only --socket may precede `stack` or `compose`");
+        return usage_error("only --socket may precede `stack`, `compose` or `build`");
       }
       invocation_.command = std::move(docker);
     }

@@ -21,7 +21,8 @@ struct CommandGroup {
 constexpr CommandGroup kCommandGroups[] = {
     {"swarm", "Manage the cluster", "ca init join join-token leave unlock unlock-key update"},
     {"container", "Manage containers",
-     "attach cp create exec inspect kill logs ls=ps pause port rename restart rm run start stats "
+     "attach commit cp create exec inspect kill logs ls=ps pause port rename restart rm run start "
+     "stats "
      "stop "
      "top unpause wait"},
     {"image", "Manage images", "import load ls=images pull push rm=rmi save tag"},

@@ -43,7 +43,8 @@ struct DiskUsageCommand {
   bool verbose = false;
 };
 
-using StorageCommand = std::variant<TagCommand, SaveCommand, PushCommand, ContainerPruneCommand,
-                                    ImagePruneCommand, SystemPruneCommand, DiskUsageCommand>;
+using StorageCommand =
+    std::variant<TagCommand, SaveCommand, PushCommand, CommitCommand, ContainerPruneCommand,
+                 ImagePruneCommand, SystemPruneCommand, DiskUsageCommand>;
 
 }  // namespace shoal::cli

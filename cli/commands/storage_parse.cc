@@ -47,6 +47,15 @@ void add_image_exports(CLI::App& root, Invocation& invocation) {
   push->add_flag("--insecure", pushed->insecure,
                  "Allow plain HTTP or an unverified TLS certificate");
   push->add_flag("-q,--quiet", invocation.output.quiet, "Only display the image name");
+
+  auto [commit, made] = add_storage_leaf<CommitCommand>(root, invocation, "commit",
+                                                        "Create an image from a container");
+  commit->add_option("CONTAINER", made->container, "Container name or ID")->required();
+  commit->add_option("NAME", made->name, "Image name");
+  commit->add_option("-a,--author", made->author, "Author");
+  commit->add_option("-m,--message", made->message, "Commit message");
+  add_repeatable(commit, "-c,--change", made->changes, "Apply a Dockerfile instruction");
+  commit->add_flag("-p,--pause,!--no-pause", made->pause, "Pause the container (default true)");
 }
 
 }  // namespace

@@ -18,9 +18,9 @@ constexpr size_t kMinPrefixBytes = 3;
 // misleading suggestion for them.
 constexpr std::pair<std::string_view, const char*> kDockerOnly[] = {
     {"shoal",
-     "build builder buildx commit context diff export history manifest plugin "
+     "builder buildx context diff export history manifest plugin "
      "search trust"},
-    {"container", "commit diff export"},
+    {"container", "diff export"},
     {"image", "build history"},
     {"ca", "--ca-cert --ca-key --external-ca"},
     {"init", "--external-ca --max-snapshots --snapshot-interval --task-history-limit"},
