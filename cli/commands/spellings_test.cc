@@ -135,7 +135,7 @@ TEST(Suggestions, ADistantWordGetsNone) {
 }
 
 TEST(Suggestions, DockerFeaturesThatShoalLacksAreNamed) {
-  EXPECT_EQ(error_of("build ."), "Docker's command \"build\" is not supported");
+  EXPECT_EQ(error_of("buildx ls"), "Docker's command \"buildx\" is not supported");
   EXPECT_EQ(error_of("container diff web"), "Docker's command \"container diff\" is not supported");
   EXPECT_EQ(error_of("swarm update --task-history-limit 2"),
             "Docker's flag --task-history-limit is not supported by \"update\"");

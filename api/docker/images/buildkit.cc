@@ -6,11 +6,20 @@
 #include <array>
 #include <cerrno>
 
+#include "base/runtime/files.h"
+
 namespace shoal::api::docker {
 namespace {
 
 constexpr std::string_view kNoBuildKit =
     "Shoal has no BuildKit: set DOCKER_BUILDKIT=0 in the environment, or use `shoal build`";
+
+// Compose links buildx, or runs it with a file of this name. Its requests look like any others.
+bool is_compose_client(int pid) {
+  const auto command = read_file("/proc/" + std::to_string(pid) + "/cmdline");
+  return command && (command->substr(0, command->find('\0')).ends_with("docker-compose") ||
+                     command->find("/compose-build-metadataFile-") != std::string::npos);
+}
 
 // Appends to the buffer until it holds `size` bytes. Returns false if the connection ends first.
 bool receive_at_least(Hijacked& client, size_t size) {
@@ -53,7 +62,9 @@ Status refuse_buildkit_calls(Exchange& exchange) {
   constexpr char kSettings = 4;
   constexpr char kAck = 1;
   constexpr char kEndStreamAndHeaders = 5;
-  if (exchange.header("Upgrade") != "h2c") return unimplemented(std::string(kNoBuildKit));
+  if (exchange.header("Upgrade") != "h2c" || is_compose_client(exchange.peer_pid())) {
+    return unimplemented(std::string(kNoBuildKit));
+  }
   Hijacked client = SHOAL_TRY(exchange.hijack(""));
   if (!receive_at_least(client, kPrefaceBytes)) return ok_status();
   std::string& input = client.buffered;

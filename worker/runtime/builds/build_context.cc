@@ -39,7 +39,7 @@ class ContextReader {
     const tar::Source plain = SHOAL_TRY(tar::decompressed([this] { return receive(); }));
     tar::ExtractOptions options;
     options.set_owners = true;
-    options.owner = tar::Owner{};
+    options.owner = tar::Owner{geteuid(), getegid()};
     options.admit = [this](uint64_t bytes) { return admit(bytes); };
     // A small input may unpack for a long time, and other builds fill the same disk.
     const auto checked = [&]() -> Result<std::string_view> {

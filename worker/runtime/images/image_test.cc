@@ -57,6 +57,46 @@ TEST(ImageConfig, WhatIsWrittenIsRead) {
   EXPECT_EQ(read->diff_ids, config.diff_ids);
 }
 
+TEST(ImageConfig, AChangeMayHoldSeveralValues) {
+  ImageConfig config;
+  config.env = {"PATH=/bin", "A=old"};
+  for (const char* change : {R"(ENV A=1 B="x y" PATH=/opt:$PATH)", "EXPOSE 80 53/udp",
+                             "LABEL a='$b' c=d", "WORKDIR /srv", "WORKDIR app"}) {
+    EXPECT_TRUE(apply_change(config, change).ok()) << change;
+  }
+  EXPECT_THAT(config.env, ElementsAre("PATH=/opt:/bin", "A=1", "B=x y"));
+  EXPECT_THAT(config.exposed, ElementsAre("80/tcp", "53/udp"));
+  EXPECT_EQ(config.labels, (std::map<std::string, std::string>{{"a", "$b"}, {"c", "d"}}));
+  EXPECT_EQ(config.working_dir, "/srv/app");
+}
+
+TEST(ImageConfig, ACommitMergesTheContainerTheRequestAndTheChanges) {
+  const std::string base = R"({"os":"linux","config":{"Entrypoint":["old"],"Shell":["ash"]},
+      "rootfs":{"diff_ids":[")" +
+                           digest_of("base") + R"("]}})";
+  ImageCommit commit;
+  commit.configs = {R"({"Cmd":["serve"],"Env":["A=1","B=1"],"User":"web","Labels":{"a":"1"}})",
+                    R"({"Cmd":null,"Env":["B=2"],"User":"","Labels":{"b":"2"}})"};
+  commit.changes = {"ENV C=$B"};
+  commit.diff_id = digest_of("new");
+  const auto text = render_committed_config(base, commit);
+  ASSERT_TRUE(text.ok());
+  EXPECT_THAT(*text, HasSubstr(R"("Shell":["ash"])"));
+  EXPECT_THAT(*text, HasSubstr(R"("history":[{},{)"));
+  const auto config = parse_image_config(*text);
+  EXPECT_THAT(config->entrypoint, ElementsAre());
+  EXPECT_THAT(config->command, ElementsAre("serve"));
+  EXPECT_THAT(config->env, ElementsAre("A=1", "B=2", "C=2"));
+  EXPECT_EQ(config->user, "web");
+  EXPECT_EQ(config->labels.size(), 2U);
+  EXPECT_THAT(config->diff_ids, ElementsAre(digest_of("base"), digest_of("new")));
+
+  commit.changes = {R"(ENTRYPOINT ["sh"])"};
+  EXPECT_THAT(parse_image_config(*render_committed_config(base, commit))->command, ElementsAre());
+  commit.configs.back() = "[]";
+  EXPECT_FALSE(render_committed_config(base, commit).ok());
+}
+
 TEST(ImageConfig, AChangeThatIsNoneSaysWhatIs) {
   ImageConfig config;
   EXPECT_THAT(apply_change(config, "RUN make").error().message, HasSubstr("WORKDIR"));
