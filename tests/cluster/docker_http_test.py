@@ -81,8 +81,8 @@ class Server(DockerTest):
 
     def test_what_is_not_offered(self):
         for method, route, advice in [
-                ("POST", "/build", "docker load"), ("POST", "/session", "BuildKit"),
-                ("POST", "/commit", "docker export"), ("POST", "/plugins/pull", "host service"),
+                ("POST", "/build/cancel", "close its connection"),
+                ("POST", "/grpc", "DOCKER_BUILDKIT=0"), ("POST", "/plugins/pull", "host service"),
                 ("DELETE", "/plugins/a/b", "host service"),
                 ("DELETE", "/containers/a/checkpoints/b", "docker pause")]:
             self.assert_error(self.api.request(method, route), 501, advice)
@@ -96,8 +96,10 @@ class Server(DockerTest):
         context.mkdir()
         (context / "Dockerfile").write_text("FROM busybox\n")
         (context / "large").write_bytes(bytes(16 * MIB))
-        self.assertIn("does not build images", self.docker("build", context, check=False).stderr)
-        self.assert_error(self.api.request("POST", "/build", bytes(16 * MIB)), 501, "not build")
+        refused = self.docker("build", "--cgroup-parent=a", context, check=False)
+        self.assertIn('"cgroupparent" is not supported', refused.stderr)
+        self.assert_error(self.api.request("POST", "/build", bytes(16 * MIB), version=3), 400,
+                          "invalid version")
 
     def test_one_connection_carries_many_kinds_of_requests(self):
         client = self.connect(CREATE + b"Expect: 100-continue\r\nContent-Length: 13\r\n\r\n")
