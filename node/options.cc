@@ -60,7 +60,8 @@ log::Level log_level_of(const Config& config) { return level_of(config.log_level
 
 void report_failure(const Error& error, bool json_logs) {
   if (!json_logs) {
-    std::cerr << "shoald: " << escape_line(error.message) << "\n";
+    std::cerr << (log::is_stderr_the_journal() ? "<3>" : "")
+              << "shoald: " << escape_line(error.message) << "\n";
     return;
   }
   log::use_json();

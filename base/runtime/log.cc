@@ -1,9 +1,12 @@
 #include "base/runtime/log.h"
 
+#include <spdlog/pattern_formatter.h>
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
+#include <sys/stat.h>
 
 #include <chrono>
+#include <cstdlib>
 #include <deque>
 #include <mutex>
 
@@ -40,10 +43,33 @@ void remember(std::string line) {
   for (; all.bytes > kMaxRecentBytes; all.lines.pop_front()) all.bytes -= all.lines.front().size();
 }
 
+// The journal takes a line's priority from the prefix "<N>", which it removes.
+class JournalPriority : public spdlog::custom_flag_formatter {
+ public:
+  void format(const spdlog::details::log_msg& line, const std::tm& /*time*/,
+              spdlog::memory_buf_t& out) override {
+    const std::string_view prefix = line.level >= spdlog::level::err    ? "<3>"
+                                    : line.level == spdlog::level::warn ? "<4>"
+                                    : line.level == spdlog::level::info ? "<6>"
+                                                                        : "<7>";
+    out.append(prefix.data(), prefix.data() + prefix.size());
+  }
+  std::unique_ptr<custom_flag_formatter> clone() const override {
+    return std::make_unique<JournalPriority>();
+  }
+};
+
+void set_pattern(spdlog::logger& logger, const std::string& pattern) {
+  auto formatter = std::make_unique<spdlog::pattern_formatter>();
+  formatter->add_flag<JournalPriority>('*');
+  formatter->set_pattern((is_stderr_the_journal() ? "%*" : "") + pattern);
+  logger.set_formatter(std::move(formatter));
+}
+
 spdlog::logger& logger() {
   static const std::shared_ptr<spdlog::logger> instance = [] {
     auto made = spdlog::stderr_logger_mt("shoal");
-    made->set_pattern("%Y-%m-%dT%H:%M:%S.%e%z %l %v");
+    set_pattern(*made, "%Y-%m-%dT%H:%M:%S.%e%z %l %v");
     made->set_level(spdlog::level::info);
     made->flush_on(spdlog::level::info);
     return made;
@@ -66,6 +92,15 @@ spdlog::level::level_enum spdlog_level(Level level) {
 }
 
 }  // namespace
+
+// systemd names the stream that it has connected to the journal. A child process inherits the
+// variable even if its stderr is redirected.
+bool is_stderr_the_journal() {
+  const char* const stream = std::getenv("JOURNAL_STREAM");
+  struct stat found {};
+  return stream != nullptr && fstat(2, &found) == 0 &&
+         stream == fmt::format("{}:{}", found.st_dev, found.st_ino);
+}
 
 void set_level(Level level) { logger().set_level(spdlog_level(level)); }
 
@@ -92,7 +127,7 @@ void write_formatted(Level level, std::string_view component, fmt::string_view f
 
 void use_json() {
   json_format = true;
-  logger().set_pattern("%v");
+  set_pattern(logger(), "%v");
 }
 
 std::string recent_lines() {

@@ -13,6 +13,9 @@ inline constexpr size_t kMaxRecentBytes = 128U << 10;
 // by the message's key=value fields as strings. Call it before the process starts a thread.
 void use_json();
 
+// If this is true, each line starts with its priority for the journal, such as "<3>" for an error.
+bool is_stderr_the_journal();
+
 // Returns the most recent lines, oldest first, and always in the text format.
 std::string recent_lines();
 
