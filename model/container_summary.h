@@ -15,7 +15,7 @@ struct ContainerSummary {
   std::set<std::string> local_volumes;  // named volumes whose data is on the task's node
   Labels labels;
   std::vector<std::string> ignored;  // see model/settings/ignored_settings.h
-  std::string log_driver;            // Empty means the default of the task's node.
+  std::string log_driver;            // Empty unless it sends to a collector.
   bool has_log_options = false;      // It has options that a worker of 0.2.0 ignores.
 };
 

@@ -126,7 +126,8 @@ void Node::start_containers() {
       .share_pipe = [this](const std::string& pipe) { return group_.share_pipe(pipe); },
       .docker_socket = paths_.docker_socket(),
       .defaults = {config_.default_ulimits.value_or(worker::DefaultUlimits()),
-                   config_.default_stop_timeout}};
+                   config_.default_stop_timeout, config_.log_driver.value_or(""),
+                   config_.log_opts.value_or(std::map<std::string, std::string>())}};
   containers_ =
       std::make_unique<worker::Containers>(std::move(places), attachments_.for_containers());
   backend_ = std::make_unique<api::Backend>(

@@ -2,6 +2,7 @@
 #include "base/runtime/health.h"
 #include "manager/security/data_key.h"
 #include "node/node.h"
+#include "worker/runtime/logs/log_settings.h"
 
 namespace shoal::node {
 namespace {
@@ -39,6 +40,9 @@ std::vector<HealthWarning> Node::health_warnings() const {
   for (const std::string& warning : config_.health_warnings) {
     out.push_back({"setting-ignored", "daemon.json: " + warning,
                    "remove the key if this host does not depend on it"});
+  }
+  for (HealthWarning& warning : worker::log_collector_warnings(paths_.run_dir)) {
+    out.push_back(std::move(warning));
   }
   if (local_view_ != nullptr) {
     add_each(out, "local-network", local_view_->problems(), kAutomaticRetry);

@@ -28,12 +28,14 @@ shoal_library(worker_runtime_core PURE
           tasks/pull_backoff.cc tasks/task_core.cc
   FOLDERS runtime/lifecycle
   DEPS base_crypto worker_network_core)
-shoal_library(worker_log_line PURE SOURCES runtime/logs/log_line.cc DEPS base_types)
+shoal_library(worker_log_line PURE HOT SOURCES runtime/logs/log_line.cc runtime/logs/log_messages.cc
+  DEPS base_types)
 shoal_library(worker_log_files SHELL
   SOURCES runtime/logs/log_clients.cc runtime/logs/log_files.cc runtime/logs/log_pipes.cc
-  DEPS worker_log_line)
+          runtime/logs/log_collector.cc runtime/logs/log_forwarder.cc
+  DEPS base_process worker_log_line Threads::Threads z)
 shoal_library(worker_runtime SHELL FOLDERS runtime tasks EXCEPT runtime/logs/log_main.cc
-  DEPS base_tar model_spec worker_log_files worker_network worker_runtime_core)
+  DEPS base_tar model_spec shoal_re2 worker_log_files worker_network worker_runtime_core)
 
 # What every container has beside it: small, and soon there.
 shoal_executable(shoal-log SOURCES runtime/logs/log_main.cc DEPS worker_log_files)

@@ -111,6 +111,7 @@ class LogSender : public std::enable_shared_from_this<LogSender> {
     }
     if (response.lines().empty()) return stream_->finish(ok_status());
     response.set_tag(view_->tag());
+    response.set_details(view_->details());
     stream_->write(response, [self = shared_from_this()] { self->next({}); });
   }
 

@@ -56,6 +56,7 @@ resources::SystemDescription describe_runtime(const worker::Containers& runtime)
   system.set_no_proxy(proxy_variable("NO_PROXY", "no_proxy"));
   system.set_containerd_socket(escape_line(places.socket));
   system.set_containerd_namespace(worker::containerd_namespace_of(places.directory));
+  system.set_log_driver(places.defaults.log_driver);
   system.set_swap_limit(worker::counts_swap());
   const Result<std::string> apparmor = read_file("/sys/module/apparmor/parameters/enabled");
   system.set_apparmor(apparmor && apparmor->starts_with('Y'));

@@ -286,7 +286,7 @@ Value container_details(const containers::InspectResponse& inspected) {
        {"ResolvConfPath", inspected.names_directory() + "/resolv.conf"},
        {"HostnamePath", inspected.names_directory() + "/hostname"},
        {"HostsPath", inspected.names_directory() + "/hosts"},
-       {"LogPath", ""},  // Tools that read this file expect Docker's format.
+       {"LogPath", inspected.log_path()},
        {"Name", "/" + container.spec().name()},
        {"RestartCount", container.status().restarts()},
        {"Driver", kStorageDriver},

@@ -89,7 +89,7 @@ Value driver_names() {
       {{"Volume", Value::array({"local"})},
        {"Network", Value::array({"bridge", "host", "ipvlan", "macvlan", "null", "overlay"})},
        {"Authorization", Value()},
-       {"Log", Value::array({"json-file", "local"})}});
+       {"Log", Value::array({"fluentd", "gelf", "journald", "json-file", "local", "syslog"})}});
 }
 
 std::string gibibytes(uint64_t bytes) {

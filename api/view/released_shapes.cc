@@ -82,7 +82,7 @@ Value info_document(const resources::SystemDescription& system) {
   constexpr int kReleasedApiVersion = 44;  // Later versions omit members.
   return reshaped(engine_info_document(system, {}, kReleasedApiVersion, false),
                   {{"Debug", std::nullopt},  // only the daemon knows it
-                   {"LoggingDriver", "local"},
+                   {"LoggingDriver", system.log_driver().empty() ? "local" : system.log_driver()},
                    {"ServerVersion", system.status().version()},
                    {"Swarm.Nodes", system.nodes()},  // also if it is 0
                    {"Swarm.Managers", system.managers()},

@@ -88,6 +88,7 @@ Value engine_info_document(const resources::SystemDescription& system, const Val
   for (const std::string& warning : system.warnings()) warnings.push(warning);
   const Value unknown_commit = Value::object({{"ID", "N/A"}, {"Expected", "N/A"}});
   const WallTime now = WallTime{} + std::chrono::system_clock::now().time_since_epoch();
+  const std::string log_driver = system.log_driver().empty() ? "json-file" : system.log_driver();
   const Value snapshotter = Value::array({"driver-type", "io.containerd.snapshotter.v1"});
   Value info =
       Value::object({{"ID", system.engine_id()},
@@ -117,7 +118,7 @@ Value engine_info_document(const resources::SystemDescription& system, const Val
                      {"NGoroutines", 0},
                      {"NEventsListener", 0},
                      {"SystemTime", to_rfc3339(now)},
-                     {"LoggingDriver", "json-file"},
+                     {"LoggingDriver", log_driver},
                      {"CgroupDriver", "cgroupfs"},
                      {"CgroupVersion", std::to_string(system.cgroup_version())},
                      {"KernelVersion", system.kernel_version()},

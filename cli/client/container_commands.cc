@@ -411,7 +411,7 @@ class Executor {
       for (const auto& line : response.lines()) {
         std::FILE* const to = line.from_stderr() ? stderr : stdout;
         if (timestamps) std::fprintf(to, "%s ", to_rfc3339({line.time()}).c_str());
-        if (details) std::fputs(log_details(response.tag()).c_str(), to);
+        if (details) std::fputs(log_details(response.details(), response.tag()).c_str(), to);
         std::fwrite(line.text().data(), 1, line.text().size(), to);
       }
       std::fflush(stdout);

@@ -1,11 +1,11 @@
 #include "cli/client/service_log.h"
 
 #include <algorithm>
-#include <cctype>
 
 #include "api/view/service_view.h"
 #include "base/codec/unicode.h"
 #include "base/types/time.h"
+#include "model/container/log_tag.h"
 
 namespace shoal::cli {
 namespace {
@@ -14,20 +14,8 @@ constexpr size_t kShortId = 12;
 
 }  // namespace
 
-std::string log_details(const std::string& tag) {
-  constexpr char kHexDigits[] = "0123456789ABCDEF";
-  std::string out = tag.empty() ? "" : "tag=";
-  for (const char c : tag) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (std::isalnum(byte) != 0 || c == '-' || c == '_' || c == '.' || c == '~') {
-      out += c;
-    } else if (c == ' ') {
-      out += '+';
-    } else {
-      out += {'%', kHexDigits[byte >> 4U], kHexDigits[byte & 15U]};
-    }
-  }
-  return out + " ";
+std::string log_details(const std::string& details, const std::string& tag) {
+  return (details.empty() && !tag.empty() ? format_log_details({{"tag", tag}}) : details) + " ";
 }
 
 void ServiceLog::meet(const control::ListedTask& task) {
@@ -67,7 +55,9 @@ std::vector<ServiceLog::Text> ServiceLog::render(const control::ServiceLogsRespo
     prefixes.push_back(options_.raw ? "" : prefix_of(task.task_id()));
     if (!options_.details) continue;
     const auto tag = piece.tags().find(task.task_id());
-    prefixes.back() += log_details(tag == piece.tags().end() ? "" : tag->second);
+    const auto details = piece.details().find(task.task_id());
+    prefixes.back() += log_details(details == piece.details().end() ? "" : details->second,
+                                   tag == piece.tags().end() ? "" : tag->second);
   }
   for (const services::LogPiece::Line& line : piece.lines()) {
     std::string text;

@@ -14,9 +14,9 @@
 
 namespace shoal::cli {
 
-// Returns the text that --details prints before a line: "tag=VALUE ", URL-encoded as in Docker, or
-// only the space when there is no tag.
-std::string log_details(const std::string& tag);
+// Returns the text that --details prints before a line, with its space. An older daemon sends only
+// the tag.
+std::string log_details(const std::string& details, const std::string& tag);
 
 class ServiceLog {
  public:

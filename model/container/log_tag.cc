@@ -1,5 +1,7 @@
 #include "model/container/log_tag.h"
 
+#include <cctype>
+
 #include "base/template/template.h"
 #include "model/quote.h"
 
@@ -32,6 +34,30 @@ Status check_log_tag(const std::string& tag) {
   const std::string id(64, '0');
   SHOAL_TRY(expand_log_tag(tag, {id, "name", "sha256:" + id, "image"}));
   return ok_status();
+}
+
+std::string format_log_details(const std::map<std::string, std::string>& attributes) {
+  std::string out;
+  const auto append_escaped = [&out](const std::string& text) {
+    constexpr std::string_view kHexDigits = "0123456789ABCDEF";
+    for (const char c : text) {
+      const auto byte = static_cast<unsigned char>(c);
+      if (std::isalnum(byte) != 0 || c == '-' || c == '_' || c == '.' || c == '~') {
+        out += c;
+      } else if (c == ' ') {
+        out += '+';
+      } else {
+        out += {'%', kHexDigits[byte >> 4U], kHexDigits[byte & 15U]};
+      }
+    }
+  };
+  for (const auto& [key, value] : attributes) {
+    if (!out.empty()) out += ',';
+    append_escaped(key);
+    out += '=';
+    append_escaped(value);
+  }
+  return out;
 }
 
 }  // namespace shoal

@@ -2,6 +2,7 @@
 // .ImageFullID, .ImageName and .DaemonName. Pure.
 #pragma once
 
+#include <map>
 #include <string>
 
 #include "base/types/result.h"
@@ -19,5 +20,8 @@ Result<std::string> expand_log_tag(const std::string& tag, const LogTagValues& v
 
 // Fails with kInvalidArgument when the template is too long or cannot be expanded.
 Status check_log_tag(const std::string& tag);
+
+// Returns "KEY=VALUE,KEY=VALUE", escaped as in a URL's query, which `logs --details` prints.
+std::string format_log_details(const std::map<std::string, std::string>& attributes);
 
 }  // namespace shoal

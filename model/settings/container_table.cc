@@ -91,7 +91,7 @@ constexpr Setting kContainerRows[] = {
      .shape = &shapes::kOptionalInt},
     {.field = "log_driver", .codec = &kLogDriver, .json = "HostConfig.LogConfig.Type",
      .service_json = "TaskTemplate.LogDriver.Name", .flag = "--log-driver",
-     .service_flag = "--log-driver", .help = "Log driver: json-file, local or none",
+     .service_flag = "--log-driver", .help = "Log driver, such as journald or syslog",
      .default_text = "json-file"},
     {.field = "log_options", .codec = &kLogOptions, .json = "HostConfig.LogConfig.Config",
      .service_json = "TaskTemplate.LogDriver.Options", .flag = "--log-opt",

@@ -14,4 +14,7 @@ namespace shoal::settings {
 // settings too.
 std::vector<std::string> ignored_settings(const containers::ContainerSpec& spec, bool cgroup_v2);
 
+// A service that 0.2.0 stored may have log options that are not valid for its driver.
+bool has_valid_log_settings(const containers::ContainerSpec& spec);
+
 }  // namespace shoal::settings

@@ -1,24 +1,15 @@
 // The codecs of a container's process, its restarts, its health check and its log.
-#include <array>
-
 #include "model/settings/container_codecs.h"
 #include "model/settings/container_json.h"
 #include "model/settings/container_values.h"
 #include "model/settings/option_values.h"
 #include "model/settings/pair_file.h"
+#include "model/spec/log_config.h"
 
 namespace shoal::settings {
 namespace {
 
 constexpr int64_t kMinHealthNanos = 1'000'000;  // Docker's minimum
-
-// Docker's drivers that send logs elsewhere. Docker keeps a local copy for them too.
-constexpr std::array<std::string_view, 7> kRemoteLogDrivers = {
-    "awslogs", "fluentd", "gcplogs", "gelf", "journald", "splunk", "syslog"};
-
-// Docker's local drivers have these options, too.
-constexpr std::array<std::string_view, 7> kIgnoredLogOptions = {
-    "compress", "env", "env-regex", "labels", "labels-regex", "max-buffer-size", "mode"};
 
 // For a container, [] also removes the image's entrypoint.
 Status read_entrypoint(const Reading& reading) {
@@ -244,118 +235,71 @@ Status disable_health(const FlagValue& value) {
   return ok_status();
 }
 
-bool is_remote_log_driver(std::string_view name) {
-  return std::ranges::count(kRemoteLogDrivers, name) != 0;
-}
-
-// Returns false if Docker has no such driver without plugins. A service stores only "none", so
-// that the equal drivers give the same revision.
-bool use_log_driver(const std::string& name, const Setting& row, bool is_service,
-                    containers::ContainerSpec& spec, Warnings& warnings) {
-  if (is_remote_log_driver(name)) {
+Status use_log_driver(const std::string& name, const Setting& row, bool is_service,
+                      containers::ContainerSpec& spec, Warnings& warnings) {
+  SHOAL_TRY(check_log_driver(name));
+  if (is_ignored_log_driver(name)) {
     warnings.push_back("log driver " + name + " is not supported: the log stays on the host");
-  } else if (!name.empty() && name != "json-file" && name != "local" && name != "none") {
-    return false;
   }
-  spec.set_log_driver(is_service && name != "none" ? "" : name);
+  spec.set_log_driver(name);
   // `shoal inspect` shows this entry, and "local" for the records that lack it.
   if (!is_service && !name.empty()) (*spec.mutable_sent_json())[row.json] = Value(name).json();
-  return true;
-}
-
-// Clients compare this whole message.
-Error unknown_log_driver(const std::string& name) {
-  return invalid_argument("logger: no log driver named '" + name + "' is registered");
+  return ok_status();
 }
 
 Status read_log_driver(const Reading& reading) {
-  const std::string name = reading.in.string();
   const bool is_service = reading.form == Form::kService;
-  if (use_log_driver(name, reading.setting, is_service, spec_of(reading.message),
-                     reading.warnings)) {
-    return ok_status();
-  }
-  if (!is_service) return unknown_log_driver(name);
-  reading.in.reject("log driver plugins are not supported: use json-file, local or none");
+  Status used = use_log_driver(reading.in.string(), reading.setting, is_service,
+                               spec_of(reading.message), reading.warnings);
+  if (used || !is_service) return used;
+  reading.in.reject(
+      "log driver plugins are not supported: use json-file, local, journald, syslog, gelf, fluentd "
+      "or none");
   return ok_status();
 }
 
+// As in Docker, an update that names a driver replaces all options.
 Status set_log_driver(const FlagValue& value) {
-  const bool known = use_log_driver(value.text, value.setting, value.all.scope != FlagScope::kRun,
-                                    spec_of(value.message), value.warnings);
-  if (!known) return unknown_log_driver(value.text);
-  // Only the Docker API has another place for the name. Older workers refuse a remote driver.
-  if (!is_remote_log_driver(value.text)) spec_of(value.message).set_log_driver(value.text);
-  return ok_status();
-}
-
-// Returns false for an option that Shoal does not know.
-Result<bool> use_log_option(const std::string& key, const std::string& text,
-                            containers::ContainerSpec& spec) {
-  uint64_t number = 1;
-  if (key == "max-size") {
-    number = static_cast<uint64_t>(SHOAL_TRY(parse_bytes(text)));
-    spec.set_log_max_bytes(number);
-  } else if (key == "max-file") {
-    number = SHOAL_TRY(parse_unsigned(key, text));
-    spec.set_log_max_files(static_cast<uint32_t>(number));
-  } else if (key == "tag") {
-    spec.set_log_tag(text);
-  } else {
-    return false;
-  }
-  if (number != 0) return true;
-  return invalid_argument("invalid log opt " + key + "=" + text + ": the value must be positive");
-}
-
-std::string ignored_log_options(const std::string& keys) {
-  return "Shoal supports the log options max-size, max-file and tag, and ignores " + keys;
-}
-
-// A service has no copy of the options' text, because `shoal service update` would not change it.
-Status read_log_options(const Reading& reading) {
-  containers::ContainerSpec& spec = spec_of(reading.message);
-  std::string ignored;
-  for (const auto& [key, in] : reading.in.members()) {
-    const Result<bool> known = use_log_option(key, in.string(), spec);
-    if (!known) {
-      in.reject(key == "max-size" ? "expected a positive size such as 10m"
-                                  : "expected a positive number");
-    } else if (!*known) {
-      ignored.append(ignored.empty() ? "" : ", ").append(key);
-    }
-    if (reading.form == Form::kContainer) (*spec.mutable_log_options())[key] = in.string();
-  }
-  if (!ignored.empty()) reading.warnings.push_back(ignored_log_options(ignored));
-  return ok_status();
-}
-
-// The flag refuses a key that no driver of the container could have, since it is likely a typo.
-Status add_log_option(const FlagValue& value) {
   containers::ContainerSpec& spec = spec_of(value.message);
-  const std::string key = pair_key(value.text);
-  const bool is_run = value.all.scope == FlagScope::kRun;
-  if (!SHOAL_TRY(use_log_option(key, pair_value(value.text), spec))) {
-    const bool in_docker =
-        is_remote_log_driver(spec.log_driver()) || std::ranges::count(kIgnoredLogOptions, key) != 0;
-    if (!is_run || !in_docker) {
-      return invalid_argument("unknown log opt '" + key +
-                              "': valid options are max-size, max-file, tag");
-    }
-    value.warnings.push_back(ignored_log_options(key));
+  if (value.all.scope == FlagScope::kServiceUpdate) {
+    spec.clear_log_options();
+    spec.clear_log_max_bytes();
+    spec.clear_log_max_files();
+    spec.clear_log_tag();
   }
-  if (is_run) (*spec.mutable_log_options())[key] = pair_value(value.text);
+  return use_log_driver(value.text, value.setting, value.all.scope != FlagScope::kRun, spec,
+                        value.warnings);
+}
+
+// A service has no text of the options with a field, because an older `shoal service update` would
+// not change that copy.
+Status use_log_option(const std::string& key, const std::string& text, bool is_service,
+                      containers::ContainerSpec& spec) {
+  const bool has_field = SHOAL_TRY(set_typed_log_option(key, text, spec));
+  if (!has_field || !is_service) (*spec.mutable_log_options())[key] = text;
   return ok_status();
+}
+
+// check_log_options() judges the other options, so that an update can repeat what 0.2.0 accepted.
+Status read_log_options(const Reading& reading) {
+  for (const auto& [key, in] : reading.in.members()) {
+    if (use_log_option(key, in.string(), reading.form == Form::kService,
+                       spec_of(reading.message))) {
+      continue;
+    }
+    in.reject(key == "max-size" ? "expected a positive size such as 10m"
+                                : "expected a positive number");
+  }
+  return ok_status();
+}
+
+Status add_log_option(const FlagValue& value) {
+  return use_log_option(pair_key(value.text), pair_value(value.text),
+                        value.all.scope != FlagScope::kRun, spec_of(value.message));
 }
 
 Value write_log_options(const Writing& writing) {
-  const containers::ContainerSpec& spec = spec_of(writing.message);
-  if (!spec.log_options().empty()) return write_plain(writing);
-  Value out = Value::object({});
-  if (spec.log_max_files() != 0) out.set("max-file", std::to_string(spec.log_max_files()));
-  if (spec.log_max_bytes() != 0) out.set("max-size", exact_size(spec.log_max_bytes()));
-  if (!spec.log_tag().empty()) out.set("tag", spec.log_tag());
-  return out;
+  return pairs_value(log_options_of(spec_of(writing.message)));
 }
 
 }  // namespace

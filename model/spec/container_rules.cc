@@ -16,6 +16,7 @@
 #include "model/quote.h"
 #include "model/settings/container_table.h"
 #include "model/spec/container_checks.h"
+#include "model/spec/log_config.h"
 
 namespace shoal {
 namespace {
@@ -220,6 +221,8 @@ Status check_capabilities(const containers::ContainerSpec& spec) {
 }
 
 Status check_log_options(const containers::ContainerSpec& spec) {
+  SHOAL_TRY(check_log_driver(spec.log_driver()));
+  SHOAL_TRY(decode_log_options(spec.log_driver(), log_options_of(spec)));
   return check_log_tag(spec.log_tag());
 }
 

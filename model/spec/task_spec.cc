@@ -5,6 +5,7 @@
 #include "model/port.h"
 #include "model/settings/ignored_settings.h"
 #include "model/spec/container_rules.h"
+#include "model/spec/log_config.h"
 
 namespace shoal {
 namespace {
@@ -140,6 +141,8 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
   if (!spec.ParseFromString(task.container)) return out;
   out.labels.insert(spec.labels().begin(), spec.labels().end());
   out.ignored = settings::ignored_settings(spec, true);
+  if (is_collector_driver(spec.log_driver())) out.log_driver = spec.log_driver();
+  out.has_log_options = !log_setting_since_0_3("", log_options_of(spec)).empty();
   for (const containers::Mount& mount : spec.mounts()) {
     if (is_lasting_local_volume(mount)) out.local_volumes.insert(mount.source());
   }

@@ -353,6 +353,8 @@ const std::vector<Key>& keys() {
       key("gwbridge-subnets", false, &Config::gwbridge_subnets, gwbridge_subnets_of),
       list_key("insecure-registries", &Config::insecure_registries, insecure_registries_of),
       list_key("registry-mirrors", &Config::registry_mirrors, registry_mirrors_of),
+      key("log-driver", true, &Config::log_driver, log_driver_of),
+      key("log-opts", true, &Config::log_opts, log_opts_of),
       {"proxies", true, take_proxies},
       key("default-ulimits", true, &Config::default_ulimits, default_ulimits_of),
       key("default-stop-timeout", true, &Config::default_stop_timeout, seconds_of<0, INT32_MAX>),
@@ -476,6 +478,8 @@ std::vector<std::string> fixed_differences(const Config& running, const Config& 
       running.no_proxy != wanted.no_proxy) {
     out.emplace_back("proxies");
   }
+  if (running.log_driver != wanted.log_driver) out.emplace_back("log-driver");
+  if (running.log_opts != wanted.log_opts) out.emplace_back("log-opts");
   if (running.default_ulimits != wanted.default_ulimits) out.emplace_back("default-ulimits");
   if (running.default_stop_timeout != wanted.default_stop_timeout) {
     out.emplace_back("default-stop-timeout");

@@ -291,7 +291,7 @@ TEST(Config, WhatDockerTakesStopsNoDaemon) {
   EXPECT_EQ(config->log_level, "error");
   EXPECT_FALSE(config->dns || config->mtu || config->icc);
   EXPECT_THAT(config->notes, ElementsAre(HasSubstr("fatal"), HasSubstr("icc"), HasSubstr("mtu"),
-                                         HasSubstr("overlay"), HasSubstr("log-opts")));
+                                         HasSubstr("overlay")));
   EXPECT_THAT(refusal(toml("bridge = 'none'\nmtu = 1400")), HasSubstr("remove the other options"));
   EXPECT_THAT(refusal(toml("log-level = 'fatal'")), HasSubstr("invalid level"));
 }

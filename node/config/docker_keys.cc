@@ -10,7 +10,7 @@ namespace {
 constexpr std::string_view kUnappliedKeys =
     "cdi-spec-dirs cgroup-parent cpu-rt-period cpu-rt-runtime data-root debug"
     " default-cgroupns-mode default-ipc-mode default-shm-size exec-opts hosts init init-path labels"
-    " log-driver log-opts max-concurrent-downloads max-concurrent-uploads max-download-attempts"
+    " max-concurrent-downloads max-concurrent-uploads max-download-attempts"
     " node-generic-resources nri-opts runtimes shutdown-timeout storage-driver storage-opts"
     " swarm-raft-election-tick swarm-raft-heartbeat-tick tls tlscacert tlscert tlskey tlsverify";
 
@@ -30,11 +30,10 @@ constexpr std::string_view kInertKeys =
 
 // With these values, dockerd does what Shoal does.
 constexpr std::pair<std::string_view, std::string_view> kMatchingValues[] = {
-    {"default-ipc-mode", "private"},   {"default-runtime", "io.containerd.runc.v2"},
-    {"default-runtime", "runc"},       {"default-shm-size", "64M"},
-    {"log-driver", "json-file"},       {"seccomp-profile", "builtin"},
-    {"seccomp-profile", "unconfined"}, {"storage-driver", "overlay2"},
-    {"storage-driver", "overlayfs"}};
+    {"default-ipc-mode", "private"}, {"default-runtime", "io.containerd.runc.v2"},
+    {"default-runtime", "runc"},     {"default-shm-size", "64M"},
+    {"seccomp-profile", "builtin"},  {"seccomp-profile", "unconfined"},
+    {"storage-driver", "overlay2"},  {"storage-driver", "overlayfs"}};
 
 struct KeyReason {
   std::string_view key;

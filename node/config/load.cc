@@ -2,9 +2,26 @@
 
 #include "base/runtime/files.h"
 #include "model/rules/rules.h"
+#include "model/spec/log_config.h"
 #include "node/config/syntax.h"
+#include "node/config/value_errors.h"
+#include "worker/runtime/logs/log_settings.h"
 
 namespace shoal::node {
+namespace {
+
+Status check_log_defaults(const Config& config) {
+  const std::string driver = config.log_driver.value_or("");
+  if (!check_log_driver(driver) || is_ignored_log_driver(driver)) {
+    return invalid_argument("unsupported log driver " + told(driver) +
+                            ": expected json-file, local, journald, syslog, gelf, fluentd or none");
+  }
+  containers::ContainerSpec sample;
+  return worker::complete_log_settings({{}, {}, driver, config.log_opts.value_or(LogOptions())},
+                                       sample);
+}
+
+}  // namespace
 
 Result<Config> load_config(const std::string& path) {
   const bool is_json = manager::folded(path).ends_with(".json");
@@ -15,6 +32,15 @@ Result<Config> load_config(const std::string& path) {
   if (!root) return root.error().wrap(path);
   auto config = interpret(*root, dialect);
   if (!config) return config.error().wrap(path);
+  if (const Status valid = check_log_defaults(*config); !valid) {
+    if (!is_json) return valid.error().wrap(path);
+    // dockerd has more drivers, and 0.2.0 started with such a file.
+    config->notes.push_back(R"(options "log-driver" and "log-opts" are ignored: )" +
+                            manager::printable(valid.error().message));
+    config->health_warnings.push_back(config->notes.back());
+    config->log_driver.reset();
+    config->log_opts.reset();
+  }
   return config;
 }
 

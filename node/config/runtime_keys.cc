@@ -52,4 +52,23 @@ Result<worker::DefaultUlimits> default_ulimits_of(const Value& value, std::strin
   return out;
 }
 
+Result<std::string> log_driver_of(const Value& value, std::string_view key) {
+  return as<std::string>(value, key, "a string");
+}
+
+Result<std::map<std::string, std::string>> log_opts_of(const Value& value, std::string_view key) {
+  std::map<std::string, std::string> out;
+  for (const auto& [name, given] : SHOAL_TRY(as<Table>(value, key, "a table of options"))) {
+    if (const auto* number = std::get_if<int64_t>(&given.held)) {
+      out[name] = std::to_string(*number);
+    } else if (const auto* flag = std::get_if<bool>(&given.held)) {
+      out[name] = *flag ? "true" : "false";
+    } else if (!is_empty_text(given)) {
+      out[name] =
+          SHOAL_TRY(as<std::string>(given, std::string(key) + " " + told(name), "a string"));
+    }
+  }
+  return out;
+}
+
 }  // namespace shoal::node

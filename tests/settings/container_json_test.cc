@@ -46,11 +46,11 @@ TEST(CreateInput, IgnoredTuningGivesWarnings) {
   const auto input = host_input_of(
       R"("MemorySwappiness": 0, "BlkioWeight": 300, "NetworkMode": "host",
          "PortBindings": {"80/tcp": [{"HostPort": "80"}]},
-         "LogConfig": {"Type": "syslog", "Config": {"syslog-address": "udp://log", "tag": "x"}})");
-  EXPECT_THAT(input->warnings, testing::UnorderedElementsAre(
-                                   HasSubstr("MemorySwappiness"), HasSubstr("ports are discarded"),
-                                   HasSubstr("syslog is not"), HasSubstr("ignores syslog-address"),
-                                   HasSubstr("HostConfig.BlkioWeight")));
+         "LogConfig": {"Type": "awslogs", "Config": {"awslogs-group": "g", "tag": "x"}})");
+  EXPECT_THAT(input->warnings, testing::UnorderedElementsAre(HasSubstr("MemorySwappiness"),
+                                                             HasSubstr("ports are discarded"),
+                                                             HasSubstr("awslogs is not"),
+                                                             HasSubstr("HostConfig.BlkioWeight")));
   EXPECT_EQ(input->spec.log_tag(), "x");
 }
 

@@ -95,8 +95,11 @@ TEST(ReleasedServices, TheSameBodyIsStoredAsTheSameBytes) {
     if (!service.has("sent") || service.has("update")) continue;
     services::DockerForm form;
     const Value sent = received_spec(service["sent"], form);
-    const TranslatedSpec translated = translate_spec(sent);
+    TranslatedSpec translated = translate_spec(sent);
     ASSERT_TRUE(translated.status.ok()) << translated.status.error().message;
+    // 0.2.0 ignored log drivers and most of their options, and did not store them.
+    if (translated.container.log_driver() != "none") translated.container.clear_log_driver();
+    translated.container.clear_log_options();
     services::ServiceSpec spec = api::docker::spec_to_create(translated);
     EXPECT_TRUE(cli::remember_spec(sent, form, spec));
     EXPECT_EQ(spec.DebugString(), service.spec().DebugString());
@@ -104,6 +107,9 @@ TEST(ReleasedServices, TheSameBodyIsStoredAsTheSameBytes) {
     if (const Value::Array* const items = service["warnings"].as_array()) {
       for (const Value& item : *items) warnings.push_back(item.text());
     }
+    std::erase_if(warnings, [](const std::string& text) {
+      return text.starts_with("log driver syslog") || text.starts_with("Shoal supports the log");
+    });
     EXPECT_THAT(translated.warnings, testing::UnorderedElementsAreArray(warnings));
   }
 }

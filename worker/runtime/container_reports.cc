@@ -15,6 +15,7 @@
 #include "worker/runtime/containerd/process_table.h"
 #include "worker/runtime/containerd/usage_reader.h"
 #include "worker/runtime/emit_event.h"
+#include "worker/runtime/logs/log_settings.h"
 
 namespace shoal::worker {
 namespace {
@@ -92,6 +93,7 @@ Result<containers::InspectResponse> ContainerReports::inspect(
   containers::InspectResponse response;
   const std::lock_guard lock(table_.mutex());
   response.set_names_directory(table_.directory_of(of) + "/names");
+  response.set_log_path(json_log_path_of(table_.directory(), of->record));
   response.set_apparmor_profile(of->process.apparmor_profile);
   *response.mutable_container() = of->record;
   response.mutable_container()->mutable_status()->mutable_health_log()->Assign(

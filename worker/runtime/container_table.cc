@@ -101,6 +101,7 @@ Result<ContainerPtr> ContainerTable::reserve(containers::ContainerSpec spec) {
   const auto of = std::make_shared<Container>();
   of->record.set_id(new_id());
   of->record.set_created_at(wall_now());
+  of->record.set_has_log_drivers(true);
   const std::lock_guard lock(mutex_);
   if (containers_.size() >= kMostContainers) {
     return resource_exhausted("this host has reached the limit of " +

@@ -82,6 +82,7 @@ class ContainerTable {
   // for its exit code and its log. This call waits until the removal is complete.
   std::optional<int32_t> departed_exit_code(const std::string& id) const;
 
+  const std::string& directory() const { return directory_; }
   std::string directory_of(const ContainerPtr& of) const;
   std::string io_of(const ContainerPtr& of) const { return directory_of(of) + "/io/"; }
 

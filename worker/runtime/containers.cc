@@ -10,6 +10,7 @@
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/resource_update.h"
 #include "worker/runtime/emit_event.h"
+#include "worker/runtime/logs/log_settings.h"
 
 namespace shoal::worker {
 namespace {
@@ -51,6 +52,7 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
   const Images::Found image = SHOAL_TRY(images_.find(request.spec().image()));
   containers::ContainerSpec spec = SHOAL_TRY(host_.complete_spec(request.spec(), *image.config));
   apply_defaults(places_.defaults, spec);
+  SHOAL_TRY(complete_log_settings(places_.defaults, spec));
   SHOAL_TRY(links_.resolve(spec));
   const ContainerPtr of = SHOAL_TRY(table_.reserve(std::move(spec)));
   driver_.reconfigure(of);

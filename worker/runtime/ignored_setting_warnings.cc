@@ -1,6 +1,7 @@
 #include "worker/runtime/ignored_setting_warnings.h"
 
 #include "model/settings/ignored_settings.h"
+#include "model/spec/log_config.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/host_files.h"
 
@@ -14,10 +15,14 @@ constexpr size_t kMaxContainersInWarning = 3;
 
 void IgnoredSettingWarnings::add(const containers::Container& container) {
   const containers::ContainerSpec& spec = container.spec();
-  if (is_task_spec(spec)) return;
   std::string list;
+  if (!container.has_log_drivers() && !is_ignored_log_driver(spec.log_driver())) {
+    list = log_setting_since_0_3(spec.log_driver(), log_options_of(spec));
+    if (!list.empty()) list += " (created by 0.2.0)";
+  }
+  // The leader warns of the other settings of a task.
   for (const std::string& setting : settings::ignored_settings(spec, has_unified_cgroups())) {
-    list += (list.empty() ? "" : ", ") + setting;
+    if (!is_task_spec(spec)) list += (list.empty() ? "" : ", ") + setting;
   }
   if (list.empty()) return;
   causes_[container.id()] = list + " of container \"" + spec.name() + "\"";
@@ -39,7 +44,9 @@ void IgnoredSettingWarnings::report() {
     }
     cause += (listed++ == 0 ? "" : "; ") + text;
   }
-  source_.raise({"setting-ignored", cause, "create the container without that setting"});
+  source_.raise({"setting-ignored", cause,
+                 "create the container without that setting; if 0.2.0 created it, create it again "
+                 "with the same log settings"});
 }
 
 }  // namespace shoal::worker

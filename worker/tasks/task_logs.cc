@@ -106,11 +106,16 @@ TaskLogs::Errand::Source* TaskLogs::Errand::earliest() {
 size_t TaskLogs::Errand::add(Source& source, services::LogPiece& piece) {
   LogReader::Line line = std::move(source.lines.front());
   source.lines.pop_front();
+  constexpr size_t kBesideText = 16;
+  size_t size = line.text.size() + kBesideText;
   if (!source.place) {
     source.place = static_cast<uint32_t>(piece.tasks_size());
     piece.add_tasks()->set_task_id(source.read.task.str());
-    const std::string tag = source.view->tag();
+    const std::string& tag = source.view->tag();
     if (!tag.empty()) (*piece.mutable_tags())[source.read.task.str()] = tag;
+    const std::string& details = source.view->details();
+    if (!details.empty()) (*piece.mutable_details())[source.read.task.str()] = details;
+    size += tag.size() + details.size();
   }
   const bool same = line.time == source.read.time;
   source.read = {source.read.task, line.time, same ? source.read.lines + 1 : 1};
@@ -121,8 +126,6 @@ size_t TaskLogs::Errand::add(Source& source, services::LogPiece& piece) {
   out.set_task(*source.place);
   out.set_time(line.time.nanoseconds);
   out.set_from_stderr(line.from_stderr);
-  constexpr size_t kBesideText = 16;
-  const size_t size = line.text.size() + kBesideText;
   out.set_text(std::move(line.text));
   return size;
 }

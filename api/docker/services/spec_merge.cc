@@ -7,7 +7,9 @@
 
 #include "api/view/service_view.h"
 #include "api/view/spec_form.h"
+#include "model/settings/container_codecs.h"
 #include "model/settings/container_table.h"
+#include "model/settings/ignored_settings.h"
 #include "model/settings/service_table.h"
 
 namespace shoal::api::docker {
@@ -117,6 +119,19 @@ void merge_image(services::TaskSpec& read, services::TaskSpec& sent, services::T
   }
 }
 
+// 0.2.0 showed a service's log driver and most options as they were sent, without storing them in
+// the container. They take effect with the first update that replaces the tasks anyway. A stored
+// service may show json-file although it has no driver, so that name counts only as a change.
+void adopt_log_settings(const containers::ContainerSpec& read,
+                        const containers::ContainerSpec& sent, containers::ContainerSpec& stored) {
+  const bool changed = read.log_driver() != sent.log_driver() ||
+                       settings::pairs_value(read.log_options()).json() !=
+                           settings::pairs_value(sent.log_options()).json();
+  if (!changed && !settings::has_valid_log_settings(sent)) return;
+  *stored.mutable_log_options() = sent.log_options();
+  if (sent.log_driver() != "json-file") stored.set_log_driver(sent.log_driver());
+}
+
 }  // namespace
 
 services::ServiceSpec spec_to_create(TranslatedSpec sent) {
@@ -133,9 +148,9 @@ Result<services::ServiceSpec> spec_to_update(const services::ServiceSpec& stored
   services::ServiceSpec out = stored;
 
   containers::ContainerSpec container = SHOAL_TRY(settings::container_of(stored.task()));
-  if (merge_settings(settings::container_table(), read.container, sent.container, container)) {
-    out.mutable_task()->set_container(deterministic_bytes(container));
-  }
+  const containers::ContainerSpec sent_container = sent.container;
+  const bool changed =
+      merge_settings(settings::container_table(), read.container, sent.container, container);
 
   services::TaskSpec& task = *sent.spec.mutable_task();
   // Any other ForceUpdate replaces the tasks, but the stored counter may only grow.
@@ -143,6 +158,13 @@ Result<services::ServiceSpec> spec_to_update(const services::ServiceSpec& stored
   const bool forced = force_update != read.spec.task().force();
   merge_image(*read.spec.mutable_task(), task, *out.mutable_task());
   merge_settings(settings::service_table(), read.spec, sent.spec, out);
+  if (changed || forced || out.task().image() != stored.task().image()) {
+    const std::string before = deterministic_bytes(container);
+    adopt_log_settings(read.container, sent_container, container);
+    if (const std::string after = deterministic_bytes(container); changed || after != before) {
+      out.mutable_task()->set_container(after);
+    }
+  }
   out.mutable_task()->set_force(stored.task().force() + (forced ? 1 : 0));
   out.set_force_offset(out.task().force() - force_update);
   return out;

@@ -145,12 +145,42 @@ TEST(SpecForm, AReorderedListNeverShowsARemovedItem) {
 
 TEST(SpecForm, ItsSizeIsBounded) {
   const std::string option(20'000, 'x');
-  const Value sent =
-      with_container(R"("Image":"i")", R"(,"LogDriver":{"Options":{"env":")" + option + "\"}}");
+  const Value sent = with_container(R"("Image":"i")", R"(,"Placement":{"Preferences":[{"Spread":{
+          "SpreadDescriptor":")" + option + "\"}}]}");
   services::ServiceSpec spec = spec_to_create(translate_spec(sent));
   EXPECT_FALSE(remember_spec(sent, {}, spec));
   EXPECT_LT(spec.docker_form().size(), 1000U);
-  EXPECT_EQ(restore_spec(spec).json(), with_container(R"("Image":"i")").json());
+  EXPECT_THAT(restore_spec(spec).json(), Not(HasSubstr("xxx")));
+}
+
+// Returns a service as 0.2.0 stored it: only its Docker form has the log driver.
+services::ServiceSpec created_without_log_driver(const Value& sent) {
+  services::ServiceSpec spec = created(with_container(R"("Image":"i")"));
+  EXPECT_TRUE(remember_spec(sent, {}, spec));
+  return spec;
+}
+
+TEST(SpecMerge, AStoredLogDriverTakesEffectWhenTheTasksAreReplaced) {
+  const std::string driver = R"(,"LogDriver":{"Name":"syslog","Options":{"labels":"a"}})";
+  const Value sent = with_container(R"("Image":"i")", driver);
+  const services::ServiceSpec stored = created_without_log_driver(sent);
+  EXPECT_TRUE(has_same_tasks(updated(stored, sent), stored));
+  for (const Value& change : {with_container(R"("Image":"other")", driver),
+                              with_container(R"("Image":"i","Dir":"/d")", driver),
+                              with_container(R"("Image":"i")", driver + R"(,"ForceUpdate":1)")}) {
+    const containers::ContainerSpec container =
+        *settings::container_of(updated(stored, change).task());
+    EXPECT_EQ(container.log_driver(), "syslog") << change.json();
+    EXPECT_EQ(container.log_options().size(), 1U);
+  }
+}
+
+TEST(SpecMerge, StoredLogOptionsThatAreNotValidDoNotStopAnUpdate) {
+  const std::string driver = R"(,"LogDriver":{"Name":"syslog","Options":{"a":"b"}})";
+  const services::ServiceSpec stored =
+      created_without_log_driver(with_container(R"("Image":"i")", driver));
+  const services::ServiceSpec spec = updated(stored, with_container(R"("Image":"other")", driver));
+  EXPECT_EQ(spec.task().container(), stored.task().container());
 }
 
 TEST(SpecMerge, SettingsThatDockerLacksSurvive) {

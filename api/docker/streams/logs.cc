@@ -33,12 +33,11 @@ Status send_container_logs(Exchange& exchange) {
     if (!exchange.has_responded()) {
       return exchange.begin_stream(output_content_type(format.tty, exchange.api_version()));
     }
-    std::string details;
-    if (!response.tag().empty()) append_log_detail(details, "tag", response.tag());
     std::string out;
     for (const auto& line : response.lines()) {
       if (!(line.from_stderr() ? send_errors : send_output)) continue;
-      format.append(out, line.from_stderr(), WallTime{line.time()}, details, line.text());
+      format.append(out, line.from_stderr(), WallTime{line.time()}, response.details(),
+                    line.text());
     }
     return out.empty() ? ok_status() : exchange.write(out);
   });

@@ -12,6 +12,7 @@
 #include "worker/runtime/containerd/task_calls.h"
 #include "worker/runtime/emit_event.h"
 #include "worker/runtime/logs/log_pipes.h"
+#include "worker/runtime/logs/log_settings.h"
 #include "worker/runtime/logs/logger_command.h"
 #include "worker/runtime/paused.h"
 
@@ -21,6 +22,7 @@ Status ContainerStreams::connect(const ContainerPtr& of, containerd::CreateTaskR
   const containers::ContainerSpec& spec = of->spec();
   const std::string io = table_.io_of(of);
   for (const char* name : {kDirectStdoutPipe, kDirectStderrPipe}) unlink((io + name).c_str());
+  SHOAL_TRY(write_logger_config(places_, of->record));
   request.set_terminal(spec.tty());
   if (spec.open_stdin()) {
     // The shim itself is a writer of this pipe until close_input().

@@ -1,12 +1,13 @@
 #include "worker/runtime/logs/container_logs.h"
 
-#include <filesystem>
 #include <optional>
 #include <utility>
 
 #include "model/container/log_tag.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/containerd/docker_directory.h"
 #include "worker/runtime/logs/log_pipes.h"
+#include "worker/runtime/logs/log_settings.h"
 
 namespace shoal::worker {
 namespace {
@@ -15,8 +16,14 @@ constexpr std::chrono::seconds kReaderTime{10};
 
 }  // namespace
 
-LogView::LogView(ContainerLogs& logs, ContainerTable& table, ContainerPtr of, LogReader reader)
-    : logs_(logs), table_(table), of_(std::move(of)), reader_(std::move(reader)) {
+LogView::LogView(ContainerLogs& logs, ContainerTable& table, ContainerPtr of, LogReader reader,
+                 const LogAttributes& attributes)
+    : logs_(logs),
+      table_(table),
+      of_(std::move(of)),
+      reader_(std::move(reader)),
+      tag_(attributes.contains("tag") ? attributes.at("tag") : ""),
+      details_(format_log_details(attributes)) {
   const std::lock_guard lock(table_.mutex());
   ++of_->readers;
   of_->awaited = false;
@@ -43,14 +50,6 @@ bool LogView::may_run() const {
   return begins || of_->is_active();
 }
 
-std::string LogView::tag() const {
-  const std::lock_guard lock(table_.mutex());
-  const containers::ContainerSpec& spec = of_->spec();
-  const auto tag = expand_log_tag(
-      spec.log_tag(), {of_->id(), spec.name(), of_->record.image_digest(), spec.image()});
-  return tag ? *tag : spec.log_tag();
-}
-
 // A short job with auto_remove may be gone before `run` asks for its output.
 Result<ContainerPtr> ContainerLogs::find_log(const std::string& reference) {
   auto found = table_.find(reference);
@@ -66,13 +65,16 @@ void ContainerLogs::remove_unread_log(const ContainerPtr& of) {
     const std::lock_guard lock(table_.mutex());
     if (!of->gone || of->readers > 0 || of->awaited) return;
   }
-  std::error_code ignored;  // the next daemon tries again
-  std::filesystem::remove_all(table_.directory_of(of), ignored);
+  // After a failure, the next daemon tries again.
+  (void)remove_container_directories(table_.directory(), of->id());
 }
 
 Result<std::unique_ptr<LogView>> ContainerLogs::open(const containers::LogsRequest& request) {
   const ContainerPtr of = SHOAL_TRY(find_log(request.container()));
-  if (of->spec().log_driver() == "none") {
+  std::unique_lock lock(table_.mutex());
+  const containers::Container record = of->record;
+  lock.unlock();
+  if (log_bounds_of(record).files == 0) {
     return unimplemented("configured logging driver does not support reading");
   }
   if (pipe_exists(table_.io_of(of) + kDirectStdoutPipe)) {
@@ -82,8 +84,8 @@ Result<std::unique_ptr<LogView>> ContainerLogs::open(const containers::LogsReque
   }
   std::optional<uint64_t> tail;
   if (request.has_tail()) tail = request.tail();
-  return std::make_unique<LogView>(*this, table_, of,
-                                   LogReader(table_.directory_of(of) + "/log", tail));
+  LogReader reader(log_path_of(table_.directory(), record), tail);
+  return std::make_unique<LogView>(*this, table_, of, std::move(reader), log_attributes_of(record));
 }
 
 void ContainerLogs::remove_unread_log_later(const ContainerPtr& of) {

@@ -19,7 +19,8 @@ class ContainerLogs;
 class LogView {
  public:
   // ContainerLogs::open() creates it.
-  LogView(ContainerLogs& logs, ContainerTable& table, ContainerPtr of, LogReader reader);
+  LogView(ContainerLogs& logs, ContainerTable& table, ContainerPtr of, LogReader reader,
+          const LogAttributes& attributes);
   ~LogView();
   LogView(const LogView&) = delete;
   LogView& operator=(const LogView&) = delete;
@@ -30,13 +31,17 @@ class LogView {
   // The same, and of one that has not started yet.
   bool may_run() const;
   // The expanded value of --log-opt tag, or empty.
-  std::string tag() const;
+  const std::string& tag() const { return tag_; }
+  // The tag, labels and variables that the log options select, as `logs --details` prints them.
+  const std::string& details() const { return details_; }
 
  private:
   ContainerLogs& logs_;
   ContainerTable& table_;
   const ContainerPtr of_;
   LogReader reader_;
+  std::string tag_;
+  std::string details_;
 };
 
 class ContainerLogs {

@@ -1,5 +1,6 @@
 // shoal-log DIRECTORY BYTESxFILES [--hook] writes a container's output to its log and to the
-// attached clients (log_pipes.h). With 0 files, it keeps no log.
+// attached clients (log_pipes.h). With 0 files, it keeps no log. logger_config.h has the settings
+// of the log driver.
 //
 // Usually containerd's shim starts it, with the output on descriptor 3 and the errors on descriptor
 // 4, and waits until it closes descriptor 5. However, the shim gives such a container no input
@@ -25,13 +26,16 @@
 #include "base/runtime/unique_fd.h"
 #include "worker/runtime/logs/log_clients.h"
 #include "worker/runtime/logs/log_files.h"
+#include "worker/runtime/logs/log_forwarder.h"
 #include "worker/runtime/logs/log_pipes.h"
+#include "worker/runtime/logs/logger_config.h"
 
 namespace shoal::worker {
 namespace {
 
 constexpr size_t kReadBytes = 64U << 10;  // the default capacity of a pipe
 constexpr int kStartWaitMs = 5000;        // The shim cleans up before it reports a failed start.
+constexpr size_t kMaxFormattedBytes = 8U << 20;
 
 // Receives shoald's commands, and the SIGTERM with which the shim announces the container's end.
 // A SIGTERM from any other process is ignored. At a shutdown, systemd sends one to all processes,
@@ -96,13 +100,18 @@ class Commands {
   bool quitting_ = false;
 };
 
+std::string read_all(int file) {
+  std::string out;
+  std::array<char, 4096> chunk{};
+  for (ssize_t size = 0; (size = read(file, chunk.data(), chunk.size())) > 0;) {
+    out.append(chunk.data(), static_cast<size_t>(size));
+  }
+  return out;
+}
+
 // Returns a pidfd of the container's process, whose state runc writes to a hook's input.
 UniqueFd open_container_process() {
-  std::string state;
-  std::array<char, 4096> chunk{};
-  for (ssize_t size = 0; (size = read(0, chunk.data(), chunk.size())) > 0;) {
-    state.append(chunk.data(), static_cast<size_t>(size));
-  }
+  const std::string state = read_all(0);
   constexpr std::string_view kKey = "\"pid\":";
   const size_t at = state.find(kKey);
   if (at == std::string::npos) return {};
@@ -124,6 +133,57 @@ WallTime now() {
   return {std::chrono::duration_cast<Duration>(since).count()};
 }
 
+// An older shoald writes no such file.
+LoggerConfig read_config(const std::string& path) {
+  const UniqueFd file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  return LoggerConfig::parse(read_all(file.get()));
+}
+
+// Writes the output to the log, and hands it to the forwarder.
+class LogOutput {
+ public:
+  LogOutput(const std::string& directory, LogBounds bounds, const LoggerConfig& config) {
+    const std::string& json_path = config["json-path"];
+    bounds.compress = config.number("compress") != 0;
+    if (bounds.files > 0) log_.emplace(json_path.empty() ? directory + "/log" : json_path, bounds);
+    if (!config["transport"].empty()) forwarder_.emplace(directory, config);
+    if (json_path.empty()) return;
+    splitters_ = {LineSplitter(false, config.attributes), LineSplitter(true, config.attributes)};
+    // Every line repeats the attributes, and every byte may be a line.
+    slice_bytes_ = 1 + kMaxFormattedBytes / (json_members(config.attributes).size() + 100);
+  }
+
+  void start_forwarder() {
+    if (forwarder_) forwarder_->start();
+  }
+
+  void add(size_t stream, std::string_view text) {
+    if (!log_ && !forwarder_) return;
+    for (size_t at = 0; at < text.size(); at += slice_bytes_) {
+      splitters_[stream].append(lines_, now(), text.substr(at, slice_bytes_));
+      flush();
+    }
+  }
+
+  void finish() {
+    for (LineSplitter& splitter : splitters_) splitter.finish(lines_, now());
+    flush();
+  }
+
+ private:
+  void flush() {
+    if (log_) log_->write(lines_);
+    if (forwarder_ && !lines_.empty()) forwarder_->add(lines_);
+    lines_.clear();
+  }
+
+  std::optional<LogWriter> log_;
+  std::optional<LogForwarder> forwarder_;
+  std::array<LineSplitter, 2> splitters_ = {LineSplitter(false), LineSplitter(true)};
+  size_t slice_bytes_ = kReadBytes;
+  std::string lines_;
+};
+
 int run(const std::string& directory, const char* bounds, bool is_hook) {
   unsigned long long bytes = 0;
   unsigned files = 0;
@@ -131,8 +191,7 @@ int run(const std::string& directory, const char* bounds, bool is_hook) {
   for (const int ignored : {SIGPIPE, SIGHUP, SIGINT}) std::signal(ignored, SIG_IGN);
   const std::string io = directory + "/../io/";
   Commands commands(io);
-  std::optional<LogWriter> log;
-  if (files > 0) log.emplace(directory, LogBounds{bytes, files});
+  LogOutput log(directory, {bytes, files}, read_config(io + kLoggerConfigFile));
   AttachedClients clients(io + kAttachedDirectory,
                           [&commands](int pipe) { return commands.wait_for_room(pipe); });
 
@@ -151,31 +210,25 @@ int run(const std::string& directory, const char* bounds, bool is_hook) {
   } else {
     close(5);
   }
+  log.start_forwarder();
 
   std::array<pollfd, 3> ready{
       {{out.get(), POLLIN, 0}, {err.get(), POLLIN, 0}, {process.get(), POLLIN, 0}}};
-  std::array<LineSplitter, 2> splitters = {LineSplitter(false), LineSplitter(true)};
   std::array<char, kReadBytes> chunk;
-  std::string lines;
   // A process that inherited the pipes may keep them open for ever, hence kQuitCommand.
   while ((ready[0].fd >= 0 || ready[1].fd >= 0 || ready[2].fd >= 0) && commands.wait(ready)) {
     if (ready[2].revents != 0) ready[2].fd = -1;
-    for (size_t i = 0; i < splitters.size(); ++i) {
+    for (size_t i = 0; i < 2; ++i) {
       if (ready[i].revents == 0) continue;
       const ssize_t size = read(ready[i].fd, chunk.data(), chunk.size());
       if (size == 0 || (size < 0 && errno != EINTR && errno != EAGAIN)) ready[i].fd = -1;
       if (size <= 0 || !commands.wait_for_start()) continue;
       const std::string_view text(chunk.data(), static_cast<size_t>(size));
-      if (log) {
-        splitters[i].append(lines, now(), text);
-        if (!lines.empty()) log->write(lines);
-        lines.clear();
-      }
+      log.add(i, text);
       clients.send(i == 1, text);
     }
   }
-  for (LineSplitter& splitter : splitters) splitter.finish(lines, now());
-  if (log && !lines.empty()) log->write(lines);
+  log.finish();
   clients.scan();  // Clients notice the end only when a writer closes their pipes.
   return 0;
 }

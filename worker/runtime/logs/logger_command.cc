@@ -2,8 +2,8 @@
 
 #include <string_view>
 
-#include "worker/runtime/logs/log_files.h"
 #include "worker/runtime/logs/log_pipes.h"
+#include "worker/runtime/logs/log_settings.h"
 
 namespace shoal::worker {
 namespace {
@@ -25,11 +25,8 @@ std::string escape_for_shim(std::string_view text) {
   return out;
 }
 
-std::string logger_bounds(const containers::ContainerSpec& spec) {
-  LogBounds bounds;
-  if (spec.log_max_bytes() > 0) bounds.bytes = spec.log_max_bytes();
-  if (spec.log_max_files() > 0) bounds.files = spec.log_max_files();
-  if (spec.log_driver() == "none") bounds.files = 0;
+std::string logger_bounds(const containers::Container& record) {
+  const LogBounds bounds = log_bounds_of(record);
   return std::to_string(bounds.bytes) + "x" + std::to_string(bounds.files);
 }
 
@@ -46,14 +43,13 @@ bool needs_logger_hook(const containers::ContainerSpec& spec) {
 std::vector<std::string> logger_hook(const RuntimePlaces& places,
                                      const containers::Container& record) {
   if (!needs_logger_hook(record.spec())) return {};
-  return {places.logger, log_directory_of(places, record), logger_bounds(record.spec()),
-          kLoggerHookFlag};
+  return {places.logger, log_directory_of(places, record), logger_bounds(record), kLoggerHookFlag};
 }
 
 // The URL has one parameter, because the shim passes several in any order.
 std::string logger_url(const RuntimePlaces& places, const containers::Container& record) {
   return "binary://" + escape_for_shim(places.logger) + "?" +
-         escape_for_shim(log_directory_of(places, record)) + "=" + logger_bounds(record.spec());
+         escape_for_shim(log_directory_of(places, record)) + "=" + logger_bounds(record);
 }
 
 }  // namespace shoal::worker

@@ -1,0 +1,188 @@
+#include "worker/runtime/logs/log_settings.h"
+
+#include <re2/re2.h>
+
+#include <csignal>
+#include <filesystem>
+#include <set>
+
+#include "base/codec/option_text.h"
+#include "base/codec/unicode.h"
+#include "base/runtime/files.h"
+#include "model/container/log_tag.h"
+#include "model/quote.h"
+#include "model/spec/log_config.h"
+#include "worker/runtime/containerd/docker_directory.h"
+#include "worker/runtime/logs/logger_config.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr char kLogErrorDirectory[] = "/log-errors";
+constexpr size_t kMaxLogErrorsInWarning = 3;
+constexpr size_t kMaxLogErrorBytes = 400;
+
+// A container of an older release keeps its behavior, and may have options that are not valid.
+LoggerConfig applied_log_options(const containers::Container& record) {
+  if (!record.has_log_drivers()) return {};
+  const containers::ContainerSpec& spec = record.spec();
+  const std::string driver = spec.log_driver().empty() ? "json-file" : spec.log_driver();
+  Result<LogOptions> options = decode_log_options(driver, log_options_of(spec));
+  if (!options) return {};
+  // Docker reads the journal, and therefore has no cache for this driver or the local ones.
+  if (!is_collector_driver(driver) || driver == "journald") {
+    std::erase_if(*options, [](const auto& each) { return each.first.starts_with("cache-"); });
+  } else if (options->contains("cache-compress")) {
+    (*options)["compress"] = options->at("cache-compress");
+  }
+  return {std::move(*options), {}};
+}
+
+std::string expanded_tag(const containers::Container& record, const std::string& tag) {
+  const containers::ContainerSpec& spec = record.spec();
+  const auto out =
+      expand_log_tag(tag, {record.id(), spec.name(), record.image_digest(), spec.image()});
+  return out ? *out : tag;
+}
+
+// `option` is "labels" or "env".
+void select_attributes(const LoggerConfig& config, const std::string& option,
+                       const LogAttributes& all, LogAttributes& out) {
+  for (const std::string& name : split_at(config[option], ',')) {
+    if (all.contains(name)) out[name] = all.at(name);
+  }
+  if (config[option + "-regex"].empty()) return;
+  const RE2 pattern(config[option + "-regex"], RE2::Quiet);
+  for (const auto& [name, value] : all) {
+    if (RE2::PartialMatch(name, pattern)) out[name] = value;
+  }
+}
+
+LogAttributes selected_attributes(const LoggerConfig& config,
+                                  const containers::ContainerSpec& spec) {
+  LogAttributes variables;
+  for (const std::string& variable : spec.env()) {
+    const size_t equals = variable.find('=');
+    if (equals != variable.npos)
+      variables[variable.substr(0, equals)] = variable.substr(equals + 1);
+  }
+  LogAttributes out;
+  select_attributes(config, "labels", {spec.labels().begin(), spec.labels().end()}, out);
+  select_attributes(config, "env", variables, out);
+  return out;
+}
+
+}  // namespace
+
+Status complete_log_settings(const ContainerDefaults& defaults, containers::ContainerSpec& spec) {
+  const std::string fallback = defaults.log_driver.empty() ? "json-file" : defaults.log_driver;
+  if (spec.log_driver().empty() && !defaults.log_driver.empty()) {
+    spec.set_log_driver(fallback);
+    (*spec.mutable_sent_json())["HostConfig.LogConfig.Type"] = quote_json(fallback);
+  }
+  const std::string driver = spec.log_driver().empty() ? fallback : spec.log_driver();
+  const LogOptions own = log_options_of(spec);
+  for (const auto& [key, text] : defaults.log_options) {
+    if (own.contains(key) || (driver != fallback && !key.starts_with("cache-"))) continue;
+    SHOAL_TRY(set_typed_log_option(key, text, spec));
+    (*spec.mutable_log_options())[key] = text;
+  }
+  const LoggerConfig config{SHOAL_TRY(decode_log_options(driver, log_options_of(spec))), {}};
+  for (const std::string key : {"labels-regex", "env-regex"}) {
+    if (config[key].empty() || RE2(config[key], RE2::Quiet).ok()) continue;
+    return invalid_argument("invalid log opt " + key + "=" + quote_input(config[key]) +
+                            ": expected a regular expression");
+  }
+  return check_log_tag(spec.log_tag());
+}
+
+std::string json_log_path_of(const std::string& root, const containers::Container& record) {
+  const std::string& driver = record.spec().log_driver();
+  if (!record.has_log_drivers() || (!driver.empty() && driver != "json-file")) return "";
+  return docker_container_directory(root, record.id()) + "/" + record.id() + "-json.log";
+}
+
+std::string log_path_of(const std::string& root, const containers::Container& record) {
+  const std::string json = json_log_path_of(root, record);
+  return json.empty() ? root + "/" + record.id() + "/log/log" : json;
+}
+
+LogBounds log_bounds_of(const containers::Container& record) {
+  const containers::ContainerSpec& spec = record.spec();
+  const LoggerConfig config = applied_log_options(record);
+  LogBounds bounds;
+  if (spec.log_max_bytes() > 0) bounds.bytes = spec.log_max_bytes();
+  if (spec.log_max_files() > 0) bounds.files = spec.log_max_files();
+  if (const int64_t bytes = config.number("cache-max-size")) {
+    bounds.bytes = static_cast<uint64_t>(bytes);
+  }
+  bounds.files = static_cast<uint32_t>(config.number("cache-max-file", bounds.files));
+  if (spec.log_driver() == "none" || config.number("cache-disabled") != 0) bounds.files = 0;
+  return bounds;
+}
+
+LogAttributes log_attributes_of(const containers::Container& record) {
+  LogAttributes out = selected_attributes(applied_log_options(record), record.spec());
+  const std::string tag = expanded_tag(record, record.spec().log_tag());
+  if (!tag.empty()) out["tag"] = tag;
+  return out;
+}
+
+Status write_logger_config(const RuntimePlaces& places, const containers::Container& record) {
+  if (!record.has_log_drivers()) return ok_status();
+  const containers::ContainerSpec& spec = record.spec();
+  LoggerConfig config = applied_log_options(record);
+  if (is_collector_driver(spec.log_driver())) {
+    std::string command;
+    for (const std::string& word : record.status().command()) {
+      command += (command.empty() ? "" : " ") + word;
+    }
+    config.attributes = selected_attributes(config, spec);
+    config.values["tag"] =
+        expanded_tag(record, spec.log_tag().empty() ? "{{.ID}}" : spec.log_tag());
+    config.values.insert({{"driver", spec.log_driver()},
+                          {"id", record.id()},
+                          {"name", spec.name()},
+                          {"image-id", record.image_digest()},
+                          {"image-name", spec.image()},
+                          {"command", command},
+                          {"created", to_rfc3339({record.created_at()})},
+                          {"daemon-pid", std::to_string(getpid())},
+                          {"error-directory", places.run_dir + kLogErrorDirectory}});
+  } else {
+    config.attributes = log_attributes_of(record);
+    config.values["json-path"] = json_log_path_of(places.directory, record);
+  }
+  const std::string path = places.directory + "/" + record.id() + "/io/" + kLoggerConfigFile;
+  // A restart on a full disk must not fail here.
+  const std::string text = config.text();
+  if (const auto old = read_file(path); old && *old == text) return ok_status();
+  return write_file_atomic(path, text, 0600, Outlives::kProcess);
+}
+
+std::vector<HealthWarning> log_collector_warnings(const std::string& run_dir) {
+  std::set<std::string> paths;
+  std::error_code error;
+  for (std::filesystem::directory_iterator it(run_dir + kLogErrorDirectory, error), end;
+       !error && it != end; it.increment(error)) {
+    const auto pid = parse_unsigned("pid", it->path().filename().string());
+    if (pid && kill(static_cast<pid_t>(*pid), 0) == 0) {
+      paths.insert(it->path());
+    } else if (pid) {
+      unlink(it->path().c_str());
+    }
+  }
+  std::string cause;
+  size_t listed = 0;
+  for (auto it = paths.begin(); it != paths.end() && listed < kMaxLogErrorsInWarning; ++it) {
+    const auto text = read_file(*it);
+    if (!text || text->empty()) continue;
+    cause += (listed++ == 0 ? "" : "; ") + escape_line(utf8_prefix(*text, kMaxLogErrorBytes));
+  }
+  if (listed == 0) return {};
+  if (paths.size() > listed) cause += "; and " + std::to_string(paths.size() - listed) + " more";
+  return {{"log-collector-unreachable", "cannot send the logs of " + cause,
+           "start the collector, or correct its address; the lines wait until the buffer is full"}};
+}
+
+}  // namespace shoal::worker
