@@ -23,15 +23,15 @@ constexpr uint32_t kCallSeconds = 20;
 // systemd restarts shoald after 2 s. Podman holds a lock for all networks while the plugin waits.
 constexpr std::chrono::seconds kRestartWait{5};
 constexpr std::chrono::milliseconds kRetryInterval{50};
-constexpr rpc::Remedies kRemedies{
-    .socket = ", or set \"socket\" in the network's CNI configuration", .timeout = ""};
 
 class Daemon {
  public:
   // Until `wait` has passed, a call is repeated if the daemon is unreachable or unavailable. Every
   // call that the plugin makes is idempotent.
-  Daemon(std::string socket, std::chrono::seconds wait)
-      : socket_(std::move(socket)), retry_until_(SteadyClock::now() + wait) {}
+  Daemon(const Request& request, std::chrono::seconds wait)
+      : socket_(request.socket),
+        remedies_{.socket = request.socket_remedy, .timeout = ""},
+        retry_until_(SteadyClock::now() + wait) {}
 
   template <typename In, typename Out>
   Result<Out> call(const rpc::Method<In, Out>& method, const In& request) {
@@ -57,7 +57,7 @@ class Daemon {
   Status call_once(const char* method, const google::protobuf::MessageLite& request,
                    google::protobuf::MessageLite& response) {
     reached_ = false;
-    rpc::LocalCall call = SHOAL_TRY(rpc::LocalCall::open(socket_, method, kCallSeconds, kRemedies));
+    rpc::LocalCall call = SHOAL_TRY(rpc::LocalCall::open(socket_, method, kCallSeconds, remedies_));
     reached_ = true;
     call.send(request);
     call.end();
@@ -66,6 +66,7 @@ class Daemon {
   }
 
   std::string socket_;
+  rpc::Remedies remedies_;
   SteadyClock::time_point retry_until_;
   bool reached_ = false;
 };
@@ -177,7 +178,7 @@ Outcome run_add(const Request& request) {
   // A malformed prevResult must fail before anything is attached.
   if (const auto trial = result_of(request, {}); !trial) return failure_of(trial.error());
 
-  Daemon daemon(request.socket, kRestartWait);
+  Daemon daemon(request, kRestartWait);
   const rpc::DeferredRelease attachment = attachment_of(request);
   // Otherwise the daemon could carry out an earlier DEL after this ADD.
   if (rpc::is_deferred(request.socket, attachment)) {
@@ -205,7 +206,7 @@ Status remove_interface(const Environment& environment) {
 // Podman does not repeat a DEL that failed, and it then keeps the namespace. DEL therefore succeeds
 // while the daemon is down or stopping, and leaves the release to the daemon's next start.
 Status run_del(const Request& request) {
-  Daemon daemon(request.socket, {});
+  Daemon daemon(request, {});
   const rpc::DeferredRelease attachment = attachment_of(request);
   Status released = release(daemon, owner_of(attachment));
   if (!released && Daemon::is_transient(released.error())) {
@@ -226,7 +227,7 @@ Outcome run_check(const Request& request) {
   if (find_field(request.config, "prevResult") == nullptr) {
     return Failure{Code::kInvalidConfig, "CHECK requires \"prevResult\", the result of ADD"};
   }
-  Daemon daemon(request.socket, kRestartWait);
+  Daemon daemon(request, kRestartWait);
   const auto found = list(daemon, attachment_of(request));
   if (!found) return failure_of(found.error());
   const std::string what = "container " + request.environment.container_id;
@@ -252,7 +253,7 @@ Outcome run_check(const Request& request) {
 
 Status run_gc(const Request& request) {
   const std::set<std::string> valid = SHOAL_TRY(valid_attachments(request.config));
-  Daemon daemon(request.socket, kRestartWait);
+  Daemon daemon(request, kRestartWait);
   const external::ListExternalResponse all = SHOAL_TRY(list(daemon, {kRuntime, request.name, ""}));
   ErrorList errors;
   for (const external::Endpoint& endpoint : all.endpoints()) {
@@ -269,7 +270,7 @@ Outcome run_status(const Request& request) {
   }
   const Result<std::string> network = network_of(request);
   if (!network) return failure_of(network.error());
-  Daemon daemon(request.socket, {});
+  Daemon daemon(request, {});
   const auto described = describe(daemon, *network);
   if (described) return {};
   // Without the daemon, containers keep their traffic but cannot resolve names.

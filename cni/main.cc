@@ -1,4 +1,4 @@
-// shoal-cni: the CNI plugin. See cni/README.md.
+// shoal-cni: the CNI plugin and, when it gets arguments, the netavark plugin. See cni/README.md.
 #include <poll.h>
 #include <unistd.h>
 
@@ -8,10 +8,13 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <vector>
 
 #include "base/codec/json.h"
+#include "base/codec/unicode.h"
 #include "base/version/version.h"
 #include "cni/commands.h"
+#include "cni/netavark.h"
 
 namespace shoal::cni {
 namespace {
@@ -71,7 +74,49 @@ bool print(const boost::json::object& object) {
   return std::puts(boost::json::serialize(object).c_str()) >= 0 && std::fflush(stdout) == 0;
 }
 
-int plugin_main() {
+// `teardown` has no answer.
+Outcome execute_netavark(const std::vector<std::string>& arguments) {
+  const auto answer = [](const Result<boost::json::object>& result) {
+    return result ? Outcome(*result) : Outcome(failure_of(result.error()));
+  };
+  const std::string& command = arguments.front();
+  if (command == "info") {
+    boost::json::object info;
+    info["version"] = version_and_commit();
+    info["api_version"] = "1.0.0";
+    return info;
+  }
+  if (arguments.size() != (command == "create" ? 1 : 2)) {
+    return Failure{Code::kOther, "expected info, create, setup NETNS or teardown NETNS"};
+  }
+  const Result<boost::json::value> input = read_json(-1);
+  if (!input) return failure_of(input.error());
+  if (!input->is_object()) return Failure{Code::kOther, "the configuration is not a JSON object"};
+  if (command == "create") return answer(netavark_network(input->get_object()));
+  const auto request = netavark_request(command == "setup" ? Command::kAdd : Command::kDel,
+                                        arguments[1], input->get_object());
+  if (!request) return failure_of(request.error());
+  const Outcome outcome = run(*request);
+  const auto* const result = std::get_if<boost::json::object>(&outcome);
+  return result == nullptr ? outcome : answer(netavark_status(*result));
+}
+
+int netavark_main(const std::vector<std::string>& arguments) {
+  const Outcome outcome = execute_netavark(arguments);
+  if (const auto* const failure = std::get_if<Failure>(&outcome)) {
+    boost::json::object error;
+    error["error"] = escape_line(failure->message);
+    print(error);
+    return EXIT_FAILURE;
+  }
+  const auto* const result = std::get_if<boost::json::object>(&outcome);
+  return result == nullptr || print(*result) ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
+int plugin_main(const std::vector<std::string>& arguments) {
+  for (const char* command : {"info", "create", "setup", "teardown"}) {
+    if (!arguments.empty() && arguments.front() == command) return netavark_main(arguments);
+  }
   const Environment environment{variable("CNI_COMMAND"), variable("CNI_CONTAINERID"),
                                 variable("CNI_NETNS"), variable("CNI_IFNAME"),
                                 variable("CNI_ARGS")};
@@ -83,7 +128,9 @@ int plugin_main() {
                        "This CNI plugin attaches containers to Shoal's networks. A runtime such as "
                        "Podman runs it\nwith CNI_COMMAND set, and with the configuration "
                        "{\"type\": \"shoal-cni\", \"network\": \"NAME\"}.\n"
-                       "CNI protocol versions supported:%s\n",
+                       "CNI protocol versions supported:%s\n"
+                       "It is also the netavark plugin \"shoal\": podman network create -d shoal "
+                       "NAME\n",
                        version_and_commit().c_str(), versions.substr(1).c_str());
     return EXIT_SUCCESS;
   }
@@ -100,9 +147,9 @@ int plugin_main() {
 }  // namespace
 }  // namespace shoal::cni
 
-int main() {
+int main(int argc, char** argv) {
   try {
-    return shoal::cni::plugin_main();
+    return shoal::cni::plugin_main({argv + 1, argv + argc});
   } catch (const std::exception& error) {
     (void)std::fprintf(stderr, "shoal-cni: %s\n", error.what());
     return EXIT_FAILURE;

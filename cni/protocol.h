@@ -65,6 +65,8 @@ struct Request {
   Version version = Version::k110;
   std::string name;  // of the CNI configuration, which may differ from the network's name in Shoal
   std::string socket;
+  // Ends the error for a daemon that cannot be reached.
+  const char* socket_remedy = ", or set \"socket\" in the network's CNI configuration";
   boost::json::object config;
 };
 
