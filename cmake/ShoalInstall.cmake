@@ -25,6 +25,12 @@ install(TARGETS shoal-cni RUNTIME DESTINATION "${cni_plugins}" COMPONENT shoal)
 install(FILES deploy/packaging/shoal.conflist DESTINATION "${CMAKE_INSTALL_DATADIR}/shoal/cni"
   COMPONENT shoal)
 
+# The same program is the netavark plugin. Podman takes the driver's name from the file's.
+cmake_path(SET netavark_plugins NORMALIZE "${CMAKE_INSTALL_BINDIR}/../lib/netavark")
+file(MAKE_DIRECTORY "${CMAKE_BINARY_DIR}/netavark")
+file(CREATE_LINK ../cni/shoal-cni "${CMAKE_BINARY_DIR}/netavark/shoal" SYMBOLIC)
+install(FILES "${CMAKE_BINARY_DIR}/netavark/shoal" DESTINATION "${netavark_plugins}" COMPONENT shoal)
+
 install(FILES deploy/monitoring/alerts.yml deploy/monitoring/dashboard.json deploy/monitoring/prometheus.yml
   DESTINATION "${CMAKE_INSTALL_DATADIR}/shoal/monitoring" COMPONENT shoal)
 

@@ -107,6 +107,15 @@ foreach(suite IN LISTS docker_suites ITEMS docker_compose stacks updates)
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin;SHOAL_STREAM_BYTES=1073741824")
 endforeach()
 shoal_cluster_suite(clients ansible)
+# Each pair is a suite and the script that provides its programs.
+foreach(pair IN ITEMS netavark:with-new-podman docker_ssh:with-new-clients)
+  string(REPLACE ":" ";" pair ${pair})
+  list(POP_FRONT pair suite script)
+  add_test(NAME clients_${suite} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script}
+    ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py -v)
+  set_tests_properties(clients_${suite} PROPERTIES LABELS clients TIMEOUT 900 SKIP_RETURN_CODE 77
+    ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
+endforeach()
 add_test(NAME clients_differential
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/docker_differential_test.py -v)
 set_tests_properties(clients_differential PROPERTIES LABELS clients TIMEOUT 900 SKIP_RETURN_CODE 77

@@ -10,7 +10,7 @@ from shlex import join
 import lab
 import podman
 import transcripts
-from lab import COMMAND_SECONDS, ClusterTest, wait_until
+from lab import COMMAND_SECONDS, SOURCE, ClusterTest, wait_until
 from transcripts import Step, TranscriptTest
 
 VERSIONS = ["0.3.1", "0.4.0", "1.0.0", "1.1.0"]
@@ -198,13 +198,15 @@ class Protocol(ClusterTest):
 
 class WithPodman(TranscriptTest):
     JOIN = True
+    PODMAN = podman.Podman
+    GUIDE_SECTION = "Podman with CNI"
 
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
         cls.podmans = {}
         for host in cls.hosts:
-            cls.podmans[host] = podman.Podman(cls.lab, host)
+            cls.podmans[host] = cls.PODMAN(cls.lab, host)
             cls.addClassCleanup(cls.podmans[host].close)
             cls.podmans[host]("tag", "box", "busybox")
         cls.podman = cls.podmans["h2"]
@@ -223,9 +225,11 @@ class WithPodman(TranscriptTest):
                    == PAGE, f"port {port} answers")
 
     def test_the_guide(self):
+        guide = (SOURCE / "docs/guides/podman.md").read_text(encoding="utf-8")
+        section = guide.split(f"\n## {self.GUIDE_SECTION}\n")[1].split("\n## ")[0]
         self.follow(Step(step.host, join(self.podmans[step.host].inside(
             "bash", "-o", "pipefail", "-c", transcripts.SUDO + step.command)), step.output)
-            for step in transcripts.read("docs/guides/podman.md"))
+            for step in transcripts.parse(section))
         wait_until(lambda: not self.lab.endpoint_names("h1", "shop"), "no endpoint is left")
 
     def test_a_container_keeps_its_settings_when_it_restarts(self):

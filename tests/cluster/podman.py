@@ -1,10 +1,11 @@
-"""Debian's Podman with its CNI backend, on a host of the lab.
+"""Debian's Podman with its CNI backend, or Podman 5 with netavark, on a host of the lab.
 
 Podman runs in a mount namespace of its own, where it and shoal-cni appear installed in /usr and
 where /etc and /var/lib are private. It therefore uses its default paths and leaves nothing on this
 machine. /run is the lab host's, so shoald sees the containers' network namespaces.
 """
 import json
+import os
 import shutil
 import subprocess
 import tempfile
@@ -26,9 +27,9 @@ cgroup_manager = "cgroupfs"
 events_logger = "file"
 lock_type = "file"
 runtime = "runc"
-[network]
-network_backend = "cni"
 """
+# The long tier names a directory that holds Podman 5 (with-new-podman).
+NEW_PODMAN = os.environ.get("SHOAL_PODMAN")
 # The process keeps the mount namespace until its standard input closes.
 MOUNTS = f"""set -e
 cd "$1"
@@ -53,6 +54,7 @@ def missing():
 
 class Podman:
     """Call it like the command: podman("run", "-d", "--network", "blue", "box", "sleep", "60")."""
+    BACKEND = '[network]\nnetwork_backend = "cni"\n'
 
     def __init__(self, lab, host):
         self.lab, self.host = lab, host
@@ -72,7 +74,7 @@ class Podman:
             (self.directory / name).mkdir(parents=True)
         for example in (SOURCE / "deploy/packaging").glob("*.conflist"):
             shutil.copy(example, self.directory / "usr/share/shoal/cni")
-        (self.directory / "etc/containers/containers.conf").write_text(SETTINGS)
+        (self.directory / "etc/containers/containers.conf").write_text(SETTINGS + self.BACKEND)
         # Without a name server, Podman would give its containers public ones.
         address = self.lab.env(self.host)["ADDRESS"]
         (self.directory / "etc/resolv.conf").write_text(f"nameserver {address}\n")
@@ -111,3 +113,22 @@ class Podman:
             self("rm", "--all", "--force", "--time", "0", check=False)
         finally:
             self._uninstall()
+
+
+class NewPodman(Podman):
+    """Podman 5, which finds the netavark plugin where the package installs it."""
+    BACKEND = f"""conmon_path = ["{NEW_PODMAN}/bin/conmon"]
+helper_binaries_dir = ["{NEW_PODMAN}/lib/podman", "{NEW_PODMAN}/libexec/podman"]
+[network]
+firewall_driver = "nftables"
+"""
+
+    def _install(self):
+        for link, target in (("usr/bin/podman", f"{NEW_PODMAN}/bin/podman"),
+                             ("usr/lib/netavark/shoal", "../cni/shoal-cni")):
+            (self.directory / link).parent.mkdir(parents=True)
+            (self.directory / link).symlink_to(target)
+        super()._install()
+
+    def add_network(self, name, network=None):
+        self("network", "create", "-d", "shoal", "-o", f"network={network or name}", name)

@@ -22,7 +22,7 @@ COMMON_FILES = [
     "lib/sysusers.d/shoal.conf", "share/bash-completion/completions/shoal",
     "share/fish/vendor_completions.d/shoal.fish", "share/shoal/monitoring/alerts.yml",
     "share/shoal/monitoring/dashboard.json", "share/shoal/monitoring/prometheus.yml",
-    CNI_PLUGIN, "share/shoal/cni/shoal.conflist"]
+    CNI_PLUGIN, "lib/netavark/shoal", "share/shoal/cni/shoal.conflist"]
 PAGES = ["man1/shoal.1", "man1/shoal-run.1", "man1/shoal-service-create.1", "man8/shoald.8",
          "man8/shoal-log.8", "man8/shoal-state.8"]
 
@@ -84,6 +84,11 @@ class Package(Case):
         self.assertEqual(example["plugins"][0]["type"], plugin.name)
         answer = json.loads(run(plugin, env={"CNI_COMMAND": "VERSION"}))
         self.assertIn(example["cniVersion"], answer["supportedVersions"])
+
+    def test_the_netavark_plugin_is_the_same_program(self):
+        plugin = self.root / "usr/lib/netavark/shoal"
+        self.assertTrue(plugin.samefile(self.root / "usr" / CNI_PLUGIN))
+        self.assertEqual(json.loads(run(plugin, "info"))["api_version"], "1.0.0")
 
     def test_lintian_reports_no_error(self):
         run("lintian", "--allow-root", "--fail-on", "error", self.deb)
@@ -182,7 +187,7 @@ class Package(Case):
         run("tar", "-C", self.scratch, "-xf", self.tarball)
         unpacked = self.scratch / self.tarball.name.removesuffix(".tar.gz")
         instructions = (unpacked / "INSTALL.txt").read_text()
-        self.assertIn("  - skopeo\n", instructions)
+        self.assertIn("  - skopeo (>= 1.4)\n", instructions)
         target = self.scratch / "target"
         (target / "etc/shoal").mkdir(parents=True)
         (target / "etc/shoal/shoald.toml").write_text("mtu = 1400\n")
