@@ -12,6 +12,8 @@
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containers.h"
 #include "worker/runtime/images/image_catalog.h"
+#include "worker/runtime/images/image_platform.h"
+#include "worker/runtime/images/registry_reader.h"
 #include "worker/runtime/volumes/volume_size.h"
 
 namespace shoal::api {
@@ -62,6 +64,11 @@ Result<images::ImageSummaries> list_image_summaries(
 
 Result<images::ImageDetails> inspect_stored_image(worker::Containers& runtime,
                                                   const images::InspectImageRequest& request) {
+  if (!request.platform().empty()) {
+    const auto found = SHOAL_TRY(runtime.images().find(request.image()));
+    SHOAL_TRY(
+        worker::check_image_platform(request.image(), found.config->platform, request.platform()));
+  }
   return worker::inspect_image(runtime.images(), request.image());
 }
 
@@ -83,7 +90,8 @@ Result<images::ResolvedImage> resolve_in_registry(worker::Containers& runtime,
   worker::Images& store = runtime.images();
   const worker::RegistryAccess access{
       .auth = request.auth(), .timeout = kResolveImageTimeout, .stop = store.stop_token()};
-  const worker::ResolvedImage found = SHOAL_TRY(store.registries().resolve(request.name(), access));
+  const worker::ResolvedImage found =
+      SHOAL_TRY(worker::resolve_image(store.registries(), request.name(), access));
   images::ResolvedImage out;
   out.set_digest(found.digest);
   out.set_media_type(found.media_type);

@@ -4,6 +4,7 @@
 #include "model/registry.h"
 #include "model/wire/registry_auth.h"
 #include "worker/runtime/containers.h"
+#include "worker/runtime/images/registry_reader.h"
 
 namespace shoal::api {
 namespace {
@@ -32,7 +33,8 @@ Result<ImagePin> pin_from_registry(worker::Images& images, const std::string& im
     if (!local->pulled_by && !credentials) return ImagePin();
     access.insecure = local->pulled_by && local->pulled_by->insecure();
   }
-  const worker::ResolvedImage resolved = SHOAL_TRY(images.registries().resolve(image, access));
+  const worker::ResolvedImage resolved =
+      SHOAL_TRY(worker::resolve_image(images.registries(), image, access));
   ImagePin pin{resolved.digest, {}};
   for (const worker::ImagePlatform& platform : resolved.platforms) {
     // An image that does not name its platform may run on any node.

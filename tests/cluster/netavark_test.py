@@ -22,7 +22,7 @@ class WithNetavark(cni_test.WithPodman):
         self.assertIn("cannot use --subnet with the driver shoal", refused.stderr)
         self.podman.add_network("absent")
         refused = self.podman("run", "--rm", "--network", "absent", "box", "true", check=False)
-        self.assertRegex(refused.stderr, "absent.* not found")
+        self.assertIn("no such network: absent", refused.stderr)
 
     def test_dns_servers_of_a_container_do_not_replace_the_resolver(self):
         self.create("named")

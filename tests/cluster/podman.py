@@ -128,6 +128,7 @@ firewall_driver = "nftables"
                              ("usr/lib/netavark/shoal", "../cni/shoal-cni")):
             (self.directory / link).parent.mkdir(parents=True)
             (self.directory / link).symlink_to(target)
+        self.lab.environment["PODMAN_IGNORE_CGROUPSV1_WARNING"] = "1"
         super()._install()
 
     def add_network(self, name, network=None):

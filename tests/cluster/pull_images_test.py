@@ -5,10 +5,16 @@ import shutil
 from pathlib import Path
 
 from containers import main
+from docker_api import Api
 from images import ImagesTest
-from lab import SOURCE, wait_until
+from lab import SOURCE, run, slow, wait_until
 from registry import PASSWORD, USER, Registry, docker_archive, tar_of
 
+# Behaves as Ubuntu 22.04's skopeo 1.4 does towards the flag that came with version 1.6.
+OLD_SKOPEO = """#!/bin/sh
+case "$*" in *--preserve-digests*) echo "unknown flag: --preserve-digests" >&2; exit 1 ;; esac
+exec {} "$@"
+"""
 NOT_FOUND, UNAUTHENTICATED, FORBIDDEN, UNAVAILABLE = 3, 6, 7, 9
 # Calls PullImage as a client of the API does. Its fields are name = 1 and auth = 60.
 PULL_WITH_AUTH = """
@@ -67,9 +73,106 @@ class PullImagesTest(ImagesTest):
         return pull
 
     def downloads(self):
-        """Returns the command lines of the host's skopeo processes."""
+        """Returns the command lines of the host's curl and skopeo processes."""
         directory = Path(self.lab.env("h1")["LOG"]).parent
-        return self.lab.on("h1", "pgrep", "-af", f"^skopeo .*{directory}/", check=False).stdout
+        skopeo = self.lab.on("h1", "pgrep", "-af", f"^skopeo .*{directory}/", check=False).stdout
+        return skopeo + self.lab.on("h1", "sh", "-c", "pgrep --ns $$ --nslist net -af '^curl --dis'",
+                                    check=False).stdout
+
+    def steer(self, name, content=""):
+        """Creates a file that steers the proxy, until the end of the test."""
+        (self.files / name).write_text(content)
+        self.addCleanup((self.files / name).unlink, missing_ok=True)
+
+    def metered(self, action, *arguments):
+        """Returns how many manifests the action fetched through the proxy."""
+        (self.files / "requests").write_text("")
+        action(*arguments)
+        return sum(line.startswith("GET") and "/manifests/" in line
+                   for line in (self.files / "requests").read_text().splitlines())
+
+    def push_list(self, repository):
+        """Returns the name, at the proxy, of an image for two platforms."""
+        self.push(f"{repository}:here", f"{repository} here")
+        self.push(f"{repository}:there", f"{repository} there", architecture="s390x")
+        name = self.registry.push_list(f"{repository}:1", {"s390x": f"{repository}:there",
+                                                           "amd64": f"{repository}:here"})
+        return name.replace(":5000", ":5001")
+
+    def test_a_pull_fetches_each_manifest_once_and_none_of_a_current_image(self):
+        self.steer("tokens")
+        name, api = self.push_list("metered"), Api(self.lab.env("h1")["DOCKER_SOCKET"])
+        resolve = (api, "GET", f"/distribution/{name}/json")
+        self.assertEqual([self.metered(*resolve), self.metered(*resolve),
+                          self.metered(self.shoal, "pull", name)], [1, 0, 1])
+        self.lab("restart", "h1")
+        self.steer("spent")
+        self.assertEqual(self.metered(self.shoal, "pull", name), 0)
+        self.assertEqual(self.version(name), "metered here")
+        (self.files / "spent").unlink()
+        api.request("POST", "/images/create", fromImage=name, platform="linux/s390x")
+        self.assertEqual(api("GET", f"/images/{name}/json")["Architecture"], "s390x")
+        self.shoal("pull", name)
+        self.assertEqual(self.version(name), "metered here")
+        self.push("metered:1", "newer")
+        self.assertEqual(self.metered(self.shoal, "pull", name), 1)
+        self.assertEqual(self.version(name), "newer")
+
+    def test_a_used_up_quota_is_reported_after_one_request(self):
+        name = self.push("app:1", "never sent").replace(":5000", ":5001")
+        self.steer("spent")
+        refusal = (self.assert_refused, name, UNAVAILABLE)
+        self.assertEqual(self.metered(*refusal, "toomanyrequests: the quota is used up"), 1)
+        self.steer("no-head")
+        self.assertEqual(self.metered(*refusal, "toomanyrequests"), 1)
+
+    def test_a_damaged_layer_is_refused(self):
+        name = self.push("app:1").replace(":5000", ":5001")
+        self.steer("damage")
+        self.assertIn("sent a damaged image", self.shoal("pull", name, check=False).stderr)
+        self.assertEqual(self.images(), {})
+
+    def test_an_old_skopeo_keeps_the_digests_of_both_formats(self):
+        program, old = shutil.which("skopeo"), self.files / "old"
+        old.mkdir()
+        shutil.copy(os.environ.get("SHOAL_OLD_SKOPEO", program), old / "skopeo")
+        (old / "wrapper").write_text(OLD_SKOPEO.format(old / "skopeo"))
+        (old / "wrapper").chmod(0o755)
+        run("skopeo", "--insecure-policy", "copy", f"docker-archive:{self.archive('x:1', 'oci')}",
+            f"oci:{old}/layout")
+        names = {"oci": self.registry.push(f"oci:{old}/layout", "app:oci"),
+                 "old here": self.push_list("old")}
+        self.lab.on("h1", "mount", "--bind", old / "wrapper", program)
+        self.addCleanup(self.lab.on, "h1", "umount", "--lazy", program)
+        self.steer("no-head")  # This leaves the whole pull to skopeo.
+        for version, name in names.items():
+            self.shoal("pull", name.replace(":5000", ":5001"))
+            self.assertEqual(self.version(name.replace(":5000", ":5001")), version)
+
+    def test_the_hosts_registries_conf_is_obeyed(self):
+        name = self.push("app:1")
+        self.shoal("pull", name)
+        conf = self.etc / "registries.conf.d/blocked.conf"
+        self.addCleanup(conf.unlink)
+        conf.write_text('[[registry]]\nlocation = "127.0.0.1:5000"\nblocked = true\n')
+        self.assert_refused(name, FORBIDDEN, "forbids this image")
+
+    def test_a_login_gets_a_token(self):
+        self.steer("tokens", f"{USER}:{PASSWORD}")
+        name = self.push("app:1", "for a token").replace(":5000", ":5001")
+        self.assert_refused(name, UNAUTHENTICATED, "authentication required")
+        (self.files / "request").write_text(f"{name} {USER} {PASSWORD} ")
+        self.assertEqual(self.metered(self.lab.on, "h1", "/usr/bin/python3", "-c", PULL_WITH_AUTH,
+                                      self.files / "request"), 1)
+
+    @slow
+    def test_requests_use_the_daemons_proxy(self):
+        # The lab has no route to this address, so only the proxy can answer for it.
+        name = self.push("app:1", "proxied").replace("127.0.0.1", "192.0.2.1")
+        proxy = "http://127.0.0.1:5001"
+        self.configure({"insecure-registries": ["192.0.2.1:5000"],
+                        "proxies": {"http-proxy": proxy, "https-proxy": proxy}})
+        self.assertEqual([self.metered(self.shoal, "pull", name) for _ in range(2)], [1, 0])
 
     def test_only_missing_layers_are_fetched(self):
         one, two = self.push("app:1"), self.push("app:2", "2")
@@ -164,9 +267,35 @@ class PullImagesTest(ImagesTest):
             "transports": {"docker": {allowed: [{"type": "insecureAcceptAnything"}]}}}))
         self.shoal("pull", allowed)
         self.assert_refused(other, FORBIDDEN, "policy")
+        self.assert_refused(self.push("app:same"), FORBIDDEN, "policy")  # The host has its layers.
         self.assertIn("policy", self.shoal("load", "-i", self.archive("x:1"), check=False).stderr)
         policy.unlink()
         self.shoal("pull", other)
+
+    @slow
+    def test_a_required_signature_is_checked_on_every_pull(self):
+        home, store = self.files / "gnupg", self.files / "signatures"
+        home.mkdir(mode=0o700)
+        gpg = ("gpg", "--homedir", home, "--batch")
+        self.addCleanup(run, "gpgconf", "--homedir", home, "--kill", "gpg-agent")
+        run(*gpg, "--passphrase", "", "--quick-generate-key", "signer@shoal.invalid", "rsa2048")
+        run(*gpg, "--output", home / "key", "--export")
+        lookaside = self.etc / "registries.d/test.yaml"
+        lookaside.parent.mkdir(exist_ok=True)
+        self.addCleanup(lookaside.unlink)
+        lookaside.write_text(f"docker: {{'127.0.0.1:5000': {{sigstore: 'file://{store}'}}}}\n")
+        name = self.push_list("signed").replace(":5001", ":5000")
+        self.lab.on("h1", "env", f"GNUPGHOME={home}", "skopeo", "--insecure-policy", "copy", "--all",
+                    "--sign-by", "signer@shoal.invalid", "--src-tls-verify=false",
+                    "--dest-tls-verify=false", f"docker://{name}", f"docker://{name}")
+        policy = self.etc / "policy.json"
+        self.addCleanup(policy.write_text, policy.read_text())
+        policy.write_text(json.dumps({"default": [
+            {"type": "signedBy", "keyType": "GPGKeys", "keyPath": str(home / "key")}]}))
+        self.shoal("pull", name)
+        self.assertEqual(self.version(name), "signed here")
+        shutil.rmtree(store)
+        self.assert_refused(name, FORBIDDEN, "policy")
 
     def push_large(self):
         """Pushes an image whose second layer is large enough for the proxy to hold it."""

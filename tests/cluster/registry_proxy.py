@@ -1,24 +1,93 @@
-"""An unreliable proxy on 127.0.0.1:5001 for the registry on 127.0.0.1:5000.
+"""An unreliable, metered proxy on 127.0.0.1:5001 for the registry on 127.0.0.1:5000.
 
 usage: registry_proxy.py DIRECTORY
 
-Files in DIRECTORY steer the downloads of blobs above 100 kB. If `cut` exists, the proxy removes it
-and breaks the connection halfway. While `hold` exists, the proxy pauses halfway and creates `held`.
+Each request adds a line `METHOD PATH` to DIRECTORY/requests. Other files there steer the proxy:
+
+    cut       The proxy removes it, and breaks the download of a blob above 100 kB halfway.
+    hold      While it exists, such a download pauses halfway, and the proxy creates `held`.
+    damage    Such a blob has a wrong byte.
+    spent     A GET of a manifest has status 429, as when Docker Hub's quota is used up.
+    no-head   A HEAD request has status 405.
+    tokens    As on Docker Hub, a request needs a bearer token, and blobs are redirected to another
+              host, which refuses a request that carries the token. If the file is not empty, only
+              the login USER:PASSWORD in it gets a token. A token is valid for two requests of curl.
+
+It also serves as an HTTP proxy, and then sends the requests for every host to the same registry.
 """
+import base64
 import http.client
+import itertools
+import json
 import sys
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 DIRECTORY = Path(sys.argv[1])
+CHALLENGE = 'Bearer realm="http://127.0.0.1:5001/token",service="test"'
+serials, uses_left = itertools.count(), {}
+
+
+def steered(name):
+    return (DIRECTORY / name).exists()
 
 
 class Handler(BaseHTTPRequestHandler):
+    def handle(self):
+        if self.connection.recv(1, 2) == b"\x16":  # The client tries TLS first.
+            self.connection.recv(65536)
+            self.wfile.write(b"HTTP/1.0 400 Bad Request\r\n\r\n")
+        else:
+            super().handle()
+
+    def answer(self, status, document=None, **headers):
+        body = json.dumps(document or {}).encode()
+        self.send_response_only(status)
+        for name, value in {"Content_Length": len(body), "Content_Type": "application/json",
+                            **headers}.items():
+            self.send_header(name.replace("_", "-"), str(value))
+        self.end_headers()
+        if self.command != "HEAD":
+            self.wfile.write(body)
+
+    def issue_token(self):
+        login = (DIRECTORY / "tokens").read_bytes()
+        if login and self.headers["Authorization"] != "Basic " + base64.b64encode(login).decode():
+            return self.answer(401)
+        token = f"t{next(serials)}"
+        uses_left[f"Bearer {token}"] = 2 if "curl" in self.headers["User-Agent"] else 1000
+        return self.answer(200, {"token": token})
+
     def do_GET(self):
+        if self.path.startswith("http://"):
+            self.path = "/" + self.path.split("/", 3)[3]
+        token = self.headers["Authorization"]
+        if self.path.startswith("/token"):
+            return self.issue_token()
+        if self.path.startswith("/storage/"):
+            return self.answer(400) if token else self.forward(self.path.removeprefix("/storage"))
+        if steered("tokens"):
+            if uses_left.get(token, 0) <= 0:
+                return self.answer(401, WWW_Authenticate=CHALLENGE)
+            uses_left[token] -= 1
+        with open(DIRECTORY / "requests", "a", encoding="ascii") as log:
+            print(self.command, self.path, file=log)
+        if steered("tokens") and "/blobs/" in self.path:
+            return self.answer(307, Location=f"http://localhost:5001/storage{self.path}")
+        if self.command == "HEAD" and steered("no-head"):
+            return self.answer(405)
+        if self.command == "GET" and "/manifests/" in self.path and steered("spent"):
+            return self.answer(429, {"errors": [{"code": "TOOMANYREQUESTS",
+                                                 "message": "the quota is used up"}]})
+        return self.forward(self.path)
+
+    do_HEAD = do_GET
+
+    def forward(self, path):
         registry = http.client.HTTPConnection("127.0.0.1", 5000)
         headers = {key: ", ".join(self.headers.get_all(key)) for key in self.headers}
-        registry.request("GET", self.path, headers=headers)
+        registry.request(self.command, path, headers=headers)
         answer = registry.getresponse()
         body = answer.read()
         self.send_response_only(answer.status)
@@ -27,13 +96,18 @@ class Handler(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body[:len(body) // 2])
         if len(body) > 100_000:
-            if (DIRECTORY / "cut").exists():
+            if steered("cut"):
                 (DIRECTORY / "cut").unlink()
                 return
-            while (DIRECTORY / "hold").exists():
+            while steered("hold"):
                 (DIRECTORY / "held").touch()
                 time.sleep(0.05)
+            if steered("damage"):
+                body = body[:-1] + bytes([body[-1] ^ 1])
         self.wfile.write(body[len(body) // 2:])
+
+    def log_message(self, *_):
+        pass
 
 
 ThreadingHTTPServer(("127.0.0.1", 5001), Handler).serve_forever()

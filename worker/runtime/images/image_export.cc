@@ -6,6 +6,8 @@
 #include <fstream>
 
 #include "model/container/image_name.h"
+#include "worker/runtime/images/image_platform.h"
+#include "worker/runtime/images/registry_reader.h"
 
 namespace shoal::worker {
 namespace {
@@ -63,6 +65,14 @@ std::vector<containerd::Image> tags_of_repository(const ImageRecords& all,
   return tags;
 }
 
+// The host has one platform of each image, so a request for a platform can only be checked.
+Status check_record_platform(Images& store, const containerd::Image& record,
+                             const std::string& wanted) {
+  if (wanted.empty()) return ok_status();
+  const auto config = SHOAL_TRY(store.config_of(record_id(record)));
+  return check_image_platform(short_image_name(record.name()), config->platform, wanted);
+}
+
 // An image that is named by its ID or digest is saved without a tag.
 Result<std::vector<ExportedImage>> hold_images_to_save(Images& store, ImageWriter& lease,
                                                        const images::SaveImagesRequest& request) {
@@ -76,6 +86,9 @@ Result<std::vector<ExportedImage>> hold_images_to_save(Images& store, ImageWrite
     const bool whole_repository = !records.empty();
     if (!whole_repository) records.push_back(SHOAL_TRY(find_record(all, reference)));
     for (const containerd::Image& record : records) {
+      if (const Status suits = check_record_platform(store, record, request.platform()); !suits) {
+        return suits.error().wrap("no suitable export target found");
+      }
       auto image = std::ranges::find(held, record_id(record), &ExportedImage::id);
       if (image == held.end()) {
         ExportedImage added = SHOAL_TRY(hold_image(store, lease, record));
@@ -125,17 +138,22 @@ Status push_tag(Images& store, const containerd::Image& record, const RegistryAc
     SHOAL_TRY(
         copy_blob_to_file(store.containerd(), blob, work->directory() + "/" + file, access.stop));
   }
-  const Blob pushed =
+  const std::string digest =
       SHOAL_TRY(store.registries().upload(work->directory(), record.name(), access));
   report_layers(images::PushProgress::LAYER_PUSHED);
-  SHOAL_TRY(store.names().note_push(record, pushed.digest,
-                                    registry_origin(record.name(), access.insecure)));
+  SHOAL_TRY(
+      store.names().note_push(record, digest, registry_origin(record.name(), access.insecure)));
   store.emit_transfer("push", record.name(), image.id());
   images::PushProgress done;
   done.set_step(images::PushProgress::TAG_PUSHED);
-  done.set_tag(SHOAL_TRY(parse_image_reference(record.name())).tag);
-  done.set_digest(pushed.digest);
-  done.set_manifest_bytes(static_cast<uint64_t>(pushed.size));
+  const ImageReference name = SHOAL_TRY(parse_image_reference(record.name()));
+  done.set_tag(name.tag);
+  done.set_digest(digest);
+  // The push has succeeded, so an account that may not read the manifest only loses its size.
+  RegistryAccess brief = access;
+  brief.timeout = RegistryAccess().timeout;
+  const auto pushed = describe_target(store.registries(), name.repository + "@" + digest, brief);
+  if (pushed) done.set_manifest_bytes(static_cast<uint64_t>(pushed->size));
   report(done);
   return ok_status();
 }
@@ -178,6 +196,7 @@ Status push_image(Images& store, const images::PushImageRequest& request,
   if (records.empty()) return not_found("tag does not exist: " + short_image_name(tag));
   const RegistryAccess access{request.auth(), request.insecure(), kMaxPushTime, stop};
   for (const containerd::Image& record : records) {
+    SHOAL_TRY(check_record_platform(store, record, request.platform()));
     const Status pushed = push_tag(store, record, access, report);
     if (!pushed) return pushed.error().wrap("cannot push " + short_image_name(record.name()));
   }

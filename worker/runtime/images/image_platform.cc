@@ -6,6 +6,7 @@
 #include <boost/json/object.hpp>
 
 #include "base/codec/json.h"
+#include "base/types/error_reason.h"
 #include "model/container/image_name.h"
 
 namespace shoal::worker {
@@ -91,6 +92,22 @@ Result<ImagePlatform> parse_platform(std::string_view text) {
 
 bool suits_platform(const ImagePlatform& image, const ImagePlatform& wanted) {
   return match_rank(image, wanted) > 0;
+}
+
+bool is_platform(const ImagePlatform& image, const ImagePlatform& wanted) {
+  const bool baseline = wanted.variant.empty() || wanted.variant == "v1" || wanted.variant == "v8";
+  return match_rank(image, wanted) >= (baseline ? 3 : 4);
+}
+
+Status check_image_platform(const std::string& name, const ImagePlatform& image,
+                            std::string_view wanted) {
+  if (wanted.empty()) return ok_status();
+  const ImagePlatform platform = SHOAL_TRY(parse_platform(wanted));
+  if (suits_platform(image, platform)) return ok_status();
+  return not_found("image with reference " + name + " was found but its platform (" +
+                   platform_text(image) + ") does not match the specified platform (" +
+                   platform_text(platform) + ")")
+      .because(ErrorReason::kWrongPlatform);
 }
 
 std::string platform_warning(std::string_view platform) {

@@ -21,6 +21,13 @@ std::string platform_text(const ImagePlatform& platform);
 Result<ImagePlatform> parse_platform(std::string_view text);
 // Returns whether an image for the platform `image` is what a user who asked for `wanted` meant.
 bool suits_platform(const ImagePlatform& image, const ImagePlatform& wanted);
+// Is stricter: the image must name the architecture and the variant that `wanted` names, and be the
+// baseline variant if `wanted` names none.
+bool is_platform(const ImagePlatform& image, const ImagePlatform& wanted);
+// Fails with kNotFound and kWrongPlatform unless the image `name` suits `wanted`, which is a text
+// for parse_platform(). An empty text accepts every image.
+Status check_image_platform(const std::string& name, const ImagePlatform& image,
+                            std::string_view wanted);
 // Returns Docker's warning for an image that was built for another platform, or an empty string.
 // `platform` is a result of platform_text().
 std::string platform_warning(std::string_view platform);

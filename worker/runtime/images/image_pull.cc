@@ -11,7 +11,9 @@
 #include "base/types/error_reason.h"
 #include "model/container/image_name.h"
 #include "worker/runtime/images/image_platform.h"
+#include "worker/runtime/images/images.h"
 #include "worker/runtime/images/registry_errors.h"
+#include "worker/runtime/images/registry_reader.h"
 
 namespace shoal::worker {
 namespace {
@@ -40,9 +42,9 @@ Error no_matching_manifest(const std::vector<IndexEntry>& entries, const ImagePl
 
 class ImagePull {
  public:
-  ImagePull(const Registries& registries, const RegistryAccess& access,
-            const std::string& reference, ImageWriter& writer, const PullReport& report)
-      : registries_(registries),
+  ImagePull(Images& store, const RegistryAccess& access, const std::string& reference,
+            ImageWriter& writer, const PullReport& report)
+      : store_(store),
         access_(access),
         reference_(reference),
         writer_(writer),
@@ -52,9 +54,11 @@ class ImagePull {
   Result<ImageDocuments> run() {
     std::string downloaded;
     for (int round = 0; round < kMaxPullRounds; ++round) {
-      ImageDocuments image = SHOAL_TRY(fetch_documents(downloaded));
+      RegistryReader reader = SHOAL_TRY(
+          RegistryReader::open(store_.registries(), reference_, access_, kMaxDownloadTime));
+      ImageDocuments image = SHOAL_TRY(fetch_documents(reader, downloaded));
       SHOAL_TRY(plan(image));
-      downloaded = SHOAL_TRY(with_retries([this] { return download(); }, true));
+      downloaded = SHOAL_TRY(with_retries([&] { return download(reader, image); }, true));
       if (downloaded != digest_of(image.manifest_text)) continue;
       SHOAL_TRY(unpack(image));
       return image;
@@ -71,6 +75,7 @@ class ImagePull {
       auto result = request();
       if (result || attempt == kMaxPullAttempts || access_.stop.stop_requested()) return result;
       const Error& error = result.error();
+      if (is_rate_limit(error)) return result;
       if (answered ? error.code != ErrorClass::kUnavailable : !is_transient_registry_error(error)) {
         return result;
       }
@@ -85,27 +90,56 @@ class ImagePull {
     }
   }
 
-  // `preferred` is the manifest that skopeo chose from a list in the previous round, if any.
-  Result<ImageDocuments> fetch_documents(const std::string& preferred) const {
-    const std::string by_digest = SHOAL_TRY(parse_image_reference(reference_)).repository + "@";
-    std::string manifest =
-        SHOAL_TRY(with_retries([&] { return registries_.manifest(reference_, access_); }, false));
-    const std::string digest = digest_of(manifest);
-    std::string own = by_digest + digest;
-    if (is_image_index(manifest)) {
-      const auto entries = SHOAL_TRY(parse_image_index(manifest));
-      const ImagePlatform wanted = access_.platform.value_or(host_platform());
-      std::optional<IndexEntry> entry = choose_entry(entries, wanted);
-      for (const IndexEntry& each : entries) {
-        if (each.manifest.digest == preferred) entry = each;
-      }
-      if (!entry) return no_matching_manifest(entries, wanted);
-      own = by_digest + entry->manifest.digest;
-      manifest = SHOAL_TRY(with_retries([&] { return registries_.manifest(own, access_); }, true));
+  // Takes the document from containerd if it is there.
+  Result<std::string> stored_or(const std::string& digest,
+                                const std::function<Result<std::string>()>& request) const {
+    if (SHOAL_TRY(writer_.hold_blob(digest))) return store_.containerd().read_blob({"", digest, 0});
+    return with_retries(request, true);
+  }
+
+  // Returns the digest of the manifest that an earlier pull chose from this list for the same
+  // platform, or an empty string. containerd does not have the list itself.
+  Result<std::string> chosen_before(const std::string& list, const ImagePlatform& wanted) const {
+    const ImageRecords all = SHOAL_TRY(store_.names().list());
+    for (const containerd::Image& record : all) {
+      if (record_digest(record) != list) continue;
+      const auto config = store_.config_of(record_id(record));
+      if (config && is_platform((*config)->platform, wanted)) return record.target().digest();
     }
-    SHOAL_TRY(parse_image_manifest(manifest));
-    const std::string config =
-        SHOAL_TRY(with_retries([&] { return registries_.config(own, access_); }, true));
+    return std::string();
+  }
+
+  // `preferred` is the manifest that skopeo chose from a list in the previous round, if any.
+  Result<std::string> fetch_manifest(RegistryReader& reader, const std::string& digest,
+                                     const std::string& preferred) const {
+    const auto fetch = [&](const std::string& wanted) {
+      return stored_or(wanted, [&] { return reader.manifest(wanted); });
+    };
+    const ImagePlatform wanted = access_.platform.value_or(host_platform());
+    if (preferred.empty() && !store_.registries().documents().find(digest)) {
+      const std::string chosen = SHOAL_TRY(chosen_before(digest, wanted));
+      if (!chosen.empty()) return fetch(chosen);
+    }
+    std::string text = SHOAL_TRY(fetch(digest));
+    if (!is_image_index(text)) return text;
+    const auto entries = SHOAL_TRY(parse_image_index(text));
+    std::optional<IndexEntry> entry = choose_entry(entries, wanted);
+    for (const IndexEntry& each : entries) {
+      if (each.manifest.digest == preferred) entry = each;
+    }
+    if (!entry) return no_matching_manifest(entries, wanted);
+    return fetch(entry->manifest.digest);
+  }
+
+  Result<ImageDocuments> fetch_documents(RegistryReader& reader,
+                                         const std::string& preferred) const {
+    const auto ask = [&reader]() -> Result<std::string> {
+      return SHOAL_TRY(reader.target()).digest;
+    };
+    const std::string digest = SHOAL_TRY(with_retries(ask, false));
+    const std::string manifest = SHOAL_TRY(fetch_manifest(reader, digest, preferred));
+    const std::string id = SHOAL_TRY(parse_image_manifest(manifest)).config.digest;
+    const std::string config = SHOAL_TRY(stored_or(id, [&] { return reader.config(manifest); }));
     ImageDocuments image = SHOAL_TRY(parse_image_documents(manifest, config));
     if (access_.platform && !suits_platform(image.config.platform, *access_.platform)) {
       return not_found("the image was found but does not match the specified platform: wanted " +
@@ -145,22 +179,23 @@ class ImagePull {
     return ok_status();
   }
 
-  // Returns the digest of the manifest that skopeo copied. Layers that an earlier attempt completed
-  // are not downloaded again.
-  Result<std::string> download() {
+  // Returns what RegistryReader::download() does. Layers that an earlier attempt completed are not
+  // downloaded again.
+  Result<std::string> download(RegistryReader& reader, const ImageDocuments& image) {
     std::error_code ignored;
     std::filesystem::remove_all(directory_ + "/layout", ignored);
-    RegistryAccess access = access_;
-    access.timeout = kMaxDownloadTime;
+    std::vector<Blob> layers;
+    for (const Blob& layer : image.manifest.layers) {
+      const bool listed = std::ranges::find(layers, layer.digest, &Blob::digest) != layers.end();
+      if (missing_.contains(layer.digest) && !listed) layers.push_back(layer);
+    }
     last_change_ = std::chrono::steady_clock::now();
-    SHOAL_TRY(registries_.download(reference_, directory_, access, [this] {
+    auto downloaded = reader.download(image.manifest_text, layers, directory_, [this] {
       report_download();
       return std::chrono::steady_clock::now() - last_change_ < kStallTime;
-    }));
-    report_download();
-    const std::string index = SHOAL_TRY(read_file(directory_ + "/layout/index.json"));
-    const auto entries = SHOAL_TRY(parse_image_index(index));
-    return entries.empty() ? std::string() : entries.front().manifest.digest;
+    });
+    if (downloaded) report_download();
+    return downloaded;
   }
 
   void report_download() {
@@ -196,7 +231,12 @@ class ImagePull {
       if (unpacked_[i] && !missing_.contains(layer.digest)) continue;
       if (access_.stop.stop_requested()) return unavailable("the pull was cancelled");
       if (missing_.erase(layer.digest) != 0) {
-        SHOAL_TRY(writer_.store({path_of(layer.digest), layer}));
+        const Status stored = writer_.store({path_of(layer.digest), layer});
+        // containerd reports a wrong digest as a failed precondition.
+        if (!stored && stored.error().code == ErrorClass::kConflict) {
+          return data_loss("the registry sent a damaged image (" + stored.error().message + ")");
+        }
+        SHOAL_TRY(stored);
         SHOAL_TRY(remove_file(path_of(layer.digest)));
       }
       if (!unpacked_[i]) {
@@ -218,7 +258,7 @@ class ImagePull {
     return directory_ + "/" + blob_path(digest);
   }
 
-  const Registries& registries_;
+  Images& store_;
   const RegistryAccess& access_;
   const std::string& reference_;
   ImageWriter& writer_;
@@ -233,10 +273,10 @@ class ImagePull {
 
 }  // namespace
 
-Result<ImageDocuments> pull_layers(const Registries& registries, const RegistryAccess& access,
+Result<ImageDocuments> pull_layers(Images& store, const RegistryAccess& access,
                                    const std::string& reference, ImageWriter& writer,
                                    const PullReport& report) {
-  return ImagePull(registries, access, reference, writer, report).run();
+  return ImagePull(store, access, reference, writer, report).run();
 }
 
 }  // namespace shoal::worker

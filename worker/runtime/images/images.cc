@@ -8,6 +8,7 @@
 #include "worker/runtime/images/archive_images.h"
 #include "worker/runtime/images/image_platform.h"
 #include "worker/runtime/images/image_policy.h"
+#include "worker/runtime/images/registry_reader.h"
 
 namespace shoal::worker {
 namespace {
@@ -67,7 +68,7 @@ Result<std::vector<containers::Image>> Images::load(const containers::LoadImages
   const auto writer = SHOAL_TRY(new_writer());
   const ArchiveFiles files =
       SHOAL_TRY(ArchiveFiles::extract(request.path(), writer->directory(), stop_));
-  ArchivedImages archive = SHOAL_TRY(find_archived_images(files, stop_));
+  ArchivedImages archive = SHOAL_TRY(find_archived_images(files, stop_, request.platform()));
   SHOAL_TRY(check_host_policy(archive.transport));
   // No name moves until every image has proved intact.
   for (const ArchivedImage& image : archive.images) {
@@ -200,7 +201,7 @@ Result<containers::PullProgress> Images::pull_as(const std::string& name,
   RegistryAccess access{.auth = request.auth(), .insecure = request.insecure(), .stop = stop};
   if (!request.platform().empty()) access.platform = SHOAL_TRY(parse_platform(request.platform()));
   const auto writer = SHOAL_TRY(new_writer());
-  const ImageDocuments image = SHOAL_TRY(pull_layers(registries_, access, name, *writer, report));
+  const ImageDocuments image = SHOAL_TRY(pull_layers(*this, access, name, *writer, report));
   containers::PullProgress done;
   done.set_step(containers::PullProgress::DONE);
   const auto before = find(name);
@@ -215,8 +216,8 @@ Status Images::refresh(const Found& image) {
   const containers::PullImageRequest& request = *image.pulled_by;
   if (request.name().find('@') != std::string::npos) return ok_status();
   const RegistryAccess access{request.auth(), request.insecure(), kRefreshTimeout, stop_};
-  const std::string manifest = SHOAL_TRY(registries_.manifest(request.name(), access));
-  if (digest_of(manifest) != image.image.digest()) SHOAL_TRY(pull(request));
+  const Blob target = SHOAL_TRY(describe_target(registries_, request.name(), access));
+  if (target.digest != image.image.digest()) SHOAL_TRY(pull(request));
   return ok_status();
 }
 

@@ -10,7 +10,6 @@
 #include "base/runtime/program.h"
 #include "base/types/error_reason.h"
 #include "model/container/image_name.h"
-#include "worker/runtime/images/image_platform.h"
 #include "worker/runtime/images/image_policy.h"
 #include "worker/runtime/images/registry_errors.h"
 
@@ -19,10 +18,6 @@ namespace {
 
 // A request for this repository shows whether a registry answers. It need not exist.
 constexpr char kProbeRepository[] = "/shoal/login-check";
-
-bool has_credentials(const containers::RegistryAuth& auth) {
-  return !auth.username().empty() || !auth.identity_token().empty();
-}
 
 // Returns a file in the format of containers-auth.json(5).
 std::string auth_file(const std::string& host, const containers::RegistryAuth& auth) {
@@ -49,6 +44,15 @@ RegistryAccess remaining_access(RegistryAccess access,
 
 }  // namespace
 
+containers::RegistryAuth credentials_for(const std::string& host, const RegistryAccess& access) {
+  const bool for_host = access.auth.server().empty() || registry_host(access.auth.server()) == host;
+  return for_host ? access.auth : containers::RegistryAuth();
+}
+
+bool has_credentials(const containers::RegistryAuth& auth) {
+  return !auth.username().empty() || !auth.identity_token().empty();
+}
+
 Result<std::string> Registries::skopeo(const std::string& host, std::vector<std::string> arguments,
                                        const RegistryAccess& access,
                                        const std::function<bool()>& keep_going) const {
@@ -59,6 +63,11 @@ Result<std::string> Registries::skopeo(const std::string& host, std::vector<std:
   // The policy judges where images come from, and a pushed image is already on this host.
   const bool push = copy && arguments.back().starts_with("docker://");
   if (push || image_policy_path().empty()) command.emplace_back("--insecure-policy");
+  if (!push) {
+    // skopeo retries status 429 for half a minute, and says so only in its debug log.
+    command.emplace_back("--debug");
+    options.is_fatal = [&host](std::string_view line) { return logs_rate_limit(line, host); };
+  }
   if (access.platform) {
     command.push_back("--override-arch=" + access.platform->architecture);
     const std::string& variant = access.platform->variant;
@@ -68,8 +77,7 @@ Result<std::string> Registries::skopeo(const std::string& host, std::vector<std:
     command.push_back("--registries-conf=" + options.add_input(mirrors_conf(settings_)));
   }
   command.push_back(arguments.front());
-  const bool for_host = access.auth.server().empty() || registry_host(access.auth.server()) == host;
-  const containers::RegistryAuth auth = for_host ? access.auth : containers::RegistryAuth();
+  const containers::RegistryAuth auth = credentials_for(host, access);
   if (has_credentials(auth)) {
     command.push_back("--authfile=" + options.add_input(auth_file(host, auth)));
   }
@@ -137,57 +145,34 @@ Result<std::string> Registries::config(const std::string& reference,
   return skopeo(image.registry, {"inspect", "--config", "--raw", skopeo_source(image)}, access);
 }
 
-Result<ResolvedImage> Registries::resolve(const std::string& reference,
-                                          const RegistryAccess& access) const {
-  const auto start = std::chrono::steady_clock::now();
-  const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
-  const std::string text = SHOAL_TRY(manifest(reference, access));
-  ResolvedImage resolved{digest_of(text), {}, manifest_media_type(text), text.size()};
-  if (is_image_index(text)) {
-    for (const IndexEntry& entry : SHOAL_TRY(parse_image_index(text))) {
-      if (!entry.platform.architecture.empty()) resolved.platforms.push_back(entry.platform);
-    }
-    return resolved;
-  }
-  const std::string config_text =
-      SHOAL_TRY(config(image.repository + "@" + resolved.digest, remaining_access(access, start)));
-  const ImagePlatform platform = SHOAL_TRY(parse_image_config(config_text)).platform;
-  if (!platform.architecture.empty()) resolved.platforms.push_back(platform);
-  return resolved;
-}
-
-Status Registries::download(const std::string& reference, const std::string& directory,
-                            const RegistryAccess& access,
+Status Registries::download(const ImageDownload& image, const RegistryAccess& access,
                             const std::function<bool()>& keep_going) const {
-  const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
-  // Without --preserve-digests, skopeo would convert a Docker image to OCI, which changes its ID
-  // and drops its health check. Signatures are verified, but the layout cannot store them.
-  SHOAL_TRY(skopeo(image.registry,
-                   {"copy", "--quiet", "--preserve-digests", "--remove-signatures",
-                    "--dest-shared-blob-dir=" + directory + "/blobs", skopeo_source(image),
-                    "oci:" + directory + "/layout:image"},
-                   access, keep_going));
+  const ImageReference name = SHOAL_TRY(parse_image_reference(image.reference));
+  // The format and the layers must stay as they are, or the digests would change. skopeo 1.4 lacks
+  // --preserve-digests. Signatures are verified, but the layout cannot store them.
+  std::vector<std::string> arguments = {
+      "copy",
+      "--quiet",
+      image.manifest_type == kManifestType ? "--format=oci" : "--format=v2s2",
+      "--dest-oci-accept-uncompressed-layers",
+      "--remove-signatures",
+      "--dest-shared-blob-dir=" + image.directory + "/blobs",
+      skopeo_source(name),
+      "oci:" + image.directory + "/layout:image"};
+  if (!image.check_policy) arguments.insert(arguments.begin() + 1, "--insecure-policy");
+  SHOAL_TRY(skopeo(name.registry, std::move(arguments), access, keep_going));
   return ok_status();
 }
 
-Result<Blob> Registries::upload(const std::string& directory, const std::string& reference,
-                                const RegistryAccess& access) const {
+Result<std::string> Registries::upload(const std::string& directory, const std::string& reference,
+                                       const RegistryAccess& access) const {
   const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
   const std::string digest_file = directory + "/pushed";
   SHOAL_TRY(skopeo(
       image.registry,
       {"copy", "--quiet", "--digestfile=" + digest_file, "dir:" + directory, skopeo_source(image)},
       access));
-  Blob pushed;
-  pushed.digest = SHOAL_TRY(read_file(digest_file));
-  // The push has succeeded, so an account that may not read the manifest only loses its size.
-  RegistryAccess brief = access;
-  brief.timeout = RegistryAccess().timeout;
-  if (const auto text = manifest(image.repository + "@" + pushed.digest, brief)) {
-    pushed.type = manifest_media_type(*text);
-    pushed.size = std::ssize(*text);
-  }
-  return pushed;
+  return read_file(digest_file);
 }
 
 Result<std::vector<std::string>> Registries::tags(const std::string& reference,

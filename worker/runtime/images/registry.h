@@ -1,5 +1,5 @@
 // Registries talks to image registries through skopeo, with the daemon's settings and a caller's
-// credentials.
+// credentials. Pulls and lookups go through RegistryReader, which spares most of these calls.
 //
 // skopeo reads private CAs from /etc/docker/certs.d and /etc/containers/certs.d, and enforces the
 // host's policy.json. Credentials reach it in an in-memory file, never on its command line or on
@@ -18,6 +18,7 @@
 #include "base/types/result.h"
 #include "base/types/time.h"
 #include "proto/containers.pb.h"
+#include "worker/runtime/images/document_cache.h"
 #include "worker/runtime/images/image_config.h"
 #include "worker/runtime/images/registry_settings.h"
 
@@ -35,6 +36,17 @@ struct RegistryAccess {
   std::optional<ImagePlatform> platform{};
 };
 
+// Returns the credentials of `access` if they are meant for `host`, and otherwise empty ones.
+containers::RegistryAuth credentials_for(const std::string& host, const RegistryAccess& access);
+bool has_credentials(const containers::RegistryAuth& auth);
+
+struct ImageDownload {
+  std::string reference;
+  std::string manifest_type;  // of the image's own manifest
+  std::string directory;
+  bool check_policy = true;
+};
+
 struct ResolvedImage {
   std::string digest;  // of the manifest list, or of the manifest if there is no list
   std::vector<ImagePlatform> platforms;
@@ -46,10 +58,11 @@ class Registries {
  public:
   explicit Registries(RegistrySettings settings) : settings_(std::move(settings)) {}
 
+  const RegistrySettings& settings() const { return settings_; }
+  DocumentCache& documents() const { return documents_; }
+
   // Checks that `server`, in any form that registry_host() takes, accepts the credentials.
   Status check_login(const std::string& server, const RegistryAccess& access) const;
-  // `reference` is an image's name as a user writes it.
-  Result<ResolvedImage> resolve(const std::string& reference, const RegistryAccess& access) const;
 
   // Returns the manifest or manifest list that `reference` names, byte for byte.
   Result<std::string> manifest(const std::string& reference, const RegistryAccess& access) const;
@@ -58,13 +71,13 @@ class Registries {
   // Downloads this host's image to `directory`/blobs/sha256, except for the blobs that already
   // have a file there. Incomplete blobs are in `directory`/layout. `keep_going` is called about
   // five times a second, and ends the download by returning false.
-  Status download(const std::string& reference, const std::string& directory,
-                  const RegistryAccess& access, const std::function<bool()>& keep_going) const;
+  Status download(const ImageDownload& image, const RegistryAccess& access,
+                  const std::function<bool()>& keep_going) const;
   // Pushes the image in `directory`, which has its manifest.json and each blob under the hex digits
-  // of its digest. Returns the manifest that the registry got, which differs if skopeo compressed a
-  // layer.
-  Result<Blob> upload(const std::string& directory, const std::string& reference,
-                      const RegistryAccess& access) const;
+  // of its digest. Returns the digest of the manifest that the registry got, which differs if
+  // skopeo compressed a layer.
+  Result<std::string> upload(const std::string& directory, const std::string& reference,
+                             const RegistryAccess& access) const;
   // Returns the tags of the repository that `reference` names.
   Result<std::vector<std::string>> tags(const std::string& reference,
                                         const RegistryAccess& access) const;
@@ -76,6 +89,7 @@ class Registries {
                              const std::function<bool()>& keep_going = {}) const;
 
   RegistrySettings settings_;
+  mutable DocumentCache documents_;
 };
 
 }  // namespace shoal::worker

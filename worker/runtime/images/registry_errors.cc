@@ -47,6 +47,7 @@ Error registry_error(std::string_view complaint, const std::string& host,
       complaint.starts_with("Error parsing image name") && end != complaint.npos) {
     complaint.remove_prefix(end + 3);
   }
+  if (logs_rate_limit(complaint, host)) complaint = "toomanyrequests: status 429";
   const std::string detail = safe_detail(complaint, auth);
   const ErrorReason broken =
       is_broken_connection(complaint) ? ErrorReason::kRegistryConnectionBroken : ErrorReason::kNone;
@@ -65,7 +66,7 @@ Error registry_error(std::string_view complaint, const std::string& host,
   }
   if (has_phrase(complaint, {"toomanyrequests: ", "too many requests", "Too Many Requests"})) {
     return unavailable(registry + " limits the rate of requests" + detail + ": try again later")
-        .because(broken);
+        .because(ErrorReason::kRegistryRateLimited);
   }
   if (has_phrase(complaint, {"access to the resource is denied", " denied: ", "(Forbidden)"})) {
     return unauthenticated("authentication required: " + registry +
@@ -100,6 +101,13 @@ Error registry_error(std::string_view complaint, const std::string& host,
 
 bool is_transient_registry_error(const Error& error) {
   return error.reason == ErrorReason::kRegistryConnectionBroken;
+}
+
+bool is_rate_limit(const Error& error) { return error.reason == ErrorReason::kRegistryRateLimited; }
+
+bool logs_rate_limit(std::string_view line, const std::string& host) {
+  const std::string address = "://" + (host == "docker.io" ? "registry-1.docker.io" : host) + "/";
+  return has_phrase(line, {"oo many requests to "}) && has_phrase(line, {address});
 }
 
 }  // namespace shoal::worker

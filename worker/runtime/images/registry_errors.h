@@ -22,5 +22,10 @@ Error registry_error(std::string_view complaint, const std::string& host,
 
 // Returns whether a connection broke or the registry failed in a way that a retry may cure.
 bool is_transient_registry_error(const Error& error);
+// Returns whether the registry answered with status 429. Like Docker, Shoal does not retry that.
+bool is_rate_limit(const Error& error);
+// Returns whether a line of skopeo's debug log says that this registry answered with status 429.
+// After a mirror's, skopeo goes on to the registry.
+bool logs_rate_limit(std::string_view line, const std::string& host);
 
 }  // namespace shoal::worker

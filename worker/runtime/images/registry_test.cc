@@ -8,6 +8,8 @@
 #include "worker/runtime/images/image_platform.h"
 #include "worker/runtime/images/image_policy.h"
 #include "worker/runtime/images/registry_errors.h"
+#include "worker/runtime/images/registry_http.h"
+#include "worker/runtime/images/registry_rules.h"
 #include "worker/runtime/images/registry_settings.h"
 
 namespace shoal::worker {
@@ -120,6 +122,82 @@ TEST(ImagePolicy, ATransportsRuleWinsOverTheDefault) {
   EXPECT_TRUE(check_unsigned_allowed(policy, "docker-archive"));
   EXPECT_FALSE(check_unsigned_allowed(policy, "oci-archive"));
   EXPECT_FALSE(check_unsigned_allowed("{", "docker-archive"));
+}
+
+TEST(RegistryRules, TheMostSpecificScopeOfThePolicyDecides) {
+  const char* policy = R"({"default": [{"type": "reject"}], "transports": {"docker": {
+      "*.example.com": [{"type": "insecureAcceptAnything"}],
+      "a.example.com/team": [{"type": "insecureAcceptAnything"}, {"type": "signedBy"}],
+      "a.example.com/team/app:1": [{"type": "insecureAcceptAnything"}],
+      "docker.io/library": [{"type": "insecureAcceptAnything"}],
+      "docker.io/library/empty": []}}})";
+  for (const auto& [name, accepted] :
+       {std::pair("busybox", true), std::pair("user/app", false), std::pair("empty", false),
+        std::pair("b.example.com:5000/app", true), std::pair("example.com/app", false),
+        std::pair("a.example.com/team/app:1", true), std::pair("a.example.com/team/app:2", false),
+        std::pair("a.example.com/teams", true)}) {
+    EXPECT_EQ(accepts_unsigned(policy, *parse_image_reference(name)), accepted) << name;
+  }
+  EXPECT_FALSE(accepts_unsigned("{", *parse_image_reference("busybox")));
+}
+
+TEST(RegistryRules, OnlyARuleForTheRegistryLeavesItToSkopeo) {
+  EXPECT_FALSE(may_configure_registry(
+      "# location = 'docker.io'\nunqualified-search-registries = ['docker.io']\n"
+      "[[registry]]\nlocation = 'quay.io'\n[aliases]\n  alpine = 'docker.io/library/alpine'\n",
+      "docker.io"));
+  for (const char* conf : {"[aliases]\n[[registry]]\nlocation = 'r.example'\nblocked = true",
+                           "[[registry]]\nprefix = '*.example'", "credential-helpers = ['pass']"}) {
+    EXPECT_TRUE(may_configure_registry(conf, "r.example:5000")) << conf;
+  }
+}
+
+TEST(RegistryRules, NoProxyIsReadAsInGo) {
+  const char* list = "Example.com, .sub.test ,192.0.2.0/24,port.test:5000,fd00::1";
+  for (const char* direct :
+       {"localhost:5000", "127.0.0.2", "[::1]:5000", "example.com:5000", "a.example.com",
+        "a.sub.test", "192.0.2.7:5000", "port.test:5000", "[fd00::1]"}) {
+    EXPECT_TRUE(bypasses_proxy(list, direct, true)) << direct;
+  }
+  for (const char* proxied : {"badexample.com", "sub.test", "198.51.100.1", "port.test"}) {
+    EXPECT_FALSE(bypasses_proxy(list, proxied, true)) << proxied;
+  }
+  EXPECT_TRUE(bypasses_proxy("*", "a.test", false));
+}
+
+TEST(RegistryHttp, AnAnswerHasItsStatusHeadersAndBody) {
+  auto answer = parse_registry_answer(
+      "HTTP/2 401 \r\nWWW-Authenticate: Basic\r\nEmpty:\r\nwww-authenticate: Bearer a:b \r\n\r\n"
+      "one\r\n\r\ntwo");
+  ASSERT_TRUE(answer);
+  EXPECT_EQ(answer->status, 401);
+  EXPECT_EQ(answer->headers["www-authenticate"], "Basic, Bearer a:b");
+  EXPECT_EQ(answer->body, "one\r\n\r\ntwo");
+  EXPECT_FALSE(parse_registry_answer("HTTP/1.1 200 OK\r\nCut: sh"));
+}
+
+TEST(RegistryErrors, SkopeosLogRevealsTheRegistrysRateLimitButNotAMirrors) {
+  const std::string line =
+      "Too many requests to https://registry-1.docker.io/v2/a/manifests/1: sleeping for 2 seconds";
+  EXPECT_TRUE(is_rate_limit(registry_error(line, "docker.io", {})));
+  EXPECT_FALSE(logs_rate_limit("too many requests to https://mirror.test/v2/", "docker.io"));
+}
+
+TEST(DocumentCache, DropsTheOldestDocumentsBeyondItsSize) {
+  DocumentCache cache;
+  cache.add("old");
+  cache.add("newer");
+  cache.add(std::string(DocumentCache::kMaxBytes - 5, 'x'));
+  EXPECT_EQ(cache.find(digest_of("old")), std::nullopt);
+  EXPECT_EQ(cache.find(digest_of("newer")), "newer");
+}
+
+TEST(ProgramOptions, AFatalLineEndsTheProgram) {
+  ProgramOptions options;
+  options.is_fatal = [](std::string_view line) { return line == "two"; };
+  const auto ended = run_program({"sh", "-c", "printf 'one\\ntwo\\nthree\\n' >&2; exec sleep 600"},
+                                 std::chrono::seconds(60), {}, options);
+  EXPECT_EQ(ended.error().message, "sh: two");
 }
 
 TEST(ProgramOptions, InputsAreReadableAndTheCallerCanEndTheProgram) {

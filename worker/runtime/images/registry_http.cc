@@ -1,0 +1,240 @@
+#include "worker/runtime/images/registry_http.h"
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <cstdlib>
+#include <filesystem>
+#include <sstream>
+
+#include "base/codec/json.h"
+#include "base/codec/text.h"
+#include "base/runtime/program.h"
+#include "worker/runtime/images/registry_errors.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr int kHttpOk = 200;
+constexpr int kHttpUnauthorized = 401;
+constexpr int kHttpTooManyRequests = 429;
+constexpr int kMaxRegistryRedirects = 10;  // as in Go
+constexpr char kAcceptManifests[] =
+    "Accept: application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, "
+    "application/vnd.docker.distribution.manifest.list.v2+json, "
+    "application/vnd.docker.distribution.manifest.v2+json, */*";
+
+// Returns a line of curl's configuration file. A server's text cannot start another line.
+std::string curl_option(std::string_view name, std::string_view value) {
+  std::string line = std::string(name) + " = \"";
+  for (const char c : value) {
+    if (c == '"' || c == '\\') line += '\\';
+    line += static_cast<unsigned char>(c) < ' ' ? ' ' : c;
+  }
+  return line + "\"\n";
+}
+
+std::string ascii_lower(std::string text) {
+  for (char& c : text) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  return text;
+}
+
+// Returns SCHEME://HOST[:PORT].
+std::string url_origin(const std::string& url) {
+  return url.substr(0, url.find_first_of("/?#", url.find("://") + 3));
+}
+
+std::string challenge_parameter(const std::string& challenge, const std::string& name) {
+  const size_t at = ascii_lower(challenge).find(name + "=\"");
+  if (at == challenge.npos) return "";
+  const size_t start = at + name.size() + 2;
+  return challenge.substr(start, challenge.find('"', start) - start);
+}
+
+// `pointer` is a JSON Pointer (RFC 6901).
+std::string string_in_body(const RegistryAnswer& answer, std::string_view pointer) {
+  const auto document = parse_json(answer.body);
+  boost::json::error_code error;
+  const boost::json::value* value = document ? document->find_pointer(pointer, error) : nullptr;
+  return value != nullptr && value->is_string() ? std::string(value->get_string()) : "";
+}
+
+}  // namespace
+
+Result<RegistryAnswer> parse_registry_answer(const std::string& text) {
+  const size_t end = text.find("\r\n\r\n");
+  if (!text.starts_with("HTTP/") || end == text.npos) return unavailable("the answer is not HTTP");
+  RegistryAnswer answer;
+  answer.body = text.substr(end + 4);
+  std::istringstream lines(text.substr(0, end + 2));
+  std::string line;
+  lines >> line >> answer.status;
+  while (std::getline(lines, line)) {
+    const size_t colon = line.find(':');
+    const size_t start = line.find_first_not_of(" \t\r", colon + 1);
+    if (colon == line.npos || start == line.npos) continue;
+    std::string& value = answer.headers[ascii_lower(line.substr(0, colon))];
+    if (!value.empty()) value += ", ";
+    value += line.substr(start, line.find_last_not_of(" \t\r") + 1 - start);
+  }
+  return answer;
+}
+
+// One request to one endpoint, with its authentication and its redirects.
+class RegistryHttp::Call {
+ public:
+  Call(Endpoint& endpoint, std::chrono::steady_clock::time_point deadline,
+       const std::stop_token& stop)
+      : endpoint_(endpoint), deadline_(deadline), stop_(stop) {}
+
+  Result<RegistryAnswer> run(const RegistryRequest& request) {
+    const bool first = endpoint_.scheme.empty();
+    if (first) endpoint_.scheme = "https://";
+    auto answer = follow(request);
+    if (!answer && first && endpoint_.insecure) {
+      endpoint_.scheme = "http://";
+      answer = follow(request);
+    }
+    if (!answer || answer->status != kHttpUnauthorized) return answer;
+    // This also renews a token that has expired.
+    const std::string challenge = answer->headers["www-authenticate"];
+    if (ascii_lower(challenge).find("bearer ") == challenge.npos) {
+      if (endpoint_.auth.username().empty()) return answer;
+      endpoint_.authorization = basic_authorization();
+      return follow(request);
+    }
+    answer = request_token(challenge);
+    if (!answer || answer->status != kHttpOk) return answer;
+    const std::string token = string_in_body(*answer, "/token");
+    endpoint_.authorization =
+        "Bearer " + (token.empty() ? string_in_body(*answer, "/access_token") : token);
+    return follow(request);
+  }
+
+ private:
+  std::string basic_authorization() const {
+    const containers::RegistryAuth& auth = endpoint_.auth;
+    return "Basic " + to_base64(as_bytes(auth.username() + ":" + auth.password()));
+  }
+
+  Result<RegistryAnswer> request_token(const std::string& challenge) const {
+    const containers::RegistryAuth& auth = endpoint_.auth;
+    std::vector<std::string> fields = {"scope=repository:" + endpoint_.repository + ":pull"};
+    const std::string service = challenge_parameter(challenge, "service");
+    if (!service.empty()) fields.push_back("service=" + service);
+    std::string config;
+    if (!auth.identity_token().empty()) {
+      fields.insert(fields.end(), {"grant_type=refresh_token", "client_id=shoal",
+                                   "refresh_token=" + auth.identity_token()});
+    } else if (!auth.username().empty()) {
+      fields.push_back("account=" + auth.username());
+      config = "get\n" + curl_option("header", "Authorization: " + basic_authorization());
+    } else {
+      config = "get\n";
+    }
+    for (const std::string& field : fields) config += curl_option("data-urlencode", field);
+    return curl(challenge_parameter(challenge, "realm"), config, {});
+  }
+
+  // curl could follow redirects, but each host has its own proxy rule.
+  Result<RegistryAnswer> follow(const RegistryRequest& request) const {
+    const std::string origin =
+        endpoint_.scheme + (endpoint_.host == kDockerHub ? "registry-1.docker.io" : endpoint_.host);
+    std::string url = origin + "/v2/" + endpoint_.repository + "/" + request.path;
+    for (int redirects = 0;; ++redirects) {
+      std::string config = curl_option("header", kAcceptManifests);
+      if (url_origin(url) == origin && !endpoint_.authorization.empty()) {
+        config += curl_option("header", "Authorization: " + endpoint_.authorization);
+      }
+      RegistryAnswer answer = SHOAL_TRY(curl(url, config, request));
+      if (answer.status / 100 != 3 || redirects == kMaxRegistryRedirects) return answer;
+      const std::string& location = answer.headers["location"];
+      url = location.starts_with('/') ? url_origin(url).append(location) : location;
+    }
+  }
+
+  Result<RegistryAnswer> curl(const std::string& url, std::string config,
+                              const RegistryRequest& request) const {
+    const bool https = url.starts_with("https://");
+    if (!https && !(endpoint_.insecure && url.starts_with("http://"))) {
+      return unavailable("the registry refers to an address that is not HTTPS");
+    }
+    ProgramOptions options;
+    const std::string proxy = host_proxy(url_origin(url).substr(url.find("://") + 3), https);
+    config += curl_option("url", url) + curl_option("proxy", proxy) + curl_option("noproxy", "");
+    config += "silent\nshow-error\ngloboff\nsuppress-connect-headers\nconnect-timeout = 10\n";
+    config += request.head ? "head\n" : curl_option("dump-header", "-");
+    if (request.file.empty()) {
+      config += "max-time = 20\n";
+    } else {
+      config += curl_option("output", request.file);
+      options.keep_going = [&request] {
+        std::error_code absent;
+        const uintmax_t size = std::filesystem::file_size(request.file, absent);
+        // The file may also hold the body of a redirect or of an error.
+        return absent || size <= static_cast<uintmax_t>(request.file_bytes) + (1U << 20);
+      };
+    }
+    if (endpoint_.insecure) config += "insecure\n";
+    const RegistryCertificates& certificates = endpoint_.certificates;
+    if (!certificates.authorities.empty()) {
+      config += curl_option("cacert", options.add_input(certificates.authorities));
+    }
+    if (!certificates.client_certificate_path.empty()) {
+      // An unescaped colon would start a password.
+      std::string path;
+      for (const char c : certificates.client_certificate_path) {
+        path += c == ':' ? "\\:" : std::string(1, c);
+      }
+      config += curl_option("cert", path) + curl_option("key", certificates.client_key_path);
+    }
+    const std::string file = options.add_input(std::move(config));
+    return parse_registry_answer(SHOAL_TRY(
+        run_program({"setpriv", "--pdeathsig", "KILL", "curl", "--disable", "--config", file},
+                    deadline_ - std::chrono::steady_clock::now(), stop_, options)));
+  }
+
+  Endpoint& endpoint_;
+  const std::chrono::steady_clock::time_point deadline_;
+  const std::stop_token& stop_;
+};
+
+RegistryHttp::RegistryHttp(const RegistrySettings& settings, const ImageReference& image,
+                           const RegistryAccess& access) {
+  const std::string repository = image.repository.substr(image.registry.size() + 1);
+  for (const std::string& url : settings.registry_mirrors) {
+    if (image.registry != kDockerHub) break;
+    // A mirror's path is a namespace, as skopeo takes it.
+    std::string path = url.substr(url_origin(url).size());
+    if (!path.ends_with('/')) path += '/';
+    const std::string host = registry_host(url);
+    endpoints_.push_back({host, path.substr(1) + repository, url.starts_with("http://")});
+  }
+  endpoints_.push_back(
+      {image.registry, repository, false, credentials_for(image.registry, access)});
+  for (Endpoint& endpoint : endpoints_) {
+    endpoint.insecure =
+        endpoint.insecure || access.insecure || is_insecure_registry(settings, endpoint.host);
+    endpoint.certificates = host_certificates(endpoint.host);
+  }
+}
+
+Result<RegistryAnswer> RegistryHttp::fetch(const RegistryRequest& request, Duration timeout,
+                                           const std::stop_token& stop) {
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  for (;; endpoints_.erase(endpoints_.begin())) {
+    Endpoint& endpoint = endpoints_.front();
+    auto answer = Call(endpoint, deadline, stop).run(request);
+    if (answer && answer->status == kHttpOk) return answer;
+    if (endpoints_.size() > 1) continue;
+    if (!answer) return answer;
+    if (answer->status != kHttpTooManyRequests) {
+      return unavailable("the answer has status " + std::to_string(answer->status));
+    }
+    const std::string message = string_in_body(*answer, "/errors/0/message").substr(0, 300);
+    return registry_error("toomanyrequests: " + (message.empty() ? "status 429" : message),
+                          endpoint.host, endpoint.auth);
+  }
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,64 @@
+// RegistryHttp reads from one repository with curl, by the OCI distribution specification and
+// Docker's token authentication. skopeo can neither send a HEAD request nor download a blob without
+// fetching its manifest again, and Docker Hub meters every GET of a manifest.
+//
+// It tries the mirrors and then the registry, and stays with the first that serves a request.
+// Credentials reach curl in an in-memory file. They go only to the registry and its token service,
+// and over plain HTTP only if the registry is insecure.
+//
+// Thread rule: one thread that may block. A copy is independent, and keeps the token.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "model/container/image_name.h"
+#include "worker/runtime/images/registry.h"
+#include "worker/runtime/images/registry_rules.h"
+
+namespace shoal::worker {
+
+struct RegistryRequest {
+  std::string path;  // below the repository, such as "manifests/latest"
+  bool head = false;
+  // If set, the body goes into this file, and the request ends if the file exceeds `file_bytes`.
+  std::string file{};
+  int64_t file_bytes = 0;
+};
+
+struct RegistryAnswer {
+  int status = 0;
+  std::map<std::string, std::string> headers;  // by lower-case name
+  std::string body;                            // at most 4 MiB
+};
+
+// Splits what `curl --dump-header -` prints. Fails with kUnavailable.
+Result<RegistryAnswer> parse_registry_answer(const std::string& text);
+
+class RegistryHttp {
+ public:
+  RegistryHttp(const RegistrySettings& settings, const ImageReference& image,
+               const RegistryAccess& access);
+
+  // Returns an answer with status 200. The registry's status 429 has the reason
+  // kRegistryRateLimited. Other errors only say that this way has failed: skopeo finds their cause.
+  Result<RegistryAnswer> fetch(const RegistryRequest& request, Duration timeout,
+                               const std::stop_token& stop);
+
+ private:
+  struct Endpoint {
+    std::string host;
+    std::string repository;
+    bool insecure = false;
+    containers::RegistryAuth auth{};
+    RegistryCertificates certificates{};
+    std::string scheme{};         // empty until the endpoint has answered
+    std::string authorization{};  // the value of that header
+  };
+  class Call;
+
+  std::vector<Endpoint> endpoints_;  // the registry itself is the last
+};
+
+}  // namespace shoal::worker

@@ -1,0 +1,218 @@
+#include "worker/runtime/images/registry_reader.h"
+
+#include <algorithm>
+#include <atomic>
+#include <cstdlib>
+#include <filesystem>
+#include <future>
+
+#include "base/runtime/files.h"
+#include "base/runtime/log.h"
+#include "worker/runtime/images/image_platform.h"
+#include "worker/runtime/images/image_policy.h"
+#include "worker/runtime/images/registry_errors.h"
+
+namespace shoal::worker {
+namespace {
+
+// This is the default of Docker's max-concurrent-downloads.
+constexpr size_t kConcurrentDownloads = 3;
+constexpr std::chrono::milliseconds kDownloadPollTime{200};
+
+Status download_blob(RegistryHttp& http, const Blob& blob, const std::string& directory,
+                     const RegistryAccess& access) {
+  const std::filesystem::path complete = directory + "/" + blob_path(blob.digest);
+  std::error_code error;
+  if (std::filesystem::exists(complete, error)) return ok_status();
+  const std::string partial = directory + "/layout/" + complete.filename().string();
+  SHOAL_TRY(
+      http.fetch({"blobs/" + blob.digest, false, partial, blob.size}, access.timeout, access.stop));
+  if (std::filesystem::file_size(partial, error) != static_cast<uintmax_t>(blob.size)) {
+    return data_loss("the layer " + blob.digest + " has the wrong size");
+  }
+  std::filesystem::rename(partial, complete, error);
+  if (error) return internal_error("cannot rename " + partial + ": " + error.message());
+  return ok_status();
+}
+
+// containerd verifies the digests when it stores the blobs.
+Status download_blobs(const RegistryHttp& http, const std::vector<Blob>& blobs,
+                      const std::string& directory, RegistryAccess access,
+                      const std::function<bool()>& keep_going) {
+  SHOAL_TRY(make_directories(directory + "/layout"));
+  std::stop_source stop;
+  const std::stop_callback on_cancel(access.stop, [&stop] { stop.request_stop(); });
+  access.stop = stop.get_token();
+  std::atomic<size_t> next = 0;
+  Status outcome = ok_status();  // written only by the thread whose request_stop() succeeds
+  const auto work = [&] {
+    RegistryHttp own = http;
+    for (size_t i = next++; i < blobs.size() && !stop.stop_requested(); i = next++) {
+      const Status done = download_blob(own, blobs[i], directory, access);
+      if (!done && stop.request_stop()) outcome = done;
+    }
+  };
+  std::vector<std::future<void>> workers;
+  while (workers.size() < std::min(kConcurrentDownloads, blobs.size())) {
+    workers.push_back(std::async(std::launch::async, work));
+  }
+  for (const std::future<void>& worker : workers) {
+    while (worker.wait_for(kDownloadPollTime) != std::future_status::ready) {
+      if (!keep_going()) stop.request_stop();
+    }
+  }
+  return outcome && stop.stop_requested() ? unavailable("it did not answer in time") : outcome;
+}
+
+}  // namespace
+
+RegistryReader::RegistryReader(const Registries& registries, ImageReference image,
+                               RegistryAccess access, Duration total)
+    : registries_(&registries),
+      image_(std::move(image)),
+      access_(std::move(access)),
+      deadline_(std::chrono::steady_clock::now() + total) {
+  const RegistrySettings& settings = registries.settings();
+  const std::string& host = image_.registry;
+  const auto has_login = [](const std::string& url) { return host_has_login(registry_host(url)); };
+  const bool mirror_login =
+      host == kDockerHub && std::ranges::any_of(settings.registry_mirrors, has_login);
+  if (!mirror_login && !host_configures_registry(host)) http_.emplace(settings, image_, access_);
+  uses_hosts_login_ = !has_credentials(credentials_for(host, access_)) && host_has_login(host);
+  if (const std::string path = image_policy_path(); !path.empty()) {
+    const auto policy = read_file(path);
+    needs_policy_check_ = !policy || !accepts_unsigned(*policy, image_);
+  }
+}
+
+Result<RegistryReader> RegistryReader::open(const Registries& registries,
+                                            const std::string& reference,
+                                            const RegistryAccess& access, Duration total) {
+  return RegistryReader(registries, SHOAL_TRY(parse_image_reference(reference)), access, total);
+}
+
+RegistryAccess RegistryReader::limited(Duration timeout) const {
+  RegistryAccess access = access_;
+  access.timeout = std::min<Duration>(timeout, deadline_ - std::chrono::steady_clock::now());
+  return access;
+}
+
+std::string RegistryReader::name_with(const std::string& digest) const {
+  return image_.repository + (digest.empty() ? ":" + image_.tag : "@" + digest);
+}
+
+Result<std::optional<RegistryAnswer>> RegistryReader::try_http(const RegistryRequest& request) {
+  if (!http_) return std::optional<RegistryAnswer>();
+  auto answer = http_->fetch(request, limited(access_.timeout).timeout, access_.stop);
+  if (answer) return std::optional(std::move(*answer));
+  // The host's login has a quota of its own.
+  if (is_rate_limit(answer.error()) && !uses_hosts_login_) return answer.error();
+  log::debug("images", "using skopeo after a failed request repository={} error={}",
+             image_.repository, answer.error().message);
+  http_.reset();
+  return std::optional<RegistryAnswer>();
+}
+
+Result<Blob> RegistryReader::target() {
+  if (target_) return *target_;
+  const std::string& wanted = image_.digest;
+  auto head = SHOAL_TRY(try_http({"manifests/" + (wanted.empty() ? image_.tag : wanted), true}));
+  if (head) {
+    const Blob blob{head->headers["content-type"],
+                    wanted.empty() ? head->headers["docker-content-digest"] : wanted,
+                    std::strtoll(head->headers["content-length"].c_str(), nullptr, 10)};
+    if (is_sha256(blob.digest)) return target_.emplace(blob);
+  }
+  // This request is made even if the document is cached, because it proves the caller's access.
+  const std::string text = SHOAL_TRY(fetch_manifest(wanted));
+  return target_.emplace(Blob{manifest_media_type(text), digest_of(text), std::ssize(text)});
+}
+
+Result<std::string> RegistryReader::fetch_manifest(const std::string& digest) {
+  std::optional<RegistryAnswer> answer;
+  if (!uses_hosts_login_) {
+    answer = SHOAL_TRY(try_http({"manifests/" + (digest.empty() ? image_.tag : digest)}));
+  }
+  std::string text;
+  if (answer && (digest.empty() || digest_of(answer->body) == digest)) {
+    text = std::move(answer->body);
+  } else {
+    text = SHOAL_TRY(registries_->manifest(name_with(digest), limited(access_.timeout)));
+  }
+  registries_->documents().add(text);
+  return text;
+}
+
+Result<std::string> RegistryReader::manifest(const std::string& digest) {
+  if (auto known = registries_->documents().find(digest)) return std::move(*known);
+  return fetch_manifest(digest);
+}
+
+Result<std::string> RegistryReader::config(const std::string& manifest_text) {
+  const std::string digest = SHOAL_TRY(parse_image_manifest(manifest_text)).config.digest;
+  if (auto known = registries_->documents().find(digest)) return std::move(*known);
+  auto answer = SHOAL_TRY(try_http({"blobs/" + digest}));
+  std::string text;
+  if (answer && digest_of(answer->body) == digest) {
+    text = std::move(answer->body);
+  } else {
+    const std::string own = name_with(digest_of(manifest_text));
+    text = SHOAL_TRY(registries_->config(own, limited(access_.timeout)));
+  }
+  registries_->documents().add(text);
+  return text;
+}
+
+Result<std::string> RegistryReader::download(const std::string& manifest_text,
+                                             const std::vector<Blob>& layers,
+                                             const std::string& directory,
+                                             const std::function<bool()>& keep_going) {
+  const std::string digest = digest_of(manifest_text);
+  if (layers.empty() && !needs_policy_check_) return digest;
+  const RegistryAccess access = limited(Duration::max());
+  if (http_ && !needs_policy_check_) {
+    const Status done = download_blobs(*http_, layers, directory, access, keep_going);
+    if (done) return digest;
+    if (is_rate_limit(done.error())) return done.error();
+    // The caller retries after this class of error.
+    http_.reset();
+    return unavailable("the download from registry " + image_.registry + " failed (" +
+                       done.error().message + ")");
+  }
+  SHOAL_TRY(
+      registries_->download({.reference = name_with(needs_policy_check_ ? image_.digest : digest),
+                             .manifest_type = manifest_media_type(manifest_text),
+                             .directory = directory,
+                             .check_policy = needs_policy_check_},
+                            access, keep_going));
+  if (!needs_policy_check_) return digest;
+  const std::string index = SHOAL_TRY(read_file(directory + "/layout/index.json"));
+  const auto entries = SHOAL_TRY(parse_image_index(index));
+  return entries.empty() ? std::string() : entries.front().manifest.digest;
+}
+
+Result<Blob> describe_target(const Registries& registries, const std::string& reference,
+                             const RegistryAccess& access) {
+  return SHOAL_TRY(RegistryReader::open(registries, reference, access, access.timeout)).target();
+}
+
+Result<ResolvedImage> resolve_image(const Registries& registries, const std::string& reference,
+                                    const RegistryAccess& access) {
+  RegistryReader reader =
+      SHOAL_TRY(RegistryReader::open(registries, reference, access, access.timeout));
+  const std::string digest = SHOAL_TRY(reader.target()).digest;
+  const std::string text = SHOAL_TRY(reader.manifest(digest));
+  ResolvedImage resolved{digest, {}, manifest_media_type(text), text.size()};
+  if (is_image_index(text)) {
+    for (const IndexEntry& entry : SHOAL_TRY(parse_image_index(text))) {
+      if (!entry.platform.architecture.empty()) resolved.platforms.push_back(entry.platform);
+    }
+    return resolved;
+  }
+  const std::string config = SHOAL_TRY(reader.config(text));
+  const ImagePlatform platform = SHOAL_TRY(parse_image_config(config)).platform;
+  if (!platform.architecture.empty()) resolved.platforms.push_back(platform);
+  return resolved;
+}
+
+}  // namespace shoal::worker
