@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 from containers import main
-from docker_api import DockerTest
+from docker_api import Api, DockerTest
 from lab import SOURCE, run, wait_until
 from registry import PASSWORD, USER, Registry, digest_of, docker_archive, tar_of
 
@@ -229,6 +229,25 @@ class DockerImages(DockerTest):
                           fromImage=name, tag="amd64", platform="s390x")
         self.assert_fails(400, "unknown operating system", "POST", "/images/create",
                           fromImage=name, platform="foobar")
+
+    def test_a_platform_selects_what_is_inspected_saved_loaded_and_pushed(self):
+        name = f"{self.registry.address}/foreign:1"
+        self.load(name, architecture="s390x")
+        api = Api(self.sockets["h1"], "1.49")
+        right, wrong = (json.dumps({"os": "linux", "architecture": each})
+                        for each in ("s390x", "riscv64"))
+        for route in (f"/images/{name}/{end}" for end in ("json", "history", "get")):
+            self.assertEqual([api.request("GET", route, platform=each).status
+                              for each in (right, wrong, "linux/s390x", '{"os": "linux"}')],
+                             [200, 404, 400, 400], route)
+            self.assertEqual(self.api.request("GET", route, platform=wrong).status, 200)
+        for platform, text in ((wrong, b"does not match the specified"), (right, b"digest")):
+            self.assertIn(text, api.request("POST", f"/images/{name}/push", platform=platform).body)
+        both = api.request("GET", "/images/get", names=[name, "busybox"]).body
+        self.api("DELETE", f"/images/{name}")
+        for platform, text in ((wrong, "does not provide the specified"), (right, name)):
+            line, = lines_of(api.request("POST", "/images/load", both, platform=platform))
+            self.assertIn(text, line.get("stream") or line["error"])
 
     def test_a_pull_stops_when_its_client_leaves(self):
         name = self.registry.push(f"docker-archive:{self.archive('x:1')}", "held:1")

@@ -31,20 +31,21 @@ Status handle_image_list(Exchange& exchange) {
   return exchange.respond(200, list);
 }
 
-Result<images::ImageDetails> requested_image(Exchange& exchange) {
+Result<images::ImageDetails> requested_image(Exchange& exchange, int platform_since) {
   images::InspectImageRequest request;
+  request.set_platform(SHOAL_TRY(requested_platform(exchange, platform_since)));
   request.set_image(exchange.id());
   return with_image_error(exchange.call(rpc::kInspectImage, std::move(request)));
 }
 
 Status handle_image_inspect(Exchange& exchange) {
-  const images::ImageDetails image = SHOAL_TRY(requested_image(exchange));
+  const images::ImageDetails image = SHOAL_TRY(requested_image(exchange, 49));
   return exchange.respond(200,
                           SHOAL_TRY(cli::image_inspect_document(image, exchange.api_version())));
 }
 
 Status handle_image_history(Exchange& exchange) {
-  const images::ImageDetails image = SHOAL_TRY(requested_image(exchange));
+  const images::ImageDetails image = SHOAL_TRY(requested_image(exchange, 48));
   return exchange.respond(200, SHOAL_TRY(cli::image_history_document(image)));
 }
 

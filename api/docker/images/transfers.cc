@@ -1,11 +1,14 @@
 #include "api/docker/images/transfers.h"
 
 #include <algorithm>
+#include <boost/json/object.hpp>
 #include <sstream>
 #include <utility>
 
 #include "api/docker/images/names.h"
 #include "api/view/container_view.h"
+#include "base/codec/json.h"
+#include "base/codec/text.h"
 #include "proto/images.pb.h"
 
 namespace shoal::api::docker {
@@ -171,6 +174,25 @@ std::vector<std::string> requested_changes(const Exchange& exchange) {
   return out;
 }
 
+Result<std::string> requested_platform(const Exchange& exchange, int since) {
+  if (exchange.api_version() < since || exchange.query("platform").empty()) return std::string();
+  if (exchange.query_all("platform").size() > 1) {
+    return invalid_argument("multiple platform parameters are not supported: name one platform");
+  }
+  const auto platform = parse_json(exchange.query("platform"));
+  const auto part = [&platform](std::string_view name) {
+    if (!platform || !platform->is_object()) return std::string();
+    const boost::json::value* const value = find_json(platform->get_object(), name);
+    return value != nullptr && value->is_string() ? std::string(value->get_string()) : "";
+  };
+  if (part("os").empty() || part("architecture").empty()) {
+    return invalid_argument("failed to parse platform " + excerpt(exchange.query("platform")) +
+                            R"(: expected JSON such as {"os":"linux","architecture":"amd64"})");
+  }
+  const std::string variant = part("variant");
+  return part("os") + "/" + part("architecture") + (variant.empty() ? "" : "/" + variant);
+}
+
 Status handle_image_create(Exchange& exchange) {
   return exchange.query("fromImage").empty() ? import_from_body(exchange)
                                              : pull_from_registry(exchange);
@@ -181,6 +203,7 @@ Status handle_image_create(Exchange& exchange) {
 Status handle_image_load(Exchange& exchange) {
   containers::LoadImagesRequest request;
   request.set_keep_unnamed(true);
+  request.set_platform(SHOAL_TRY(requested_platform(exchange, 48)));
   const auto loaded = exchange.upload(rpc::kLoadImages, std::move(request));
   if (!loaded) return send_error_line(exchange, loaded.error());
   for (const containers::Image& image : loaded->images()) {
@@ -194,6 +217,7 @@ Status handle_image_push(Exchange& exchange) {
   images::PushImageRequest request;
   request.set_name(SHOAL_TRY(name_with_tag(exchange.id(), exchange.query("tag"))));
   request.set_all_tags(!has_tag_or_digest(request.name()));
+  request.set_platform(SHOAL_TRY(requested_platform(exchange, 46)));
   SHOAL_TRY(exchange.registry_auth(*request.mutable_auth()));
   const Status pushed =
       exchange.stream(rpc::kPushImage, std::move(request),
@@ -204,6 +228,7 @@ Status handle_image_push(Exchange& exchange) {
 Status handle_image_save(Exchange& exchange, const std::vector<std::string>& names) {
   images::SaveImagesRequest request;
   request.mutable_images()->Assign(names.begin(), names.end());
+  request.set_platform(SHOAL_TRY(requested_platform(exchange, 48)));
   return with_image_error(exchange.stream(rpc::kSaveImages, std::move(request),
                                           [&exchange](const auto& chunk) -> Status {
                                             if (!exchange.has_responded())

@@ -11,6 +11,9 @@ Status send_progress(Exchange& exchange, const Value& line);
 Status report_transfer_error(Exchange& exchange, const Error& error);
 // Returns the Dockerfile instructions in the query's `changes`.
 std::vector<std::string> requested_changes(const Exchange& exchange);
+// Returns the query's `platform`, which is an OCI platform in JSON, as OS/ARCHITECTURE[/VARIANT].
+// As in Docker, it is empty in a request of an API version before 1.`since`.
+Result<std::string> requested_platform(const Exchange& exchange, int since);
 
 // POST /images/create pulls or imports.
 Status handle_image_create(Exchange& exchange);

@@ -74,19 +74,20 @@ Result<ArchivedImage> docker_image(const ArchiveFiles& files, const boost::json:
 }
 
 // A layout may hold only some of the platforms that its lists name.
-Result<IndexEntry> choose_archived_entry(const ArchiveFiles& files, std::vector<IndexEntry> list) {
+Result<IndexEntry> choose_archived_entry(const ArchiveFiles& files, std::vector<IndexEntry> list,
+                                         const ImagePlatform& wanted) {
   std::erase_if(
       list, [&](const IndexEntry& entry) { return !files.find(blob_path(entry.manifest.digest)); });
   if (list.empty()) return not_found("the archive lacks every image of a manifest list");
-  return choose_entry(list, host_platform()).value_or(list.front());
+  return choose_entry(list, wanted).value_or(list.front());
 }
 
 Result<ArchivedImage> oci_image(const ArchiveFiles& files, const std::string& digest,
-                                const std::stop_token& stop) {
+                                const ImagePlatform& wanted, const std::stop_token& stop) {
   std::string text = SHOAL_TRY(verified_document(files, blob_path(digest)));
   for (int depth = 0; depth < kMaxIndexDepth && is_image_index(text); ++depth) {
     const auto list = SHOAL_TRY(parse_image_index(text));
-    const IndexEntry entry = SHOAL_TRY(choose_archived_entry(files, list));
+    const IndexEntry entry = SHOAL_TRY(choose_archived_entry(files, list, wanted));
     text = SHOAL_TRY(verified_document(files, blob_path(entry.manifest.digest)));
   }
   const ImageManifest manifest = SHOAL_TRY(parse_image_manifest(text));
@@ -111,6 +112,7 @@ std::string oci_name(const IndexEntry& entry) {
 }
 
 Result<std::vector<ArchivedImage>> oci_images(const ArchiveFiles& files,
+                                              const ImagePlatform& wanted,
                                               const std::stop_token& stop) {
   const std::string index = SHOAL_TRY(files.read(kOciIndex));
   std::map<std::string, std::vector<IndexEntry>> by_name;
@@ -121,14 +123,15 @@ Result<std::vector<ArchivedImage>> oci_images(const ArchiveFiles& files,
   std::vector<ArchivedImage> images;
   for (const auto& [key, entries] : by_name) {
     // Entries that share a name are the platforms of one image.
-    const IndexEntry entry = choose_entry(entries, host_platform()).value_or(entries.front());
-    images.push_back(SHOAL_TRY(oci_image(files, entry.manifest.digest, stop)));
+    const IndexEntry entry = choose_entry(entries, wanted).value_or(entries.front());
+    images.push_back(SHOAL_TRY(oci_image(files, entry.manifest.digest, wanted, stop)));
     if (!is_sha256(key)) images.back().names.push_back(SHOAL_TRY(whole_image_name(key)));
   }
   return images;
 }
 
 Result<std::vector<ArchivedImage>> docker_images(const ArchiveFiles& files,
+                                                 const ImagePlatform& wanted,
                                                  const std::stop_token& stop) {
   const std::string index = SHOAL_TRY(files.read(kDockerIndex));
   const auto list = parse_json(index);
@@ -138,7 +141,7 @@ Result<std::vector<ArchivedImage>> docker_images(const ArchiveFiles& files,
     images.push_back(SHOAL_TRY(docker_image(files, entry, stop)));
   }
   // Docker 25 and containerd write both layouts, and only the OCI one keeps the registry's digest.
-  const auto twins = oci_images(files, stop);
+  const auto twins = oci_images(files, wanted, stop);
   if (!twins) return images;
   for (ArchivedImage& image : images) {
     const auto twin = std::ranges::find_if(*twins, [&](const ArchivedImage& each) {
@@ -156,20 +159,31 @@ bool has_member(const ArchiveFiles& files, const char* name) {
 
 }  // namespace
 
-Result<ArchivedImages> find_archived_images(const ArchiveFiles& files,
-                                            const std::stop_token& stop) {
+Result<ArchivedImages> find_archived_images(const ArchiveFiles& files, const std::stop_token& stop,
+                                            std::string_view platform) {
+  const ImagePlatform wanted =
+      platform.empty() ? host_platform() : SHOAL_TRY(parse_platform(platform));
   const bool docker = has_member(files, kDockerIndex);
   if (!docker && !has_member(files, kOciIndex)) {
     return invalid_argument(
         "the archive has neither manifest.json nor index.json, so it holds no images: use "
         "`shoal import` for a root file system");
   }
-  auto images = docker ? docker_images(files, stop) : oci_images(files, stop);
+  auto images = docker ? docker_images(files, wanted, stop) : oci_images(files, wanted, stop);
   if (!images) {
     const Error& error = images.error();
     return error.code == ErrorClass::kNotFound ? invalid_argument(error.message) : error;
   }
   if (images->empty()) return invalid_argument("the archive lists no images");
+  if (!platform.empty()) {
+    std::erase_if(*images, [&wanted](const ArchivedImage& image) {
+      return !suits_platform(image.documents.config.platform, wanted);
+    });
+    if (images->empty()) {
+      return invalid_argument("the archive does not provide the specified platform (" +
+                              platform_text(wanted) + ")");
+    }
+  }
   return ArchivedImages{docker ? "docker-archive" : "oci-archive", std::move(*images)};
 }
 

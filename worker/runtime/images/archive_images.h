@@ -22,7 +22,9 @@ struct ArchivedImages {
 };
 
 // Checks every name and document, and that every layer is there. May write files beside the
-// archive's own. Fails with kInvalidArgument or kDataLoss.
-Result<ArchivedImages> find_archived_images(const ArchiveFiles& files, const std::stop_token& stop);
+// archive's own. With a `platform` as parse_platform() takes it, returns only such images. Fails
+// with kInvalidArgument or kDataLoss.
+Result<ArchivedImages> find_archived_images(const ArchiveFiles& files, const std::stop_token& stop,
+                                            std::string_view platform = {});
 
 }  // namespace shoal::worker
