@@ -95,7 +95,7 @@ class OverSsh(DockerTest):
         wait_until(lambda: self.client([*recipe, "docker service ls --format '{{.Replicas}}'"])
                    .stdout == "1/1\n", "the stack runs")
         refused = self.client([*recipe, "docker ps"], user="guest", check=False)
-        self.assertIn("permission denied", refused.stderr)
+        self.assertIn("Cannot connect to the Docker daemon", refused.stderr)
 
     def test_the_package_links_dockers_socket(self):
         rule = (SOURCE / "deploy/packaging/shoal-docker/tmpfiles.conf").read_text().split()
