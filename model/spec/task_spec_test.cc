@@ -102,6 +102,7 @@ TEST(TaskSpec, OnlyNamedVolumesOnTheNodeAreLocal) {
       mounts { type: 'volume' source: 'data-{{.Task.Slot}}' }
       mounts { type: 'volume' source: 'disk' volume_options { key: 'device' value: '/dev/sdb' } }
       mounts { type: 'volume' source: 'nfs' volume_options { key: 'device' value: ':/export' } }
+      mounts { type: 'volume' source: 'of-plugin' volume_driver: 'store' }
       mounts { type: 'volume' source: 'scratch-{{.Task.ID}}' }
       mounts { type: 'volume' }
       mounts { type: 'bind' source: '/srv' })");

@@ -12,6 +12,7 @@
 #include "worker/runtime/containerd/container_host.h"
 #include "worker/runtime/logs/container_logs.h"
 #include "worker/runtime/volumes/container_volumes.h"
+#include "worker/runtime/volumes/volume_plugins.h"
 
 namespace shoal::worker {
 namespace {
@@ -61,7 +62,8 @@ class ContainerTableTest : public testing::Test {
   RuntimePlaces places_{.directory = testing::TempDir() + "table-" + std::to_string(getpid())};
   Status adopted_ = ok_status();
   ContainerTable table_{places_.directory, {.ready = [this] { return adopted_; }}, {}};
-  ContainerVolumes volumes_{places_, table_, {}};
+  const VolumePluginSettings plugins_{.places = {places_.directory + "/plugins", {}}};
+  ContainerVolumes volumes_{places_, table_, {}, &plugins_};
 };
 
 TEST_F(ContainerTableTest, AnIdPrecedesANameAndANamePrecedesAPrefix) {

@@ -3,95 +3,25 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
-#include <cstring>
 #include <filesystem>
 #include <future>
 #include <mutex>
-#include <thread>
 
 #include "base/runtime/files.h"
-#include "base/runtime/unique_fd.h"
+#include "tests/fakes/plugin_program.h"
 
 namespace shoal::worker::plugin {
 namespace {
 
+using fakes::http_success;
+using fakes::PluginProgram;
 using testing::ElementsAre;
 using testing::HasSubstr;
 
 constexpr std::chrono::seconds kLong{60};
 constexpr char kAble[] = R"({"Implements": ["NetworkDriver"]})";
-
-std::string success(const std::string& body) {
-  return "HTTP/1.1 200 OK\r\nContent-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
-}
-
-// A program at a unix socket. `answer`: what it writes to a request for that path, bytes as they
-// are; "hang": it keeps the connection and says nothing.
-class Program {
- public:
-  using Answer = std::function<std::string(const std::string& path)>;
-
-  Program(const std::string& path, Answer answer) : answer_(std::move(answer)) {
-    listener_ = UniqueFd(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    sockaddr_un address{};
-    address.sun_family = AF_UNIX;
-    path.copy(address.sun_path, sizeof address.sun_path - 1);
-    EXPECT_EQ(bind(listener_.get(), reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
-    EXPECT_EQ(listen(listener_.get(), 16), 0);
-    thread_ = std::thread([this] { serve(); });
-  }
-  ~Program() {
-    shutdown(listener_.get(), SHUT_RDWR);
-    thread_.join();
-  }
-
-  std::vector<std::string> asked() {
-    const std::lock_guard lock(mutex_);
-    return asked_;
-  }
-
- private:
-  void serve() {
-    while (true) {
-      UniqueFd client(accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
-      if (!client.valid()) return;
-      std::string request;
-      char bytes[4096];
-      while (request.find("\r\n\r\n") == std::string::npos) {
-        const ssize_t count = read(client.get(), bytes, sizeof bytes);
-        if (count <= 0) break;
-        request.append(bytes, static_cast<size_t>(count));
-      }
-      const std::string path = request.substr(0, request.find(" HTTP"));
-      {
-        const std::lock_guard lock(mutex_);
-        asked_.push_back(path);
-      }
-      const std::string answer = answer_(path);
-      if (answer == "hang") {
-        hanging_.push_back(std::move(client));
-        continue;
-      }
-      for (size_t at = 0; at < answer.size();) {
-        const ssize_t sent =
-            send(client.get(), answer.data() + at, answer.size() - at, MSG_NOSIGNAL);
-        if (sent <= 0) break;
-        at += static_cast<size_t>(sent);
-      }
-    }
-  }
-
-  const Answer answer_;
-  UniqueFd listener_;
-  std::vector<UniqueFd> hanging_;
-  std::mutex mutex_;  // guards asked_
-  std::vector<std::string> asked_;
-  std::thread thread_;
-};
 
 class PluginClientTest : public testing::Test {
  protected:
@@ -128,8 +58,8 @@ class PluginClientTest : public testing::Test {
 };
 
 TEST_F(PluginClientTest, IntroducesItselfOnceAndAsks) {
-  Program weaver(socket("weaver"), [](const std::string& path) {
-    return success(path == "POST /Plugin.Activate" ? kAble : R"({"Err": ""})");
+  PluginProgram weaver(socket("weaver"), [](const std::string& path, const auto&) {
+    return http_success(path == "POST /Plugin.Activate" ? kAble : R"({"Err": ""})");
   });
   EXPECT_EQ(*start("weaver").get(), R"({"Err": ""})");
   EXPECT_TRUE(start("weaver").get().ok());
@@ -140,8 +70,8 @@ TEST_F(PluginClientTest, IntroducesItselfOnceAndAsks) {
 }
 
 TEST_F(PluginClientTest, OneThatHangsHoldsUpNobody) {
-  Program hung(socket("hung"), [](const std::string&) { return "hang"; });
-  Program weaver(socket("weaver"), [](const std::string&) { return success(kAble); });
+  PluginProgram hung(socket("hung"), [](const auto&...) { return PluginProgram::kHang; });
+  PluginProgram weaver(socket("weaver"), [](const auto&...) { return http_success(kAble); });
   auto late = start("hung", std::chrono::milliseconds(300));
   auto never = start("hung");
   EXPECT_TRUE(start("weaver").get().ok());
@@ -152,15 +82,15 @@ TEST_F(PluginClientTest, OneThatHangsHoldsUpNobody) {
 TEST_F(PluginClientTest, WhatIsNoAnswerIsAnError) {
   std::mutex mutex;  // Guards `answer`.
   std::string answer;
-  Program odd(socket("odd"), [&](const std::string& path) {
+  PluginProgram odd(socket("odd"), [&](const std::string& path, const auto&) {
     const std::lock_guard lock(mutex);
-    return path == "POST /Plugin.Activate" ? success(kAble) : answer;
+    return path == "POST /Plugin.Activate" ? http_success(kAble) : answer;
   });
   const std::vector<std::tuple<std::string, ErrorClass, std::string>> cases = {
       {"", ErrorClass::kUnavailable, "not reachable"},
       {"SSH-2.0-OpenSSH_9.2\r\n", ErrorClass::kDataLoss, "not valid HTTP"},
       {"HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n{}", ErrorClass::kUnavailable, ""},
-      {success(std::string(kMaxAnswer + 1, ' ')), ErrorClass::kDataLoss, "too large"},
+      {http_success(std::string(kMaxAnswer + 1, ' ')), ErrorClass::kDataLoss, "too large"},
       {"HTTP/1.1 200 OK\r\nX: " + std::string(1 << 20, 'x'), ErrorClass::kDataLoss, "too large"},
       {"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n", ErrorClass::kUnimplemented, "Leave"},
       {"HTTP/1.1 500 Oh\r\nContent-Length: 17\r\n\r\n{\"Err\": \"no net\"}", ErrorClass::kConflict,
@@ -178,15 +108,56 @@ TEST_F(PluginClientTest, WhatIsNoAnswerIsAnError) {
   }
 }
 
+// The timeout is far away, so only a limit on the size can end these calls with kDataLoss.
+TEST_F(PluginClientTest, AnOversizedOrEndlessResponseEndsAtTheLimit) {
+  const std::string ok = "HTTP/1.1 200 OK\r\n";
+  const std::string chunked = ok + "Transfer-Encoding: chunked\r\n\r\n";
+  const std::string forever = PluginProgram::kForever;
+  const std::string filler(0x1000, 'x');
+  const std::vector<std::string> responses = {
+      ok + forever + "X: " + filler + "\r\n",
+      ok + "\r\n" + forever + filler,
+      ok + "Content-Length: 1000000000000\r\n\r\n{" + forever + filler,
+      "HTTP/1.1 500 Error\r\n\r\n" + forever + filler,
+      chunked + forever + "1000\r\n" + filler + "\r\n",
+      chunked + "ffffffffff\r\n" + forever + filler,
+      chunked + "1;extension=" + forever + filler,
+      chunked + "0\r\n" + forever + "Trailer: " + filler + "\r\n"};
+  const std::string able = R"({"Implements": ["NetworkDriver", "IpamDriver", "VolumeDriver"]})";
+  for (size_t i = 0; i < responses.size(); ++i) {
+    for (const std::string method :
+         {"Plugin.Activate", "NetworkDriver.Join", "IpamDriver.RequestPool", "VolumeDriver.Get"}) {
+      const std::string name = method + std::to_string(i);
+      PluginProgram flood(socket(name), [&](const std::string& request, const auto&) {
+        return request == "POST /" + method ? responses[i] : http_success(able);
+      });
+      const auto said = start(name, kLong, method).get();
+      ASSERT_FALSE(said.ok()) << name;
+      EXPECT_EQ(said.error(), data_loss("response is too large")) << name << said.error().message;
+    }
+  }
+}
+
+TEST_F(PluginClientTest, AResponseThatNeverReachesTheLimitEndsAtTheTimeout) {
+  // Only one byte of each chunk counts as the body.
+  PluginProgram slow(socket("slow"), [](const auto&...) {
+    return "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n" +
+           std::string(PluginProgram::kForever) + "1;a=" + std::string(60'000, 'x') + "\r\n \r\n";
+  });
+  const auto said = start("slow", std::chrono::milliseconds(100)).get();
+  EXPECT_EQ(said.error().code, ErrorClass::kDeadlineExceeded) << said.error().message;
+}
+
 TEST_F(PluginClientTest, OneThatCannotIsRefused) {
-  Program disk(socket("disk"),
-               [](const std::string&) { return success(R"({"Implements": ["VolumeDriver"]})"); });
+  PluginProgram disk(socket("disk"), [](const auto&...) {
+    return http_success(R"({"Implements": ["VolumeDriver"]})");
+  });
   EXPECT_THAT(start("disk").get().error().message, HasSubstr("does not implement NetworkDriver"));
   EXPECT_EQ(start("nobody").get().error().code, ErrorClass::kNotFound);
 }
 
 TEST_F(PluginClientTest, AreFoundWhereDockerLooks) {
-  Program there(socket("there"), [](const std::string&) { return ""; });
+  PluginProgram there(socket("there"), [](const auto&...) { return ""; });
   write(places_.specs[0] + "/plain.spec", "  unix:///x/y.sock\n");
   write(places_.specs[0] + "/there.spec", "tcp://9.9.9.9:1");
   write(places_.specs[1] + "/net.json", R"({"Name": "net", "Addr": "http://localhost:8080/"})");
@@ -202,6 +173,7 @@ TEST_F(PluginClientTest, AreFoundWhereDockerLooks) {
   for (const char* name : {"odd", "name"}) {
     EXPECT_THAT(find_plugin(places_, name).error().message, HasSubstr(places_.specs[1])) << name;
   }
+  EXPECT_THAT(list_plugins(places_), ElementsAre("net", "plain", "six", "there"));
   for (const char* name : {"", "..", "../lib/net", "none"}) {
     EXPECT_EQ(find_plugin(places_, name).error().code, ErrorClass::kNotFound) << name;
   }
