@@ -30,12 +30,7 @@ void read_raft_config(const JsonInput& in, common::ClusterSettings& out) {
   if (in["KeepOldSnapshots"].uint64() != 0) {
     in["KeepOldSnapshots"].reject("Shoal keeps no old snapshots; use `shoal backup` instead");
   }
-  for (const auto& [key, usual] : {std::pair("ElectionTick", cli::kElectionTick),
-                                   std::pair("HeartbeatTick", cli::kHeartbeatTick)}) {
-    if (const int64_t ticks = in[key].int64(); ticks != 0 && ticks != usual) {
-      in[key].reject("Shoal's raft timers cannot be changed; expected " + std::to_string(usual));
-    }
-  }
+  // Swarm's managers take ElectionTick and HeartbeatTick from daemon.json, and ignore the spec's.
 }
 
 void read_ca_config(const JsonInput& in, SwarmSpec& out) {

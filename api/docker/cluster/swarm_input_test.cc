@@ -44,11 +44,17 @@ TEST(SwarmInput, TheSpecOfAnInspectChangesNothing) {
   EXPECT_EQ(spec.cert_expiry_seconds, 7200U);
 }
 
+TEST(SwarmInput, FieldsWithoutEffectInDockerAreAccepted) {
+  const JsonInput body = *JsonInput::parse(
+      R"({"Raft": {"ElectionTick": 3}, "CAConfig": {"ExternalCA": {"URL": "x"}}, "version": 7})");
+  read_swarm_spec(body);
+  EXPECT_TRUE(body.status().ok());
+}
+
 TEST(SwarmInput, SettingsThatCannotBeHonouredAreRefused) {
   for (const auto& [json, field] :
        {std::pair(R"({"Name": "mine"})", "Name"),
         std::pair(R"({"Raft": {"KeepOldSnapshots": 2}})", "KeepOldSnapshots"),
-        std::pair(R"({"Raft": {"ElectionTick": 3}})", "ElectionTick"),
         std::pair(R"({"CAConfig": {"SigningCAKey": "x"}})", "SigningCAKey"),
         std::pair(R"({"CAConfig": {"ExternalCAs": [{"URL": "x"}]}})", "ExternalCAs"),
         std::pair(R"({"TaskDefaults": {"LogDriver": {"Name": "syslog"}}})", "LogDriver"),
