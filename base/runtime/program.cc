@@ -158,7 +158,8 @@ Result<std::string> run_program(const std::vector<std::string>& arguments, Durat
   if (stop.stop_requested()) return unavailable("shoald is stopping: try again when it runs");
   if (late) return deadline_exceeded(arguments[0] + " timed out and was killed");
   if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return printed;
-  return internal_error(arguments[0] + ": " + last_line(complaint));
+  return internal_error((options.name.empty() ? arguments[0] : options.name) + ": " +
+                        last_line(complaint));
 }
 
 }  // namespace shoal

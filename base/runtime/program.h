@@ -19,6 +19,8 @@ struct ProgramOptions {
   std::function<bool()> keep_going;
   // Receives the standard output and error as they arrive. The result is then empty.
   std::function<void(std::string_view)> on_output{};
+  // Replaces the first argument in the error of a failed run, if that is only a wrapper.
+  std::string name{};
   // Called with each line of the program's standard error. Returning true kills the program, which
   // then counts as having failed with that line.
   std::function<bool(std::string_view)> is_fatal{};

@@ -224,8 +224,8 @@ class StreamMailbox final : public rpc::Stream {
  private:
   const std::shared_ptr<const ProtoMessage> own_request_;
   const UniqueFd upload_;  // The request names this descriptor by its number.
-  std::mutex mutex_;  // guards the members below
-  Waker waker_;       // null after close()
+  std::mutex mutex_;       // guards the members below
+  Waker waker_;            // null after close()
   std::unique_ptr<ProtoMessage> message_;
   std::function<void()> written_;
   std::function<void()> gone_;

@@ -47,11 +47,8 @@ Result<std::string> run_contained(const std::vector<std::string>& program,
   command.insert(command.end(), program.begin(), program.end());
   ProgramOptions options;
   options.on_output = call.output;
-  auto result = run_program(command, kBuildahTime, call.stop, options);
-  if (result || result.error().code != ErrorClass::kInternal) return result;
-  // The message starts with the name of the first program.
-  const std::string& message = result.error().message;
-  return internal_error("buildah failed:" + message.substr(message.find(' ')));
+  options.name = "buildah";
+  return run_program(command, kBuildahTime, call.stop, options);
 }
 
 }  // namespace

@@ -138,8 +138,9 @@ Result<std::string> Images::create(ImageWriter& writer, const std::string& confi
       blob.type = std::string(kLayerType) + (blob.type.ends_with("gzip") ? "+gzip" : "");
     }
   }
-  const ArchivedImage image{
-      {}, SHOAL_TRY(parse_image_documents(render_image_manifest(manifest), config_text)), layers};
+  ArchivedImage image;
+  image.documents = SHOAL_TRY(parse_image_documents(render_image_manifest(manifest), config_text));
+  image.layers = layers;
   SHOAL_TRY(unpack_archived(image, writer));
   const std::string& id = manifest.config.digest;
   if (names.empty()) SHOAL_TRY(name_image(writer, dangling_name(id), "", image.documents));
