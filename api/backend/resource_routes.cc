@@ -184,6 +184,8 @@ void prune_networks(rpc::Handler& backend, const Filters& filters, const StreamP
         for (const common::Network& network : found->networks()) {
           const common::NetworkSpec& spec = network.spec();
           if (spec.ingress() || spec.config_only() || is_builtin(network)) continue;
+          // The managers do not know the containers that use it on other nodes.
+          if (spec.swarm_scope() && spec.attachable()) continue;
           if (plain_name_matches(filters, spec.name()) == std::set{false}) continue;
           prune->add(network.id(), spec.name());
         }

@@ -114,6 +114,9 @@ TEST_F(ResourceRoutes, PruneSparesProtectedAndUsedNetworks) {
   for (const char* name : {"bridge", "host", "none", "used", "gone", "spare"}) add_network(name);
   add_network("ingress").set_ingress(true);
   add_network("template").set_config_only(true);
+  common::NetworkSpec& lan = add_network("lan");
+  lan.set_swarm_scope(true);
+  lan.set_attachable(true);
   errors_ = {{"id-used", conflict("in use")}, {"id-gone", not_found("no such network")}};
   prune();
   EXPECT_THAT(asked_to_remove_, ElementsAre("id-used", "id-gone", "id-spare"));

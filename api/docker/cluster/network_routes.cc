@@ -5,7 +5,6 @@
 #include "api/view/network_view.h"
 #include "base/types/error_reason.h"
 #include "model/settings/container_json.h"
-#include "model/wire/common_wire.h"
 
 namespace shoal::api::docker {
 namespace {
@@ -197,8 +196,6 @@ Status remove_network(Exchange& exchange) {
 Status connect_again(Exchange& exchange, const containers::Container& container,
                      const control::AttachRequest& request) {
   if (request.spec().ByteSizeLong() == 0) return exchange.respond(200);
-  // The container must not lose the network to settings that cannot be read.
-  SHOAL_TRY(manager::wire::from_wire(request.spec()));
   control::DetachRequest detach;
   detach.set_network(request.network());
   detach.set_endpoint(container.spec().name());
