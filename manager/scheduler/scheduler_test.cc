@@ -53,6 +53,20 @@ class SchedulerTest : public testing::Test {
   std::string refusal_;
 };
 
+TEST_F(SchedulerTest, AnOlderNodeGetsNoTaskOnASwarmScopedNetwork) {
+  for (const char* name : {"a", "b"}) add_node(name);
+  const Service lan = service("lan");
+  scheduler_.set_uses_swarm_scope(lan.id, true);
+  EXPECT_EQ(place(lan, 1), "");
+  EXPECT_EQ(refusal_,
+            "no suitable node (shoald is too old for swarm-scoped local networks on 2 nodes): "
+            "upgrade shoald");
+  nodes_["b"].description.state_version = 10;
+  scheduler_.set_node(nodes_["b"], {});
+  EXPECT_EQ(place(lan, 2), "b2");
+  EXPECT_EQ(place(service("web"), 1), "a1");
+}
+
 TEST_F(SchedulerTest, SpreadsEachServiceThenAllTasks) {
   for (const char* name : {"a", "b", "c"}) add_node(name);
   EXPECT_EQ(place(service("web"), 4), "a2 b1 c1");

@@ -25,7 +25,7 @@ OPTIONS = [
     ("--ifname lo", EXISTS),
     ("--ifname a/b", INVALID),
     ("--alias a..b", INVALID),
-    ("--driver-opt nosuch=1", INVALID),
+    ("--driver-opt nosuch=1", 0),
     (f"--ifname lan0 --driver-opt {IFNAME}=lan1", INVALID),
     ("--link-local-ip 192.0.2.1", INVALID),
     ("-p 80:80:80:80", INVALID),

@@ -285,10 +285,11 @@ class LocalNetworks(ClusterTest):
                 (2, "does not support --internal", ("--config-only", "--internal")),
                 (2, "cannot use --scope with --config-only", ("--config-only", "--scope", "local")),
                 (2, "is not a config-only network", ("--config-from", "bridge")),
-                (3, "no config-only network", ("--config-from", "nobody")),
-                (2, 'the configuration of "config": unknown option',
-                 ("--config-from", "config", "-d", "macvlan"))):
+                (3, "no config-only network", ("--config-from", "nobody"))):
             self.refused(exit_code, part, *create, *flags, "x")
+        other = self.lab.shoal("h1", *create, "--config-from", "config", "-d", "macvlan", "x")
+        self.lab.shoal("h1", "network", "rm", "x")
+        self.assertIn('enable_icc" is ignored', other.stderr)
 
         made = self.lab.shoal("h1", *create, "--config-from", "config", "front")
         self.addCleanup(self.lab.shoal, "h1", "network", "rm", "front", check=False)
@@ -403,7 +404,7 @@ class LocalNetworks(ClusterTest):
         self.refused(2, "one IPv4 subnet", *create, "--subnet", "10.1.0.0/24",
                      "--subnet", "10.2.0.0/24", "x")
         self.refused(2, "reserved", *create, "host")
-        self.refused(2, "enable_icc", *create, "-o", "com.docker.network.bridge.enable_ic=1", "x")
+        self.refused(2, "enable_icc", *create, "-o", "com.docker.network.bridge.enable_icc=2", "x")
         self.refused(4, "eth0", *create, "-o", "com.docker.network.bridge.name=eth0", "x")
         self.refused(5, "web", "network", "rm", "front")
         self.refused(3, "nobody", "detach", "front", "nobody")

@@ -152,7 +152,6 @@ class Options(ClusterTest):
             self.assertEqual(told.stdout.split(), ["1", "77", "0"], network)
             attach = ("attach", network, "--netns", web.netns, "--name", "x", "--driver-opt")
             self.refused(2, "IFNAME", *attach, f"{SYSCTLS}=net.ipv4.ip_forward=1")
-            self.refused(2, "endpoint.sysctls", *attach, "com.docker.network.endpoint.sysctl=1")
 
     def test_link_local_addresses_are_there_and_stay(self):
         self.bridge("front")

@@ -251,7 +251,6 @@ class PluginProtocol(ContainerdTest):
 
     def test_settings_without_an_effect_are_refused(self):
         create = ("network", "create")
-        self.refused("--ipam-opt", *create, "-d", "bridge", "--ipam-opt", "row=7", "bad")
         self.refused("needs a subnet", *create, "-d", "bridge", "--ipam-driver", "null", "bad")
         self.refused("--subnet", *create, *DRIVER, "--ipam-driver", "null", *SUBNET, "bad")
         web = Workload(self, "h1", "web")

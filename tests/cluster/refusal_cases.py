@@ -80,8 +80,6 @@ ATTACHED = [
     (INVALID, "is not a network namespace", ("--netns", "/etc/hostname", "--name", "x")),
     (INVALID, "host's own network namespace",
      ("--netns", "/proc/self/ns/net", "--name", "x")),
-    (INVALID, "this host has no address on that network",
-     (*IDLE, "--name", "x", "--add-host", "host:host-gateway")),
     (INVALID, "--name must not be empty", (*IDLE, "--name", "")),
     (INVALID, NAME, (*IDLE, "--name", "sp ace")),
     (INVALID, "1 to 255 letters", (*IDLE, "--name", "a" * 256)),

@@ -82,13 +82,11 @@ class Refusals(ClusterTest):
         only.detach("tiny")
         self.assertEqual(second.attach("tiny").ip4(), "10.98.0.2", "the quarantine ends early")
 
-    def test_options_that_an_overlay_would_ignore(self):
-        self.says("h1", INVALID, "--ipam-opt", (*CREATE, "--ipam-opt", "row=7", "rows"))
+    def test_an_interface_name_that_no_task_could_have(self):
         self.network("options")
-        for option, message in (("speed=fast", 'unknown endpoint option "speed"'),
-                                ("com.docker.network.endpoint.ifname=a/b", "interface name")):
-            self.says("h1", INVALID, message, ("service", "create", "--detach", "--network",
-                                         f"name=options,driver-opt={option}", "web:1"))
+        option = "com.docker.network.endpoint.ifname=a/b"
+        self.says("h1", INVALID, "interface name", ("service", "create", "--detach", "--network",
+                                                    f"name=options,driver-opt={option}", "web:1"))
 
     def test_joins_that_reach_no_manager_of_this_cluster(self):
         token, other = self.token("h1"), self.lab.env("h3")["ADDRESS"]

@@ -65,6 +65,23 @@ TEST_F(TaskContainerTest, IsOnItsNetworksInTheOrderOfTheService) {
   EXPECT_EQ(made->networks(2).network(), id_text("ingress"));
 }
 
+TEST_F(TaskContainerTest, TheNodeAllocatesItsEndpointOnASwarmScopedNetwork) {
+  manager::Network& lan = news_.networks.emplace_back();
+  lan.id = NetworkId(id_text("lan"));
+  lan.spec = {.driver = "macvlan", .swarm_scope = true};
+  task_.spec.networks.insert(task_.spec.networks.begin(), {lan.id, {"www"}, {{"a", "b"}}});
+  task_.host_ports = {{80, 8080}};
+  const auto made = make();
+  ASSERT_TRUE(made.ok()) << made.error().message;
+  ASSERT_EQ(made->networks_size(), 4);
+  const containers::Attachment& first = made->networks(0);
+  EXPECT_EQ(first.network(), id_text("lan"));
+  EXPECT_EQ(first.endpoint_id(), "");
+  EXPECT_THAT(first.spec().aliases(), ElementsAre("www", "web"));
+  EXPECT_EQ(first.spec().driver_options().at("a"), "b");
+  EXPECT_THAT(made->networks(2).spec().ports(), ElementsAre("8080:80/tcp")) << "not the macvlan";
+}
+
 TEST_F(TaskContainerTest, SecretsComeWithItsStartAndNotWithItsSpec) {
   manager::TaskFile file;
   file.id = manager::TaskFileId(id_text("key"));

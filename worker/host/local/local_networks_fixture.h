@@ -23,7 +23,12 @@ class LocalNetworksTest : public testing::Test {
                    [this](std::function<void()> work) { loop_.post(std::move(work)); },
                    [this] { return cluster_subnets_; },
                    [](std::string_view name) { return name == "overlay-net"; },
-                   [this] { return std::make_unique<fakes::FakeLoop::LoopTimer>(loop_); }});
+                   [this] { return std::make_unique<fakes::FakeLoop::LoopTimer>(loop_); },
+                   [this](const std::string& reference) {
+                     const bool meant = in_cluster_ && (in_cluster_->spec.name == reference ||
+                                                        in_cluster_->id.view() == reference);
+                     return meant ? in_cluster_ : std::nullopt;
+                   }});
     kernel_.on_departed = [this](const EndpointId& id) { local_->on_endpoint_departed(id); };
     local_->configure(settings_);
     const Status started = local_->start(disk_.networks, disk_.endpoints, kernel_.routes);
@@ -36,6 +41,9 @@ class LocalNetworksTest : public testing::Test {
     spec.name = name;
     spec.driver = driver;
     spec.internal = internal;
+    return create_from(spec);
+  }
+  Result<manager::Network> create_from(const manager::NetworkSpec& spec) {
     Result<manager::Network> out = internal_error("no answer");
     local_->create(spec, [&](Result<manager::Network> made) { out = std::move(made); });
     loop_.run();
@@ -91,6 +99,7 @@ class LocalNetworksTest : public testing::Test {
   SeededRng rng_{1};
   Sandboxes sandboxes_{fakes::sandbox_ports(loop_, resolvers_, rng_)};
   std::vector<Prefix> cluster_subnets_;
+  std::optional<manager::Network> in_cluster_;
   LocalSettings settings_;
   std::unique_ptr<LocalNetworks> local_;
 };
