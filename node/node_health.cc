@@ -2,7 +2,7 @@
 #include "base/runtime/health.h"
 #include "manager/security/data_key.h"
 #include "node/node.h"
-#include "worker/runtime/logs/log_settings.h"
+#include "worker/runtime/logs/collector_warnings.h"
 
 namespace shoal::node {
 namespace {

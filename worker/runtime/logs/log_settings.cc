@@ -1,13 +1,9 @@
 #include "worker/runtime/logs/log_settings.h"
 
 #include <re2/re2.h>
-
-#include <csignal>
-#include <filesystem>
-#include <set>
+#include <unistd.h>
 
 #include "base/codec/option_text.h"
-#include "base/codec/unicode.h"
 #include "base/runtime/files.h"
 #include "model/container/log_tag.h"
 #include "model/quote.h"
@@ -17,10 +13,6 @@
 
 namespace shoal::worker {
 namespace {
-
-constexpr char kLogErrorDirectory[] = "/log-errors";
-constexpr size_t kMaxLogErrorsInWarning = 3;
-constexpr size_t kMaxLogErrorBytes = 400;
 
 // A container of an older release keeps its behavior, and may have options that are not valid.
 LoggerConfig applied_log_options(const containers::Container& record) {
@@ -158,31 +150,6 @@ Status write_logger_config(const RuntimePlaces& places, const containers::Contai
   const std::string text = config.text();
   if (const auto old = read_file(path); old && *old == text) return ok_status();
   return write_file_atomic(path, text, 0600, Outlives::kProcess);
-}
-
-std::vector<HealthWarning> log_collector_warnings(const std::string& run_dir) {
-  std::set<std::string> paths;
-  std::error_code error;
-  for (std::filesystem::directory_iterator it(run_dir + kLogErrorDirectory, error), end;
-       !error && it != end; it.increment(error)) {
-    const auto pid = parse_unsigned("pid", it->path().filename().string());
-    if (pid && kill(static_cast<pid_t>(*pid), 0) == 0) {
-      paths.insert(it->path());
-    } else if (pid) {
-      unlink(it->path().c_str());
-    }
-  }
-  std::string cause;
-  size_t listed = 0;
-  for (auto it = paths.begin(); it != paths.end() && listed < kMaxLogErrorsInWarning; ++it) {
-    const auto text = read_file(*it);
-    if (!text || text->empty()) continue;
-    cause += (listed++ == 0 ? "" : "; ") + escape_line(utf8_prefix(*text, kMaxLogErrorBytes));
-  }
-  if (listed == 0) return {};
-  if (paths.size() > listed) cause += "; and " + std::to_string(paths.size() - listed) + " more";
-  return {{"log-collector-unreachable", "cannot send the logs of " + cause,
-           "start the collector, or correct its address; the lines wait until the buffer is full"}};
 }
 
 }  // namespace shoal::worker

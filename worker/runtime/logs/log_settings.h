@@ -2,9 +2,7 @@
 #pragma once
 
 #include <string>
-#include <vector>
 
-#include "base/types/health_warning.h"
 #include "proto/containers.pb.h"
 #include "worker/runtime/logs/log_files.h"
 #include "worker/runtime/places.h"
@@ -26,8 +24,5 @@ LogAttributes log_attributes_of(const containers::Container& record);
 
 // Writes the file of logger_config.h.
 Status write_logger_config(const RuntimePlaces& places, const containers::Container& record);
-
-// Returns a warning if the forwarders of some containers cannot deliver their lines.
-std::vector<HealthWarning> log_collector_warnings(const std::string& run_dir);
 
 }  // namespace shoal::worker

@@ -22,6 +22,7 @@
 namespace shoal::worker {
 
 inline constexpr char kLoggerConfigFile[] = "../log-config";  // relative to the directory io/
+inline constexpr char kLogErrorDirectory[] = "/log-errors";   // below shoald's run directory
 
 struct LoggerConfig {
   LogAttributes values;
