@@ -68,7 +68,7 @@ class Restarts(OneHostTest):
         (self.directory / removed / "removed").touch()
         self.lab("start", "h1")
         self.assertEqual(self.names(), [])
-        self.assertTrue((self.directory / lost / "log/log").exists())
+        self.assertTrue((self.directory / "containers" / lost / f"{lost}-json.log").exists())
         self.assertIn(written, self.snapshots())
         self.assertFalse((self.directory / removed).exists())
 
