@@ -133,12 +133,14 @@ class Updater {
     if (!due_.empty() || busy_ + stalled_ != 0 || waits_) {
       take_turns();
       const UpdateStatus& status = service_.update;
-      return report(status, status.message.substr(0, status.message.find(kDetailSeparator)));
+      if (!status.summary.empty()) return report(status, status.summary);
+      return report(status, back_ ? "rollback in progress" : "update in progress");
     }
     if (given_up_ != nullptr) return fail(*given_up_);
     UpdateStatus status = service_.update;
     status.state = back_ ? UpdateState::kRolledBack : UpdateState::kCompleted;
     status.completed_at = now_;
+    status.summary.clear();
     report(std::move(status), back_ ? "rollback completed" : "update completed");
   }
 
@@ -150,6 +152,7 @@ class Updater {
     }
     plan_.update = service_.update;
     plan_.update->state = back_ ? UpdateState::kRollbackPaused : UpdateState::kPaused;
+    plan_.update->summary.clear();
     plan_.update->message = std::string(back_ ? "rollback" : "update") +
                             " paused due to failure or early termination of task " + task.id.str();
   }
@@ -298,7 +301,8 @@ class Updater {
 };
 
 // Begins an update that the change of the spec did not begin.
-void begin(const Service& service, const Slots& slots, WallTime now, ServicePlan& plan) {
+void begin(const Service& service, const Slots& slots, bool upgraded, WallTime now,
+           ServicePlan& plan) {
   const UpdateState state = service.update.state;
   const auto any = [&](const auto& test) {
     return std::ranges::any_of(slots, [&](const auto& item) { return test(item.second); });
@@ -322,6 +326,7 @@ void begin(const Service& service, const Slots& slots, WallTime now, ServicePlan
                    {},
                    "resuming on a node that is no longer paused",
                    {}};
+    if (upgraded) plan.update->summary = plan.update->message;
   }
 }
 
@@ -329,7 +334,7 @@ void begin(const Service& service, const Slots& slots, WallTime now, ServicePlan
 
 void plan_update(const Service& service, const Surroundings& around, const Slots& slots,
                  WallTime now, Replacer& replacer, ServicePlan& plan) {
-  if (!is_under_way(service.update)) return begin(service, slots, now, plan);
+  if (!is_under_way(service.update)) return begin(service, slots, around.upgraded, now, plan);
   Updater(service, around, slots, now, replacer, plan).run();
 }
 

@@ -66,7 +66,7 @@ UpdateStatus first_status(const UpdateService& op, const Service& after, bool ou
   }
   // As in Swarm, the orchestrator ends such a rollback, after it has watched the restored tasks.
   if (!op.rollback_message.empty() && !after.is_job()) {
-    return {UpdateState::kRollingBack, now, {}, op.rollback_message, {}};
+    return {UpdateState::kRollingBack, now, {}, op.rollback_message, {}, op.rollback_message};
   }
   if (outdated && !after.is_job()) {
     return {UpdateState::kRollingBack, now, {}, "rollback in progress", {}};
