@@ -1,6 +1,7 @@
 #include "manager/orchestrator_loop.h"
 
 #include "base/runtime/log.h"
+#include "model/settings/generic_resource_codec.h"
 #include "model/spec/task_spec.h"
 
 namespace shoal::manager {
@@ -15,7 +16,7 @@ OrchestratorLoop::OrchestratorLoop(Strand& strand, Clock& clock, Replica& replic
     : strand_(strand),
       clock_(clock),
       replica_(replica),
-      core_(replica.store(), replica.rng(), summarize_container),
+      core_(replica.store(), replica.rng(), summarize_container, settings::unreserved_resources),
       timer_(strand.make_timer()),
       catch_up_timer_(strand.make_timer()) {}
 

@@ -91,6 +91,8 @@ Node::Node(Paths paths, Config config, ClientGroup group, Missing missing, Durat
       keeper_(make_keeper()),
       lifecycle_("shoal-life") {
   parts_.stopping = stopping_.get_token();
+  description_.engine_labels = engine_labels_view_ = config_.labels;
+  description_.generic_resources = config_.node_generic_resources;
   parts_.host_gateway_known = [this] { return host_view_->host_gateway_known(); };
   parts_.after_name_files = [this](std::function<void()> done) {
     host_view_->after_name_files(std::move(done));
@@ -165,6 +167,13 @@ void Node::stop_host() {
 
 void Node::configure(const Config& config) {
   later([this, settings = address_settings(config)] { host_watch_->set_settings(settings); });
+  later([this, labels = config.labels] {
+    description_.engine_labels = labels;
+    strand_.call([&] {
+      engine_labels_view_ = labels;
+      if (worker_view_ != nullptr) worker_view_->session().set_engine_labels(labels);
+    });
+  });
   strand_.call([&] {
     if (host_view_ != nullptr) host_view_->configure(config);
   });

@@ -226,6 +226,7 @@ class Node final : public api::Lifecycle {
 
   // Strand only: what the lifecycle thread has set up, for reading.
   std::optional<Identity> view_;
+  manager::Labels engine_labels_view_;
   HostPart* host_view_ = nullptr;
   worker::LocalNetworks* local_view_ = nullptr;
   WorkerPart* worker_view_ = nullptr;

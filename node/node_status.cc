@@ -61,6 +61,9 @@ std::string Node::summary() {
 
 void Node::fill_status(control::StatusResponse& out) const {
   out.set_version(shoal::version());
+  common::NodeDescription& engine = *out.mutable_engine();
+  engine.mutable_engine_labels()->insert(engine_labels_view_.begin(), engine_labels_view_.end());
+  *engine.mutable_generic_resources() = manager::wire::to_wire(config_.node_generic_resources);
   std::vector<HealthWarning> warnings = health_warnings();
   // The leader's warnings are current only while the session lasts.
   if (worker_view_ != nullptr && worker_view_->session().reachable()) {

@@ -316,8 +316,9 @@ constexpr Key<containers::Volume> kVolumeKeys[] = {
 
 constexpr Key<common::Node> kNodeKeys[] = {
     {"id", Combine::kAny, [](auto& n, auto& term) { return n.id().starts_with(term.text); }},
-    // As in Docker, "label" selects by the daemon's labels, and shoald has none.
-    {"label", Combine::kAll, [](auto&, auto&) { return false; }},
+    // As in Docker, "label" selects by the daemon's labels.
+    {"label", Combine::kAll,
+     [](auto& n, auto& term) { return has_swarm_label(n.description().engine_labels(), term); }},
     // A node is accepted as soon as it joins.
     {"membership", Combine::kAny, [](auto&, auto& term) { return term.flag; }, parse_membership},
     {"name", Combine::kAny,

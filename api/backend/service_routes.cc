@@ -144,7 +144,7 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
           manager::image_registry(task().image()));
     }
     const bool depends_on_versions =
-        is_stable() || has_subpaths_or_plugins(task()) ||
+        is_stable() || has_subpaths_or_plugins(task()) || !task().generic_resources().empty() ||
         (pinned_by_client() &&
          (!task().placement().platforms().empty() || has_newer_settings(task())));
     if (!resolve && !depends_on_versions && !request_.has_registry_credentials()) return submit();
@@ -169,6 +169,10 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
       return reply_(
           unimplemented("cannot use a volume's subpath or a volume plugin, because node " +
                         *without_plugins + " runs an older shoald: upgrade it first"));
+    }
+    if (unstable && !task().generic_resources().empty()) {
+      return reply_(unimplemented("cannot reserve generic resources, because manager " + *unstable +
+                                  " runs an older shoald: upgrade it first"));
     }
     const auto older_manager = older_node(nodes, true);
     if (request_.has_registry_credentials()) {

@@ -8,6 +8,7 @@
 #include "api/view/swarm_view.h"
 #include "api/view/values.h"
 #include "base/types/time.h"
+#include "model/settings/generic_resource_codec.h"
 
 namespace shoal::cli {
 namespace {
@@ -43,6 +44,14 @@ std::string manager_text(const common::Node& node) {
 std::string with_capital(std::string text) {
   if (!text.empty()) text[0] = static_cast<char>(std::toupper(static_cast<unsigned char>(text[0])));
   return text;
+}
+
+std::string labels_text(const std::string& title, const Value& labels) {
+  std::string out = labels.as_object()->empty() ? "" : title + ":\n";
+  for (const auto& [key, value] : *labels.as_object()) {
+    out.append(" - ").append(key).append(value.text().empty() ? "" : "=" + value.text()) += "\n";
+  }
+  return out;
 }
 
 Value built_in_plugins() {
@@ -107,14 +116,22 @@ Value docker_node_document(const common::Node& node,
                               {"Availability", availability_text(node.spec().availability())}});
   if (!node.spec().name().empty()) spec.set("Name", node.spec().name());
   out.set("Spec", std::move(spec));
+  Value resources =
+      Value::object({{"NanoCPUs", description.nano_cpus()}, {"MemoryBytes", description.memory()}});
+  if (!description.generic_resources().empty()) {
+    resources.set("GenericResources",
+                  settings::generic_resources_value(description.generic_resources()));
+  }
+  Value engine = Value::object({{"EngineVersion", description.version()}});
+  if (!description.engine_labels().empty())
+    engine.set("Labels", map_value(description.engine_labels()));
+  engine.set("Plugins", built_in_plugins());
   out.set("Description",
           Value::object({{"Hostname", description.hostname()},
                          {"Platform", Value::object({{"Architecture", description.architecture()},
                                                      {"OS", description.os()}})},
-                         {"Resources", Value::object({{"NanoCPUs", description.nano_cpus()},
-                                                      {"MemoryBytes", description.memory()}})},
-                         {"Engine", Value::object({{"EngineVersion", description.version()},
-                                                   {"Plugins", built_in_plugins()}})},
+                         {"Resources", std::move(resources)},
+                         {"Engine", std::move(engine)},
                          {"TLSInfo", node_tls_info(node, cluster)}}));
   Value status = Value::object({{"State", state_text(node.status().state())}});
   if (!node.status().message().empty()) status.set("Message", node.status().message());
@@ -155,11 +172,7 @@ std::string node_text(const common::Node& node) {
     out.append(label).append(":").append(kLabelWidth - label.size(), ' ').append(value + "\n");
   };
   line("ID", node.id());
-  const Value labels = map_value(node.spec().labels());
-  if (!labels.as_object()->empty()) out += "Labels:\n";
-  for (const auto& [key, value] : *labels.as_object()) {
-    out.append(" - ").append(key).append(value.text().empty() ? "" : "=" + value.text()) += "\n";
-  }
+  out += labels_text("Labels", map_value(node.spec().labels()));
   line("Hostname", host.hostname());
   line("Joined at", to_rfc3339({node.created_at()}));
   out += "Status:\n";
@@ -179,7 +192,13 @@ std::string node_text(const common::Node& node) {
   out += "Resources:\n";
   line(" CPUs", std::to_string(host.nano_cpus() / kNanoCpus));
   line(" Memory", gibibytes(static_cast<uint64_t>(host.memory())));
+  if (!host.generic_resources().empty()) out += " Generic Resources:\n";
+  for (const common::GenericResource& unit : host.generic_resources()) {
+    const std::string value = unit.name().empty() ? std::to_string(unit.count()) : unit.name();
+    out.append("  - ").append(unit.kind()).append("=").append(value) += "\n";
+  }
   line("Engine Version", host.version());
+  out += labels_text("Engine Labels", map_value(host.engine_labels()));
   return out;
 }
 

@@ -10,6 +10,7 @@
 #include "base/types/time.h"
 #include "base/version/version.h"
 #include "model/container/storage_driver.h"
+#include "model/settings/generic_resource_codec.h"
 
 namespace shoal::cli {
 namespace {
@@ -86,6 +87,13 @@ Value engine_info_document(const resources::SystemDescription& system, const Val
                            int api_version, bool debug) {
   Value warnings = list_value(system.status().warnings());
   for (const std::string& warning : system.warnings()) warnings.push(warning);
+  const common::NodeDescription& engine = system.status().engine();
+  const Value generic_resources = settings::generic_resources_value(engine.generic_resources());
+  Value labels = Value::array();
+  for (const auto& [key, value] :
+       manager::Labels(engine.engine_labels().begin(), engine.engine_labels().end())) {
+    labels.push(std::string(key).append("=").append(value));
+  }
   const Value unknown_commit = Value::object({{"ID", "N/A"}, {"Expected", "N/A"}});
   const WallTime now = WallTime{} + std::chrono::system_clock::now().time_since_epoch();
   const std::string log_driver = system.log_driver().empty() ? "json-file" : system.log_driver();
@@ -130,13 +138,13 @@ Value engine_info_document(const resources::SystemDescription& system, const Val
                      {"MemTotal", system.memory_bytes()},
                      {"IndexServerAddress", "https://index.docker.io/v1/"},
                      {"RegistryConfig", registry_config(system)},
-                     {"GenericResources", Value::array()},
+                     {"GenericResources", generic_resources},
                      {"DockerRootDir", system.containers_directory()},
                      {"HttpProxy", system.http_proxy()},
                      {"HttpsProxy", system.https_proxy()},
                      {"NoProxy", system.no_proxy()},
                      {"Name", system.hostname()},
-                     {"Labels", Value::array()},
+                     {"Labels", std::move(labels)},
                      {"ExperimentalBuild", false},
                      {"ServerVersion", api::docker::kEngineVersion},
                      {"Runtimes", Value::object({{"runc", Value::object({{"path", "runc"}})}})},

@@ -5,6 +5,7 @@
 #include "api/view/service_view.h"
 #include "api/view/spec_form.h"
 #include "api/view/values.h"
+#include "model/settings/generic_resource_codec.h"
 #include "model/settings/service_ports.h"
 #include "model/settings/spec_schema.h"
 #include "model/spec/host_ports.h"
@@ -127,6 +128,9 @@ Value docker_task(const control::ListedTask& listed, TaskDetails details) {
     attachments.push_back(Value::object({{"Network", swarm_network_document(*network)}}));
   }
   if (!attachments.empty()) out.set("NetworksAttachments", std::move(attachments));
+  if (!task.generic_resources().empty()) {
+    out.set("GenericResources", settings::generic_resources_value(task.generic_resources()));
+  }
   if (details.is_job) out.set("JobIteration", job_iteration(task.revision()));
   out.set("Volumes", Value());
   return out;

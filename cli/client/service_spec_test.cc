@@ -237,9 +237,17 @@ TEST(ServiceSpecFlags, TheEntrypointIsOneWordAsInTheReleases) {
       ElementsAre("/Bob's app/run"));
 }
 
+TEST(ServiceSpecFlags, GenericResourcesAreNumbersOfAKind) {
+  EXPECT_EQ(refusal(create_flags({"--generic-resource=gpu=1", "--generic-resource=ssd=2"})), "");
+  EXPECT_THAT(refusal(create_flags({"--generic-resource=gpu"})), HasSubstr("KIND=VALUE"));
+  EXPECT_THAT(refusal(create_flags({"--generic-resource=gpu=-1"})), HasSubstr("from 0"));
+  EXPECT_THAT(refusal(create_flags({"--generic-resource=gpu=a"})), HasSubstr("by name"));
+  EXPECT_THAT(refusal(create_flags({"--generic-resource=gpu=1", "--generic-resource=gpu=2"})),
+              HasSubstr("more than once"));
+  EXPECT_THAT(refusal(update_flags({"--generic-resource-rm=gpu"})), HasSubstr("has no generic"));
+}
+
 TEST(ServiceSpecFlags, FlagsWithoutEffectAreRefusedWithTheReason) {
-  EXPECT_THAT(refusal(create_flags({"--generic-resource=gpu=1"})), HasSubstr("node labels"));
-  EXPECT_THAT(refusal(update_flags({"--generic-resource-rm=gpu"})), HasSubstr("node labels"));
   EXPECT_THAT(refusal(create_flags({"--credential-spec=file://a"})), HasSubstr("Windows"));
   EXPECT_EQ(refusal(create_flags({"--isolation=default"})), "");
 }

@@ -10,6 +10,7 @@
 #include "manager/store/file_versions.h"
 #include "model/bound_port.h"
 #include "model/container/driver_options.h"
+#include "model/generic_resources.h"
 #include "model/registry.h"
 #include "model/rules/rules.h"
 #include "model/task_conditions.h"
@@ -43,7 +44,7 @@ Status check_resources(const Resources& reserved) {
   if (reserved.memory != 0 && reserved.memory < kLeastMemory) {
     return invalid_argument("the memory reservation is too low: the minimum is 4 MiB");
   }
-  return ok_status();
+  return check_requested(reserved.generic);
 }
 
 bool may_have_task(const Node& node, const std::vector<Constraint>& constraints) {

@@ -51,6 +51,19 @@ std::shared_ptr<const Service> with_ports_of(const Store& store, const Task& tas
   return former;
 }
 
+// Returns how many of the first tasks one command can carry.
+size_t tasks_that_fit(const std::vector<PlacedTask>& tasks) {
+  constexpr size_t kMaxResourceBytes = size_t{256} << 10;
+  constexpr size_t kFramingBytes = 16;
+  size_t count = 0;
+  for (size_t bytes = 0; count < tasks.size() && bytes < kMaxResourceBytes; ++count) {
+    for (const GenericResource& unit : tasks[count].generic_resources) {
+      bytes += unit.kind.size() + unit.name.size() + kFramingBytes;
+    }
+  }
+  return std::min(count, kMaxTasksAtOnce);
+}
+
 UpdateService rollback_of(const Store& store, const Service& service, const TaskId& failed) {
   UpdateService back;
   back.id = service.id;
@@ -184,8 +197,12 @@ void Orchestrator::recount(const TaskId& id) {
   const TaskSpec* spec =
       known == services_.end() ? nullptr : known->second->task_of(task->revision);
   if (spec == nullptr) return;
-  loads_.add({id, task->node_id, task->slot, with_ports_of(store_, *task, known->second),
-              spec->reserved, task->desired});
+  loads_.add({id,
+              task->node_id,
+              task->slot,
+              with_ports_of(store_, *task, known->second),
+              {spec->reserved.nano_cpus, spec->reserved.memory, task->generic_resources},
+              task->desired});
 }
 
 Surroundings Orchestrator::surroundings(const Service& service, const SlotHomes& homes,
@@ -206,6 +223,12 @@ Surroundings Orchestrator::surroundings(const Service& service, const SlotHomes&
     const auto own = former.find(revision);
     return std::ranges::all_of(wanted, allows) ||
            (own != former.end() && std::ranges::all_of(own->second, allows));
+  };
+  around.supplies = [this](const Task& task) {
+    if (task.generic_resources.empty()) return true;
+    const Node* node = store_.node(task.node_id);
+    return node != nullptr &&
+           offers_all(node->description.generic_resources, task.generic_resources);
   };
   around.answers = [this](const NodeId& id) {
     const Node* node = store_.node(id);
@@ -319,7 +342,8 @@ void Orchestrator::place(const Service& service, const SlotHomes& homes,
   Placer placer({store_, scheduler_, loads_, services_.at(service.id), homes,
                  former == last_homes_.end() ? nullptr : &former->second, now});
   change.create = placer.place(std::move(tasks));
-  for (; change.create.size() > kMaxTasksAtOnce; change.create.pop_back()) {
+  for (const size_t limit = tasks_that_fit(change.create); change.create.size() > limit;
+       change.create.pop_back()) {
     loads_.remove(change.create.back().id);
     dirty_.insert(service.id);
   }
@@ -346,6 +370,9 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   ServicePlan plan =
       plan_tasks(*service, store_.tasks_of(id), surroundings(*service, homes, rooms), now);
   auto warnings = service_warnings(store_, *service, homes, summarize_(service->spec.task));
+  if (const GenericResources ignored = unreserved_(service->spec.docker_form); !ignored.empty()) {
+    warnings.push_back(unreserved_warning(*service, ignored));
+  }
   if (!plan.undrained.empty()) {
     warnings.push_back(waiting_drain_warning(store_, *service, *plan.undrained.front()));
   }

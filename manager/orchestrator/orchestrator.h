@@ -47,9 +47,17 @@ class Orchestrator {
     Operation operation;
   };
 
+  // Returns the generic resources in a ServiceSpec::docker_form that release 0.2.0 stored.
+  using FindUnreserved = std::function<GenericResources(const std::string&)>;
+
   // `rng` draws ids of tasks.
-  Orchestrator(const Store& store, Rng& rng, SummarizeContainer summarize)
-      : store_(store), rng_(rng), summarize_(std::move(summarize)) {}
+  Orchestrator(
+      const Store& store, Rng& rng, SummarizeContainer summarize,
+      FindUnreserved unreserved = [](const std::string&) { return GenericResources(); })
+      : store_(store),
+        rng_(rng),
+        summarize_(std::move(summarize)),
+        unreserved_(std::move(unreserved)) {}
 
   // The store holds all that was acknowledged. Also after it was replaced.
   void become_leader();
@@ -85,6 +93,7 @@ class Orchestrator {
   const Store& store_;
   Rng& rng_;
   const SummarizeContainer summarize_;
+  const FindUnreserved unreserved_;
   bool leading_ = false;
   Scheduler scheduler_;
   TaskLoads loads_{scheduler_};

@@ -80,6 +80,23 @@ Scheduler::Placed Placer::schedule(size_t count) {
   return placed;
 }
 
+// A ready task takes the units of the task that it succeeds only if no others are free, because the
+// two can then never run together.
+void Placer::assign_resources(PlacedTask& task) {
+  if (service_.spec.task.reserved.generic.empty()) return;
+  const auto assign = [&] { return context_.scheduler.assign(task.node, service_.spec.task); };
+  std::optional<GenericResources> assigned = assign();
+  if (!assigned && task.ready) {
+    const SlotKey key(task.slot, service_.is_global() ? task.node : NodeId());
+    assigned = context_.loads.without(earlier_[key].alive, assign);
+  }
+  if (assigned) {
+    task.generic_resources = *std::move(assigned);
+  } else {
+    task.message = "waiting for generic resources on node " + context_.store.node_name(task.node);
+  }
+}
+
 void Placer::settle(PlacedTask task) {
   // An older shoald would start a ready task immediately.
   const Node* node = context_.store.node(task.node);
@@ -88,9 +105,11 @@ void Placer::settle(PlacedTask task) {
     task.message = "the task is placed when it is due to start, because node " +
                    context_.store.node_name(task.node) + " runs an older shoald";
   }
+  if (task.message.empty()) assign_resources(task);
   if (task.message.empty()) {
-    context_.loads.add({task.id, task.node, task.slot, context_.service,
-                        service_.spec.task.reserved,
+    Resources reserved = service_.spec.task.reserved;
+    reserved.generic = task.generic_resources;
+    context_.loads.add({task.id, task.node, task.slot, context_.service, std::move(reserved),
                         task.ready ? TaskState::kReady : TaskState::kRunning});
   } else {
     leaves_pending_ = true;

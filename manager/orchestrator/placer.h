@@ -51,6 +51,8 @@ class Placer {
   void choose_own_node(const Earlier& earlier, PlacedTask& task);
   void choose_home(const Earlier& earlier, PlacedTask& task);
   Scheduler::Placed schedule(size_t count);
+  // Sets the task's generic resources on its node, or the message with which it waits.
+  void assign_resources(PlacedTask& task);
   void settle(PlacedTask task);
 
   const Context context_;

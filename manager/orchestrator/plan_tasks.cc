@@ -163,8 +163,7 @@ class SlotFinder {
     return !task.node_id.empty() && around_.answers(task.node_id);
   }
   bool is_evicted(const Task& task) const {
-    return !task.node_id.empty() &&
-           (!around_.keeps(task.node_id, task.revision) || around_.strands(task));
+    return !task.node_id.empty() && (!around_.may_stay(task) || around_.strands(task));
   }
   void note_outgoing(const Task& task) {
     if (answers(task) && !task.is_over() && !is_pending(task)) {
@@ -185,7 +184,7 @@ class SlotFinder {
     } else if (task.desired != TaskState::kRunning) {
       // A ready task of another revision will never start.
       if (task.desired == TaskState::kReady) plan_.stop.push_back(task.id);
-      slot.leaves = slot.leaves || (answers(task) && around_.keeps(task.node_id, task.revision));
+      slot.leaves = slot.leaves || (answers(task) && around_.may_stay(task));
       note_outgoing(task);
     } else if (is_evicted(task) && !draining) {
       plan_.stop.push_back(task.id);
@@ -205,7 +204,7 @@ class SlotFinder {
     slot.last = &task;
     slot.tasks.push_back(&task);
     slot.paused = around_.paused.contains(task.node_id);
-    if (!is_wanted(task) && !around_.keeps(task.node_id, task.revision)) slot.evicted.insert(&task);
+    if (!is_wanted(task) && !around_.may_stay(task)) slot.evicted.insert(&task);
     if (!answers(task) && task.status.state == TaskState::kAssigned) slot.unaccepted = &task;
   }
 

@@ -68,7 +68,12 @@ struct Surroundings {
   // Whether a pending task waits for a suitable node, and not for something else, such as an
   // address.
   std::function<bool(const Task&)> lacks_node = [](const Task&) { return true; };
+  // Whether the task's node still offers the generic resources that the task was given.
+  std::function<bool(const Task&)> supplies = [](const Task&) { return true; };
 
+  bool may_stay(const Task& task) const {
+    return keeps(task.node_id, task.revision) && supplies(task);
+  }
   bool strands(const Task& task) const {
     return task.status.state < TaskState::kRunning && cut_off.contains(task.node_id);
   }

@@ -27,10 +27,19 @@ Room Rooms::in_place_of(const Task& old) {
   return {Room::Kind::kAfterStop, std::move(reason)};
 }
 
+bool Rooms::shares_resources(const Task& ready) const {
+  return !ready.generic_resources.empty() &&
+         std::ranges::any_of(store_.tasks_of_node(ready.node_id), [&ready](const Task* other) {
+           return other->id != ready.id && !other->is_over() &&
+                  share_a_unit(other->generic_resources, ready.generic_resources);
+         });
+}
+
 Room Rooms::for_successor(const Task& old, const Task* ready) {
   if (ready != nullptr && !is_pending(*ready)) {
     if (ready->node_id != old.node_id) return {};
     std::string reason = loads_.without({&ready->id, 1}, [&] { return obstacle_on(old.node_id); });
+    if (reason.empty() && shares_resources(*ready)) reason = "its generic resource is still in use";
     if (reason.empty() && promised_.try_emplace(old.node_id, ready).first->second != ready) {
       reason = "another replica takes the free room on the node";
     }

@@ -25,6 +25,7 @@ class Rooms {
  private:
   std::string obstacle_on(const NodeId& node) const;
   Room in_place_of(const Task& old);
+  bool shares_resources(const Task& ready) const;
   bool has_room();
 
   const Store& store_;

@@ -2,6 +2,9 @@
 
 #include <string>
 
+#include "model/generic_resources.h"
+#include "model/rules/rules.h"
+
 namespace shoal::manager {
 namespace {
 
@@ -51,6 +54,22 @@ HealthWarning waiting_drain_warning(const Store& store, const Service& service, 
               store.node_name(task.node_id) + ", because its replacement does not start",
           "see `shoal service ps --no-trunc " + name + "`; to stop the task regardless, run " +
               "`shoal service update --detach --update-order stop-first " + name + "`"};
+}
+
+HealthWarning unreserved_warning(const Service& service, const GenericResources& ignored) {
+  const std::string& name = service.spec.name;
+  std::string list;
+  for (const GenericResource& one : ignored)
+    list += (list.empty() ? "" : ", ") + resource_text(one);
+  // Any change of the list makes the managers reserve all of it.
+  const std::string& kind = ignored.front().kind;
+  const std::string first = resource_text({kind, units_of(ignored, kind), {}});
+  return {"setting-ignored",
+          "service \"" + name + "\": its generic resources (" + printable(list) +
+              ") are not reserved, because an older shoald stored them",
+          "add them to node-generic-resources on a node and run `shoal service update "
+          "--generic-resource-add " +
+              printable(first) + " " + name + "`, or remove them from the service"};
 }
 
 const Node* node_without_stable_slots(const Store& store) {

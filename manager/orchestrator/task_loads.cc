@@ -65,7 +65,8 @@ void TaskLoads::count(const Group& group, bool add) {
     spec.reserved = load->reserved;
     if (load == ready && covered != group.end()) {
       spec.reserved = {std::max(load->reserved.nano_cpus, covered->reserved.nano_cpus),
-                       std::max(load->reserved.memory, covered->reserved.memory)};
+                       std::max(load->reserved.memory, covered->reserved.memory),
+                       claims_of_either(load->reserved.generic, covered->reserved.generic)};
     }
     if (add) {
       scheduler_.add_task(load->node, *load->service, spec);

@@ -23,7 +23,7 @@ class TaskLoads {
     uint32_t slot = 0;
     // The service as it was when the task was added, since the same ports must be taken away.
     std::shared_ptr<const Service> service;
-    Resources reserved;
+    Resources reserved;  // with the generic resources that the task was given
     TaskState desired = TaskState::kRunning;
     bool hidden = false;  // during without()
   };

@@ -34,7 +34,7 @@ BalanceState::BalanceState(const BalanceInput& input, Scheduler scheduler, bool 
 
 void BalanceState::add_service(size_t service) {
   const BalancedService& given = input_.services[service];
-  std::vector<std::string> labels;
+  std::vector<NodeLabel> labels;
   for (const std::string& text : given.service->spec.task.placement.spread) {
     if (auto label = spread_label(text)) labels.push_back(*std::move(label));
   }
@@ -42,12 +42,10 @@ void BalanceState::add_service(size_t service) {
   groups_.push_back({service, kNone, 0, 0});
   std::map<std::pair<size_t, std::string>, size_t> children;
   for (size_t node = 0; node < node_count(); ++node) {
-    const Labels& own = input_.nodes[node]->spec.labels;
     size_t group = root;
-    for (const std::string& label : labels) {
-      const auto value = own.find(label);
+    for (const NodeLabel& label : labels) {
       const auto [child, added] =
-          children.try_emplace({group, value == own.end() ? "" : value->second}, groups_.size());
+          children.try_emplace({group, label.group_of(*input_.nodes[node])}, groups_.size());
       if (added) groups_.push_back({service, group, groups_[group].depth + 1, 0});
       group = child->second;
       groups_[group].tasks += given.tasks[node];

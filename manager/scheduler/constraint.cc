@@ -15,7 +15,7 @@ constexpr std::array<std::string_view, 6> kKeys = {
     "node.id", "node.hostname", "node.role", "node.ip", "node.platform.os", "node.platform.arch"};
 constexpr std::string_view kPossible =
     "expected KEY==VALUE or KEY!=VALUE, where KEY is node.id, node.hostname, node.role, node.ip, "
-    "node.platform.os, node.platform.arch or node.labels.NAME";
+    "node.platform.os, node.platform.arch, node.labels.NAME or engine.labels.NAME";
 
 std::string_view trimmed(std::string_view text) {
   while (!text.empty() && text.front() == ' ') text.remove_prefix(1);
@@ -27,12 +27,36 @@ std::string_view trimmed(std::string_view text) {
 std::string normalized_key(std::string_view key) {
   std::string lower = folded(key);
   for (const std::string_view prefix : {kLabelPrefix, kEngineLabelPrefix}) {
-    if (lower.starts_with(prefix)) return std::string(kLabelPrefix).append(key, prefix.size());
+    if (lower.starts_with(prefix)) return std::string(prefix).append(key, prefix.size());
   }
   return lower;
 }
 
+std::optional<NodeLabel> label_of(const std::string& key) {
+  for (const std::string_view prefix : {kLabelPrefix, kEngineLabelPrefix}) {
+    if (!key.starts_with(prefix) || key.size() == prefix.size()) continue;
+    return NodeLabel{key.substr(prefix.size()), prefix == kEngineLabelPrefix};
+  }
+  return std::nullopt;
+}
+
 }  // namespace
+
+std::vector<std::string_view> NodeLabel::values_on(const Node& node) const {
+  std::vector<std::string_view> out;
+  const auto look_in = [&](const Labels& labels) {
+    if (const auto found = labels.find(name); found != labels.end())
+      out.emplace_back(found->second);
+  };
+  if (of_engine) look_in(node.description.engine_labels);
+  look_in(node.spec.labels);
+  return out;
+}
+
+std::string NodeLabel::group_of(const Node& node) const {
+  const std::vector<std::string_view> values = values_on(node);
+  return values.empty() ? "" : std::string(values.front());
+}
 
 bool names_engine_label(std::string_view text) {
   return folded(trimmed(text)).starts_with(kEngineLabelPrefix);
@@ -49,8 +73,8 @@ Result<Constraint> Constraint::parse(std::string_view text) {
   out.key_ = normalized_key(trimmed(text.substr(0, at)));
   out.equal_ = text[at] == '=';
   const std::string_view value = trimmed(text.substr(at + 2));
-  const bool label = out.key_.starts_with(kLabelPrefix) && out.key_.size() > kLabelPrefix.size();
-  if (!label && std::find(kKeys.begin(), kKeys.end(), out.key_) == kKeys.end()) {
+  out.label_ = label_of(out.key_);
+  if (!out.label_ && std::find(kKeys.begin(), kKeys.end(), out.key_) == kKeys.end()) {
     return refuse("unknown key");
   }
   if (value.empty()) return refuse("missing value");
@@ -71,6 +95,13 @@ Result<Constraint> Constraint::parse(std::string_view text) {
 }
 
 bool Constraint::allows(const Node& node) const {
+  if (label_) {
+    const std::vector<std::string_view> values = label_->values_on(node);
+    // As in Docker, a label that is not there equals nothing.
+    if (values.empty()) return !equal_;
+    return std::ranges::any_of(
+        values, [this](std::string_view value) { return (folded(value) == value_) == equal_; });
+  }
   const auto holds = [&] {
     if (addresses_) {
       return node.addresses.data_path && addresses_->contains(*node.addresses.data_path);
@@ -79,25 +110,17 @@ bool Constraint::allows(const Node& node) const {
     if (key_ == "node.hostname") return folded(node.description.hostname) == value_;
     if (key_ == "node.role") return (node.spec.role == Role::kManager) == (value_ == "manager");
     if (key_ == "node.platform.os") return folded(node.description.os) == value_;
-    if (key_ == "node.platform.arch") {
-      return normalized_architecture(node.description.architecture) == value_;
-    }
-    const auto label = node.spec.labels.find(key_.substr(kLabelPrefix.size()));
-    // As in Docker, a label that is not there equals nothing.
-    return label != node.spec.labels.end() && folded(label->second) == value_;
+    return normalized_architecture(node.description.architecture) == value_;
   };
   return holds() == equal_;
 }
 
 std::string Constraint::str() const { return key_ + (equal_ ? "==" : "!=") + value_; }
 
-Result<std::string> spread_label(std::string_view text) {
-  const std::string name = normalized_key(trimmed(text));
-  if (name.starts_with(kLabelPrefix) && name.size() > kLabelPrefix.size()) {
-    return name.substr(kLabelPrefix.size());
-  }
+Result<NodeLabel> spread_label(std::string_view text) {
+  if (auto label = label_of(normalized_key(trimmed(text)))) return *std::move(label);
   return invalid_argument("invalid placement preference: cannot spread over \"" + printable(text) +
-                          "\"; expected node.labels.NAME");
+                          "\"; expected node.labels.NAME or engine.labels.NAME");
 }
 
 }  // namespace shoal::manager

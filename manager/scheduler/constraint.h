@@ -6,11 +6,26 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/types/result.h"
 #include "model/objects.h"
 
 namespace shoal::manager {
+
+// The label that "node.labels.NAME" or "engine.labels.NAME" refers to.
+//
+// Release 0.2.0 had no engine labels, and read both forms as the node's label. So the node's label
+// still counts for the second form.
+struct NodeLabel {
+  std::string name;
+  bool of_engine = false;
+
+  // Returns the engine's value first. Empty: the node does not have the label.
+  std::vector<std::string_view> values_on(const Node& node) const;
+  // Returns the group to which the node belongs when tasks are spread over the label.
+  std::string group_of(const Node& node) const;
+};
 
 class Constraint {
  public:
@@ -26,13 +41,13 @@ class Constraint {
   std::string value_;  // folded
   bool equal_ = true;
   std::optional<Prefix> addresses_;  // of node.ip
+  std::optional<NodeLabel> label_;
 };
 
-// Returns whether a constraint or a preference begins with "engine.labels.". shoald has no labels
-// of its own, so such a key refers to the node's label of the same name.
+// Returns whether a constraint or a preference begins with "engine.labels.".
 bool names_engine_label(std::string_view text);
 
-// "node.labels.zone" -> "zone"; kInvalidArgument when nodes cannot be spread over it.
-Result<std::string> spread_label(std::string_view text);
+// Parses a placement preference. kInvalidArgument when nodes cannot be spread over it.
+Result<NodeLabel> spread_label(std::string_view text);
 
 }  // namespace shoal::manager

@@ -9,7 +9,8 @@ Node node() {
   Node out;
   out.id = NodeId(std::string(kIdLength, 'n'));
   out.spec.role = Role::kWorker;
-  out.spec.labels = {{"zone", "East"}};
+  out.spec.labels = {{"zone", "East"}, {"rack", "old"}};
+  out.description.engine_labels = {{"os", "Debian"}, {"rack", "new"}};
   out.description.hostname = "Host-1";
   out.description.os = "linux";
   out.description.architecture = "x86_64";
@@ -49,16 +50,33 @@ TEST(ConstraintTest, KeysIgnoreCaseButLabelNamesDoNot) {
   EXPECT_TRUE(allows("node.IP==10.1.0.0/16"));
   EXPECT_TRUE(allows("Node.Labels.zone==east"));
   EXPECT_FALSE(allows("node.labels.Zone==east"));
-  EXPECT_EQ(*spread_label("Node.Labels.Zone"), "Zone");
+  EXPECT_EQ(spread_label("Node.Labels.Zone")->name, "Zone");
 }
 
-TEST(ConstraintTest, EngineLabelsAreNodeLabels) {
+TEST(ConstraintTest, NodeLabelsStillCountAsEngineLabels) {
   EXPECT_TRUE(allows("Engine.Labels.zone==east"));
   EXPECT_FALSE(allows("engine.labels.disk==ssd"));
   EXPECT_TRUE(allows("engine.labels.disk!=ssd"));
-  EXPECT_EQ(*spread_label("engine.labels.zone"), "zone");
+  EXPECT_EQ(spread_label("engine.labels.zone")->group_of(node()), "East");
   EXPECT_TRUE(names_engine_label(" ENGINE.labels.zone==east"));
   EXPECT_FALSE(names_engine_label("node.labels.engine.labels.zone==east"));
+}
+
+TEST(ConstraintTest, EngineLabelsComeFromTheDescription) {
+  EXPECT_TRUE(allows("engine.labels.os==debian"));
+  EXPECT_FALSE(allows("engine.labels.os!=debian"));
+  EXPECT_FALSE(allows("engine.labels.os==alpine"));
+  EXPECT_FALSE(allows("node.labels.os==debian"));
+  EXPECT_EQ(spread_label("engine.labels.os")->group_of(node()), "Debian");
+  EXPECT_EQ(spread_label("node.labels.os")->group_of(node()), "");
+}
+
+TEST(ConstraintTest, AnEngineLabelDoesNotHideTheNodeLabelOfItsName) {
+  EXPECT_TRUE(allows("engine.labels.rack==new"));
+  EXPECT_TRUE(allows("engine.labels.rack==old"));
+  EXPECT_TRUE(allows("engine.labels.rack!=new"));
+  EXPECT_FALSE(allows("engine.labels.rack==other"));
+  EXPECT_EQ(spread_label("engine.labels.rack")->group_of(node()), "new");
 }
 
 TEST(ConstraintTest, SaysWhatIsPossible) {
@@ -68,10 +86,10 @@ TEST(ConstraintTest, SaysWhatIsPossible) {
     const auto refused = Constraint::parse(text);
     ASSERT_FALSE(refused.ok()) << text;
     EXPECT_EQ(refused.error().code, ErrorClass::kInvalidArgument);
-    EXPECT_NE(refused.error().message.find("node.platform.arch or node.labels.NAME"),
+    EXPECT_NE(refused.error().message.find("node.labels.NAME or engine.labels.NAME"),
               std::string::npos);
   }
-  EXPECT_EQ(*spread_label(" node.labels.zone"), "zone");
+  EXPECT_EQ(spread_label(" node.labels.zone")->name, "zone");
   EXPECT_FALSE(spread_label("node.hostname").ok());
 }
 

@@ -12,6 +12,9 @@
 namespace shoal::manager {
 namespace {
 
+// With one more obstacle, a task's message still stays below the 1,024 bytes of a command.
+constexpr size_t kMaxExplanation = 700;
+
 std::string megabytes(int64_t bytes) {
   return std::to_string(bytes / (1 << 20)) + " MiB of memory";
 }
@@ -78,6 +81,7 @@ void Scheduler::put(Load& load, const Service& service, const TaskSpec& spec) {
   ++load.of_service[service.id];
   load.reserved.nano_cpus += spec.reserved.nano_cpus;
   load.reserved.memory += spec.reserved.memory;
+  load.generic.add(spec.reserved.generic);
   for (const ServicePort& port : service.spec.ports) {
     if (port.mode == PublishMode::kHost && port.published != 0) {
       load.ports.emplace(port.protocol, port.published);
@@ -108,6 +112,7 @@ void Scheduler::remove_task(const NodeId& node, const Service& service, const Ta
   if (--count->second == 0) load.of_service.erase(count);
   load.reserved.nano_cpus -= spec.reserved.nano_cpus;
   load.reserved.memory -= spec.reserved.memory;
+  load.generic.remove(spec.reserved.generic);
   for (const ServicePort& port : service.spec.ports) {
     const auto held = load.ports.find({port.protocol, port.published});
     if (port.mode == PublishMode::kHost && held != load.ports.end()) load.ports.erase(held);
@@ -136,6 +141,38 @@ void Scheduler::note_failure(const NodeId& node, const ServiceId& service, WallT
   times.push_back(now);
 }
 
+std::optional<Scheduler::Obstacle> Scheduler::lacks_resources(const Load& load,
+                                                              const Resources& wanted) {
+  const Resources& has = load.capacity;
+  const auto lacks = [](const std::string& amount) {
+    return Obstacle{"less than " + amount + " left to reserve", "reserve less or add a node"};
+  };
+  if (has.memory != 0 && load.reserved.memory + wanted.memory > has.memory) {
+    return lacks(megabytes(wanted.memory));
+  }
+  if (has.nano_cpus != 0 && load.reserved.nano_cpus + wanted.nano_cpus > has.nano_cpus) {
+    return lacks(processors(wanted.nano_cpus));
+  }
+  const GenericResources& offered = load.node.description.generic_resources;
+  for (const GenericResource& request : wanted.generic) {
+    const std::string name = "generic resource " + printable(request.kind);
+    if (std::ranges::count(offered, request.kind, &GenericResource::kind) == 0) {
+      return Obstacle{name + " not offered", "add it to node-generic-resources on a node"};
+    }
+    if (request.count > 0 && load.generic.free_units(offered, request.kind) < request.count) {
+      return lacks(std::to_string(request.count) + " of " + name);
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<GenericResources> Scheduler::assign(const NodeId& node, const TaskSpec& spec) const {
+  const auto found = loads_.find(node);
+  if (found == loads_.end()) return std::nullopt;
+  const Load& load = found->second;
+  return load.generic.choose(load.node.description.generic_resources, spec.reserved.generic);
+}
+
 std::optional<Scheduler::Obstacle> Scheduler::why_not(const Load& load, const Service& service,
                                                       const TaskSpec& spec) const {
   const Node& node = load.node;
@@ -147,6 +184,10 @@ std::optional<Scheduler::Obstacle> Scheduler::why_not(const Load& load, const Se
   if (!spec.files.empty() && node.description.state_version < kFilesVersion) {
     return Obstacle{"shoald is too old for secrets and configs", "upgrade shoald"};
   }
+  if (node.description.state_version < kTemplatedFilesVersion &&
+      std::ranges::any_of(spec.files, &FileUse::templated)) {
+    return Obstacle{"shoald is too old for templated secrets and configs", "upgrade shoald"};
+  }
   for (const std::string& text : spec.placement.constraints) {
     const auto constraint = Constraint::parse(text);
     if (constraint && constraint->allows(node)) continue;
@@ -156,17 +197,7 @@ std::optional<Scheduler::Obstacle> Scheduler::why_not(const Load& load, const Se
   if (!supports_platform(node.description, spec.placement.platforms)) {
     return Obstacle{"unsupported platform", "use an image that is built for the node's platform"};
   }
-  const Resources& wanted = spec.reserved;
-  const Resources& has = load.capacity;
-  const auto lacks = [](const std::string& amount) {
-    return Obstacle{"less than " + amount + " left to reserve", "reserve less or add a node"};
-  };
-  if (has.memory != 0 && load.reserved.memory + wanted.memory > has.memory) {
-    return lacks(megabytes(wanted.memory));
-  }
-  if (has.nano_cpus != 0 && load.reserved.nano_cpus + wanted.nano_cpus > has.nano_cpus) {
-    return lacks(processors(wanted.nano_cpus));
-  }
+  if (auto obstacle = lacks_resources(load, spec.reserved)) return obstacle;
   const auto own = load.of_service.find(service.id);
   const uint32_t limit = spec.placement.most_per_node;
   if (limit != 0 && own != load.of_service.end() && own->second >= limit) {
@@ -198,6 +229,10 @@ std::string Scheduler::explain(const std::map<Obstacle, size_t>& obstacles) {
   std::string remedies;
   for (const auto& [obstacle, nodes] : obstacles) {
     if (!reasons.empty()) reasons += "; ";
+    if (reasons.size() + remedies.size() > kMaxExplanation) {
+      reasons += "...";
+      break;
+    }
     reasons += obstacle.reason + " on " + std::to_string(nodes) + (nodes == 1 ? " node" : " nodes");
     if (remedies.find(obstacle.remedy) != std::string::npos) continue;
     remedies += (remedies.empty() ? ": " : "; ") + obstacle.remedy;
@@ -223,7 +258,7 @@ std::string Scheduler::obstacle_on(const NodeId& node, const Service& service,
 
 Scheduler::Placed Scheduler::place(const Service& service, const TaskSpec& spec, size_t count,
                                    WallTime now) {
-  std::vector<std::string> labels;
+  std::vector<NodeLabel> labels;
   for (const std::string& text : spec.placement.spread) {
     if (auto label = spread_label(text)) labels.push_back(*std::move(label));
   }
@@ -241,9 +276,8 @@ Scheduler::Placed Scheduler::place(const Service& service, const TaskSpec& spec,
   for (auto& [id, load] : loads_) {
     const Branch::Place place = place_of(load);
     Branch* branch = &root;
-    for (const std::string& label : labels) {
-      const auto value = load.node.spec.labels.find(label);
-      branch = &branch->values[value == load.node.spec.labels.end() ? "" : value->second];
+    for (const NodeLabel& label : labels) {
+      branch = &branch->values[label.group_of(load.node)];
       branch->tasks += std::get<1>(place);
     }
     if (const auto obstacle = why_not(load, service, spec)) {

@@ -2,12 +2,14 @@
 // that changes; place() chooses for many tasks of one kind at once, O(log nodes) each.
 //
 // A node is suitable when it is ready and active, supports the image's platform, satisfies all
-// constraints, has memory, CPUs, ports and replicas left, and has SCTP if the service publishes an
-// SCTP port. Tasks are spread over the values of the preferred labels, outermost first. The count
-// of a label value includes the tasks on its unsuitable nodes, and excludes tasks that are
-// stopping. Within a value, the node with the fewest tasks of the service wins, then the node with
-// the fewest tasks overall. A node where the service keeps failing, or whose containerd is
-// unreachable, comes last. Pure.
+// constraints, has memory, CPUs, generic resources, ports and replicas left, and has SCTP if the
+// service publishes an SCTP port.
+//
+// Tasks are spread over the values of the preferred labels, outermost first. The count of a label
+// value includes the tasks on its unsuitable nodes, and excludes tasks that are stopping. Within a
+// value, the node with the fewest tasks of the service wins, then the node with the fewest tasks
+// overall. A node where the service keeps failing, or whose containerd is unreachable, comes last.
+// Pure.
 #pragma once
 
 #include <map>
@@ -17,6 +19,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "manager/scheduler/generic_pool.h"
 #include "model/services.h"
 
 namespace shoal::manager {
@@ -38,7 +41,8 @@ class Scheduler {
   // An older node would run the task of such a service without that network.
   void set_uses_swarm_scope(const ServiceId& service, bool uses);
 
-  // Tasks that are on a node and not over. A node that is not known is passed over.
+  // Tasks that are on a node and not over. A node that is not known is passed over. The generic
+  // resources in `spec` are those that the task was given, if that is known.
   void add_task(const NodeId& node, const Service& service, const TaskSpec& spec);
   void remove_task(const NodeId& node, const Service& service, const TaskSpec& spec);
   // Marks one added task as stopping, or removes the mark. A stopping task still holds resources.
@@ -56,12 +60,16 @@ class Scheduler {
   std::string refuses(const NodeId& node, const Service& service, const TaskSpec& spec) const;
   // Returns "" if the node is suitable, or else only the reason.
   std::string obstacle_on(const NodeId& node, const Service& service, const TaskSpec& spec) const;
+  // Returns the generic resources that one more task gets on the node, or nothing if too few are
+  // free. They count once add_task() has been called with them.
+  std::optional<GenericResources> assign(const NodeId& node, const TaskSpec& spec) const;
 
  private:
   struct Load {
     Node node;
     Resources capacity;
-    Resources reserved;
+    Resources reserved;  // without the generic resources
+    GenericPool generic;
     size_t tasks = 0;
     size_t stopping_tasks = 0;
     std::map<ServiceId, size_t> of_service;
@@ -82,6 +90,7 @@ class Scheduler {
 
   std::optional<Obstacle> why_not(const Load& load, const Service& service,
                                   const TaskSpec& spec) const;
+  static std::optional<Obstacle> lacks_resources(const Load& load, const Resources& wanted);
   static std::string explain(const std::map<Obstacle, size_t>& obstacles);
   static void put(Load& load, const Service& service, const TaskSpec& spec);
 

@@ -162,6 +162,7 @@ void Store::place_task(const Service& service, const PlacedTask& placed, Rng& rn
     const auto leased = lease(*find_state(use.network), std::move(endpoint), rng, context, changes);
     if (!leased) return pending(leased.error().message);
   }
+  made.generic_resources = placed.generic_resources;
   made.status = {TaskState::kAssigned, context.now, {}, placed.note, 0, {}};
   changes.push_back({std::move(made), false});
 }

@@ -11,8 +11,6 @@ namespace shoal::settings {
 namespace {
 
 constexpr char kOnlyWindows[] = "it applies only to Windows";
-constexpr char kNoGenericResources[] =
-    "nodes advertise no generic resources; use node labels and constraints";
 
 Value write_service_image(const Writing& writing) {
   const services::TaskSpec& task = service_in(writing.message).task();
@@ -247,15 +245,6 @@ Status refuse_windows_only(const FlagValue& value) {
   return invalid_argument(value.flag + " is not supported: " + kOnlyWindows);
 }
 
-Status read_generic_resources(const Reading& reading) {
-  warn_of_ignored(reading.in, kNoGenericResources, reading.warnings);
-  return ok_status();
-}
-
-Status refuse_generic_resources(const FlagValue& value) {
-  return invalid_argument(value.flag + " is not supported: " + kNoGenericResources);
-}
-
 Status read_old_networks(const Reading& reading) {
   warn_of_ignored(reading.in, "TaskTemplate.Networks takes precedence", reading.warnings);
   return ok_status();
@@ -289,8 +278,6 @@ constexpr Codec kFailureAction{read_failure_action, write_failure_action, FlagKi
                                set_choice};
 constexpr Codec kEndpointMode{read_endpoint_mode, write_choice, FlagKind::kValue, set_choice};
 constexpr Codec kWindowsOnly{.read = read_windows_only, .add = refuse_windows_only};
-constexpr Codec kGenericResources{read_generic_resources, nullptr, FlagKind::kList,
-                                  refuse_generic_resources, refuse_generic_resources};
 constexpr Codec kOldNetworks{read_old_networks};
 constexpr Codec kTaskRuntime{read_task_runtime};
 

@@ -24,7 +24,6 @@ extern const Codec kEndpointMode;
 // These store nothing. JSON gets a warning, so that a stack file still deploys, and comes back from
 // inspect. A flag is refused.
 extern const Codec kWindowsOnly;
-extern const Codec kGenericResources;
 extern const Codec kOldNetworks;
 // It refuses every runtime but containers.
 extern const Codec kTaskRuntime;

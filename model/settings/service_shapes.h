@@ -70,7 +70,8 @@ inline constexpr Shape kDiscreteResource[] = {{"Kind"}, {"Value", kInt}};
 inline constexpr Shape kGenericResource[] = {
     {"NamedResourceSpec", kObject, kPointer, kNamedResource},
     {"DiscreteResourceSpec", kObject, kPointer, kDiscreteResource}};
-inline constexpr Shape kGenericResources{"", kObjects, kOmit, kGenericResource};
+inline constexpr Shape kGenericResources{
+    .type = kObjects, .members = kGenericResource, .unordered = true};
 
 inline constexpr Shape kSpread[] = {{"SpreadDescriptor", kString, kKeep}};
 inline constexpr Shape kPreference[] = {{"Spread", kObject, kNull, kSpread}};

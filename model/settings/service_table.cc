@@ -1,6 +1,7 @@
 #include "model/settings/service_table.h"
 
 #include "model/settings/file_uses.h"
+#include "model/settings/generic_resource_codec.h"
 #include "model/settings/kinds.h"
 #include "model/settings/service_codecs.h"
 #include "model/settings/service_ports.h"
@@ -42,11 +43,11 @@ constexpr Setting kServiceRows[] = {
      .service_json = "TaskTemplate.Resources.Reservations.MemoryBytes",
      .service_flag = "--reserve-memory",
      .help = "Memory to reserve for each task, such as 512m or 2g"},
-    {.field = "task", .codec = &kGenericResources,
+    {.field = "task.generic_resources", .codec = &kGenericResources,
      .service_json = "TaskTemplate.Resources.Reservations.GenericResources",
      .service_flag = "--generic-resource",
-     .help = "Not supported: use node labels and --constraint", .remove_help = "Not supported",
-     .shape = &shapes::kGenericResources},
+     .help = "Generic resource to reserve: KIND=NUMBER",
+     .remove_help = "Remove a generic resource", .shape = &shapes::kGenericResources},
 
     {.field = "task.restart.condition", .codec = &kChoice,
      .service_json = "TaskTemplate.RestartPolicy.Condition", .service_flag = "--restart-condition",

@@ -13,6 +13,7 @@
 #include "node/config/default_bridge.h"
 #include "node/config/docker_keys.h"
 #include "node/config/docker_values.h"
+#include "node/config/engine_description.h"
 #include "node/config/registries.h"
 #include "node/config/runtime_keys.h"
 #include "node/config/value_errors.h"
@@ -251,8 +252,9 @@ Key key(std::string_view name, bool docker, std::optional<T> Config::*member,
 }
 
 // For a list that is empty when its key is not given.
-Key list_key(std::string_view name, std::vector<std::string> Config::*member,
-             Result<std::vector<std::string>> (*read)(const Value&, std::string_view)) {
+template <typename T>
+Key list_key(std::string_view name, T Config::*member,
+             Result<T> (*read)(const Value&, std::string_view)) {
   return {name, true, [member, read](const Value& value, std::string_view said, Config& out) {
             auto taken = read(value, said);
             if (!taken) return Status(taken.error());
@@ -355,6 +357,8 @@ const std::vector<Key>& keys() {
       list_key("registry-mirrors", &Config::registry_mirrors, registry_mirrors_of),
       key("log-driver", true, &Config::log_driver, log_driver_of),
       key("log-opts", true, &Config::log_opts, log_opts_of),
+      list_key("labels", &Config::labels, engine_labels_of),
+      list_key("node-generic-resources", &Config::node_generic_resources, generic_resources_of),
       {"proxies", true, take_proxies},
       key("default-ulimits", true, &Config::default_ulimits, default_ulimits_of),
       key("default-stop-timeout", true, &Config::default_stop_timeout, seconds_of<0, INT32_MAX>),
@@ -474,6 +478,9 @@ std::vector<std::string> fixed_differences(const Config& running, const Config& 
     out.emplace_back("insecure-registries");
   }
   if (running.registry_mirrors != wanted.registry_mirrors) out.emplace_back("registry-mirrors");
+  if (running.node_generic_resources != wanted.node_generic_resources) {
+    out.emplace_back("node-generic-resources");
+  }
   if (running.http_proxy != wanted.http_proxy || running.https_proxy != wanted.https_proxy ||
       running.no_proxy != wanted.no_proxy) {
     out.emplace_back("proxies");

@@ -9,9 +9,9 @@ namespace {
 // These keys change what dockerd does for its containers or its clients. Spaces separate the names.
 constexpr std::string_view kUnappliedKeys =
     "cdi-spec-dirs cgroup-parent cpu-rt-period cpu-rt-runtime data-root debug"
-    " default-cgroupns-mode default-ipc-mode default-shm-size exec-opts hosts init init-path labels"
+    " default-cgroupns-mode default-ipc-mode default-shm-size exec-opts hosts init init-path"
     " max-concurrent-downloads max-concurrent-uploads max-download-attempts"
-    " node-generic-resources nri-opts runtimes shutdown-timeout storage-driver storage-opts"
+    " nri-opts runtimes shutdown-timeout storage-driver storage-opts"
     " swarm-raft-election-tick swarm-raft-heartbeat-tick tls tlscacert tlscert tlskey tlsverify";
 
 constexpr std::string_view kInertKeys =

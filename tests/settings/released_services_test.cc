@@ -16,6 +16,7 @@
 #include "base/codec/text.h"
 #include "cli/client/service_spec.h"
 #include "cli/commands/test_flags.h"
+#include "model/settings/generic_resource_codec.h"
 #include "model/settings/service_table.h"
 #include "model/settings/spec_schema.h"
 
@@ -96,6 +97,10 @@ TEST(ReleasedServices, TheSameBodyIsStoredAsTheSameBytes) {
     services::DockerForm form;
     const Value sent = received_spec(service["sent"], form);
     TranslatedSpec translated = translate_spec(sent);
+    // 0.2.0 kept generic resources only in the form, with a warning. They need command version 10.
+    EXPECT_EQ(*manager::wire::from_wire(translated.spec.task().generic_resources()),
+              unreserved_resources(service.spec().docker_form()));
+    translated.spec.mutable_task()->clear_generic_resources();
     ASSERT_TRUE(translated.status.ok()) << translated.status.error().message;
     // 0.2.0 ignored log drivers and most of their options, and did not store them.
     if (translated.container.log_driver() != "none") translated.container.clear_log_driver();
@@ -108,7 +113,8 @@ TEST(ReleasedServices, TheSameBodyIsStoredAsTheSameBytes) {
       for (const Value& item : *items) warnings.push_back(item.text());
     }
     std::erase_if(warnings, [](const std::string& text) {
-      return text.starts_with("log driver syslog") || text.starts_with("Shoal supports the log");
+      return text.starts_with("log driver syslog") || text.starts_with("Shoal supports the log") ||
+             text.starts_with("TaskTemplate.Resources.Reservations.GenericResources is ignored");
     });
     EXPECT_THAT(translated.warnings, testing::UnorderedElementsAreArray(warnings));
   }
@@ -143,6 +149,28 @@ TEST(ReleasedServices, DeployingAgainReplacesNoTask) {
       EXPECT_EQ(spec->task().DebugString(), service.spec().task().DebugString()) << body.json();
     }
   }
+}
+
+TEST(ReleasedServices, GenericResourcesStayUnreservedUntilTheirListChanges) {
+  const manager::GenericResources stored = {{"gpu", 1, ""}, {"ssd", 0, "a"}};
+  const std::vector<ReleasedService> all = released_services();
+  const auto service = std::ranges::find(all, stored, [](const ReleasedService& each) {
+    return unreserved_resources(each.spec().docker_form());
+  });
+  ASSERT_NE(service, all.end());
+  services::ServiceSpec spec = service->spec();
+  ASSERT_TRUE(cli::apply_flags(cli::update_flags({"--reserve-memory=8m"}), spec).ok());
+  services::DockerForm form;
+  const Value stack = received_spec((*service)["sent"], form);
+  spec = *api::docker::spec_to_update(spec, translate_spec(stack));
+  EXPECT_TRUE(cli::remember_spec(stack, form, spec));
+  EXPECT_TRUE(spec.task().generic_resources().empty());
+  EXPECT_EQ(unreserved_resources(spec.docker_form()), stored);
+
+  ASSERT_TRUE(cli::apply_flags(cli::update_flags({"--generic-resource-rm=ssd"}), spec).ok());
+  EXPECT_EQ(*manager::wire::from_wire(spec.task().generic_resources()),
+            manager::GenericResources{stored.front()});
+  EXPECT_THAT(unreserved_resources(spec.docker_form()), testing::IsEmpty());
 }
 
 }  // namespace

@@ -69,7 +69,7 @@ const std::map<std::string, ServiceSample>& structured_samples() {
         file + R"("ConfigID":"id","ConfigName":""}])"}},
       {"--isolation", {"default", R"("default")", "-"}},
       {"--credential-spec", {}},
-      {"--generic-resource", {"", R"([{"NamedResourceSpec":{"Kind":"a","Value":"b"}}])", "-"}},
+      {"--generic-resource", {"a=2", R"([{"DiscreteResourceSpec":{"Kind":"a","Value":2}}])"}},
       {"--placement-pref",
        {"spread=node.labels.a", R"([{"Spread":{"SpreadDescriptor":"node.labels.a"}}])"}},
       {"Platforms", {"", R"([{"Architecture":"arm64","OS":"linux"}])"}},

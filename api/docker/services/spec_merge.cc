@@ -9,6 +9,7 @@
 #include "api/view/spec_form.h"
 #include "model/settings/container_codecs.h"
 #include "model/settings/container_table.h"
+#include "model/settings/generic_resource_codec.h"
 #include "model/settings/ignored_settings.h"
 #include "model/settings/service_table.h"
 
@@ -146,6 +147,11 @@ Result<services::ServiceSpec> spec_to_update(const services::ServiceSpec& stored
                                              TranslatedSpec sent) {
   TranslatedSpec read = settings::translate_spec(cli::restore_spec(stored));
   services::ServiceSpec out = stored;
+  // An update with `shoal` can hide these from the restored spec. A stack that repeats them must
+  // not begin to reserve them for that reason.
+  if (const auto ignored = settings::unreserved_resources(stored.docker_form()); !ignored.empty()) {
+    *read.spec.mutable_task()->mutable_generic_resources() = manager::wire::to_wire(ignored);
+  }
 
   containers::ContainerSpec container = SHOAL_TRY(settings::container_of(stored.task()));
   const containers::ContainerSpec sent_container = sent.container;
