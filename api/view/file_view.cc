@@ -21,6 +21,9 @@ Value docker_file_document(const services::File& file) {
   if (file.kind() == services::CONFIG && !file.data().empty()) {
     spec.set("Data", to_base64(as_bytes(file.data())));
   }
+  if (!file.template_driver().empty()) {
+    spec.set("Templating", Value::object({{"Name", file.template_driver()}}));
+  }
   Value out = swarm_object(file.id(), file.version(), file.created_at(), file.updated_at());
   out.set("Spec", std::move(spec));
   return out;
@@ -53,6 +56,7 @@ std::string file_text(const services::File& file) {
   out += "Created at:      " + to_rfc3339({file.created_at()}) + "\n";
   out += "Updated at:      " + to_rfc3339(last_update(file)) + "\n";
   out += "Data version:    " + std::to_string(data_version_of(file)) + "\n";
+  if (!file.template_driver().empty()) out += "Template driver: " + file.template_driver() + "\n";
   if (file.kind() != services::CONFIG) return out;
   return out + "Data:\n" + file.data() + (file.data().ends_with('\n') ? "" : "\n");
 }

@@ -10,6 +10,7 @@
 #include "cli/client/filters.h"
 #include "cli/client/service_follow.h"
 #include "cli/render/render.h"
+#include "model/files.h"
 
 namespace shoal::cli {
 namespace {
@@ -53,6 +54,8 @@ class Executor {
     file.set_name(command.name);
     file.mutable_labels()->insert(command.labels.begin(), command.labels.end());
     file.set_data(SHOAL_TRY(read_content(command.path)));
+    file.set_template_driver(command.template_driver);
+    if (!command.template_driver.empty()) SHOAL_TRY(check_daemon_expands());
     out_ += SHOAL_TRY(client_.call(kCreateFile, request)).file().id() + "\n";
     return ok_status();
   }
@@ -129,6 +132,14 @@ class Executor {
   }
 
  private:
+  // An older daemon would ignore the driver. A node outside a cluster reports version 0.
+  Status check_daemon_expands() {
+    const auto status = SHOAL_TRY(client_.call(kStatus, control::StatusRequest()));
+    const uint32_t version = status.node().description().state_version();
+    if (version == 0 || version >= manager::kTemplatedFilesVersion) return ok_status();
+    return unimplemented("this node's shoald does not support --template-driver: upgrade it");
+  }
+
   Result<services::File> inspect(bool config, const std::string& name) {
     control::InspectFileRequest request;
     request.set_kind(kind_of(config));

@@ -33,6 +33,7 @@ void add_kind(CLI::App& app, bool config, Output& output,
   create->add_option("FILE", made->path, "File to read the content from, or - for standard input")
       ->required();
   add_pairs(create, "-l,--label", made->labels, "Set a label: KEY=VALUE; repeatable");
+  create->add_option("--template-driver", made->template_driver, "Template driver: golang");
 
   auto [update, updated] = leaf<FileUpdateCommand>(
       all, config, take, "update", "Change the content of a " + noun + " and update its services");

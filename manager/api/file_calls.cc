@@ -27,6 +27,10 @@ Status answer_file_update(const Store& store, const ClusterCall& call, FileKind 
 }  // namespace
 
 bool is_premature_file_update(const Store& store, const ClusterCall& call) {
+  if (call.method == ClusterMethod::kCreateFile) {
+    return !request_of<shoal::control::CreateFileRequest>(call).file().template_driver().empty() &&
+           !store.check_version(kTemplatedFilesVersion);
+  }
   if (call.method != ClusterMethod::kUpdateFile || store.check_version(kServiceUpdatesVersion)) {
     return false;
   }

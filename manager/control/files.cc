@@ -4,6 +4,7 @@
 
 #include "base/crypto/crypto.h"
 #include "manager/store/file_versions.h"
+#include "model/rules/file_rules.h"
 #include "model/settings/service_labels.h"
 
 namespace shoal::manager::control {
@@ -22,6 +23,7 @@ TaskFile shown(const TaskFile& file, bool with_data) {
   out.updated_at = file.updated_at;
   out.unknown = file.unknown;
   out.data_version = file.data_version;
+  out.template_driver = file.template_driver;
   return out;
 }
 
@@ -42,6 +44,24 @@ Status check_data_can_change(const Store& store, const TaskFile& file) {
                        file.name + "\": " + known.error().message);
 }
 
+Status check_template(const TaskFile& file) {
+  if (!file.template_driver.empty()) SHOAL_TRY(parse_file_template(file));
+  return ok_status();
+}
+
+// New data for another driver would reach the tasks expanded in the wrong way. Without new data,
+// Docker ignores the driver too.
+Status check_new_data(const TaskFile& file, const TaskFile& wanted, bool keeps_driver) {
+  if (!keeps_driver && wanted.template_driver != file.template_driver) {
+    const std::string noun = noun_of(file.kind);
+    return invalid_argument("the template driver of " + noun + " \"" + file.name +
+                            "\" cannot be changed: create another " + noun);
+  }
+  TaskFile changed = shown(file, false);
+  changed.data = wanted.data;
+  return check_template(changed);
+}
+
 }  // namespace
 
 Result<Command> create_file_once(const Store& store, const Request& request, TaskFile file,
@@ -58,6 +78,7 @@ Result<Command> create_file_once(const Store& store, const Request& request, Tas
     command = {draw.now, draw.rng.next(), CreateFile{std::move(file)}};
   } else {
     SHOAL_TRY(check_file_labels(file.labels, {}));
+    SHOAL_TRY(check_template(file));
     command = SHOAL_TRY(propose(store, CreateFile{std::move(file)}, draw));
   }
   command.request = request.id;
@@ -96,6 +117,7 @@ Result<std::optional<Command>> update_file(const Store& store, std::string_view 
                             " and update its services, add the label shoal.update=rolling to it");
   }
   if (replace_data || (sets_data && !same_data)) SHOAL_TRY(check_data_can_change(store, *found));
+  if (sets_data && !same_data) SHOAL_TRY(check_new_data(*found, wanted, replace_data));
   if (sets_data && (!same_data || !users_of_other_data(store, *found).empty())) {
     SetFileData op{found->id, wanted.version, wanted.labels, wanted.data, !replace_data};
     return std::optional(SHOAL_TRY(propose(store, std::move(op), draw)));
@@ -136,9 +158,7 @@ Result<TaskFile> inspect_file(const Store& store, FileKind kind, std::string_vie
 }
 
 std::string target_of(const TaskFile& file, const std::string& asked) {
-  const std::string& path = asked.empty() ? file.name : asked;
-  if (path.starts_with('/')) return path;
-  return (file.kind == FileKind::kSecret ? "/run/secrets/" : "/") + path;
+  return absolute_target(file.kind, asked.empty() ? file.name : asked);
 }
 
 }  // namespace shoal::manager::control

@@ -110,6 +110,11 @@ void Dispatcher::resend_credentials(const Service& service) {
 std::map<TaskFileId, const TaskFile*> Dispatcher::files_of(const NodeId& node) const {
   std::map<TaskFileId, const TaskFile*> out;
   if (store_.file_bytes() == 0) return out;
+  // The scheduler avoids an older node, which would mount a template unexpanded. This covers a node
+  // that was downgraded after it got its tasks.
+  const NodeDescription* description = description_of(node);
+  const bool expands =
+      description != nullptr && description->state_version >= kTemplatedFilesVersion;
   for (const Task* task : store_.tasks_of_node(node)) {
     // One that is pending waits for the node to have room.
     const bool needs_them =
@@ -120,7 +125,7 @@ std::map<TaskFileId, const TaskFile*> Dispatcher::files_of(const NodeId& node) c
     if (spec == nullptr) continue;
     for (const FileUse& use : spec->files) {
       const TaskFile* file = store_.file(use.file, use.data_version);
-      if (file != nullptr) out.emplace(delivery_id(use), file);
+      if (file != nullptr && (expands || !use.templated)) out.emplace(delivery_id(use), file);
     }
   }
   return out;

@@ -56,6 +56,7 @@ void keep_pins(const Store& store, const Service* before, TaskSpec& task) {
     use.data_version = had != nullptr    ? had->data_version
                        : file != nullptr ? file->data_version
                                          : 1;
+    use.templated = file != nullptr && !file->template_driver.empty();
   }
 }
 

@@ -29,7 +29,7 @@ using FileVersion = std::pair<TaskFileId, uint64_t>;
 
 // Sets the versions in `task`, which is to replace that of `before`, or to be a new service's
 // (null). A job gets newer versions only if it runs again: `task` differs, or `new_revision` is
-// set. Idempotent.
+// set. It also sets FileUse::templated. Idempotent.
 void pin_files(const Store& store, const Service* before, TaskSpec& task,
                bool new_revision = false);
 // Whether `op` was made from the spec that `service` had before new files alone changed it. Such an

@@ -73,4 +73,24 @@ Status check_file_uses(const std::vector<FileUse>& uses) {
   return ok_status();
 }
 
+std::string absolute_target(FileKind kind, const std::string& target) {
+  if (target.starts_with('/')) return target;
+  return (kind == FileKind::kSecret ? "/run/secrets/" : "/") + target;
+}
+
+Result<gotemplate::Template> parse_file_template(const TaskFile& file) {
+  if (file.template_driver != kGoTemplateDriver) {
+    return invalid_argument("unknown template driver \"" + printable(file.template_driver) +
+                            "\": expected " + kGoTemplateDriver);
+  }
+  auto parsed = gotemplate::Template::parse(file.data, gotemplate::Dialect::kFile);
+  if (parsed) return parsed;
+  const std::string name = "\"" + printable(file.name) + "\"";
+  if (file.kind == FileKind::kConfig) return parsed.error().wrap("config " + name);
+  return invalid_argument(
+      "secret " + name +
+      " is not a valid template; the reason is not shown, because it would "
+      "quote the secret: check each \"{{\", and write a literal one as {{\"{{\"}}");
+}
+
 }  // namespace shoal::manager

@@ -1,6 +1,7 @@
 // What may be written of secrets and configs, and of how tasks have them. As rules.h.
 #pragma once
 
+#include "base/template/template.h"
 #include "base/types/result.h"
 #include "model/files.h"
 
@@ -19,5 +20,10 @@ inline constexpr size_t kMostFileBytes = 64U << 20;
 Status check_file(const TaskFile& file);
 // Targets: absolute, of plain names, each once.
 Status check_file_uses(const std::vector<FileUse>& uses);
+// A relative target of a secret is in /run/secrets, and that of a config in /.
+std::string absolute_target(FileKind kind, const std::string& target);
+// For a file with a template driver. Applying a command must not depend on the result, because a
+// later version may parse more. The error quotes the data only of a config.
+Result<gotemplate::Template> parse_file_template(const TaskFile& file);
 
 }  // namespace shoal::manager

@@ -8,12 +8,9 @@
 #include "model/spec/log_config.h"
 
 namespace shoal {
-namespace {
 
-using gotemplate::Value;
-
-// The same fields as in swarmkit's template context.
-Value template_data(const TaskContext& context, const std::string& name) {
+gotemplate::Value template_data(const TaskContext& context, const std::string& name) {
+  using gotemplate::Value;
   const uint32_t slot = context.task.slot;
   const Value labels(Value::Object(context.service_labels.begin(), context.service_labels.end()));
   const Value platform =
@@ -29,6 +26,10 @@ Value template_data(const TaskContext& context, const std::string& name) {
                                {"Name", name},
                                {"Slot", slot != 0 ? std::to_string(slot) : context.node.str()}})}});
 }
+
+namespace {
+
+using gotemplate::Value;
 
 // A container's record is a protobuf message, which cannot be read back with invalid UTF-8 in it.
 bool is_protobuf_text(std::string_view text) {

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "base/template/value.h"
 #include "base/types/result.h"
 #include "model/container_summary.h"
 #include "model/services.h"
@@ -21,6 +22,9 @@ struct TaskContext {
   const std::string& os;
   const std::string& architecture;  // as the kernel names it: "x86_64"
 };
+
+// Returns the same fields as in swarmkit's template context. `name` is that of the task.
+gotemplate::Value template_data(const TaskContext& context, const std::string& name);
 
 // Returns the container without networks. Returns kInvalidArgument for an invalid template.
 Result<containers::ContainerSpec> expand_task_spec(const manager::TaskSpec& task,

@@ -123,8 +123,8 @@ class OneHost(ClusterRoutesTest):
             self.assertEqual(made["Spec"].get("Data"), spec["Data"] if kind == "/configs" else None)
             self.assertEqual(self.api("GET", kind, filters={"label": ["a=b"]}), [made])
             self.assert_fails(409, "already exists", "POST", kind + "/create", spec)
-            self.assert_fails(400, "Templating", "POST", kind + "/create",
-                              {**spec, "Templating": {"Name": "golang"}})
+            self.assert_fails(400, "unknown template driver", "POST", kind + "/create",
+                              {**spec, "Name": "other", "Templating": {"Name": "jinja"}})
             update = ("POST", path + "/update")
             version = made["Version"]["Index"]
             self.api(*update, spec, version=version)

@@ -4,10 +4,10 @@
 #include <sstream>
 
 #include "model/container/project.h"
+#include "model/generic_resources.h"
 #include "model/port.h"
 #include "model/rules/rules.h"
 #include "model/spec/host_ports.h"
-#include "model/spec/task_spec.h"
 
 namespace shoal::worker {
 namespace {
@@ -73,6 +73,18 @@ void add_networks(containers::ContainerSpec& spec, const AssignedTask& task,
   *spec.mutable_networks(0)->mutable_spec()->mutable_names() = spec.names();
 }
 
+// They replace the service's variables of the same names.
+void add_resource_variables(containers::ContainerSpec& spec,
+                            const manager::GenericResources& assigned) {
+  auto& env = *spec.mutable_env();
+  for (const std::string& variable : manager::resource_variables(assigned)) {
+    const std::string prefix = variable.substr(0, variable.find('=') + 1);
+    const auto is_replaced = [&prefix](const std::string& old) { return old.starts_with(prefix); };
+    env.erase(std::remove_if(env.begin(), env.end(), is_replaced), env.end());
+    spec.add_env(variable);
+  }
+}
+
 TaskContainer::Health health_of(const std::string& text) {
   if (text == "starting") return TaskContainer::Health::kStarting;
   if (text == "healthy") return TaskContainer::Health::kHealthy;
@@ -108,12 +120,16 @@ std::string why_unready(const containers::Health& health, uint32_t failures,
 
 }  // namespace
 
+TaskContext context_of(const AssignedTask& task, const TaskPlace& place) {
+  return {task.task,      task.service_name, task.service_labels, place.node,
+          place.hostname, place.os,          place.architecture};
+}
+
 Result<containers::ContainerSpec> container_of_task(const AssignedTask& task,
                                                     const Catalogue& catalogue,
                                                     const TaskPlace& place) {
-  const TaskContext context{task.task,      task.service_name, task.service_labels, place.node,
-                            place.hostname, place.os,          place.architecture};
-  containers::ContainerSpec spec = SHOAL_TRY(expand_task_spec(task.spec, context));
+  containers::ContainerSpec spec = SHOAL_TRY(expand_task_spec(task.spec, context_of(task, place)));
+  add_resource_variables(spec, task.task.generic_resources);
   // The container has Docker's name. Its DNS name is shorter if that does not fit into one label.
   const std::string slot = task.task.slot != 0 ? std::to_string(task.task.slot) : place.node.str();
   spec.set_name(task.service_name + "." + slot + "." + task.task.id.str());
@@ -131,21 +147,6 @@ Result<containers::ContainerSpec> container_of_task(const AssignedTask& task,
   }
   add_networks(spec, task, catalogue);
   return spec;
-}
-
-Result<std::vector<GivenFile>> files_of_task(const AssignedTask& task, const Catalogue& catalogue) {
-  std::vector<GivenFile> out;
-  for (const manager::FileUse& use : task.spec.files) {
-    const auto found = catalogue.files().find(use.file);
-    if (found == catalogue.files().end()) {
-      return unavailable(std::string(manager::noun_of(use.kind)) + " " + use.name +
-                         " was not received from the managers: check that all managers run the "
-                         "same Shoal version as this node");
-    }
-    const FilePtr& file = found->second;
-    out.push_back({use.target, {file, &file->data}, use.uid, use.gid, use.mode});
-  }
-  return out;
 }
 
 std::optional<std::pair<TaskId, TaskContainer>> task_of(const ContainerNews& news) {

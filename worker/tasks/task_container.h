@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "model/spec/task_spec.h"
 #include "proto/containers.pb.h"
 #include "worker/runtime/containers.h"
 #include "worker/session/catalogue.h"
@@ -25,15 +26,14 @@ struct TaskPlace {
   std::string architecture;
 };
 
+// The result refers to both arguments.
+TaskContext context_of(const AssignedTask& task, const TaskPlace& place);
+
 // `catalogue`: its endpoints and their networks. kInvalidArgument, kNotFound: what the service's
 // user can do about it.
 Result<containers::ContainerSpec> container_of_task(const AssignedTask& task,
                                                     const Catalogue& catalogue,
                                                     const TaskPlace& place);
-
-// What its service's secrets and configs are, for its start. kUnavailable: the managers have not
-// told them.
-Result<std::vector<GivenFile>> files_of_task(const AssignedTask& task, const Catalogue& catalogue);
 
 // None: it is no task's.
 std::optional<std::pair<TaskId, TaskContainer>> task_of(const ContainerNews& news);

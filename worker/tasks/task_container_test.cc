@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "worker/tasks/task_files.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -92,7 +94,7 @@ TEST_F(TaskContainerTest, SecretsComeWithItsStartAndNotWithItsSpec) {
               HasSubstr("secret key was not received"));
   news_.files = {file};
   catalogue.apply(news_);
-  const auto files = files_of_task(task_, catalogue);
+  const auto files = expand_files(task_, {}, *files_of_task(task_, catalogue));
   ASSERT_TRUE(files.ok());
   ASSERT_EQ(files->size(), 1U);
   EXPECT_EQ(files->front().target, "/run/secrets/key");
@@ -105,6 +107,13 @@ TEST_F(TaskContainerTest, SecretsComeWithItsStartAndNotWithItsSpec) {
   gone.removed_files = {file.id};
   catalogue.apply(gone);
   EXPECT_TRUE(catalogue.files().empty());
+}
+
+TEST_F(TaskContainerTest, GenericResourcesBecomeVariables) {
+  spec_.add_env("DOCKER_RESOURCE_SSD=forged");
+  task_.task.generic_resources = {{"nvidia-gpu", 0, "a"}, {"nvidia-gpu", 0, "b"}, {"ssd", 3, ""}};
+  EXPECT_THAT(make()->env(),
+              ElementsAre("DOCKER_RESOURCE_NVIDIA-GPU=a,b", "DOCKER_RESOURCE_SSD=3"));
 }
 
 TEST_F(TaskContainerTest, WithoutNetworksIsOnTheDefaultBridge) {

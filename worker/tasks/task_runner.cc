@@ -6,6 +6,7 @@
 
 #include "base/runtime/log.h"
 #include "worker/runtime/containerd/bind_source.h"
+#include "worker/tasks/task_files.h"
 #include "worker/tasks/task_image.h"
 
 namespace shoal::worker {
@@ -240,15 +241,16 @@ void TaskRunner::make(const TaskStep& step) {
 
 void TaskRunner::start(const TaskStep& step) {
   const auto assigned = catalogue_.tasks().find(step.task);
-  auto files =
-      assigned == catalogue_.tasks().end()
-          ? Result<std::vector<GivenFile>>(not_found("the task is no longer assigned to this node"))
-          : files_of_task(assigned->second, catalogue_);
+  if (assigned == catalogue_.tasks().end()) {
+    return run_step(starts_, step, []() -> Result<std::string> {
+      return not_found("the task is no longer assigned to this node");
+    });
+  }
   run_step(starts_, step,
-           [&containers = containers_, id = step.subject,
-            files = std::move(files)]() -> Result<std::string> {
+           [&containers = containers_, id = step.subject, task = assigned->second, place = place_,
+            files = files_of_task(assigned->second, catalogue_)]() -> Result<std::string> {
              if (!files) return files.error();
-             return start_container(containers, id, *files);
+             return start_container(containers, id, SHOAL_TRY(expand_files(task, place, *files)));
            });
 }
 

@@ -45,9 +45,7 @@ Result<services::File> FileRoutes::read_spec(Exchange& exchange) const {
   file.set_name(body["Name"].string());
   file.set_data(body["Data"].bytes());
   read_string_map(body["Labels"], *file.mutable_labels());
-  if (body["Templating"].has_value()) {
-    body["Templating"].reject("templates are not supported; expand the " + noun + " beforehand");
-  }
+  file.set_template_driver(body["Templating"]["Name"].string());  // It has no options.
   if (body["Driver"].has_value()) {
     body["Driver"].reject("external secret stores are not supported; send the value as Data");
   }
