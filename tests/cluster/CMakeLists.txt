@@ -108,7 +108,7 @@ foreach(suite IN LISTS docker_suites ITEMS docker_compose stacks updates)
 endforeach()
 shoal_cluster_suite(clients ansible)
 # Each pair is a suite and the script that provides its programs.
-foreach(pair IN ITEMS netavark:with-new-podman docker_ssh:with-new-clients)
+foreach(pair IN ITEMS netavark:with-new-podman docker_ssh:with-new-clients pull_images:with-old-skopeo)
   string(REPLACE ":" ";" pair ${pair})
   list(POP_FRONT pair suite script)
   add_test(NAME clients_${suite} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script}

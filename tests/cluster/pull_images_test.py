@@ -75,9 +75,8 @@ class PullImagesTest(ImagesTest):
     def downloads(self):
         """Returns the command lines of the host's curl and skopeo processes."""
         directory = Path(self.lab.env("h1")["LOG"]).parent
-        skopeo = self.lab.on("h1", "pgrep", "-af", f"^skopeo .*{directory}/", check=False).stdout
-        return skopeo + self.lab.on("h1", "sh", "-c", "pgrep --ns $$ --nslist net -af '^curl --dis'",
-                                    check=False).stdout
+        search = f"pgrep --ns $$ --nslist net -af '^curl --disable|^skopeo .*{directory}/'"
+        return self.lab.on("h1", "sh", "-c", search, check=False).stdout
 
     def steer(self, name, content=""):
         """Creates a file that steers the proxy, until the end of the test."""
@@ -135,7 +134,7 @@ class PullImagesTest(ImagesTest):
     def test_an_old_skopeo_keeps_the_digests_of_both_formats(self):
         program, old = shutil.which("skopeo"), self.files / "old"
         old.mkdir()
-        shutil.copy(os.environ.get("SHOAL_OLD_SKOPEO", program), old / "skopeo")
+        shutil.copy(program, old / "skopeo")
         (old / "wrapper").write_text(OLD_SKOPEO.format(old / "skopeo"))
         (old / "wrapper").chmod(0o755)
         run("skopeo", "--insecure-policy", "copy", f"docker-archive:{self.archive('x:1', 'oci')}",
@@ -285,8 +284,8 @@ class PullImagesTest(ImagesTest):
         self.addCleanup(lookaside.unlink)
         lookaside.write_text(f"docker: {{'127.0.0.1:5000': {{sigstore: 'file://{store}'}}}}\n")
         name = self.push_list("signed").replace(":5001", ":5000")
-        self.lab.on("h1", "env", f"GNUPGHOME={home}", "skopeo", "--insecure-policy", "copy", "--all",
-                    "--sign-by", "signer@shoal.invalid", "--src-tls-verify=false",
+        self.lab.on("h1", "env", f"GNUPGHOME={home}", "skopeo", "--insecure-policy", "copy",
+                    "--all", "--sign-by", "signer@shoal.invalid", "--src-tls-verify=false",
                     "--dest-tls-verify=false", f"docker://{name}", f"docker://{name}")
         policy = self.etc / "policy.json"
         self.addCleanup(policy.write_text, policy.read_text())
