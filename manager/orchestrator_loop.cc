@@ -16,7 +16,8 @@ OrchestratorLoop::OrchestratorLoop(Strand& strand, Clock& clock, Replica& replic
     : strand_(strand),
       clock_(clock),
       replica_(replica),
-      core_(replica.store(), replica.rng(), summarize_container, settings::unreserved_resources),
+      core_(replica.store(), replica.rng(), summarize_container, settings::unreserved_resources,
+            unapplied_log_setting),
       timer_(strand.make_timer()),
       catch_up_timer_(strand.make_timer()) {}
 

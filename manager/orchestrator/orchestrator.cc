@@ -373,6 +373,9 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   if (const GenericResources ignored = unreserved_(service->spec.docker_form); !ignored.empty()) {
     warnings.push_back(unreserved_warning(*service, ignored));
   }
+  if (const std::string setting = unapplied_log_(service->spec); !setting.empty()) {
+    warnings.push_back(unapplied_log_warning(*service, setting));
+  }
   if (!plan.undrained.empty()) {
     warnings.push_back(waiting_drain_warning(store_, *service, *plan.undrained.front()));
   }

@@ -49,15 +49,19 @@ class Orchestrator {
 
   // Returns the generic resources in a ServiceSpec::docker_form that release 0.2.0 stored.
   using FindUnreserved = std::function<GenericResources(const std::string&)>;
+  // Returns a phrase for a log setting that only the docker_form has, or an empty string.
+  using FindUnappliedLog = std::function<std::string(const ServiceSpec&)>;
 
   // `rng` draws ids of tasks.
   Orchestrator(
       const Store& store, Rng& rng, SummarizeContainer summarize,
-      FindUnreserved unreserved = [](const std::string&) { return GenericResources(); })
+      FindUnreserved unreserved = [](const std::string&) { return GenericResources(); },
+      FindUnappliedLog unapplied_log = [](const ServiceSpec&) { return std::string(); })
       : store_(store),
         rng_(rng),
         summarize_(std::move(summarize)),
-        unreserved_(std::move(unreserved)) {}
+        unreserved_(std::move(unreserved)),
+        unapplied_log_(std::move(unapplied_log)) {}
 
   // The store holds all that was acknowledged. Also after it was replaced.
   void become_leader();
@@ -94,6 +98,7 @@ class Orchestrator {
   Rng& rng_;
   const SummarizeContainer summarize_;
   const FindUnreserved unreserved_;
+  const FindUnappliedLog unapplied_log_;
   bool leading_ = false;
   Scheduler scheduler_;
   TaskLoads loads_{scheduler_};

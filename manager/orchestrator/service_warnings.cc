@@ -30,6 +30,18 @@ void warn_of_left_data(const Service& service, const SlotHomes& homes,
                      homes.release_command(left)});
 }
 
+// A worker of 0.2.0 runs such a task, and keeps its log on the host.
+const Node* node_ignoring_log_settings(const Store& store, const Service& service,
+                                       const ContainerSummary& container) {
+  constexpr uint32_t kLogDriversVersion = 10;
+  if (container.log_driver.empty() && !container.has_log_options) return nullptr;
+  for (const Task* task : store.tasks_of(service.id)) {
+    const Node* node = task->desired <= TaskState::kRunning ? store.node(task->node_id) : nullptr;
+    if (node != nullptr && node->description.state_version < kLogDriversVersion) return node;
+  }
+  return nullptr;
+}
+
 }  // namespace
 
 HealthWarning waiting_slot_warning(const Store& store, const SlotHomes& homes, const Home& home,
@@ -54,6 +66,14 @@ HealthWarning waiting_drain_warning(const Store& store, const Service& service, 
               store.node_name(task.node_id) + ", because its replacement does not start",
           "see `shoal service ps --no-trunc " + name + "`; to stop the task regardless, run " +
               "`shoal service update --detach --update-order stop-first " + name + "`"};
+}
+
+HealthWarning unapplied_log_warning(const Service& service, const std::string& setting) {
+  return {"setting-ignored",
+          "service \"" + service.spec.name + "\": its " + setting +
+              " is not applied, because an older shoald stored it",
+          "run `docker service update --force " + service.spec.name +
+              "`, which replaces the tasks; if the warning stays, correct the log options"};
 }
 
 HealthWarning unreserved_warning(const Service& service, const GenericResources& ignored) {
@@ -96,6 +116,12 @@ std::vector<HealthWarning> service_warnings(const Store& store, const Service& s
   for (const std::string& setting : container.ignored) {
     out.push_back({"setting-ignored", subject + "Shoal does not apply " + setting,
                    "remove the setting from the service"});
+  }
+  if (const Node* older = node_ignoring_log_settings(store, service, container)) {
+    out.push_back({"setting-ignored",
+                   subject + "its log settings are not fully applied, because node " +
+                       store.node_name(older->id) + " runs an older shoald",
+                   "upgrade that node, and then replace the service's tasks"});
   }
   warn_of_left_data(service, homes, out);
   return out;

@@ -19,6 +19,9 @@ std::vector<HealthWarning> service_warnings(const Store& store, const Service& s
 // Reports the generic resources that release 0.2.0 stored with the service, and did not reserve.
 HealthWarning unreserved_warning(const Service& service, const GenericResources& ignored);
 
+// Reports a log driver or option that release 0.2.0 stored with the service, and did not apply.
+HealthWarning unapplied_log_warning(const Service& service, const std::string& setting);
+
 // Explains why a stable slot has no running task. `reason` is why its node is unsuitable.
 HealthWarning waiting_slot_warning(const Store& store, const SlotHomes& homes, const Home& home,
                                    const std::string& reason);

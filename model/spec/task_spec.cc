@@ -4,8 +4,10 @@
 #include "base/template/template.h"
 #include "model/port.h"
 #include "model/settings/ignored_settings.h"
+#include "model/settings/setting.h"
 #include "model/spec/container_rules.h"
 #include "model/spec/log_config.h"
+#include "proto/services.pb.h"
 
 namespace shoal {
 
@@ -135,6 +137,32 @@ Status check_sample_task(const manager::ServiceSpec& spec, const std::string& ho
 }
 
 }  // namespace
+
+std::string unapplied_log_setting(const manager::ServiceSpec& spec) {
+  services::DockerForm form;
+  if (spec.docker_form.find("LogDriver") == std::string::npos ||
+      !form.ParseFromString(spec.docker_form))
+    return "";
+  gotemplate::Value sent;
+  for (const services::DockerForm::Override& change : form.overrides()) {
+    std::string path;
+    for (const std::string& step : change.path()) path += (path.empty() ? "" : ".") + step;
+    if (!path.starts_with("TaskTemplate.LogDriver")) continue;
+    if (const auto value = JsonInput::parse(change.sent_json())) {
+      settings::put_at(sent, path, value->value());
+    }
+  }
+  const auto in = JsonInput::parse(sent.json());
+  containers::ContainerSpec stored;
+  if (!in || !stored.ParseFromString(spec.task.container) || !stored.log_driver().empty())
+    return "";
+  const JsonInput driver = (*in)["TaskTemplate"]["LogDriver"];
+  LogOptions options;
+  for (const auto& [key, text] : driver["Options"].members()) {
+    if (!stored.log_options().contains(key)) options[key] = text.string();
+  }
+  return log_setting_since_0_3(driver["Name"].string(), options);
+}
 
 manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
   manager::ContainerSummary out;

@@ -30,6 +30,10 @@ gotemplate::Value template_data(const TaskContext& context, const std::string& n
 Result<containers::ContainerSpec> expand_task_spec(const manager::TaskSpec& task,
                                                    const TaskContext& context);
 
+// 0.2.0 kept a service's log driver and most options only in the form that Docker's clients read.
+// Returns a phrase for such a setting, as in "log driver syslog", or an empty string.
+std::string unapplied_log_setting(const manager::ServiceSpec& spec);
+
 // Returns an empty summary for a container that cannot be parsed.
 manager::ContainerSummary summarize_container(const manager::TaskSpec& task);
 

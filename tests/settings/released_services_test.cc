@@ -19,6 +19,7 @@
 #include "model/settings/generic_resource_codec.h"
 #include "model/settings/service_table.h"
 #include "model/settings/spec_schema.h"
+#include "model/spec/task_spec.h"
 
 namespace shoal::settings {
 namespace {
@@ -135,6 +136,16 @@ TEST(ReleasedServices, TheSameFlagsAreStoredAsTheSameBytes) {
     for (services::FileUse& use : *released.mutable_task()->mutable_files()) use.clear_name();
     spec.mutable_task()->mutable_placement();
     EXPECT_EQ(spec.DebugString(), released.DebugString());
+  }
+}
+
+TEST(ReleasedServices, OnlyAnIgnoredLogDriverIsReported) {
+  for (const ReleasedService& service : released_services()) {
+    manager::ServiceSpec spec;
+    spec.docker_form = service.spec().docker_form();
+    spec.task.container = service.spec().task().container();
+    const bool has_syslog = service["docker"].json().find("syslog") != std::string::npos;
+    EXPECT_EQ(unapplied_log_setting(spec), has_syslog ? "log driver syslog" : "");
   }
 }
 
