@@ -89,7 +89,7 @@ HealthWarning unreserved_warning(const Service& service, const GenericResources&
               ") are not reserved, because an older shoald stored them",
           "add them to node-generic-resources on a node and run `shoal service update "
           "--generic-resource-add " +
-              printable(first) + " " + name + "`, or remove them from the service"};
+              printable(first) + " " + name + "`, or deploy the service without them"};
 }
 
 const Node* node_without_stable_slots(const Store& store) {
