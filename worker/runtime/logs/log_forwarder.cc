@@ -64,13 +64,9 @@ class LogForwarder::Child {
     std::array<char, 4096> ignored{};
     for (bool more = true; more;) {
       more = read(wake, ignored.data(), ignored.size()) > 0;
-      while (send_some()) {
-      }
-      if (const int64_t count = owner_.counters_->dropped_lines.exchange(0); count > 0) {
-        const std::string text = "shoal-log dropped " + std::to_string(count) +
-                                 " lines, because the collector did not accept them in time";
-        send({wall_time(), true, true, text});
-      }
+      do {
+        send_drop_notice();
+      } while (send_some());
     }
     collector_.finish();
   }
@@ -89,14 +85,20 @@ class LogForwarder::Child {
   }
 
  private:
+  void send_drop_notice() {
+    const int64_t count = owner_.counters_->dropped_lines.exchange(0);
+    if (count == 0) return;
+    const std::string text = "shoal-log dropped " + std::to_string(count) +
+                             " lines, because its buffer or the host's disk was full";
+    send({wall_time(), true, true, text});
+  }
+
   bool send_some() {
     Counters& counters = *owner_.counters_;
     const uint64_t start = counters.sent;
     buffer_.resize(std::min<uint64_t>(counters.written - start, kBacklogReadBytes));
     const int file = owner_.backlog_.get();
     if (pread(file, buffer_.data(), buffer_.size(), static_cast<off_t>(start)) <= 0) return false;
-    const std::time_t now = std::time(nullptr);
-    localtime_r(&now, &local_time_);
     std::string_view rest = buffer_;
     for (size_t end = 0; (end = rest.find('\n')) != rest.npos; rest.remove_prefix(end + 1)) {
       if (const auto line = parse_log_line(rest.substr(0, end))) send(*line);
@@ -111,7 +113,10 @@ class LogForwarder::Child {
   }
 
   void send(const LogLine& line) {
-    const std::string message = encoder_.encode(line, local_time_.tm_gmtoff);
+    const std::time_t seconds = line.time.nanoseconds / 1'000'000'000;
+    std::tm local{};
+    localtime_r(&seconds, &local);
+    const std::string message = encoder_.encode(line, local.tm_gmtoff);
     if (message.empty()) return;
     int64_t retries =
         config_.number("fluentd-max-retries", config_.number("gelf-tcp-max-reconnect", INT64_MAX));
@@ -132,7 +137,6 @@ class LogForwarder::Child {
   const LoggerConfig& config_;
   LogEncoder encoder_{config_, own_origin(config_)};
   LogCollector collector_{config_, [this] { report("the collector accepts no more data"); }};
-  std::tm local_time_{};
   std::string buffer_;
   std::string reported_;
 };
@@ -200,10 +204,10 @@ void LogForwarder::add(std::string_view lines) {
       !std::cmp_equal(pwrite(backlog_.get(), lines.data(), lines.size(), static_cast<off_t>(end)),
                       lines.size())) {
     counters_->dropped_lines += count;
-    return;
+  } else {
+    counters_->waiting_lines += count;
+    counters_->written += lines.size();
   }
-  counters_->waiting_lines += count;
-  counters_->written += lines.size();
   // If the pipe is full, the child wakes up anyway.
   [[maybe_unused]] const ssize_t woken = write(wake_.get(), "w", 1);
 }
