@@ -6,6 +6,7 @@
 #include "base/runtime/log.h"
 #include "model/registry.h"
 #include "model/wire/registry_auth.h"
+#include "worker/runtime/images/registry_errors.h"
 
 namespace shoal::worker {
 namespace {
@@ -33,6 +34,8 @@ Error task_pull_error(const std::string& name, bool pinned, const Error& error) 
   if (error.code == ErrorClass::kUnauthenticated) {
     remedy = "run `shoal login " + manager::image_registry(name) +
              "` and `shoal service update --with-registry-auth` on a manager";
+  } else if (is_rate_limit(error)) {
+    remedy = "the registry limits the rate of pulls, so wait, or use a login or a mirror";
   } else if (pinned) {
     remedy = "this node must pull the digest that the service is pinned to";
   }
