@@ -121,6 +121,7 @@ class NewPodman(Podman):
 helper_binaries_dir = ["{NEW_PODMAN}/lib/podman", "{NEW_PODMAN}/libexec/podman"]
 [network]
 firewall_driver = "nftables"
+network_config_dir = "/etc/containers/networks"
 """
 
     def _install(self):
