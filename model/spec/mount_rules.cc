@@ -143,7 +143,7 @@ Status check_volume_options(const VolumeOptions& options) {
   for (const auto& [key, value] : options) {
     if (key == "size") {
       return invalid_argument(
-          "quota size requested but no quota support: remove the volume option \"size\", or use "
+          "quota size requested but no quota support: omit the volume option \"size\", or use "
           "o=size=64m for a tmpfs");
     }
     if (key != "type" && key != "device" && key != "o") {

@@ -1,5 +1,5 @@
-// The requests and responses of Docker's volume plugin protocol (docker/cli:
-// docs/extend/plugins_volume.md). Errors are as in answer.h. Pure.
+// The requests and responses of Docker's volume plugin protocol.
+// Errors are as in answer.h. Pure.
 #pragma once
 
 #include <map>

@@ -232,19 +232,22 @@ void ContainerVolumes::dispose(const ContainerPtr& of) {
 void ContainerVolumes::recover() {
   std::set<std::string> referenced;
   std::set<std::string> active;
+  std::set<std::string> starting;  // A restart policy may already have pinned these mounts.
   const std::lock_guard turn(volumes_turn_);
   {
     const std::lock_guard lock(table_.mutex());
     for (const auto& [id, of] : table_.all()) {
-      if (of->is_active() || !of->settled) active.insert(id);
+      const bool is_active = of->is_active() || !of->settled;
+      if (is_active) active.insert(id);
       for (const containers::Mount& mount : of->spec().mounts()) {
         if (mount.type() == kVolume) referenced.insert(mount.source());
+        if (is_active) starting.insert(mount.mount_id());
       }
     }
   }
-  // No container is being started, so every pinned path is a leftover.
   std::error_code error;
   for (std::filesystem::directory_iterator at(pins_, error), end; at != end; at.increment(error)) {
+    if (starting.contains(at->path().filename())) continue;
     warn_of_volume(unpin_volume_path(socket_, at->path()), at->path().filename(), "-");
   }
   volumes_.recover(referenced, active);
