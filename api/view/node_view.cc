@@ -7,6 +7,7 @@
 
 #include "api/view/swarm_view.h"
 #include "api/view/values.h"
+#include "base/codec/unicode.h"
 #include "base/types/time.h"
 #include "model/settings/generic_resource_codec.h"
 
@@ -49,7 +50,8 @@ std::string with_capital(std::string text) {
 std::string labels_text(const std::string& title, const Value& labels) {
   std::string out = labels.as_object()->empty() ? "" : title + ":\n";
   for (const auto& [key, value] : *labels.as_object()) {
-    out.append(" - ").append(key).append(value.text().empty() ? "" : "=" + value.text()) += "\n";
+    out.append(" - ").append(escape_line(value.text().empty() ? key : key + "=" + value.text())) +=
+        "\n";
   }
   return out;
 }
@@ -195,7 +197,7 @@ std::string node_text(const common::Node& node) {
   if (!host.generic_resources().empty()) out += " Generic Resources:\n";
   for (const common::GenericResource& unit : host.generic_resources()) {
     const std::string value = unit.name().empty() ? std::to_string(unit.count()) : unit.name();
-    out.append("  - ").append(unit.kind()).append("=").append(value) += "\n";
+    out.append("  - ").append(escape_line(unit.kind() + "=" + value)) += "\n";
   }
   line("Engine Version", host.version());
   out += labels_text("Engine Labels", map_value(host.engine_labels()));
