@@ -196,7 +196,13 @@ void Orchestrator::recount(const TaskId& id) {
   const auto known = services_.find(task->service_id);
   const TaskSpec* spec =
       known == services_.end() ? nullptr : known->second->task_of(task->revision);
-  if (spec == nullptr) return;
+  if (spec == nullptr) {
+    // The task of a removed service holds its generic resources until it has exited.
+    if (task->generic_resources.empty()) return;
+    const auto removed = std::make_shared<const Service>(Service{.id = task->service_id});
+    return loads_.add(
+        {id, task->node_id, task->slot, removed, {0, 0, task->generic_resources}, task->desired});
+  }
   loads_.add({id,
               task->node_id,
               task->slot,
