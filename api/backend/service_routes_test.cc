@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "model/wire/registry_wire.h"
+#include "proto/containers.pb.h"
 #include "proto/control.pb.h"
 
 namespace shoal::api {
@@ -107,6 +108,24 @@ TEST_F(ServiceRoutes, AStableServiceDoesNotReachAnOlderManager) {
   control::CreateServiceRequest request;
   (*request.mutable_spec()->mutable_labels())["shoal.stable"] = "true";
   EXPECT_THAT(send(rpc::kCreateService, request), HasSubstr("manager manager runs an older"));
+}
+
+TEST_F(ServiceRoutes, ASubpathOrAVolumePluginDoesNotReachAnOlderNode) {
+  const auto create_with = [this](const std::string& subpath, const std::string& driver) {
+    containers::ContainerSpec container;
+    container.add_mounts()->set_subpath(subpath);
+    container.mutable_mounts(0)->set_volume_driver(driver);
+    control::CreateServiceRequest request;
+    request.mutable_spec()->mutable_task()->set_container(container.SerializeAsString());
+    return send(rpc::kCreateService, request);
+  };
+  nodes_.Clear();
+  add_node("manager", 1, manager::kStableSlotsVersion);
+  EXPECT_EQ(create_with("a", "store"), "");
+  add_node("w", 0, manager::kStableSlotsVersion - 1);
+  EXPECT_EQ(create_with("", "local"), "");
+  EXPECT_THAT(create_with("a", ""), HasSubstr("because node w runs an older shoald"));
+  EXPECT_THAT(create_with("", "store"), HasSubstr("because node w runs an older shoald"));
 }
 
 TEST_F(ServiceRoutes, ThePinMovesOnlyWithTheImageOrByForce) {
