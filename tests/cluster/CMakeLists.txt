@@ -23,7 +23,7 @@ set(suites control_socket demotion dns_upstreams
     bugreport diagnosis doctor doctor_host metrics paths trace ui why
     cni external fast_path floating libnetwork multicast own_settings shared_resolver spoofing
     volume_plugins file_updates log_drivers
-    maintenance partition rounds gossip quickstart)
+    docker_agents maintenance partition rounds gossip quickstart)
 set(docker_suites archives cluster containers events http images networks runtime services shop socket streams tools versions)
 list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})
