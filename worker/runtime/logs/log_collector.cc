@@ -13,9 +13,9 @@
 #include <cerrno>
 #include <csignal>
 #include <cstring>
-#include <sstream>
 #include <vector>
 
+#include "base/codec/option_text.h"
 #include "base/runtime/program.h"
 #include "base/types/ip.h"
 
@@ -145,8 +145,7 @@ Status LogCollector::connect_ip() {
   }
   // Each line of getent starts with an address, which repeats for each type of socket.
   std::vector<std::string> hosts;
-  std::istringstream lines(list);
-  for (std::string line; std::getline(lines, line);) {
+  for (const std::string& line : split_at(list, '\n')) {
     const std::string host = line.substr(0, line.find(' '));
     if (std::ranges::count(hosts, host) == 0) hosts.push_back(host);
   }
