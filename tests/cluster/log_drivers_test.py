@@ -115,7 +115,7 @@ class LogDrivers(DockerTest):
         long = base64.b64encode(random.Random(1).randbytes(3000)).decode()
         self.start("gelf", "gelf",
                    {"gelf-address": "udp://" + address.replace("127.0.0.1", "localhost")},
-                   f"echo short; echo {long}")
+                   "echo short; echo $LONG", "-e", f"LONG={long}")
         message = json.loads(gzip.decompress(server.recv(9000)))
         self.assertEqual([message[key] for key in ("short_message", "host", "_container_name")],
                          ["short", "h1", "gelf"])
@@ -168,7 +168,9 @@ class LogDrivers(DockerTest):
         connection, _ = self.accept(server)
         received = b""
         while b"shoal-log dropped " not in received:
-            received = received[-100:] + connection.recv(1 << 20)
+            chunk = connection.recv(1 << 20)
+            self.assertTrue(chunk, "the connection ended")
+            received = received[-100:] + chunk
 
     @slow
     def test_the_forwarder_gives_up_after_its_container_has_gone(self):
@@ -178,7 +180,7 @@ class LogDrivers(DockerTest):
         self.docker("rm", "brief")
         wait_until(lambda: not run("pgrep", "-f", f"shoal-log .*{container}", check=False).stdout,
                    "the forwarder has exited")
-        self.assertNotIn("brief", str(warnings(self.lab, "h1")))
+        wait_until(lambda: "brief" not in str(warnings(self.lab, "h1")), "the warning is gone")
 
     @slow
     def test_syslog_over_tls_verifies_the_server(self):

@@ -1,14 +1,14 @@
 #include "worker/runtime/logs/collector_warnings.h"
 
-#include <unistd.h>
+#include <fcntl.h>
+#include <sys/file.h>
 
-#include <csignal>
 #include <filesystem>
 #include <set>
 
-#include "base/codec/option_text.h"
 #include "base/codec/unicode.h"
 #include "base/runtime/files.h"
+#include "base/runtime/unique_fd.h"
 #include "worker/runtime/logs/logger_config.h"
 
 namespace shoal::worker {
@@ -25,18 +25,20 @@ std::vector<HealthWarning> log_collector_warnings(const std::string& run_dir) {
   std::error_code error;
   for (std::filesystem::directory_iterator it(run_dir + kLogErrorDirectory, error), end;
        !error && it != end; it.increment(error)) {
-    const auto pid = parse_unsigned("pid", it->path().filename().string());
-    if (pid && kill(static_cast<pid_t>(*pid), 0) == 0) {
-      paths.insert(it->path());
-    } else if (pid) {
+    const UniqueFd file(open(it->path().c_str(), O_RDONLY | O_CLOEXEC));
+    // A forwarder locks its file before it writes.
+    if (lseek(file.get(), 0, SEEK_END) <= 0) continue;
+    if (flock(file.get(), LOCK_SH | LOCK_NB) == 0) {
       unlink(it->path().c_str());
+    } else {
+      paths.insert(it->path());
     }
   }
   std::string cause;
   size_t listed = 0;
   for (auto it = paths.begin(); it != paths.end() && listed < kMaxLogErrorsInWarning; ++it) {
     const auto text = read_file(*it);
-    if (!text || text->empty()) continue;
+    if (!text) continue;
     cause += (listed++ == 0 ? "" : "; ") + escape_line(utf8_prefix(*text, kMaxLogErrorBytes));
   }
   if (listed == 0) return {};

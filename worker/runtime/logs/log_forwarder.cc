@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sched.h>
+#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -71,7 +72,7 @@ class LogForwarder::Child {
     collector_.finish();
   }
 
-  // shoald turns this file into a health warning, as long as the process of that name exists.
+  // shoald turns this file into a health warning, as long as the file is locked.
   void report(const std::string& error) {
     if (error == reported_) return;
     reported_ = error;
@@ -79,8 +80,9 @@ class LogForwarder::Child {
     unlink(path.c_str());
     if (error.empty()) return;
     mkdir(config_["error-directory"].c_str(), 0700);
-    const UniqueFd file(open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
-    dprintf(file.get(), "container \"%s\" to %s (%s)", config_["name"].c_str(),
+    report_ = UniqueFd(open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+    flock(report_.get(), LOCK_EX);
+    dprintf(report_.get(), "container \"%s\" to %s (%s)", config_["name"].c_str(),
             config_["address"].c_str(), error.c_str());
   }
 
@@ -139,6 +141,7 @@ class LogForwarder::Child {
   LogCollector collector_{config_, [this] { report("the collector accepts no more data"); }};
   std::string buffer_;
   std::string reported_;
+  UniqueFd report_;
 };
 
 LogForwarder::LogForwarder(const std::string& directory, LoggerConfig config)
