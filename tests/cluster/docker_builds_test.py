@@ -38,7 +38,7 @@ class BuildTest(DockerTest):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.root = Path(cls.lab.env("h1")["STATE_DIR"]) / "containers"
+        cls.root = Path(cls.api("GET", "/info")["DockerRootDir"])
 
     def context(self, dockerfile, **files):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -113,10 +113,8 @@ class Builds(BuildTest):
 
     def test_a_context_that_never_ends_is_refused(self):
         incoming = self.root / "incoming"
-        inside = "/var/lib/shoal/containers/incoming"
-        incoming.mkdir(exist_ok=True)
-        self.lab.on("h1", "mount", "-t", "tmpfs", "-o", "size=400m", "small", inside)
-        self.addCleanup(self.lab.on, "h1", "umount", inside)
+        self.lab.on("h1", "mount", "-t", "tmpfs", "-o", "size=400m", "small", incoming)
+        self.addCleanup(self.lab.on, "h1", "umount", incoming)
         status = Path(f"/proc/{self.lab.env('h1')['PID']}/status")
 
         def peak():
@@ -135,7 +133,7 @@ class Builds(BuildTest):
             self.assertIn("200 MiB (half of the free disk space)",
                           json.load(connection.getresponse())["message"])
         self.assertLess(peak() - before, 64 * MIB)
-        self.assertEqual(self.lab.on("h1", "ls", inside).stdout, "")
+        self.assertEqual(self.lab.on("h1", "ls", incoming).stdout, "")
 
     def test_a_commit_has_the_files_and_settings(self):
         self.docker("run", "--name", "source", "--network=none", "-e", "TIER=gold", "-l", "a=b",

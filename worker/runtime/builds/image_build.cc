@@ -3,16 +3,21 @@
 #include <fcntl.h>
 #include <sched.h>
 
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <boost/json/serialize.hpp>
 #include <filesystem>
 #include <fstream>
 #include <thread>
 
+#include "base/codec/json.h"
 #include "base/runtime/files.h"
 #include "base/runtime/unique_fd.h"
 #include "model/container/image_name.h"
 #include "worker/runtime/builds/build_context.h"
 #include "worker/runtime/builds/dockerfile.h"
-#include "worker/runtime/images/image_export.h"
+#include "worker/runtime/images/archive_writer.h"
 #include "worker/runtime/images/image_platform.h"
 
 namespace shoal::worker {
@@ -26,6 +31,36 @@ void add_platform_arguments(const std::string& prefix, const ImagePlatform& plat
   to[prefix + "OS"] = platform.os;
   to[prefix + "ARCH"] = platform.architecture;
   to[prefix + "VARIANT"] = platform.variant;
+}
+
+// buildah fails on an image whose history lacks a layer or a date, as that of an import may.
+Result<std::string> with_complete_history(const std::string& config, size_t layers) {
+  const boost::json::value original = SHOAL_TRY(parse_json(config));
+  boost::json::object whole = original.get_object();
+  boost::json::value& member = whole["history"];
+  boost::json::array& history = member.is_array() ? member.get_array() : member.emplace_array();
+  const auto has_layer = [](const boost::json::value& entry) {
+    const auto* empty = entry.is_object() ? find_json(entry.get_object(), "empty_layer") : nullptr;
+    return empty == nullptr || *empty != true;
+  };
+  const auto listed = static_cast<size_t>(std::ranges::count_if(history, has_layer));
+  history.insert(history.begin(), layers - std::min(layers, listed), boost::json::object());
+  for (boost::json::value& entry : history) {
+    if (entry.is_object()) entry.get_object().emplace("created", "1970-01-01T00:00:00Z");
+  }
+  return whole == original.get_object() ? config : boost::json::serialize(whole);
+}
+
+Status send_stored_blob(Containerd& containerd, const Blob& blob, const ByteSink& sink) {
+  constexpr StreamMethod<containerd::ReadContentRequest, containerd::ReadContentResponse> kRead{
+      kReadContent};
+  containerd::ReadContentRequest request;
+  request.set_digest(blob.digest);
+  Status sent;
+  SHOAL_TRY(containerd.each(kRead, request, Containerd::kUnpackTime, [&](const auto& part) {
+    if (sent) sent = sink(part.data());
+  }));
+  return sent;
 }
 
 class ImageBuild {
@@ -107,17 +142,26 @@ class ImageBuild {
 
   // Returns the image's ID in buildah's store.
   Result<std::string> copy_in(const std::string& id) {
-    const ImageManifest manifest = SHOAL_TRY(store_.hold_layers(id, writer_));
-    const auto config = SHOAL_TRY(store_.config_of(id));
-    for (size_t i = 0; i < manifest.layers.size(); ++i) {
-      base_layers_[config->diff_ids[i]] = manifest.layers[i];
-    }
-    if (buildah_.run({"inspect", "--type=image", digits_of(id)}, call_)) return digits_of(id);
+    ExportedImage image;
+    image.manifest = SHOAL_TRY(store_.hold_layers(id, writer_));
+    const std::vector<Blob>& layers = image.manifest.layers;
+    const std::string stored = SHOAL_TRY(store_.containerd().read_blob(image.manifest.config));
+    const std::vector<std::string> diff_ids = SHOAL_TRY(parse_image_config(stored)).diff_ids;
+    for (size_t i = 0; i < layers.size(); ++i) base_layers_[diff_ids[i]] = layers[i];
+    const std::string config = SHOAL_TRY(with_complete_history(stored, layers.size()));
+    image.manifest.config = {kConfigType, digest_of(config), std::ssize(config)};
+    const std::string digits = digits_of(image.id());
+    if (buildah_.run({"inspect", "--type=image", digits}, call_)) return digits;
+    const std::string manifest = render_image_manifest(image.manifest);
+    image.target = {kManifestType, digest_of(manifest), std::ssize(manifest)};
+    const auto source = [&](const Blob& blob, const ByteSink& sink) {
+      if (blob == image.target) return sink(manifest);
+      if (blob == image.manifest.config) return sink(config);
+      return send_stored_blob(store_.containerd(), blob, sink);
+    };
     const std::string path = call_.work + "/base.tar";
     std::ofstream file(path, std::ios::binary);
-    images::SaveImagesRequest save;
-    save.add_images(id);
-    SHOAL_TRY(save_images(store_, save, [&](std::string_view data) -> Status {
+    SHOAL_TRY(write_image_archive({image}, source, [&](std::string_view data) -> Status {
       if (call_.stop.stop_requested()) return unavailable("the build was cancelled");
       if (file.write(data.data(), std::ssize(data)).flush()) return ok_status();
       return internal_error("cannot write " + path + ": check the free disk space");
@@ -158,12 +202,12 @@ class ImageBuild {
 
   // The layers of base images stay as they are stored, so that the images share them.
   Result<std::string> copy_out(const std::string& digits) {
-    const std::string out = call_.work + "/image/";
+    const std::string out = call_.work + "/image";
     SHOAL_TRY(
         buildah_.run({"push", "--quiet", "--disable-compression", digits, "dir:" + out}, call_));
     const ImageManifest manifest =
-        SHOAL_TRY(parse_image_manifest(SHOAL_TRY(read_file(out + "manifest.json"))));
-    const std::string config = SHOAL_TRY(read_file(out + digits_of(manifest.config.digest)));
+        SHOAL_TRY(parse_image_manifest(SHOAL_TRY(read_file(out + "/manifest.json"))));
+    const std::string config = SHOAL_TRY(read_file(out + "/" + digits_of(manifest.config.digest)));
     const std::vector<std::string> diff_ids = SHOAL_TRY(parse_image_config(config)).diff_ids;
     std::vector<BlobFile> layers;
     for (size_t i = 0; i < std::min(manifest.layers.size(), diff_ids.size()); ++i) {
@@ -172,7 +216,7 @@ class ImageBuild {
       if (const auto base = base_layers_.find(diff_ids[i]); base != base_layers_.end()) {
         blob = base->second;
       }
-      layers.push_back({out + digits_of(blob.digest), blob});
+      layers.push_back({out + "/" + digits_of(blob.digest), blob});
     }
     const std::vector<std::string> names(request_.names().begin(), request_.names().end());
     return store_.create(writer_, config, layers, names);
