@@ -44,7 +44,7 @@ class Versions(DockerTest):
         self.api("POST", "/swarm/update", {**query, **swarm["Spec"]}, **query)
         self.assertNotEqual(self.api("GET", "/swarm")["JoinTokens"]["Worker"],
                             swarm["JoinTokens"]["Worker"])
-        self.assertEqual(self.api("POST", "/volumes/create", {"Name": "v", "id": "x"})["Name"], "v")
+        self.assertEqual(self.api("POST", "/volumes/create", {"Name": "v1", "id": 1})["Name"], "v1")
 
         self.docker("network", "create", "-d", "overlay", "--attachable", "mesh")
         self.container("web", "busybox", "sleep", "1000")
@@ -58,7 +58,7 @@ class Versions(DockerTest):
         old, new = (self.at(minor)("GET", "/info") for minor in (45, 49))
         self.assertEqual(set(new) - set(old), {"Containerd", "FirewallBackend"})
         self.assertEqual(new["FirewallBackend"], {"Driver": "nftables"})
-        self.assertEqual(new["Containerd"]["Address"], str(self.containerd.socket))
+        self.assertTrue(self.containerd.socket.samefile(new["Containerd"]["Address"]))
         self.assertEqual(["Expected" in each["RuncCommit"] for each in (old, new)], [True, False])
         old, new = (self.at(minor)("GET", "/images/busybox/json") for minor in (44, 45))
         self.assertEqual(set(old) - set(new), {"Container", "ContainerConfig"})
