@@ -7,7 +7,7 @@ from pathlib import Path
 
 from containers import main
 from docker_api import DockerTest
-from lab import wait_until
+from lab import slow, wait_until
 
 ROOT = "/var/lib/docker"
 # Runs a command with an empty /var/lib, apart from the two directories in $1 and $2.
@@ -85,6 +85,7 @@ class Agents(DockerTest):
         self.assertFalse(self.dockers.exists())
         self.assertFalse(Path(ROOT, "plugins/mine").exists())  # as the daemon sees it
 
+    @slow
     def test_dockers_data_is_never_hidden_and_each_container_keeps_its_source(self):
         bind, read = ("-v", f"{ROOT}/volumes:/v"), "cat /v/notes/_data/file"
         self.idle("before", *bind)
@@ -101,6 +102,7 @@ class Agents(DockerTest):
         self.assertIn("Shoal creates nothing", self.docker("start", "after", check=False).stderr)
         self.assertFalse(self.dockers.exists())
 
+    @slow
     def test_a_volumes_device_is_not_replaced(self):
         device = f"{ROOT}/volumes/notes/_data"
         self.docker("volume", "create", "-o", "type=none", "-o", "o=bind",
@@ -136,6 +138,7 @@ class Agents(DockerTest):
         wait_until(lambda: not any(path.exists() for path in (
             (self.own / mount_id).parent, self.own / "containers" / app)), "its files are gone")
 
+    @slow
     def test_a_collector_reads_the_log(self):
         self.idle("collector", "-v", f"{ROOT}/containers:{ROOT}/containers:ro")
         app = self.container("writer", "--network", "none", "busybox", "echo", "marker")
