@@ -66,9 +66,10 @@ class VolumePlugins(DockerTest):
                                              "DriverOpts": {"size": "2"}, "Labels": {"a": "b"}})
         self.assertEqual(self.calls("Create"), [{"Name": "data", "Opts": {"size": "2"}}])
         self.assertEqual(self.api("GET", "/volumes/data"), {
-            "CreatedAt": "2020-01-02T03:04:05Z", "Driver": "store", "Labels": {"a": "b"},
-            "Mountpoint": f"{self.store}/mounted/data", "Name": "data", "Options": {"size": "2"},
-            "Scope": "global", "Status": {"disks": 2}})
+            "CreatedAt": "2020-01-02T03:04:05.000000000Z", "Driver": "store",
+            "Labels": {"a": "b"}, "Name": "data", "Options": {"size": "2"},
+            "Mountpoint": f"{self.store}/mounted/data", "Scope": "global", "Status": {"disks": 2}})
+        self.assertIsNone(self.api("GET", "/volumes")["Warnings"])
         self.shoal("run", "-d", "--name", "web", *OFFLINE, "-v", "data:/www", *SLEEP)
         self.assertEqual(self.mounts(), ["data"])
         self.assertEqual(self.shoal("exec", "web", "cat", "/www/index.html"), "the page")

@@ -63,6 +63,13 @@ Error refusal(const http::response<http::string_body>& response, const std::stri
                   ": " + told(response.body()));
 }
 
+// Keeps a response to the handshake from being taken for the response to the call.
+Error unsent(const Error& error) {
+  const bool answered =
+      error.code != ErrorClass::kUnavailable && error.code != ErrorClass::kDeadlineExceeded;
+  return answered ? invalid_argument("Plugin.Activate failed: " + error.message) : error;
+}
+
 Result<Stream::endpoint_type> endpoint_of(const Address& address) {
   if (address.path.empty()) {
     const auto ip = asio::ip::make_address(address.tcp.ip.str());
@@ -113,10 +120,10 @@ struct Client::Impl {
   asio::awaitable<Status> introduce(const Address& address, const Call& call, Instant end) {
     const Call handshake = activate(call.plugin);
     const Result<std::string> answer = co_await post(address, handshake, end, kMaxAnswer);
-    if (!answer) co_return answer.error();
-    const Result<Abilities> abilities = parse_activation(*answer);
-    if (!abilities) co_return abilities.error();
     const std::string kind = call.method.substr(0, call.method.find('.'));
+    const Result<Abilities> abilities = answer ? parse_activation(*answer) : answer.error();
+    if (!abilities)
+      co_return kind == "VolumeDriver" ? unsent(abilities.error()) : abilities.error();
     if ((kind == "NetworkDriver" && !abilities->networks) ||
         (kind == "IpamDriver" && !abilities->addresses) ||
         (kind == "VolumeDriver" && !abilities->volumes)) {

@@ -292,6 +292,19 @@ TEST_F(VolumeDriversTest, AnUnmountIsRepeatedUntilThePluginAnswers) {
   EXPECT_THAT(take_calls(), IsEmpty());
 }
 
+TEST_F(VolumeDriversTest, ARefusedHandshakeAnswersNoCall) {
+  ASSERT_TRUE(mount_for("first").ok());
+  plugin_.reset();
+  mounts_->release("first");
+  script("Activate", refusal_);
+  start_plugin();
+  EXPECT_FALSE(mounts_->flush("data").ok());
+  EXPECT_THAT(list("")->warnings(), IsEmpty()) << "Shoal's own network plugin answers like this";
+  script("Activate", "");
+  EXPECT_TRUE(mounts_->flush("data").ok());
+  EXPECT_THAT(take_calls(), ElementsAre("Mount first", "Unmount first"));
+}
+
 TEST_F(VolumeDriversTest, OldMountsAreUnmountedBeforeANewOne) {
   ASSERT_TRUE(mount_for("restarts").ok());
   take_calls();
