@@ -129,7 +129,9 @@ network_config_dir = "/etc/containers/networks"
                              ("usr/lib/netavark/shoal", "../cni/shoal-cni")):
             (self.directory / link).parent.mkdir(parents=True)
             (self.directory / link).symlink_to(target)
-        self.lab.environment["PODMAN_IGNORE_CGROUPSV1_WARNING"] = "1"
+        # conda-forge's Podman would read the configuration in its prefix.
+        self.lab.environment.update(CONTAINERS_CONF="/etc/containers/containers.conf",
+                                    PODMAN_IGNORE_CGROUPSV1_WARNING="1")
         super()._install()
 
     def add_network(self, name, network=None):

@@ -1,6 +1,7 @@
 """`shoal pull` against real registries on the lab's host."""
 import json
 import os
+import re
 import shutil
 from pathlib import Path
 
@@ -50,8 +51,16 @@ class PullImagesTest(ImagesTest):
 
     def assert_refused(self, name, code, message):
         refused = self.shoal("pull", name, check=False)
-        self.assertIn(message, refused.stderr)
+        # skopeo 1.2 begins its complaints with this word.
+        self.assertIn(message, refused.stderr.replace("(Error reading", "(reading"))
         self.assertEqual(refused.returncode, code)
+
+    def assert_curl_downloaded(self, registry):
+        """A pull would also succeed through skopeo, but with more metered requests."""
+        def agents():
+            log = (registry.directory / "log").read_text()
+            return re.findall(r'"GET \S+/blobs/\S+ HTTP/[\d.]+" 200 \d+ "" "(\w+)', log)[-1:]
+        wait_until(lambda: agents() == ["curl"], "the registry has logged a download by curl")
 
     def configure(self, settings):
         """Restarts the daemon with a daemon.json, until the end of the test."""
@@ -125,6 +134,7 @@ class PullImagesTest(ImagesTest):
         self.steer("no-head")
         self.assertEqual(self.metered(*refusal, "toomanyrequests"), 1)
 
+    @slow
     def test_a_damaged_layer_is_refused(self):
         name = self.push("app:1").replace(":5000", ":5001")
         self.steer("damage")
@@ -156,6 +166,7 @@ class PullImagesTest(ImagesTest):
         conf.write_text('[[registry]]\nlocation = "127.0.0.1:5000"\nblocked = true\n')
         self.assert_refused(name, FORBIDDEN, "forbids this image")
 
+    @slow
     def test_a_login_gets_a_token(self):
         self.steer("tokens", f"{USER}:{PASSWORD}")
         name = self.push("app:1", "for a token").replace(":5000", ":5001")
@@ -235,6 +246,7 @@ class PullImagesTest(ImagesTest):
         self.assertIn("needs credentials", pull(PASSWORD, "another.example"))
         self.assertEqual(pull(PASSWORD, f"https://{private.address}/v2/"), "")
         self.assertEqual(self.version(name), "1")
+        self.assert_curl_downloaded(private)
         self.assertNotIn(PASSWORD, self.lab.log("h1", 1000) + str(self.ctr("images", "ls")))
 
     def test_a_private_ca_is_trusted(self):
@@ -244,6 +256,7 @@ class PullImagesTest(ImagesTest):
         (self.etc / "certs.d" / private.address).mkdir(parents=True)
         shutil.copy(private.certificate, self.etc / "certs.d" / private.address)
         self.shoal("pull", name)
+        self.assert_curl_downloaded(private)
 
     def test_insecure_registries_and_mirrors(self):
         plain = Registry(self.lab, "h1", self.addCleanup, ip=self.address, port=5004)
@@ -256,6 +269,8 @@ class PullImagesTest(ImagesTest):
         # The lab has no route to Docker Hub.
         self.shoal("pull", "mirrored:1")
         self.assertEqual(self.version("mirrored:1"), "mirrored")
+        self.assert_curl_downloaded(plain)
+        self.assertIn('"HEAD /v2/library/mirrored/', (self.registry.directory / "log").read_text())
 
     def test_the_hosts_policy_is_enforced(self):
         allowed, other = self.push("app:1"), self.push("app:2", "2")
