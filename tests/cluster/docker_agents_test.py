@@ -79,7 +79,7 @@ class Agents(DockerTest):
         self.assertIn("Read-only", self.inside(task, f"touch {mountpoint}/new 2>&1 || true"))
         self.assertIn(f"{ROOT}/volumes", [each["Source"] for each in self.inspect(task)["Mounts"]])
         self.output("-v", f"{ROOT}/plugins/mine:/p", "busybox", "touch", "/p/file")
-        self.assertTrue((self.own / "plugins/mine/file").exists())
+        self.assertTrue((self.own / "binds/plugins/mine/file").exists())
         self.refused(f"bind source path does not exist: {ROOT}/absent",
                      "--mount", f"type=bind,src={ROOT}/absent,dst=/a")
         self.assertFalse(self.dockers.exists())
@@ -91,12 +91,16 @@ class Agents(DockerTest):
         self.idle("before", *bind)
         self.write_dockers_volume()
         self.idle("after", *bind)
+        # At its start, the daemon empties directories of its own that have these names.
+        mine = ("-v", f"{ROOT}/incoming:/a", "-v", f"{ROOT}/{'a' * 64}:/b", "busybox")
+        self.output(*mine, "touch", "/a/file", "/b/file")
         self.lab("restart", "h1")
         self.docker("restart", "-t", "0", "before")
         self.assertEqual([self.inside(name, read) for name in ("before", "after")],
                          ["shoal\n", "docker\n"])
         self.assertEqual(self.output("--volumes-from", "before", "busybox", "sh", "-c", read),
                          "shoal\n")
+        self.output(*mine, "ls", "/a/file", "/b/file")
         self.docker("stop", "-t", "0", "after")
         shutil.rmtree(self.dockers)
         self.assertIn("Shoal creates nothing", self.docker("start", "after", check=False).stderr)

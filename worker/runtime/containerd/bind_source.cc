@@ -37,11 +37,20 @@ bool holds_docker_data(const std::string& path, const std::string& root) {
   return static_cast<bool>(error);
 }
 
+// The runtime's directory also has private entries that the daemon empties, such as "incoming".
+// Paths outside Docker's layout therefore go to a directory in which the daemon deletes nothing.
+std::string equivalent_of(const std::string& source, const BindRoots& roots) {
+  const std::string rest = source.substr(roots.docker.size());
+  const bool in_layout = rest.empty() || is_path_within(rest, "/volumes") ||
+                         is_path_within(rest, "/containers") || is_path_within(rest, "/image");
+  return roots.own + (in_layout ? "" : "/binds") + rest;
+}
+
 Status choose_substitute(const BindRoots& roots, containers::Mount& mount) {
   const std::string source = clean_path(mount.source());
   if (holds_docker_data(source, roots.docker)) return ok_status();
   SHOAL_TRY(make_docker_directories(roots.own));
-  const std::string substitute = roots.own + source.substr(roots.docker.size());
+  const std::string substitute = equivalent_of(source, roots);
   if (!check_bind_source(substitute)) {
     // An empty directory for which Shoal has no equivalent is the user's own.
     const Status found = check_bind_source(mount.source());

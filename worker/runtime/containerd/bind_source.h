@@ -1,6 +1,6 @@
 // Decides which directory of the host a bind mount gets, and with which propagation.
 //
-// A source under /var/lib/docker that is missing or empty gets the same path under the runtime's
+// A source under /var/lib/docker that is missing or empty gets its equivalent under the runtime's
 // directory (docker_directory.h). The container's record keeps that decision, so a restart never
 // changes the container's files. Shoal creates nothing under /var/lib/docker. A volume's device is
 // not a bind mount, and is never replaced.

@@ -56,7 +56,8 @@ TEST_F(BindSourceTest, AMissingSourceGetsShoalsEquivalent) {
   EXPECT_EQ(source_for("/containers"), own_ + "/containers");
   const containers::Mount made = resolved(bind_of(docker_ + "/plugins/a", true));
   EXPECT_TRUE(prepare_bind_source(roots_, made).ok());
-  EXPECT_TRUE(std::filesystem::is_directory(own_ + "/plugins/a"));
+  EXPECT_TRUE(std::filesystem::is_directory(own_ + "/binds/plugins/a"));
+  EXPECT_EQ(source_for("/incoming", true), own_ + "/binds/incoming");
   containers::Mount absent = bind_of(docker_ + "/absent");
   EXPECT_FALSE(resolve_bind(roots_, absent).ok());
   EXPECT_FALSE(std::filesystem::exists(docker_));

@@ -4,6 +4,7 @@
 //     ROOT/volumes/NAME/_data                       See volumes.h.
 //     ROOT/containers/ID/                           The container's json-file logs.
 //     ROOT/image/DRIVER/layerdb/mounts/ID/mount-id  The snapshot's key, which cAdvisor requires.
+//     ROOT/binds/PATH                               Users' files: any other /var/lib/docker/PATH.
 //
 // They are real directories, because a link would lead out of a bind mount. A container's ROOT/ID
 // is created before them and removed after them, so leftovers.h finds them through it.
