@@ -176,6 +176,17 @@ class PullImagesTest(ImagesTest):
                                       self.files / "request"), 1)
 
     @slow
+    def test_a_login_that_root_has_stored_is_used(self):
+        private = Registry(self.lab, "h1", self.addCleanup, port=5002, password=True)
+        name = self.push("app:1", "private", registry=private)
+        (self.files / "auth.json").write_text(private.docker_config())
+        stored = "/run/containers/0/auth.json"  # The host has its own /run.
+        self.lab.on("h1", "install", "-D", self.files / "auth.json", stored)
+        self.addCleanup(self.lab.on, "h1", "rm", stored)
+        self.shoal("pull", name)
+        self.assertEqual(self.version(name), "private")
+
+    @slow
     def test_requests_use_the_daemons_proxy(self):
         # The lab has no route to this address, so only the proxy can answer for it.
         name = self.push("app:1", "proxied").replace("127.0.0.1", "192.0.2.1")
