@@ -24,7 +24,7 @@ set(suites control_socket demotion dns_upstreams
     cni external fast_path floating libnetwork multicast own_settings shared_resolver spoofing
     volume_plugins file_updates log_drivers
     docker_agents maintenance partition rounds gossip quickstart)
-set(docker_suites archives cluster containers events http images networks runtime services shop socket streams tools versions)
+set(docker_suites archives builds cluster containers events http images networks runtime services shop socket streams tools versions)
 list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})
 # Only the long tier runs these suites.
