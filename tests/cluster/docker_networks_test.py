@@ -30,7 +30,7 @@ class Networks(DockerTest):
 
     def create(self, name, *flags, host="h1"):
         self.docker("network", "create", *flags, name, host=host)
-        self.addCleanup(wait_until, lambda: self.docker("network", "rm", "-f", name, host=host),
+        self.addCleanup(wait_until, lambda: self.docker("network", "rm", name, host=host),
                         f"network {name} is removed")
 
     def configure(self, host):
