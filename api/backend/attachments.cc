@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/error_reason.h"
 #include "manager/security/data_key.h"
 #include "model/quote.h"
 #include "model/wire/checks.h"
@@ -185,7 +186,16 @@ void Attachments::attach(control::AttachRequest request, rpc::Deadline deadline,
           std::bind_front(&worker::LocalNetworks::attach, parts_.local), answer);
     }
     if (local) return parts_.local->attach(std::move(*out), answer);
-    parts_.worker->attach(std::move(*out), answer);
+    // A new network reaches this node a moment after it was created. If it has swarm scope, the
+    // leader refuses to allocate, and a later attempt finds it here.
+    parts_.worker->attach(std::move(*out), [this, request, deadline, done,
+                                            answer](const Result<worker::Attached>& attached) {
+      const bool early = !attached && attached.error().code == ErrorClass::kConflict &&
+                         attached.error().reason == ErrorReason::kNetworkNotOnHost &&
+                         patience_until(deadline) > Duration::zero();
+      if (early) return attach(request, deadline, done);
+      answer(attached);
+    });
   });
 }
 

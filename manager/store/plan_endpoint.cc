@@ -1,4 +1,5 @@
 #include "base/ports/ports.h"
+#include "base/types/error_reason.h"
 #include "manager/store/name_holder.h"
 #include "manager/store/store.h"
 #include "model/container/long_names.h"
@@ -18,7 +19,8 @@ Status Store::check_attach(const AttachEndpoint& op, const NetworkState*& state)
   if (state->network.spec.swarm_scope) {
     return conflict("node " + node_name(op.node_id) + " cannot use the swarm-scoped network \"" +
                     network_name +
-                    "\" yet: try again, and upgrade shoald there if it is older than 0.3.0");
+                    "\" yet: try again, and upgrade shoald there if it is older than 0.3.0")
+        .because(ErrorReason::kNetworkNotOnHost);
   }
   const bool of_node =
       state->network.spec.ingress && op.spec.name == ingress_endpoint_name(op.node_id);

@@ -157,6 +157,16 @@ class Networks(DockerTest):
         self.assertIn("in use by own", self.refusal("network", "rm", "near"))
 
     @slow
+    def test_a_new_network_can_be_used_immediately(self):
+        box = self.container("box", *SLEEP)
+        for _ in range(10):
+            self.api("POST", "/networks/create",
+                     {"Name": "new", "Scope": "swarm", "Attachable": True})
+            self.api("POST", "/networks/new/connect", {"Container": box})
+            self.api("POST", "/networks/new/disconnect", {"Container": box})
+            self.api("DELETE", "/networks/new")
+
+    @slow
     def test_docker_starts_a_container_whose_networks_cannot_reach_the_host(self):
         self.create("lan", "-d", "macvlan", "-o", "parent=eth0", "--subnet", "172.29.0.0/24")
         self.create("inner", "-d", "overlay", "--attachable", "--internal")
