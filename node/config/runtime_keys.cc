@@ -45,8 +45,8 @@ Result<worker::DefaultUlimits> default_ulimits_of(const Value& value, std::strin
         limit.hard = SHOAL_TRY(as<int64_t>(held, path + " Hard", "an integer"));
       }
     }
-    const Status valid = check_ulimit(name, limit.soft, limit.hard);
-    if (!valid) return wrong(given, path, manager::printable(valid.error().message));
+    const Status valid = check_ulimit(manager::printable(name), limit.soft, limit.hard);
+    if (!valid) return wrong(given, path, valid.error().message);
     out[name] = limit;
   }
   return out;

@@ -4,7 +4,7 @@
 
 #include "api/view/values.h"
 #include "base/codec/option_text.h"
-#include "model/quote.h"
+#include "base/codec/text.h"
 #include "model/settings/container_json.h"
 #include "model/settings/spec_schema.h"
 
@@ -16,6 +16,8 @@ constexpr int kListedAnnotationsVersion = 46;
 constexpr int kNoSysctlMigrationVersion = 48;
 constexpr int kVolumeDriverWarningVersion = 48;
 constexpr char kEndpointSysctls[] = "com.docker.network.endpoint.sysctls";
+
+std::string quoted_text(const std::string& text) { return "\"" + excerpt(text) + "\""; }
 
 // The runtime sets a container's sysctls before its interfaces exist. Older clients can still name
 // eth0, whose sysctls become an option of the first endpoint.
@@ -29,16 +31,16 @@ Status migrate_interface_sysctls(int api_version, containers::ContainerSpec& spe
     std::string moved = "net." + parts[1] + "." + parts[2] + ".IFNAME." + parts[4];
     moved.append("=").append(value);
     if (api_version >= kNoSysctlMigrationVersion || parts[3] != "eth0") {
-      return invalid_argument("interface specific sysctl setting " + quote_input(key) +
+      return invalid_argument("interface specific sysctl setting " + quoted_text(key) +
                               " must be supplied using driver option '" + kEndpointSysctls +
-                              "' of the endpoint, as " + quote_input(moved));
+                              "' of the endpoint, as " + quoted_text(moved));
     }
     // The endpoint's own value comes last, and therefore takes precedence.
     auto& options = *settings::first_endpoint(spec)->mutable_driver_options();
     std::string& list = options[kEndpointSysctls];
     list.insert(0, list.empty() ? moved : moved + ",");
     spec.mutable_sysctls()->erase(key);
-    warnings.push_back("Migrated sysctl " + quote_input(key) + " to driver option " +
+    warnings.push_back("Migrated sysctl " + quoted_text(key) + " to driver option " +
                        kEndpointSysctls);
   }
   return ok_status();
