@@ -43,7 +43,7 @@ void append_line(std::string& to, std::string_view time, const LogLine& line) {
 constexpr std::array<bool, 256> kIsPlainJson = [] {
   std::array<bool, 256> plain{};
   for (size_t c = ' '; c < 0x80; ++c) plain[c] = true;
-  for (const char c : {'"', '\\', '<', '>', '&'}) plain[static_cast<size_t>(c)] = false;
+  for (const char c : {'"', '\\', '<', '>', '&'}) plain[static_cast<uint8_t>(c)] = false;
   return plain;
 }();
 

@@ -59,7 +59,7 @@ void pack_map(std::string& to, const LogAttributes& map) {
 // Returns "Jan  2 03:04:05" for "2026-01-02T03:04:05".
 std::string bsd_time(const std::string& time) {
   constexpr std::string_view kMonths = "JanFebMarAprMayJunJulAugSepOctNovDec";
-  const auto month = static_cast<size_t>((time[5] - '0') * 10 + time[6] - '1');
+  const size_t month = std::stoul(time.substr(5, 2)) - 1;
   return std::string(kMonths.substr(month * 3, 3)) + " " + (time[8] == '0' ? ' ' : time[8]) +
          time[9] + " " + time.substr(11, 8);
 }

@@ -26,7 +26,7 @@ std::string encoded(const LogAttributes& values, bool from_stderr = false, long 
 
 TEST(LogMessages, SyslogHasDockersFormats) {
   EXPECT_EQ(encoded({{"driver", "syslog"}}), "<30>Jan  2 03:04:05 t[7]: hi\n");
-  EXPECT_EQ(encoded({{"syslog-format", "rfc3164"}, {"syslog-facility", "16"}}, true, -4 * 3600),
+  EXPECT_EQ(encoded({{"syslog-format", "rfc3164"}, {"syslog-facility", "16"}}, true, -14'400),
             "<131>Jan  1 23:04:05 h1 t[7]: hi\n");
   EXPECT_EQ(encoded({{"syslog-format", "rfc5424"}}, false, 19'800),
             "<30>1 2026-01-02T08:34:05+05:30 h1 t 7 t - hi\n");
