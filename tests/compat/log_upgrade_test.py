@@ -20,7 +20,7 @@ class LogUpgrade(ReleasedLab, DockerTest):
 
     def ignored(self, host, words):
         """Returns the host's warnings about ignored settings whose cause has these words."""
-        return [each for each in self.lab.json(host, "status", "--json")["Warnings"]
+        return [each for each in self.lab.json(host, "status", "--json")
                 if each["Code"] == "setting-ignored" and words in each["Cause"]]
 
     def running(self, service):
@@ -40,9 +40,9 @@ class LogUpgrade(ReleasedLab, DockerTest):
                        "--stop-timeout=0", "busybox", *TICKS, host="h2")
         first = wait_until(lambda: self.running("s_good"), "the task runs")
 
-        self.upgrade_manager("h1")
-        self.docker(*deploy, input=stack)
+        self.replace_daemon("h1", BIN)
         remedy = wait_until(lambda: self.ignored("h1", '"s_good"'), "h1 warns")[0]["Remedy"]
+        self.docker(*deploy, input=stack)
         self.assertEqual(self.running("s_good"), first)
         self.docker(*shlex.split(remedy.split("`")[1])[1:])
         wait_until(lambda: self.ignored("h1", "node h2 runs an older shoald"), "h1 names h2")
