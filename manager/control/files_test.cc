@@ -49,7 +49,7 @@ TEST_F(FilesTest, ARequestMakesOneOnceAndRemovesItOnce) {
   EXPECT_EQ(store_.files(FileKind::kSecret).size(), 1U);
 }
 
-TEST_F(FilesTest, ATemplateIsCheckedAndNeedsUpgradedManagers) {
+TEST_F(FilesTest, ATemplateIsCheckedAndHasItsOwnCommandVersion) {
   TaskFile site = file("site", FileKind::kConfig);
   site.template_driver = "jinja";
   const auto refusal = [this](const TaskFile& wanted) {
@@ -64,22 +64,6 @@ TEST_F(FilesTest, ATemplateIsCheckedAndNeedsUpgradedManagers) {
   key.kind = FileKind::kSecret;
   EXPECT_THAT(refusal(key), AllOf(HasSubstr("not a valid template"), Not(HasSubstr("hunter2"))));
   EXPECT_EQ(version_of(CreateFile{site}), kTemplatedFilesVersion);
-}
-
-TEST_F(FilesTest, NewDataKeepsTheTemplateDriver) {
-  TaskFile site = file("site", FileKind::kConfig);
-  site.template_driver = kGoTemplateDriver;
-  accept(create_file_once(store_, request("a"), site, draw()));
-  TaskFile wanted = file("site", FileKind::kConfig);
-  wanted.labels = {{"shoal.update", "rolling"}};
-  wanted.data = "{{if}}";
-  EXPECT_THAT(update_file(store_, "site", wanted, draw(), true).error().message,
-              HasSubstr("invalid template"));
-  wanted.data = "{{.Task.Slot}}";
-  EXPECT_THAT(update_file(store_, "site", wanted, draw(), false).error().message,
-              HasSubstr("cannot be changed"));
-  accept(**update_file(store_, "site", wanted, draw(), true));
-  EXPECT_EQ(inspect_file(store_, FileKind::kConfig, "site")->template_driver, "golang");
 }
 
 TEST_F(FilesTest, ASecretIsNeverShown) {
@@ -141,6 +125,22 @@ class FileUpdateTest : public FilesTest {
 
   const Labels rolling_{{"shoal.update", "rolling"}};
 };
+
+TEST_F(FileUpdateTest, NewDataKeepsTheTemplateDriver) {
+  TaskFile site = file("site", FileKind::kConfig);
+  site.template_driver = kGoTemplateDriver;
+  accept(create_file_once(store_, request("site"), site, draw()));
+  TaskFile wanted = file("site", FileKind::kConfig);
+  wanted.labels = {{"shoal.update", "rolling"}};
+  wanted.data = "{{if}}";
+  EXPECT_THAT(update_file(store_, "site", wanted, draw(), true).error().message,
+              HasSubstr("invalid template"));
+  wanted.data = "{{.Task.Slot}}";
+  EXPECT_THAT(update_file(store_, "site", wanted, draw(), false).error().message,
+              HasSubstr("cannot be changed"));
+  accept(**update_file(store_, "site", wanted, draw(), true));
+  EXPECT_EQ(inspect_file(store_, FileKind::kConfig, "site")->template_driver, "golang");
+}
 
 TEST_F(FileUpdateTest, ADockerClientNeedsTheLabelInItsRequest) {
   const std::string refused =
