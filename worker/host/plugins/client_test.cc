@@ -15,8 +15,8 @@
 namespace shoal::worker::plugin {
 namespace {
 
-using fakes::http_success;
-using fakes::PluginProgram;
+using shoal::fakes::http_success;
+using shoal::fakes::PluginProgram;
 using testing::ElementsAre;
 using testing::HasSubstr;
 
