@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "model/command.h"
 #include "model/wire/registry_wire.h"
 #include "proto/containers.pb.h"
 #include "proto/control.pb.h"
