@@ -20,7 +20,7 @@ class LogUpgrade(ReleasedLab, DockerTest):
 
     def ignored(self, host, words):
         """Returns the host's warnings about ignored settings whose cause has these words."""
-        return [each for each in self.lab.json(host, "status", "--json")
+        return [each for each in self.lab.json(host, "status", "--json").get("Health") or []
                 if each["Code"] == "setting-ignored" and words in each["Cause"]]
 
     def running(self, service):
