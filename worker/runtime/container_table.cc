@@ -54,6 +54,9 @@ void ContainerTable::tell(const ContainerPtr& of) {
   ContainerNews news;
   {
     const std::lock_guard lock(mutex_);
+    // An ended task stays in the history, and never runs again.
+    const bool ended = of->record.status().state() == containers::ContainerStatus::EXITED;
+    if (ended && is_task_spec(of->spec())) ignored_.remove(of->id());
     if (!listener_) return;
     listener = listener_;
     news = {of->record, of->gone, ++news_};

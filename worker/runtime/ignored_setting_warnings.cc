@@ -15,6 +15,8 @@ constexpr size_t kMaxContainersInWarning = 3;
 
 void IgnoredSettingWarnings::add(const containers::Container& container) {
   const containers::ContainerSpec& spec = container.spec();
+  const bool ended = container.status().state() == containers::ContainerStatus::EXITED;
+  if (ended && is_task_spec(spec)) return;
   std::string list;
   if (!container.has_log_drivers() && !is_ignored_log_driver(spec.log_driver())) {
     list = log_setting_since_0_3(spec.log_driver(), log_options_of(spec));
