@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Services that 0.2.0 stored with engine labels or generic resources keep running, and a worker of
 0.2.0 never gets a templated file."""
+import json
+
 from releases import BIN, RELEASES
 from docker_api import DockerTest
 from lab import main, wait_until
@@ -16,13 +18,23 @@ class TaskFeaturesUpgrade(TaskFeatures, ReleasedLab, DockerTest):
     def new_shoal(self, *arguments, host="h1", check=True):
         return self.lab.on(host, BIN / "shoal", *arguments, check=check)
 
+    def upgrade_manager(self, host):
+        """The stored service raises a warning, so standard error is not empty."""
+        self.replace_daemon(host, BIN)
+        wait_until(lambda: self.shoal("node", "update", "--label-add", f"upgraded={host}", host,
+                                      host=host), "a quorum")
+
     def deploy_shop(self, word):
         self.deploy({"app": {**SLEEPER, "environment": {"WORD": word}, "deploy": {
             "resources": gpus(1), "update_config": {"monitor": "300ms"},
             "placement": {"constraints": ["engine.labels.disk==ssd"]}}}})
 
-    def is_warned(self):
-        return "generic resources (gpu=1) are not reserved" in self.new_shoal("status").stdout
+    def remedies(self):
+        """The leader raises the warning, and either manager may be the leader."""
+        nodes = json.loads(self.new_shoal("node", "ls", "--json").stdout)
+        return [each["Remedy"] for node in nodes for each in node["Health"]
+                if each["Code"] == "setting-ignored"
+                and "(gpu=1) are not reserved" in each["Cause"]]
 
     def create_template(self, host="h1", check=True):
         return self.new_shoal("config", "create", "--template-driver", "golang", "site",
@@ -44,7 +56,7 @@ class TaskFeaturesUpgrade(TaskFeatures, ReleasedLab, DockerTest):
         task = self.new_task("shop_app")
         self.upgrade_one_manager()
         self.upgrade_manager("h1")
-        wait_until(self.is_warned, "the warning about the unreserved resources")
+        wait_until(self.remedies, "the warning about the unreserved resources")
 
         self.create_template()
         self.new_shoal("service", "create", "-d", "--no-resolve-image", "--name", "site",
@@ -65,16 +77,15 @@ class TaskFeaturesUpgrade(TaskFeatures, ReleasedLab, DockerTest):
         self.deploy_shop("b")
         task = self.new_task("shop_app", task)
         self.assertEqual(self.inside(task, "echo $WORD$DOCKER_RESOURCE_GPU", "h3"), "b\n")
-        self.assertTrue(self.is_warned())
+        [remedy] = wait_until(self.remedies, "the warning stays")
 
         # This is the warning's remedy.
         self.restart_with("h3", {"node-generic-resources": ["gpu=GPU-a"]}, SHOAL_BIN_DIR=str(BIN))
-        self.assertIn("`shoal service update --generic-resource-add gpu=1 shop_app`",
-                      self.new_shoal("status").stdout)
+        self.assertIn("`shoal service update --generic-resource-add gpu=1 shop_app`", remedy)
         self.new_shoal("service", "update", "--generic-resource-add", "gpu=1", "shop_app")
         task = self.new_task("shop_app", task)
         self.assertEqual(self.inside(task, "echo $DOCKER_RESOURCE_GPU", "h3"), "GPU-a\n")
-        wait_until(lambda: not self.is_warned(), "the warning ends")
+        wait_until(lambda: not self.remedies(), "the warning ends")
         self.deploy_shop("b")
         self.assertEqual(self.new_task("shop_app")["ID"], task["ID"])
 
