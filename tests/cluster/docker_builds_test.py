@@ -11,6 +11,7 @@ import tempfile
 import time
 import unittest
 from pathlib import Path
+from unittest import mock
 
 from containers import main
 from docker_api import DOCKER, NEW_CLIENTS, DockerTest, UnixConnection
@@ -113,7 +114,7 @@ class Builds(BuildTest):
 
     def test_a_context_that_never_ends_is_refused(self):
         incoming = self.root / "incoming"
-        self.lab.on("h1", "mount", "-t", "tmpfs", "-o", "size=400m", "small", incoming)
+        self.lab.on("h1", "mount", "-t", "tmpfs", "-o", "size=200m", "small", incoming)
         self.addCleanup(self.lab.on, "h1", "umount", incoming)
         status = Path(f"/proc/{self.lab.env('h1')['PID']}/status")
 
@@ -130,7 +131,7 @@ class Builds(BuildTest):
             self.addCleanup(connection.close)
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):
                 connection.request("POST", "/build", endless(chunk))
-            self.assertIn("200 MiB (half of the free disk space)",
+            self.assertIn("100 MiB (half of the free disk space)",
                           json.load(connection.getresponse())["message"])
         self.assertLess(peak() - before, 64 * MIB)
         self.assertEqual(self.lab.on("h1", "ls", incoming).stdout, "")
@@ -203,6 +204,23 @@ class Builds(BuildTest):
         self.assertNotEqual(made(None), cached)
         self.shoal("system", "prune", "-f", "--filter", "label=none")
         self.assertEqual(self.api("GET", "/system/df")["BuildCache"], [])
+
+    @slow
+    def test_another_dockerfile_an_ignore_file_and_a_platform(self):
+        context = self.context("", other="FROM scratch\nCOPY . /\n", kept="", secret="",
+                               **{".dockerignore": "secret\nother\n"})
+        self.docker("build", "-f", context / "other", "--platform=linux/arm64", "-t", "files",
+                    "--cache-from=busybox", "--cache-from=missing", context)
+        self.assertEqual(self.inspect("files")["Architecture"], "arm64")
+        output = self.built("FROM busybox\nCOPY --from=files / /f\nRUN echo /f/*")
+        self.assertIn("\n/f/Dockerfile /f/kept\n", output)
+
+    def test_compose_keeps_the_builder_of_buildx(self):
+        # buildx starts BuildKit in a container if the route fails. Compose passes it this file.
+        status = run("curl", "-s", "-XPOST", "-HUpgrade: h2c", "-w", "%{http_code}", "-m", 10,
+                     "-o", self.files / "compose-build-metadataFile-1.json",
+                     "--unix-socket", self.sockets["h1"], "http://docker/grpc").stdout
+        self.assertEqual(status, "501")
 
     @slow
     def test_a_failed_step_shows_its_output_and_moves_no_tag(self):
@@ -287,6 +305,8 @@ class Builds(BuildTest):
 
     @slow
     def test_a_daemon_that_ends_leaves_nothing(self):
+        # A daemon may inherit this from the shell that starts it.
+        self.enterContext(mock.patch.dict(self.lab.environment, DOCKER_CONFIG="/nowhere"))
         for how in ("kill", "stop"):
             self.start_endless_build()
             self.lab(how, "h1")

@@ -57,7 +57,10 @@ Result<std::string> Buildah::run(const std::vector<std::string>& arguments,
                                  const Call& call) const {
   const std::string conf = call.work + "/containers.conf";
   SHOAL_TRY(write_file_atomic(conf, kContainersConf, 0600, Outlives::kProcess));
+  // buildah needs no logins, and fails if one of the two variables names a missing file.
   std::vector<std::string> command = {"env",
+                                      "--unset=DOCKER_CONFIG",
+                                      "--unset=REGISTRY_AUTH_FILE",
                                       "TMPDIR=" + call.work,
                                       "CONTAINERS_CONF=" + conf,
                                       "buildah",

@@ -14,6 +14,7 @@
 #include "base/codec/json.h"
 #include "base/runtime/files.h"
 #include "base/runtime/unique_fd.h"
+#include "base/types/error_reason.h"
 #include "model/container/image_name.h"
 #include "worker/runtime/builds/build_context.h"
 #include "worker/runtime/builds/dockerfile.h"
@@ -191,8 +192,13 @@ class ImageBuild {
       attach.mutable_spec()->set_name("build-" +
                                       std::filesystem::path(call.work).filename().string());
       const auto deadline = std::chrono::system_clock::now() + std::chrono::seconds(20);
+      const auto attached = networks.attach_one(attach, deadline);
+      if (!attached && attached.error().reason == ErrorReason::kNotInCluster) {
+        return not_found("network " + quoted_for_error(network) + " not found");
+      }
+      if (!attached) return attached.error();
       detach.set_network(network);
-      detach.set_endpoint(SHOAL_TRY(networks.attach_one(attach, deadline)).endpoint().id());
+      detach.set_endpoint(attached->endpoint().id());
     }
     const auto built = buildah_.run(buildah_.build_arguments(request_, call), call);
     // If this fails, the endpoint goes away with its namespace.
