@@ -77,8 +77,9 @@ std::vector<ContainerSample> container_samples() {
        "src=data,dst=/d,ro"},
       {"HostConfig.Tmpfs", R"({"/t":"exec,size=3M"})", "/t:exec,size=3M"},
       {"HostConfig.Mounts",
-       R"([{"Type":"volume","Source":"data","Target":"/d","VolumeOptions":{"Subpath":"a/b"}}])",
-       "src=data,dst=/d,volume-subpath=a/b"},
+       R"([{"Type":"volume","Source":"data","Target":"/d","ReadOnly":true,)"
+       R"("VolumeOptions":{"Subpath":"a/b"}}])",
+       "src=data,dst=/d,ro,volume-subpath=a/b"},
       {"Volumes", R"({"/data":{}})"},
       {"HostConfig.VolumesFrom", R"(["db:ro"])", "db:ro"},
       {"HostConfig.ReadonlyRootfs", "true", "true"},
