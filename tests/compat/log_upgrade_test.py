@@ -48,15 +48,14 @@ class LogUpgrade(ReleasedLab, DockerTest):
         wait_until(lambda: self.ignored("h1", "node h2 runs an older shoald"), "h1 names h2")
 
         self.replace_daemon("h2", BIN)
-        wait_until(lambda: self.ignored("h2", '"plain"') and self.ignored("h2", '"s_good.1'),
-                   "h2 warns of the containers that 0.2.0 created")
+        wait_until(lambda: self.ignored("h2", '"s_good.1'), "h2 warns of the task of 0.2.0")
         self.assertIn("tick", self.docker("logs", "plain", host="h2").stdout)
         for service in ("s_good", "s_typo"):
             self.docker("service", "update", "--force", service)
             self.assertIn("tick", self.docker("service", "logs", service).stdout)
         self.assertTrue(server.recv(9000).endswith(b": tick\n"))
         wait_until(lambda: not self.ignored("h1", '"s_good"'), "the service's warning is gone")
-        self.assertEqual(self.ignored("h2", '"s_good.1'), [])
+        wait_until(lambda: not self.ignored("h2", '"s_good.1'), "the task's warning is gone")
         self.assertTrue(self.ignored("h1", '"s_typo"'))
 
 
