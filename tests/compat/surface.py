@@ -197,11 +197,16 @@ def parse(listing):
     return {owner: items.split() for owner, _, items in lines}
 
 
+def bare_name(item):
+    """A flag with choices takes a value, even if its help names no type, unless it is a switch."""
+    return CHOICES.sub("=", item.replace("{true,false}", "")).replace("==", "=").removesuffix("...")
+
+
 def covers(new, old):
     """A flag may gain choices, stop listing them, or become repeatable. A field cannot change."""
     if not old.startswith(("-", "$")):
         return new == old
-    new_name, old_name = (CHOICES.sub("", item).removesuffix("...") for item in (new, old))
+    new_name, old_name = (bare_name(item) for item in (new, old))
     if new_name != old_name or (old.endswith("...") and not new.endswith("...")):
         return False
     new_choices, old_choices = CHOICES.search(new), CHOICES.search(old)

@@ -45,6 +45,10 @@ class Comparison(unittest.TestCase):
                          ("string", "string name=2:string")):
             self.assertEqual(self.breaks(old, new), [], new)
 
+    def test_a_flag_with_choices_takes_a_value(self):
+        self.assertTrue(surface.covers("--driver=", "--driver{local}"))
+        self.assertFalse(surface.covers("--driver", "--driver{local}"))
+
     def test_removals_and_changes_are_found(self):
         for old, new in (("shoal run", "shoal go"), (" --rm", ""), ("--rm", "--rm="),
                          ("--rm", "--rm !--rm"), (",never", ""), ("--env=...", "--env="),
