@@ -22,7 +22,7 @@ IMPERATIVE = r"(?:^|(?<=[:;,.|] )|(?<=\bor )|(?<=\bthen )|(?<=, and ))"
 THINGS = (r"(?:files?|directory|state|\w+\.key|containers?|volumes?|images?|networks?|endpoints"
           r"|nodes?|managers?|services?|route|rule|obstacle)\b")
 RISKY = re.compile("|".join([
-    r"(?:shoal|swarm) leave\b(?: --force)?", r"--force(?:-new-cluster)?", r"force remove",
+    r"(?:shoal|swarm) leave\b(?: --force)?", r"--force(?!-rm)(?:-new-cluster)?", r"force remove",
     r"shoal (?:\w+ )?(?:rm|rmi|prune|restore)\b(?: --force)?", r"shoald --cleanup",
     r"shoal raft yield", r"shoal-state reset-manager", r"shoal\.release=", r"move without its data",
     r"\brm -[rf]+", r"(?<=`)mv\b", r"backup, or remove", r"remove it, then",
