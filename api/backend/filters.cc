@@ -308,7 +308,8 @@ constexpr Key<containers::Container> kContainerPruneKeys[] = {
 constexpr Key<containers::Volume> kVolumeKeys[] = {
     {"dangling", Combine::kOne,
      [](auto& v, auto& term) { return v.containers().empty() == term.flag; }, parse_dangling},
-    {"driver", Combine::kAny, [](auto& v, auto& term) { return term.text == (v.plugin().empty() ? "local" : v.plugin()); }},
+    {"driver", Combine::kAny,
+     [](auto& v, auto& term) { return term.text == (v.plugin().empty() ? "local" : v.plugin()); }},
     {"label", Combine::kAll, [](auto& v, auto& term) { return has_label(v.labels(), term); }},
     {"label!", Combine::kAll, [](auto& v, auto& term) { return !has_label(v.labels(), term); }},
     {"name", Combine::kAny,

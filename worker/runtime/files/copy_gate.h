@@ -19,8 +19,8 @@ namespace shoal::worker {
 
 // Mounts that belong to no namespace, and so exist until they are closed.
 struct ContainerMounts {
-  UniqueFd whole;  // with volumes and bind mounts
-  UniqueFd bare;   // only the root file system
+  UniqueFd whole;                 // with volumes and bind mounts
+  UniqueFd bare;                  // only the root file system
   std::shared_ptr<void> volumes;  // keeps the volumes of plugins mounted
 };
 

@@ -33,7 +33,7 @@ class VolumeDriversTest : public testing::Test {
   }
 
   void start_plugin() {
-    plugin_ = std::make_unique<fakes::PluginProgram>(
+    plugin_ = std::make_unique<shoal::fakes::PluginProgram>(
         socket_, [this](const std::string& request, const std::string& body) {
           const auto fields = parse_json(body.empty() ? "{}" : body);
           return answer(request.substr(request.find('.') + 1), fields->as_object());
@@ -54,7 +54,7 @@ class VolumeDriversTest : public testing::Test {
     if (method == "Get" && !stored_.contains(name)) return refusal_;
     std::string list;
     for (const std::string& each : stored_) list += R"(,{"Name": ")" + each + "\"}";
-    return fakes::http_success(
+    return shoal::fakes::http_success(
         R"({"Implements": ["VolumeDriver"], "Capabilities": {"Scope": "global"},
             "Mountpoint": "/mnt/store", "Volume": {"Status": {"disks": 2}},
             "Volumes": [{"Name": "not/valid"})" +
@@ -135,7 +135,7 @@ class VolumeDriversTest : public testing::Test {
     mounts_ = std::make_unique<PluginMounts>(journal_, plugins_);
   }
 
-  const std::string refusal_ = fakes::http_success(R"({"Err": "no can do"})");
+  const std::string refusal_ = shoal::fakes::http_success(R"({"Err": "no can do"})");
   const RuntimePlaces places_{.directory = "/tmp/shoal-drivers-" + std::to_string(getpid())};
   const VolumePluginSettings settings_{.places = {places_.directory + "/run", {}},
                                        .query_timeout = std::chrono::minutes(1),
@@ -153,7 +153,7 @@ class VolumeDriversTest : public testing::Test {
   std::set<std::string> stored_;
   std::map<std::string, std::string> scripted_;
   std::vector<std::string> calls_;
-  std::unique_ptr<fakes::PluginProgram> plugin_;
+  std::unique_ptr<shoal::fakes::PluginProgram> plugin_;
 };
 
 TEST_F(VolumeDriversTest, AVolumeIsCreatedOnceAndKeepsItsDriver) {
@@ -240,7 +240,7 @@ TEST_F(VolumeDriversTest, ADeadPluginKeepsItsNames) {
 }
 
 TEST_F(VolumeDriversTest, AHungPluginDelaysNeitherOtherVolumesNorTheDaemonsStop) {
-  script("Create", fakes::PluginProgram::kHang);
+  script("Create", shoal::fakes::PluginProgram::kHang);
   auto slow = std::async(std::launch::async, [this] { return create("slow", "store"); });
   EXPECT_THAT(take_calls(1), ElementsAre("Create slow"));
   EXPECT_TRUE(create("mine", "").ok());
@@ -272,7 +272,7 @@ TEST_F(VolumeDriversTest, OnlyAMountThatMayHaveHappenedIsUnmounted) {
   EXPECT_THAT(mount_for("refused").error().message, HasSubstr("no can do"));
   script("Mount", "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n{");
   EXPECT_FALSE(mount_for("lost").ok());
-  script("Mount", fakes::http_success("{}"));
+  script("Mount", shoal::fakes::http_success("{}"));
   EXPECT_THAT(mount_for("malformed").error().message, HasSubstr("not an absolute path"));
   restart_journal();
   mounts_->recover({});
