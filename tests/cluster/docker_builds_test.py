@@ -215,12 +215,15 @@ class Builds(BuildTest):
         output = self.built("FROM busybox\nCOPY --from=files / /f\nRUN echo /f/*")
         self.assertIn("\n/f/Dockerfile /f/kept\n", output)
 
-    def test_compose_keeps_the_builder_of_buildx(self):
-        # buildx starts BuildKit in a container if the route fails. Compose passes it this file.
-        status = run("curl", "-s", "-XPOST", "-HUpgrade: h2c", "-w", "%{http_code}", "-m", 10,
-                     "-o", self.files / "compose-build-metadataFile-1.json",
-                     "--unix-socket", self.sockets["h1"], "http://docker/grpc").stdout
-        self.assertEqual(status, "501")
+    def test_a_client_that_exports_its_build_keeps_the_builder_of_buildx(self):
+        # buildx starts BuildKit in a container if the route fails. curl's user agent puts each of
+        # these words on the client's command line. Compose passes the first.
+        for word, status in (("/tmp/compose-build-metadataFile-1.json", "501"), ("--load", "501"),
+                             ("--push", "501"), ("--output=out", "501"), ("--load=false", "101")):
+            answer = run("curl", "-si", "-XPOST", "-HUpgrade: h2c", "-A", word,
+                         "-m", 10 if status == "501" else 3, "--unix-socket", self.sockets["h1"],
+                         "http://docker/grpc", check=False).stdout
+            self.assertTrue(answer.startswith(f"HTTP/1.1 {status}"), f"{word}: {answer}")
 
     @slow
     def test_a_failed_step_shows_its_output_and_moves_no_tag(self):

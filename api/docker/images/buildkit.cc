@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cerrno>
+#include <sstream>
 
 #include "base/runtime/files.h"
 
@@ -14,11 +15,22 @@ namespace {
 constexpr std::string_view kNoBuildKit =
     "Shoal has no BuildKit: set DOCKER_BUILDKIT=0 in the environment, or use `shoal build`";
 
-// Compose links buildx, or runs it with a file of this name. Its requests look like any others.
-bool is_compose_client(int pid) {
+// Only the command line shows whether a client takes the result out of the builder. Compose does,
+// and it links buildx, or runs it with a file of this name.
+bool exports_its_build(int pid) {
   const auto command = read_file("/proc/" + std::to_string(pid) + "/cmdline");
-  return command && (command->substr(0, command->find('\0')).ends_with("docker-compose") ||
-                     command->find("/compose-build-metadataFile-") != std::string::npos);
+  if (!command) return false;
+  if (command->substr(0, command->find('\0')).ends_with("docker-compose") ||
+      command->find("/compose-build-metadataFile-") != std::string::npos) {
+    return true;
+  }
+  std::istringstream words(*command);
+  for (std::string word; std::getline(words, word, '\0');) {
+    if (word.ends_with("=false")) continue;
+    const std::string flag = word.substr(0, word.find('='));
+    if (flag == "--load" || flag == "--push" || flag == "--output" || flag == "-o") return true;
+  }
+  return false;
 }
 
 // Appends to the buffer until it holds `size` bytes. Returns false if the connection ends first.
@@ -62,7 +74,7 @@ Status refuse_buildkit_calls(Exchange& exchange) {
   constexpr char kSettings = 4;
   constexpr char kAck = 1;
   constexpr char kEndStreamAndHeaders = 5;
-  if (exchange.header("Upgrade") != "h2c" || is_compose_client(exchange.peer_pid())) {
+  if (exchange.header("Upgrade") != "h2c" || exports_its_build(exchange.peer_pid())) {
     return unimplemented(std::string(kNoBuildKit));
   }
   Hijacked client = SHOAL_TRY(exchange.hijack(""));
