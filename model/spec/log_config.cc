@@ -246,7 +246,7 @@ Result<LogOptions> decode_log_options(const std::string& driver, const LogOption
 
 std::string log_setting_since_0_3(const std::string& driver, const LogOptions& options) {
   if (is_collector_driver(driver) || is_ignored_log_driver(driver)) return "log driver " + driver;
-  // For a container, 0.2.0 stored the options of such a driver without its name.
+  // Such an option is for the default driver of a node.
   for (const auto& [key, text] : options) {
     const std::string prefix = key.substr(0, key.find('-'));
     if (driver.empty() && (is_collector_driver(prefix) || is_ignored_log_driver(prefix))) {
