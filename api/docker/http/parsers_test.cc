@@ -31,7 +31,7 @@ TEST(Target, IsSplitAndDecoded) {
 }
 
 TEST(Target, IsRefusedWithAReason) {
-  EXPECT_THAT(error_text(parse_target("/v1.45/info")), HasSubstr("1.45 is too new"));
+  EXPECT_THAT(error_text(parse_target("/v1.50/info")), HasSubstr("1.50 is too new"));
   EXPECT_THAT(error_text(parse_target("/v1.99999999999/info")), HasSubstr("too new"));
   EXPECT_THAT(error_text(parse_target("/v2/info")), HasSubstr("too new"));
   EXPECT_THAT(error_text(parse_target("/v1.23/info")), HasSubstr("1.23 is too old"));
