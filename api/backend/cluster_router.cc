@@ -178,6 +178,12 @@ void create_with_default_driver(rpc::Handler& router, ClusterRole role,
                                 const std::shared_ptr<ClusterCall>& call) {
   control::CreateNetworkRequest request = request_of<control::CreateNetworkRequest>(*call);
   call->notice = choose_default_driver(role, request);
+  // A bridge ignores this option, and the user did not ask for a bridge.
+  if (const common::NetworkSpec& spec = request.spec();
+      spec.driver() == "bridge" && !spec.config_only() && spec.options().contains("encrypted")) {
+    return call->done(invalid_argument(
+        "option \"encrypted\" needs an overlay network: create it on a manager of a cluster"));
+  }
   router.call(rpc::kCreateNetwork, std::move(request), call->deadline,
               [call](Result<control::CreateNetworkResponse> created, const std::string& notice) {
                 if (!created) {
