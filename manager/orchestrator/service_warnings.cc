@@ -114,7 +114,7 @@ std::vector<HealthWarning> service_warnings(const Store& store, const Service& s
                    "upgrade or remove that node"});
   }
   for (const std::string& setting : container.ignored) {
-    out.push_back({"setting-ignored", subject + "Shoal does not apply " + setting,
+    out.push_back({"setting-ignored", (subject + "Shoal does not apply ").append(setting),
                    "remove the setting from the service"});
   }
   if (const Node* older = node_ignoring_log_settings(store, service, container)) {
