@@ -53,7 +53,7 @@ Status choose_substitute(const BindRoots& roots, containers::Mount& mount) {
   const std::string substitute = equivalent_of(source, roots);
   if (!check_bind_source(substitute)) {
     // An empty directory for which Shoal has no equivalent is the user's own.
-    const Status found = check_bind_source(mount.source());
+    Status found = check_bind_source(mount.source());
     if (found || !mount.make_source()) return found;
   }
   mount.set_substitute_source(substitute);
@@ -97,7 +97,7 @@ std::string bind_propagation_of(const containers::Mount& mount) {
 Status prepare_bind_source(const BindRoots& roots, const containers::Mount& mount) {
   const std::string& source = bind_source_of(mount);
   if (mount.substitute_source().empty() && binds_docker_directory(mount, roots.docker)) {
-    const Status found = check_bind_source(source);
+    Status found = check_bind_source(source);
     if (found) return found;
     return invalid_argument(found.error().message + ": Shoal creates nothing under " +
                             roots.docker + ", so restore that path, or create a new container");

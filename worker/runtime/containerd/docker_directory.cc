@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <array>
 #include <filesystem>
 
 #include "base/runtime/files.h"
@@ -44,8 +45,9 @@ Status make_docker_entries(const std::string& root, const std::string& id) {
 }
 
 Status remove_container_directories(const std::string& root, const std::string& id) {
-  for (const std::string& path : {layer_mounts_directory(root) + "/" + id,
-                                  docker_container_directory(root, id), root + "/" + id}) {
+  const std::array paths = {layer_mounts_directory(root) + "/" + id,
+                            docker_container_directory(root, id), root + "/" + id};
+  for (const std::string& path : paths) {
     std::error_code error;
     std::filesystem::remove_all(path, error);
     if (error) return internal_error("cannot remove " + path + ": " + error.message());
