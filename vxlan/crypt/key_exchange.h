@@ -39,9 +39,23 @@ struct TunnelPeer {
   PublicKey key{};
   std::optional<HostPort> address;  // none: it has to call, and is answered where it called from
   Duration keep_alive{};            // zero: nothing is sent while there is no traffic
+  bool relay = false;               // It forwards packets between other members.
+  // It cannot be reached at `address` from everywhere. Nothing is sent there unless the peer
+  // itself names that address as a candidate for a direct path.
+  bool behind_nat = false;
 
   friend bool operator==(const TunnelPeer&, const TunnelPeer&) = default;
 };
+
+// The same two facts about this node.
+struct TunnelRole {
+  bool relay = false;
+  bool behind_nat = false;
+
+  friend bool operator==(const TunnelRole&, const TunnelRole&) = default;
+};
+
+enum class PathKind : uint8_t { kNone, kDirect, kRelayed };
 
 // Effects.
 struct SendPacket {

@@ -60,6 +60,7 @@ Result<std::unique_ptr<NodeTunnel>> NodeTunnel::start(const NamespaceFd& underla
 NodeTunnel::NodeTunnel(const Options& options, uint8_t lanes)
     : core_(options.identity, options.context, rng_, clock_.now(), clock_.wall(),
             {lanes, fastest_cipher()}, options.rekey),
+      role_(options.role),
       report_every_(std::min(kReport, options.rekey / 8)),
       esp_(options.esp),
       on_keys_(options.on_keys) {}
@@ -218,6 +219,13 @@ void NodeTunnel::set_peers(std::vector<TunnelPeer> peers) {
   settle();
 }
 
+void NodeTunnel::set_role(const TunnelRole& role) {
+  const std::lock_guard lock(guard_);
+  role_ = role;
+}
+
+void NodeTunnel::check(const std::vector<PublicKey>& peers) { renew(peers); }
+
 void NodeTunnel::renew(const std::vector<PublicKey>& peers) {
   const std::lock_guard lock(guard_);
   const Instant now = clock_.now();
@@ -307,6 +315,7 @@ TunnelStatus NodeTunnel::status() {
     if (peer.current != 0) {
       one.address = peer.address;
       one.keys_since = peer.keys_since;
+      one.path = PathKind::kDirect;
     }
     one.packets_sent = all.past.sent;
     one.packets_received = all.past.received;

@@ -42,6 +42,10 @@ struct TunnelPeerStatus {
   uint64_t packets_received = 0;
   uint64_t bytes_sent = 0;  // as on the underlay, without IP and UDP headers
   uint64_t bytes_received = 0;
+  PathKind path = PathKind::kNone;  // kNone: there are no keys, or no path answers
+  std::optional<PublicKey> relay;   // of a relayed path; `address` is then the relay's
+  std::optional<Duration> rtt;      // of the path in use, as last measured
+  std::optional<Instant> heard_at;  // when the last authentic packet came, to about a second
 };
 
 struct TunnelStatus {
@@ -50,6 +54,9 @@ struct TunnelStatus {
   std::map<std::string, uint64_t> dropped;
   SessionTraffic traffic;   // since the start, including that of former peers
   uint64_t handshakes = 0;  // Only those that produced new keys count.
+  std::optional<HostPort> observed;  // this node's address as a relay sees it
+  uint64_t relayed_packets = 0;      // that this node forwarded for others
+  uint64_t relayed_bytes = 0;
 };
 
 // Who carries packets with keys of the same sessions beside the tunnel: the kernel's ESP. Told by
@@ -95,6 +102,7 @@ class NodeTunnel {
     EspKeeper* esp = nullptr;  // outlives the tunnel
     // Is called like an EspKeeper. It may be empty.
     std::function<void(const PublicKey&, KeyEvent)> on_keys;
+    TunnelRole role;
   };
   // Where the frames of one overlay go.
   struct Forwarding {
@@ -117,6 +125,11 @@ class NodeTunnel {
   // All other nodes, whole, each time. Who is missing has no keys any more when this returns, and
   // is a stranger from then on.
   void set_peers(std::vector<TunnelPeer> peers);
+
+  void set_role(const TunnelRole& role);
+  // Asks these peers for a sign of life, with a handshake if there are no keys. It does not wait:
+  // an answer advances TunnelPeerStatus::heard_at.
+  void check(const std::vector<PublicKey>& peers);
 
   // Agrees on new keys with these peers, whatever keys there are.
   void renew(const std::vector<PublicKey>& peers);
@@ -179,6 +192,7 @@ class NodeTunnel {
 
   std::mutex guard_;  // of what follows, to `inbox_guard_`. No lane ever waits for it.
   KeyExchange core_;
+  TunnelRole role_;
   const Duration report_every_;
   std::map<PublicKey, Peer> peers_;
   std::map<PeerNumber, PublicKey> numbers_;
