@@ -22,6 +22,18 @@ server.listen()
 print("listening", flush=True)
 signal.pause()
 """
+RECEIVER = """import socket
+server = socket.socket(type=socket.SOCK_DGRAM)
+server.bind(("", 5001))
+server.settimeout(30)
+print("ready", flush=True)
+print(*server.recvfrom(1)[1])
+"""
+SENDER = """import socket, sys
+client = socket.socket(type=socket.SOCK_DGRAM)
+client.bind(("", 5000))
+client.sendto(b"x", (sys.argv[1], 5001))
+"""
 COMMAND_LINE = '#!/bin/sh\n[ "$1" != join-token ] || echo token\n'
 
 
@@ -108,6 +120,33 @@ class LabTest(unittest.TestCase):
         self.lab("heal")
         for source, target in (("h1", "h2"), ("h2", "h3"), ("h3", "h1")):
             self.assertTrue(self.reached(source, target))
+
+    def source_seen_by_h1(self, host):
+        """Returns the address and port from which a datagram sent from port 5000 arrives."""
+        with self.lab.start("h1", "python3", "-Sc", RECEIVER) as receiver:
+            receiver.stdout.readline()
+            self.lab.on(host, "python3", "-Sc", SENDER, self.lab.env("h1")["ADDRESS"])
+            return receiver.stdout.readline().split()
+
+    def test_hosts_behind_routers(self):
+        self.lab.up(4)
+        self.lab("site", "h2", "h3")
+        self.lab("site", "h4", "--random-ports", "--timeout", 30)
+        home, office = self.lab.env("h2"), self.lab.env("h4")
+        self.assertEqual(home["ADDRESS"], office["ADDRESS"])
+        self.assertTrue(self.reached("h2", "h3"))
+        self.assertFalse(self.reached("h1", "h2"))
+        self.assertEqual(self.source_seen_by_h1("h2"), [home["PUBLIC_ADDRESS"], "5000"])
+        self.lab("renumber", "h4")
+        self.lab("reset", "h4")
+        public = self.lab.env("h4")["PUBLIC_ADDRESS"]
+        self.assertNotEqual(public, office["PUBLIC_ADDRESS"])
+        self.assertEqual(self.source_seen_by_h1("h4")[0], public)
+        for code, words in ((1, ["site", "h2"]), (2, ["site"]), (1, ["renumber", "h1"]),
+                            (2, ["site", "h1", "--timeout"])):
+            self.assertEqual(self.lab(*words, check=False).returncode, code, words)
+        self.lab.down()
+        self.assertEqual(traces(self.lab.name), [])
 
     def test_down_leaves_nothing_whatever_runs_inside(self):
         self.lab.up(2)
