@@ -199,6 +199,15 @@ struct GenericResource {
 };
 using GenericResources = std::vector<GenericResource>;
 
+// The addresses that a host's local networks have or will get, whether or not it has routes to
+// them.
+struct LocalRanges {
+  std::vector<Prefix> subnets;
+  std::vector<Prefix> pools;
+
+  friend bool operator==(const LocalRanges&, const LocalRanges&) = default;
+};
+
 struct NodeDescription {
   std::string hostname;
   std::string os;
@@ -220,6 +229,7 @@ struct NodeDescription {
   // These two come from the node's configuration.
   Labels engine_labels;
   GenericResources generic_resources;
+  LocalRanges local_ranges;
   Unknown unknown;
 
   friend bool operator==(const NodeDescription&, const NodeDescription&) = default;

@@ -84,6 +84,8 @@ common::NodeDescription to_wire(const NodeDescription& description) {
   out.mutable_engine_labels()->insert(description.engine_labels.begin(),
                                       description.engine_labels.end());
   *out.mutable_generic_resources() = to_wire(description.generic_resources);
+  for (const Prefix& each : description.local_ranges.subnets) out.add_local_subnets(each.str());
+  for (const Prefix& each : description.local_ranges.pools) out.add_local_pools(each.str());
   put_unknown(description.unknown, out);
   return out;
 }
@@ -119,6 +121,16 @@ Result<NodeDescription> from_wire(const common::NodeDescription& description) {
   if (bytes > kMaxUnknown) {
     return invalid_argument("the engine labels and generic resources of the node are too long");
   }
+  // A manager that does not know these fields accepts any value, so none is an error here.
+  const auto prefixes = [](const auto& texts) {
+    std::vector<Prefix> parsed;
+    for (const std::string& each : texts) {
+      const Result<Prefix> prefix = Prefix::parse(each);
+      if (prefix && parsed.size() < kMaxHostRoutes) parsed.push_back(*prefix);
+    }
+    return parsed;
+  };
+  out.local_ranges = {prefixes(description.local_subnets()), prefixes(description.local_pools())};
   out.unknown = SHOAL_TRY(unknown_of(description));
   return out;
 }
