@@ -14,7 +14,14 @@ namespace shoal::worker {
 
 enum class PathTransport : uint8_t { kVxlan, kTunnel, kEsp };
 // These two have the numbers of their counterparts in proto/agent_paths.proto.
-enum class PathState : uint8_t { kUnknown, kHealthy, kBroken, kMtuBlackHole, kTcpCorrupted };
+enum class PathState : uint8_t {
+  kUnknown,
+  kHealthy,
+  kBroken,
+  kMtuBlackHole,
+  kTcpCorrupted,
+  kLossy
+};
 enum class PathDirection : uint8_t { kUndetermined, kOutbound, kInbound, kBoth };
 
 constexpr std::string_view to_string(PathTransport transport) {
@@ -23,8 +30,8 @@ constexpr std::string_view to_string(PathTransport transport) {
 }
 // The name of a faulty state is the code of its health warning.
 constexpr std::string_view to_string(PathState state) {
-  constexpr std::string_view kNames[] = {"unknown", "healthy", "path-broken", "mtu-black-hole",
-                                         "tcp-corrupted"};
+  constexpr std::string_view kNames[] = {"unknown",        "healthy",       "path-broken",
+                                         "mtu-black-hole", "tcp-corrupted", "packet-loss"};
   return kNames[static_cast<size_t>(state)];
 }
 constexpr bool is_faulty(PathState state) { return state > PathState::kHealthy; }
@@ -46,6 +53,12 @@ struct PathStatus {
   uint32_t lowered_underlay_mtu = 0;
   uint32_t interface_mtu = 0;
   bool lowered_by_black_hole = false;
+  uint32_t measured_probes = 0;
+  uint32_t lost_probes = 0;
+  bool dropped_here = false;
+  bool dropped_by_peer = false;
+  bool behind_nat = false;
+  std::string relay;
 };
 
 struct PathTotals {

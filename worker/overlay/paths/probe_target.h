@@ -24,6 +24,7 @@ struct ProbeTarget {
   uint32_t lowered_underlay_mtu = 0;
   uint32_t interface_mtu = 0;
   bool lowered_by_black_hole = false;
+  bool behind_nat = false;
 
   friend bool operator==(const ProbeTarget&, const ProbeTarget&) = default;
 };
