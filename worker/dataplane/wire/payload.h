@@ -1,0 +1,29 @@
+// What shoald and a part of shoal-dataplane send to each other: bytes (codec.h) and descriptors.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "base/codec/bytes.h"
+#include "base/runtime/unique_fd.h"
+
+namespace shoal::worker::dataplane {
+
+// Raise this whenever a message of any part changes after a release.
+inline constexpr uint32_t kProtocolVersion = 1;
+
+// To add a part, name it here and construct it in process/main.cc.
+enum class PartId : uint8_t { kTunnel, kResolver, kPresence };
+inline constexpr size_t kParts = 3;
+
+// The kernel passes at most 253 descriptors in one message.
+inline constexpr size_t kMaxDescriptors = 250;
+// The largest message is a whole table of names, or the MACs of one overlay.
+inline constexpr size_t kMaxPayloadBytes = 64 << 20;
+
+struct Payload {
+  Bytes bytes{};
+  std::vector<UniqueFd> fds{};  // The sender's copies are closed once they are sent.
+};
+
+}  // namespace shoal::worker::dataplane
