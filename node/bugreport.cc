@@ -76,6 +76,7 @@ void record_settings(const Paths& paths, const Config& started, const Config& cu
   add("ip-forward", started.ip_forward);
   add("allow-direct-routing", started.allow_direct_routing);
   add("bridge-accept-fwmark", started.bridge_accept_fwmark);
+  add("data-plane-hold", current.data_plane_hold);
   add("encryption-rekey", started.encryption_rekey);
   add("detection-time", started.detection_time);
   add("bridge", started.bridge);

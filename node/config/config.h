@@ -48,6 +48,8 @@ struct Config {
   std::optional<vxlan::PacketMark> bridge_accept_fwmark;
   // Seconds from one change of the keys between two nodes to the next.
   std::optional<uint32_t> encryption_rekey;
+  // Seconds for which the data plane process works without the daemon.
+  std::optional<uint32_t> data_plane_hold;
   // Seconds in which this host misses another that is lost, about.
   std::optional<uint32_t> detection_time;
   std::optional<bool> overlay_fast_path;  // Established TCP connections on overlays use eBPF.

@@ -257,6 +257,13 @@ TEST(Config, KeysAreChangedWithinReason) {
   EXPECT_THAT(refusal(toml("encryption-rekey = '2m'")), HasSubstr("a number of seconds"));
 }
 
+TEST(Config, TheDataPlanesHoldTimeIsBounded) {
+  EXPECT_EQ(toml("data-plane-hold = 5")->data_plane_hold, 5U);
+  for (const std::string value : {"4", "86401"}) {
+    EXPECT_THAT(refusal(toml("data-plane-hold = " + value)), HasSubstr("from 5 to 86400 seconds"));
+  }
+}
+
 TEST(Config, TheDeadAreMissedWithinReason) {
   EXPECT_EQ(toml("")->detection_time, std::nullopt);
   EXPECT_EQ(toml("detection-time = 1")->detection_time, 1U);
