@@ -240,6 +240,9 @@ struct NodeAddresses {
   std::optional<HostPort> gossip;
   std::optional<Ip> data_path;
   Unknown unknown;
+  // The leader sets these two; see model/nat.h.
+  std::optional<Ip> nat_address{};
+  std::optional<Ip> virtual_address{};
 
   friend bool operator==(const NodeAddresses&, const NodeAddresses&) = default;
 };

@@ -5,6 +5,7 @@
 #include "model/command.h"
 #include "model/container/long_names.h"
 #include "model/ipam/address_space.h"
+#include "model/nat.h"
 #include "model/port_limits.h"
 
 namespace shoal::manager {
@@ -84,6 +85,7 @@ bool has_generic_resources(const Operation& operation) {
 // It also brought the renaming of endpoints, and endpoint names that an older manager refuses,
 // and requested MAC addresses on overlays.
 // Version 10 brought addresses that pass from one task of a stable slot to the next.
+// It also brought the virtual addresses of nodes.
 uint32_t version_of(const Operation& operation) {
   if (has_generic_resources(operation)) return kGenericResourcesVersion;
   const auto* file = std::get_if<CreateFile>(&operation);
@@ -100,6 +102,7 @@ uint32_t version_of(const Operation& operation) {
   if (attach != nullptr && attach->spec.mac) return kDockerApiVersion;
   if (operation.index() >= Operation(RetireNetwork()).index()) return kDockerApiVersion;
   const auto* node = std::get_if<UpdateNode>(&operation);
+  if (node != nullptr && node->addresses && node->addresses->virtual_address) return kNatVersion;
   if (node != nullptr && node->expected_version != 0) return kDockerApiVersion;
   if (operation.index() >= Operation(StartCaRotation()).index()) return kCaRotationVersion;
   if (has_dns_zone(operation)) return kCaRotationVersion;

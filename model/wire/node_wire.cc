@@ -140,6 +140,8 @@ common::NodeAddresses to_wire(const NodeAddresses& addresses) {
   if (addresses.control) out.set_control(addresses.control->str());
   if (addresses.gossip) out.set_gossip(addresses.gossip->str());
   if (addresses.data_path) out.set_data_path(addresses.data_path->str());
+  if (addresses.nat_address) out.set_nat_address(addresses.nat_address->str());
+  if (addresses.virtual_address) out.set_virtual_address(addresses.virtual_address->str());
   put_unknown(addresses.unknown, out);
   return out;
 }
@@ -156,6 +158,9 @@ Result<NodeAddresses> from_wire(const common::NodeAddresses& addresses) {
   out.control = SHOAL_TRY(address(addresses.control(), "the control address"));
   out.gossip = SHOAL_TRY(address(addresses.gossip(), "the gossip address"));
   out.data_path = SHOAL_TRY(optionally_parsed<Ip>(addresses.data_path(), "the data path address"));
+  out.nat_address = SHOAL_TRY(optionally_parsed<Ip>(addresses.nat_address(), "the NAT address"));
+  out.virtual_address =
+      SHOAL_TRY(optionally_parsed<Ip>(addresses.virtual_address(), "the virtual address"));
   out.unknown = SHOAL_TRY(unknown_of(addresses));
   return out;
 }

@@ -27,6 +27,7 @@
 #include "worker/overlay/lan/reports.h"
 #include "worker/overlay/paths/probe_target.h"
 #include "worker/overlay/reconcile/state.h"
+#include "worker/overlay/reconcile/tunnel_path.h"
 
 namespace shoal::worker {
 
@@ -91,6 +92,8 @@ struct DataPlaneOptions {
   std::function<void(const NetworkId&, GroupSet)> on_groups;
   // What local endpoints did with reserved addresses, in the order in which it happened.
   std::function<void(std::vector<Sighting>)> on_sightings;
+  // In every full pass while the tunnel runs, and once after it has stopped.
+  std::function<void(TunnelPaths)> on_tunnel_paths;
 };
 
 class DataPlane {

@@ -33,6 +33,7 @@ struct TunnelNetwork {
   // These two are Replication's (replication.h), with keys in place of nodes.
   std::map<Mac, std::set<TunnelKey>> groups;
   std::set<TunnelKey> unlisted;
+  std::string device{vxlan::kTunnelName};  // the name of its TAP device
 
   friend bool operator==(const TunnelNetwork&, const TunnelNetwork&) = default;
 };

@@ -6,6 +6,7 @@
 #include <array>
 #include <compare>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -102,11 +103,22 @@ struct RemoteEndpoint {
   friend auto operator<=>(const RemoteEndpoint&, const RemoteEndpoint&) = default;  // NOLINT
 };
 
+// Where a node stands towards NAT and relays (model/nat.h).
+struct Site {
+  std::optional<Ip> nat_address;      // set if the node is behind NAT
+  std::optional<Ip> virtual_address;  // set while any node is behind NAT
+  bool relay = false;
+
+  friend bool operator==(const Site&, const Site&) = default;
+};
+
 // Another node, as tunnels know it.
 struct TunnelHost {
-  Ip vtep;
+  Ip vtep;                        // as advertised; never the virtual address
   std::array<uint8_t, 32> key{};  // X25519, of the node's record
   NodeId node;
+  Site site{};
+  bool knows_relays = false;  // Its version can use a relay.
 
   friend bool operator==(const TunnelHost&, const TunnelHost&) = default;
 };
@@ -133,6 +145,10 @@ struct WorkerState {
   uint16_t gossip_port = 0;   // 0: unknown
   uint16_t control_port = 0;  // 0: This node is no manager.
   NodeId self;                // empty: no paths are checked
+  Site site{};                // of this node
+  // The tunnel runs even without a local endpoint, because this node relays or needs its virtual
+  // address.
+  bool keeps_tunnel = false;
 
   friend bool operator==(const WorkerState&, const WorkerState&) = default;
 };
