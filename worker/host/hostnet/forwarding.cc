@@ -14,6 +14,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "vxlan/netlink/errno_error.h"
+#include "worker/kernel/uplinks.h"
 
 namespace shoal::worker {
 namespace {
@@ -21,16 +22,6 @@ namespace {
 constexpr size_t kSysctlSize = 64;  // a number
 constexpr char kEarlier[] = ".earlier";
 constexpr char kConf[] = "/proc/sys/net/ipv6/conf";
-
-// By its name: of Docker, Podman, CNI, libvirt, LXC or Incus.
-bool is_runtime_bridge(std::string_view name) {
-  for (const char* prefix : {"docker", "podman", "cni", "virbr", "lxcbr", "lxdbr", "incusbr"}) {
-    if (name.starts_with(prefix)) return true;
-  }
-  // Docker's, with twelve digits of the network's id.
-  return name.starts_with("br-") && name.size() == 15 &&
-         name.find_first_not_of("0123456789abcdef", 3) == name.npos;
-}
 
 std::string marker_of(const std::string& run_dir, Family family) {
   return run_dir + (family == Family::kV4 ? "/forwards-ipv4" : "/forwards-ipv6");

@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/runtime/log.h"
 #include "vxlan/filter/filter.h"
 #include "vxlan/filter/source_table.h"
 
@@ -38,13 +39,15 @@ Result<SourceFilter::Installed> SourceFilter::read(vxlan::NetfilterSocket& socke
   Installed out{local};
   const vxlan::nft::Table table = vxlan::render_source_table(local, {});
   out.rules_stand = SHOAL_TRY(vxlan::has_table(host_, table));
-  for (const std::string_view set : {vxlan::kSourceMembers, vxlan::kSourceVnis}) {
+  for (const std::string_view set :
+       {vxlan::kSourceMembers, vxlan::kSourceVnis, vxlan::kSourceUplinks}) {
     const auto listed = socket.list(vxlan::kSourceTable.name, set);
     if (!listed && listed.error().code == ErrorClass::kNotFound) continue;
     if (!listed) return listed.error();
     for (const vxlan::MapElement& element : *listed) {
       // The members of an earlier address may be of the other family.
-      const bool fits = set == vxlan::kSourceVnis || element.key.size() == local.ip.bytes().size();
+      const bool fits =
+          set != vxlan::kSourceMembers || element.key.size() == local.ip.bytes().size();
       if (fits) out.elements.insert(element);
     }
   }
@@ -71,12 +74,20 @@ Status SourceFilter::write(vxlan::NetfilterSocket& socket, const Installed& befo
 Result<bool> SourceFilter::ensure(const OverlayModels& models, bool complete, bool look) {
   const WorkerState& state = models.state();
   const HostPort local{state.data_path_address, state.data_path_port};
+  // After a failure, the table keeps the uplinks that are known, and the next look tries again.
+  const auto refresh_uplinks = [&] {
+    if (const Status read = uplinks_.refresh(other_members(models)); !read) {
+      log::warn("data_plane", "cannot list the host's uplinks error={}", read.error().message);
+    }
+  };
+  if (look && installed_) refresh_uplinks();
   Inputs inputs{local,
                 state.gossip_port,
                 state.control_port,
                 models.members_version(),
                 clear_vnis(models, local.port),
-                complete};
+                complete,
+                uplinks_.names()};
   if (inputs == inputs_ && installed_ && socket_) {
     if (!look) return false;
     const Result<uint32_t> generation = socket_->generation();
@@ -97,6 +108,9 @@ Result<bool> SourceFilter::ensure(const OverlayModels& models, bool complete, bo
     return false;
   }
   removed_ = false;
+  if (!installed_) refresh_uplinks();
+  inputs.uplinks = uplinks_.names();
+  for (const std::string& name : inputs.uplinks) next.elements.insert(vxlan::uplink_element(name));
   if (!socket_) socket_.emplace(SHOAL_TRY(vxlan::NetfilterSocket::open(host_)));
   vxlan::NetfilterSocket& socket = *socket_;
 

@@ -1,6 +1,6 @@
 // SourceFilter keeps the host's table that admits VXLAN only from the cluster's nodes
-// (vxlan/filter/source_table.h). A change of members or networks changes only set elements.
-// Single-threaded; the Engine owns it.
+// (vxlan/filter/source_table.h). A change of members, networks or uplinks changes only set
+// elements. Single-threaded; the Engine owns it.
 #pragma once
 
 #include <cstdint>
@@ -12,6 +12,7 @@
 #include "vxlan/filter/elements.h"
 #include "vxlan/netlink/namespace.h"
 #include "worker/kernel/firewall_watch.h"
+#include "worker/kernel/uplinks.h"
 #include "worker/overlay/reconcile/overlay_models.h"
 
 namespace shoal::worker {
@@ -20,11 +21,11 @@ class SourceFilter {
  public:
   // `host` outlives this.
   explicit SourceFilter(const vxlan::NamespaceFd& host)
-      : host_(host), firewall_(FirewallWatch::of(host)) {}
+      : host_(host), firewall_(FirewallWatch::of(host)), uplinks_(host) {}
 
   // Call this before creating VXLAN devices. Until the state is `complete`, the members and VNIs of
-  // an earlier process stay. `look` checks for changes by other processes. Returns true if it
-  // repaired one.
+  // an earlier process stay. `look` checks for new uplinks, and for changes by other processes.
+  // Returns true if it repaired one.
   Result<bool> ensure(const OverlayModels& models, bool complete, bool look);
 
  private:
@@ -42,6 +43,7 @@ class SourceFilter {
     uint64_t members_version = 0;
     std::set<Vni> vnis;
     bool complete = false;
+    std::set<std::string> uplinks;
 
     friend bool operator==(const Inputs&, const Inputs&) = default;
   };
@@ -52,6 +54,7 @@ class SourceFilter {
 
   const vxlan::NamespaceFd& host_;
   std::shared_ptr<FirewallWatch> firewall_;
+  UplinkWatch uplinks_;
   std::optional<vxlan::NetfilterSocket> socket_;
   std::optional<Installed> installed_;  // none: unknown
   std::optional<Inputs> inputs_;        // from which `installed_` was rendered
