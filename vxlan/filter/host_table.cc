@@ -104,11 +104,31 @@ nft::Chain forward_chain(const HostTable& table) {
   add_guards(table, rules);
   rules.push_back(Rule().has(kCtState, kEstablished | kRelated).accept());
   if (icc && !internal) rules.push_back(within);
+  rules.push_back(Rule().has(kCtState, kInvalid).protocol(kTcp).jump("invalid"));
   rules.push_back(Rule().in({kOifname}, "bridges").has(kCtStatus, kDnatted).accept());
   add_direct_rules(table, rules);
   rules.push_back(Rule().in({kIifname}, "bridges").in({kOifname}, "bridges").drop());
   rules.push_back(Rule().in({kOifname}, "bridges").drop());
   return {"forward", Hook{kFilter, kForward, 0}, rules};
+}
+
+// The kernel answers a segment that has no socket with a reset without ACK. That reset is invalid
+// too, unless connection tracking accepted the segment. Resets of closed ports and of sockets have
+// the ACK flag, and pass. Dropping all invalid packets would break asymmetric routes, and
+// nf_conntrack_tcp_be_liberal would loosen the host's own firewall.
+void add_invalid_chains(std::vector<nft::Chain>& out) {
+  using namespace nft;
+  const auto reset = [](Rule rule) {
+    return rule.protocol(kTcp).masked(kTcpFlags, kReset | kAck, kReset);
+  };
+  out.push_back({"invalid",
+                 {},
+                 {Rule().is(kIifname, kIngressLink).drop(),
+                  Rule().in({kIpSaddr}, "masquerade4").not_in({kOifname}, "bridges").drop(),
+                  Rule().in({kIp6Saddr}, "masquerade6").not_in({kOifname}, "bridges").drop(),
+                  reset(Rule()).in({kOifname}, "bridges").drop()}});
+  out.push_back(
+      {"output", Hook{kFilter, kOutput, 0}, {reset(Rule().has(kCtState, kInvalid)).drop()}});
 }
 
 void add_mss_chains(std::vector<nft::Chain>& out) {
@@ -226,6 +246,7 @@ nft::Transaction render_host_table(const HostTable& table) {
   add_postrouting_chains(table, out.chains);
   add_reply_routing(table.replies, table.bridges, out);
   add_mss_chains(out.chains);
+  add_invalid_chains(out.chains);
   return nft::Transaction::replacing(std::move(out));
 }
 

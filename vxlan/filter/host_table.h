@@ -12,6 +12,9 @@
 //                   the routes in both directions, so TCP needs no ICMP behind a narrow uplink
 //     loopback      nothing from a bridge is from or to 127.0.0.0/8, which a bridge with published
 //                   ports may route
+//     invalid,      connection tracking does not translate a TCP segment outside the window, and
+//     output        its receiver would answer with a reset that ends the real connection. The host
+//                   neither forwards such a segment with a private source, nor sends that reset
 //     input         nothing at all from a bridge that the host is deaf on
 //
 // Bridges are elements of sets, so the rules are as many for one as for a thousand. "Accepted" ends

@@ -107,12 +107,12 @@ using Key = std::vector<Field>;
 inline constexpr uint8_t kIcmp = 1, kTcp = 6, kUdp = 17, kIcmp6 = 58, kSctp = 132;  // kL4proto
 inline constexpr uint32_t kEtherIp = 0x0800, kEtherArp = 0x0806, kEtherIp6 = 0x86dd;
 inline constexpr uint32_t kEtherVlan = 0x8100, kEtherServiceVlan = 0x88a8;
-inline constexpr uint32_t kOtherHost = 3;                            // kPacketType
-inline constexpr uint32_t kEstablished = 2, kRelated = 4, kNew = 8;  // kCtState
-inline constexpr uint32_t kDnatted = 0x20;                           // kCtStatus
-inline constexpr uint32_t kOriginal = 0, kReply = 1;                 // kCtDirection
-inline constexpr uint32_t kLocal = 2;                                // kSaddrType, kDaddrType
-inline constexpr uint32_t kSyn = 2, kReset = 4;                      // kTcpFlags
+inline constexpr uint32_t kThisHost = 0, kOtherHost = 3;                           // kPacketType
+inline constexpr uint32_t kInvalid = 1, kEstablished = 2, kRelated = 4, kNew = 8;  // kCtState
+inline constexpr uint32_t kDnatted = 0x20;                                         // kCtStatus
+inline constexpr uint32_t kOriginal = 0, kReply = 1;                               // kCtDirection
+inline constexpr uint32_t kLocal = 2;                         // kSaddrType, kDaddrType
+inline constexpr uint32_t kSyn = 2, kReset = 4, kAck = 0x10;  // kTcpFlags
 
 // A constant. A number takes the size and the byte order of the field that it is used with.
 struct Value {

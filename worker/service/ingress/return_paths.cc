@@ -32,6 +32,8 @@ constexpr vxlan::TableId kTables[] = {{vxlan::TableFamily::kInet, vxlan::kIngres
 Status set_sysctls(const vxlan::ReturnTables& tables) {
   // Whether a client is where a packet came from is asked with the packet's mark.
   SHOAL_TRY(vxlan::write_sysctl("net/ipv4/conf/" + tables.ifname + "/src_valid_mark", "1", false));
+  // A segment outside the TCP window must be translated like the rest of its connection.
+  SHOAL_TRY(vxlan::write_sysctl("net/netfilter/nf_conntrack_tcp_be_liberal", "1", true));
   // Connections that are taken, and refusals, carry it.
   SHOAL_TRY(vxlan::write_sysctl("net/ipv4/tcp_fwmark_accept", "1", false));
   SHOAL_TRY(vxlan::write_sysctl("net/ipv4/fwmark_reflect", "1", false));
