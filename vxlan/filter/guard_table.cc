@@ -211,6 +211,16 @@ void add_rate_limit(Table& table, const GuardRules& rules) {
        {Rule().outside(kLength, 0, rules.mtu).go_to("limit_gso"), Rule().go_to("limit_data")}});
 }
 
+void add_isolation(Table& table) {
+  table.sets.push_back({std::string(kIsolatedPorts), {kIifname}});
+  const Rule between = Rule()
+                           .is_not(kPacketType, kThisHost)
+                           .in({kIifname}, kIsolatedPorts)
+                           .in({kOifname}, kIsolatedPorts)
+                           .drop();
+  table.chains.push_back({"isolate", Hook{kFilter, kForward, kFirst}, {between}});
+}
+
 }  // namespace
 }  // namespace guard
 
@@ -221,6 +231,7 @@ nft::Table render_guard_table(const GuardRules& rules) {
   table.sets.push_back({std::string(kPorts), {kIifname}, {kNetworkNumber}});
   if (rules.spoof_check) add_spoof_check(table, rules);
   if (rules.multicast_rate != 0) add_rate_limit(table, rules);
+  if (rules.isolation) add_isolation(table);
   for (const std::string_view reason : kGuardReasons) {
     if (!counts(rules, reason)) continue;
     table.sets.push_back({.name = std::string(reason), .key = {kNetworkNumber}, .counts = true});
@@ -240,6 +251,10 @@ std::vector<MapElement> guard_elements(const GuardRules& rules, uint32_t network
       out.push_back(MapElement::make(reason, Fields().mark(network)));
   }
   return out;
+}
+
+MapElement isolated_element(std::string_view port) {
+  return MapElement::make(kIsolatedPorts, Fields().ifname(port));
 }
 
 std::vector<MapElement> guard_elements(const GuardRules& rules, uint32_t network,

@@ -9,7 +9,11 @@
 //                 both hooks, unless the port forwards it (PortConfig::forward_lldp).
 //     forward     Limits each endpoint's broadcast and multicast frames towards other hosts, and
 //                 keeps those of ARP, neighbour discovery, IGMP and MLD on this host.
-//     output      Does the latter for the frames that the daemon sends.
+//     isolate     In the host's namespace, drops the frames between two ports of the set
+//     "isolated",
+//                 unless the sender addressed them to the host. br_netfilter bridges such a frame
+//                 after the DNAT of a published port, and the kernel's own flag would block it.
+//     output      Keeps the same kinds of frames on this host if the daemon sends them.
 //
 // The rules are the same for any endpoints and networks, which are only set elements. Frames from a
 // port that is not in the map "ports" pass unchecked. That map gives the number of the port's
@@ -47,12 +51,14 @@ inline constexpr std::array kGuardReasons = {kSpoofedMac, kSpoofedIp,   kSpoofed
 // These sets count the same frames by port: those of the spoof check, and those of the rate limit.
 inline constexpr std::string_view kSpoofers = "spoofers";
 inline constexpr std::string_view kFlooders = "flooders";
+inline constexpr std::string_view kIsolatedPorts = "isolated";
 
 struct GuardRules {
   bool spoof_check = true;
   std::string uplink;           // the port that leads to other hosts; empty on a local bridge
   uint32_t multicast_rate = 0;  // frames per second and endpoint; 0: unlimited
   uint32_t mtu = 0;             // A longer frame holds several packets (GSO).
+  bool isolation = false;       // The table has the chain "isolate".
 
   friend bool operator==(const GuardRules&, const GuardRules&) = default;
 };
@@ -70,6 +76,7 @@ struct GuardMember {
 nft::Table render_guard_table(const GuardRules& rules);
 // Returns the counters of a network.
 std::vector<MapElement> guard_elements(const GuardRules& rules, uint32_t network);
+MapElement isolated_element(std::string_view port);
 // Members that share an address also share some of their elements.
 std::vector<MapElement> guard_elements(const GuardRules& rules, uint32_t network,
                                        const GuardMember& member);

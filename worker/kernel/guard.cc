@@ -203,7 +203,7 @@ Result<bool> Guard::read(vxlan::NetfilterSocket& socket) {
     return believed;
   }
   // An element only refers to the name of its set, so that name must outlive `table`.
-  static const vxlan::nft::Table kAllSets = vxlan::render_guard_table({true, "any", 1, 1});
+  static const vxlan::nft::Table kAllSets = vxlan::render_guard_table({true, "any", 1, 1, true});
   std::set<vxlan::MapElement> found;
   for (const vxlan::nft::Set& set : kAllSets.sets) {
     if (std::ranges::count(table.sets, set.name, &vxlan::nft::Set::name) == 0) continue;

@@ -38,6 +38,9 @@ class Guard {
   void remove_network(const NetworkId& network);
   void add(const NetworkId& network, const vxlan::GuardMember& member);
   void remove(const NetworkId& network, const vxlan::GuardMember& member);
+  // These need GuardRules::isolation.
+  void add_isolated(std::string_view port) { hold({vxlan::isolated_element(port)}); }
+  void remove_isolated(std::string_view port) { release({vxlan::isolated_element(port)}); }
 
   enum class Change { kNone, kWritten, kRepaired };
   // Adds what the kernel lacks. Call this before creating ports. `look` checks for changes by other

@@ -9,6 +9,8 @@
 
 #include "diagnose/verdict/trace/path_hops.h"
 #include "vxlan/crypt/node_tunnel.h"
+#include "vxlan/filter/elements.h"
+#include "vxlan/filter/guard_table.h"
 #include "vxlan/netlink/dump.h"
 #include "vxlan/netlink/xfrm.h"
 #include "vxlan/plan/plan_handover.h"
@@ -23,6 +25,14 @@ bool append_hop(HopList& out, diagnose::Hop hop) {
   const bool passed = hop.result() != diagnose::Hop::FAILED;
   *out.Add() = std::move(hop);
   return passed;
+}
+
+bool is_isolated_by_rule(const vxlan::NamespaceFd& host, const std::string& port) {
+  Result<vxlan::NetfilterSocket> socket = vxlan::NetfilterSocket::open(host);
+  if (!socket) return false;
+  const auto ports =
+      socket->list(vxlan::kGuardTable.name, vxlan::kIsolatedPorts, vxlan::kGuardTable.family);
+  return ports && std::ranges::count(*ports, vxlan::isolated_element(port)) > 0;
 }
 
 Ip destination_of(const SamplePacket& packet) { return packet.destination.value_or(Ip()); }
@@ -330,7 +340,8 @@ void PathWalk::across_bridge(const TracedEndpoint& endpoint, const AddressOwner&
   const std::string to = vxlan::port_name(owner.id);
   const auto isolated = [&](const std::string& name) {
     const vxlan::Link* link = host_.state.find(name);
-    return link != nullptr && link->port && link->port->isolated;
+    if (link == nullptr || !link->port) return false;
+    return link->port->isolated || (link->port->hairpin && is_isolated_by_rule(host_.space, name));
   };
   if (isolated(from) && isolated(to)) {
     *out.Add() = isolated_ports(subject_, endpoint, from, to);

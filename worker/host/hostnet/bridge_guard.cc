@@ -20,6 +20,11 @@ void BridgeGuard::set_state(const HostState& state, const std::set<EndpointId>& 
     if (const auto old = ports_.extract(id))
       guard_.remove(old.mapped().network, old.mapped().member);
     const HostEndpoint* const endpoint = state.endpoint(id);
+    if (isolated_.erase(id) > 0) guard_.remove_isolated(vxlan::port_name(id));
+    if (endpoint != nullptr && endpoint->desired.port.isolated) {
+      isolated_.insert(id);
+      guard_.add_isolated(vxlan::port_name(id));
+    }
     if (endpoint == nullptr || !gateways_.contains(endpoint->desired.network)) continue;
     const vxlan::DesiredEndpoint& desired = endpoint->desired;
     Port port{desired.network, guard_member(vxlan::port_name(id), desired.mac, desired.addresses)};
@@ -52,8 +57,13 @@ void BridgeGuard::set_networks(const HostNetworks& networks) {
   gateways_ = std::move(gateways);
 }
 
+vxlan::DesiredEndpoint BridgeGuard::effective(vxlan::DesiredEndpoint endpoint) const {
+  if (endpoint.port.hairpin && !guard_.is_failing()) endpoint.port.isolated = false;
+  return endpoint;
+}
+
 Result<Guard::Change> BridgeGuard::extend(const vxlan::NamespaceFd& host, bool look) {
-  if (!gateways_.empty()) return guard_.extend(host, look);
+  if (!gateways_.empty() || !isolated_.empty()) return guard_.extend(host, look);
   SHOAL_TRY(guard_.withdraw(host));
   return Guard::Change::kNone;
 }

@@ -445,8 +445,9 @@ Status HostEngine::pass_endpoint(const HostEndpoint& wanted, const HostSight* se
   const Plumbing plumbing{places(), [&](const vxlan::Plan& plan, const vxlan::Places& all) {
                             return run(plan, all, where, result);
                           }};
+  const vxlan::DesiredEndpoint effective = bridge_guard_.effective(wanted.desired);
   const bool changed = bare ? SHOAL_TRY(raise_loopback(plumbing, handle))
-                            : SHOAL_TRY(plumb(wanted.desired, port, plumbing, handle));
+                            : SHOAL_TRY(plumb(effective, port, plumbing, handle));
   if (wanted.dns_port != 0) dns_.settle(handle.opened.fd.identity());
   if (SHOAL_TRY(lead_dns(wanted.dns_port, log_.repairing(), handle))) {
     ++result.ops;
