@@ -41,6 +41,7 @@ struct FastFlow {
   __u64 socket;         // the cookie of the endpoint's socket
   __u64 send_until;     // in nanoseconds of the monotonic clock
   __u64 receive_until;  // likewise
+  __u64 normal_until;   // Until then, received packets take the normal path.
   // The remaining fields describe what the normal path did with this flow's packets.
   __u32 max_size;  // the largest inner IP packet during the current lease
   __u32 mark;

@@ -40,6 +40,8 @@ HELPER(long, skb_load_bytes, const void*, __u32, void*, __u32);
 HELPER(long, skb_store_bytes, void*, __u32, const void*, __u32, __u64);
 HELPER(long, skb_adjust_room, void*, __s32, __u32, __u64);
 HELPER(long, skb_change_type, void*, __u32);
+HELPER(long, csum_level, void*, __u64);
+HELPER(__s64, csum_update, void*, __u32);
 HELPER(int, redirect_peer, __u32, __u64);
 HELPER(int, redirect_neigh, __u32, void*, int, __u64);
 // NOLINTEND(bugprone-macro-parentheses,performance-no-int-to-ptr)
@@ -263,6 +265,15 @@ PROGRAM(confirm_sent) {
   return TC_ACT_UNSPEC;
 }
 
+// A packet that rx-gro-list or a network card has merged keeps the TCP checksum of its first
+// segment. Only the kernel's note that the segments were verified makes it valid, and
+// skb_adjust_room discards that note. Ordinary GRO leaves a partial checksum, which needs no note.
+INLINE int has_stale_checksum(struct __sk_buff* skb) {
+  // The helpers fail unless the packet is CHECKSUM_UNNECESSARY or CHECKSUM_COMPLETE, respectively.
+  return skb->gso_size != 0 &&
+         (csum_level(skb, BPF_CSUM_LEVEL_QUERY) >= 0 || csum_update(skb, 0) >= 0);
+}
+
 // Runs on the ingress of the underlay interface.
 PROGRAM(decapsulate) {
   struct Outer outer;
@@ -272,10 +283,12 @@ PROGRAM(decapsulate) {
       (outer.ip.tos & kEcnMask) == kEcnCongested || !read_inner(skb, kOverhead, &inner)) {
     return TC_ACT_UNSPEC;
   }
-  const struct FastFlow* const flow = find_received_flow(outer.vni, &inner);
-  if (!flow || flow->vtep != outer.ip.saddr || ktime_get_coarse_ns() >= flow->receive_until) {
-    return TC_ACT_UNSPEC;
-  }
+  struct FastFlow* const flow = find_received_flow(outer.vni, &inner);
+  if (!flow || flow->vtep != outer.ip.saddr) return TC_ACT_UNSPEC;
+  const __u64 now = ktime_get_coarse_ns();
+  // The single segments behind such a packet take its path too, so that they cannot overtake it.
+  if (has_stale_checksum(skb)) flow->normal_until = now + LEASE_NS;
+  if (now >= flow->receive_until || now < flow->normal_until) return TC_ACT_UNSPEC;
   const struct FastPort* const port = find_port(outer.vni, inner.ethernet.destination);
   if (!port || skb_adjust_room(skb, -kOverhead, BPF_ADJ_ROOM_MAC, BPF_F_ADJ_ROOM_FIXED_GSO) != 0) {
     return TC_ACT_UNSPEC;
