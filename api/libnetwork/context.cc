@@ -33,7 +33,21 @@ Result<std::unique_ptr<Context>> Context::load(const std::string& file,
 
 void Context::start(rpc::Handler& backend) {
   backend_ = &backend;
-  if (on_use_) on_use_(!inventory.networks.empty());
+  report_use();
+}
+
+// Docker's FORWARD policy outlives its last shoal network, so the exemptions from that policy must
+// too, even after a reboot. An empty file records the first network.
+void Context::report_use() {
+  if (!on_use_) return;
+  const auto marker = std::filesystem::path(file_).replace_filename("docker-plugin-used");
+  std::error_code error;
+  const bool recorded = std::filesystem::exists(marker, error);
+  on_use_(recorded || !inventory.networks.empty());
+  if (recorded || inventory.networks.empty()) return;
+  if (const Status written = write_file_atomic(marker, "", 0600); !written) {
+    log::warn(kLog, "cannot record that Docker uses the plugin error={}", written.error().message);
+  }
 }
 
 void Context::stop() { eventfd_write(stopping_.get(), 1); }
@@ -44,7 +58,7 @@ bool Context::sleep(Duration duration) const {
 }
 
 Status Context::write_networks() {
-  if (on_use_) on_use_(!inventory.networks.empty());
+  report_use();
   if (inventory.networks.empty()) return MirroredFile(file_).remove();
   return MirroredFile(file_).write(encode_networks(inventory.networks));
 }

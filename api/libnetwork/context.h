@@ -71,6 +71,7 @@ class Context {
   Context(std::string file, UniqueFd stopping)
       : file_(std::move(file)), stopping_(std::move(stopping)) {}
   Status write_networks();  // with `mutex` held
+  void report_use();
 
   const std::string file_;
   const UniqueFd stopping_;

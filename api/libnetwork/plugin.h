@@ -26,8 +26,8 @@ class Plugin {
     std::string socket;
     std::string dockerd_socket;  // empty: the plugin finds it
     std::string networks_file;
-    // Learns whether Docker has a shoal network, at the start and after each change. It is called
-    // on any thread, and must not block.
+    // Learns whether Docker has ever had a shoal network on this host, at the start and with the
+    // first network. It is called on any thread, and must not block.
     std::function<void(bool)> on_use;
   };
 
