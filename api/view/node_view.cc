@@ -56,6 +56,20 @@ std::string labels_text(const std::string& title, const Value& labels) {
   return out;
 }
 
+// Returns a text such as "behind NAT, 1 direct, 2 relayed, 12.5 ms".
+std::string paths_text(const common::Node& node) {
+  std::string out = node.addresses().nat_address().empty() ? "" : "behind NAT";
+  const auto add = [&out](const std::string& part) { out += (out.empty() ? "" : ", ") + part; };
+  const common::TunnelSummary& tunnel = node.tunnel();
+  if (tunnel.direct() != 0) add(std::to_string(tunnel.direct()) + " direct");
+  if (tunnel.relayed() != 0) add(std::to_string(tunnel.relayed()) + " relayed");
+  if (tunnel.round_trip_us() != 0) {
+    const uint64_t tenths = std::max<uint64_t>(1, (uint64_t{tunnel.round_trip_us()} + 50) / 100);
+    add(std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " ms");
+  }
+  return out;
+}
+
 Value built_in_plugins() {
   const Value drivers = driver_names();
   Value plugins = Value::array();
@@ -151,6 +165,20 @@ Value docker_node_document(const common::Node& node,
   return out;
 }
 
+Value tunnel_value(const common::Node& node) {
+  if (!node.has_tunnel()) return {};
+  const common::TunnelSummary& tunnel = node.tunnel();
+  return Value::object({{"DirectPaths", tunnel.direct()},
+                        {"RelayedPaths", tunnel.relayed()},
+                        {"Relays", list_value(tunnel.relay_ids())},
+                        {"RoundTripMicroseconds", tunnel.round_trip_us()},
+                        {"MaxRoundTripMicroseconds", tunnel.max_round_trip_us()}});
+}
+
+bool has_indirect_paths(const common::Node& node) {
+  return !node.addresses().nat_address().empty() || node.tunnel().relayed() != 0;
+}
+
 Value node_row(const common::Node& node, bool full) {
   return Value::object(
       {{"ID", shown_id(node.id(), full)},
@@ -161,6 +189,7 @@ Value node_row(const common::Node& node, bool full) {
        {"Role", role_text(node.spec().role())},
        {"Address", node.addresses().data_path()},
        {"EngineVersion", node.description().version()},
+       {"Paths", paths_text(node)},
        {"Health", warnings_value(node.health())}});
 }
 
@@ -182,6 +211,8 @@ std::string node_text(const common::Node& node) {
   if (!node.status().message().empty()) line(" Message", node.status().message());
   line(" Availability", row.find("Availability")->text());
   line(" Address", row.find("Address")->text());
+  if (!node.addresses().nat_address().empty()) line(" NAT Address", node.addresses().nat_address());
+  if (has_indirect_paths(node)) line(" Paths", paths_text(node));
   if (!row.find("ManagerStatus")->text().empty()) {
     out += "Manager Status:\n";
     line(" Address", node.addresses().control());

@@ -13,6 +13,10 @@ Value docker_node_document(const common::Node& node,
                            const control::InspectClusterResponse& cluster);
 Value node_row(const common::Node& node, bool full);
 std::string node_text(const common::Node& node);
+// Returns how the node's encrypted tunnel reaches its peers, or null if it has no path.
+Value tunnel_value(const common::Node& node);
+// Whether the node is behind NAT or uses a relay. Only then does `node ls` have a column of paths.
+bool has_indirect_paths(const common::Node& node);
 
 const char* role_text(common::Role role);
 // Returns a list of {Code, Cause, Remedy}.

@@ -54,6 +54,8 @@ Value network_document(const control::InspectNetworkResponse& response) {
 Value node_document(const common::Node& node) {
   const common::NodeDescription& description = node.description();
   const auto& addresses = node.addresses();
+  const bool behind_nat = !addresses.nat_address().empty();
+  const bool has_virtual = !addresses.virtual_address().empty();
   return reshaped(docker_node_document(node, {}),
                   {{"Description.TLSInfo", std::nullopt},  // `shoal ca` shows it
                    {"Description.Kernel", description.kernel()},
@@ -64,6 +66,9 @@ Value node_document(const common::Node& node) {
                    {"Addresses", Value::object({{"Control", addresses.control()},
                                                 {"Gossip", addresses.gossip()},
                                                 {"DataPath", addresses.data_path()}})},
+                   {"Addresses.NAT", only_if(behind_nat, addresses.nat_address())},
+                   {"Addresses.Virtual", only_if(has_virtual, addresses.virtual_address())},
+                   {"Tunnel", only_if(node.has_tunnel(), tunnel_value(node))},
                    {"Health", warnings_value(node.health())}});
 }
 

@@ -64,6 +64,22 @@ TEST(ReleasedShapes, ANodeHasItsDataPathAddress) {
   EXPECT_EQ(json_at(shoal, {"ManagerStatus"}), "absent");
 }
 
+TEST(ReleasedShapes, OnlyANodeBehindNatOrWithARelayShowsItsPaths) {
+  common::Node node;
+  EXPECT_EQ(json_at(node_document(node), {"Tunnel"}), "absent");
+  EXPECT_EQ(json_at(node_document(node), {"Addresses", "NAT"}), "absent");
+  node.mutable_tunnel()->set_direct(1);
+  EXPECT_FALSE(has_indirect_paths(node));
+  node.mutable_tunnel()->set_relayed(2);
+  EXPECT_TRUE(has_indirect_paths(node));
+  node.mutable_tunnel()->set_round_trip_us(12'460);
+  node.mutable_addresses()->set_nat_address("203.0.113.7");
+  EXPECT_EQ(json_at(node_row(node, false), {"Paths"}),
+            R"("behind NAT, 1 direct, 2 relayed, 12.5 ms")");
+  EXPECT_EQ(json_at(node_document(node), {"Addresses", "NAT"}), R"("203.0.113.7")");
+  EXPECT_EQ(json_at(node_document(node), {"Tunnel", "RelayedPaths"}), "2");
+}
+
 TEST(ReleasedShapes, TheMapsOfAVolumeAreNeverNull) {
   for (const char* key : {"Labels", "Options"}) {
     EXPECT_EQ(json_at(docker_volume_document({}), {key}), "null");

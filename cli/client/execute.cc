@@ -256,7 +256,11 @@ class Executor {
                   << health_text(warning) << "\n";
       }
     }
-    return print_list(kNodeColumns, rows);
+    std::vector<Column> columns = kNodeColumns;
+    if (std::ranges::any_of(response.nodes(), has_indirect_paths)) {
+      columns.push_back({"PATHS", "{{.Paths}}"});
+    }
+    return print_list(columns, rows);
   }
 
   Status operator()(const NodeInspectCommand& command) {
