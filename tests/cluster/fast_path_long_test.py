@@ -42,6 +42,22 @@ class Traffic(FastPathTest):
         errors = self.server.run("nstat", "-jasz", "TcpInCsumErrors").stdout
         self.assertEqual(json.loads(errors)["kernel"]["TcpInCsumErrors"], 0)
 
+    def test_segments_that_rx_gro_list_merges_arrive_without_checksum_errors(self):
+        self.connect()
+        self.server.serve("sink", PORT + 1)
+        # As on a real wire, h2 receives single frames and merges them itself.
+        wire = ("nsenter", "--net=" + self.lab.env("h2")["NETNS"].removesuffix("h2") + "fabric",
+                "ethtool", "-K", "h2")
+        card = ("h2", "ethtool", "-K", "eth0")
+        self.addCleanup(run, *wire, "tx", "on", "tso", "on")
+        self.addCleanup(self.lab.on, *card, "rx", "on", "gro", "off", "rx-gro-list", "off")
+        run(*wire, "tx", "off", "tso", "off")
+        self.lab.on(*card, "rx", "off", "gro", "on", "rx-gro-list", "on")
+        self.wait_for_fast()
+        self.transfer()
+        errors = self.server.run("nstat", "-jasz", "TcpInCsumErrors").stdout
+        self.assertEqual(json.loads(errors)["kernel"]["TcpInCsumErrors"], 0)
+
     def test_a_narrower_path_stalls_no_transfer(self):
         self.connect()
         self.server.serve("sink", PORT + 1)

@@ -205,8 +205,13 @@ class Plugin(PluginTest, TranscriptTest):
         wait_until(lambda: "firewall" not in shoal("status").stdout, "no warning remains")
         self.d2("rm", "-f", "client")
         self.d2("network", "rm", "both")
-        wait_until(lambda: "SHOAL" not in self.lab.on("h2", "iptables", "-S").stdout,
-                   "the chain goes with Docker's last shoal network")
+        # The policy outlives Docker's last shoal network, and a reboot loses the rules and /run.
+        self.lab("stop", "h2")
+        self.lab.on("h2", "sh", "-ec",
+                    "iptables -D FORWARD -j SHOAL-FORWARD; rm /run/shoal/docker-forward")
+        self.lab("start", "h2")
+        wait_until(lambda: self.lab.on("h1", "curl", "-sm2", f"http://{h2}:8082/").stdout == PAGE,
+                   "h2 still forwards to the task")
 
 
 if __name__ == "__main__":

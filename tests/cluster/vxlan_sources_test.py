@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """A clear overlay takes VXLAN packets from the cluster's nodes, and from nobody else."""
 import json
+from contextlib import ExitStack
 
 from inject import ethernet, udp
-from lab import ClusterTest, main, slow, wait_until
+from lab import ClusterTest, main, run, slow, wait_until
 from workload import Workload
 
 SEND = """
@@ -119,6 +120,46 @@ class Sources(ClusterTest):
         self.assertEqual(self.heard(), [])
         for host, counter in (("h1", "not_a_member"), ("h1", "spoofed"), ("h2", "forwarded")):
             self.assertGreater(self.dropped(host, counter), 0, counter)
+
+    @slow
+    def test_a_member_is_heard_on_any_uplink_but_not_on_a_bridge_of_containers(self):
+        h1, h2 = self.address["h1"], self.address["h2"]
+        fabric = ("nsenter", "--net=" + self.lab.env("h1")["NETNS"].removesuffix("h1") + "fabric")
+        mac = "02:53:00:00:00:02"
+        self.lab.on("h1", "sysctl", "-w", "net.ipv4.conf.all.rp_filter=0")
+
+        def arrive_on(port, bridge=None):
+            """h2 now sends to a second interface of h1, which has no address."""
+            run(*fabric, "ip", "link", "add", port, "up", "master", "fabric", "type", "veth",
+                "peer", "name", port, "address", mac, "netns", self.lab.env("h1")["NETNS"])
+            undo.callback(self.lab.on, "h1", "ip", "link", "del", port)
+            self.lab.on("h1", "ip", "link", "set", port, "up")
+            if bridge:
+                self.lab.on("h1", "ip", "link", "add", bridge, "address", mac, "up",
+                            "type", "bridge")
+                undo.callback(self.lab.on, "h1", "ip", "link", "del", bridge)
+                self.lab.on("h1", "ip", "link", "set", port, "master", bridge)
+            self.lab.on("h2", "ip", "neigh", "replace", h1, "lladdr", mac, "dev", "eth0")
+            undo.callback(self.lab.on, "h2", "ip", "neigh", "del", h1, "dev", "eth0")
+
+        def listed(name):
+            return self.lab.on("h1", "nft", "list", "set", "inet", "shoal-vxlan", name).stdout
+
+        def is_dropped_on(bridge):
+            self.send("h2", "spoofed", h1)
+            return f'{h2} . "{bridge}"' in listed("spoofed_from")
+
+        for port, bridge in (("eth1", None), ("eth2", "vmbr1")):
+            with ExitStack() as undo:
+                arrive_on(port, bridge)
+                wait_until(lambda name=bridge or port: f'"{name}"' in listed("uplinks"),
+                           "h1 finds the uplink")
+                self.assertEqual(self.heard(), [])
+        for port, bridge in (("veth1a2b3c4", "renamed"), ("web0", "podman1")):
+            with ExitStack() as undo:
+                arrive_on(port, bridge)
+                wait_until(lambda name=bridge: is_dropped_on(name), "h1 records the sender")
+            self.assertEqual(self.heard(), [])
 
     def test_a_node_is_heard_from_its_join_until_its_removal(self):
         def hears_h3():
