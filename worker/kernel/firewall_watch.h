@@ -27,7 +27,7 @@ class FirewallWatch {
 
   void set_links(std::vector<vxlan::ForwardedLink> links);
   void set_cluster(vxlan::ClusterTraffic cluster);
-  // Says whether a dockerd has a shoal network. The links are then exempt from Docker's FORWARD
+  // Says whether a dockerd has had a shoal network. The links are then exempt from Docker's FORWARD
   // policy (docker_forward.h). Until the first call, the watch leaves iptables as it is.
   void set_docker(std::string run_dir, bool has_network);
   vxlan::FirewallNeeds needs();
