@@ -224,9 +224,11 @@ void NameTable::upsert(NameEntry entry) {
   }
   at->second = std::move(entry);
   network->index(at->second);
+  if (observer_) observer_(at->second);
 }
 
 bool NameTable::remove(const NetworkId& network_id, std::string_view key) {
+  if (observer_) observer_(RemovedName{network_id, std::string(key)});
   const auto network = networks_.find(network_id);
   if (network == networks_.end()) return false;
   const auto entry = network->second->entries.find(key);
@@ -239,6 +241,7 @@ bool NameTable::remove(const NetworkId& network_id, std::string_view key) {
 }
 
 void NameTable::remove_network(const NetworkId& network_id) {
+  if (observer_) observer_(RemovedNames{network_id});
   const auto network = networks_.find(network_id);
   if (network == networks_.end()) return;
   size_ -= network->second->entries.size();
@@ -253,12 +256,44 @@ const NameTable::Network* NameTable::visible(const NetworkId& id) const {
 
 void NameTable::reserve(const std::string& project, const std::string& holder,
                         const std::map<std::string, std::vector<std::string>>& names) {
+  if (observer_) observer_(ReservedNames{project, holder, names});
   auto& holders = reservations_->projects[project];
   holders.erase(holder);
   for (const auto& [network, list] : names) {
     for (const std::string& name : list) holders[holder].emplace_back(lower(network), lower(name));
   }
   if (holders.empty()) reservations_->projects.erase(project);
+}
+
+void NameTable::apply(NameChange change) {
+  if (auto* const entry = std::get_if<NameEntry>(&change)) {
+    upsert(std::move(*entry));
+  } else if (const auto* const one = std::get_if<RemovedName>(&change)) {
+    remove(one->network, one->key);
+  } else if (const auto* const all = std::get_if<RemovedNames>(&change)) {
+    remove_network(all->network);
+  } else {
+    const auto& reserved = std::get<ReservedNames>(change);
+    reserve(reserved.project, reserved.holder, reserved.names);
+  }
+}
+
+std::vector<NameChange> NameTable::contents() const {
+  std::vector<NameChange> out;
+  out.reserve(size_);
+  for (const auto& [id, network] : networks_) {
+    for (const auto& [key, entry] : network->entries) {
+      std::get<NameEntry>(out.emplace_back(entry)).network_name = network->name;
+    }
+  }
+  for (const auto& [project, holders] : reservations_->projects) {
+    for (const auto& [holder, names] : holders) {
+      ReservedNames reserved{project, holder, {}};
+      for (const auto& [network, name] : names) reserved.names[network].push_back(name);
+      out.emplace_back(std::move(reserved));
+    }
+  }
+  return out;
 }
 
 bool NameTable::project_has(const Network& network, std::string_view project,

@@ -13,12 +13,14 @@
 // grown. Not thread-safe: the strand owns it.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <span>
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <variant>
 #include <vector>
 
 #include "base/types/id.h"
@@ -42,6 +44,21 @@ struct NameEntry {
 
   friend bool operator==(const NameEntry&, const NameEntry&) = default;
 };
+
+// The arguments of the NameTable's methods that change it.
+struct RemovedName {
+  NetworkId network;
+  std::string key;
+};
+struct RemovedNames {
+  NetworkId network;
+};
+struct ReservedNames {
+  std::string project;
+  std::string holder;
+  std::map<std::string, std::vector<std::string>> names;
+};
+using NameChange = std::variant<NameEntry, RemovedName, RemovedNames, ReservedNames>;
 
 enum class Found { kUnknown, kNoData, kAnswer };
 
@@ -84,6 +101,13 @@ class NameTable {
   void reserve(const std::string& project, const std::string& holder,
                const std::map<std::string, std::vector<std::string>>& names);
 
+  // Reports every later change, so that a copy of the table can follow. A removal is reported even
+  // if this table lacks the entry, because the copy may be older.
+  void observe(std::function<void(NameChange)> observer) { observer_ = std::move(observer); }
+  void apply(NameChange change);
+  // Returns the changes that turn an empty table into this one.
+  std::vector<NameChange> contents() const;
+
   // Addresses of `name`: `want_v4`, `want_v6` or both, in an order drawn from `random`. `out` is
   // replaced.
   Found lookup(std::span<const NetworkId> networks, const Name& name, bool want_v4, bool want_v6,
@@ -111,6 +135,7 @@ class NameTable {
   std::unordered_map<NetworkId, std::unique_ptr<Network>> networks_;
   std::unique_ptr<Reservations> reservations_;
   size_t size_ = 0;
+  std::function<void(NameChange)> observer_;
 };
 
 }  // namespace shoal::worker::dns

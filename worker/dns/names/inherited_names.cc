@@ -1,0 +1,59 @@
+#include "worker/dns/names/inherited_names.h"
+
+namespace shoal::worker::dns {
+
+InheritedNames::InheritedNames(std::vector<NameChange> contents) {
+  for (NameChange& change : contents) {
+    if (const auto* const entry = std::get_if<NameEntry>(&change)) {
+      if (!entry->name.empty()) by_name_.emplace(entry->network, entry->name, entry->key);
+      entries_[entry->network].insert_or_assign(entry->key, *entry);
+    } else if (const auto* const reserved = std::get_if<ReservedNames>(&change)) {
+      reservations_.insert_or_assign({reserved->project, reserved->holder}, *reserved);
+    }
+  }
+}
+
+void InheritedNames::follow(const NameChange& change, std::vector<NameChange>& removals) {
+  if (const auto* const reserved = std::get_if<ReservedNames>(&change)) {
+    reservations_.erase({reserved->project, reserved->holder});
+  } else if (const auto* const all = std::get_if<RemovedNames>(&change)) {
+    entries_.erase(all->network);
+  } else if (const auto* const one = std::get_if<RemovedName>(&change)) {
+    if (entries_.contains(one->network)) entries_.at(one->network).erase(one->key);
+  } else if (const auto& entry = std::get<NameEntry>(change); entries_.contains(entry.network)) {
+    std::map<std::string, NameEntry>& inherited = entries_.at(entry.network);
+    inherited.erase(entry.key);
+    for (auto at = by_name_.lower_bound({entry.network, entry.name, ""}); at != by_name_.end();
+         ++at) {
+      const auto& [network, name, key] = *at;
+      if (network != entry.network || name != entry.name) break;
+      const auto old = inherited.find(key);
+      if (old == inherited.end() || old->second.service != entry.service) continue;
+      removals.emplace_back(RemovedName{network, key});
+      inherited.erase(old);
+    }
+  }
+}
+
+std::vector<NameChange> InheritedNames::contents() const {
+  std::vector<NameChange> out;
+  for (const auto& [network, entries] : entries_) {
+    for (const auto& [key, entry] : entries) out.emplace_back(entry);
+  }
+  for (const auto& [key, reserved] : reservations_) out.emplace_back(reserved);
+  return out;
+}
+
+std::vector<NameChange> InheritedNames::take_removals() {
+  std::vector<NameChange> out;
+  for (const auto& [network, entries] : entries_) {
+    for (const auto& [key, entry] : entries) out.emplace_back(RemovedName{network, key});
+  }
+  for (const auto& [key, reserved] : reservations_) {
+    out.emplace_back(ReservedNames{key.first, key.second, {}});
+  }
+  *this = {};
+  return out;
+}
+
+}  // namespace shoal::worker::dns
