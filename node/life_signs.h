@@ -14,6 +14,9 @@ class GossipSigns final : public manager::LifeSigns {
   std::optional<Instant> heard(const NodeId& node) const override {
     return worker_ != nullptr ? worker_->heard(node) : std::nullopt;
   }
+  std::optional<WallTime> kept_until(const NodeId& node) const override {
+    return worker_ != nullptr ? worker_->kept_until(node) : std::nullopt;
+  }
   void ask(const std::vector<NodeId>& nodes) override {
     if (worker_ != nullptr) worker_->ping(nodes);
   }

@@ -280,7 +280,7 @@ bool Driver::receive_datagrams() {
 }
 
 void Driver::receive(const Datagrams::Received& received, Instant now) {
-  if (is_port_probe(received.packet)) return;
+  if (is_port_probe(received.packet)) return observer_.on_marked_datagram(received.packet);
   ++packets_received_;
   bytes_received_ += received.packet.size();
   if (!received.whole) return core_.count_drop(DropReason::kTooLong);

@@ -72,6 +72,8 @@ class Observer {
   // Every change of state or address of another node.
   virtual void on_member(const MemberInfo& member) = 0;
   virtual void on_note(const NodeId& /*from*/, const Bytes& /*body*/) {}
+  // A datagram that begins with kPortProbeMarker, and so is not gossip. It is not authenticated.
+  virtual void on_marked_datagram(ByteView /*datagram*/) {}
 };
 
 class Gossip {

@@ -78,6 +78,7 @@ void Dispatcher::watch(const Node& node, Instant now) {
   if (node.status.state == NodeState::kDown) {
     health.expired = true;
     health.cut_off = is_cut_off(node);
+    health.cut_off_message = node.status.message;
     health.cut_off_until = now + period() * kMissedHeartbeats * kNewLeaderFactor;
   } else {
     refresh_deadline(node.id, health, now + period() * kMissedHeartbeats * kNewLeaderFactor);

@@ -18,7 +18,8 @@
 //
 // Gossip proves that a host lives, but not that its stream works. A stream that was sent a task, or
 // that has been quiet for long, must answer too, or the node is down. A down node that still
-// gossips is marked as cut off (model/node_conditions.h), which lets its running tasks stay.
+// gossips is marked as cut off (model/node_conditions.h), which lets its running tasks stay. So
+// is a node whose daemon is down while its data plane sends beacons.
 //
 // A registration is a claim until it is clear that no other host runs the same node (claims.cc).
 //
@@ -150,6 +151,8 @@ class Dispatcher {
   void heard(StreamId stream, Instant when);
   // Like heard(), for a gossip packet from any node, with or without a session.
   void gossiped(const NodeId& node, Instant when);
+  // The node's data plane is sending beacons, and holds its tables until `until`.
+  void kept(const NodeId& node, WallTime until, Instant now);
   // Replaces the warnings that the node reported.
   void health_reported(StreamId stream, const std::vector<HealthWarning>& warnings);
   // What became of the node's tasks; those of others are passed over. It happened at `wall`.
@@ -240,6 +243,9 @@ class Dispatcher {
     Instant gossiped{INT64_MIN / 2};  // The node's last gossip packet arrived then.
     bool cut_off = false;             // The node has expired, but it still gossips.
     Instant cut_off_until;
+    std::string cut_off_message;     // The status message while the node is cut off.
+    Instant beacons{INT64_MIN / 2};  // The node's data plane was last known to send beacons then.
+    WallTime kept_until;
     // The status message while the node is ready. It is absent until the node reports its health.
     std::optional<std::string> condition;
     std::optional<NodeDescription> description;  // as registered

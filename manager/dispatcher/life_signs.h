@@ -18,6 +18,8 @@ class LifeSigns {
   virtual ~LifeSigns() = default;
   // When this node lived last, as far as is known here.
   virtual std::optional<Instant> heard(const NodeId& node) const = 0;
+  // While the node's daemon is down and its data plane sends beacons: the end of its hold time.
+  virtual std::optional<WallTime> kept_until(const NodeId& /*node*/) const { return std::nullopt; }
   // Makes those who live be heard, soon.
   virtual void ask(const std::vector<NodeId>& nodes) = 0;
 };

@@ -15,6 +15,13 @@ std::vector<Ip> leased(std::vector<Ip> ips) {
   return ips;
 }
 
+// A task's endpoints are named SERVICE.SLOT.TASK.
+std::optional<manager::TaskId> task_of(const EndpointRecord& record) {
+  if (std::ranges::count(record.name, '.') < 2) return std::nullopt;
+  const std::string last = record.name.substr(record.name.rfind('.') + 1);
+  return is_id(last) ? std::optional(manager::TaskId(last)) : std::nullopt;
+}
+
 RemoteEndpoint remote_of(const NetworkId& network, const NodeId& owner,
                          const EndpointRecord& record) {
   return {network, record.ips, record.mac, record.vtep, owner};
@@ -56,13 +63,19 @@ bool Peers::upsert(const NetworkId& network, const std::string& network_name,
   if (same && !was_hidden) return false;
   names_.upsert(name_entry(network, network_name, key, record));
   const bool dropped = drop_taken(network, key, leased(record.ips), record.mac);
+  for (const auto& [place, old] : hidden_) {
+    // A container that is recreated must not share its name with its predecessor.
+    if (place.first == network && old->record.name == record.name) {
+      names_.remove(network, place.second);
+    }
+  }
   if (same) return dropped;
   erase(network, key);
   RemoteEndpoint remote = remote_of(network, owner, record);
   const auto position = remotes_.lower_bound(remote);
   remotes_.insert(position, std::move(remote));
   Table& table = networks_[network];
-  table.endpoints.emplace(key, Known{owner, std::move(record)});
+  table.endpoints.emplace(key, Known{owner, std::move(record), network_name});
   table.revision = ++last_revision_;
   return true;
 }
@@ -83,17 +96,52 @@ bool Peers::remove(const NetworkId& network, const std::string& key, const NodeI
   const auto ignored = ignored_.find({network, key});
   if (ignored != ignored_.end() && ignored->second.owner == owner) ignored_.erase(ignored);
   if (find(network, key, owner) == nullptr) return false;
-  names_.remove(network, key);
   if (failed_.contains(owner)) {
-    hidden_.emplace(Place(network, key), &networks_.at(network).endpoints.at(key));
+    const Known& known = networks_.at(network).endpoints.at(key);
+    hidden_.emplace(Place(network, key), &known);
+    name_hidden({network, key}, known);
     return false;
   }
+  names_.remove(network, key);
   erase(network, key);
   return true;
 }
 
+void Peers::name_hidden(const Place& place, const Known& known) {
+  const auto& [network, key] = place;
+  const auto kept = kept_.find(known.owner);
+  const std::optional<manager::TaskId> task = task_of(known.record);
+  if (kept != kept_.end() && (!task || kept->second.contains(*task))) {
+    names_.upsert(name_entry(network, known.network_name, key, known.record));
+  } else {
+    names_.remove(network, key);
+  }
+}
+
+void Peers::keep(const NodeId& owner, std::set<manager::TaskId> backends) {
+  const auto [kept, added] = kept_.try_emplace(owner);
+  if (!added && kept->second == backends) return;
+  kept->second = std::move(backends);
+  if (!failed_.contains(owner)) return;
+  for (const auto& [place, known] : hidden_) {
+    if (known->owner == owner) name_hidden(place, *known);
+  }
+}
+
+// A node that is back has until drop_hidden() to announce its endpoints again.
+void Peers::stop_keeping(const NodeId& owner) {
+  if (kept_.erase(owner) == 0 || !failed_.contains(owner)) return;
+  for (const auto& [place, known] : hidden_) {
+    if (known->owner == owner) name_hidden(place, *known);
+  }
+}
+
 bool Peers::set_alive(const NodeId& owner) {
   failed_.erase(owner);
+  return hides_endpoints_of(owner);
+}
+
+bool Peers::hides_endpoints_of(const NodeId& owner) const {
   return std::ranges::any_of(hidden_,
                              [&](const auto& item) { return item.second->owner == owner; });
 }
@@ -104,7 +152,10 @@ bool Peers::drop_if(Condition condition) {
   for (const auto& [place, known] : hidden_) {
     if (condition(place.first, place.second, *known)) dropped.push_back(place);
   }
-  for (const auto& [network, key] : dropped) erase(network, key);
+  for (const auto& [network, key] : dropped) {
+    names_.remove(network, key);
+    erase(network, key);
+  }
   return !dropped.empty();
 }
 

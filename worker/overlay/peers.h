@@ -4,6 +4,9 @@
 // A node that failed may be one whose daemon alone is gone while its endpoints go on. So their
 // names are hidden and the data plane keeps the way to them, until the node is back and has not
 // announced them again, has left or was removed, or somebody else has the address.
+//
+// The names stay while the node is kept, which means that its data plane process sends beacons.
+// Tasks that are no longer backends lose theirs even then, because the node cannot withdraw them.
 #pragma once
 
 #include <map>
@@ -12,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "model/objects.h"
 #include "worker/dns/names/name_table.h"
 #include "worker/overlay/reconcile/state.h"
 #include "worker/session/record.h"
@@ -34,6 +38,11 @@ class Peers {
 
   // Told before the entries of that node are removed or come again.
   void set_failed(const NodeId& owner) { failed_.insert(owner); }
+  bool is_failed(const NodeId& owner) const { return failed_.contains(owner); }
+  // `backends` are the node's tasks that services still use.
+  void keep(const NodeId& owner, std::set<manager::TaskId> backends);
+  void stop_keeping(const NodeId& owner);
+  bool hides_endpoints_of(const NodeId& owner) const;
   // True when some of its endpoints are hidden; after a while, drop_hidden().
   bool set_alive(const NodeId& owner);
   // Forgets hidden endpoints: of a node that does not come back, of all that are not failed, or
@@ -59,6 +68,7 @@ class Peers {
   struct Known {
     NodeId owner;
     EndpointRecord record;
+    std::string network_name;
   };
   struct Ignored {
     std::string network_name;
@@ -72,6 +82,8 @@ class Peers {
   using Place = std::pair<NetworkId, std::string>;
 
   void erase(const NetworkId& network, const std::string& key);
+  // Gives a hidden endpoint its names if it is kept, and removes them otherwise.
+  void name_hidden(const Place& place, const Known& known);
   template <typename Condition>
   bool drop_if(Condition condition);
 
@@ -82,6 +94,7 @@ class Peers {
   std::map<Place, const Known*> hidden_;
   uint64_t last_revision_ = 0;
   std::set<NodeId> failed_;
+  std::map<NodeId, std::set<manager::TaskId>> kept_;  // with their backends
   std::map<Place, Ignored> ignored_;  // entries that name self_
 };
 

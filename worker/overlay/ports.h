@@ -126,6 +126,8 @@ struct Ports {
   std::function<void()> on_change = nullptr;
   // Receives the gossip notes of other nodes. May be empty.
   std::function<void(const NodeId& from, const Bytes& body)> on_note = nullptr;
+  // Receives what may be a beacon of another node's data plane. May be empty.
+  std::function<void(ByteView datagram)> on_beacon = nullptr;
 };
 
 }  // namespace shoal::worker

@@ -99,6 +99,10 @@ void Worker::adopt_later() {
                               hears = hears || member.state == gossip::MemberState::kAlive;
                             }
                           }
+                          // A kept node can announce its endpoints only when its daemon is back.
+                          for (const auto& [node, until] : kept_) {
+                            hears = hears && peers_.hides_endpoints_of(node);
+                          }
                           if (!hears) {
                             adopt_later();
                             return;
@@ -250,7 +254,11 @@ void Worker::follow_services(const Assignments& news) {
     when_cached(part_done);
     if (ports_.on_change) ports_awaited_.insert_or_assign(news.services_round, part_done);
   }
-  services_.follow(catalogue_, news, part_done ? guarded(part_done) : part_done);
+  for (const auto& [node, until] : kept_) review_kept(node);
+  if (!part_done) return services_.follow(catalogue_, news, {});
+  services_.follow(catalogue_, news, guarded([this, part_done] {
+                     ports_.sandboxes.resolvers().when_redirected(guarded(part_done));
+                   }));
 }
 
 void Worker::on_published_ports_follow(uint64_t round) {
@@ -393,7 +401,7 @@ void Worker::on_member(const gossip::MemberInfo& member) {
     case gossip::MemberState::kFailed:
       doubt(member.id);
       peers_.set_failed(member.id);
-      services_.set_missing(member.id, true);
+      services_.set_missing(member.id, !kept_.contains(member.id));
       break;
     case gossip::MemberState::kLeft:
       services_.set_missing(member.id, true);

@@ -121,6 +121,10 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   // now.
   std::optional<Instant> heard(const NodeId& node) const;
   std::optional<Instant> heard(const HostPort& control) const;
+  // The node's daemon is down, but its data plane sends beacons and holds its tables until then.
+  // The node's names and backends stay in use meanwhile. Without a time, the beacons have ended.
+  void set_kept(const NodeId& node, std::optional<WallTime> until);
+  std::optional<WallTime> kept_until(const NodeId& node) const;
   // Makes gossip hear those that live.
   void ping(const std::vector<NodeId>& nodes);
   // See gossip::Gossip::send_note().
@@ -150,8 +154,12 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   }
   const EndpointTable& endpoint_table() const { return ports_.sandboxes.table(); }
   const Peers& remote_endpoints() const { return peers_; }
-  // Nodes that gossip misses.
+  // Nodes that gossip misses, except those that are kept.
   const std::set<NodeId>& missing() const { return services_.missing(); }
+  // Whether gossip misses the node's daemon, even if the node is kept.
+  bool misses_daemon(const NodeId& node) const {
+    return missing().contains(node) || peers_.is_failed(node);
+  }
   // What others have not told by now is not there any more.
   bool knows_peers() const { return adopted_; }
   // Endpoints of other nodes on that network.
@@ -177,6 +185,10 @@ class Worker final : private gossip::Observer, private NetworkDriver {
                         const NodeId& owner) override;
   void on_member(const gossip::MemberInfo& member) override;
   void on_note(const NodeId& from, const Bytes& body) override;
+  void on_marked_datagram(ByteView datagram) override;
+
+  // Tells Peers which tasks of a kept node are still backends (worker_heard.cc).
+  void review_kept(const NodeId& node);
 
   void doubt(const NodeId& node);
   void doubt_if_moved(const gossip::MemberInfo& member);
@@ -262,6 +274,7 @@ class Worker final : private gossip::Observer, private NetworkDriver {
 
   OverlayLeases leases_;
   Peers peers_;
+  std::map<NodeId, WallTime> kept_;
   LanChannel lan_;
   // The local endpoints, their networks and the tunnel hosts. desired() adds the rest to a copy.
   WorkerState desired_;

@@ -16,6 +16,38 @@ std::optional<Instant> Worker::heard(const HostPort& control) const {
   return std::nullopt;
 }
 
+void Worker::on_marked_datagram(ByteView datagram) {
+  if (ports_.on_beacon) ports_.on_beacon(datagram);
+}
+
+void Worker::set_kept(const NodeId& node, std::optional<WallTime> until) {
+  if (until) {
+    kept_[node] = *until;
+    review_kept(node);
+  } else {
+    kept_.erase(node);
+    peers_.stop_keeping(node);
+  }
+  if (!peers_.is_failed(node)) return;
+  services_.set_missing(node, !until);
+  if (ports_.on_change) ports_.on_change();
+}
+
+std::optional<WallTime> Worker::kept_until(const NodeId& node) const {
+  const auto kept = kept_.find(node);
+  return kept == kept_.end() ? std::nullopt : std::optional(kept->second);
+}
+
+void Worker::review_kept(const NodeId& node) {
+  std::set<manager::TaskId> backends;
+  for (const auto& [id, service] : catalogue_.services()) {
+    for (const auto& backend : service->backends) {
+      if (backend.node == node) backends.insert(backend.task);
+    }
+  }
+  peers_.keep(node, std::move(backends));
+}
+
 void Worker::ping(const std::vector<NodeId>& nodes) {
   if (gossip_) gossip_->ping(nodes);
 }

@@ -97,6 +97,48 @@ TEST_F(ServicesOfAWorker, ATaskHasAPlaceForEachShareAndOneAddressInNames) {
   EXPECT_EQ(led(), (std::vector{kHere, kThere, kHere}));
 }
 
+TEST_F(ServicesOfAWorker, AKeptNodeKeepsItsNamesAndBackends) {
+  ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
+  ServiceView service = web();
+  say({service}, 1);
+  const std::string task = "web.2." + service.backends[1].task.str();
+  const Ip db = Ip::v4(0x0a000177);
+  const auto announce = [&](const std::string& key, const std::string& name, const Ip& ip) {
+    const EndpointRecord record{name, {}, {ip}, Mac::from_random(ip.bytes()[3]), kOtherVtep};
+    host_.gossip.observer->on_entry(kFront, id_text(key), kOther, encode_record(record));
+  };
+  announce("db", "db", db);
+  announce("task", task, kThere);
+  host_.worker->set_kept(kOther, WallTime{1});
+  member(kOther, gossip::MemberState::kFailed);
+  for (const char* key : {"db", "task"}) {
+    host_.gossip.observer->on_entry_removed(kFront, id_text(key), kOther);
+  }
+  EXPECT_EQ(led().size(), 2U);
+  EXPECT_EQ(resolve("db"), std::vector{db});
+  EXPECT_EQ(resolve(task), std::vector{kThere});
+
+  host_.worker->set_kept(kOther, std::nullopt);
+  host_.loop.run();
+  EXPECT_EQ(led(), std::vector{kHere});
+  EXPECT_TRUE(resolve("db").empty());
+  host_.worker->set_kept(kOther, WallTime{1});
+  host_.loop.run();
+  EXPECT_EQ(led().size(), 2U);
+  EXPECT_EQ(resolve(task), std::vector{kThere});
+
+  service.backends.pop_back();
+  say({service}, 2);
+  EXPECT_EQ(led(), std::vector{kHere});
+  EXPECT_TRUE(resolve(task).empty()) << "the task was replaced";
+
+  member(kOther, gossip::MemberState::kAlive);
+  host_.worker->set_kept(kOther, std::nullopt);
+  EXPECT_EQ(resolve("db"), std::vector{db}) << "the node has time to announce it again";
+  host_.loop.advance(2 * Worker::kAdoptGrace);
+  EXPECT_TRUE(resolve("db").empty());
+}
+
 TEST_F(ServicesOfAWorker, GossipLeavesOutWhoIsMissed) {
   ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
   say({web()}, 1);

@@ -28,8 +28,8 @@ class Resolvers {
   // Starts a shared resolver and redirects queries to it. configure() sets only its project.
   virtual Result<uint16_t> serve_shared(const std::string& sandbox, const NamespaceRef& space,
                                         std::vector<NetworkId> networks) = 0;
-  // Calls `done` on the strand, once the kernel has followed all earlier calls for shared
-  // resolvers.
+  // Calls `done` on the strand, once the kernel and the server's process have followed all earlier
+  // calls and changes of names().
   virtual void when_redirected(std::function<void()> done) = 0;
   virtual Status update(const std::string& sandbox, std::vector<NetworkId> networks,
                         bool may_forward) = 0;

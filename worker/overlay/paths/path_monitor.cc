@@ -24,7 +24,7 @@ PathMonitor::PathMonitor(const NodeId& self, std::shared_ptr<ProbeSockets> socke
       worker_(worker),
       clock_(clock),
       core_(self, sockets_->token(),
-            {[this](const NodeId& node) { return worker_.missing().contains(node); },
+            {[this](const NodeId& node) { return worker_.misses_daemon(node); },
              [this](const ProbeTarget& target) { return sockets_->handshake(target.key); }},
             rng),
       readable_(new Readable{{strand.context(), sockets_->fd()}}),
