@@ -3,6 +3,8 @@
 // compared, so they must never change.
 #pragma once
 
+#include <algorithm>
+
 #include "model/objects.h"
 
 namespace shoal::manager {
@@ -15,12 +17,32 @@ inline constexpr char kShuttingDownMessage[] = "the host is shutting down";
 // The code of the health warning from which the leader derives kShuttingDownMessage.
 inline constexpr char kShuttingDownCode[] = "host-shutting-down";
 
+// A health warning that leaves a node ready, although new tasks would probably fail there.
+struct Impairment {
+  const char* code;
+  const char* message;
+};
+// If a node has several, its status names the first.
+inline constexpr Impairment kImpairments[] = {
+    {kNoRuntimeCode, kNoRuntimeMessage},
+    {"disk-full", "a disk is full or read-only"},
+    {"conntrack-table-full", "the conntrack table is nearly full"},
+    {"neighbor-table-full", "the neighbor table is too small"},
+    {"open-files-limit", "the limit on open files is nearly reached"},
+    {"process-limit", "the limit on processes is nearly reached"},
+};
+
 // The node cannot be told anything, but its running tasks still serve.
 inline bool is_cut_off(const Node& node) {
   return node.status.state == NodeState::kDown && node.status.message == kCutOffMessage;
 }
 
-inline bool lacks_runtime(const Node& node) { return node.status.message == kNoRuntimeMessage; }
+// The node gets only the new tasks that no other node can take. Its running tasks stay.
+inline bool is_impaired(const Node& node) {
+  return std::ranges::any_of(kImpairments, [&node](const Impairment& each) {
+    return node.status.message == each.message;
+  });
+}
 
 // The node gets no new tasks, and its running tasks get no new connections.
 inline bool is_shutting_down(const Node& node) {

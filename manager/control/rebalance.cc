@@ -8,6 +8,7 @@
 
 #include "manager/scheduler/balance.h"
 #include "manager/store/swarm_scope.h"
+#include "model/node_conditions.h"
 #include "model/rules/rules.h"
 #include "model/settings/service_labels.h"
 #include "model/task_conditions.h"
@@ -69,6 +70,7 @@ std::string slot_pin(const SlotPosition& slot, const Node& node) {
   if (slot.moving != nullptr) return "it is already moving";
   if (node.spec.availability == Availability::kPause) return "its node is paused";
   if (node.spec.availability == Availability::kDrain) return "the drain of its node moves it";
+  if (is_impaired(node)) return "on its node, " + node.status.message;
   if (!takes_part_in_balance(node)) return "its node is not ready";
   if (!is_serving(slot.task->status)) return "it is not running";
   return "";

@@ -96,7 +96,7 @@ std::optional<NodeStatus> Dispatcher::changed_status(const Node& node, const Hea
     if (node.status.state == NodeState::kDown && is_cut_off(node) == health.cut_off) return {};
     return NodeStatus{NodeState::kDown, health.cut_off ? kCutOffMessage : "no heartbeat"};
   }
-  const bool has_condition = lacks_runtime(node) || is_shutting_down(node);
+  const bool has_condition = is_impaired(node) || is_shutting_down(node);
   const std::string stored = has_condition ? node.status.message : "";
   const std::string condition = health.condition.value_or(stored);
   if (!health.heard || (node.status.state == NodeState::kReady && condition == stored)) return {};
@@ -112,7 +112,9 @@ void Dispatcher::health_reported(StreamId stream, const std::vector<HealthWarnin
     return std::ranges::any_of(warnings, [code](const auto& each) { return each.code == code; });
   };
   std::string condition;
-  if (has(kNoRuntimeCode)) condition = kNoRuntimeMessage;
+  for (const Impairment& impairment : kImpairments) {
+    if (condition.empty() && has(impairment.code)) condition = impairment.message;
+  }
   if (has(kShuttingDownCode)) condition = kShuttingDownMessage;
   if (std::exchange(health.condition, condition) == condition) return;
   health.proposed = false;

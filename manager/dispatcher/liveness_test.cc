@@ -103,14 +103,17 @@ TEST_F(LivenessTest, AReportIsBoundedAndKeepsEveryCode) {
   EXPECT_THAT(codes(), testing::Contains("rare"));
 }
 
-TEST_F(LivenessTest, AnUnreachableContainerdShowsInTheStatus) {
-  dispatcher_.health_reported('a', {{kNoRuntimeCode, "cause", "remedy"}});
-  pump();
-  EXPECT_EQ(state('a'), NodeState::kReady);
-  EXPECT_TRUE(lacks_runtime(a()));
-  dispatcher_.health_reported('a', {});
-  pump();
-  EXPECT_FALSE(lacks_runtime(a()));
+TEST_F(LivenessTest, AWarningThatBreaksTasksShowsInTheStatus) {
+  for (const char* code : {kNoRuntimeCode, "disk-full", "conntrack-table-full",
+                           "neighbor-table-full", "open-files-limit", "process-limit"}) {
+    dispatcher_.health_reported('a', {{code, "cause", "remedy"}});
+    pump();
+    EXPECT_EQ(state('a'), NodeState::kReady) << code;
+    EXPECT_TRUE(is_impaired(a())) << code;
+    dispatcher_.health_reported('a', {{"setting-ignored", "cause", "remedy"}});
+    pump();
+    EXPECT_EQ(a().status.message, "") << code;
+  }
 }
 
 }  // namespace

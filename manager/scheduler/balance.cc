@@ -259,7 +259,7 @@ bool can_deadlock(const BalanceInput& input, const Scheduler& scheduler, const B
 bool takes_part_in_balance(const Node& node) {
   return node.status.state == NodeState::kReady &&
          node.spec.availability == Availability::kActive && !is_shutting_down(node) &&
-         !lacks_runtime(node);
+         !is_impaired(node);
 }
 
 Balance plan_balance(const BalanceInput& input, const Scheduler& scheduler) {

@@ -258,6 +258,18 @@ std::string Scheduler::obstacle_on(const NodeId& node, const Service& service,
 
 Scheduler::Placed Scheduler::place(const Service& service, const TaskSpec& spec, size_t count,
                                    WallTime now) {
+  std::vector<NodeId> on_sound;
+  if (std::ranges::any_of(loads_, [](const auto& each) { return is_impaired(each.second.node); })) {
+    on_sound = spread(service, spec, count, now, true).nodes;
+  }
+  Placed placed = spread(service, spec, count - on_sound.size(), now, false);
+  placed.nodes.insert(placed.nodes.begin(), on_sound.begin(), on_sound.end());
+  return placed;
+}
+
+// A node is sound unless it is impaired, or the service keeps failing there.
+Scheduler::Placed Scheduler::spread(const Service& service, const TaskSpec& spec, size_t count,
+                                    WallTime now, bool only_sound) {
   std::vector<NodeLabel> labels;
   for (const std::string& text : spec.placement.spread) {
     if (auto label = spread_label(text)) labels.push_back(*std::move(label));
@@ -267,7 +279,7 @@ Scheduler::Placed Scheduler::place(const Service& service, const TaskSpec& spec,
     const bool failing = failures != load.failures.end() &&
                          failures->second.size() == kMostFailures &&
                          failures->second.front() + kFailuresWithin >= now;
-    return Branch::Place(failing || lacks_runtime(load.node), load.active_tasks(service.id),
+    return Branch::Place(failing || is_impaired(load.node), load.active_tasks(service.id),
                          load.tasks - load.stopping_tasks, load.node.id, &load);
   };
 
@@ -282,7 +294,7 @@ Scheduler::Placed Scheduler::place(const Service& service, const TaskSpec& spec,
     }
     if (const auto obstacle = why_not(load, service, spec)) {
       ++obstacles[*obstacle];
-    } else {
+    } else if (!only_sound || !std::get<bool>(place)) {
       branch->places.insert(place);
     }
   }

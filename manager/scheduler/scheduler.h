@@ -8,8 +8,8 @@
 // Tasks are spread over the values of the preferred labels, outermost first. The count of a label
 // value includes the tasks on its unsuitable nodes, and excludes tasks that are stopping. Within a
 // value, the node with the fewest tasks of the service wins, then the node with the fewest tasks
-// overall. A node where the service keeps failing, or whose containerd is unreachable, comes last.
-// Pure.
+// overall. A node where the service keeps failing comes last. An impaired node, such as one with a
+// full disk, gets a task only if no sound node is suitable, whatever the labels prefer. Pure.
 #pragma once
 
 #include <map>
@@ -88,6 +88,8 @@ class Scheduler {
     friend auto operator<=>(const Obstacle&, const Obstacle&) = default;
   };
 
+  Placed spread(const Service& service, const TaskSpec& spec, size_t count, WallTime now,
+                bool only_sound);
   std::optional<Obstacle> why_not(const Load& load, const Service& service,
                                   const TaskSpec& spec) const;
   static std::optional<Obstacle> lacks_resources(const Load& load, const Resources& wanted);

@@ -4,6 +4,8 @@
 
 #include <numeric>
 
+#include "model/node_conditions.h"
+
 namespace shoal::manager {
 namespace {
 
@@ -65,6 +67,33 @@ TEST_F(SchedulerTest, AnOlderNodeGetsNoTaskOnASwarmScopedNetwork) {
   scheduler_.set_node(nodes_["b"], {});
   EXPECT_EQ(place(lan, 2), "b2");
   EXPECT_EQ(place(service("web"), 1), "a1");
+}
+
+TEST_F(SchedulerTest, AnImpairedNodeGetsOnlyWhatNoSoundNodeCanTake) {
+  add_node("a", "east");
+  add_node("b", "west");
+  const auto impair = [this](const std::string& name) {
+    nodes_[name].status.message = kImpairments[1].message;
+    scheduler_.set_node(nodes_[name], {});
+  };
+  impair("a");
+  Service zoned = service("zoned");
+  zoned.spec.task.placement.spread = {"node.labels.zone"};
+  EXPECT_EQ(place(zoned, 4), "b4");
+  Service limited = service("limited");
+  limited.spec.task.placement.most_per_node = 2;
+  EXPECT_EQ(place(limited, 3), "a1 b2");
+  EXPECT_EQ(place(limited, 2), "a1");
+  EXPECT_EQ(refusal_.find("no suitable node (replica limit of 2 reached on 2 nodes)"), 0U);
+  EXPECT_EQ(scheduler_.refuses(id("a"), zoned, zoned.spec.task), "") << "as for a global service";
+
+  const Service failing = service("failing");
+  for (size_t i = 0; i < Scheduler::kMostFailures; ++i) {
+    scheduler_.note_failure(id("b"), failing.id, kNow);
+  }
+  EXPECT_EQ(place(failing, 1), "a1");
+  impair("b");
+  EXPECT_EQ(place(service("web"), 4), "a2 b2");
 }
 
 TEST_F(SchedulerTest, SpreadsEachServiceThenAllTasks) {
