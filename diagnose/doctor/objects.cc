@@ -2,6 +2,7 @@
 
 #include "diagnose/doctor/probing.h"
 #include "diagnose/verdict/doctor/object_checks.h"
+#include "diagnose/verdict/doctor/service_checks.h"
 #include "diagnose/verdict/doctor/wording.h"
 
 namespace shoal::api::doctor {

@@ -7,14 +7,12 @@
 
 #include "diagnose/verdict/doctor/object_checks.h"
 #include "diagnose/verdict/doctor/wording.h"
-#include "model/services.h"
 
 namespace shoal::api::doctor {
 namespace {
 
 using agent::SentProbe;
 using diagnose::Finding;
-using manager::TaskState;
 using Access = SurveyNode::Access;
 
 constexpr int64_t kSecondUs = 1'000'000;
@@ -215,63 +213,6 @@ TEST(DoctorSubnets, ThePoolsCountSubnetsOfTheDefaultSize) {
     EXPECT_EQ(add(subnet), Words{}) << subnet;
   }
   EXPECT_EQ(add("10.0.3.0/24"), Words{"WARNING pool-full"});
-}
-
-// One service with one replica. Times are seconds, and it is now second 1000.
-class DoctorTasks : public testing::Test {
- protected:
-  services::Task& add(TaskState state, int64_t from, int64_t until = 0) {
-    constexpr int64_t kSecond = 1'000'000'000;
-    services::Task& task = *tasks_.add_tasks()->mutable_task();
-    task.set_slot(1);
-    task.set_created_at(from * kSecond);
-    task.set_desired(
-        static_cast<uint32_t>(until == 0 ? TaskState::kRunning : TaskState::kShutdown));
-    task.mutable_status()->set_state(static_cast<uint32_t>(state));
-    task.mutable_status()->set_running_at(from * kSecond);
-    task.mutable_status()->set_at(std::max(from, until) * kSecond);
-    task.mutable_status()->set_message("a reason");
-    return task;
-  }
-
-  Words codes(uint32_t running, uint64_t revision = 0) const {
-    control::ListServicesResponse services;
-    control::ServiceState& state = *services.add_services();
-    state.set_wanted(1);
-    state.set_running(running);
-    state.mutable_service()->set_revision(revision);
-    return codes_of(judge_services(services, tasks_, WallTime{} + std::chrono::seconds(1000)));
-  }
-
-  control::ListTasksResponse tasks_;
-};
-
-TEST_F(DoctorTasks, AFailureCountsUntilATaskRunsOrTheServiceIsUpdated) {
-  add(TaskState::kFailed, 100, 990);
-  EXPECT_EQ(codes(0), Words{"ERROR task-failing"});
-  EXPECT_EQ(codes(0, 1), Words{});
-  add(TaskState::kRunning, 999);
-  EXPECT_EQ(codes(1), Words{});
-}
-
-TEST_F(DoctorTasks, ACrashLoopCountsWhileItsTaskRuns) {
-  add(TaskState::kFailed, 985, 987);
-  add(TaskState::kFailed, 992, 994);
-  add(TaskState::kRunning, 999);
-  EXPECT_EQ(codes(1), Words{"WARNING task-failing"});
-}
-
-TEST_F(DoctorTasks, APendingTaskThatIsNotDueToStartIsNoFinding) {
-  add(TaskState::kPending, 900);
-  tasks_.mutable_tasks(0)->mutable_task()->set_desired(static_cast<uint32_t>(TaskState::kReady));
-  EXPECT_EQ(codes(0), Words{});
-}
-
-TEST_F(DoctorTasks, APendingTaskMayWaitForOneThatIsStopping) {
-  add(TaskState::kPending, 995);
-  EXPECT_EQ(codes(0), Words{"ERROR task-unschedulable"});
-  add(TaskState::kRunning, 100, 995);
-  EXPECT_EQ(codes(0), Words{});
 }
 
 }  // namespace
