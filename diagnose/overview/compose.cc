@@ -6,6 +6,9 @@
 #include <tuple>
 
 #include "base/codec/unicode.h"
+#include "diagnose/overview/measured_routes.h"
+#include "diagnose/verdict/doctor/service_checks.h"
+#include "model/container/project.h"
 #include "model/objects.h"
 #include "model/services.h"
 
@@ -21,6 +24,7 @@ constexpr size_t kMaxLabels = 32;
 constexpr int kMaxEvents = 100;
 constexpr int64_t kNanosPerMilli = 1'000'000;
 constexpr char kLocalNodeId[] = "local";
+constexpr char kFilteredCode[] = "source-filter-drops";
 
 // The bytes that one kind of item may take. Each kind has its own, so that none starves another.
 class Budget {
@@ -71,7 +75,19 @@ const char* word_for(int value, const char* const (&words)[N]) {
 }
 
 const char* path_code(int state) {
-  return word_for(state, {"", "", "path-broken", "mtu-black-hole", "tcp-corrupted"});
+  return word_for(state, {"", "", "path-broken", "mtu-black-hole", "tcp-corrupted", "packet-loss"});
+}
+
+Overview::Problem problem_of(const diagnose::Finding& finding) {
+  Overview::Problem out;
+  out.set_code(finding.code());
+  out.set_severity(finding.severity() == diagnose::Finding::ERROR     ? "error"
+                   : finding.severity() == diagnose::Finding::WARNING ? "warning"
+                                                                      : "note");
+  out.set_cause(
+      shortened(finding.summary() + (finding.evidence().empty() ? "" : " " + finding.evidence(0))));
+  out.set_remedy(shortened(finding.remedy()));
+  return out;
 }
 
 TaskState state_of(const services::Task& task) {
@@ -112,9 +128,12 @@ class Composer {
     add_tasks();
     add_endpoints();
     add_paths();
+    for (Overview::Route& route : measured_routes(facts_)) {
+      routes_.add(std::move(route), *out_.mutable_routes());
+    }
     add_events();
-    for (const Budget* each :
-         {&nodes_, &warnings_, &networks_, &services_, &tasks_, &endpoints_, &paths_, &labels_}) {
+    for (const Budget* each : {&nodes_, &warnings_, &networks_, &services_, &problems_, &tasks_,
+                               &endpoints_, &paths_, &routes_, &labels_}) {
       each->report(out_);
     }
     return std::move(out_);
@@ -139,6 +158,8 @@ class Composer {
     out.set_role(word_for(node.spec().role(), {"", "worker", "manager"}));
     out.set_availability(word_for(node.spec().availability(), {"active", "pause", "drain"}));
     out.set_address(node.addresses().data_path());
+    out.set_behind_nat(!node.addresses().nat_address().empty());
+    out.set_public_address(node.addresses().nat_address());
     out.set_version(shortened(node.description().version()));
     add_labels(node.spec().labels(), *out.mutable_labels());
   }
@@ -229,6 +250,7 @@ class Composer {
 
   void add_services() {
     constexpr int kMaxPorts = 16;
+    const auto verdicts = doctor::judge_each_service(facts_.services, facts_.tasks, facts_.now);
     for (const control::ServiceState& state : facts_.services.services()) {
       const services::Service& service = state.service();
       Overview::Service out;
@@ -260,6 +282,13 @@ class Composer {
       }
       out.mutable_network_ids()->Add(networks.begin(), networks.end());
       add_labels(service.spec().labels(), *out.mutable_labels());
+      const auto stack = service.spec().labels().find(kStackLabel);
+      if (stack != service.spec().labels().end()) out.set_stack(shortened(stack->second));
+      const doctor::ServiceVerdict& verdict = verdicts.at(service.id());
+      for (const auto& finding : verdict.findings) {
+        problems_.add(problem_of(finding), *out.mutable_problems());
+      }
+      looping_.insert(verdict.looping_tasks.begin(), verdict.looping_tasks.end());
       services_.add(std::move(out), *out_.mutable_services());
     }
   }
@@ -273,6 +302,7 @@ class Composer {
     out.set_state(std::string(manager::name_of(state_of(task))));
     out.set_message(shortened(task.status().message()));
     out.set_since(task.status().at() / kNanosPerMilli);
+    out.set_looping(looping_.contains(task.id()));
     for (const common::Endpoint* endpoint : endpoints_of_[task.id()]) {
       out.mutable_addresses()->MergeFrom(endpoint->addresses());
     }
@@ -303,7 +333,7 @@ class Composer {
     }
     // If the list must be cut, the tasks that need attention stay.
     std::ranges::stable_partition(current, [](const Overview::Task& task) {
-      return task.state() != "running" && task.state() != "complete";
+      return task.looping() || (task.state() != "running" && task.state() != "complete");
     });
     for (Overview::Task& task : current) tasks_.add(std::move(task), *out_.mutable_tasks());
   }
@@ -355,7 +385,8 @@ class Composer {
       out.set_direction(
           word_for(int{merged.forward} + int{merged.backward}, {"unknown", "one-way", "both"}));
       out.set_port(merged.path->port());
-      out.set_code(path_code(merged.path->state()));
+      const bool filtered = merged.path->dropped_here() || merged.path->dropped_by_peer();
+      out.set_code(filtered ? kFilteredCode : path_code(merged.path->state()));
       out.set_detail(shortened(merged.path->detail()));
       out.set_since(merged.path->since_unix_ms());
       paths_.add(std::move(out), *out_.mutable_paths());
@@ -395,15 +426,18 @@ class Composer {
   const OverviewFacts& facts_;
   std::map<std::string, std::vector<const common::Endpoint*>> endpoints_of_;  // by task or service
   std::string ingress_id_;
+  std::set<std::string> looping_;  // task IDs
   Overview out_;
-  // These add up to 3,968 KiB. A task takes about 130 bytes.
-  Budget nodes_{"nodes", 768};
+  // These add up to 4,000 KiB. A task takes about 130 bytes.
+  Budget nodes_{"nodes", 512};
   Budget warnings_{"warnings", 384};
   Budget networks_{"networks", 256};
   Budget services_{"services", 512};
+  Budget problems_{"findings", 192};
   Budget tasks_{"tasks", 1280};
   Budget endpoints_{"endpoints", 256};
   Budget paths_{"broken paths", 128};
+  Budget routes_{"routes", 96};
   Budget labels_{"labels", 256};
   Budget events_{"events", 128};
 };
@@ -415,10 +449,11 @@ std::vector<std::string> nodes_with_broken_paths(const control::ListNodesRespons
   for (const common::Node& node : nodes.nodes()) {
     size_t length = 0;
     for (const common::HealthWarning& warning : node.health()) {
-      for (const int state :
-           {agent::Path::BROKEN, agent::Path::MTU_BLACK_HOLE, agent::Path::TCP_CORRUPTED}) {
+      for (const int state : {agent::Path::BROKEN, agent::Path::MTU_BLACK_HOLE,
+                              agent::Path::TCP_CORRUPTED, agent::Path::LOSSY}) {
         if (warning.code() == path_code(state)) length += warning.cause().size();
       }
+      if (warning.code() == kFilteredCode) length += warning.cause().size();
     }
     if (length != 0) by_length.emplace(length, node.id());
   }

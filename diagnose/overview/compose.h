@@ -16,6 +16,7 @@ namespace shoal::api {
 // A list is empty if its call failed.
 struct OverviewFacts {
   std::string hostname;
+  WallTime now;
   control::StatusResponse status;
   control::ListNodesResponse nodes;
   control::ListNetworksResponse networks;

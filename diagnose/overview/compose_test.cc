@@ -49,6 +49,26 @@ TEST(Overview, ShowsTheCurrentTaskOfEachSlot) {
   EXPECT_THAT(seen, testing::ElementsAre("2 ready oom", "6 rejected ", "4 running "));
 }
 
+TEST(Overview, AServiceHasItsStackAndTheFindingsOfDoctor) {
+  OverviewFacts facts;
+  control::ServiceState& state = *facts.services.add_services();
+  state.set_wanted(1);
+  state.set_running(1);
+  state.mutable_service()->set_id(std::string(25, 's'));
+  (*state.mutable_service()->mutable_spec()->mutable_labels())["com.docker.stack.namespace"] =
+      "shop";
+  for (const TaskState each : {TaskState::kFailed, TaskState::kFailed, TaskState::kRunning}) {
+    add_task(facts, 1, each).mutable_status()->set_running_at(1);
+  }
+  const auto overview = compose_overview(facts);
+  EXPECT_EQ(overview.services(0).stack(), "shop");
+  ASSERT_EQ(overview.services(0).problems_size(), 1);
+  EXPECT_EQ(overview.services(0).problems(0).code(), "task-failing");
+  EXPECT_EQ(overview.services(0).problems(0).severity(), "warning");
+  ASSERT_EQ(overview.tasks_size(), 1);
+  EXPECT_TRUE(overview.tasks(0).looping());
+}
+
 TEST(Overview, MergesTheReportsOfBothEndsOfAPath) {
   OverviewFacts facts;
   report_path(facts, "a", "b", agent::Path::INBOUND);
@@ -63,6 +83,38 @@ TEST(Overview, MergesTheReportsOfBothEndsOfAPath) {
     seen.push_back(path.from_id() + path.to_id() + " " + path.direction());
   }
   EXPECT_THAT(seen, testing::ElementsAre("ba one-way", "ac both", "ad unknown"));
+}
+
+TEST(Overview, ListsEachRouteOnceWithItsRelayAndItsRoundTripTime) {
+  OverviewFacts facts;
+  common::Node& relay = *facts.nodes.add_nodes();
+  relay.set_id("r");
+  relay.mutable_description()->set_hostname("h1");
+  report_path(facts, "a", "b", agent::Path::UNDETERMINED, agent::Path::HEALTHY);
+  report_path(facts, "b", "a", agent::Path::UNDETERMINED, agent::Path::HEALTHY);
+  report_path(facts, "a", "d", agent::Path::BOTH);
+  report_path(facts, "a", "c", agent::Path::UNDETERMINED, agent::Path::LOSSY);
+  agent::Path& path = *facts.paths.back().mutable_paths(0);
+  path.set_relay("h1");
+  path.set_round_trip_us(1500);
+  path.set_measured_probes(40);
+  path.set_lost_probes(8);
+  common::TunnelPath& tunnel = *facts.paths.back().add_tunnels();
+  tunnel.set_peer_id("e");
+  tunnel.set_route(common::TunnelPath::RELAYED);
+  tunnel.set_relay_id("r");
+  tunnel.set_round_trip_us(900);
+  relay.mutable_addresses()->set_nat_address("192.0.2.1");
+  const auto overview = compose_overview(facts);
+  std::vector<std::string> seen;
+  for (const auto& route : overview.routes()) {
+    seen.push_back(route.from_id() + route.to_id() + (route.relayed() ? " via " : "") +
+                   route.relay_id() + " " + std::to_string(route.round_trip_us()) + " " +
+                   std::to_string(route.loss_percent()));
+  }
+  EXPECT_THAT(seen, testing::ElementsAre("ac via r 1500 20", "ae via r 900 0", "ab 0 0"));
+  EXPECT_EQ(overview.paths(0).code(), "packet-loss");
+  EXPECT_TRUE(overview.nodes(1).behind_nat());
 }
 
 TEST(Overview, CutsAHugeClusterAndKeepsItsFailures) {

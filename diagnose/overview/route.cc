@@ -54,10 +54,23 @@ Status gather_lists(Caller& caller, OverviewFacts& facts) {
   return first;
 }
 
+// Returns the nodes to ask for their paths, the most important first. In a large cluster, only
+// nodes with a faulty path or behind NAT are worth a call.
+std::vector<std::string> nodes_to_ask(const control::ListNodesResponse& nodes) {
+  std::vector<std::string> ids = nodes_with_broken_paths(nodes);
+  const bool small = static_cast<size_t>(nodes.nodes_size()) <= kMaxPathReports;
+  for (const common::Node& node : nodes.nodes()) {
+    if (node.status().state() != common::NODE_STATE_READY) continue;
+    if (!small && node.addresses().nat_address().empty()) continue;
+    if (std::ranges::count(ids, node.id()) == 0) ids.push_back(node.id());
+  }
+  return ids;
+}
+
 void gather_details(Caller& caller, OverviewFacts& facts) {
   std::vector<Pending<agent::ListPathsResponse>> reports;
   reports.push_back(caller.start(rpc::kListPaths, {}, kDetailTimeout));
-  for (const std::string& id : nodes_with_broken_paths(facts.nodes)) {
+  for (const std::string& id : nodes_to_ask(facts.nodes)) {
     if (id == facts.status.node().id() || reports.size() == kMaxPathReports) continue;
     reports.push_back(caller.start_on(id, rpc::kListPaths, {}, kDetailTimeout));
   }
@@ -84,6 +97,7 @@ Result<diagnose::GetOverviewResponse> get_overview(std::string hostname, Caller&
   auto status = caller.start(rpc::kStatus, {}, kStatusTimeout);
   const Status listed = gather_lists(caller, facts);
   facts.status = SHOAL_TRY(status.get());
+  facts.now = events::now();
   gather_details(caller, facts);
   facts.events = events::process_log().read(0, events::EventLog::kMaxBytes);
 
