@@ -16,10 +16,12 @@
 #include <cstring>
 #include <filesystem>
 #include <mutex>
+#include <utility>
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/runtime/system_ports.h"
+#include "diagnose/observe/host/checks.h"
 #include "vxlan/netlink/errno_error.h"
 #include "vxlan/netlink/message.h"
 #include "vxlan/netlink/namespace.h"
@@ -32,6 +34,9 @@ constexpr std::chrono::seconds kLimitCheckInterval{3};
 // The kernel walks the links of all namespaces to answer, and a machine may run many daemons in
 // namespaces. None of those can raise the limit, so they read the tables once in this many checks.
 constexpr uint64_t kNeighborChecksApart = 10;
+// containerd is asked for its root once in this many checks, until it answers.
+constexpr uint64_t kRootQueriesApart = 10;
+constexpr std::chrono::milliseconds kRootQueryTime{500};  // A stop of the daemon may wait for this.
 constexpr size_t kMaxProcFile = 16'384;
 constexpr size_t kMaxTableMessage = 2048;  // Linux sends about 400 bytes.
 
@@ -89,17 +94,19 @@ Result<std::optional<NeighborTable>> read_neighbor_table(Family family) {
   return table;
 }
 
-std::optional<HealthWarning> check_daemon_files() {
+std::optional<HealthWarning> check_daemon_files(bool warned) {
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return std::nullopt;
+  const auto check = [&](uint64_t open) {
+    return check_usage(KernelResource::kDaemonFiles, open, limit.rlim_cur, warned);
+  };
   // Since Linux 6.2, the size of this directory is the number of open descriptors.
   if (struct stat status{}; stat("/proc/self/fd", &status) == 0 && status.st_size > 0) {
-    return check_usage(KernelResource::kDaemonFiles, static_cast<uint64_t>(status.st_size),
-                       limit.rlim_cur);
+    return check(static_cast<uint64_t>(status.st_size));
   }
   // The size of the descriptor table is an upper bound that costs less than counting.
   const uint64_t slots = read_proc_number("self/status", "FDSize:").value_or(limit.rlim_cur);
-  if (!check_usage(KernelResource::kDaemonFiles, slots, limit.rlim_cur)) return std::nullopt;
+  if (!check(slots)) return std::nullopt;
   std::error_code error;
   uint64_t open = 0;
   for (std::filesystem::directory_iterator each("/proc/self/fd", error), end; each != end;
@@ -107,33 +114,12 @@ std::optional<HealthWarning> check_daemon_files() {
     ++open;
   }
   if (error == std::errc::too_many_files_open) open = limit.rlim_cur;
-  return check_usage(KernelResource::kDaemonFiles, open, limit.rlim_cur);
-}
-
-std::vector<HealthWarning> check_counted_resources() {
-  const auto check_sysctls = [](KernelResource resource, const char* used, const char* limit) {
-    return check_usage(resource, read_sysctl_or_zero(used), read_sysctl_or_zero(limit));
-  };
-  std::vector<HealthWarning> out;
-  for (const std::optional<HealthWarning>& warning : {
-           check_sysctls(KernelResource::kConntrack, "net/netfilter/nf_conntrack_count",
-                         "net/netfilter/nf_conntrack_max"),
-           check_sysctls(KernelResource::kHostFiles, "fs/file-nr", "fs/file-max"),
-           check_sysctls(KernelResource::kTerminals, "kernel/pty/nr", "kernel/pty/max"),
-           // The fourth field of loadavg is RUNNABLE/ALL.
-           check_usage(KernelResource::kThreads, read_proc_number("loadavg", "/").value_or(0),
-                       std::min(read_sysctl_or_zero("kernel/pid_max"),
-                                read_sysctl_or_zero("kernel/threads-max"))),
-           check_daemon_files(),
-       }) {
-    if (warning) out.push_back(*warning);
-  }
-  return out;
+  return check(open);
 }
 
 }  // namespace
 
-LimitWatch::LimitWatch() {
+LimitWatch::LimitWatch(AgentSettings settings) : settings_(std::move(settings)) {
   // Only the initial network namespace has this sysctl.
   if (read_proc_number("sys/net/ipv4/neigh/default/gc_thresh3")) {
     const int64_t memory = sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE);
@@ -160,8 +146,46 @@ void LimitWatch::run(const std::stop_token& stop) {
       check_neighbors(of_neighbors);
     }
     warnings.insert(warnings.end(), of_neighbors.begin(), of_neighbors.end());
+    check_disks(check, warnings);
     health_.set(std::move(warnings));
     stopped.wait_for(lock, stop, kLimitCheckInterval, [] { return false; });
+  }
+}
+
+std::vector<HealthWarning> LimitWatch::check_counted_resources() {
+  const std::set<KernelResource> before = std::exchange(scarce_, {});
+  std::vector<HealthWarning> out;
+  const auto note = [&](KernelResource resource, std::optional<HealthWarning> warning) {
+    if (!warning) return;
+    scarce_.insert(resource);
+    out.push_back(std::move(*warning));
+  };
+  const auto check = [&](KernelResource resource, uint64_t used, uint64_t limit) {
+    note(resource, check_usage(resource, used, limit, before.contains(resource)));
+  };
+  const auto check_sysctls = [&](KernelResource resource, const char* used, const char* limit) {
+    check(resource, read_sysctl_or_zero(used), read_sysctl_or_zero(limit));
+  };
+  check_sysctls(KernelResource::kConntrack, "net/netfilter/nf_conntrack_count",
+                "net/netfilter/nf_conntrack_max");
+  check_sysctls(KernelResource::kHostFiles, "fs/file-nr", "fs/file-max");
+  check_sysctls(KernelResource::kTerminals, "kernel/pty/nr", "kernel/pty/max");
+  // The fourth field of loadavg is RUNNABLE/ALL.
+  check(KernelResource::kThreads, read_proc_number("loadavg", "/").value_or(0),
+        std::min(read_sysctl_or_zero("kernel/pid_max"), read_sysctl_or_zero("kernel/threads-max")));
+  note(KernelResource::kDaemonFiles,
+       check_daemon_files(before.contains(KernelResource::kDaemonFiles)));
+  return out;
+}
+
+void LimitWatch::check_disks(uint64_t check, std::vector<HealthWarning>& warnings) {
+  // The first check comes while the daemon starts, and must not compete with that.
+  if (runtime_root_.empty() && check % kRootQueriesApart == 1) {
+    const auto deadline = std::chrono::steady_clock::now() + kRootQueryTime;
+    runtime_root_ = host_check::examine_runtime(settings_, "", deadline).root;
+  }
+  for (HealthWarning& warning : disks_.check(host_check::examine_disks(settings_, runtime_root_))) {
+    warnings.push_back(std::move(warning));
   }
 }
 

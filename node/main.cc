@@ -255,10 +255,13 @@ Status run(const Options& options) {
   Node::Missing missing = SHOAL_TRY(probe());
   for (const std::string& note : options.config.notes) log::warn(kLog, "{}", note);
   record_effective_settings(options, options.config);
-  const LimitWatch limits;
   SystemClock clock;
   SystemRng rng;
   const CallbackThreads callbacks;
+  const LimitWatch limits({.state_dir = options.paths.state_dir,
+                           .run_dir = options.paths.run_dir,
+                           .containers_dir = options.paths.containers_dir,
+                           .containerd = options.paths.containerd});
   Strand strand;
   strand.start("shoal-strand", Strand::Turn::kFirst);
   Node node(options.paths, options.config, group, std::move(missing), options.shortest_cert_expiry,

@@ -47,10 +47,13 @@ struct NodeView {
 
 // `expected` is the caller's reason to expect containerd, or empty.
 RuntimeFacts examine_runtime(const AgentSettings& settings, std::string expected, Moment deadline);
-std::optional<DiskFacts> examine_disk(std::string purpose, const std::string& path);
+// Reads the data directories that exist. `runtime_root` may be empty.
+std::vector<DiskFacts> examine_disks(const AgentSettings& settings,
+                                     const std::string& runtime_root);
 std::string describe_limits();
 bool is_clock_synchronized();
 
+Outcome check_containers(const std::string& host, const AgentContext& node);
 Outcome check_ports(const NodeView& view);
 Outcome check_routes(const NodeView& view);
 Outcome check_forwarding(const NodeView& view, bool may_enable);

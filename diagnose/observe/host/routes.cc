@@ -156,6 +156,11 @@ class Examination {
     in_line("kernel", [this] { return check_kernel(); });
     in_line("limits", [] { return Outcome{describe_limits()}; });
     start("containerd", [this, runtime] { return judge_runtime(view_.host, runtime.get()); });
+    start("containers", [this, runtime] {
+      // The list may have to wait for containerd.
+      if (runtime.get().version.empty()) return Outcome{"not listed"};
+      return check_containers(view_.host, node_);
+    });
     start("firewall", [this, numeric] { return check_firewall(view_, numeric); });
     start("forwarding", [this] { return check_forwarding(view_, node_.settings.ip_forward); });
     start("routes", [this] { return check_routes(view_); });
@@ -242,12 +247,7 @@ class Examination {
   }
 
   Outcome check_disks(const std::string& runtime_root) const {
-    std::vector<DiskFacts> disks;
-    for (const auto& disk : {examine_disk("the state directory", node_.settings.state_dir),
-                             examine_disk("the containers' files", node_.settings.containers_dir),
-                             examine_disk("containerd's root", runtime_root)}) {
-      if (disk) disks.push_back(*disk);
-    }
+    const std::vector<DiskFacts> disks = examine_disks(node_.settings, runtime_root);
     if (disks.empty()) return incomplete(view_.host, "disk", "the state directory is unreadable");
     return judge_disks(view_.host, disks);
   }

@@ -1,12 +1,56 @@
-// Serves ListStandaloneContainers, for `shoal node drain --wait`.
+// Reads the containers that are not tasks, for `shoal doctor` and `shoal node drain --wait`.
 #include <algorithm>
+#include <charconv>
+#include <map>
 
+#include "base/runtime/event_log.h"
 #include "diagnose/observe/agent.h"
+#include "diagnose/observe/host/checks.h"
+#include "diagnose/verdict/host/container_verdict.h"
 #include "proto/agent_host.pb.h"
 #include "proto/containers.pb.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/containers.h"
 
 namespace shoal::node {
+namespace host_check {
+namespace {
+
+// Returns the lengths of the runs that have ended, by container ID and the newest first.
+std::map<std::string, std::vector<Duration>> logged_runs() {
+  const auto records = events::process_log().read(0, events::EventLog::kMaxBytes).records;
+  std::map<std::string, std::vector<Duration>> runs;
+  for (size_t i = records.size(); i-- > 0;) {
+    const events::Record& record = *records[i];
+    if (record.type != "container" || record.action != "die") continue;
+    for (const auto& [key, value] : record.attributes) {
+      if (key != "execDuration") continue;
+      uint32_t seconds = 0;
+      std::from_chars(value.data(), value.data() + value.size(), seconds);
+      runs[record.id].emplace_back(std::chrono::seconds(seconds));
+    }
+  }
+  return runs;
+}
+
+}  // namespace
+
+Outcome check_containers(const std::string& host, const AgentContext& node) {
+  containers::ListRequest request;
+  request.set_all(true);
+  const Result<containers::ListResponse> listed = node.containers.reports().list(request);
+  if (!listed) return {"not listed"};  // The check of containerd says why.
+  std::map<std::string, std::vector<Duration>> runs = logged_runs();
+  std::vector<ContainerFacts> facts;
+  for (const containers::Container& container : listed->containers()) {
+    if (worker::is_task_spec(container.spec())) continue;
+    facts.push_back({container.spec().name(), WallTime{container.created_at()}, container.status(),
+                     std::move(runs[container.id()])});
+  }
+  return judge_containers(host, facts, node.clock.wall());
+}
+
+}  // namespace host_check
 
 void add_standalone_container_route(api::BlockingRoutes& routes) {
   using Response = agent::ListStandaloneContainersResponse;

@@ -100,6 +100,20 @@ std::set<std::string> own_descriptors() {
   return out;
 }
 
+std::optional<DiskFacts> examine_disk(std::string purpose, const std::string& path) {
+  struct statvfs usage {};
+  struct stat file {};
+  if (statvfs(path.c_str(), &usage) != 0 || stat(path.c_str(), &file) != 0) return std::nullopt;
+  return DiskFacts{.purpose = std::move(purpose),
+                   .path = escape_line(path),
+                   .device = file.st_dev,
+                   .bytes = usage.f_blocks * usage.f_frsize,
+                   .free_bytes = usage.f_bavail * usage.f_frsize,
+                   .inodes = usage.f_files,
+                   .free_inodes = usage.f_favail,
+                   .read_only = (usage.f_flag & ST_RDONLY) != 0};
+}
+
 // Searching all processes for a socket is slow, so it is done only for a real conflict.
 class PortSurvey {
  public:
@@ -167,18 +181,16 @@ RuntimeFacts examine_runtime(const AgentSettings& settings, std::string expected
   return out;
 }
 
-std::optional<DiskFacts> examine_disk(std::string purpose, const std::string& path) {
-  struct statvfs usage {};
-  struct stat file {};
-  if (statvfs(path.c_str(), &usage) != 0 || stat(path.c_str(), &file) != 0) return std::nullopt;
-  return DiskFacts{.purpose = std::move(purpose),
-                   .path = escape_line(path),
-                   .device = file.st_dev,
-                   .bytes = usage.f_blocks * usage.f_frsize,
-                   .free_bytes = usage.f_bavail * usage.f_frsize,
-                   .inodes = usage.f_files,
-                   .free_inodes = usage.f_favail,
-                   .read_only = (usage.f_flag & ST_RDONLY) != 0};
+std::vector<DiskFacts> examine_disks(const AgentSettings& settings,
+                                     const std::string& runtime_root) {
+  std::vector<DiskFacts> disks;
+  for (const auto& disk : {examine_disk("the state directory", settings.state_dir),
+                           examine_disk("the containers' files", settings.containers_dir),
+                           examine_disk("the runtime directory", settings.run_dir),
+                           examine_disk("containerd's root", runtime_root)}) {
+    if (disk) disks.push_back(*disk);
+  }
+  return disks;
 }
 
 // LimitWatch raises the warnings, every three seconds.

@@ -68,12 +68,15 @@ std::vector<SysctlMinimum> sysctl_minimums(uint64_t memory_bytes) {
   return out;
 }
 
-std::optional<HealthWarning> check_usage(KernelResource resource, uint64_t used, uint64_t limit) {
-  if (limit == 0 || used < limit - limit / 10) return std::nullopt;
+std::optional<HealthWarning> check_usage(KernelResource resource, uint64_t used, uint64_t limit,
+                                         bool warned) {
+  const bool high = used >= limit - limit / 10;
+  if (limit == 0 || (!high && (!warned || used < limit - limit / 5))) return std::nullopt;
   const ResourceText text = text_of(resource);
-  return HealthWarning{
-      text.code, "at least 90% of the " + std::to_string(limit) + " " + text.what + " are in use",
-      text.remedy};
+  return HealthWarning{text.code,
+                       std::string("at least ") + (high ? "90" : "80") + "% of the " +
+                           std::to_string(limit) + " " + text.what + " are in use",
+                       text.remedy};
 }
 
 std::optional<HealthWarning> NeighborCheck::check(const NeighborTable& table, Instant now) {
@@ -82,18 +85,20 @@ std::optional<HealthWarning> NeighborCheck::check(const NeighborTable& table, In
   previous_ = table;
   const bool overflowed = overflowed_at_ && now < *overflowed_at_ + kOverflowMemory;
   // Permanent entries distort the count, so it matters only under a limit that was not raised.
-  const bool crowded = table.limit < kNeighborsLimit && table.entries >= table.limit / 2;
-  if (!overflowed && !crowded) return std::nullopt;
+  crowded_ = table.limit < kNeighborsLimit && table.entries >= table.limit / (crowded_ ? 3 : 2);
+  if (!overflowed && !crowded_) return std::nullopt;
+  const char* const usage =
+      table.entries >= table.limit / 2 ? "half of them are in use" : "a third of them are in use";
   const bool v4 = family_ == Family::kV4;
   const std::string key = std::string("net.") + (v4 ? "ipv4" : "ipv6") + ".neigh.default.gc_thresh";
   const uint64_t limit = std::max(kNeighborsLimit, 2 * table.limit);
-  return HealthWarning{
-      "neighbor-table-full",
-      std::string("the kernel's ") + (v4 ? "IPv4" : "IPv6") + " neighbor table is limited to " +
-          std::to_string(table.limit) + " entries, and " +
-          (overflowed ? "its overflow drops packets" : "half of them are in use"),
-      "in the host's initial network namespace, run `sysctl -w " + key +
-          "2=" + std::to_string(limit / 4 * 3) + " " + key + "3=" + std::to_string(limit) + "`"};
+  return HealthWarning{"neighbor-table-full",
+                       std::string("the kernel's ") + (v4 ? "IPv4" : "IPv6") +
+                           " neighbor table is limited to " + std::to_string(table.limit) +
+                           " entries, and " + (overflowed ? "its overflow drops packets" : usage),
+                       "in the host's initial network namespace, run `sysctl -w " + key +
+                           "2=" + std::to_string(limit / 4 * 3) + " " + key +
+                           "3=" + std::to_string(limit) + "`"};
 }
 
 }  // namespace shoal::node

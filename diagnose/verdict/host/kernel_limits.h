@@ -30,8 +30,10 @@ enum class KernelResource : uint8_t {
   kTerminals,
 };
 
-// Returns a warning if at least 90% of the limit is in use.
-std::optional<HealthWarning> check_usage(KernelResource resource, uint64_t used, uint64_t limit);
+// Returns a warning if at least 90% of the limit is in use. If the previous reading `warned`, 80%
+// are enough, so that a usage near the threshold does not raise and clear the warning in turns.
+std::optional<HealthWarning> check_usage(KernelResource resource, uint64_t used, uint64_t limit,
+                                         bool warned = false);
 
 struct NeighborTable {
   uint64_t entries = 0;    // of all namespaces; permanent ones too, which the limit ignores
@@ -53,6 +55,7 @@ class NeighborCheck {
   Family family_;
   std::optional<NeighborTable> previous_;
   std::optional<Instant> overflowed_at_;
+  bool crowded_ = false;
 };
 
 }  // namespace shoal::node

@@ -32,6 +32,17 @@ TEST(KernelLimits, UsageIsReportedFromNinetyPercentWithAStableText) {
   EXPECT_FALSE(check_usage(KernelResource::kHostFiles, 5000, INT64_MAX));
 }
 
+TEST(KernelLimits, AWarningLastsUntilTheUsageIsWellBelowItsThreshold) {
+  EXPECT_THAT(text_or_nothing(check_usage(KernelResource::kConntrack, 800, 1000, true)),
+              testing::HasSubstr("at least 80%"));
+  EXPECT_FALSE(check_usage(KernelResource::kConntrack, 799, 1000, true));
+  NeighborCheck check(Family::kV4);
+  EXPECT_TRUE(check.check({512, 1024, 0}, {}));
+  EXPECT_TRUE(check.check({341, 1024, 0}, {}));
+  EXPECT_FALSE(check.check({340, 1024, 0}, {}));
+  EXPECT_FALSE(check.check({511, 1024, 0}, {}));
+}
+
 TEST(KernelLimits, ADefaultNeighborTableIsReportedBeforeItOverflows) {
   NeighborCheck check(Family::kV6);
   EXPECT_FALSE(check.check({511, 1024, 0}, {}));

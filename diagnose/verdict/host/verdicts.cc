@@ -215,7 +215,7 @@ std::string check_of_warning(const std::string& code) {
   if (code.starts_with("firewall-")) return "firewall";
   if (code == "forwarding-restricted") return "forwarding";
   if (code == "clock-skew") return "clock";
-  if (code == "manager-disk") return "disk";
+  if (code == "manager-disk" || code == "disk-full") return "disk";
   if (code.starts_with("certificate-") || code == "root-ca-expired") return "certificate";
   return "health";
 }
@@ -225,12 +225,26 @@ diagnose::Finding finding_of_warning(const std::string& host, const HealthWarnin
       warning.code.ends_with("-expired") ||
       is_one_of(warning.code, {"cluster-split", "leader-unreachable", "manager-state-lost"}) ||
       is_one_of(warning.code, {"manager-diverged", "manager-halted", "manager-stalled"}) ||
-      is_one_of(warning.code,
-                {"address-missing", "clock-skew", "clone-refused", "containerd-unreachable",
-                 "firewall-drops-traffic", "kernel-feature-missing", "local-network",
-                 "manager-disk", "mtu-black-hole", "no-leader", "no-manager", "node-rejected",
-                 "overlay-network", "path-broken", "port-blocked", "quorum-lost", "root-ca-unknown",
-                 "routing-mesh", "tcp-corrupted"});
+      is_one_of(warning.code, {"address-missing",
+                               "clock-skew",
+                               "clone-refused",
+                               "containerd-unreachable",
+                               "firewall-drops-traffic",
+                               "kernel-feature-missing",
+                               "local-network",
+                               "manager-disk",
+                               "mtu-black-hole",
+                               "no-leader",
+                               "no-manager",
+                               "node-rejected",
+                               "overlay-network",
+                               "path-broken",
+                               "port-blocked",
+                               "quorum-lost",
+                               "root-ca-unknown",
+                               "routing-mesh",
+                               "source-filter-drops",
+                               "tcp-corrupted"});
   return diagnose::make_finding(broken ? diagnose::Finding::ERROR : diagnose::Finding::WARNING,
                                 warning.code,
                                 {as_sentence("On " + host + ", " + warning.cause),
@@ -241,7 +255,7 @@ diagnose::Finding finding_of_warning(const std::string& host, const HealthWarnin
 bool repeats(const HealthWarning& warning, const diagnose::Finding& fresh) {
   return warning.code == fresh.code() && fresh.severity() != diagnose::Finding::NOTE &&
          is_one_of(warning.code, {"certificate-expired", "clock-skew", "containerd-unreachable",
-                                  "firewall-drops-traffic", "root-ca-expired"});
+                                  "disk-full", "firewall-drops-traffic", "root-ca-expired"});
 }
 
 Outcome judge_kernel(const std::string& host, const std::string& release,
