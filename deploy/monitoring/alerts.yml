@@ -106,9 +106,21 @@ groups:
             Another process probably changes Shoal's interfaces or rules. Run
             `journalctl -u shoald --grep 'repair|restored'` on that node to see which.
 
+      # New tasks and connections fail on such a node. The warnings have hysteresis of their own.
+      - alert: ShoalNodeExhausted
+        expr: shoal_health_warnings{code=~"(disk|.*-table)-full|(open-files|process)-limit"} > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The node {{ $labels.instance }} lacks a resource ({{ $labels.code }}).
+          description: Run `shoal status` on that node to see the cause and the remedy.
+
       # Managers show other-nodes for the warnings that those nodes export themselves.
       - alert: ShoalHealthWarning
-        expr: shoal_health_warnings{code!="other-nodes"} > 0
+        expr: >-
+          shoal_health_warnings{code!~"other-nodes|(disk|.*-table)-full|(open-files|process)-limit"}
+          > 0
         for: 2m
         labels:
           severity: warning

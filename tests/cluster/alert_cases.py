@@ -30,6 +30,10 @@ CASES = [
     ("ShoalHealthWarning", {'shoal_health_warnings{code="clock-skew"}': "1x40",
                             'shoal_health_warnings{code="other-nodes"}': "1x40"},
      {'shoal_health_warnings{code="clock-skew"}': "1x38 stale"}),
+    *(("ShoalNodeExhausted", {f'shoal_health_warnings{{code="{code}"}}': "1x40"},
+       {f'shoal_health_warnings{{code="{code}"}}': "1x38 stale"})
+      for code in ("disk-full", "conntrack-table-full", "neighbor-table-full", "open-files-limit",
+                   "process-limit")),
     ("ShoalScrapeFailing", {'up{job="shoal"}': "0x40", 'up{job="other"}': "0x40"},
      {'up{job="shoal"}': "1x39 0"}),
 ]
