@@ -130,6 +130,8 @@ void use_json() {
   set_pattern(logger(), "%v");
 }
 
+bool uses_json() { return json_format; }
+
 std::string recent_lines() {
   RecentLines& all = recent();
   const std::lock_guard lock(all.mutex);

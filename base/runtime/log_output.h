@@ -12,6 +12,7 @@ inline constexpr size_t kMaxRecentBytes = 128U << 10;
 // From now on, each line is a JSON object with the members time, level, component and msg, followed
 // by the message's key=value fields as strings. Call it before the process starts a thread.
 void use_json();
+bool uses_json();
 
 // If this is true, each line starts with its priority for the journal, such as "<3>" for an error.
 bool is_stderr_the_journal();

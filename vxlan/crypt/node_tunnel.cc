@@ -16,11 +16,6 @@ constexpr Duration kReport = seconds(1);
 constexpr size_t kMostMessages = 4096;
 constexpr Duration kLongestSleep = std::chrono::hours(1);
 
-uint8_t lanes_of(const NodeTunnel::Options& options) {
-  const size_t lanes = options.lanes == 0 ? std::thread::hardware_concurrency() : options.lanes;
-  return static_cast<uint8_t>(std::clamp<size_t>(lanes, 1, kMaxLanes));
-}
-
 }  // namespace
 
 void NodeTunnel::Peer::add(const SessionTraffic& traffic) {
@@ -32,12 +27,21 @@ void NodeTunnel::Peer::add(const SessionTraffic& traffic) {
 
 Result<std::unique_ptr<NodeTunnel>> NodeTunnel::start(const NamespaceFd& underlay,
                                                       Options options) {
-  const uint8_t lanes = lanes_of(options);
+  auto sockets = SHOAL_TRY(open_tunnel_port(underlay, options.local, lane_count(options.lanes)));
+  return start(std::move(sockets), std::move(options));
+}
+
+size_t NodeTunnel::lane_count(size_t wanted) {
+  const size_t lanes = wanted == 0 ? std::thread::hardware_concurrency() : wanted;
+  return std::clamp<size_t>(lanes, 1, kMaxLanes);
+}
+
+Result<std::unique_ptr<NodeTunnel>> NodeTunnel::start(std::vector<UniqueFd> sockets,
+                                                      Options options) {
+  const auto lanes = static_cast<uint8_t>(std::clamp<size_t>(sockets.size(), 1, kMaxLanes));
   std::unique_ptr<NodeTunnel> node(new NodeTunnel(options, lanes));
   NodeTunnel* const self = node.get();  // outlives the lanes
   TunnelOptions told;
-  told.local = options.local;
-  told.lanes = lanes;
   told.events.on_message = [self](const HostPort& from, ByteView message) {
     const std::lock_guard lock(self->inbox_guard_);
     if (self->messages_.size() == kMostMessages || message.size() > kInitiationSize) {
@@ -52,7 +56,7 @@ Result<std::unique_ptr<NodeTunnel>> NodeTunnel::start(const NamespaceFd& underla
     self->wanted_[peer] |= !copy;
     self->came_.notify_one();
   };
-  node->tunnel_ = SHOAL_TRY(Tunnel::start(underlay, std::move(told)));
+  node->tunnel_ = SHOAL_TRY(Tunnel::start(std::move(sockets), told.events));
   node->thread_ = std::thread([self] { self->work(); });
   return node;
 }
@@ -237,6 +241,14 @@ Status NodeTunnel::add_network(Vni vni, const NamespaceFd& space, const std::str
                                size_t mtu) {
   const std::lock_guard lock(guard_);
   SHOAL_TRY(tunnel_->add_network(vni, space, ifname, mtu));
+  if (forwarding_.contains(vni)) forward(vni);
+  settle();
+  return ok_status();
+}
+
+Status NodeTunnel::add_device(Vni vni, Tap tap, size_t mtu) {
+  const std::lock_guard lock(guard_);
+  SHOAL_TRY(tunnel_->add_device(vni, std::move(tap), mtu));
   if (forwarding_.contains(vni)) forward(vni);
   settle();
   return ok_status();

@@ -119,6 +119,10 @@ class NodeTunnel {
 
   // Opens the port inside `underlay` and starts the threads.
   static Result<std::unique_ptr<NodeTunnel>> start(const NamespaceFd& underlay, Options options);
+  // Does the same with sockets of open_tunnel_port(), one for each lane, and needs no privileges.
+  static Result<std::unique_ptr<NodeTunnel>> start(std::vector<UniqueFd> sockets, Options options);
+  // Returns the number of lanes that Options::lanes stands for.
+  static size_t lane_count(size_t wanted);
   // The TAP devices stay, for who comes next.
   ~NodeTunnel();
 
@@ -138,6 +142,11 @@ class NodeTunnel {
   // there, and brings it up. Again with the same words: repairs it, and changes its MTU.
   // kAlreadyExists when the VNI has another device, or the name is in use.
   Status add_network(Vni vni, const NamespaceFd& space, const std::string& ifname, size_t mtu);
+  // These two do the work of add_network() that needs no privileges. add_device() serves a device
+  // of open_tap() in place of the VNI's earlier one. keep_device() follows a change of the MTU, and
+  // returns false if the VNI has no device, or if it was deleted.
+  Status add_device(Vni vni, Tap tap, size_t mtu);
+  bool keep_device(Vni vni, size_t mtu) { return tunnel_->keep_device(vni, mtu); }
   // The device goes too.
   void remove_network(Vni vni);
   // Calls up to kMaxPrepared peers in turn, before a frame needs them. Peers that set_peers() has

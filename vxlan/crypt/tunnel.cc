@@ -2,21 +2,31 @@
 
 #include <cerrno>
 
-#include "vxlan/crypt/tap.h"
 #include "vxlan/netlink/errno_error.h"
 
 namespace shoal::vxlan {
+namespace {
+
+Status check_lane_count(size_t lanes) {
+  if (lanes > 0 && lanes <= kMaxLanes) return ok_status();
+  return invalid_argument("a tunnel must have 1 to " + std::to_string(kMaxLanes) +
+                          " worker threads");
+}
+
+}  // namespace
 
 Result<std::unique_ptr<Tunnel>> Tunnel::start(const NamespaceFd& underlay, TunnelOptions options) {
-  if (options.lanes == 0 || options.lanes > kMaxLanes) {
-    return invalid_argument("a tunnel must have 1 to " + std::to_string(kMaxLanes) +
-                            " worker threads");
-  }
-  auto sockets = SHOAL_TRY(open_tunnel_port(underlay, options.local, options.lanes));
+  SHOAL_TRY(check_lane_count(options.lanes));
+  return start(SHOAL_TRY(open_tunnel_port(underlay, options.local, options.lanes)), options.events);
+}
+
+Result<std::unique_ptr<Tunnel>> Tunnel::start(std::vector<UniqueFd> sockets,
+                                              const LaneEvents& events) {
+  SHOAL_TRY(check_lane_count(sockets.size()));
   std::unique_ptr<Tunnel> tunnel(new Tunnel);
   for (UniqueFd& socket : sockets) {
     const auto number = static_cast<uint8_t>(tunnel->lanes_.size());
-    tunnel->lanes_.push_back(std::make_unique<Lane>(number, std::move(socket), options.events));
+    tunnel->lanes_.push_back(std::make_unique<Lane>(number, std::move(socket), events));
   }
   return tunnel;
 }
@@ -44,9 +54,7 @@ Status Tunnel::add_network(Vni vni, const NamespaceFd& space, const std::string&
   const std::lock_guard lock(guard_);
   const auto known = networks_.find(vni);
   if (known != networks_.end()) {
-    bool there = false;
-    lanes_[0]->run([&] { there = lanes_[0]->has_device(vni); });
-    if (!there) {
+    if (!has_device(vni)) {
       drop_network(vni);
     } else if (known->second.ifname == ifname && known->second.space == space.identity()) {
       SHOAL_TRY(set_tap_mtu(space, ifname, mtu));
@@ -57,14 +65,40 @@ Status Tunnel::add_network(Vni vni, const NamespaceFd& space, const std::string&
                             known->second.ifname);
     }
   }
-  Tap tap = SHOAL_TRY(open_tap(space, ifname, lanes_.size(), mtu));
+  serve(vni, SHOAL_TRY(open_tap(space, ifname, lanes_.size(), mtu)), mtu);
+  networks_[vni] = {space.identity(), ifname};
+  return ok_status();
+}
+
+Status Tunnel::add_device(Vni vni, Tap tap, size_t mtu) {
+  const std::lock_guard lock(guard_);
+  if (tap.queues.size() != lanes_.size()) {
+    return invalid_argument("a TAP device needs one queue for each of the tunnel's threads");
+  }
+  drop_network(vni);
+  serve(vni, std::move(tap), mtu);
+  return ok_status();
+}
+
+bool Tunnel::keep_device(Vni vni, size_t mtu) {
+  const std::lock_guard lock(guard_);
+  if (!has_device(vni)) return false;
+  on_lanes([&](Lane& lane) { lane.set_mtu(vni, mtu); });
+  return true;
+}
+
+bool Tunnel::has_device(Vni vni) {
+  bool there = false;
+  lanes_[0]->run([&] { there = lanes_[0]->has_device(vni); });
+  return there;
+}
+
+void Tunnel::serve(Vni vni, Tap tap, size_t mtu) {
   auto queue = tap.queues.begin();
   on_lanes([&](Lane& lane) {
     lane.add_network(vni, std::move(*queue++), tap.udp);
     lane.set_mtu(vni, mtu);
   });
-  networks_[vni] = {space.identity(), ifname};
-  return ok_status();
 }
 
 void Tunnel::remove_network(Vni vni) {

@@ -13,6 +13,7 @@
 #include <map>
 
 #include "vxlan/crypt/lane.h"
+#include "vxlan/crypt/tap.h"
 
 namespace shoal::vxlan {
 
@@ -26,11 +27,16 @@ class Tunnel {
  public:
   // Opens the port inside `underlay` and starts the lanes.
   static Result<std::unique_ptr<Tunnel>> start(const NamespaceFd& underlay, TunnelOptions options);
+  // Starts a lane for each of these sockets of open_tunnel_port(). It needs no privileges.
+  static Result<std::unique_ptr<Tunnel>> start(std::vector<UniqueFd> sockets,
+                                               const LaneEvents& events);
   // Stops them. The TAP devices stay.
   ~Tunnel() = default;
 
-  // As NodeTunnel's, all four.
+  // As NodeTunnel's, all six.
   Status add_network(Vni vni, const NamespaceFd& space, const std::string& ifname, size_t mtu);
+  Status add_device(Vni vni, Tap tap, size_t mtu);
+  bool keep_device(Vni vni, size_t mtu);
   void remove_network(Vni vni);
   void set_forwarding(Vni vni, TunnelForwarding forwarding);
   void change_hosts(Vni vni, const HostChanges& changes);
@@ -53,6 +59,8 @@ class Tunnel {
  private:
   Tunnel() = default;
   void drop_network(Vni vni);
+  bool has_device(Vni vni);
+  void serve(Vni vni, Tap tap, size_t mtu);
   void on_lanes(const std::function<void(Lane&)>& change);
   void post_to_lanes(const std::function<void(Lane&)>& change);
 

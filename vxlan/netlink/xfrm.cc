@@ -157,6 +157,10 @@ Result<EspSocket> EspSocket::open(const NamespaceFd& space) {
   return EspSocket(SHOAL_TRY(NetlinkSocket::open(space, NETLINK_XFRM)));
 }
 
+Result<EspSocket> EspSocket::open_here() {
+  return EspSocket(SHOAL_TRY(NetlinkSocket::open_here(NETLINK_XFRM)));
+}
+
 Result<EspSeen> EspSocket::list() {
   EspSeen seen;
   Message states(XFRM_MSG_GETSA, 0);

@@ -11,6 +11,7 @@ class EspSocket {
  public:
   // An error when the kernel has no XFRM, or not its netlink interface (module xfrm_user).
   static Result<EspSocket> open(const NamespaceFd& space);
+  static Result<EspSocket> open_here();  // in the thread's own namespace
 
   // What carries our mark; nothing of others.
   Result<EspSeen> list();
