@@ -21,7 +21,7 @@ set(folders base proto model raft gossip vxlan manager worker api diagnose node 
 foreach(folder IN LISTS folders)
   add_subdirectory(${folder})
 endforeach()
-add_custom_target(programs DEPENDS shoal shoald shoal-cni shoal-log shoal-state)
+add_custom_target(programs DEPENDS shoal shoald shoal-cni shoal-dataplane shoal-log shoal-state)
 include(ShoalInstall)
 
 if(SHOAL_TESTS)

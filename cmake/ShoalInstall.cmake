@@ -1,8 +1,8 @@
 # What `cmake --install` installs. deploy/packaging holds the files.
 include(GNUInstallDirs)
 
-# All programs share one directory, because shoald looks for shoal-log next to itself.
-install(TARGETS shoal shoald shoal-log RUNTIME COMPONENT shoal)
+# All programs share one directory, because shoald looks for its helpers next to itself.
+install(TARGETS shoal shoald shoal-dataplane shoal-log RUNTIME COMPONENT shoal)
 install(PROGRAMS $<TARGET_FILE_DIR:shoald>/shoal-state TYPE BIN COMPONENT shoal)  # a symbolic link
 
 # shoald loads prometheus-cpp from lib/shoal, so it does not depend on the distribution's version.

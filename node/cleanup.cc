@@ -219,6 +219,9 @@ Status clean_up(const Paths& paths) {
 
   ErrorList errors;
   stop_containers(paths, errors);
+  // The containers may need DNS and the tunnel until they have stopped.
+  collect(worker::dataplane::Supervisor::stop_process(paths.run_dir), "cannot stop shoal-dataplane",
+          errors);
   const size_t earlier_errors = errors.errors().size();
   // IP forwarding is restored with the local networks, and only if the ingress interface is gone.
   collect(remove_ingress(paths, errors), "cannot remove the routing mesh", errors);

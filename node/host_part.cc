@@ -1,6 +1,7 @@
 #include "node/host_part.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <future>
 
 #include "base/runtime/files.h"
@@ -40,6 +41,16 @@ std::optional<manager::Network> find_in_cluster(const worker::Catalogue* catalog
   return found ? std::optional(std::move(*found)) : std::nullopt;
 }
 
+Duration hold_of(const Config& config) {
+  if (!config.data_plane_hold) return worker::dataplane::kDefaultHold;
+  return std::chrono::seconds(*config.data_plane_hold);
+}
+
+std::string data_plane_program() {
+  std::error_code error;
+  return std::filesystem::read_symlink("/proc/self/exe", error).parent_path() / "shoal-dataplane";
+}
+
 }  // namespace
 
 Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Config& config,
@@ -51,6 +62,8 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
   const std::vector<Prefix> routes = SHOAL_TRY(worker::HostRouteWatch::read());
   std::unique_ptr<HostPart> part(new HostPart(strand, paths.resolv_conf));
   HostPart* const raw = part.get();
+  part->process_ = SHOAL_TRY(
+      worker::dataplane::Supervisor::start({paths.run_dir, data_plane_program(), hold_of(config)}));
   part->dns_ = std::make_unique<worker::dns::DnsServer>(strand, clock, rng);
   part->name_files_ = std::make_unique<worker::NameFileStore>(
       worker::NameFileStore::Places{.run_dir = paths.run_dir, .resolv_conf = paths.resolv_conf});
@@ -107,6 +120,7 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
 }
 
 void HostPart::configure(const Config& config) {
+  process_->set_hold(hold_of(config));
   configured_upstreams_ = config.dns.value_or(std::vector<ZonedIp>());
   if (config.dns && !config.dns->empty()) {
     dns_->set_upstreams(

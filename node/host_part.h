@@ -10,6 +10,7 @@
 #include "diagnose/observe/parts.h"
 #include "node/config/config.h"
 #include "node/paths.h"
+#include "worker/dataplane/client/supervisor.h"
 #include "worker/host/local/adapters.h"
 #include "worker/host/local/local_networks.h"
 #include "worker/host/local/plugin_shell.h"
@@ -37,6 +38,8 @@ class HostPart final : public ObservedHost {
   // not on the strand.
   void close_gwbridge();
 
+  // From any thread.
+  worker::dataplane::Supervisor& process() { return *process_; }
   worker::LocalNetworks& networks() override { return *networks_; }
   worker::Sandboxes& sandboxes() override { return *sandboxes_; }
   // Calls `done`, on any thread, once the names' files are as the resolvers were told to be.
@@ -62,6 +65,7 @@ class HostPart final : public ObservedHost {
   const std::string resolv_conf_;
   std::vector<ZonedIp> configured_upstreams_;
   bool host_gateway_known_ = false;
+  std::unique_ptr<worker::dataplane::Supervisor> process_;  // It outlives its clients below.
   std::unique_ptr<worker::NameFileStore> name_files_;
   std::unique_ptr<worker::dns::DnsServer> dns_;
   std::unique_ptr<worker::ResolversAdapter> resolvers_;

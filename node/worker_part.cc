@@ -42,7 +42,8 @@ manager::NodeAddresses addresses_of(const Identity& identity) {
 }
 
 std::vector<Error> remove_overlays(
-    const Paths& paths, std::function<bool(const worker::NamespaceRef&)> dns_needed_elsewhere) {
+    const Paths& paths, std::function<bool(const worker::NamespaceRef&)> dns_needed_elsewhere,
+    worker::dataplane::Supervisor* process) {
   std::vector<Error> errors;
   worker::WorkerState nothing;
   nothing.complete = true;
@@ -59,6 +60,7 @@ std::vector<Error> remove_overlays(
   worker::DataPlaneOptions options;
   options.run_dir = paths.run_dir;
   options.dns_needed_elsewhere = std::move(dns_needed_elsewhere);
+  options.process = process;
   std::promise<worker::PassResult> passed;
   const auto data_plane = worker::DataPlane::start(std::move(options));
   if (!data_plane) {
@@ -79,9 +81,10 @@ void clear_host(const Paths& paths, HostPart& host) {
   const auto dns_needed = [&host](const worker::NamespaceRef& space) {
     return host.dns_needed(space);
   };
-  for (const Error& error : remove_overlays(paths, dns_needed)) {
+  for (const Error& error : remove_overlays(paths, dns_needed, &host.process())) {
     log::error("data_plane", "cannot remove overlay state from the kernel error={}", error.message);
   }
+  host.process().stop_if_idle();
 }
 
 WorkerPart::WorkerPart(Strand& strand, Hooks hooks) : strand_(strand), hooks_(std::move(hooks)) {}
@@ -102,6 +105,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   worker::DataPlaneOptions options;
   options.tunnel_secret = tunnel_secret;
   options.cluster_id = identity.cluster.str();
+  options.process = &host.process();
   options.fast_path = config.overlay_fast_path.value_or(false);
   if (config.encryption_rekey) {
     options.tunnel_rekey = std::chrono::seconds(*config.encryption_rekey);

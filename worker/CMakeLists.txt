@@ -13,9 +13,15 @@ shoal_library(worker_network_core PURE
   EXCEPT host/plugins/client.cc host/plugins/discovery.cc overlay/lan/lan_channel.cc
          overlay/paths/path_monitor.cc overlay/paths/probe_sockets.cc
   DEPS model vxlan_plan worker_dns)
-shoal_library(worker_network SHELL FOLDERS . EXCEPT dns runtime tasks
+shoal_library(worker_dataplane_wire SHELL FOLDERS dataplane/wire DEPS vxlan_tunnel worker_dns)
+shoal_library(worker_dataplane_process SHELL FOLDERS dataplane/process
+  EXCEPT dataplane/process/main.cc DEPS worker_dataplane_wire worker_dns_server)
+shoal_executable(shoal-dataplane SOURCES dataplane/process/main.cc DEPS worker_dataplane_process)
+target_link_options(shoal-dataplane PRIVATE -Wl,--gc-sections)
+
+shoal_library(worker_network SHELL FOLDERS . EXCEPT dataplane/process dns runtime tasks
   DEPS gossip_driver model_security model_wire proto_rpc proto_stubs vxlan_fastpath vxlan_tunnel
-       worker_dns_server worker_network_core)
+       worker_dataplane_wire worker_dns_server worker_network_core)
 # At -O1, GCC 12 wrongly reports the allocation of Asio's coroutine frames.
 target_compile_options(worker_network PRIVATE -Wno-mismatched-new-delete)
 
@@ -53,4 +59,4 @@ shoal_test(worker_dns_test FOLDERS dns EXCEPT dns/server EMULATED "codec/"
 # tests/netns takes the DNS server's tests, and tests/property those that need optimization.
 shoal_test(worker_test FOLDERS . EXCEPT dns overlay/paths
   ALONE host/drivers/parent_driver_test.cc service/balance/service_map_test.cc
-  DEPS worker_runtime)
+  DEPS worker_dataplane_process worker_runtime)

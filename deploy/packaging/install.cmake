@@ -57,6 +57,7 @@ else()
   shoal_install_configuration(firewalld.xml firewalld/services/shoal.xml)
 endif()
 shoal_install("${shoal_files}/sysusers.conf" "${shoal_libdir}/sysusers.d/shoal.conf")
+shoal_install("${shoal_files}/shoal-dataplane.8" "${shoal_mandir}/man8/shoal-dataplane.8")
 shoal_install("${shoal_files}/shoal-log.8" "${shoal_mandir}/man8/shoal-log.8")
 
 # Generated files go through a temporary directory, so that `sudo cmake --install` leaves none of

@@ -1,10 +1,11 @@
 shoal_test(netns_test LABELS netns
   SOURCES intruder.cc lab.cc probe.cc ${CMAKE_SOURCE_DIR}/worker/dns/server/test_net.cc
   FOLDERS . ${CMAKE_SOURCE_DIR}/worker/dns/server ALONE allocated_bytes.cc vip_test.cc
-  DEPS worker_runtime)
+  DEPS worker_dataplane_process worker_runtime)
 target_compile_definitions(netns_test PRIVATE
+  SHOAL_DATAPLANE_PROGRAM="$<TARGET_FILE:shoal-dataplane>"
   SHOAL_LOG_PROGRAM="$<TARGET_FILE:shoal-log>" SHOAL_TUNNEL_NODE="$<TARGET_FILE:tunnel_node>")
-add_dependencies(netns_test no_egress_hook shoal-log tunnel_node)
+add_dependencies(netns_test no_egress_hook shoal-dataplane shoal-log tunnel_node)
 # These tests run side by side, each in namespaces of its own. This file times an attach, which would also
 # measure the other tests' use of the kernel's lock on all network devices.
 set_tests_properties(tests/netns/lifecycle_test.cc PROPERTIES RUN_SERIAL TRUE)

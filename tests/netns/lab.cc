@@ -68,7 +68,7 @@ Lab::Lab(int hosts)
 }
 
 Lab::~Lab() {
-  planes_.clear();
+  for (int host = 1; host <= hosts_; ++host) stop(host);
   std::error_code ignored;
   for (const auto& entry : std::filesystem::recursive_directory_iterator(directory_, ignored)) {
     if (entry.path().filename().string().starts_with("shoal")) {
@@ -139,11 +139,19 @@ worker::DataPlane& Lab::start(int host) { return start(host, tunnel_secret(host)
 worker::DataPlane& Lab::start_keyless(int host) { return start(host, std::nullopt); }
 
 worker::DataPlane& Lab::start(int host, std::optional<crypto::SecretKey> secret) {
+  stop_daemon(host);
+  // The supervisor's thread, and so the process, inherit the host's namespace.
+  must(vxlan::run_in_namespace(space(host_name(host)), [&]() -> Status {
+    supervisors_[host] = SHOAL_TRY(
+        worker::dataplane::Supervisor::start({run_dir(host), SHOAL_DATAPLANE_PROGRAM, hold_}));
+    return ok_status();
+  }));
   auto told = std::make_shared<Told>();
   told_[host] = told;
   worker::DataPlaneOptions options;
   options.tunnel_secret = std::move(secret);
   options.cluster_id = "lab";
+  options.process = supervisors_[host].get();
   options.tunnel_rekey = rekey_;
   options.full_pass_interval = full_pass_;
   options.run_dir = run_dir(host);
@@ -158,6 +166,16 @@ worker::DataPlane& Lab::start(int host, std::optional<crypto::SecretKey> secret)
   };
   planes_[host] = must(worker::DataPlane::start(std::move(options)));
   return *planes_[host];
+}
+
+void Lab::stop_daemon(int host) {
+  planes_.erase(host);
+  supervisors_.erase(host);
+}
+
+void Lab::stop(int host) {
+  stop_daemon(host);
+  must(worker::dataplane::Supervisor::stop_process(run_dir(host)));
 }
 
 size_t Lab::repairs(int host) {

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "vxlan/netlink/namespace.h"
+#include "worker/dataplane/client/supervisor.h"
 #include "worker/overlay/attach/data_plane.h"
 
 namespace shoal::testing {
@@ -75,7 +76,12 @@ class Lab {
   void set_rekey(std::chrono::seconds rekey) { rekey_ = rekey; }
   // Between full passes, of daemons that start from then on.
   void set_full_pass(std::chrono::milliseconds interval) { full_pass_ = interval; }
-  void stop(int host) { planes_.erase(host); }
+  // Of daemons that start from then on.
+  void set_hold(Duration hold) { hold_ = hold; }
+  // Stops the host's daemon and its shoal-dataplane.
+  void stop(int host);
+  // Leaves shoal-dataplane running, as start() does when it replaces a daemon.
+  void stop_daemon(int host);
   size_t repairs(int host);
   std::vector<std::string> gone(int host);
 
@@ -94,6 +100,8 @@ class Lab {
   std::string directory_;
   std::map<std::string, vxlan::NamespaceFd> spaces_;
   std::map<int, std::shared_ptr<Told>> told_;
+  Duration hold_ = worker::dataplane::kDefaultHold;
+  std::map<int, std::unique_ptr<worker::dataplane::Supervisor>> supervisors_;
   std::map<int, std::unique_ptr<worker::DataPlane>> planes_;
 };
 

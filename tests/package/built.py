@@ -8,7 +8,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 BIN = Path(os.environ.get("SHOAL_BIN_DIR", ROOT / "build/release/bin")).resolve()
 BUILD = BIN.parent
-PROGRAMS = ("shoal", "shoald", "shoal-log", "shoal-state")
+PROGRAMS = ("shoal", "shoald", "shoal-dataplane", "shoal-log", "shoal-state")
 CNI_PLUGIN = "lib/cni/shoal-cni"  # relative to the prefix
 # shoald loads this library from lib/shoal.
 PRIVATE_LIBRARY = "libprometheus-cpp-core.so.1.0"

@@ -24,7 +24,7 @@ COMMON_FILES = [
     "share/shoal/monitoring/dashboard.json", "share/shoal/monitoring/prometheus.yml",
     CNI_PLUGIN, "lib/netavark/shoal", "share/shoal/cni/shoal.conflist"]
 PAGES = ["man1/shoal.1", "man1/shoal-run.1", "man1/shoal-service-create.1", "man8/shoald.8",
-         "man8/shoal-log.8", "man8/shoal-state.8"]
+         "man8/shoal-dataplane.8", "man8/shoal-log.8", "man8/shoal-state.8"]
 
 
 class Case(unittest.TestCase):

@@ -56,6 +56,8 @@ class Supervisor {
   // A part has one client at a time, which must not outlive the supervisor. The part's hold time
   // runs while it has none.
   std::unique_ptr<PartClient> connect(PartId part, Callbacks callbacks);
+  // Returns once the process has ended, if all its parts are idle. Blocks for some seconds at most.
+  void stop_if_idle();
   void set_hold(Duration hold);
   Duration hold() const;
 
@@ -83,7 +85,7 @@ class PartClient {
   // Sends a request, and never blocks. Requests are handled in order. `done` is called once, and
   // never from within post(). If it is empty, an error of the part is logged.
   void post(Payload request, Done done = {});
-  // Waits for the reply, for three seconds at most. After kDeadlineExceeded the request may still
+  // Waits for the reply, for five seconds at most. After kDeadlineExceeded the request may still
   // be handled, and further calls fail immediately until the process answers or is replaced.
   Result<Payload> call(Payload request);
   // Makes the process keep CAP_NET_ADMIN from now on. A process without it is replaced, so call

@@ -27,6 +27,8 @@ class Part {
   virtual Result<Payload> handle(Payload request) = 0;
   // Whether the part has nothing to serve. The process ends when all its parts are idle.
   virtual bool idle() = 0;
+  // Called every second, with or without shoald.
+  virtual void tick() {}
   // Called every second while shoald has a client for this part. `until` is the end of the hold
   // time, if no further call follows.
   virtual void renew(Instant /*until*/) {}

@@ -7,16 +7,14 @@
 // may be integers, enums, durations, strings, addresses, IDs, arrays, vectors, sets, maps, pairs,
 // optionals, variants and other plain structs. For any other class, specialize Codec. A decoded
 // enum may have any value of its underlying type.
-//
-// Pure.
 #pragma once
 
 #include <algorithm>
 #include <array>
+#include <boost/pfr/core.hpp>
 #include <chrono>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <type_traits>
 #include <utility>
 #include <variant>
@@ -56,65 +54,14 @@ Result<T> decode(ByteView bytes) {
   return value;
 }
 
-namespace members {
-
-// The number of members of a struct is the largest number of initializers that it accepts.
-struct Any {
-  template <typename T>
-  operator T() const;  // NOLINT: implicit
-};
-template <typename T, typename... Given>
-constexpr size_t count() {
-  if constexpr (requires { T(std::declval<Given>()..., std::declval<Any>()); }) {
-    return count<T, Given..., Any>();
-  } else {
-    return sizeof...(Given);
-  }
-}
-
-#define SHOAL_MEMBERS(number, ...)       \
-  else if constexpr (kCount == number) { \
-    auto& [__VA_ARGS__] = value;         \
-    use(__VA_ARGS__);                    \
-  }
-template <typename T, typename Use>
-void visit(T& value, Use use) {
-  // One argument could also be converted to the struct itself, so counting starts at two.
-  using Plain = std::remove_const_t<T>;
-  constexpr size_t kCount = std::is_empty_v<Plain> ? 0 : count<Plain, Any>();
-  static_assert(kCount <= 16, "split this struct");
-  if constexpr (kCount == 0) {
-    use();
-  }
-  SHOAL_MEMBERS(1, a)
-  SHOAL_MEMBERS(2, a, b)
-  SHOAL_MEMBERS(3, a, b, c)
-  SHOAL_MEMBERS(4, a, b, c, d)
-  SHOAL_MEMBERS(5, a, b, c, d, e)
-  SHOAL_MEMBERS(6, a, b, c, d, e, f)
-  SHOAL_MEMBERS(7, a, b, c, d, e, f, g)
-  SHOAL_MEMBERS(8, a, b, c, d, e, f, g, h)
-  SHOAL_MEMBERS(9, a, b, c, d, e, f, g, h, i)
-  SHOAL_MEMBERS(10, a, b, c, d, e, f, g, h, i, j)
-  SHOAL_MEMBERS(11, a, b, c, d, e, f, g, h, i, j, k)
-  SHOAL_MEMBERS(12, a, b, c, d, e, f, g, h, i, j, k, l)
-  SHOAL_MEMBERS(13, a, b, c, d, e, f, g, h, i, j, k, l, m)
-  SHOAL_MEMBERS(14, a, b, c, d, e, f, g, h, i, j, k, l, m, n)
-  SHOAL_MEMBERS(15, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o)
-  SHOAL_MEMBERS(16, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p)
-}
-#undef SHOAL_MEMBERS
-
-}  // namespace members
-
 template <typename T>
 struct Codec {
   static_assert(std::is_aggregate_v<T>, "specialize Codec for this class");
   static void write(ByteWriter& out, const T& value) {
-    members::visit(value, [&](const auto&... each) { write_values(out, each...); });
+    boost::pfr::for_each_field(value, [&](const auto& each) { write_values(out, each); });
   }
   static void read(ByteReader& in, T& value) {
-    members::visit(value, [&](auto&... each) { read_values(in, each...); });
+    boost::pfr::for_each_field(value, [&](auto& each) { read_values(in, each); });
   }
 };
 

@@ -1,6 +1,7 @@
 // What shoald and a part of shoal-dataplane send to each other: bytes (codec.h) and descriptors.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <vector>
 
@@ -15,6 +16,11 @@ inline constexpr uint32_t kProtocolVersion = 1;
 // To add a part, name it here and construct it in process/main.cc.
 enum class PartId : uint8_t { kTunnel, kResolver, kPresence };
 inline constexpr size_t kParts = 3;
+
+inline const char* to_string(PartId part) {
+  constexpr std::array<const char*, kParts> kNames = {"tunnel", "resolver", "presence"};
+  return kNames.at(static_cast<size_t>(part));
+}
 
 // The kernel passes at most 253 descriptors in one message.
 inline constexpr size_t kMaxDescriptors = 250;

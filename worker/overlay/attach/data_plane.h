@@ -32,6 +32,9 @@
 namespace shoal::worker {
 
 class ProbeSockets;
+namespace dataplane {
+class Supervisor;
+}
 
 // What an attached endpoint looks like in its namespace.
 struct AttachedInterface {
@@ -62,6 +65,8 @@ struct DataPlaneOptions {
   // that is encrypted is a problem, and its endpoints are not attached.
   std::optional<crypto::SecretKey> tunnel_secret;
   std::string cluster_id;
+  // Runs the tunnel, in the host's namespace, and outlives this. Null: no encrypted network works.
+  dataplane::Supervisor* process = nullptr;
   // From one change of tunnels' keys to the next; without: KeyExchange::kRekey.
   std::optional<std::chrono::seconds> tunnel_rekey;
   bool fast_path = false;  // See worker/overlay/fastpath/fast_path.h.

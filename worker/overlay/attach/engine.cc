@@ -105,7 +105,7 @@ PassResult Engine::pass(Look look, bool repairing) {
   if (repairing) endpoints_.remove_gone_from(result.endpoint_errors);
   result.gone = endpoints_.gone_ids();
   const auto is_stirred = [](const auto& work) { return work.second.is_stirred(); };
-  if (!newly_gone_.empty() || std::ranges::any_of(work_, is_stirred)) eventfd_write(wake_.get(), 1);
+  if (!newly_gone_.empty() || std::ranges::any_of(work_, is_stirred)) wake();
   result.elapsed = SystemClock().now() - start;
   return result;
 }
@@ -174,6 +174,19 @@ void Engine::prepare_probes() {
                       [&](const NetworkId& network) { return checked_.contains(network); });
 }
 
+void Engine::wake() const { eventfd_write(wake_.get(), 1); }
+
+Status Engine::sync_tunnel() {
+  const auto found = tunnel_end_.sync(state(), models_.wanted());
+  if (!found) return found.error().wrap("encrypted networks do not work on this host");
+  if (!*found) return ok_status();
+  esp_end_.reset((*found)->esp);
+  for (auto& [network, overlay] : overlays_) {
+    if (models_.wanted().tunnels.contains(network)) overlay.applied.reset();
+  }
+  return ok_status();
+}
+
 Status Engine::prepare_esp(bool everywhere, PassResult& result) {
   const bool needed = !models_.wanted().esp.networks.empty();
   if (!needed && !complete_) return ok_status();
@@ -201,9 +214,11 @@ Engine::Prepared Engine::prepare_encrypted(bool everywhere, PassResult& result) 
   if (everywhere) barrier_.test(state());
   const auto& found = barrier_.problems();
   result.problems.insert(result.problems.end(), found.begin(), found.end());
+  Status tunnel = sync_tunnel();
   Status esp = prepare_esp(everywhere, result);
-  Status tunnel = tunnel_end_.ensure(state(), wanted);
+  if (tunnel.ok()) tunnel = tunnel_end_.ensure(state(), wanted);
   if (everywhere) {
+    tunnel_end_.read_status();
     silent_ = tunnel_end_.find_silent();
     const std::vector<Error> unheard = esp_end_.find_problems();
     silent_.insert(silent_.end(), unheard.begin(), unheard.end());
@@ -218,7 +233,8 @@ Engine::Prepared Engine::prepare_encrypted(bool everywhere, PassResult& result) 
 void Engine::tell_drops() {
   if (!options_.on_drops) return;
   std::map<std::string, uint64_t> drops;
-  for (const auto& [reason, count] : tunnel_end_.drops()) drops["tunnel_" + reason] = count;
+  for (const auto& [reason, count] : tunnel_end_.status().dropped)
+    drops["tunnel_" + reason] = count;
   for (const auto& [reason, count] : esp_end_.drops()) drops["esp_" + reason] = count;
   drops["in_clear"] = barrier_.intruders();
   options_.on_drops(std::move(drops));

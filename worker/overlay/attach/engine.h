@@ -100,6 +100,8 @@ class Engine {
     Status esp = ok_status();
   };
   Prepared prepare_encrypted(bool everywhere, PassResult& result);
+  Status sync_tunnel();
+  void wake() const;  // Any thread may ask for a pass.
   Status prepare_esp(bool everywhere, PassResult& result);
   void tell_drops();
   void filter_sources(bool everywhere, PassResult& result);
@@ -155,8 +157,8 @@ class Engine {
   ScanRound<EndpointId> round_;
   ScanRound<NetworkId> overlay_round_;
   Barrier barrier_{host_, watches_};
-  EspEnd esp_end_{host_};
-  TunnelEnd tunnel_end_{options_, host_, esp_end_};
+  TunnelEnd tunnel_end_{options_, host_, [this] { wake(); }};
+  EspEnd esp_end_{host_, tunnel_end_.process()};
   Untracked untracked_{host_};
   FastPath fast_path_{options_, host_};
   SourceFilter source_filter_{host_};

@@ -1,5 +1,6 @@
 #include "worker/overlay/attach/tunnel_end.h"
 
+#include <algorithm>
 #include <set>
 
 #include "base/runtime/system_ports.h"
@@ -25,84 +26,172 @@ vxlan::NodeTunnel::Forwarding forwarding_of(const TunnelNetwork& network) {
   return forwarding;
 }
 
+vxlan::TunnelRole role_of(const Site& site) { return {site.relay, site.nat_address.has_value()}; }
+
+bool needs_tunnel(const WorkerState& state, const Reconciled& wanted) {
+  return state.keeps_tunnel || !wanted.tunnels.empty() || !wanted.esp.networks.empty();
+}
+
+void note_key_event(ProbeSockets* probes, const dataplane::TunnelEvent& news) {
+  using KeyEvent = vxlan::NodeTunnel::KeyEvent;
+  if (probes == nullptr) return;
+  if (news.event == KeyEvent::kHandshakeMessage) return probes->note_handshake_message(news.peer);
+  probes->note_keys(news.peer, news.event == KeyEvent::kKeysInUse);
+}
+
 }  // namespace
 
-Status TunnelEnd::start(const Ip& local) {
+TunnelEnd::TunnelEnd(const DataPlaneOptions& options, const vxlan::NamespaceFd& host,
+                     std::function<void()> wake)
+    : options_(options),
+      host_(host),
+      process_(options.process, std::move(wake),
+               [probes = options.probe_sockets](const dataplane::TunnelEvent& event) {
+                 note_key_event(probes.get(), event);
+               }) {}
+
+Result<std::optional<dataplane::TunnelDescription>> TunnelEnd::sync(const WorkerState& state,
+                                                                    const Reconciled& wanted) {
+  using News = std::optional<dataplane::TunnelDescription>;
+  // Each sync() keeps an idle process running.
+  if (!needs_tunnel(state, wanted) && !running_ && !process_.in_doubt()) return News();
+  if (!process_.sync(!wanted.esp.networks.empty())) return News();
+  forget_tunnel();
+  dataplane::TunnelDescription found = SHOAL_TRY(process_.describe());
+  running_ = found.settings;
+  lanes_ = found.lanes;
+  for (const auto& [vni, device] : found.devices)
+    carried_[vni] = {.device = device, .adopted = true};
+  return News(std::move(found));
+}
+
+void TunnelEnd::forget_tunnel() {
+  running_.reset();
+  carried_.clear();
+  hosts_.reset();
+  status_ = {};
+  if (options_.probe_sockets) options_.probe_sockets->forget_handshakes();
+}
+
+Result<dataplane::TunnelSettings> TunnelEnd::settings_of(const WorkerState& state) {
   if (!options_.tunnel_secret) {
     return unavailable(
         "this node has no key for encrypted networks yet: it gets one when it connects to a "
         "manager");
   }
-  vxlan::NodeTunnel::Options options;
-  options.identity = vxlan::KeyPair::from_secret(*options_.tunnel_secret);
-  const ByteView cluster = as_bytes(options_.cluster_id);
-  options.context.assign(cluster.begin(), cluster.end());
-  options.local = {local, vxlan::kTunnelPort};
-  if (options_.tunnel_rekey) options.rekey = *options_.tunnel_rekey;
-  options.esp = &esp_;
-  if (ProbeSockets* const probes = options_.probe_sockets.get()) {
-    using KeyEvent = vxlan::NodeTunnel::KeyEvent;
-    probes->forget_handshakes();
-    options.on_keys = [probes](const vxlan::PublicKey& peer, KeyEvent event) {
-      if (event == KeyEvent::kHandshakeMessage) return probes->note_handshake_message(peer);
-      probes->note_keys(peer, event == KeyEvent::kKeysInUse);
-    };
-  }
-  auto started = vxlan::NodeTunnel::start(host_, std::move(options));
-  if (!started) return started.error().wrap("encrypted networks do not work on this host");
-  tunnel_ = *std::move(started);
-  local_ = local;
-  hosts_.clear();
-  esp_hosts_.clear();
+  if (!public_key_) public_key_ = vxlan::KeyPair::from_secret(*options_.tunnel_secret).public_key;
+  Duration rekey = vxlan::KeyExchange::kRekey;
+  if (options_.tunnel_rekey) rekey = *options_.tunnel_rekey;
+  return dataplane::TunnelSettings{
+      *public_key_, options_.cluster_id, {state.data_path_address, vxlan::kTunnelPort}, rekey};
+}
+
+Status TunnelEnd::start(const dataplane::TunnelSettings& settings, const vxlan::TunnelRole& role) {
+  lanes_ = vxlan::NodeTunnel::lane_count(0);
+  auto sockets = SHOAL_TRY(vxlan::open_tunnel_port(host_, settings.local, lanes_));
+  SHOAL_TRY(process_.call(dataplane::StartTunnel{settings, *options_.tunnel_secret, role},
+                          std::move(sockets)));
+  running_ = settings;
   return ok_status();
 }
 
 Status TunnelEnd::ensure(const WorkerState& state, const Reconciled& wanted) {
-  const bool idle = wanted.tunnels.empty() && wanted.esp.networks.empty() && carried_.empty();
-  if (idle || (tunnel_ != nullptr && local_ != state.data_path_address)) {
-    carried_.clear();
-    tunnel_.reset();
+  complete_ = complete_ || state.complete;
+  if (complete_) SHOAL_TRY(remove_unwanted(state, wanted));
+  const bool idle = !needs_tunnel(state, wanted) && carried_.empty();
+  // An earlier daemon's tunnel may serve networks that this one does not know yet.
+  if (idle && (!running_ || !complete_)) return ok_status();
+  const Result<dataplane::TunnelSettings> settings = settings_of(state);
+  if (running_ && (idle || !settings || *running_ != *settings)) {
+    forget_tunnel();
+    SHOAL_TRY(process_.call(dataplane::StopTunnel{}));
   }
   if (idle) return ok_status();
-  if (tunnel_ == nullptr) SHOAL_TRY(start(state.data_path_address));
-  const std::set<TunnelKey>& by_esp = wanted.esp.hosts;
-  if (hosts_ != state.tunnel_hosts || esp_hosts_ != by_esp) {
-    std::vector<vxlan::TunnelPeer> peers;
-    for (const TunnelHost& host : state.tunnel_hosts) {
-      peers.push_back({.key = host.key,
-                       .address = HostPort{host.vtep, vxlan::kTunnelPort},
-                       .keep_alive = by_esp.contains(host.key) ? kKeepKeys : Duration::zero()});
+  if (!settings) return settings.error();
+  Status done = running_ ? ok_status() : start(*settings, role_of(state.site));
+  if (done) done = send_peers(state, wanted.esp.hosts);
+  return done ? done : done.error().wrap("encrypted networks do not work on this host");
+}
+
+// Removes the adopted devices of networks that went while no daemon served the process.
+Status TunnelEnd::remove_unwanted(const WorkerState& state, const Reconciled& wanted) {
+  std::vector<Vni> unwanted;
+  for (const auto& [vni, carried] : carried_) {
+    if (!carried.adopted || (state.keeps_tunnel && carried.device.space == host_.identity())) {
+      continue;
     }
-    tunnel_->set_peers(std::move(peers));
-    hosts_ = state.tunnel_hosts;
-    esp_hosts_ = by_esp;
+    const auto network = std::ranges::find(state.networks, vni, &OverlayNetwork::vni);
+    if (network == state.networks.end() || !wanted.tunnels.contains(network->id)) {
+      unwanted.push_back(vni);
+    }
   }
-  const std::vector<TunnelKey> keyless = esp_.find_keyless(by_esp);
-  if (!keyless.empty()) tunnel_->renew(keyless);
+  for (const Vni vni : unwanted) SHOAL_TRY(remove_device(vni));
+  return ok_status();
+}
+
+Status TunnelEnd::send_peers(const WorkerState& state, const std::set<TunnelKey>& esp_hosts) {
+  const vxlan::TunnelRole role = role_of(state.site);
+  if (hosts_ == state.tunnel_hosts && esp_hosts_ == esp_hosts && role_ == role) return ok_status();
+  // The nodes are not known yet, and an adopted tunnel must keep its keys.
+  if (!hosts_ && state.tunnel_hosts.empty() && !complete_) return ok_status();
+  dataplane::SetPeers request{role, {}, esp_hosts};
+  for (const TunnelHost& host : state.tunnel_hosts) {
+    request.peers.push_back(
+        {.key = host.key,
+         .address = HostPort{host.vtep, vxlan::kTunnelPort},
+         .keep_alive = esp_hosts.contains(host.key) ? kKeepKeys : Duration::zero(),
+         .relay = host.site.relay,
+         .behind_nat = host.site.nat_address.has_value()});
+  }
+  SHOAL_TRY(process_.call(std::move(request)));
+  hosts_ = state.tunnel_hosts;
+  esp_hosts_ = esp_hosts;
+  role_ = role;
+  return ok_status();
+}
+
+Status TunnelEnd::remove_device(Vni vni) {
+  carried_.erase(vni);
+  SHOAL_TRY(process_.call(dataplane::RemoveDevice{vni}));
   return ok_status();
 }
 
 Status TunnelEnd::make_device(const TunnelNetwork& network, const vxlan::NamespaceFd& space) {
-  const auto old = carried_.find(network.vni);
-  if (old != carried_.end() && old->second.space != space.identity()) {
-    tunnel_->remove_network(network.vni);
+  if (!running_) return unavailable("the tunnel does not run");
+  if (const auto old = carried_.find(network.vni); old != carried_.end()) {
+    if (old->second.device.space == space.identity() &&
+        SHOAL_TRY(process_.call(dataplane::KeepDevice{network.vni, network.mtu}))) {
+      SHOAL_TRY(vxlan::set_tap_mtu(space, network.device, network.mtu));
+      old->second.device.mtu = network.mtu;
+      return ok_status();
+    }
+    SHOAL_TRY(remove_device(network.vni));
   }
-  carried_.erase(network.vni);
-  SHOAL_TRY(tunnel_->add_network(network.vni, space, std::string(vxlan::kTunnelName), network.mtu));
-  carried_[network.vni] = {space.identity(), network.mtu, {}};
+  vxlan::Tap tap = SHOAL_TRY(vxlan::open_tap(space, network.device, lanes_, network.mtu));
+  const dataplane::TunnelDevice device{space.identity(), network.mtu};
+  SHOAL_TRY(
+      process_.call(dataplane::AddDevice{network.vni, device, tap.udp}, std::move(tap.queues)));
+  carried_[network.vni] = {device};
   return ok_status();
 }
 
 Status TunnelEnd::carry(const TunnelNetwork& network, const vxlan::NamespaceFd& space) {
   const auto found = carried_.find(network.vni);
-  if (found == carried_.end() || found->second.space != space.identity() ||
-      found->second.mtu != network.mtu) {
+  if (found == carried_.end() || found->second.device.space != space.identity() ||
+      found->second.device.mtu != network.mtu) {
     SHOAL_TRY(make_device(network, space));
   }
   Carried& carried = carried_.at(network.vni);
   if (carried.forwarding == network) return ok_status();
-  tunnel_->set_forwarding(network.vni, forwarding_of(network));
+  if (carried.adopted && !complete_) {
+    // Gossip has not brought all endpoints back yet, so the adopted table only grows.
+    SHOAL_TRY(process_.call(
+        dataplane::ChangeHosts{network.vni, {network.hosts.begin(), network.hosts.end()}}));
+    return ok_status();
+  }
+  SHOAL_TRY(process_.call(dataplane::SetForwarding{network.vni, forwarding_of(network)}));
   carried.forwarding = network;
+  carried.adopted = false;
   return ok_status();
 }
 
@@ -111,48 +200,53 @@ Status TunnelEnd::change_hosts(const TunnelNetwork& network, const vxlan::Namesp
   const auto found = carried_.find(network.vni);
   if (found == carried_.end()) return carry(network, space);
   std::optional<TunnelNetwork>& told = found->second.forwarding;
-  if (!told || found->second.space != space.identity()) return carry(network, space);
+  if (!told || found->second.device.space != space.identity()) return carry(network, space);
+  SHOAL_TRY(process_.call(dataplane::ChangeHosts{network.vni, changes}));
   for (const auto& [mac, key] : changes) {
     told->hosts.erase(mac);
     if (key) told->hosts.emplace(mac, *key);
   }
-  tunnel_->change_hosts(network.vni, changes);
   return ok_status();
 }
 
 void TunnelEnd::release(const vxlan::NamespaceIdentity& space) {
-  std::erase_if(carried_, [&](const auto& carried) {
-    const bool here = carried.second.space == space;
-    if (here) tunnel_->remove_network(carried.first);
-    return here;
-  });
+  const auto found = std::ranges::find_if(
+      carried_, [&](const auto& carried) { return carried.second.device.space == space; });
+  // After a failure, the next sync() finds the device again if the process still has it.
+  if (found != carried_.end()) (void)remove_device(found->first);
 }
 
-std::map<std::string, uint64_t> TunnelEnd::drops() {
-  if (tunnel_ == nullptr) return {};
-  vxlan::TunnelStatus status = tunnel_->status();
-  const vxlan::SessionTraffic& traffic = status.traffic;
+void TunnelEnd::read_status() {
+  if (!running_) return;
+  Result<vxlan::TunnelStatus> status = process_.call(dataplane::GetTunnelStatus{});
+  if (!status) return;  // The next sync() reports a process that does not work.
+  status_ = *std::move(status);
+  const vxlan::SessionTraffic& traffic = status_.traffic;
   PlaneStats::of_process().set_tunnel({traffic.sent, traffic.received, traffic.bytes_sent,
-                                       traffic.bytes_received, status.handshakes});
-  return std::move(status.dropped);
+                                       traffic.bytes_received, status_.handshakes});
 }
 
-std::vector<Error> TunnelEnd::find_silent() {
+std::vector<Error> TunnelEnd::find_silent() const {
+  const Instant since = SystemClock().now() - kPatience;
+  const auto is_needed = [this](const TunnelKey& key) {
+    return esp_hosts_.contains(key) || std::ranges::any_of(carried_, [&](const auto& carried) {
+             return carried.second.forwarding && carried.second.forwarding->peers.contains(key);
+           });
+  };
   std::vector<Error> silent;
-  if (tunnel_ == nullptr) return silent;
-  const auto unanswered = tunnel_->unanswered(SystemClock().now() - kPatience);
-  if (unanswered.empty()) return silent;
-  std::set<TunnelKey> needed = esp_hosts_;
-  for (const auto& [vni, carried] : carried_) {
-    if (!carried.forwarding) continue;
-    needed.insert(carried.forwarding->peers.begin(), carried.forwarding->peers.end());
-  }
-  for (const auto& [key, address] : unanswered) {
-    if (needed.contains(key)) {
-      silent.push_back(unavailable("the node at " + address.str() +
-                                   " does not answer handshakes for encrypted networks: check that "
-                                   "its shoald runs and that no firewall drops UDP to that port"));
-    }
+  if (!hosts_) return silent;
+  for (const vxlan::TunnelPeerStatus& peer : status_.peers) {
+    if (peer.unanswered_since.value_or(Instant::max()) > since || !is_needed(peer.key)) continue;
+    const auto host = std::ranges::find(*hosts_, peer.key, &TunnelHost::key);
+    if (host == hosts_->end()) continue;
+    const std::string node = host->site.nat_address
+                                 ? "the node behind the router " + host->site.nat_address->str()
+                                 : "the node at " + HostPort{host->vtep, vxlan::kTunnelPort}.str();
+    silent.push_back(unavailable(
+        node + " does not answer handshakes for encrypted networks: check that its shoald runs " +
+        "and that no firewall drops UDP to " +
+        (host->site.nat_address ? "port " + std::to_string(vxlan::kTunnelPort) + " of the relays"
+                                : std::string("that port"))));
   }
   return silent;
 }

@@ -1,29 +1,33 @@
 // TunnelEnd: this node's end of the encrypted tunnels (vxlan/crypt/node_tunnel.h), there while an
-// encrypted overlay is. Single-threaded; the Engine owns it.
+// encrypted overlay is. The tunnel runs in shoal-dataplane. This class opens its sockets and TAP
+// devices, which needs privileges, and sends it peers and forwarding. Single-threaded; the Engine
+// owns it.
 #pragma once
 
+#include <functional>
 #include <map>
-#include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
-#include "base/types/time.h"
-#include "vxlan/crypt/node_tunnel.h"
-#include "vxlan/netlink/namespace.h"
+#include "worker/dataplane/client/tunnel_client.h"
 #include "worker/overlay/attach/data_plane.h"
-#include "worker/overlay/attach/esp_end.h"
 #include "worker/overlay/reconcile/reconcile.h"
 
 namespace shoal::worker {
 
 class TunnelEnd {
  public:
-  // All outlive this. `esp` gets the keys too.
-  TunnelEnd(const DataPlaneOptions& options, const vxlan::NamespaceFd& host, EspEnd& esp)
-      : options_(options), host_(host), esp_(esp) {}
+  // `options` and `host` outlive this. Another thread calls `wake` when a pass must follow.
+  TunnelEnd(const DataPlaneOptions& options, const vxlan::NamespaceFd& host,
+            std::function<void()> wake);
 
+  dataplane::TunnelClient& process() { return process_; }
+  // Call it first in each pass. If the process was started, adopted or lost since the last call, it
+  // returns what the process has now, and every network must be passed to carry() again.
+  Result<std::optional<dataplane::TunnelDescription>> sync(const WorkerState& state,
+                                                           const Reconciled& wanted);
   // Runs it with the state's hosts as peers while an encrypted network is wanted or carried. Those
   // of networks that ESP seals always have keys. An error says why no encrypted network works on
   // this host.
@@ -37,28 +41,40 @@ class TunnelEnd {
                       const TunnelHostChanges& changes);
   // Lets go of the network whose overlay's namespace this is, if there is one; before that goes.
   void release(const vxlan::NamespaceIdentity& space);
+
+  // Fetches status(), and updates the tunnel's PlaneStats.
+  void read_status();
+  // It is empty while the tunnel does not run.
+  const vxlan::TunnelStatus& status() const { return status_; }
   // Hosts of the networks that do not answer, though they had the time.
-  std::vector<Error> find_silent();
-  // Packets and frames dropped since it runs, by reason. It also updates the tunnel's PlaneStats.
-  std::map<std::string, uint64_t> drops();
+  std::vector<Error> find_silent() const;
 
  private:
   struct Carried {
-    vxlan::NamespaceIdentity space;
-    uint32_t mtu = 0;
-    std::optional<TunnelNetwork> forwarding;  // as told last
+    dataplane::TunnelDevice device;
+    std::optional<TunnelNetwork> forwarding{};  // as told last
+    bool adopted = false;                       // The process had it before this object knew of it.
   };
 
-  Status start(const Ip& local);
+  Result<dataplane::TunnelSettings> settings_of(const WorkerState& state);
+  Status start(const dataplane::TunnelSettings& settings, const vxlan::TunnelRole& role);
+  void forget_tunnel();
+  Status remove_device(Vni vni);
+  Status remove_unwanted(const WorkerState& state, const Reconciled& wanted);
+  Status send_peers(const WorkerState& state, const std::set<TunnelKey>& esp_hosts);
 
   const DataPlaneOptions& options_;
   const vxlan::NamespaceFd& host_;
-  EspEnd& esp_;
+  dataplane::TunnelClient process_;
+  std::optional<vxlan::PublicKey> public_key_;
+  std::optional<dataplane::TunnelSettings> running_;
+  size_t lanes_ = 0;
+  bool complete_ = false;  // A complete state was seen.
   std::map<Vni, Carried> carried_;
-  Ip local_;
-  std::vector<TunnelHost> hosts_;  // as told last
-  std::set<TunnelKey> esp_hosts_;  // of them, so too
-  std::unique_ptr<vxlan::NodeTunnel> tunnel_;
+  std::optional<std::vector<TunnelHost>> hosts_;  // as told last
+  std::set<TunnelKey> esp_hosts_;                 // of them, so too
+  vxlan::TunnelRole role_;
+  vxlan::TunnelStatus status_;
 };
 
 }  // namespace shoal::worker
