@@ -261,6 +261,20 @@ class Projects(ContainerdTest):
         self.assertIn("test_db", report)
         self.assertNotIn("live_db", report)
 
+    def test_a_hostname_does_not_bypass_the_health_check(self):
+        self.container("h1", "client", self.network("net", "--ipv6"))
+        for name, hostname in (("shop_api", "api"), ("db", "db-{{.Task.Slot}}")):
+            self.lab.shoal("h1", "service", "create", "-d", "--name", name, "--hostname", hostname,
+                           "--network", f"name=net,alias={name[-3:]}", "--health-cmd", "false",
+                           "--health-start-period", "1h", "--no-resolve-image", "box:1")
+            self.addCleanup(self.lab.shoal, "h1", "service", "rm", name)
+        task = wait_until(lambda: self.lab.shoal("h1", "service", "ps", "-q", "--no-trunc",
+                                                 "shop_api").stdout.strip(), "there is a task")
+        for name in (f"shop_api.1.{task}", "db-1"):
+            wait_until(lambda n=name: self.resolve("client", n), f"{name} resolves while starting")
+        self.expect("client", "api", "shop_api")
+        self.assertEqual(self.resolve("client", "tasks.api"), set())
+
     def two_projects(self, network, host_of_live):
         for project in self.PROJECTS:
             self.container("h1", f"{project}-app", network, project)

@@ -61,7 +61,26 @@ struct Bucket {
   AddressSet v4;
   AddressSet v6;
   std::set<const NameEntry*> entries;
+  size_t services = 0;  // of the entries
+  size_t tasks = 0;
 };
+
+// The name of a task's endpoint is SERVICE.SLOT.ID.
+bool is_task(const NameEntry& entry) {
+  const std::string_view name = entry.name;
+  return entry.service.empty() && std::ranges::count(name, '.') >= 2 &&
+         is_id(name.substr(name.rfind('.') + 1));
+}
+
+// Returns the addresses of the entries that are not tasks.
+Bucket without_tasks(const Bucket& bucket) {
+  Bucket out;
+  for (const NameEntry* entry : bucket.entries) {
+    if (is_task(*entry)) continue;
+    for (const Ip& ip : entry->ips) (ip.is_v4() ? out.v4 : out.v6).add(ip);
+  }
+  return out;
+}
 
 std::string lower(std::string_view text) {
   std::string out(text);
@@ -95,6 +114,8 @@ void add_to_index(TextMap<Bucket>& index, const NameEntry& entry) {
   for (std::string& name : index_names(entry)) {
     Bucket& bucket = index[std::move(name)];
     bucket.entries.insert(&entry);
+    if (!entry.service.empty()) ++bucket.services;
+    if (is_task(entry)) ++bucket.tasks;
     for (const Ip& ip : entry.ips) (ip.is_v4() ? bucket.v4 : bucket.v6).add(ip);
   }
 }
@@ -103,6 +124,8 @@ void remove_from_index(TextMap<Bucket>& index, const NameEntry& entry) {
   for (const std::string& name : index_names(entry)) {
     const auto bucket = index.find(name);
     bucket->second.entries.erase(&entry);
+    if (!entry.service.empty()) --bucket->second.services;
+    if (is_task(entry)) --bucket->second.tasks;
     if (bucket->second.entries.empty()) {
       index.erase(bucket);
       continue;
@@ -147,8 +170,9 @@ struct NameTable::Network {
   void unindex(const NameEntry& entry);
   // With a `project`, these see only that project's entries.
   const Bucket* bucket_of(std::string_view wanted, std::string_view project) const;
+  // `of_service` says that a service has the name on another of the asker's networks.
   void find(std::string_view wanted, std::string_view project, bool v4, bool v6, uint64_t random,
-            bool& exists, std::vector<Ip>& out) const;
+            bool& exists, std::vector<Ip>& out, bool of_service = false) const;
 };
 
 void NameTable::Network::index(const NameEntry& entry) {
@@ -189,10 +213,16 @@ const Bucket* NameTable::Network::bucket_of(std::string_view wanted,
 }
 
 void NameTable::Network::find(std::string_view wanted, std::string_view project, bool v4, bool v6,
-                              uint64_t random, bool& exists, std::vector<Ip>& out) const {
+                              uint64_t random, bool& exists, std::vector<Ip>& out,
+                              bool of_service) const {
   exists = exists || by_name.contains(wanted);
-  const Bucket* const bucket = bucket_of(wanted, project);
+  const Bucket* bucket = bucket_of(wanted, project);
   if (bucket == nullptr) return;
+  Bucket others;
+  if (bucket->tasks > 0 && (of_service || bucket->services > 0)) {
+    others = without_tasks(*bucket);
+    bucket = &others;
+  }
   // Both families together: each keeps a half, so that neither crowds the other out.
   const size_t room = v4 && v6 ? kMaxAddresses / 2 : kMaxAddresses;
   if (v4) bucket->v4.append_to(out, room, random);
@@ -341,11 +371,17 @@ Found NameTable::lookup(std::span<const NetworkId> networks, const Name& name, b
     const Network* const network = visible(id);
     return network != nullptr && project_has(*network, project, text);
   });
+  const std::string_view scope = own ? project : std::string_view();
+  const auto has_service = [&](const NetworkId& id) {
+    const Network* const network = visible(id);
+    const Bucket* const bucket = network == nullptr ? nullptr : network->bucket_of(text, scope);
+    return bucket != nullptr && bucket->services > 0;
+  };
+  const bool of_service = networks.size() > 1 && std::ranges::any_of(networks, has_service);
   for (const NetworkId& id : networks) {
     const Network* const network = visible(id);
     if (network == nullptr) continue;
-    network->find(text, own ? project : std::string_view(), want_v4, want_v6, random, exists,
-                  out.addresses);
+    network->find(text, scope, want_v4, want_v6, random, exists, out.addresses, of_service);
     if (!out.addresses.empty()) return done();
   }
   for (size_t dot = text.rfind('.'); dot != std::string_view::npos && dot > 0;

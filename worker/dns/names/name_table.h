@@ -6,6 +6,7 @@
 //      addresses of the first network that has one of the asked family;
 //   2. `<name>.<network>`, at every split point from the right (dots are legal in both).
 // If the asker's project has the name on one of those networks, only that project's entries count.
+// If a service has the name, tasks with that hostname do not count, as they may be unhealthy.
 // A name that exists without an address of the family is kNoData: answered empty, never forwarded.
 // Nothing of a network the asker is not attached to is ever told.
 //

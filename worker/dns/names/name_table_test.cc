@@ -355,5 +355,45 @@ TEST(NameTable, AgreesWithTheSlowOracle) {
   }
 }
 
+TEST(NameTable, AServicesNameHidesTasksWithThatHostname) {
+  NameTable table;
+  const std::string task = "shop_api.1." + std::string(kIdLength, 't');
+  table.upsert(entry("a", "task", task, {"10.0.0.5"}, {"api"}));
+  EXPECT_EQ(look(table, {net("a")}, "api"), is({"10.0.0.5"}));
+
+  NameEntry service = entry("b", "service", "shop_api", {"10.0.1.2"}, {"api"});
+  service.service = "shop_api";
+  table.upsert(service);
+  EXPECT_EQ(look(table, {net("a"), net("b")}, "api"), is({"10.0.1.2"}));
+  EXPECT_EQ(look(table, {net("a")}, "api"), is({"10.0.0.5"}));
+
+  // A service without a virtual IP has no address until a task is healthy.
+  service = entry("a", "service", "", {}, {"API"});
+  service.service = "other";
+  table.upsert(service);
+  for (const char* name : {"api", "api.anet"}) EXPECT_EQ(look(table, {net("a")}, name), kEmpty);
+  EXPECT_EQ(look(table, {net("a")}, task), is({"10.0.0.5"}));
+  table.upsert(entry("a", "container", "api.v1.old", {"10.0.0.6"}, {"api"}));
+  EXPECT_EQ(look(table, {net("a")}, "api"), is({"10.0.0.6"}));
+  table.remove(net("a"), "container");
+  table.remove(net("a"), "service");
+  EXPECT_EQ(look(table, {net("a")}, "api"), is({"10.0.0.5"}));
+}
+
+TEST(NameTable, AnotherProjectsServiceDoesNotHideAHostname) {
+  NameTable table;
+  NameEntry task =
+      entry("a", "task", "x_pg.1." + std::string(kIdLength, 't'), {"10.0.0.5"}, {"db"});
+  task.project = "x";
+  table.upsert(task);
+  NameEntry service = entry("a", "service", "y_db", {"10.0.0.2"}, {"db"});
+  service.service = "y_db";
+  service.project = "y";
+  table.upsert(service);
+  Answer answer;
+  table.lookup(std::vector{net("a")}, *Name::from_text("db"), true, false, 0, answer, "x");
+  EXPECT_THAT(answer.addresses, ElementsAre(*Ip::parse("10.0.0.5")));
+}
+
 }  // namespace
 }  // namespace shoal::worker::dns
