@@ -128,9 +128,11 @@ void HostPart::configure(const Config& config) {
   } else {
     dns_->follow_resolv_conf(resolv_conf_);
   }
-  resolvers_->set_defaults({.search = config.dns_search.value_or(std::vector<std::string>()),
-                            .options = config.dns_opts.value_or(std::vector<std::string>()),
-                            .host_gateway = config.host_gateway_ips.value_or(std::vector<Ip>())});
+  name_defaults_ = {.search = config.dns_search.value_or(std::vector<std::string>()),
+                    .options = config.dns_opts.value_or(std::vector<std::string>()),
+                    .host_gateway = config.host_gateway_ips.value_or(std::vector<Ip>()),
+                    .servers = configured_upstreams_};
+  resolvers_->set_defaults(name_defaults_);
   host_gateway_known_ = config.host_gateway_ips && !config.host_gateway_ips->empty();
   worker::LocalSettings settings;
   if (config.default_address_pools) settings.pools = *config.default_address_pools;

@@ -50,6 +50,7 @@ class HostPart final : public ObservedHost {
   const std::vector<ZonedIp>& configured_upstreams() const override {
     return configured_upstreams_;
   }
+  const worker::NameDefaults& name_defaults() const { return name_defaults_; }
   // Whether the configuration says where "host-gateway" is.
   bool host_gateway_known() const { return host_gateway_known_; }
   // Whether a network of this host needs the namespace's resolver. From any thread.
@@ -64,6 +65,7 @@ class HostPart final : public ObservedHost {
   Strand& strand_;
   const std::string resolv_conf_;
   std::vector<ZonedIp> configured_upstreams_;
+  worker::NameDefaults name_defaults_;
   bool host_gateway_known_ = false;
   std::unique_ptr<worker::dataplane::Supervisor> process_;  // It outlives its clients below.
   std::unique_ptr<worker::NameFileStore> name_files_;

@@ -130,6 +130,11 @@ void Node::start_containers() {
       .defaults = {config_.default_ulimits.value_or(worker::DefaultUlimits()),
                    config_.default_stop_timeout, config_.log_driver.value_or(""),
                    config_.log_opts.value_or(std::map<std::string, std::string>())}};
+  places.name_defaults = [this] {
+    return strand_.call([this] {
+      return host_view_ == nullptr ? worker::NameDefaults() : host_view_->name_defaults();
+    });
+  };
   containers_ =
       std::make_unique<worker::Containers>(std::move(places), attachments_.for_containers());
   backend_ = std::make_unique<api::Backend>(

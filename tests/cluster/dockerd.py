@@ -17,7 +17,6 @@ ADDRESS = "192.168.77.11"
 # The interface leads nowhere, so this daemon cannot reach a registry.
 SCRIPT = f"""set -e
 mount -t tmpfs tmpfs /run
-mkdir "$1/etc" "$1/work"
 mount -t overlay overlay -o "lowerdir=/etc,upperdir=$1/etc,workdir=$1/work" /etc
 ip link set lo up
 ip link add eth0 up type veth peer name nowhere
@@ -29,11 +28,18 @@ exec dockerd --data-root "$1/lib" --exec-root "$1/exec" --pidfile "$1/pid" \\
 
 
 class Dockerd:
-    def __init__(self):
+    def __init__(self, programs=f"{PACKAGE}/sbin:{PACKAGE}/bin", etc=None):
+        """`programs` is where dockerd is found. `etc` has the text of files in its own /etc."""
         self.directory = Path(tempfile.mkdtemp(prefix="shoal-dockerd-", dir="/var/lib"))
         self.socket = self.directory / "docker.sock"
         self.api = Api(self.socket, version="1.41")
-        path = f"{PACKAGE}/sbin:{PACKAGE}/bin:{os.environ['PATH']}"
+        for name in ("etc", "work", "bin"):
+            (self.directory / name).mkdir()
+        for name, text in (etc or {}).items():
+            (self.directory / "etc" / name).write_text(text)
+        # dockerd runs modprobe, which must not change this machine's kernel.
+        (self.directory / "bin/modprobe").symlink_to(shutil.which("true"))
+        path = f"{self.directory}/bin:{programs}:{os.environ['PATH']}"
         with open(self.directory / "log", "wb") as log:
             self.process = subprocess.Popen(
                 ["unshare", "--net", "--mount", "sh", "-c", SCRIPT, "sh", self.directory],

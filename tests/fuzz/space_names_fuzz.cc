@@ -37,10 +37,10 @@ void check(const std::array<std::string, 6>& part) {
                 "what is accepted is done");
   }
   const size_t loopback = lines(render_hosts({}));
-  SHOAL_CHECK(lines(render_hosts(joined)) == loopback + joined.hosts.size(),
+  SHOAL_CHECK(lines(render_hosts(joined)) == loopback + joined.hosts.size() + joined.own.size(),
               "a line for each host");
   SHOAL_CHECK(lines(render_resolv_conf(joined, "")) <= 4, "the lines of resolv.conf");
-  SHOAL_CHECK(lines(render_resolv_conf({}, part[3] + "\n" + part[4])) <= 4, "as of the host's");
+  SHOAL_CHECK(lines(render_resolv_conf({}, part[3] + "\n" + part[4])) <= 5, "as of the host's");
   SpaceNames twice = joined;
   join(twice, joined);
   SHOAL_CHECK(twice == joined, "the same again adds nothing");

@@ -7,6 +7,7 @@
 #include "base/types/result.h"
 #include "worker/runtime/container_defaults.h"
 #include "worker/runtime/images/registry_settings.h"
+#include "worker/sandbox/naming/space_names.h"
 
 namespace shoal::worker {
 
@@ -21,6 +22,8 @@ struct RuntimePlaces {
   std::function<Status(const std::string& pipe)> share_pipe{};
   std::string docker_socket{};  // Shoal's Docker API; see docker_socket.h
   ContainerDefaults defaults{};
+  // Returns the current settings of the configuration, and may block. It may be empty.
+  std::function<NameDefaults()> name_defaults{};
 
   // Returns `response` once its client can open the pipes that it names.
   template <typename Response>

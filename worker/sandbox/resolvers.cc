@@ -4,6 +4,8 @@
 #include <string_view>
 #include <tuple>
 
+#include "worker/host/local/predefined.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -26,6 +28,16 @@ std::vector<Ip> bridge_gateways(const std::vector<SandboxResolvers::Member>& mem
     return out;
   }
   return otherwise;
+}
+
+NameServers name_servers_of(const std::vector<SandboxResolvers::Member>& members) {
+  bool ipv6 = false;
+  for (const auto& [endpoint, network] : members) {
+    const bool is_local = endpoint->scope == Scope::kLocal && network != nullptr;
+    if (!is_local || network->spec.name != kDefaultBridge) return NameServers::kEmbedded;
+    for (const Prefix& address : endpoint->record.endpoint.addresses) ipv6 |= address.ip.is_v6();
+  }
+  return ipv6 ? NameServers::kUpstreams : NameServers::kUpstreamsV4;
 }
 
 }  // namespace
@@ -55,6 +67,7 @@ Status SandboxResolvers::sync(const NamespaceRef& space, std::vector<Member> mem
   std::vector<NetworkId> networks;
   bool may_forward = shared;  // The runtime's resolver decides what may leave the host.
   SpaceNames names;
+  names.servers = name_servers_of(members);
   for (const auto& [endpoint, network] : members) {
     resolver.scopes.at(static_cast<size_t>(endpoint->scope)) = true;
     networks.push_back(endpoint->record.endpoint.network_id);

@@ -156,7 +156,7 @@ Status ContainerHost::prepare_start(const ContainerPtr& of) {
     const Status joinable = check_ipc_peer(table_, ipc_peer);
     if (!joinable) return joinable.error().wrap("failed to join IPC namespace");
   }
-  SHOAL_TRY(copy_hosts_of_host(table_.directory_of(of), spec));
+  SHOAL_TRY(renew_name_files(table_.directory_of(of), spec, places_));
   const SecurityOptions security = SHOAL_TRY(parse_security_options(spec));
   const std::string profile =
       SHOAL_TRY(apparmor_.profile_for(security.apparmor, spec.privileged(), stopping_));

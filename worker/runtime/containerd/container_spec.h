@@ -21,7 +21,10 @@ inline constexpr char kTaskLabels[] = "com.docker.swarm.";
 
 // What its files of names say while no network writes them: on "host" and "none" for good.
 // kInvalidArgument.
-Result<SpaceNames> first_names_of(const containers::ContainerSpec& spec);
+Result<SpaceNames> first_names_of(const containers::ContainerSpec& spec,
+                                  NameDefaults defaults = {});
+// Tells whether a start leaves the container without a network that writes those files.
+bool keeps_first_names(const containers::ContainerSpec& spec);
 
 // The image's with the user's in its place: entrypoint, command, environment, directory. All but
 // the user. kInvalidArgument when nothing says what to run.

@@ -18,6 +18,9 @@
 #include "base/runtime/files.h"
 #include "base/runtime/unique_fd.h"
 #include "base/types/time.h"
+#include "vxlan/netlink/ipv6_support.h"
+#include "worker/runtime/containerd/container_spec.h"
+#include "worker/sandbox/naming/name_file_store.h"
 #include "worker/sandbox/naming/name_files.h"
 
 namespace shoal::worker {
@@ -36,6 +39,14 @@ int64_t since_boot() {
 
 Status write_file(const std::string& path, const std::string& text) {
   return write_file_atomic(path, text, 0644, Outlives::kProcess);
+}
+
+Status write_name_files(const std::string& directory, const SpaceNames& names,
+                        const std::string& resolv_conf) {
+  const auto resolvers = read_file(resolv_conf);
+  SHOAL_TRY(write_file(directory + "/names/resolv.conf",
+                       render_direct_resolv_conf(names, resolvers ? *resolvers : "")));
+  return write_file(directory + "/names/hosts", render_hosts(names));
 }
 
 }  // namespace
@@ -112,22 +123,24 @@ Status make_container_directory(const std::string& directory, const SpaceNames& 
   }
   // Programs of any user read these, by mounts.
   for (const char* each : {"", "/names"}) chmod((directory + each).c_str(), 0755);
-  const auto resolvers = read_file(resolv_conf);
-  SHOAL_TRY(write_file(directory + "/names/resolv.conf",
-                       render_direct_resolv_conf(names, resolvers ? *resolvers : "")));
-  SHOAL_TRY(write_file(directory + "/names/hosts", render_hosts(names)));
+  SHOAL_TRY(write_name_files(directory, names, resolv_conf));
   return write_file(directory + "/names/hostname", names.hostname + "\n");
 }
 
-Status copy_hosts_of_host(const std::string& directory, const containers::ContainerSpec& spec) {
+Status renew_name_files(const std::string& directory, const containers::ContainerSpec& spec,
+                        const RuntimePlaces& places) {
+  const bool is_final = keeps_first_names(spec);
+  SpaceNames names = SHOAL_TRY(first_names_of(
+      spec, is_final && places.name_defaults ? places.name_defaults() : NameDefaults()));
+  if (!vxlan::kernel_has_ipv6()) names.ipv6 = false;
+  SHOAL_TRY(save_hosts_settings(directory + "/names", names));
+  if (!is_final) return ok_status();
+  SHOAL_TRY(write_name_files(directory, names, places.resolv_conf));
   if (spec.network_mode() != "host" || !spec.names().hosts().empty()) return ok_status();
   const Result<std::string> hosts = read_file("/etc/hosts", kMaxHostsBytes);
   if (!hosts && hosts.error().code == ErrorClass::kNotFound) return ok_status();
   if (!hosts) return hosts.error().wrap("cannot copy the host's /etc/hosts");
-  std::array<char, HOST_NAME_MAX + 1> host{};
-  gethostname(host.data(), host.size() - 1);
-  const std::string own_name = spec.hostname() == host.data() ? "" : spec.hostname();
-  return write_file(directory + "/names/hosts", render_host_network_hosts(*hosts, own_name));
+  return write_file(directory + "/names/hosts", *hosts);
 }
 
 UniqueFd open_inside(const UniqueFd& root, const std::string& path, int flags, uint64_t resolve) {

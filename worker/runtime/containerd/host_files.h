@@ -9,6 +9,7 @@
 #include "base/types/result.h"
 #include "proto/containers.pb.h"
 #include "worker/runtime/containerd/oci_spec.h"
+#include "worker/runtime/places.h"
 #include "worker/sandbox/naming/space_names.h"
 
 namespace shoal::worker {
@@ -30,9 +31,10 @@ std::vector<OciDevice> host_devices();
 Status make_container_directory(const std::string& directory, const SpaceNames& names,
                                 const std::string& resolv_conf);
 
-// Gives a container on the host network the host's current /etc/hosts. As in Docker, a container
-// with extra hosts keeps its own file, so that they can override the host's names.
-Status copy_hosts_of_host(const std::string& directory, const containers::ContainerSpec& spec);
+// Prepares names/ for a start. A container on the host network gets the host's current /etc/hosts.
+// As in Docker, one with extra hosts gets its own file, so that they can override the host's names.
+Status renew_name_files(const std::string& directory, const containers::ContainerSpec& spec,
+                        const RuntimePlaces& places);
 
 // Links in `root` lead nowhere else. `flags` and `resolve`: of openat2(2), whose errno stays.
 UniqueFd open_inside(const UniqueFd& root, const std::string& path, int flags,

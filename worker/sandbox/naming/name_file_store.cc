@@ -58,7 +58,41 @@ void write_in_place(const std::string& path, const std::string& content) {
   }
 }
 
+void load_hosts_settings(const std::string& directory, SpaceNames& names) {
+  names.domainname = text_of(directory + "/domainname");
+  names.ipv6 = access((directory + "/no-ipv6").c_str(), F_OK) != 0;
+}
+
+// Tells whether the namespace of a directory still exists.
+bool is_alive(const std::string& directory, const std::string& key) {
+  struct stat found {};
+  return stat(text_of(directory + "/netns").c_str(), &found) == 0 &&
+         key == std::to_string(found.st_dev) + "-" + std::to_string(found.st_ino);
+}
+
+// A container keeps its files when it leaves its last network, but not its addresses.
+void remove_own_hosts(const std::string& directory) {
+  SpaceNames names;
+  load_hosts_settings(directory, names);
+  const std::string hostname = text_of(directory + "/hostname");
+  names.hostname = hostname.substr(0, hostname.find('\n'));
+  for (const std::string& path : {directory + "/hosts", directory + "/hosts.ours"}) {
+    write_in_place(path, without_own_hosts(text_of(path), names));
+  }
+}
+
 }  // namespace
+
+Status save_hosts_settings(const std::string& directory, const SpaceNames& names) {
+  const auto save = [&](const char* file, bool wanted, const std::string& text) {
+    const std::string path = directory + "/" + file;
+    if (wanted) return write_file_atomic(path, text, 0644, Outlives::kProcess);
+    unlink(path.c_str());
+    return ok_status();
+  };
+  SHOAL_TRY(save("domainname", !names.domainname.empty(), names.domainname));
+  return save("no-ipv6", !names.ipv6, "");
+}
 
 std::string resolv_conf_path(const std::string& run_dir, const NamespaceRef& space) {
   return run_dir + "/names/" + key_of(space) + "/resolv.conf.ours";
@@ -87,16 +121,14 @@ void NameFileStore::sweep() const {
   for (const fs::directory_entry& entry :
        fs::directory_iterator(places_.run_dir + "/names", ignored)) {
     const std::string key = entry.path().filename();
-    struct stat found {};
-    const bool there = stat(text_of(entry.path() / "netns").c_str(), &found) == 0 &&
-                       key == std::to_string(found.st_dev) + "-" + std::to_string(found.st_ino);
-    if (!there) gone.push_back(key);
+    if (!is_alive(entry.path(), key)) gone.push_back(key);
   }
   for (const std::string& key : gone) remove_now(key);
 }
 
-void NameFileStore::write_now(const NamespaceRef& space, const SpaceNames& names) const {
+void NameFileStore::write_now(const NamespaceRef& space, SpaceNames names) const {
   const std::string directory = directory_of(key_of(space));
+  load_hosts_settings(directory, names);
   std::error_code error;
   fs::create_directories(directory, error);
   // Workloads read these files as whoever they are.
@@ -121,7 +153,7 @@ void NameFileStore::write_now(const NamespaceRef& space, const SpaceNames& names
   fs::create_directory(places_.etc_netns, error);
   if (fs::create_directory(etc, error)) write_in_place(directory + "/made", "");
   link(etc, "resolv.conf", directory);
-  link(etc, "hosts", names.hosts.empty() ? "" : directory);
+  link(etc, "hosts", names.hosts.empty() && names.own.empty() ? "" : directory);
   link(etc, "hostname", names.hostname.empty() ? "" : directory);
 }
 
@@ -151,6 +183,7 @@ void NameFileStore::remove_now(const std::string& key) const {
     if (access((directory + "/made").c_str(), F_OK) == 0) rmdir(etc.c_str());
   }
   std::error_code ignored;
+  if (fs::is_symlink(directory, ignored) && is_alive(directory, key)) remove_own_hosts(directory);
   fs::remove_all(directory, ignored);
 }
 

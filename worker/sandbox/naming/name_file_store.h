@@ -4,6 +4,7 @@
 //         resolv.conf hosts hostname  written in place: what is bind-mounted follows
 //         resolv.conf.ours hosts.ours the same without what the workload changed, which is kept
 //         netns                       where the namespace is, to see at a start whether it still is
+//         domainname no-ipv6          what the container runtime adds to hosts, if anything
 //         made                        that /etc/netns/NAME is ours to remove
 //     /etc/netns/NAME/resolv.conf     link to the above for a namespace of /run/netns/NAME: what
 //                                     `ip netns exec NAME` shows as /etc/resolv.conf
@@ -27,6 +28,9 @@ namespace shoal::worker {
 // Returns the path of a namespace's resolv.conf without the workload's changes.
 std::string resolv_conf_path(const std::string& run_dir, const NamespaceRef& space);
 
+// Leaves the domain name and the lack of IPv6 in the directory of a container's files.
+Status save_hosts_settings(const std::string& directory, const SpaceNames& names);
+
 class NameFileStore {
  public:
   struct Places {
@@ -47,7 +51,7 @@ class NameFileStore {
 
  private:
   void sweep() const;
-  void write_now(const NamespaceRef& space, const SpaceNames& names) const;
+  void write_now(const NamespaceRef& space, SpaceNames names) const;
   void remove_now(const std::string& key) const;
   std::string directory_of(const std::string& key) const;
   // Makes the link of one file in `directory`, or (empty) removes it.

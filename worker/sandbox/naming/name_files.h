@@ -13,19 +13,20 @@ struct ResolvConf {
   std::vector<std::string> servers;
   std::vector<std::string> search;
   std::vector<std::string> options;
+  std::vector<std::string> others{};  // whole lines, such as "sortlist ..."
 };
 ResolvConf parse_resolv_conf(std::string_view text);
 
-// The resolver at 127.0.0.11; search list and options of the endpoints, else of `host`, the host's
-// own resolv.conf; ndots:0 unless the endpoints say another.
+// The search list and options are those of the endpoints, else those of `host`, the host's own
+// resolv.conf. The resolver at 127.0.0.11 comes with ndots:0, unless the options have an ndots.
 std::string render_resolv_conf(const SpaceNames& names, std::string_view host);
 // Of a namespace without that resolver: `host`, but for the servers, search list and options that
 // `names` has.
 std::string render_direct_resolv_conf(const SpaceNames& names, std::string_view host);
 // Loopback, the hosts asked for, and the hostname at the endpoints' addresses.
 std::string render_hosts(const SpaceNames& names);
-// Returns `host`, the host's own hosts file, with a line for `hostname` unless that is empty.
-std::string render_host_network_hosts(std::string host, const std::string& hostname);
+// Returns a hosts file of render_hosts() without the lines for the hostname of `names`.
+std::string without_own_hosts(std::string_view hosts, const SpaceNames& names);
 
 // What is to be in a file that holds `now`, where we wrote `before` and want `next`. As with
 // Docker, a resolv.conf that the workload changed is its own, and lines that it added to hosts

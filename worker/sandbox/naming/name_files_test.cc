@@ -21,8 +21,9 @@ std::string tail(const SpaceNames& names, std::string_view host = kHost) {
   return text.substr(sizeof kHead - 1);
 }
 
-TEST(ResolvConfFile, TakesTheHostsListsButItsNdots) {
-  EXPECT_EQ(tail({}), "search corp.example lab.example\noptions edns0 trust-ad ndots:0\n");
+TEST(ResolvConfFile, TakesTheHostsLists) {
+  EXPECT_EQ(tail({}), "search corp.example lab.example\noptions edns0 ndots:5 trust-ad\n");
+  EXPECT_EQ(tail({}, "sortlist 10.0.0.0"), "options ndots:0\nsortlist 10.0.0.0\n");
   EXPECT_EQ(tail({}, ""), "options ndots:0\n");
 }
 
@@ -31,7 +32,27 @@ TEST(ResolvConfFile, EndpointsReplaceTheHostsLists) {
             "search a.example\noptions ndots:2 rotate\n");
   EXPECT_EQ(tail({.options = {"rotate"}}),
             "search corp.example lab.example\noptions rotate ndots:0\n");
-  EXPECT_EQ(tail({.search = {"."}}), "options edns0 trust-ad ndots:0\n");
+  EXPECT_EQ(tail({.search = {"."}}), "options edns0 ndots:5 trust-ad\n");
+  EXPECT_EQ(tail({.search = {".", "a.example"}}, ""), "search a.example\noptions ndots:0\n");
+}
+
+TEST(ResolvConfFile, TheDefaultBridgeListsTheUpstreamsThatItReaches) {
+  using Servers = std::vector<std::string>;
+  const char* host =
+      "nameserver 127.0.0.53\nnameserver 192.0.2.1\nnameserver fd00::1\nnameserver fe80::1%eth0\n";
+  SpaceNames names{.servers = NameServers::kUpstreams};
+  const auto servers = [&] { return parse_resolv_conf(render_resolv_conf(names, host)).servers; };
+  EXPECT_EQ(servers(), (Servers{"192.0.2.1", "fd00::1"}));
+  names.servers = NameServers::kUpstreamsV4;
+  EXPECT_EQ(servers(), Servers{"192.0.2.1"});
+  host = "nameserver 127.0.0.53\n";
+  EXPECT_EQ(servers(), Servers{"127.0.0.11"});
+  names.default_servers = {*Ip::parse("192.0.2.2")};
+  EXPECT_EQ(servers(), Servers{"192.0.2.2"});
+  names.resolver.servers = {*Ip::parse("127.0.0.1")};
+  EXPECT_EQ(servers(), Servers{"127.0.0.1"});
+  names.resolver.links.emplace_back();
+  EXPECT_EQ(servers(), Servers{"127.0.0.11"});
 }
 
 TEST(HostsFile, HasLoopbackAndWhatWasAskedFor) {
@@ -40,9 +61,15 @@ TEST(HostsFile, HasLoopbackAndWhatWasAskedFor) {
   EXPECT_TRUE(text.ends_with("\n10.0.0.7\tweb1\n"));
 }
 
-TEST(HostsFile, IsTheHostsOnTheHostNetwork) {
-  EXPECT_EQ(render_host_network_hosts("10.0.0.1 db", ""), "10.0.0.1 db");
-  EXPECT_EQ(render_host_network_hosts("10.0.0.1 db", "web"), "10.0.0.1 db\n127.0.1.1\tweb\n");
+TEST(HostsFile, EndsWithTheFullAndTheShortHostname) {
+  const SpaceNames names{.hostname = "web",
+                         .hosts = {{*Ip::parse("192.0.2.1"), "db"}, {*Ip::parse("fd00::1"), "db"}},
+                         .own = {{*Ip::parse("10.0.0.7"), "web"}},
+                         .domainname = "corp.example",
+                         .ipv6 = false};
+  const std::string others = "127.0.0.1\tlocalhost\n192.0.2.1\tdb\n";
+  EXPECT_EQ(render_hosts(names), others + "10.0.0.7\tweb.corp.example web\n");
+  EXPECT_EQ(without_own_hosts(render_hosts(names), names), others);
 }
 
 }  // namespace

@@ -52,7 +52,7 @@ void add_names(SpaceNames& to, const manager::Endpoint& endpoint, const manager:
   if (is_host_name(names.hostname)) {
     more.hostname = names.hostname;
     for (const Prefix& address : endpoint.addresses) {
-      more.hosts.push_back({address.ip, names.hostname});
+      more.own.push_back({address.ip, names.hostname});
     }
   }
   for (const ZonedIp& server : names.servers) {
@@ -95,6 +95,7 @@ void join(SpaceNames& to, SpaceNames later) {
   append(to.search, later.search);
   append(to.options, later.options);
   append(to.hosts, later.hosts);
+  append(to.own, later.own);
   append(to.gateways, later.gateways);
 }
 
@@ -102,6 +103,7 @@ void add_defaults(SpaceNames& to, const NameDefaults& defaults) {
   for (const HostGateway& host : std::exchange(to.gateways, {})) {
     add_host(to, host.name, defaults.host_gateway.empty() ? host.ips : defaults.host_gateway);
   }
+  to.default_servers = defaults.servers;
   if (to.search.empty()) to.search = defaults.search;
   if (!to.options.empty()) return;
   to.options = defaults.options;

@@ -42,6 +42,10 @@ struct HostGateway {
   friend bool operator==(const HostGateway&, const HostGateway&) = default;
 };
 
+// The name servers that resolv.conf lists. As in Docker, the default bridge uses the upstreams
+// directly, if it can reach any.
+enum class NameServers : uint8_t { kEmbedded, kUpstreamsV4, kUpstreams };
+
 struct SpaceNames {
   dns::SpaceSettings resolver;
   std::string hostname;               // the first that was given
@@ -49,6 +53,11 @@ struct SpaceNames {
   std::vector<std::string> options;   // empty: the host's
   std::vector<HostsLine> hosts;       // beyond those that every hosts file has
   std::vector<HostGateway> gateways;  // add_defaults() makes hosts of them
+  std::vector<HostsLine> own{};       // the hostname of each endpoint at its addresses
+  std::string domainname{};           // It qualifies the names in `own`.
+  bool ipv6 = true;                   // false: the namespace has no IPv6, not even ::1
+  NameServers servers = NameServers::kEmbedded;
+  std::vector<ZonedIp> default_servers{};  // of the configuration; empty: the host's
 
   friend bool operator==(const SpaceNames&, const SpaceNames&) = default;
 };
@@ -66,6 +75,7 @@ struct NameDefaults {
   std::vector<std::string> options;
   // Where "host-gateway" is, one of each family at most; empty: at has_host()'s addresses.
   std::vector<Ip> host_gateway;
+  std::vector<ZonedIp> servers{};
 };
 void add_defaults(SpaceNames& to, const NameDefaults& defaults);
 

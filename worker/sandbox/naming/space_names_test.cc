@@ -97,9 +97,9 @@ TEST_F(AddNames, EachSettingHasItsPlace) {
                           dns::LinkedName{db, db, NetworkId("a")}));
   EXPECT_THAT(seen.resolver.servers, ElementsAre(*Ip::parse("10.0.0.53")));
   EXPECT_TRUE(seen.resolver.keeps_single_labels);
-  EXPECT_THAT(seen.hosts, ElementsAre(HostsLine{*Ip::parse("10.0.0.7"), "web1"},
-                                      HostsLine{*Ip::parse("fd00::7"), "web1"},
-                                      HostsLine{*Ip::parse("192.0.2.1"), "x"}));
+  EXPECT_THAT(seen.own, ElementsAre(HostsLine{*Ip::parse("10.0.0.7"), "web1"},
+                                    HostsLine{*Ip::parse("fd00::7"), "web1"}));
+  EXPECT_THAT(seen.hosts, ElementsAre(HostsLine{*Ip::parse("192.0.2.1"), "x"}));
   EXPECT_EQ(seen.resolver.hosts.size(), 1U) << "the hostname is the endpoint's name everywhere";
   EXPECT_THAT(further_names(endpoint_.spec), ElementsAre("www", "web1"));
 }
