@@ -254,6 +254,10 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     part->routes_ = SHOAL_TRY(worker::HostRouteWatch::start(
         strand, clock, std::move(routes),
         [raw](std::vector<Prefix> now) { raw->session_->set_host_routes(std::move(now)); }));
+    part->local_networks_ = &host.networks();
+    const auto report = [raw] { raw->session_->set_local_ranges(raw->local_networks_->ranges()); };
+    part->local_networks_->watch_ranges(report);
+    report();
     part->session_->start();
     return ok_status();
   }));
@@ -262,6 +266,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
 
 WorkerPart::~WorkerPart() {
   strand_.call([this] {
+    if (local_networks_ != nullptr) local_networks_->watch_ranges({});
     routes_.reset();
     paths_.reset();
     logs_.reset();

@@ -98,6 +98,7 @@ class WorkerPart final : public worker::SessionObserver, public ObservedWorker {
   std::unique_ptr<worker::TaskLogs> logs_;
   std::unique_ptr<IngressPart> ingress_;
   std::unique_ptr<worker::HostRouteWatch> routes_;
+  worker::LocalNetworks* local_networks_ = nullptr;  // while they report to the session
   gossip::Location gossip_location_;
   Ip source_;  // Underlay::source
   std::string generation_path_;

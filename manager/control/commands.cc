@@ -85,6 +85,24 @@ Status wait_for_retired(const Store& store, const NetworkSpec& spec) {
   return ok_status();
 }
 
+enum class LocalPools : uint8_t { kAvoided, kShared };
+
+// Returns what the local networks of all nodes use. A local pool that covers a whole pool of the
+// cluster is always shared.
+std::vector<HostRoute> local_ranges(const Store& store, const Cluster& cluster, LocalPools pools) {
+  std::vector<HostRoute> out;
+  for (const Node* node : store.nodes()) {
+    const LocalRanges& ranges = node->description.local_ranges;
+    for (const Prefix& subnet : ranges.subnets) out.push_back({subnet, {}});
+    if (pools == LocalPools::kShared) continue;
+    for (const Prefix& pool : ranges.pools) {
+      const auto is_covered = [&pool](const Prefix& own) { return pool.contains(own); };
+      if (std::ranges::none_of(cluster.address_pools, is_covered)) out.push_back({pool, {}});
+    }
+  }
+  return out;
+}
+
 // Every node has an address on the ingress network, and so has every task that publishes a port. A
 // /24 would not hold a global service on 127 nodes. This chooses a larger subnet where the cluster
 // needs one and a pool has room. The command names it, so managers of any version apply it alike.
@@ -149,14 +167,23 @@ Result<Command> create_network(const Store& store, NetworkSpec spec,
   choose_back_end(op.spec, store.nodes());
   std::ranges::set_difference(sent, op.spec.options,
                               std::inserter(op.spec.sent_options, op.spec.sent_options.end()));
-  if (cluster != nullptr && draws_subnets(op.spec)) {
-    op.avoid = SHOAL_TRY(routes_to_avoid(host_routes, cluster->address_pools));
-    size_ingress_subnet(store, *cluster, op);
-  }
-  SHOAL_TRY(wait_for_retired(store, op.spec));
-  Command command = SHOAL_TRY(propose(store, op, draw));
-  SHOAL_TRY(check_overlap_with_routes(op.spec, host_routes));
-  return command;
+  const auto attempt = [&](LocalPools pools) -> Result<Command> {
+    CreateNetwork tried = op;
+    if (cluster != nullptr && draws_subnets(op.spec)) {
+      std::vector<HostRoute> taken = local_ranges(store, *cluster, pools);
+      taken.insert(taken.end(), host_routes.begin(), host_routes.end());
+      tried.avoid = SHOAL_TRY(routes_to_avoid(taken, cluster->address_pools));
+      size_ingress_subnet(store, *cluster, tried);
+    }
+    SHOAL_TRY(wait_for_retired(store, tried.spec));
+    Command command = SHOAL_TRY(propose(store, tried, draw));
+    SHOAL_TRY(check_overlap_with_routes(tried.spec, host_routes));
+    return command;
+  };
+  // The nodes allocate around the overlays too, so the two can share a pool if they must.
+  Result<Command> command = attempt(LocalPools::kAvoided);
+  if (command || command.error().code != ErrorClass::kResourceExhausted) return command;
+  return attempt(LocalPools::kShared);
 }
 
 Result<Command> create_network_once(const Store& store, const Request& request, NetworkSpec spec,

@@ -121,6 +121,25 @@ TEST_F(ControlTest, ANetworkAvoidsHostRoutes) {
   EXPECT_TRUE(std::get<CreateNetwork>(accepted->operation).avoid.empty());
 }
 
+TEST_F(ControlTest, ANetworkAvoidsLocalSubnetsAndTheirPoolsWhileItCan) {
+  const auto allocate = [&](const std::string& name, const char* size) {
+    NetworkSpec wanted = spec(name);
+    wanted.subnets.emplace_back().subnet = prefix(size);
+    accept(create_network(store_, wanted, {}, draw()));
+    return (*store_.find_network(name))->subnets[0].prefix.str();
+  };
+  Node node = test_node("h8");
+  node.description.local_ranges = {{prefix("10.0.0.0/24")}, {prefix("10.0.0.0/8")}};
+  accept(create_node(store_, node, draw()));
+  EXPECT_EQ(allocate("a", "0.0.0.0/24"), "10.0.1.0/24");
+  node = test_node("h9");
+  node.description.local_ranges = {{prefix("10.0.2.0/24")}, {prefix("10.0.0.0/9")}};
+  accept(create_node(store_, node, draw()));
+  EXPECT_EQ(allocate("b", "0.0.0.0/9"), "10.128.0.0/9");
+  EXPECT_EQ(allocate("c", "0.0.0.0/24"), "10.0.3.0/24");
+  EXPECT_EQ(allocate("d", "10.0.2.0/24"), "10.0.2.0/24") << "a named subnet is the user's choice";
+}
+
 TEST_F(ControlTest, RefusesAtOnceWithTheWordsOfApply) {
   accept(create_network(store_, spec("shop"), {}, draw()));
   EXPECT_EQ(

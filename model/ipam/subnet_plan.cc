@@ -144,8 +144,8 @@ Result<Prefix> draw(Family family, std::optional<uint8_t> length, const Pools& p
   }
   return resource_exhausted("the address pools (" + names + ") have no free /" +
                             std::to_string(wanted) +
-                            " that avoids the existing networks and the nodes' routes: remove "
-                            "unused networks, or specify --subnet");
+                            " that avoids the existing networks and the nodes' routes and "
+                            "local networks: remove unused networks, or specify --subnet");
 }
 
 }  // namespace

@@ -76,7 +76,8 @@ TEST_F(SubnetPlanTest, TheSecondPoolServesWhenTheFirstIsFull) {
       full.error(),
       resource_exhausted(
           "the address pools (192.168.0.0/24, 172.20.0.0/23) have no free /24 that avoids the "
-          "existing networks and the nodes' routes: remove unused networks, or specify --subnet"));
+          "existing networks and the nodes' routes and local networks: remove unused networks, or "
+          "specify --subnet"));
   EXPECT_EQ(plan(with({}, true)).error().code, ErrorClass::kResourceExhausted);
 }
 

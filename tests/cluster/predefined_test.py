@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
 """The networks that every host has: bridge, host and none, by hand and by packets."""
-from lab import ClusterTest, main, wait_until
+import tempfile
+from pathlib import Path
+
+from lab import ClusterTest, Lab, main, run, wait_until
 from workload import Workload
 
 
@@ -130,6 +133,37 @@ class Predefined(ClusterTest):
         self.assertTrue(Workload(self, "h1", "client").attach("shop").reaches("10.66.0.2"))
         self.refused(5, "another network", "attach", "none", "--netns", web.netns, "--name", "web")
         web.detach("shop")
+
+
+class UnusedBridges(ClusterTest):
+    JOIN = False
+
+    def overlay(self, name):
+        self.lab.shoal("h1", "network", "create", "-d", "overlay", name)
+        return self.lab.json("h1", "network", "inspect", name)[0]["IPAM"]["Config"][0]["Subnet"]
+
+    def test_overlays_avoid_subnets_that_have_no_route(self):
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for host, text in (("h1", 'bip = "10.0.0.1/24"'), ("h2", """
+bip = "10.0.2.1/24"
+gwbridge-subnets = ["10.0.3.0/24"]
+default-address-pools = [{base = "10.0.4.0/22", size = 24}]""")):
+            (directory / f"{host}.toml").write_text(text)
+            run(Lab.PROGRAM, "restart", host,
+                env={**self.lab.environment, "SHOAL_LAB_CONFIG": str(directory / f"{host}.toml")})
+        address = self.lab.env("h1")["ADDRESS"]
+        self.lab.shoal("h1", "init", "--advertise-addr", address)
+        self.assertEqual(self.overlay("first"), "10.0.1.0/24")
+        token = self.lab.shoal("h1", "join-token", "-q", "worker").stdout.strip()
+        self.lab.shoal("h2", "join", "--token", token, f"{address}:2377")
+        self.assertEqual(self.overlay("second"), "10.0.8.0/24")
+
+        def version():
+            return self.lab.json("h1", "node", "inspect", "h2")[0]["Version"]["Index"]
+        before = version()
+        self.lab.shoal("h2", "network", "create", "--config-only", "--subnet", "10.0.9.0/24", "lan")
+        wait_until(lambda: version() != before, "h2 reports the network")
+        self.assertEqual(self.overlay("third"), "10.0.10.0/24")
 
 
 if __name__ == "__main__":

@@ -267,6 +267,12 @@ void SessionClient::Impl::set_host_routes(std::vector<Prefix> routes) {
   if (stream_) stream_->send_description(manager::wire::to_wire(config_.description));
 }
 
+void SessionClient::Impl::set_local_ranges(manager::LocalRanges ranges) {
+  if (config_.description.local_ranges == ranges) return;
+  config_.description.local_ranges = std::move(ranges);
+  if (stream_) stream_->send_description(manager::wire::to_wire(config_.description));
+}
+
 SessionClient::SessionClient(SessionClientConfig config, Strand& strand, Clock& clock, Rng& rng,
                              SessionObserver& observer)
     : impl_(std::make_shared<Impl>(std::move(config), strand, clock, rng, observer)) {}
@@ -299,6 +305,10 @@ void SessionClient::explain_failure(std::string reason) {
 }
 void SessionClient::hurry() { impl_->hurry(); }
 void SessionClient::doubt(const HostPort& manager) { impl_->doubt(manager); }
+void SessionClient::set_local_ranges(manager::LocalRanges ranges) {
+  impl_->set_local_ranges(std::move(ranges));
+}
+
 void SessionClient::set_host_routes(std::vector<Prefix> routes) {
   impl_->set_host_routes(std::move(routes));
 }

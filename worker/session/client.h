@@ -103,6 +103,8 @@ class SessionClient final : public ManagerCalls {
   void add_managers(const std::vector<HostPort>& managers);
   // Tells the managers what the host's networking uses now; does not disturb the session.
   void set_host_routes(std::vector<Prefix> routes);
+  // The same for its local networks.
+  void set_local_ranges(manager::LocalRanges ranges);
   // Supplies the warnings that are reported to the leader while there is a session.
   void set_health_source(std::function<std::vector<HealthWarning>()> source);
   // Runs the calls that the leader relays through `backend`, which must outlive this client.

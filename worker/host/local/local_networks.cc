@@ -9,6 +9,7 @@
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/drivers/network_options.h"
 #include "worker/host/local/published.h"
+#include "worker/session/host_routes.h"
 
 namespace shoal::worker {
 namespace {
@@ -112,6 +113,24 @@ void LocalNetworks::configure(LocalSettings settings) {
   if (!book_ || stopping_) return;
   book_->set_pools(all_pools());
   review_default_bridge([] {});
+  if (on_ranges_) on_ranges_();
+}
+
+manager::LocalRanges LocalNetworks::ranges() const {
+  std::vector<Prefix> subnets = settings_.gwbridge.subnets;
+  const auto add_named = [&subnets](const manager::NetworkSpec& spec) {
+    for (const manager::SubnetSpec& each : spec.subnets) {
+      if (each.subnet && !each.subnet->ip.is_unspecified()) subnets.push_back(*each.subnet);
+    }
+  };
+  if (settings_.default_bridge) add_named(*settings_.default_bridge);
+  for (const manager::Network* network : book_->networks()) {
+    add_named(network->spec);  // A config-only network has no others.
+    for (const manager::Subnet& subnet : network->subnets) subnets.push_back(subnet.prefix);
+  }
+  std::vector<Prefix> pools;
+  for (const LocalPool& pool : book_->pools()) pools.push_back(pool.base);
+  return {told_routes(std::move(subnets)), told_routes(std::move(pools))};
 }
 
 void LocalNetworks::take_ports_again(std::function<void()> done) {
@@ -433,6 +452,7 @@ void LocalNetworks::save_networks(std::function<void(Status)> done) {
   records.pool_v6 = pool_v6_;
   for (const manager::Network* network : book_->networks()) records.networks.push_back(*network);
   ports_.disk.save_networks(std::move(records), std::move(done));
+  if (on_ranges_) on_ranges_();
 }
 
 std::vector<manager::Endpoint> LocalNetworks::endpoints(const NetworkId& network) const {

@@ -87,6 +87,11 @@ class LocalNetworks final : private NetworkDriver {
   }
   void on_kernel_problems(std::vector<std::string> problems) { problems_ = std::move(problems); }
 
+  // Returns the subnets that local networks have or are configured to have, and their pools.
+  manager::LocalRanges ranges() const;
+  // `changed` is called whenever ranges() may have changed. It may be empty.
+  void watch_ranges(std::function<void()> changed) { on_ranges_ = std::move(changed); }
+
   const Book& book() const { return *book_; }
   // Returns whether a name, ID or ID prefix means a network of this host. An ambiguous prefix does,
   // so that it is refused here. A prefix that is also the name of an overlay means the overlay.
@@ -230,6 +235,7 @@ class LocalNetworks final : private NetworkDriver {
   SwarmNetworks swarm_networks_;
   Unanswered unanswered_;  // creates and removals of networks
   std::vector<std::string> problems_;
+  std::function<void()> on_ranges_;
 };
 
 }  // namespace shoal::worker
