@@ -5,7 +5,8 @@ shoal_library(worker_dns_server SHELL HOT FOLDERS dns EXCEPT dns/server/test_net
 shoal_library(worker_network_core PURE
   SOURCES host/local/book.cc host/local/pools.cc host/local/predefined.cc host/local/templates.cc
           overlay/groups/group_wire.cc overlay/groups/listeners.cc
-          sandbox/naming/name_files.cc sandbox/naming/space_names.cc service/balance/service_map.cc
+          sandbox/naming/name_files.cc sandbox/naming/space_names.cc
+          service/balance/departed_backends.cc service/balance/service_map.cc
           session/catalogue.cc session/generation_fence.cc session/host_routes.cc
           session/identity_guard.cc session/record.cc session/session.cc
   FOLDERS host/drivers host/plugins host/publish overlay/lan overlay/paths overlay/reconcile

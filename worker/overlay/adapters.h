@@ -45,6 +45,7 @@ class BalanceAdapter final : public Balance {
   void lead(const NamespaceRef& space, std::vector<NetworkId> networks,
             std::function<void(Status)> done) override;
   void change(std::vector<VipChange> changes, std::function<void()> done) override;
+  void reset_flows(LostBackends lost) override { balancer_->reset_flows(std::move(lost)); }
 
  private:
   std::unique_ptr<Balancer> balancer_;

@@ -15,6 +15,7 @@
 #include "model/objects.h"
 #include "worker/overlay/attach/data_plane.h"
 #include "worker/sandbox/sandboxes.h"
+#include "worker/service/balance/departed_backends.h"
 #include "worker/service/balance/service_map.h"
 #include "worker/session/catalogue.h"
 #include "worker/session/messages.h"
@@ -95,6 +96,8 @@ class Balance {
                     std::function<void(Status)> done) = 0;
   // `done` (may be empty) when every namespace on their networks follows.
   virtual void change(std::vector<VipChange> changes, std::function<void()> done) = 0;
+  // Deletes the conntrack entries of these backends, after all earlier changes.
+  virtual void reset_flows(LostBackends lost) = 0;
 };
 
 // The state directory.

@@ -36,7 +36,8 @@ Worker::Worker(WorkerConfig config, Ports ports)
       peers_(ports_.sandboxes.names(), config_.data_path),
       lan_(config_.self, config_.claims_dir, ports_.clock, ports_.make_timer(),
            [this] { kernel_dirty(); }),
-      services_(ports_.sandboxes.names(), ports_.balance),
+      services_(ports_.sandboxes.names(), ports_.balance, ports_.clock, ports_.make_timer(),
+                [this](const NetworkId& network) { return addresses_on(network); }),
       in_place_([this](uint64_t round) { ports_.managers.tell_services_in_place(round); }),
       adopt_timer_(ports_.make_timer()),
       return_timer_(ports_.make_timer()),
@@ -238,6 +239,18 @@ void Worker::sync_all_sandboxes() {
 std::string Worker::network_name(const NetworkId& network) const {
   const auto known = catalogue_.networks().find(network);
   return known == catalogue_.networks().end() ? network.str() : known->second->spec.name;
+}
+
+std::optional<std::set<Ip>> Worker::addresses_on(const NetworkId& network) const {
+  if (!knows_peers()) return std::nullopt;
+  std::set<Ip> out;
+  for (const EndpointRecord* peer : peers_.view(network)) {
+    out.insert(peer->ips.begin(), peer->ips.end());
+  }
+  for (const auto& [id, local] : endpoint_table().on_network(network)) {
+    for (const Prefix& address : local->record.endpoint.addresses) out.insert(address.ip);
+  }
+  return out;
 }
 
 bool Worker::network_in_use(const NetworkId& network) const {

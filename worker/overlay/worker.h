@@ -237,6 +237,7 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   void follow_services(const Assignments& news);
   // Publishes the endpoint in the local DNS records and through gossip.
   void advertise(const Attachment& attachment);
+  std::optional<std::set<Ip>> addresses_on(const NetworkId& network) const;
   bool network_in_use(const NetworkId& network) const;
   std::string network_name(const NetworkId& network) const;
   void begin_epoch();

@@ -325,6 +325,9 @@ class FakeBalance final : public Balance {
     }
     if (done) answer(std::move(done));
   }
+  void reset_flows(LostBackends lost) override {
+    for (auto& [network, backends] : lost) reset.merge(backends);
+  }
   void release() {
     hold = false;
     for (auto& each : std::exchange(held, {})) loop_.post(std::move(each));
@@ -332,6 +335,7 @@ class FakeBalance final : public Balance {
 
   std::map<std::string, std::vector<NetworkId>> led;  // by path
   std::map<std::pair<NetworkId, Ip>, std::vector<Ip>> vips;
+  std::set<Ip> reset;
   bool hold = false;  // a busy kernel: answers wait in `held`
   std::vector<std::function<void()>> held;
 

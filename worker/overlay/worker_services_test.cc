@@ -199,5 +199,20 @@ TEST_F(ServicesOfAWorker, ARestartGoesOnFromTheCache) {
   EXPECT_TRUE(host_.balance.led.contains("/ns/a"));
 }
 
+TEST_F(ServicesOfAWorker, ConnectionsAreResetWhenATaskHasLeftAndCannotAnswer) {
+  ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
+  ServiceView service = web();
+  say({service}, 1);
+  member(kOther, gossip::MemberState::kFailed);
+  host_.loop.advance(2 * Services::kLostInterval);
+  EXPECT_TRUE(host_.balance.reset.empty()) << "the task is not replaced yet";
+  service.backends.clear();
+  say({service}, 2);
+  host_.loop.advance(Services::kLostInterval);
+  EXPECT_TRUE(host_.balance.reset.contains(kThere));
+  host_.loop.advance(2 * Worker::kAdoptGrace);
+  EXPECT_EQ(host_.balance.reset, (std::set{kHere, kThere})) << "no endpoint has that address";
+}
+
 }  // namespace
 }  // namespace shoal::worker

@@ -10,6 +10,8 @@ void Services::follow(const Catalogue& catalogue, const Assignments& news,
                       std::function<void()> done) {
   map_.follow(catalogue, news);
   apply(std::move(done));
+  departed_.follow(catalogue.services());
+  reset_lost_later();
   if (std::exchange(known_, true)) return;
   for (const auto& [key, space] : spaces_) tell(key);
 }
@@ -80,6 +82,26 @@ void Services::apply(std::function<void()> done) {
   // Also without any: what was told before may be under way.
   if (changes.vips.empty() && !done) return;
   balance_.change(std::move(changes.vips), std::move(done));
+}
+
+void Services::reset_lost_later() {
+  if (departed_.empty() || std::exchange(timer_set_, true)) return;
+  timer_->wake_at(clock_.now() + kLostInterval, [this, alive = std::weak_ptr(alive_)] {
+    if (alive.expired()) return;
+    timer_set_ = false;
+    reset_lost();
+    reset_lost_later();
+  });
+}
+
+void Services::reset_lost() {
+  std::map<NetworkId, std::optional<std::set<Ip>>> networks;
+  LostBackends lost = departed_.take_lost(missing(), [&](const NetworkId& network, const Ip& ip) {
+    const auto [addresses, is_new] = networks.try_emplace(network);
+    if (is_new) addresses->second = addresses_(network);
+    return !addresses->second || addresses->second->contains(ip);
+  });
+  if (!lost.empty()) balance_.reset_flows(std::move(lost));
 }
 
 }  // namespace shoal::worker

@@ -6,6 +6,8 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -16,7 +18,19 @@ namespace shoal::worker {
 
 class Services {
  public:
-  Services(dns::NameTable& names, Balance& balance) : names_(names), balance_(balance) {}
+  // Departed backends are checked this often. The conntrack table is then read once for all.
+  static constexpr Duration kLostInterval = std::chrono::seconds(1);
+
+  // Returns the addresses of all endpoints of a network, or nothing while they are unknown.
+  using Addresses = std::function<std::optional<std::set<Ip>>(const NetworkId&)>;
+
+  Services(dns::NameTable& names, Balance& balance, Clock& clock, std::unique_ptr<Timer> timer,
+           Addresses addresses)
+      : names_(names),
+        balance_(balance),
+        clock_(clock),
+        timer_(std::move(timer)),
+        addresses_(std::move(addresses)) {}
 
   // What the catalogue has now, changed by `news`. `done` (may be empty) when names and VIPs
   // follow. Until the first call, which needs all that there is, no namespace is touched: what an
@@ -42,9 +56,16 @@ class Services {
   void tell(const std::string& key);
   void told(const std::string& key, Status status);
   void apply(std::function<void()> done);
+  void reset_lost_later();
+  void reset_lost();
 
   dns::NameTable& names_;
   Balance& balance_;
+  Clock& clock_;
+  const std::unique_ptr<Timer> timer_;
+  bool timer_set_ = false;
+  const Addresses addresses_;
+  DepartedBackends departed_;
   ServiceMap map_;
   bool known_ = false;
   std::map<std::string, Space> spaces_;  // by space_key()

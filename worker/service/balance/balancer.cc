@@ -40,4 +40,8 @@ void Balancer::change(std::vector<VipChange> changes, std::function<void()> done
   });
 }
 
+void Balancer::reset_flows(LostBackends lost) {
+  impl_->loop->post([lost = std::move(lost)](BalanceEngine& engine) { engine.reset_flows(lost); });
+}
+
 }  // namespace shoal::worker

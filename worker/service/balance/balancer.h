@@ -16,6 +16,7 @@
 
 #include "base/types/result.h"
 #include "worker/overlay/reconcile/state.h"
+#include "worker/service/balance/departed_backends.h"
 #include "worker/service/balance/service_map.h"
 
 namespace shoal::worker {
@@ -37,6 +38,8 @@ class Balancer {
   void lead(NamespaceRef space, std::vector<NetworkId> networks, std::function<void(Status)> done);
   // `done` when every namespace follows, but for those of which on_problems tells.
   void change(std::vector<VipChange> changes, std::function<void()> done);
+  // Deletes the conntrack entries of these backends, after all earlier changes.
+  void reset_flows(LostBackends lost);
 
  private:
   struct Impl;

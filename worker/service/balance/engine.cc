@@ -140,6 +140,17 @@ void BalanceEngine::change(Space& space, std::span<const VipChange> changes) {
              name_of(space.ref), made.error().message);
 }
 
+void BalanceEngine::reset_flows(const LostBackends& lost) {
+  for (auto& [key, space] : spaces_) {
+    std::set<Ip> here;
+    for (const NetworkId& network : space.networks) {
+      const auto found = lost.find(network);
+      if (found != lost.end()) here.insert(found->second.begin(), found->second.end());
+    }
+    if (space.table && !here.empty()) space.table->reset_flows(here);
+  }
+}
+
 Result<size_t> BalanceEngine::check(Space& space) {
   if (!space.looked) {
     SHOAL_TRY(open_table(space));

@@ -17,6 +17,7 @@
 #include "worker/kernel/background_closer.h"
 #include "worker/kernel/handles.h"
 #include "worker/kernel/look.h"
+#include "worker/service/balance/departed_backends.h"
 #include "worker/service/balance/ruleset_watch.h"
 #include "worker/service/balance/space_table.h"
 
@@ -41,6 +42,7 @@ class BalanceEngine {
   Status lead(const NamespaceRef& space, std::vector<NetworkId> networks);
   // In every namespace on their networks.
   void change(std::span<const VipChange> changes);
+  void reset_flows(const LostBackends& lost);
 
   void set_state(State) {}
   bool has_state() const { return !spaces_.empty(); }

@@ -170,14 +170,25 @@ void SpaceTable::forget(std::span<const Change> changes, std::span<const Backend
   });
 }
 
-// A flow that is not forgotten is as one that met a lost packet: nothing else depends on it.
 void SpaceTable::forget(const Left& left,
                         const std::function<bool(const vxlan::LedFlow&)>& condition) {
   if (left.empty()) return;
+  forget_if([&](const vxlan::LedFlow& flow) {
+    return left.contains({flow.asked, flow.answered}) && condition(flow);
+  });
+}
+
+void SpaceTable::reset_flows(const std::set<Ip>& backends) {
+  forget_if(
+      [&](const vxlan::LedFlow& flow) { return flow.led && backends.contains(flow.answered); });
+}
+
+// A flow that is not forgotten is as one that met a lost packet: nothing else depends on it.
+void SpaceTable::forget_if(const std::function<bool(const vxlan::LedFlow&)>& condition) {
   const auto flows = socket_.led_flows();
   Status done = flows ? ok_status() : Status(flows.error());
   for (const vxlan::LedFlow& flow : flows ? *flows : std::vector<vxlan::LedFlow>()) {
-    if (!left.contains({flow.asked, flow.answered}) || !condition(flow)) continue;
+    if (!condition(flow)) continue;
     if (Status forgotten = socket_.forget(flow); !forgotten.ok()) done = std::move(forgotten);
   }
   if (!done.ok()) {

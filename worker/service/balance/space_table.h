@@ -6,7 +6,8 @@
 //
 // Connections go on as they are when a backend leaves: TCP and SCTP till they end. What would never
 // notice is forgotten and goes to another with its next packet: flows of UDP at once; what is not
-// answered some seconds later, or at once when the backend's node is missed.
+// answered some seconds later, or at once when the backend's node is missed. All
+// connections of a backend are forgotten when it is lost (departed_backends.h).
 //
 // Connections are tracked there while the table is: Linux forgets one of TCP after five days
 // without a packet, a flow of UDP after two minutes. Packets out of a connection's window pass as
@@ -48,6 +49,8 @@ class SpaceTable {
   // Deletes the unanswered flows of the backends that left before the previous call. Call it once
   // per period for as long as is_draining().
   void expire_flows();
+  // Deletes all conntrack entries that lead to these backends.
+  void reset_flows(const std::set<Ip>& backends);
   bool is_draining() const { return !left_.empty() || !leaving_.empty(); }
   Status remove();
   bool is_there() const { return there_; }
@@ -63,6 +66,7 @@ class SpaceTable {
   using Left = std::set<std::pair<Ip, Ip>>;
   void forget(std::span<const Change> changes, std::span<const Backends> before);
   void forget(const Left& left, const std::function<bool(const vxlan::LedFlow&)>& condition);
+  void forget_if(const std::function<bool(const vxlan::LedFlow&)>& condition);
 
   NamespaceRef space_;
   vxlan::NetfilterSocket socket_;

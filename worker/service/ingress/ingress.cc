@@ -77,7 +77,8 @@ void Ingress::review() {
   }
   const NetworkPtr wanted = is_published() ? network() : nullptr;
   keep_gate(wanted.get());
-  const bool changed = update_state(wanted);
+  bool changed = update_state(wanted);
+  if (note_lost()) changed = true;
   const IngressState& state = *state_;
   const bool well = !changed && (tries_ == 0 || changing_gate_);
   if (well && round == round_) return;
@@ -109,8 +110,21 @@ bool Ingress::update_state(const NetworkPtr& wanted) {
   return changed;
 }
 
+bool Ingress::note_lost() {
+  departed_.follow(ports_.catalogue().services());
+  const auto exists = [&state = *state_](const NetworkId& network, const Ip& ip) {
+    if (network != state.network) return false;
+    return !state.complete ||
+           std::ranges::binary_search(state.neighbours, ip, {}, &Neighbours::value_type::first);
+  };
+  const std::set<Ip> lost = departed_.take_lost(ports_.missing(), exists)[state_->network];
+  lost_.insert(lost.begin(), lost.end());
+  state_->lost = lost_;
+  return !lost.empty();
+}
+
 void Ingress::passed(uint64_t round, const IngressPass& pass) {
-  --passing_;
+  if (--passing_ == 0) lost_.clear();
   problems_.clear();
   for (const std::string& failure : pass.failures()) problems_.push_back(failure);
   const bool open = state_->network.empty() || state_->own_gate;

@@ -20,6 +20,7 @@
 #include "base/types/backoff.h"
 #include "worker/sandbox/attach_request.h"
 #include "worker/sandbox/state/attachments.h"
+#include "worker/service/balance/departed_backends.h"
 #include "worker/service/ingress/ingress_state.h"
 #include "worker/session/catalogue.h"
 #include "worker/session/record.h"
@@ -84,6 +85,8 @@ class Ingress {
   // Brings state_ up to date, and returns whether it changed. `wanted` may be null.
   bool update_state(const NetworkPtr& wanted);
   IngressState state_of(const manager::Network& network);
+  // Puts the lost backends into state_, and returns whether there are new ones.
+  bool note_lost();
   // Makes published_ follow the catalogue.
   void follow_services(const NetworkId& network, std::set<NodeId> ipv4_only);
   void publish(const ServiceView& told, const NetworkId& network);
@@ -105,6 +108,8 @@ class Ingress {
   const std::function<void(uint64_t)> on_followed_;
   std::shared_ptr<int> alive_ = std::make_shared<int>(0);
 
+  DepartedBackends departed_;
+  std::set<Ip> lost_;  // until the plane has answered all states
   PublishedServices published_;
   // What it follows from: of each service what was told of it, the network that has its tasks'
   // addresses, and the nodes whose tasks are left out.

@@ -27,7 +27,10 @@ class IngressEngine {
 
   static Result<std::unique_ptr<IngressEngine>> open(const IngressPlaneOptions& options);
 
-  void set_state(IngressState state) { want(fallback_.filter(std::move(state))); }
+  void set_state(IngressState state) {
+    ports_.reset_flows(std::exchange(state.lost, {}));
+    want(fallback_.filter(std::move(state)));
+  }
   bool has_state() const { return state_.has_value(); }
   IngressPass pass(Look look, bool repairing);
 

@@ -76,6 +76,9 @@ struct IngressState {
   // False: this process has just begun and does not know all gates yet. What an earlier one left in
   // tasks' namespaces stays, as answers go by it.
   bool complete = true;
+  // Backends whose connections are to be reset (worker/service/balance/departed_backends.h). An
+  // address is in every state until a pass has seen it.
+  std::set<Ip> lost{};
 };
 
 struct IngressPass {

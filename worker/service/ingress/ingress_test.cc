@@ -169,6 +169,23 @@ TEST_F(IngressTest, TheGateIsAttachedAndTheRoundToldWhenItLeads) {
   EXPECT_THAT(followed_, ElementsAre(7));
 }
 
+TEST_F(IngressTest, ADepartedTaskIsLostWithItsEndpointOrItsNode) {
+  world_.attached = {attachment("a", "10.0.0.8"), attachment("b", "10.0.0.9")};
+  tell(1, "web", {"10.0.0.8", "10.0.0.9"});
+  attach_gate();
+  tell(2, "web", {});
+  EXPECT_TRUE(world_.states.back().lost.empty()) << "they drain";
+  world_.attached.erase(world_.attached.begin());
+  ingress_.review();
+  EXPECT_THAT(world_.states.back().lost, ElementsAre(ip("10.0.0.8")));
+  world_.missed = {kSelf};
+  ingress_.review();
+  EXPECT_THAT(world_.states.back().lost, ElementsAre(ip("10.0.0.8"), ip("10.0.0.9")));
+  for (size_t left = world_.states.size(); left > 0; --left) world_.passed({});
+  tell(3, "web", {"10.0.0.7"});
+  EXPECT_TRUE(world_.states.back().lost.empty());
+}
+
 TEST(IngressStart, TheKernelKeepsWhatItHasUntilTheManagersTellOrAreNotThere) {
   for (const bool told : {true, false}) {
     World world;

@@ -116,6 +116,7 @@ void PortLeads::want_ports(const PublishedService& service) {
   for (const Ip& ip : service.backends) {
     if (has_udp) left_.erase(ip);
     missed_.erase(ip);
+    lost_.erase(ip);
   }
 }
 
@@ -284,10 +285,8 @@ Result<size_t> PortLeads::apply(const vxlan::NamespaceFd& host, bool lead, bool 
   const bool in_place = known_ && changes.empty();
   // A full pass takes over a port whose holder has exited. That is not counted as a repair.
   const bool took_over = look && known_;
-  if (!in_place) {
-    SHOAL_TRY(change(host, changes));
-    forget_flows(host);
-  }
+  if (!in_place) SHOAL_TRY(change(host, changes));
+  if (!in_place || !lost_.empty()) forget_flows(host);
   // A socket that listened earlier would accept the connections that the table is to forward.
   if (!unrelayed_.empty()) {
     // The relay's thread connects from the namespace in which it was started.
@@ -375,7 +374,8 @@ void PortLeads::forget_flows(const vxlan::NamespaceFd& host) {
   const std::set<Ip> left = std::exchange(left_, {});
   const std::set<Ip> missed = std::exchange(missed_, {});
   const std::set<Key> begun = std::exchange(begun_, {});
-  if (left.empty() && missed.empty() && begun.empty()) return;
+  const std::set<Ip> lost = std::exchange(lost_, {});
+  if (left.empty() && missed.empty() && lost.empty() && begun.empty()) return;
   const auto opened = socket(host);
   if (!opened.ok()) {
     return log::warn(kComponent, "cannot delete stale conntrack entries error={}",
@@ -395,7 +395,8 @@ void PortLeads::forget_flows(const vxlan::NamespaceFd& host) {
     const bool waits = !flow.settled && missed.contains(flow.answered);
     // Only its first packet could be led.
     const bool early = begun.contains({flow.protocol, flow.port});
-    if (flow.led ? orphaned || waits : early) tell((*opened)->forget(flow));
+    const bool stale = orphaned || waits || lost.contains(flow.answered);
+    if (flow.led ? stale : early) tell((*opened)->forget(flow));
   }
 }
 

@@ -34,6 +34,8 @@ class PortLeads {
  public:
   // From now on, on this host.
   void want(PublishedServices services);
+  // The next apply() deletes all conntrack entries that lead to these backends.
+  void reset_flows(std::set<Ip> backends) { lost_.merge(backends); }
   // Makes it so. `lead` false: ports are held, and all refused. `look`: somebody may have changed
   // the table, or a port that was in use is free. Returns the number of changes.
   Result<size_t> apply(const vxlan::NamespaceFd& host, bool lead, bool look);
@@ -73,7 +75,7 @@ class PortLeads {
   Result<bool> is_as_believed(const vxlan::NamespaceFd& host);
   Result<vxlan::NetfilterSocket*> socket(const vxlan::NamespaceFd& host);
   Status adopt_flows(const vxlan::NamespaceFd& host);
-  // As left_, missed_ and begun_ say, which are empty then.
+  // As left_, missed_, lost_ and begun_ say, which are empty then.
   void forget_flows(const vxlan::NamespaceFd& host);
 
   PublishedServices services_;
@@ -86,6 +88,7 @@ class PortLeads {
   std::map<Key, Port> gone_;
   std::set<Ip> left_;    // backends of UDP ports that are none any more
   std::set<Ip> missed_;  // backends that are left out since then, as their nodes are missed
+  std::set<Ip> lost_;    // see reset_flows()
   std::set<Key> begun_;  // UDP ports that are led since then
   bool leads_ = false;   // as told last
   bool known_ = false;   // the kernel is believed to have the ports' elements
