@@ -12,6 +12,7 @@ import podman
 import transcripts
 from lab import COMMAND_SECONDS, SOURCE, ClusterTest, wait_until
 from transcripts import Step, TranscriptTest
+from workload import Workload
 
 VERSIONS = ["0.3.1", "0.4.0", "1.0.0", "1.1.0"]
 SERVE = ("box", "httpd", "-f", "-h", "/www")
@@ -103,6 +104,29 @@ class Protocol(ClusterTest):
         self.assert_error(self.call("ADD", self.namespace("second"), {"CNI_ARGS": "IP=10.7.0.77"}),
                           100, "10.7.0.77")
         self.wait_for_endpoints("db")
+
+    def test_two_interfaces_on_one_network(self):
+        self.lab.shoal("h2", "network", "create", "-d", "bridge", "--ipv6", "green")
+        self.addCleanup(self.lab.shoal, "h2", "network", "rm", "green")
+        for network, host in (("blue", "h1"), ("green", "h2")):
+            peer = Workload(self, host, f"{network}-peer").attach(network)
+            pod, addresses = self.namespace(f"{network}-pod"), {}
+            self.addCleanup(self.call, "DEL", pod, {"CNI_IFNAME": "net1"})
+            self.lab.on("h2", "ip", "netns", "exec", pod, "sysctl", "net.ipv4.conf.all.rp_filter=1")
+            for ifname in ("eth0", "net1"):
+                result = self.call("ADD", pod, {"CNI_IFNAME": ifname}, network=network)
+                self.assertNotIn("code", result)
+                addresses[ifname] = [ip["address"].split("/")[0] for ip in result["ips"]
+                                     if result["interfaces"][ip["interface"]]["name"] == ifname]
+                self.assertEqual(len(addresses[ifname]), 2)
+            for address in addresses["eth0"] + addresses["net1"]:
+                peer.wait_to_reach(address)
+            self.assertIsNone(self.call("DEL", pod))
+            self.assertEqual({"eth0", "net1"} & set(self.links(pod)), {"net1"})
+            for address in addresses["net1"]:
+                peer.wait_to_reach(address)
+            self.assertIsNone(self.call("CHECK", pod, {"CNI_IFNAME": "net1"}, network=network,
+                                        prevResult=result))
 
     def test_a_port_is_published_once(self):
         ports = {"portMappings": [{"hostPort": 8099, "containerPort": 80, "protocol": "tcp"}]}

@@ -136,6 +136,7 @@ void Worker::update_desired_endpoints() {
     if (local != locals().end() && local->second.plumbed) {
       const Attachment& record = local->second.record;
       wanted = local_endpoint_of(record, ports_.sandboxes.resolvers().port(record.space));
+      wanted->siblings = endpoint_table().siblings_of(local->second);
     }
     const auto held = desired_.local.lower_bound(id, &LocalEndpoint::id);
     const bool known = held != desired_.local.end() && held->id == id;

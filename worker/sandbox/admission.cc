@@ -30,6 +30,12 @@ const char* differing_option(const AttachRequest& request, const Attachment& rec
   return nullptr;
 }
 
+// CNI identifies an attachment by its container and interface name, whatever the network.
+bool is_further_interface(const AttachRequest& request, const Attachment& record) {
+  return !request.owner.empty() && !record.owner.empty() && !record.handed_over &&
+         request.owner != record.owner && request.ifname != record.ifname;
+}
+
 bool is_none_network(const manager::Network* network) {
   return network != nullptr && network->spec.driver == "null";
 }
@@ -44,6 +50,7 @@ Result<std::optional<Attached>> admit(const AttachRequest& request, const manage
     const Attachment& record = member.endpoint->record;
     if (network == nullptr || record.endpoint.network_id != network->id) continue;
     if (shared && record.endpoint.spec.name != request.spec.name) continue;
+    if (is_further_interface(request, record)) continue;
     const char* const option = differing_option(request, record);
     if (option == nullptr) {
       return std::optional(Attached{record.endpoint, record.ifname, record.mtu});

@@ -6,6 +6,15 @@
 #include "base/types/check.h"
 
 namespace shoal::worker {
+namespace {
+
+// The endpoints are in one namespace. Only other runtimes may attach it twice (admission.h).
+bool are_siblings(const SandboxEndpoint& a, const SandboxEndpoint& b) {
+  return &a != &b && !a.record.owner.empty() && !b.record.owner.empty() &&
+         a.record.endpoint.network_id == b.record.endpoint.network_id;
+}
+
+}  // namespace
 
 std::string space_key(const NamespaceRef& space) {
   return std::to_string(space.device) + ":" + std::to_string(space.inode);
@@ -22,6 +31,17 @@ SandboxEndpoint& EndpointTable::insert(Scope scope, Attachment record) {
   by_network_[endpoint.record.endpoint.network_id].endpoints.emplace(id, &endpoint);
   touch(endpoint);
   return endpoint;
+}
+
+Siblings EndpointTable::siblings_of(const SandboxEndpoint& endpoint) const {
+  Siblings out;
+  if (endpoint.record.owner.empty()) return out;
+  for (const SandboxEndpoint* other : in_namespace(space_key(endpoint.record.space))) {
+    if (other == &endpoint) out.is_first = out.ips.empty();
+    if (!are_siblings(*other, endpoint)) continue;
+    for (const Prefix& address : other->record.endpoint.addresses) out.ips.push_back(address.ip);
+  }
+  return out;
 }
 
 void EndpointTable::touch(const SandboxEndpoint& endpoint) {
@@ -77,6 +97,9 @@ void EndpointTable::set_plumbed(SandboxEndpoint& endpoint, bool plumbed) {
   if (endpoint.record.handed_over && endpoint.record.space.is_host()) return;  // in no namespace
   const std::string key = space_key(endpoint.record.space);
   List& here = by_namespace_[key];
+  for (const SandboxEndpoint* other : here) {
+    if (are_siblings(*other, endpoint)) touch(*other);
+  }
   if (plumbed) {
     const auto older = [](const SandboxEndpoint* a, const SandboxEndpoint* b) {
       return a->record.endpoint.created_at < b->record.endpoint.created_at;

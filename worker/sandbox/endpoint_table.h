@@ -65,6 +65,8 @@ class EndpointTable {
   const ById& on_network(const NetworkId& network) const;
   // The plumbed endpoints of a namespace, oldest first.
   List in_namespace(const std::string& key, std::optional<Scope> scope = {}) const;
+  // Describes the other plumbed endpoints of its namespace on its network.
+  Siblings siblings_of(const SandboxEndpoint& endpoint) const;
 
   // Finds an attached endpoint by ID, name or ID prefix, in this order. An empty `scope` or
   // `network` matches all. Fails with kNotFound, or kInvalidArgument if several match.

@@ -28,6 +28,8 @@ void BridgeGuard::set_state(const HostState& state, const std::set<EndpointId>& 
     if (endpoint == nullptr || !gateways_.contains(endpoint->desired.network)) continue;
     const vxlan::DesiredEndpoint& desired = endpoint->desired;
     Port port{desired.network, guard_member(vxlan::port_name(id), desired.mac, desired.addresses)};
+    const std::vector<Ip>& siblings = endpoint->sibling_ips;
+    port.member.ips.insert(port.member.ips.end(), siblings.begin(), siblings.end());
     guard_.add(port.network, port.member);
     ports_.emplace(id, std::move(port));
   }

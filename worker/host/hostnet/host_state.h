@@ -28,6 +28,7 @@ struct HostEndpoint {
   uint16_t dns_port = 0;  // as LocalEndpoint's
   std::vector<vxlan::PortForward> ports;
   std::vector<vxlan::OpenPorts> open;  // asked for at its own address
+  std::vector<Ip> sibling_ips{};       // see worker/overlay/reconcile/siblings.h
 
   friend bool operator==(const HostEndpoint&, const HostEndpoint&) = default;
 };

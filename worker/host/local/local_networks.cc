@@ -363,6 +363,9 @@ HostEndpoint LocalNetworks::wanted_of(const SandboxEndpoint& local,
   for (const Prefix& address : link_local_of(record.endpoint.spec)) {
     wanted.desired.addresses.push_back(address);
   }
+  const Siblings siblings = ports_.sandboxes.table().siblings_of(local);
+  share_routes(siblings, wanted.desired);
+  wanted.sibling_ips = siblings.ips;
   add_answer(record.endpoint.id, gateway, wanted.desired);
   std::erase_if(wanted.desired.gateways, [&](const Ip& ip) { return !leads(ip.family()); });
   return wanted;

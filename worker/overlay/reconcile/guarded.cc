@@ -12,6 +12,7 @@ vxlan::GuardMember guard_member(const LocalEndpoint& endpoint) {
   for (const auto* prefixes : {&endpoint.addresses, &endpoint.link_local}) {
     for (const Prefix& prefix : *prefixes) member.ips.push_back(prefix.ip);
   }
+  member.ips.insert(member.ips.end(), endpoint.siblings.ips.begin(), endpoint.siblings.ips.end());
   return member;
 }
 

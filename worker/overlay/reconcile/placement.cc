@@ -149,6 +149,7 @@ vxlan::DesiredEndpoint desired_endpoint(const LocalEndpoint& endpoint,
   }
   desired.subnets = settings.network.subnets;
   desired.sysctls = endpoint.sysctls;
+  share_routes(endpoint.siblings, desired);
   return desired;
 }
 

@@ -16,6 +16,7 @@
 #include "vxlan/model/model.h"
 #include "worker/overlay/lan/reports.h"
 #include "worker/overlay/reconcile/shared_list.h"
+#include "worker/overlay/reconcile/siblings.h"
 
 namespace shoal::worker {
 
@@ -79,6 +80,7 @@ struct LocalEndpoint {
   // keeps only the port. `space` is empty until the container's namespace exists. That namespace
   // has the runtime's own resolver at 127.0.0.11.
   bool handed_over = false;
+  Siblings siblings{};
 
   friend bool operator==(const LocalEndpoint&, const LocalEndpoint&) = default;
 };
