@@ -10,6 +10,7 @@
 #include "node/config/default_bridge.h"
 #include "vxlan/netlink/ipv6_support.h"
 #include "worker/overlay/attach/host_route_watch.h"
+#include "worker/overlay/worker.h"
 #include "worker/sandbox/external/mount_watch.h"
 
 namespace shoal::node {
@@ -60,11 +61,15 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
   const worker::LocalDirectory::Loaded loaded =
       SHOAL_TRY(worker::LocalDirectory::load(paths.state_dir));
   const std::vector<Prefix> routes = SHOAL_TRY(worker::HostRouteWatch::read());
-  std::unique_ptr<HostPart> part(new HostPart(strand, paths.resolv_conf));
+  std::unique_ptr<HostPart> part(new HostPart(strand, clock, paths.resolv_conf));
   HostPart* const raw = part.get();
   part->process_ = SHOAL_TRY(
       worker::dataplane::Supervisor::start({paths.run_dir, data_plane_program(), hold_of(config)}));
-  part->dns_ = std::make_unique<worker::dns::DnsServer>(strand, clock, rng);
+  strand.call([&] {
+    part->dns_ =
+        std::make_unique<worker::dataplane::ResolverClient>(*part->process_, strand, clock);
+    part->inherited_timer_ = strand.make_timer();
+  });
   part->name_files_ = std::make_unique<worker::NameFileStore>(
       worker::NameFileStore::Places{.run_dir = paths.run_dir, .resolv_conf = paths.resolv_conf});
   part->resolvers_ =
@@ -123,8 +128,7 @@ void HostPart::configure(const Config& config) {
   process_->set_hold(hold_of(config));
   configured_upstreams_ = config.dns.value_or(std::vector<ZonedIp>());
   if (config.dns && !config.dns->empty()) {
-    dns_->set_upstreams(
-        std::vector<worker::dns::UpstreamAddress>(config.dns->begin(), config.dns->end()));
+    dns_->set_upstreams(*config.dns);
   } else {
     dns_->follow_resolv_conf(resolv_conf_);
   }
@@ -149,6 +153,18 @@ void HostPart::configure(const Config& config) {
   networks_->configure(std::move(settings));
 }
 
+void HostPart::finish_restoring(std::function<bool()> knows_peers) {
+  dns_->finish_restoring();
+  drop_inherited_names(worker::Worker::kAdoptGrace, std::move(knows_peers));
+}
+
+void HostPart::drop_inherited_names(Duration delay, std::function<bool()> knows_peers) {
+  inherited_timer_->wake_at(clock_.now() + delay, [this, knows_peers = std::move(knows_peers)] {
+    if (knows_peers()) return dns_->drop_inherited_names();
+    drop_inherited_names(std::chrono::seconds(1), knows_peers);
+  });
+}
+
 void HostPart::close_gwbridge() {
   const auto closed = std::make_shared<std::promise<void>>();
   strand_.post([this, closed] { networks_->gwbridge().close([closed] { closed->set_value(); }); });
@@ -159,6 +175,7 @@ void HostPart::close_gwbridge() {
 
 HostPart::~HostPart() {
   strand_.call([this] {
+    if (dns_) dns_->freeze();
     if (networks_) networks_->stop();
     networks_.reset();
     plugins_.reset();
@@ -169,6 +186,7 @@ HostPart::~HostPart() {
   strand_.call([this] {
     sandboxes_.reset();
     resolvers_.reset();
+    inherited_timer_.reset();
     dns_.reset();
   });
   // What the plane and the disk posted until their end refers to this object.

@@ -44,8 +44,14 @@ class HostPart final : public ObservedHost {
   worker::Sandboxes& sandboxes() override { return *sandboxes_; }
   // Calls `done`, on any thread, once the names' files are as the resolvers were told to be.
   void after_name_files(std::function<void()> done) { name_files_->after(std::move(done)); }
-  // The daemon ends, and workloads go on with their files.
-  void keep_name_files() { name_files_->keep(); }
+  // The daemon ends, and workloads go on with their files and their resolvers.
+  void keep_names() {
+    name_files_->keep();
+    dns_->freeze();
+  }
+  // The daemon has restored all its endpoints. The names that an earlier daemon left in the data
+  // plane process are removed after a grace period, and not before `knows_peers` returns true.
+  void finish_restoring(std::function<bool()> knows_peers);
   worker::dns::DnsCounters dns_counters() const override { return dns_->counters(); }
   const std::vector<ZonedIp>& configured_upstreams() const override {
     return configured_upstreams_;
@@ -59,17 +65,21 @@ class HostPart final : public ObservedHost {
   }
 
  private:
-  HostPart(Strand& strand, std::string resolv_conf)
-      : strand_(strand), resolv_conf_(std::move(resolv_conf)) {}
+  HostPart(Strand& strand, const Clock& clock, std::string resolv_conf)
+      : strand_(strand), clock_(clock), resolv_conf_(std::move(resolv_conf)) {}
+
+  void drop_inherited_names(Duration delay, std::function<bool()> knows_peers);
 
   Strand& strand_;
+  const Clock& clock_;
   const std::string resolv_conf_;
   std::vector<ZonedIp> configured_upstreams_;
   worker::NameDefaults name_defaults_;
   bool host_gateway_known_ = false;
   std::unique_ptr<worker::dataplane::Supervisor> process_;  // It outlives its clients below.
   std::unique_ptr<worker::NameFileStore> name_files_;
-  std::unique_ptr<worker::dns::DnsServer> dns_;
+  std::unique_ptr<worker::dataplane::ResolverClient> dns_;
+  std::unique_ptr<Timer> inherited_timer_;
   std::unique_ptr<worker::ResolversAdapter> resolvers_;
   std::unique_ptr<worker::Sandboxes> sandboxes_;
   std::unique_ptr<worker::LocalDirectory> disk_;

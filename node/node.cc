@@ -193,7 +193,11 @@ Status Node::start() {
   start_containers();
   SHOAL_TRY(start_cluster());
   containers_->start();
-  strand_.call([this] { watch_host(); });
+  strand_.call([this] {
+    host_view_->finish_restoring(
+        [this] { return worker_view_ == nullptr || worker_view_->worker().knows_peers(); });
+    watch_host();
+  });
   return ok_status();
 }
 
@@ -241,7 +245,7 @@ void Node::stop() {
   if (backend_) backend_->stop_diagnostics();
   if (containers_) containers_->stop();
   strand_.call([this] {
-    if (host_view_ != nullptr) host_view_->keep_name_files();
+    if (host_view_ != nullptr) host_view_->keep_names();
     host_timer_->cancel();
     role_timer_->cancel();
   });

@@ -12,6 +12,10 @@ namespace {
 
 constexpr int kCacheNice = 10;
 
+dataplane::NamespaceOwner owner_of(const NamespaceRef& space) {
+  return {space.path, space.inode, space.pid};
+}
+
 std::string cache_file(const std::string& directory) {
   return directory + "/" + std::string(kCacheFile);
 }
@@ -54,8 +58,9 @@ void BalanceAdapter::change(std::vector<VipChange> changes, std::function<void()
 Result<uint16_t> ResolversAdapter::serve(const std::string& sandbox, const NamespaceRef& space,
                                          std::vector<NetworkId> networks, bool may_forward) {
   const OpenedNamespace opened = SHOAL_TRY(open_namespace(space));
-  const uint16_t port =
-      SHOAL_TRY(server_.serve(sandbox, opened.fd.get(), std::move(networks), may_forward));
+  const uint16_t port = SHOAL_TRY(server_.serve(
+      {sandbox, {std::move(networks), may_forward, {}}, std::nullopt, owner_of(opened.ref)},
+      opened.fd.get()));
   spaces_.insert_or_assign(sandbox, space);
   return port;
 }
@@ -65,15 +70,18 @@ Result<uint16_t> ResolversAdapter::serve_shared(const std::string& sandbox,
                                                 std::vector<NetworkId> networks) {
   if (!shared_rules_) shared_rules_ = SHOAL_TRY(SharedDnsRules::start());
   OpenedNamespace opened = SHOAL_TRY(open_namespace(space));
-  const uint16_t port = SHOAL_TRY(server_.serve_shared(
-      sandbox, opened.fd.get(), std::move(networks), vxlan::dns_bypass_source()));
+  const uint16_t port = SHOAL_TRY(server_.serve(
+      {sandbox, {std::move(networks), true, {}}, vxlan::dns_bypass_source(), owner_of(opened.ref)},
+      opened.fd.get()));
   shared_rules_->add(sandbox, std::move(opened), port);
   return port;
 }
 
 void ResolversAdapter::when_redirected(std::function<void()> done) {
-  if (!shared_rules_) return done();
-  shared_rules_->after([&strand = strand_, done = std::move(done)] { strand.post(done); });
+  server_.when_current([this, done = std::move(done)] {
+    if (!shared_rules_) return done();
+    shared_rules_->after([&strand = strand_, done] { strand.post(done); });
+  });
 }
 
 Status ResolversAdapter::update(const std::string& sandbox, std::vector<NetworkId> networks,
@@ -97,7 +105,8 @@ void ResolversAdapter::stop(const std::string& sandbox) {
   server_.stop(sandbox);
   const auto space = spaces_.find(sandbox);
   if (space == spaces_.end()) {
-    if (shared_rules_) shared_rules_->remove(sandbox);
+    // The data plane process keeps serving the namespace after this daemon.
+    if (shared_rules_ && !server_.frozen()) shared_rules_->remove(sandbox);
     return;
   }
   files_.remove(space->second);

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/runtime/strand.h"
-#include "worker/dns/server/dns_server.h"
+#include "worker/dataplane/client/resolver_client.h"
 #include "worker/overlay/attach/data_plane.h"
 #include "worker/overlay/ports.h"
 #include "worker/overlay/shared_dns_rules.h"
@@ -54,7 +54,7 @@ class BalanceAdapter final : public Balance {
 
 class ResolversAdapter final : public Resolvers {
  public:
-  ResolversAdapter(dns::DnsServer& server, NameFileStore& files, Strand& strand)
+  ResolversAdapter(dataplane::ResolverClient& server, NameFileStore& files, Strand& strand)
       : server_(server), files_(files), strand_(strand) {}
 
   Result<uint16_t> serve(const std::string& sandbox, const NamespaceRef& space,
@@ -71,7 +71,7 @@ class ResolversAdapter final : public Resolvers {
   dns::NameTable& names() override { return server_.names(); }
 
  private:
-  dns::DnsServer& server_;
+  dataplane::ResolverClient& server_;
   NameFileStore& files_;
   Strand& strand_;
   NameDefaults defaults_;

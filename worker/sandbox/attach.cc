@@ -212,8 +212,10 @@ class Sandboxes::Attach : public std::enable_shared_from_this<Attach> {
 
   void announce(const Status& saved) {
     if (!saved) return undo(saved.error().wrap("cannot persist the attachment"));
-    driver_.announce(endpoint().record, then(&Attach::succeed));
+    driver_.announce(endpoint().record, then(&Attach::await_names));
   }
+
+  void await_names() { owner_.resolvers_.when_redirected(then(&Attach::succeed)); }
 
   void succeed() {
     const Attachment& record = endpoint().record;

@@ -16,11 +16,12 @@ void Sandboxes::rename(const EndpointId& id, const std::string& name,
     done(status);
   };
   // The lock of the namespace keeps the endpoint in the table during these steps.
-  const auto announce = step(operation, [this, operation, id, finish](const Status& saved) {
+  const auto await_names = step(operation, [this, operation, finish] {
+    resolvers_.when_redirected(step(operation, [finish] { finish(ok_status()); }));
+  });
+  const auto announce = step(operation, [=, this](const Status& saved) {
     if (!saved) return finish(saved.error().wrap("cannot persist the endpoint's new name"));
-    slot(operation->scope).driver->announce(table_.find(id)->record, step(operation, [finish] {
-                                              finish(ok_status());
-                                            }));
+    slot(operation->scope).driver->announce(table_.find(id)->record, await_names);
   });
   const auto persist = step(operation, [=, this](const Status& reserved) {
     if (!reserved) return finish(reserved);

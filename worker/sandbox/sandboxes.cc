@@ -282,7 +282,8 @@ void Sandboxes::take_down(const OperationPtr& operation, const EndpointId& id, b
   if (!plumbed) return part_done();
   const Status synced = sync(scope, record.space);
   if (!synced) log::warn("sandbox", "cannot update a resolver error={}", synced.error().message);
-  slot(scope).driver->unplumb(record, part_done);
+  slot(scope).driver->unplumb(
+      record, step(operation, [this, part_done] { resolvers_.when_redirected(part_done); }));
 }
 
 // An intent holds only the fields that undo it. The driver has not validated the others yet, and

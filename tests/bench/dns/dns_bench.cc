@@ -119,9 +119,12 @@ int run(const Options& options) {
   const TestNetns netns;
   strand.start("dns-bench");
   const uint16_t port = strand.call([&]() -> uint16_t {
-    server.emplace(strand, clock, rng);
+    server.emplace(strand, clock, rng, nullptr);
     fill(server->names(), options.entries);
-    return *server->serve("bench", netns.fd(), {NetworkId("bench")}, true);
+    ResolverSockets sockets = std::move(*open_resolver_sockets(netns.fd()));
+    const uint16_t opened = sockets.port;
+    (void)server->serve("bench", std::move(sockets), {NetworkId("bench")}, true);
+    return opened;
   });
   if (!options.direct) redirect(netns, port);
 

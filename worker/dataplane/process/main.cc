@@ -12,7 +12,9 @@
 
 #include "base/runtime/log.h"
 #include "base/runtime/log_output.h"
+#include "worker/dataplane/process/presence_part.h"
 #include "worker/dataplane/process/privileges.h"
+#include "worker/dataplane/process/resolver_part.h"
 #include "worker/dataplane/process/server.h"
 #include "worker/dataplane/process/tunnel_part.h"
 
@@ -28,6 +30,9 @@ Status serve(const std::string& run_dir, bool net_admin) {
   Server server(std::move(files), net_admin);
   server.add(PartId::kTunnel, "shoal-tunnel",
              std::make_unique<TunnelPart>(server.events_of(PartId::kTunnel)));
+  server.add(PartId::kResolver, "shoal-dns-feed",
+             std::make_unique<ResolverPart>(server.events_of(PartId::kResolver)));
+  server.add(PartId::kPresence, "shoal-presence", std::make_unique<PresencePart>());
   const char* const reason = server.run(UniqueFd(kFirstConnection));
   log::info(kMainLog, "exiting reason={}", reason);
   _exit(0);

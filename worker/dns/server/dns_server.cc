@@ -12,10 +12,11 @@ namespace shoal::worker::dns {
 
 class DnsServer::Impl final : public QueryHandler {
  public:
-  Impl(Strand& strand, const Clock& clock, Rng& rng)
+  Impl(Strand& strand, const Clock& clock, Rng& rng, WantSockets want_sockets)
       : strand_(strand),
         clock_(clock),
         rng_(rng),
+        want_sockets_(std::move(want_sockets)),
         resolver_(names_, rng),
         host_(std::make_shared<Forwarding>(strand, clock, rng, totals_, nullptr,
                                            [this](const ReplyToClient& reply) { send(reply); })) {}
@@ -24,11 +25,10 @@ class DnsServer::Impl final : public QueryHandler {
     for (auto& [number, sandbox] : sandboxes_) sandbox.close();
   }
 
-  Result<uint16_t> serve(const SandboxKey& key, int netns_fd, std::vector<NetworkId> networks,
-                         bool may_forward, bool transparent = false) {
+  Status serve(const SandboxKey& key, ResolverSockets sockets, std::vector<NetworkId> networks,
+               bool may_forward) {
     if (numbers_.contains(key))
       return already_exists("sandbox " + key + " already has a DNS resolver");
-    ResolverSockets sockets = SHOAL_TRY(open_resolver_sockets(netns_fd, transparent));
     const uint64_t number = next_sandbox_++;
     Sandbox& sandbox = sandboxes_[number];
     sandbox.view = {std::move(networks), may_forward, {}};
@@ -37,22 +37,28 @@ class DnsServer::Impl final : public QueryHandler {
     sandbox.tcp =
         std::make_shared<TcpListener>(strand_.context(), std::move(sockets.tcp), number,
                                       kMaxTcpConnections, *this, tcp_reply_, listener_counters_);
+    sandbox.overrun_before = sandbox.udp->overrun();
     sandbox.udp->start();
     sandbox.tcp->start();
     numbers_[key] = number;
-    return sockets.port;
+    return ok_status();
   }
 
-  Result<uint16_t> serve_shared(const SandboxKey& key, int netns_fd,
-                                std::vector<NetworkId> networks, const Ip& source) {
-    const uint16_t port = SHOAL_TRY(serve(key, netns_fd, std::move(networks), true, true));
+  Status serve_shared(const SandboxKey& key, ResolverSockets sockets,
+                      std::vector<NetworkId> networks, const Ip& source) {
+    SHOAL_TRY(serve(key, std::move(sockets), std::move(networks), true));
     Sandbox& sandbox = *find(key);
     sandbox.own = std::make_shared<Forwarding>(
-        strand_, clock_, rng_, totals_,
-        std::make_unique<SocketStock>(sandbox.udp->network_namespace(), source),
+        strand_, clock_, rng_, totals_, make_stock(key, source),
         [this](const ReplyToClient& reply) { send(reply); }, Forwarding::Upstream::kRuntime);
     sandbox.own->set_upstreams({HostPort{Ip::v4({127, 0, 0, 11}), UpstreamAddress::kDnsPort}});
-    return port;
+    return ok_status();
+  }
+
+  void add_sockets(const SandboxKey& key, int family, int type, std::vector<Fd> sockets) {
+    Sandbox* const sandbox = find(key);
+    if (sandbox == nullptr || !sandbox->own) return;
+    sandbox->own->add_sockets(family, type, std::move(sockets));
   }
 
   Status update(const SandboxKey& key, std::vector<NetworkId> networks, bool may_forward) {
@@ -72,7 +78,7 @@ class DnsServer::Impl final : public QueryHandler {
     } else {
       if (!sandbox->own) {
         host_->cancel_sandbox(numbers_.at(key));
-        auto sockets = std::make_unique<SocketStock>(sandbox->udp->network_namespace());
+        auto sockets = make_stock(key, std::nullopt);
         sandbox->own =
             std::make_shared<Forwarding>(strand_, clock_, rng_, totals_, std::move(sockets),
                                          [this](const ReplyToClient& reply) { send(reply); });
@@ -88,7 +94,7 @@ class DnsServer::Impl final : public QueryHandler {
     const auto number = numbers_.find(key);
     if (number == numbers_.end()) return;
     Sandbox& sandbox = sandboxes_.at(number->second);
-    listener_counters_.queries_overrun += sandbox.udp->overrun();
+    listener_counters_.queries_overrun += sandbox.overrun();
     sandbox.close();
     sandboxes_.erase(number->second);
     host_->cancel_sandbox(number->second);
@@ -110,7 +116,7 @@ class DnsServer::Impl final : public QueryHandler {
   DnsCounters counters() const {
     DnsCounters out{resolver_.counters(), totals_.counters, listener_counters_};
     for (const auto& [number, sandbox] : sandboxes_) {
-      out.listeners.queries_overrun += sandbox.udp->overrun();
+      out.listeners.queries_overrun += sandbox.overrun();
     }
     return out;
   }
@@ -121,7 +127,9 @@ class DnsServer::Impl final : public QueryHandler {
     std::shared_ptr<UdpListener> udp;
     std::shared_ptr<TcpListener> tcp;
     std::shared_ptr<Forwarding> own;  // with upstreams of its own
+    uint64_t overrun_before = 0;      // The socket may have had an earlier server.
 
+    uint64_t overrun() const { return udp->overrun() - overrun_before; }
     void close() {
       own.reset();
       udp->close();
@@ -132,6 +140,11 @@ class DnsServer::Impl final : public QueryHandler {
   Sandbox* find(const SandboxKey& key) {
     const auto number = numbers_.find(key);
     return number == numbers_.end() ? nullptr : &sandboxes_.at(number->second);
+  }
+
+  std::unique_ptr<SocketStock> make_stock(const SandboxKey& key, std::optional<Ip> source) {
+    return std::make_unique<SocketStock>(
+        [this, key](int family, int type) { want_sockets_(key, family, type); }, source);
   }
 
   size_t handle_query(const Client& client, ByteView packet, std::span<uint8_t> out) override {
@@ -181,6 +194,7 @@ class DnsServer::Impl final : public QueryHandler {
   Strand& strand_;
   const Clock& clock_;
   Rng& rng_;
+  const WantSockets want_sockets_;
   NameTable names_;
   Resolver resolver_;
   ForwarderTotals totals_;
@@ -195,19 +209,24 @@ class DnsServer::Impl final : public QueryHandler {
   Query query_;  // of the query being handled
 };
 
-DnsServer::DnsServer(Strand& strand, const Clock& clock, Rng& rng)
-    : impl_(std::make_shared<Impl>(strand, clock, rng)) {}
+DnsServer::DnsServer(Strand& strand, const Clock& clock, Rng& rng, WantSockets want_sockets)
+    : impl_(std::make_shared<Impl>(strand, clock, rng, std::move(want_sockets))) {}
 
 DnsServer::~DnsServer() = default;
 
-Result<uint16_t> DnsServer::serve(const SandboxKey& sandbox, int netns_fd,
-                                  std::vector<NetworkId> networks, bool may_forward) {
-  return impl_->serve(sandbox, netns_fd, std::move(networks), may_forward);
+Status DnsServer::serve(const SandboxKey& sandbox, ResolverSockets sockets,
+                        std::vector<NetworkId> networks, bool may_forward) {
+  return impl_->serve(sandbox, std::move(sockets), std::move(networks), may_forward);
 }
 
-Result<uint16_t> DnsServer::serve_shared(const SandboxKey& sandbox, int netns_fd,
-                                         std::vector<NetworkId> networks, const Ip& source) {
-  return impl_->serve_shared(sandbox, netns_fd, std::move(networks), source);
+Status DnsServer::serve_shared(const SandboxKey& sandbox, ResolverSockets sockets,
+                               std::vector<NetworkId> networks, const Ip& source) {
+  return impl_->serve_shared(sandbox, std::move(sockets), std::move(networks), source);
+}
+
+void DnsServer::add_sockets(const SandboxKey& sandbox, int family, int type,
+                            std::vector<Fd> sockets) {
+  impl_->add_sockets(sandbox, family, type, std::move(sockets));
 }
 
 Status DnsServer::update(const SandboxKey& sandbox, std::vector<NetworkId> networks,

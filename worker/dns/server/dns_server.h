@@ -8,13 +8,14 @@
 //
 // One UDP and one TCP socket per sandbox live inside its namespace, on one port that the caller
 // redirects port 53 to. They keep the namespace alive, so stop() closes them before it returns.
-// The host's upstreams are asked from the namespace of the daemon, so its loopback resolvers can be
-// used; those that an endpoint brings, from inside its namespace: it reaches no more than without
-// us.
+// The host's upstreams are asked from the namespace of the process, so its loopback resolvers can
+// be used; those that an endpoint brings, from inside its namespace: it reaches no more than
+// without us. The server needs no privileges, because the caller opens all sockets of sandboxes.
 //
 // Thread rule: everything here runs on the strand, also the destructor, or while it is not running.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -25,6 +26,7 @@
 #include "worker/dns/names/name_table.h"
 #include "worker/dns/policy/forwarder.h"
 #include "worker/dns/policy/resolver.h"
+#include "worker/dns/server/netns_sockets.h"
 #include "worker/dns/server/query_handler.h"
 
 namespace shoal::worker::dns {
@@ -42,22 +44,25 @@ class DnsServer {
   // Per sandbox: what a parallel build in a container has been seen to open, doubled.
   static constexpr size_t kMaxTcpConnections = 32;
 
-  DnsServer(Strand& strand, const Clock& clock, Rng& rng);
+  // Requests more sockets of a sandbox's namespace for add_sockets(). It must not call the server.
+  using WantSockets = std::function<void(const SandboxKey& sandbox, int family, int type)>;
+
+  DnsServer(Strand& strand, const Clock& clock, Rng& rng, WantSockets want_sockets);
   ~DnsServer();
   DnsServer(const DnsServer&) = delete;
   DnsServer& operator=(const DnsServer&) = delete;
 
-  // Opens 127.0.0.11 in the namespace of `netns_fd` (not kept; `lo` is brought up when it is down)
-  // and returns the port, the same for UDP and TCP. `networks` in attach order. `may_forward` is
-  // false when all of them are internal: foreign names are then answered SERVFAIL.
-  // kAlreadyExists: the sandbox is served; kResourceExhausted, kInternal: the system refused.
-  Result<uint16_t> serve(const SandboxKey& sandbox, int netns_fd, std::vector<NetworkId> networks,
-                         bool may_forward);
+  // Answers on `sockets`. `networks` in attach order. `may_forward` is false when all of them are
+  // internal: foreign names are then answered SERVFAIL. kAlreadyExists: the sandbox is served.
+  Status serve(const SandboxKey& sandbox, ResolverSockets sockets, std::vector<NetworkId> networks,
+               bool may_forward);
   // Does the same in a namespace where another runtime has a resolver at 127.0.0.11 port 53. Every
   // name that is not on `networks` is forwarded to that resolver, from the address `source`, and
-  // never to the host's upstreams. Do not call configure() for such a sandbox.
-  Result<uint16_t> serve_shared(const SandboxKey& sandbox, int netns_fd,
-                                std::vector<NetworkId> networks, const Ip& source);
+  // never to the host's upstreams. Do not configure servers for such a sandbox.
+  Status serve_shared(const SandboxKey& sandbox, ResolverSockets sockets,
+                      std::vector<NetworkId> networks, const Ip& source);
+  // Takes results of open_plain_sockets(). They are closed if the sandbox does not need them.
+  void add_sockets(const SandboxKey& sandbox, int family, int type, std::vector<Fd> sockets);
   // kNotFound when the sandbox is not served.
   Status update(const SandboxKey& sandbox, std::vector<NetworkId> networks, bool may_forward);
   // What its endpoints want beyond that; nothing until it is said. kNotFound as above.

@@ -51,10 +51,10 @@ TEST_F(DnsServerTest, SandboxesSeeTheirNetworksOnly) {
 
 TEST_F(DnsServerTest, LifeCycleErrors) {
   serve("s1", *one_, "a");
-  const auto again = strand_.call([&] { return server_->serve("s1", one_->fd(), {}, true); });
+  const auto again = strand_.call([&] { return server_->serve("s1", {}, {}, true); });
   ASSERT_FALSE(again.ok());
   EXPECT_EQ(again.error().code, ErrorClass::kAlreadyExists);
-  const auto bad = strand_.call([&] { return server_->serve("s9", -1, {}, true); });
+  const auto bad = open_resolver_sockets(-1);
   ASSERT_FALSE(bad.ok());
   EXPECT_EQ(bad.error().code, ErrorClass::kInternal);
   const auto missing = strand_.call([&] { return server_->update("s9", {}, true); });

@@ -25,6 +25,7 @@ Forwarding::Forwarding(Strand& strand, const Clock& clock, Rng& rng, ForwarderTo
 }
 
 void Forwarding::set_upstreams(std::vector<UpstreamAddress> upstreams) {
+  for (const UpstreamAddress& each : upstreams) upstreams_.prepare_for(each.socket.ip);
   forwarder_.set_upstreams(std::move(upstreams));
 }
 

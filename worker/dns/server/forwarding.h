@@ -32,6 +32,9 @@ class Forwarding : public std::enable_shared_from_this<Forwarding> {
   ~Forwarding() { timer_->cancel(); }
 
   void set_upstreams(std::vector<UpstreamAddress> upstreams);
+  void add_sockets(int family, int type, std::vector<Fd> sockets) {
+    upstreams_.add_sockets(family, type, std::move(sockets));
+  }
   void receive(const Client& client, const Query& query);
   void cancel_sandbox(uint64_t sandbox);
   void cancel_connection(uint64_t sandbox, uint64_t connection);

@@ -1,11 +1,13 @@
 #include "worker/dns/server/netns_sockets.h"
 
 #include <arpa/inet.h>
+#include <linux/sockios.h>
 #include <net/if.h>
 #include <netinet/in.h>
 #include <sched.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -113,6 +115,15 @@ Result<ResolverSockets> open_resolver_sockets(int netns_fd, bool transparent) {
   });
   helper.join();
   return result;
+}
+
+Fd namespace_of(int socket_fd) { return Fd(ioctl(socket_fd, SIOCGSKNS)); }
+
+bool is_in(int socket_fd, int netns_fd) {
+  struct stat found {};
+  struct stat wanted {};
+  return fstat(namespace_of(socket_fd).get(), &found) == 0 && fstat(netns_fd, &wanted) == 0 &&
+         found.st_dev == wanted.st_dev && found.st_ino == wanted.st_ino;
 }
 
 bool bind_source(int socket_fd, const Ip& source) {

@@ -41,6 +41,10 @@ struct ResolverSockets {
 // refused. `transparent` lets tproxy rules deliver to the sockets.
 Result<ResolverSockets> open_resolver_sockets(int netns_fd, bool transparent = false);
 
+// Returns the namespace in which a socket was opened. It needs CAP_NET_ADMIN.
+Fd namespace_of(int socket_fd);
+bool is_in(int socket_fd, int netns_fd);
+
 // Sets the source address of an IPv4 socket. connect() still chooses the port.
 bool bind_source(int socket_fd, const Ip& source);
 

@@ -4,11 +4,14 @@
 #include <gtest/gtest.h>
 #include <sys/socket.h>
 
+#include <atomic>
+#include <map>
 #include <memory>
 #include <optional>
 
 #include "base/runtime/system_ports.h"
 #include "worker/dns/server/dns_server.h"
+#include "worker/dns/server/socket_stock.h"
 #include "worker/dns/server/test_net.h"
 
 namespace shoal::worker::dns {
@@ -25,7 +28,17 @@ class DnsServerTest : public ::testing::Test {
       GTEST_SKIP() << "SKIPPED: network namespaces need root (CAP_SYS_ADMIN, CAP_NET_ADMIN)";
     }
     strand_.start("dns-test");
-    strand_.call([&] { server_.emplace(strand_, clock_, rng_); });
+    strand_.call([&] {
+      server_.emplace(strand_, clock_, rng_, [this](const SandboxKey& key, int family, int type) {
+        if (!supplies_sockets_) return;
+        strand_.post([this, key, family, type] {
+          if (!server_) return;
+          const size_t count = SocketStock::batch_size(type);
+          server_->add_sockets(key, family, type,
+                               open_plain_sockets(namespaces_.at(key), family, type, count));
+        });
+      });
+    });
     upsert("a", "web", {"10.0.0.2", "fd00::2"});
     upsert("b", "web", {"10.0.1.2"});
     one_ = std::make_unique<TestNetns>();
@@ -49,8 +62,13 @@ class DnsServerTest : public ::testing::Test {
   }
   uint16_t serve(const SandboxKey& key, const TestNetns& netns, const std::string& network,
                  bool may_forward = true) {
-    const Result<uint16_t> port = strand_.call(
-        [&] { return server_->serve(key, netns.fd(), {NetworkId(network)}, may_forward); });
+    const Result<uint16_t> port = strand_.call([&]() -> Result<uint16_t> {
+      ResolverSockets sockets = SHOAL_TRY(open_resolver_sockets(netns.fd()));
+      const uint16_t opened = sockets.port;
+      namespaces_[key] = netns.fd();
+      SHOAL_TRY(server_->serve(key, std::move(sockets), {NetworkId(network)}, may_forward));
+      return opened;
+    });
     EXPECT_TRUE(port.ok()) << port.error().message;
     return port.ok() ? *port : 0;
   }
@@ -81,6 +99,8 @@ class DnsServerTest : public ::testing::Test {
   SystemClock clock_;
   SystemRng rng_;
   std::optional<DnsServer> server_;
+  std::map<SandboxKey, int> namespaces_;       // It belongs to the strand.
+  std::atomic<bool> supplies_sockets_ = true;  // False imitates a daemon that is down.
   std::unique_ptr<TestNetns> one_;
   std::unique_ptr<TestNetns> two_;
 };

@@ -1,11 +1,15 @@
-// SocketStock: unbound sockets of another network namespace, for a thread that stays in its own.
+// SocketStock: unbound sockets of another network namespace, for a process that cannot enter it.
 //
-// To open one takes a thread that enters the namespace; the more are taken, the more it opens at
-// once. They keep the namespace alive until this is gone.
+// shoald opens the sockets on request. A used socket is disconnected and used again, so the stock
+// lasts while shoald is down. Disconnecting releases the source port, and the kernel picks a random
+// one for the next upstream. The sockets keep the namespace alive until the stock is destroyed.
 //
 // Thread rule: one thread at a time.
 #pragma once
 
+#include <sys/socket.h>
+
+#include <functional>
 #include <map>
 #include <optional>
 #include <utility>
@@ -15,25 +19,40 @@
 
 namespace shoal::worker::dns {
 
+// Everywhere, `family` is AF_INET or AF_INET6, and `type` is SOCK_DGRAM or SOCK_STREAM.
 class SocketStock {
  public:
-  // With an IPv4 `source`, the sockets send from that address.
-  explicit SocketStock(Fd netns, std::optional<Ip> source = {})
-      : netns_(std::move(netns)), source_(source) {}
+  // Requests batch_size() sockets for add(). The request may be lost.
+  using Want = std::function<void(int family, int type)>;
 
-  // Non-blocking. `family`: AF_INET, AF_INET6; `type`: SOCK_DGRAM, SOCK_STREAM. Not valid when the
-  // system refuses.
+  // Connections are rare.
+  static constexpr size_t batch_size(int type) { return type == SOCK_DGRAM ? 8 : 2; }
+
+  // With an IPv4 `source`, the sockets send from that address.
+  SocketStock(Want want, std::optional<Ip> source) : want_(std::move(want)), source_(source) {}
+
+  // Requests the first sockets of a family, unless they have arrived.
+  void prepare(int family);
+  // One more caller is waiting for such a socket.
+  void note_shortage(int family, int type);
+  void add(int family, int type, std::vector<Fd> sockets);
+
+  bool has(int family, int type) const;
+  // Returns a non-blocking socket, which is not valid if there is none.
   Fd take(int family, int type);
+  void give_back(int family, int type, Fd socket);
 
  private:
-  static constexpr size_t kMostAtOnce = 16;
+  // Further idle sockets of one kind are closed, so a burst does not hold its descriptors for good.
+  static constexpr size_t kMaxIdle = 32;
 
   struct Shelf {
     std::vector<Fd> sockets;
-    size_t next_count = 1;
+    size_t shortages = 0;
+    bool supplied = false;
   };
 
-  Fd netns_;
+  Want want_;
   std::optional<Ip> source_;
   std::map<std::pair<int, int>, Shelf> shelves_;  // by family and type
 };

@@ -2,9 +2,7 @@
 
 #include <arpa/inet.h>
 #include <linux/sock_diag.h>
-#include <linux/sockios.h>
 #include <netinet/udp.h>
-#include <sys/ioctl.h>
 
 #include <cerrno>
 #include <cstring>
@@ -145,8 +143,6 @@ uint64_t UdpListener::overrun() const {
   return getsockopt(fd, SOL_SOCKET, SO_MEMINFO, info.data(), &size) == 0 ? info[SK_MEMINFO_DROPS]
                                                                          : 0;
 }
-
-Fd UdpListener::network_namespace() { return Fd(ioctl(socket_.get(), SIOCGSKNS)); }
 
 void UdpListener::wait() {
   if (!arrivals_.is_open()) arrivals_.assign(socket_.get());

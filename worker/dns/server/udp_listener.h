@@ -85,8 +85,6 @@ class UdpListener : public std::enable_shared_from_this<UdpListener> {
   void close();
   // Datagrams that the kernel had to drop since start(), because the socket was full.
   uint64_t overrun() const;
-  // That it listens in.
-  Fd network_namespace();
   // A reply that was not at hand when its query came.
   void send(const Client& client, ByteView packet);
 

@@ -3,6 +3,7 @@
 #include <net/if.h>
 #include <sys/ioctl.h>
 
+#include <algorithm>
 #include <array>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/ip/udp.hpp>
@@ -45,6 +46,10 @@ boost::asio::ip::address to_asio(const Ip& ip, uint32_t scope) {
   return boost::asio::ip::address_v6(out, scope);
 }
 
+int family_of(const Ip& ip) { return ip.is_v4() ? AF_INET : AF_INET6; }
+
+int type_of(Transport transport) { return transport == Transport::kUdp ? SOCK_DGRAM : SOCK_STREAM; }
+
 HostPort from_asio(const udp::endpoint& endpoint) {
   if (endpoint.address().is_v4()) {
     return {Ip::v4(endpoint.address().to_v4().to_uint()), endpoint.port()};
@@ -62,8 +67,8 @@ class UpstreamClient::Attempt : public std::enable_shared_from_this<Attempt> {
   virtual void send(SendToUpstream request) = 0;
 
   void close() {
-    owner_ = nullptr;
     close_socket();
+    owner_ = nullptr;
   }
 
  protected:
@@ -94,6 +99,7 @@ class UpstreamClient::UdpAttempt final : public Attempt {
   void send(SendToUpstream request) override {
     ErrorCode error;
     if (!socket_.is_open()) {
+      upstream_ = request.upstream.ip;
       owner().open(socket_, request.upstream.ip.is_v4() ? udp::v4() : udp::v6(), error);
       const uint32_t scope = error ? 0 : interface_index(socket_.native_handle(), request.zone);
       const udp::endpoint upstream(to_asio(request.upstream.ip, scope), request.upstream.port);
@@ -111,10 +117,7 @@ class UpstreamClient::UdpAttempt final : public Attempt {
   }
 
  private:
-  void close_socket() override {
-    ErrorCode ignored;
-    socket_.close(ignored);
-  }
+  void close_socket() override { owner().give_back(socket_, upstream_, SOCK_DGRAM); }
 
   void wait() {
     auto self = std::static_pointer_cast<UdpAttempt>(shared_from_this());
@@ -143,6 +146,7 @@ class UpstreamClient::UdpAttempt final : public Attempt {
   }
 
   udp::socket socket_;
+  Ip upstream_;
 };
 
 class UpstreamClient::TcpAttempt final : public Attempt {
@@ -177,10 +181,7 @@ class UpstreamClient::TcpAttempt final : public Attempt {
   }
 
  private:
-  void close_socket() override {
-    ErrorCode ignored;
-    socket_.close(ignored);
-  }
+  void close_socket() override { owner().give_back(socket_, upstream_.ip, SOCK_STREAM); }
 
   void write(const std::shared_ptr<const Bytes>& frame) {
     auto self = std::static_pointer_cast<TcpAttempt>(shared_from_this());
@@ -248,11 +249,53 @@ void UpstreamClient::open(Socket& socket, const typename Socket::protocol_type& 
   if (!error) made.release();
 }
 
+template <typename Socket>
+void UpstreamClient::give_back(Socket& socket, const Ip& upstream, int type) {
+  ErrorCode ignored;
+  if (sockets_ == nullptr || !socket.is_open()) {
+    socket.close(ignored);
+    return;
+  }
+  sockets_->give_back(family_of(upstream), type, Fd(socket.release(ignored)));
+}
+
 UpstreamClient::~UpstreamClient() {
   for (auto& [number, attempt] : attempts_) attempt->close();
 }
 
+void UpstreamClient::prepare_for(const Ip& upstream) {
+  if (sockets_ != nullptr) sockets_->prepare(family_of(upstream));
+}
+
+void UpstreamClient::add_sockets(int family, int type, std::vector<Fd> sockets) {
+  if (sockets_ == nullptr) return;
+  sockets_->add(family, type, std::move(sockets));
+  resume_waiting();
+}
+
+bool UpstreamClient::has_socket_for(const SendToUpstream& request) const {
+  return sockets_ == nullptr || attempts_.contains(request.attempt) ||
+         sockets_->has(family_of(request.upstream.ip), type_of(request.transport));
+}
+
+void UpstreamClient::resume_waiting() {
+  for (auto request = waiting_.begin(); request != waiting_.end();) {
+    if (!has_socket_for(*request)) {
+      ++request;
+      continue;
+    }
+    send(std::move(*request));
+    request = waiting_.erase(request);
+  }
+}
+
 void UpstreamClient::send(SendToUpstream request) {
+  if (!has_socket_for(request)) {
+    if (std::ranges::count(waiting_, request.attempt, &SendToUpstream::attempt) != 0) return;
+    sockets_->note_shortage(family_of(request.upstream.ip), type_of(request.transport));
+    waiting_.push_back(std::move(request));
+    return;
+  }
   auto& attempt = attempts_[request.attempt];
   if (!attempt) {
     if (request.transport == Transport::kUdp) {
@@ -265,10 +308,12 @@ void UpstreamClient::send(SendToUpstream request) {
 }
 
 void UpstreamClient::close(uint64_t number) {
+  std::erase_if(waiting_, [number](const SendToUpstream& each) { return each.attempt == number; });
   const auto attempt = attempts_.find(number);
   if (attempt == attempts_.end()) return;
   attempt->second->close();
   attempts_.erase(attempt);
+  resume_waiting();
 }
 
 }  // namespace shoal::worker::dns

@@ -77,6 +77,26 @@ TEST_F(DnsServerTest, UpstreamsOfAnEndpointAreAskedFromItsNamespace) {
   EXPECT_EQ(ask(*one_, port1, "foreign.example"), kServFail);
 }
 
+TEST_F(DnsServerTest, TheSocketsOfAnEndpointsUpstreamsLastWithoutTheDaemon) {
+  std::unique_ptr<FakeUpstream> inside;
+  one_->run([&] { inside = std::make_unique<FakeUpstream>(address_answer, uint16_t{53}); });
+  const uint16_t port = serve("s1", *one_, "a");
+  const SpaceSettings settings{.servers = {*Ip::parse("127.0.0.1")}};
+  ASSERT_TRUE(strand_.call([&] { return server_->configure("s1", settings); }).ok());
+  supplies_sockets_ = false;
+  constexpr int kBurst = 100;
+  const Fd client = one_->connect(SOCK_DGRAM, port);
+  for (int i = 0; i < kBurst; ++i) {
+    const Bytes query = query_packet("n" + std::to_string(i) + ".example");
+    send(client.get(), query.data(), query.size(), MSG_NOSIGNAL);
+  }
+  for (int i = 0; i < kBurst; ++i) ASSERT_FALSE(receive(client.get(), seconds(10)).empty()) << i;
+  for (int i = 0; i < 5; ++i) {
+    EXPECT_EQ(dig(*one_, port, "+short +tcp t" + std::to_string(i) + ".example"), "198.51.100.7\n");
+  }
+  EXPECT_EQ(counters().forwarder.failed, 0U);
+}
+
 TEST_F(DnsServerTest, AnUpstreamThatNeverAnswersCostsOnlyItsOwnQueries) {
   FakeUpstream good(address_answer);
   set_upstreams({good.address()});

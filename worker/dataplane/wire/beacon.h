@@ -1,0 +1,50 @@
+// A beacon tells a node that the sender's daemon is down, but that its data plane still works
+// (docs/protocol/dataplane.md#beacons). It is one datagram to the node's gossip port:
+//
+//   | port probe marker 8 | "beac" | sender's node ID 25 | stamp 8 | seconds left 4 | tag 16 |
+//
+// The marker makes a 0.2.0 node ignore it.
+//
+// Pure.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <vector>
+
+#include "base/codec/bytes.h"
+#include "base/crypto/crypto.h"
+#include "base/types/id.h"
+#include "base/types/time.h"
+
+namespace shoal::worker::dataplane {
+
+inline constexpr Duration kBeaconInterval = std::chrono::milliseconds(500);
+
+struct Beacon {
+  NodeId sender;
+  uint64_t stamp = 0;           // Milliseconds of the sender's wall clock; they increase.
+  std::chrono::seconds left{};  // of the sender's hold time
+
+  friend bool operator==(const Beacon&, const Beacon&) = default;
+};
+
+// `key` belongs to one sender and one receiver.
+Bytes encode_beacon(const Beacon& beacon, const crypto::Key& key);
+// Returns nothing if the datagram is no beacon. The result is not authenticated.
+std::optional<Beacon> parse_beacon(ByteView datagram);
+bool is_authentic_beacon(ByteView datagram, const crypto::Key& key);
+
+// shoald's only request to the presence part. Without targets, the part sends nothing.
+struct BeaconTarget {
+  HostPort address;
+  crypto::Key key{};
+
+  friend bool operator==(const BeaconTarget&, const BeaconTarget&) = default;
+};
+struct SetBeacons {
+  NodeId self;
+  std::vector<BeaconTarget> targets;
+};
+
+}  // namespace shoal::worker::dataplane
