@@ -32,9 +32,26 @@ inline constexpr Impairment kImpairments[] = {
     {"process-limit", "the limit on processes is nearly reached"},
 };
 
+// A time follows this text. A 0.2.0 leader reads the message as plain Down.
+inline constexpr char kDaemonDownPrefix[] = "shoald is down, and its workloads are kept until ";
+// The code of the health warning that the leader derives from that message.
+inline constexpr char kDaemonDownCode[] = "daemon-down";
+
+inline std::string daemon_down_message(WallTime until) {
+  const std::string time = to_rfc3339(until);
+  return kDaemonDownPrefix + time.substr(0, time.find('.')) + "Z";
+}
+
+// The node's data plane process still forwards and answers from its last tables.
+inline bool is_daemon_down(const Node& node) {
+  return node.status.state == NodeState::kDown &&
+         node.status.message.starts_with(kDaemonDownPrefix);
+}
+
 // The node cannot be told anything, but its running tasks still serve.
 inline bool is_cut_off(const Node& node) {
-  return node.status.state == NodeState::kDown && node.status.message == kCutOffMessage;
+  return is_daemon_down(node) ||
+         (node.status.state == NodeState::kDown && node.status.message == kCutOffMessage);
 }
 
 // The node gets only the new tasks that no other node can take. Its running tasks stay.

@@ -7,6 +7,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "worker/dataplane/client/supervisor.h"
 #include "worker/runtime/containerd/container_shutdown.h"
 #include "worker/runtime/containerd/host_shutdown.h"
 
@@ -46,6 +47,13 @@ Status stop_containers_for_shutdown(const Paths& paths) {
   Status recorded = make_directories(paths.run_dir);
   if (recorded) recorded = shutdown.begin();
   if (recorded) wait_for_drain(paths, shutdown);
+  // Its beacons would make the other nodes keep using the tasks that are stopped next.
+  if (!daemon_runs(paths)) {
+    if (const Status stopped = worker::dataplane::Supervisor::stop_process(paths.run_dir);
+        !stopped) {
+      log::warn("shutdown", "cannot stop the data plane process error={}", stopped.error().message);
+    }
+  }
   worker::ContainerShutdown containers(paths.containerd, paths.containers_dir);
   std::vector<Error> errors = containers.stop_with_host([&paths] { return daemon_runs(paths); });
   if (!recorded) errors.push_back(recorded.error().wrap("cannot prevent restarts"));

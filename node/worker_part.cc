@@ -76,6 +76,7 @@ std::vector<Error> remove_overlays(
 }
 
 void clear_host(const Paths& paths, HostPart& host) {
+  worker::dataplane::stop_beacons(host.process());
   clear_ingress(paths);
   host.close_gwbridge();
   const auto dns_needed = [&host](const worker::NamespaceRef& space) {
@@ -226,9 +227,15 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
                       *part->balance_, *part->disk_, clock, rng,
                       [&strand](std::function<void()> work) { strand.post(std::move(work)); },
                       [&strand] { return strand.make_timer(); }, start_gossip,
-                      [raw] { raw->ingress_->review_soon(); },
+                      [raw] {
+                        raw->ingress_->review_soon();
+                        if (raw->beacons_) raw->beacons_->review(false);
+                      },
                       [raw](const NodeId& from, const Bytes& body) {
                         if (raw->paths_) raw->paths_->on_note(from, body);
+                      },
+                      [raw](ByteView datagram) {
+                        if (raw->beacons_) raw->beacons_->receive(datagram);
                       }});
     part->paths_ = std::make_unique<worker::PathMonitor>(identity.node, probe_sockets,
                                                          *part->worker_, strand, clock, rng);
@@ -236,6 +243,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     part->worker_->allow_gossip(part->session_->identity_guard().standing().may_gossip);
     part->runtime_ = std::make_unique<RuntimeWatch>(paths.containerd, strand, clock);
     part->worker_->start(std::move(loaded.state), std::move(cluster), std::move(assignments));
+    part->start_beacons(identity.node, tunnel_secret, paths, config, host, clock);
     part->tasks_ = std::make_unique<worker::TaskRunner>(
         place, containers, part->worker_->catalogue(), strand, clock,
         [raw](const std::vector<manager::TaskReport>& reports) {
@@ -264,9 +272,34 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   return part;
 }
 
+void WorkerPart::start_beacons(const NodeId& self, const crypto::SecretKey& tunnel_secret,
+                               const Paths& paths, const Config& config, HostPart& host,
+                               const Clock& clock) {
+  worker::dataplane::BeaconExchange::Options options{self, tunnel_secret};
+  if (config.detection_time) {
+    options.timeout =
+        std::max<Duration>(options.timeout, std::chrono::seconds(*config.detection_time));
+  }
+  options.wants_keeping = [this, shutdown = worker::HostShutdown(paths.run_dir)] {
+    const auto is_workload = [](const auto& item) { return !item.second.record.is_gate(); };
+    const bool has_workloads =
+        !worker_->catalogue().tasks().empty() ||
+        std::ranges::any_of(worker_->endpoint_table().all(worker::Scope::kOverlay), is_workload);
+    return has_workloads && session_->identity_guard().standing().may_gossip &&
+           !shutdown.is_under_way();
+  };
+  options.on_kept = [this](const auto& change) { worker_->set_kept(change.node, change.until); };
+  beacons_ = std::make_unique<worker::dataplane::BeaconExchange>(
+      std::move(options), worker_->catalogue().nodes(), host.process(), strand_, clock);
+  beacons_->review(true);
+}
+
 WorkerPart::~WorkerPart() {
   strand_.call([this] {
     if (local_networks_ != nullptr) local_networks_->watch_ranges({});
+    // The host may have begun to shut down.
+    if (beacons_) beacons_->review(false);
+    beacons_.reset();
     routes_.reset();
     paths_.reset();
     logs_.reset();
@@ -349,6 +382,10 @@ void WorkerPart::on_cluster(worker::ClusterInfo cluster) {
 
 void WorkerPart::on_assignments(const worker::Assignments& assignments, Instant opened) {
   worker_->on_assignments(assignments, opened);
+  if (beacons_) {
+    beacons_->review(assignments.complete || !assignments.nodes.empty() ||
+                     !assignments.removed_nodes.empty());
+  }
   if (tasks_) tasks_->on_assignments(assignments);
   ingress_->review_soon();
 }

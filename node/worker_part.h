@@ -19,6 +19,7 @@
 #include "node/paths.h"
 #include "node/runtime_watch.h"
 #include "node/shutdown_watch.h"
+#include "worker/dataplane/client/beacon_exchange.h"
 #include "worker/overlay/adapters.h"
 #include "worker/overlay/attach/host_route_watch.h"
 #include "worker/overlay/paths/path_status.h"
@@ -74,6 +75,8 @@ class WorkerPart final : public worker::SessionObserver, public ObservedWorker {
  private:
   WorkerPart(Strand& strand, Hooks hooks);
 
+  void start_beacons(const NodeId& self, const crypto::SecretKey& tunnel_secret, const Paths& paths,
+                     const Config& config, HostPart& host, const Clock& clock);
   void on_session(bool active, const HostPort& manager, const Error& error) override;
   void on_standing(const worker::Standing& standing) override;
   void on_generation(const worker::GenerationFence::Record& record) override;
@@ -91,6 +94,7 @@ class WorkerPart final : public worker::SessionObserver, public ObservedWorker {
   std::unique_ptr<worker::StateDirectory> disk_;
   std::unique_ptr<worker::SessionClient> session_;
   std::unique_ptr<worker::Worker> worker_;
+  std::unique_ptr<worker::dataplane::BeaconExchange> beacons_;
   std::unique_ptr<worker::PathMonitor> paths_;
   std::unique_ptr<RuntimeWatch> runtime_;
   std::unique_ptr<worker::TaskRunner> tasks_;

@@ -18,6 +18,11 @@ HealthWarning no_session_warning() {
           "port (2377 by default), or drain the node to move its tasks"};
 }
 
+HealthWarning daemon_down_warning(const Node& node) {
+  return {kDaemonDownCode, node.status.message + "; the node gets no new tasks",
+          "run `systemctl start shoald` on the node, or drain the node to replace its tasks"};
+}
+
 std::string codes_of(const std::vector<HealthWarning>& warnings) {
   std::set<std::string> codes;
   for (const HealthWarning& warning : warnings) codes.insert(warning.code);
@@ -87,7 +92,9 @@ HealthWarning HealthBoard::clone_warning(const NodeId& node, const Clone& clone)
 
 std::vector<HealthWarning> HealthBoard::of(const Node& node) const {
   std::vector<HealthWarning> out;
-  if (is_cut_off(node)) out.push_back(no_session_warning());
+  if (is_cut_off(node)) {
+    out.push_back(is_daemon_down(node) ? daemon_down_warning(node) : no_session_warning());
+  }
   if (const auto clone = clones_.find(node.id); clone != clones_.end()) {
     out.push_back(clone_warning(node.id, clone->second));
   }

@@ -24,6 +24,13 @@ void Dispatcher::gossiped(const NodeId& node, Instant when) {
   if (health.stream) extend_deadline(node, when);
 }
 
+void Dispatcher::kept(const NodeId& node, WallTime until, Instant now) {
+  const auto it = health_.find(node);
+  if (it == health_.end()) return;
+  it->second.beacons = now;
+  it->second.kept_until = until;
+}
+
 void Dispatcher::send_ack(StreamId stream) {
   Session& session = sessions_.at(stream);
   session.ack_due = true;
@@ -84,8 +91,19 @@ void Dispatcher::expire(const NodeId& node, Instant now) {
 void Dispatcher::check_cut_off(const NodeId& node, Health& health, Instant now) {
   const bool gossips = health.gossiped > now - period() * (kMissedHeartbeats - 1);
   if (gossips) health.cut_off_until = health.gossiped + period() * kMissedHeartbeats;
-  const bool cut_off = gossips || (health.cut_off && now < health.cut_off_until);
-  if (std::exchange(health.cut_off, cut_off) == cut_off) return;
+  // One round without beacons is tolerated. The tasks of a host that dies now therefore move no
+  // later than those of any other.
+  const bool kept = health.beacons > now - period() * 3 / 2;
+  if (kept && !gossips) health.cut_off_until = now;
+  const bool cut_off = gossips || kept || (health.cut_off && now < health.cut_off_until);
+  std::string message = health.cut_off_message;
+  if (gossips) message = kCutOffMessage;
+  if (kept && (!gossips || health.beacons > health.gossiped)) {
+    message = daemon_down_message(health.kept_until);
+  }
+  if (health.cut_off == cut_off && health.cut_off_message == message) return;
+  health.cut_off = cut_off;
+  health.cut_off_message = std::move(message);
   health.proposed = false;
   wishes_.insert(node);
 }
@@ -93,8 +111,10 @@ void Dispatcher::check_cut_off(const NodeId& node, Health& health, Instant now) 
 // Returns the status that the store should have for the node, if that differs from the stored one.
 std::optional<NodeStatus> Dispatcher::changed_status(const Node& node, const Health& health) {
   if (health.expired) {
-    if (node.status.state == NodeState::kDown && is_cut_off(node) == health.cut_off) return {};
-    return NodeStatus{NodeState::kDown, health.cut_off ? kCutOffMessage : "no heartbeat"};
+    const bool stored =
+        health.cut_off ? node.status.message == health.cut_off_message : !is_cut_off(node);
+    if (node.status.state == NodeState::kDown && stored) return {};
+    return NodeStatus{NodeState::kDown, health.cut_off ? health.cut_off_message : "no heartbeat"};
   }
   const bool has_condition = is_impaired(node) || is_shutting_down(node);
   const std::string stored = has_condition ? node.status.message : "";

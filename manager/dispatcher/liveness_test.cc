@@ -18,6 +18,13 @@ class LivenessTest : public ServicesTest {
       advance(seconds(1));
     }
   }
+  // Node a's daemon is down, and its data plane sends beacons.
+  void elapse_kept(int count) {
+    for (; count > 0; --count) {
+      dispatcher_.kept(node_id('a'), WallTime{900'000'000'000}, now_ + seconds(1));
+      elapse(1, false);
+    }
+  }
   const Node& a() { return *store_.node(node_id('a')); }
   std::vector<std::string> codes() {
     std::vector<std::string> out;
@@ -74,6 +81,39 @@ TEST_F(LivenessTest, ACutOffNodeSurvivesAnElectionButNotItsSilence) {
   EXPECT_EQ(proposed_, before);
   elapse(21, false);
   EXPECT_EQ(a().status, (NodeStatus{NodeState::kDown, "no heartbeat"}));
+}
+
+TEST_F(LivenessTest, BeaconsKeepTheTasksOfANodeWithoutItsDaemon) {
+  dispatcher_.closed('a', now_);
+  elapse_kept(16);
+  EXPECT_EQ(a().status,
+            (NodeStatus{NodeState::kDown,
+                        "shoald is down, and its workloads are kept until 1970-01-01T00:15:00Z"}));
+  EXPECT_TRUE(is_cut_off(a()));
+  EXPECT_THAT(codes(), testing::ElementsAre("daemon-down"));
+  const size_t before = proposed_;
+  elapse_kept(300);
+  elapse(4, false);
+  elapse_kept(10);
+  dispatcher_.step_down(unavailable("another leads"));
+  dispatcher_.become_leader(now_);
+  register_node('b', 'b');
+  elapse(4, false);
+  elapse_kept(10);
+  EXPECT_EQ(proposed_, before) << "neither a gap nor an election changes the status";
+  elapse(13, false);
+  EXPECT_EQ(a().status, (NodeStatus{NodeState::kDown, "no heartbeat"}));
+}
+
+TEST_F(LivenessTest, ADaemonThatReturnsEndsTheKeeping) {
+  dispatcher_.closed('a', now_);
+  elapse_kept(16);
+  elapse(20);
+  EXPECT_THAT(codes(), testing::ElementsAre("no-session"));
+  elapse_kept(6);
+  EXPECT_THAT(codes(), testing::ElementsAre("daemon-down"));
+  register_node(1, 'a');
+  EXPECT_EQ(a().status, (NodeStatus{NodeState::kReady, ""}));
 }
 
 TEST_F(LivenessTest, WarningsReachManagersWithoutRaftAndEndWithTheirNode) {

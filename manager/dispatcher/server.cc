@@ -376,6 +376,7 @@ void DispatcherServer::ask_who_was_heard(Instant now) {
   if (life_signs_ == nullptr) return;
   for (const Node* node : replica_.store().nodes()) {
     if (const auto when = life_signs_->heard(node->id)) core_.gossiped(node->id, *when);
+    if (const auto until = life_signs_->kept_until(node->id)) core_.kept(node->id, *until, now);
   }
 }
 

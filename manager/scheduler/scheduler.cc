@@ -176,6 +176,7 @@ std::optional<GenericResources> Scheduler::assign(const NodeId& node, const Task
 std::optional<Scheduler::Obstacle> Scheduler::why_not(const Load& load, const Service& service,
                                                       const TaskSpec& spec) const {
   const Node& node = load.node;
+  if (is_daemon_down(node)) return Obstacle{"shoald is down", "see `shoal node ls`"};
   if (is_cut_off(node)) return Obstacle{"no session with the managers", "see `shoal node ls`"};
   if (node.status.state != NodeState::kReady) return Obstacle{"status is not ready", ""};
   if (is_shutting_down(node)) return Obstacle{kShuttingDownMessage, ""};

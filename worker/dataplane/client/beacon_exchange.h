@@ -1,0 +1,76 @@
+// BeaconExchange: shoald's part in the beacons (wire/beacon.h). It tells the data plane process
+// where to send them once this daemon is gone, and it verifies the beacons of other nodes.
+//
+// The key of each pair of nodes is derived from their tunnel keys, which every node has. A removed
+// node therefore loses its keys, and the process learns no key that it could use for anything else.
+//
+// Thread rule: the strand.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/runtime/strand.h"
+#include "model/objects.h"
+#include "worker/dataplane/client/kept_nodes.h"
+#include "worker/dataplane/client/supervisor.h"
+
+namespace shoal::worker::dataplane {
+
+class BeaconExchange {
+ public:
+  struct Options {
+    NodeId self;
+    crypto::SecretKey tunnel_secret;
+    Duration timeout = kBeaconTimeout;
+    // Whether the other nodes should keep this one if its daemon ended now.
+    std::function<bool()> wants_keeping;
+    std::function<void(const KeptNodes::Change&)> on_kept;
+  };
+
+  // `nodes` are the members of the cluster, and outlive this object.
+  BeaconExchange(Options options, const std::map<NodeId, manager::Node>& nodes,
+                 Supervisor& supervisor, Strand& strand, const Clock& clock);
+  // The process starts to send beacons.
+  ~BeaconExchange();
+  BeaconExchange(const BeaconExchange&) = delete;
+  BeaconExchange& operator=(const BeaconExchange&) = delete;
+
+  // Call it when `nodes` or the result of `wants_keeping` may have changed. The first call ends the
+  // beacons for the previous daemon.
+  void review(bool nodes_changed);
+  void receive(ByteView datagram);
+
+ private:
+  struct PairKeys {
+    std::string tunnel_key;  // The keys were derived from this key of the peer.
+    crypto::SecretKey send;
+    crypto::SecretKey receive;
+  };
+
+  // Returns null if the node has no usable tunnel key.
+  const PairKeys* keys_of(const manager::Node& node);
+  std::vector<BeaconTarget> targets();
+  void report_changes();
+
+  Options options_;
+  const std::map<NodeId, manager::Node>& nodes_;
+  const Clock& clock_;
+  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  std::unique_ptr<PartClient> part_;
+  std::map<NodeId, PairKeys> keys_;
+  bool wanted_ = false;
+  std::vector<BeaconTarget> sent_;  // The process has these.
+  KeptNodes kept_;
+  std::unique_ptr<Timer> timer_;
+  bool ticking_ = false;
+};
+
+// Ends the beacons of a node that is not in a cluster any more. No BeaconExchange may exist.
+void stop_beacons(Supervisor& supervisor);
+
+}  // namespace shoal::worker::dataplane
