@@ -84,8 +84,9 @@ Overview::Problem problem_of(const diagnose::Finding& finding) {
   out.set_severity(finding.severity() == diagnose::Finding::ERROR     ? "error"
                    : finding.severity() == diagnose::Finding::WARNING ? "warning"
                                                                       : "note");
-  out.set_cause(
-      shortened(finding.summary() + (finding.evidence().empty() ? "" : " " + finding.evidence(0))));
+  std::string cause = finding.summary();
+  for (const std::string& line : finding.evidence()) cause += " " + line;
+  out.set_cause(shortened(cause));
   out.set_remedy(shortened(finding.remedy()));
   return out;
 }

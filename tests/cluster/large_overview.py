@@ -1,4 +1,4 @@
-"""Generates the overview of a cluster that is too large for a lab, as /api/overview sends it."""
+"""Generates overviews of clusters that are too large for a lab, as /api/overview sends them."""
 import time
 
 TEAMS = ("shop", "search", "billing", "media", "auth", "mail", "reports", "maps")
@@ -17,7 +17,8 @@ def node(number):
             "role": "manager" if number <= 3 else "worker", "state": "down" if down else "ready",
             "gossip": "failed" if down else "alive", "availability": "active",
             "message": "heartbeat failure" if down else "", "address": f"192.0.2.{number}",
-            "version": "0.3.0", "labels": [], "warnings": []}
+            "version": "0.3.0", "labels": [], "warnings": [], "behindNat": False,
+            "publicAddress": ""}
 
 
 def network(number, name, used):
@@ -32,7 +33,8 @@ def service(team, part, replicas):
     return {"id": f"{team}-{part}", "name": f"{team}-{part}", "mode": "replicated",
             "image": f"{team}/{part}:1", "wanted": replicas, "running": replicas, "completed": 0,
             "update": "", "ports": ["8080:80/tcp"] if part == "web" else [],
-            "networkIds": [team, *extra], "addresses": [], "labels": []}
+            "networkIds": [team, *extra], "addresses": [], "labels": [], "stack": team,
+            "problems": []}
 
 
 def large_overview():
@@ -43,7 +45,7 @@ def large_overview():
     slots = [(each["id"], slot) for each in services for slot in range(1, 51)]
     tasks = [{"id": f"t{i:024}", "serviceId": owner, "nodeId": node_id(hosts[i % len(hosts)]),
               "slot": slot, "state": "running", "message": "", "since": now, "lastError": "",
-              "addresses": [f"10.99.{i // 250}.{i % 250 + 1}/16"]}
+              "looping": False, "addresses": [f"10.99.{i // 250}.{i % 250 + 1}/16"]}
              for i, (owner, slot) in enumerate(slots)]
     tasks[7].update(state="ready", lastError="the container exited with code 1")
     services[0]["running"] -= 1
@@ -51,7 +53,7 @@ def large_overview():
         "clusterId": "c" * 25, "nodeId": node_id(1), "notices": [], "listsMissing": False,
         "nodes": [node(number) for number in range(1, 101)],
         "networks": [network(i, name, 255) for i, name in enumerate(("ingress", *TEAMS))],
-        "services": services, "tasks": tasks, "endpoints": [],
+        "services": services, "tasks": tasks, "endpoints": [], "routes": [],
         "paths": [{"fromId": node_id(a), "toId": node_id(b), "direction": direction,
                    "port": "4789/udp", "code": "path-broken", "detail": "probes are lost",
                    "since": now} for a, b, direction in BROKEN_PATHS],
@@ -59,3 +61,52 @@ def large_overview():
                     "name": f"node-{DOWN_NODE}",
                     "attributes": [{"key": "state.new", "value": "down"},
                                    {"key": "state.old", "value": "ready"}]}]}
+
+
+def stack_name(number):
+    return TEAMS[number % len(TEAMS)] + (str(number // len(TEAMS)) if number >= len(TEAMS) else "")
+
+
+def stacked_overview(service_count, node_count, per_stack):
+    """Returns stacks of services with two replicas.
+
+    The last service has no running task, and the one before it is in a slow crash loop. The last
+    node has a full disk. The last two nodes are behind NAT, and node-1 relays between them.
+    """
+    nodes = [node(number) | {"state": "ready", "gossip": "alive", "message": ""}
+             for number in range(1, node_count + 1)]
+    for each in nodes[-2:]:
+        each.update(behindNat=True, publicAddress="198.51.100.7")
+    nodes[-1]["warnings"] = [{
+        "code": "disk-full", "remedy": "remove files that are no longer needed",
+        "cause": "the disk of the state directory (/var/lib/shoal) has little or no free space"}]
+    services, tasks = [], []
+    for number in range(service_count):
+        stack, place = stack_name(number // per_stack), number % per_stack
+        part = PARTS[place % len(PARTS)] + (str(place) if place >= len(PARTS) else "")
+        name = f"{stack}_{part}"
+        services.append(service(stack, part, 2) | {"id": name, "name": name})
+        tasks += [{"id": f"{name}{slot}", "serviceId": name, "slot": slot, "state": "running",
+                   "nodeId": node_id((2 * number + slot) % node_count + 1), "message": "",
+                   "since": 1, "lastError": "", "looping": False, "addresses": []}
+                  for slot in (1, 2)]
+    for each, running, severity in ((services[-1], 0, "error"), (services[-2], 2, "warning")):
+        each.update(running=running, problems=[{
+            "code": "task-failing", "severity": severity,
+            "cause": f'Tasks of service "{each["name"]}" fail ({running} of 2 running). A task '
+                     "failed: the container exited with code 1.",
+            "remedy": f"See `shoal service ps --no-trunc {each['name']}`."}])
+    for task in tasks[-2:]:
+        task.update(state="ready", lastError="the container exited with code 1")
+    tasks[-3].update(looping=True)
+    last = node_count
+    routes = [(last - 1, last, 1, 24_000),
+              *((1, peer, 0, 400 * peer) for peer in range(2, last + 1))]
+    stacks = dict.fromkeys(each["stack"] for each in services)
+    return large_overview() | {
+        "nodes": nodes, "services": services, "tasks": tasks, "paths": [], "events": [],
+        "networks": [network(i, name, 20) for i, name in enumerate(("ingress", *stacks))],
+        "routes": [{"fromId": node_id(a), "toId": node_id(b), "transport": "tunnel",
+                    "relayed": bool(relay), "relayId": node_id(relay) if relay else "",
+                    "roundTripUs": round_trip, "lossPercent": 0}
+                   for a, b, relay, round_trip in routes]}

@@ -10,13 +10,19 @@ import containers
 import lab
 from containers import ContainerdTest, root_file_system
 from lab import slow, wait_until
-from large_overview import DOWN_NODE, large_overview
+from large_overview import DOWN_NODE, large_overview, stacked_overview
 from path_faults import PathFaults
 
 MARKUP = "<img src=x onerror=alert(1)><script>window.injected = 1</script>"
 SECRET = "hunter2-in-the-environment"
 NO_OVERFLOW = ("[document.documentElement, document.getElementById('map-scroll')]"
                ".every(e => e.scrollWidth <= e.clientWidth)")
+
+# Whether all of an element is in the window, and no scrolling panel cuts it off.
+ON_SCREEN = ("e.getBoundingClientRect().bottom <= Math.min(innerHeight, "
+             "e.closest('#map-scroll, #problems').getBoundingClientRect().bottom)")
+GREEN, AMBER, RED = "rgb(22, 122, 69)", "rgb(148, 92, 0)", "rgb(207, 31, 46)"
+FILL = "getComputedStyle(e).backgroundColor"
 
 
 class Server:
@@ -78,11 +84,11 @@ class Page(ContainerdTest):
         cls.page = browser.Browser(cls.lab.env("h1")["NETNS"])
         cls.addClassCleanup(cls.page.close)
 
-    def open(self, **screen):
+    def open(self, shows="web", **screen):
         self.page.emulate(**screen)
         self.page.open(self.server.url)
         self.page.wait_for_text("#freshness", "live")
-        self.page.wait_for_text("#columns", "web")
+        self.page.wait_for_text("#columns", shows)
         self.addCleanup(self.check_console_and_requests)
 
     def check_console_and_requests(self):
@@ -109,6 +115,7 @@ class Page(ContainerdTest):
         self.assertEqual(len(self.page.each("#links path")), 2)
         wait_until(lambda: re.search(r"front10\.77\.0\.0/24[1-9] of 25", self.page.text("#usage")),
                    "the page shows the subnet's usage")
+        self.page.wait_for_text("#routes", "h1 ↔ h2direct, ")
         self.assertRegex(self.page.text("#events"), "serviceweb create")
 
     def test_markup_stays_text(self):
@@ -142,6 +149,48 @@ class Page(ContainerdTest):
             self.assertIn("failed", self.page.each(".hop .result"))
         self.page.wait_for("document.querySelector('#paths .line') == null")
 
+    def check_layout(self, services, nodes, per_stack):
+        """Checks the first screen of a cluster with a failing service and a crash loop."""
+        overview = stacked_overview(services, nodes, per_stack)
+        self.page.answer_with("*/api/overview", overview)
+        self.addCleanup(self.page.call, "Fetch.disable")
+        self.open(shows="shop")
+        self.assertEqual(self.page.each(".node", ON_SCREEN), [True] * nodes)
+        self.assertEqual(self.page.each("#problems .problem", ON_SCREEN), [True] * 3)
+        self.assertEqual(self.page.each(".service:is(.warn, .bad)", ON_SCREEN), [True] * 2)
+        self.assertTrue(self.page.evaluate(NO_OVERFLOW))
+        self.assertEqual(self.page.each(".stack", "e.querySelectorAll('.dot').length"),
+                         [per_stack] * (services // per_stack))
+        colors = dict(self.page.each(".stack .dot", f"[e.closest('button').dataset.ref, {FILL}]"))
+        self.assertEqual([colors[f"service:{each['id']}"] for each in overview["services"]],
+                         [GREEN] * (services - 2) + [AMBER, RED])
+        # Tasks and lines have one neutral color, unless a task fails.
+        self.assertEqual(self.page.each(".node .dot.failing", FILL), [RED] * 3)
+        self.assertLessEqual(set(self.page.each(".node .dot:not(.failing)", FILL)),
+                             {"rgb(111, 147, 189)"})
+        self.assertLessEqual(set(self.page.each("#links path", "getComputedStyle(e).stroke")),
+                             {"rgb(151, 163, 179)"})
+
+    def test_12_services_fit_and_nat_and_relays_are_shown(self):
+        self.check_layout(12, 3, 4)
+        self.assertEqual(self.page.each(".node:has(.nat) .name"), ["node-2", "node-3"])
+        self.assertEqual(self.page.each("#routes li")[:2],
+                         ["node-2 ↔ node-3relayed by node-1, 24 ms",
+                          "node-1 ↔ node-2direct, 0.8 ms"])
+        self.page.click(node("node-3") + " .head")
+        self.assertIn("Behind NAT198.51.100.7", self.page.text("#details"))
+
+    @slow
+    def test_60_services(self):
+        self.check_layout(60, 8, 5)
+
+    @slow
+    def test_500_services(self):
+        self.check_layout(500, 30, 10)
+        self.page.click('[data-filter="stack:shop"]')
+        self.assertEqual(self.page.each(".stack .title"), ["shop"])
+        self.assertEqual(len(self.page.each(".service .name")), 10)
+
     @slow
     def test_100_nodes_and_2000_tasks(self):
         overview = large_overview()
@@ -150,11 +199,13 @@ class Page(ContainerdTest):
         self.addCleanup(self.page.call, "Fetch.disable")
         self.open()
         self.assertIn(MARKUP, self.page.each(".node .name"))
-        self.assertEqual(len(self.page.each(".node .task")), 2000)
+        self.assertIn("1,999/2,000 tasks up", self.page.text("#summary"))
+        self.assertEqual(self.page.each(".node .task", "e.title"), ["shop-web.8: restarting"])
+        self.assertEqual(self.page.each(".node", ON_SCREEN)[:99], [True] * 99)
         self.assertEqual(self.page.each(".node.bad .name"), [f"node-{DOWN_NODE}"])
         self.assertEqual(self.page.each("#paths text"), ["4789/udp"] * 2)
         self.assertEqual(len(self.page.each("#paths .arrow")), 3)
-        boxes = self.page.each(".card", "e.getBoundingClientRect().toJSON()")
+        boxes = self.page.each("[data-card]", "e.getBoundingClientRect().toJSON()")
         self.assertEqual(len(boxes), 149)
         self.assertFalse([(a, b) for i, a in enumerate(boxes) for b in boxes[:i]
                           if a["left"] < b["right"] and b["left"] < a["right"]
@@ -165,6 +216,7 @@ class Page(ContainerdTest):
         self.page.press("ArrowRight")
         self.page.press("ArrowDown")
         self.page.press("Enter")
+        self.page.evaluate("document.getElementById('map-scroll').scrollTop += 100")
         position = ("[document.getElementById('map-scroll').scrollTop, document.activeElement"
                     ".title, document.querySelector('#details h2').textContent]")
         before = self.page.evaluate(position)

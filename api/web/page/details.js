@@ -2,7 +2,7 @@
 import {element, h, render} from './dom.js';
 import {isTroubled, neighborsOf} from './model.js';
 import {problemView} from './problems.js';
-import {badge, clock, icon, link, number, usageText} from './widgets.js';
+import {badge, clock, icon, link, number, routeText, usageText} from './widgets.js';
 
 /**
  * @typedef {import('./model.js').Item} Item
@@ -12,16 +12,20 @@ import {badge, clock, icon, link, number, usageText} from './widgets.js';
 const MAX_LINKS = 100;
 const DIRECTIONS = new Map([['one-way', 'one direction'], ['both', 'both directions']]);
 
-/** @param {Item} item @returns {Row[]} */
-function rowsOf(item) {
+/** @param {Item} item @param {import('./model.js').Route[]} routes @returns {Row[]} */
+function rowsOf(item, routes) {
   /** @param {import('./model.js').Kind} kind */
   const near = (kind) => neighborsOf(item, kind);
   switch (item.kind) {
     case 'node': {
       const {name, role, leader, state, gossip, availability, address, version, id} = item.data;
+      const paths = routes.filter(({from, to}) => from === item || to === item).map((route) =>
+        `${(route.from === item ? route.to : route.from).name}: ${routeText(route)}`);
       return [['Hostname', name !== item.name && name],
         ['Role', leader ? `${role} (leader)` : role], ['State', state], ['Gossip', gossip],
-        ['Availability', availability], ['Address', address], ['Version', version], ['ID', id],
+        ['Availability', availability], ['Address', address],
+        ['Behind NAT', item.data.behindNat && (item.data.publicAddress || 'yes')],
+        ['Version', version], ['ID', id], ['Paths', paths],
         ['Broken paths', near('path')], ['Tasks', near('task')], ['Endpoints', near('endpoint')]];
     }
     case 'network': {
@@ -32,8 +36,10 @@ function rowsOf(item) {
       ['Services', near('service')], ['Endpoints', near('endpoint')]];
     }
     case 'service': {
-      const {mode, image, update, ports, addresses, id} = item.data;
-      return [['Mode', mode], ['Image', image], ['Update', update], ['Ports', ports],
+      const {stack, mode, image, update, ports, addresses, id, problems} = item.data;
+      const notes = problems.filter((each) => each.severity === 'note').map((each) => each.cause);
+      return [['Note', notes], ['Stack', stack],
+        ['Mode', mode], ['Image', image], ['Update', update], ['Ports', ports],
         ['Virtual IPs', addresses], ['ID', id], ['Networks', near('network')],
         ['Tasks', near('task')]];
     }
@@ -69,13 +75,16 @@ function rowViews([title, value]) {
     more > 0 && h('span', {key: 'more', class: 'muted'}, `and ${number(more)} more`))];
 }
 
-/** @param {Item} item @param {import('./problems.js').Problem[]} problems */
-function bodyOf(item, problems) {
+/**
+ * @param {Item} item @param {import('./problems.js').Problem[]} problems
+ * @param {import('./model.js').Route[]} routes
+ */
+function bodyOf(item, problems, routes) {
   const labels = 'labels' in item.data ? item.data.labels : [];
   const connects = item.kind === 'service' || item.kind === 'task' || item.kind === 'endpoint';
   return [
     h('ul', {}, problems.filter((problem) => problem.items.includes(item)).map(problemView)),
-    h('dl', {}, rowsOf(item).flatMap(rowViews),
+    h('dl', {}, rowsOf(item, routes).flatMap(rowViews),
       rowViews(['Labels', labels.map((label) => `${label.key}=${label.value}`)])),
     connects && h('div', {class: 'actions'},
       h('button', {type: 'button', 'data-why': 'source'}, 'Use as source'),
@@ -86,8 +95,9 @@ function bodyOf(item, problems) {
  * @param {Item | undefined} item the selection as it was last seen
  * @param {boolean} exists
  * @param {import('./problems.js').Problem[]} problems
+ * @param {import('./model.js').Route[]} routes
  */
-export function renderDetails(item, exists, problems) {
+export function renderDetails(item, exists, problems, routes) {
   element('details').hidden = !item;
   if (!item) return render('details');
   return render('details',
@@ -95,7 +105,7 @@ export function renderDetails(item, exists, problems) {
       exists && badge(item),
       h('button', {type: 'button', class: 'close', 'data-ref': '', 'aria-label': 'Close details'},
         icon('bad'))),
-    exists ? bodyOf(item, problems) : h('p', {class: 'empty'},
+    exists ? bodyOf(item, problems, routes) : h('p', {class: 'empty'},
       item.kind === 'path' ? 'This path is no longer reported as broken.' :
         `This ${item.kind} no longer exists.`));
 }

@@ -11,15 +11,13 @@ import {neighborsOf, ofKind} from './model.js';
  */
 
 // Beyond these numbers, only the lines and the labels of the selection are drawn.
-const MAX_NETWORK_LINKS = 400;
-const MAX_NODE_LINKS = 48;
+const MAX_NETWORK_LINKS = 48;
+const MAX_NODE_LINKS = 24;
 const MAX_LABELS = 12;
 // These are half of the gaps in map.css.
-const HALF_ROW_GAP = 10;
+const HALF_ROW_GAP = 8;
 const HALF_COLUMN_GAP = 6;
 const LABEL_HEIGHT = 18;
-// A line that spans more pixels is faint, because many such lines would hide the short ones.
-const FAR = 400;
 
 /** Returns the box of each card by its item's ref, relative to the map. */
 function measureCards() {
@@ -46,15 +44,14 @@ function pairsWithNodes(item, kind, scene) {
   return [...nodes].map((node) => [item, node]);
 }
 
-/** @param {Scene} scene @param {boolean} roomy */
-function memberships(scene, roomy) {
+/** @param {Scene} scene */
+function memberships(scene) {
   const services = ofKind(scene.shown, 'service');
   /** @param {[Item, Item][]} pairs @param {number} limit */
   const within = (pairs, limit) =>
     (pairs.length <= limit ? pairs : pairs.filter((pair) => isLit(pair, scene)));
   const toNetworks = within(services.flatMap((service) => neighborsOf(service, 'network').map(
     (network) => /** @type {[Item, Item]} */ ([network, service]))), MAX_NETWORK_LINKS);
-  if (!roomy) return toNetworks;
   const direct = ofKind(scene.shown, 'network').flatMap(
     (network) => pairsWithNodes(network, 'endpoint', scene));
   const placed = services.flatMap((service) => pairsWithNodes(service, 'task', scene));
@@ -80,9 +77,7 @@ function linkView(pair, boxes, scene) {
   // In a narrow window the columns are stacked, and there is no room for lines.
   if (!from || !to || to.left <= from.right) return false;
   const middle = (from.right + to.left) / 2;
-  const far = Math.abs(to.y - from.y) > FAR ? ' far' : '';
-  return h('path', {key: pair[0].ref + pair[1].ref,
-    class: `c${pair[0].color}${far} ${emphasis(pair, scene)}`,
+  return h('path', {key: pair[0].ref + pair[1].ref, class: emphasis(pair, scene),
     d: `M${from.right} ${from.y}C${middle} ${from.y} ${middle} ${to.y} ${to.left} ${to.y}`});
 }
 
@@ -168,7 +163,8 @@ function pathViews(scene, boxes, roomy) {
     const route = roomy ? routeBeside(path, paths, from, to) : routeBetween(from, to);
     const {points} = route;
     const d = rounded(points, roomy ? 14 : 5);
-    const attributes = {'data-ref': path.ref, class: path === scene.selected && 'selected'};
+    const attributes = {'data-ref': path.ref,
+      class: path.level + (path === scene.selected ? ' selected' : '')};
     const line = h('g', {...attributes, key: path.ref}, h('path', {class: 'target', d}),
       h('path', {class: 'line', d}),
       direction !== 'unknown' && arrowhead(points[points.length - 2], points[points.length - 1]),
@@ -189,6 +185,6 @@ function pathViews(scene, boxes, roomy) {
 export function renderLinks(scene) {
   const boxes = measureCards();
   const roomy = element('map').classList.contains('roomy');
-  render('links', memberships(scene, roomy).map((pair) => linkView(pair, boxes, scene)));
+  render('links', roomy && memberships(scene).map((pair) => linkView(pair, boxes, scene)));
   render('paths', pathViews(scene, boxes, roomy));
 }

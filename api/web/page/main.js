@@ -5,7 +5,7 @@ import {element, h, input, render} from './dom.js';
 import {renderLinks} from './links.js';
 import {moveFocus, renderMap} from './map.js';
 import {buildModel, visibleItems, withRelated} from './model.js';
-import {renderEvents, renderProblems, renderSummary, renderUsage} from './panels.js';
+import {renderEvents, renderProblems, renderRoutes, renderSummary, renderUsage} from './panels.js';
 import {findProblems} from './problems.js';
 import {explain, suggestNames} from './why.js';
 import {clock, icon, prose} from './widgets.js';
@@ -54,10 +54,11 @@ function renderScene() {
   selection = selected || selection;
   const shown = visibleItems(model, input('filter').value, input('only-problems').checked);
   scene = {shown, selected, lit: selected ? withRelated([selected]) : null};
-  renderMap(scene);
-  renderDetails(selection, selected !== undefined, problems);
+  renderMap(scene, model.routes);
+  renderDetails(selection, selected !== undefined, problems, model.routes);
   renderProblems(problems, shown);
   renderUsage(shown);
+  renderRoutes(model, scene);
   renderLinks(scene);
 }
 
@@ -127,7 +128,12 @@ function onClick(event) {
   const target = /** @type {Element} */ (event.target);
   const field = target.getAttribute('data-why');
   const source = target.closest('[data-ref], [data-card]');
-  if (field && selection) {
+  const stack = target.closest('[data-filter]');
+  if (stack) {
+    const term = stack.getAttribute('data-filter') || '';
+    input('filter').value = input('filter').value === term ? '' : term;
+    renderScene();
+  } else if (field && selection) {
     input(`why-${field}`).value = selection.name;
     input(`why-${field}`).focus();
   } else if (source) {

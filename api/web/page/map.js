@@ -1,7 +1,8 @@
-// The map has three columns: networks, services, and nodes with their tasks. links.js joins them.
+// The map shows networks, services by stack, and nodes with their tasks. While they fit on one
+// screen, they form three columns that links.js joins. Otherwise they form rows, the nodes first.
 import {element, h, render} from './dom.js';
-import {neighborsOf, ofKind} from './model.js';
-import {badge, counted, fullness, icon, meter, withoutId} from './widgets.js';
+import {isTroubled, neighborsOf, ofKind, STACK_TERM} from './model.js';
+import {badge, counted, fullness, icon, meter, number, roundTrip, withoutId} from './widgets.js';
 
 /**
  * `shown` passed the filter. `lit` is the selection with its related items, or null.
@@ -9,10 +10,19 @@ import {badge, counted, fullness, icon, meter, withoutId} from './widgets.js';
  * @typedef {{shown: Set<Item>, lit: Set<Item> | null, selected: Item | undefined}} Scene
  */
 
-// Up to this many nodes stand in one column, and have room for the names of their tasks.
-const MAX_ROOMY_NODES = 8;
-const MAX_MEDIUM_NODES = 32;
-const MAX_NAMED_TASKS = 16;
+/** @typedef {Item & {kind: 'service'}} Service */
+
+// This much fits into the three columns, on a screen of 1440 by 900 pixels.
+const ROOMY = {nodes: 4, networks: 8, serviceRows: 19};
+const MAX_MEDIUM_NODES = 15;
+const MAX_DENSE_NODES = 32;
+// With more services, a stack names only those that have a problem.
+const MAX_NAMED_SERVICES = 80;
+// A stack with more rows takes the whole width.
+const MAX_NARROW_ROWS = 12;
+// A node with more tasks shows their number, and only those that have a problem or are selected.
+const MAX_DOTS = {roomy: 60, medium: 26, dense: 7};
+const MAX_NAMED_TASKS = 6;
 const MAX_PATH_NOTES = 2;
 
 // The Tab key stops once in each column, at this item.
@@ -21,7 +31,7 @@ const tabStops = new Map();
 
 /** @param {Item} item @param {Scene} scene */
 function classesOf(item, scene) {
-  return `${item.level} c${item.color}${scene.lit && !scene.lit.has(item) ? ' dim' : ''}` +
+  return `${item.level}${scene.lit && !scene.lit.has(item) ? ' dim' : ''}` +
     (item === scene.selected ? ' selected' : '');
 }
 
@@ -38,9 +48,16 @@ function shapeOf(item) {
   return item.level === 'ok' ? item.status : 'waiting';
 }
 
-/** @param {Item[]} workloads @param {Scene} scene @param {boolean} roomy */
-function workloadsView(workloads, scene, roomy) {
-  const named = roomy && workloads.length <= MAX_NAMED_TASKS;
+/**
+ * @param {Item[]} all @param {Scene} scene @param {keyof MAX_DOTS} size
+ */
+function workloadsView(all, scene, size) {
+  const named = size === 'roomy' && all.length <= MAX_NAMED_TASKS;
+  const lit = scene.selected && scene.selected.kind !== 'node' && scene.lit;
+  const workloads = size !== 'dense' && all.length <= MAX_DOTS[size] ? all :
+    [...all.filter(isTroubled), ...all.filter((each) => !isTroubled(each) && lit && lit.has(each))]
+      .slice(0, MAX_DOTS[size]);
+  const rest = all.length - workloads.length;
   return h('div', {key: 'workloads', class: `workloads ${named ? 'named' : 'dots'}`},
     workloads.map((item) => {
       const name = withoutId(item.name);
@@ -50,7 +67,8 @@ function workloadsView(workloads, scene, roomy) {
       if (!named) return h('button', {...attributes, class: `dot ${shapeOf(item)} ${classes}`});
       return h('button', {...attributes, class: `chip ${classes}`},
         h('i', {class: `dot ${shapeOf(item)}`}), h('span', {}, name));
-    }));
+    }), rest > 0 && h('span', {key: 'rest', class: 'rest'},
+      workloads.length ? `+${number(rest)}` : counted(rest, 'task')));
 }
 
 /**
@@ -59,9 +77,11 @@ function workloadsView(workloads, scene, roomy) {
  */
 function blameOf(node) {
   /** @param {Item} end */
-  const isCutOff = (end) => neighborsOf(end, 'path').length > MAX_PATH_NOTES;
+  const brokenPaths = (end) => neighborsOf(end, 'path').filter((path) => path.level === 'bad');
+  /** @param {Item} end */
+  const isCutOff = (end) => brokenPaths(end).length > MAX_PATH_NOTES;
   if (isCutOff(node)) return ' cut cut-off';
-  return neighborsOf(node, 'path').some((path) => !path.neighbors.some(isCutOff)) ? ' cut' : '';
+  return brokenPaths(node).some((path) => !path.neighbors.some(isCutOff)) ? ' cut' : '';
 }
 
 /**
@@ -72,17 +92,31 @@ function pathNote(node, path) {
   const peer = path.neighbors.find((end) => end !== node);
   const outbound = node.ref === `node:${path.data.fromId}`;
   const oneWay = outbound ? 'to' : 'from';
-  return h('button', {key: path.ref, type: 'button', class: 'path-note', tabindex: -1,
+  return h('button', {key: path.ref, type: 'button', class: `path-note ${path.level}`, tabindex: -1,
     'data-ref': path.ref, title: `${path.name}: ${path.data.port}, ${path.data.code}`},
-  icon('bad'), h('span', {}, h('span', {class: 'port'}, `${path.data.port} `),
+  icon(path.level), h('span', {}, h('span', {class: 'port'}, `${path.data.port} `),
     `${path.data.direction === 'one-way' ? oneWay : 'with'} ${peer ? peer.name : 'a peer'}`));
 }
 
 /**
- * @param {Item & {kind: 'node'}} node @param {Scene} scene @param {Item} tabStop
- * @param {boolean} roomy
+ * Sums up how a node reaches the others. That matters only where NAT or a relay is involved.
+ * @param {Item & {kind: 'node'}} node @param {import('./model.js').Route[]} routes
  */
-function nodeView(node, scene, tabStop, roomy) {
+function routesNote(node, routes) {
+  const own = routes.filter(({from, to}) => from === node || to === node).map(({data}) => data);
+  const relayed = own.filter((route) => route.relayed).length;
+  if (!own.length || (!relayed && !node.data.behindNat)) return false;
+  const slowest = roundTrip(Math.max(...own.map((route) => route.roundTripUs)));
+  const text = [own.length > relayed && `${own.length - relayed} direct`,
+    relayed && `${relayed} relayed`, slowest && `≤ ${slowest}`].filter(Boolean).join(' · ');
+  return h('div', {key: 'routes', class: 'note routes-note', title: text}, text);
+}
+
+/**
+ * @param {Item & {kind: 'node'}} node @param {Scene} scene @param {Item} tabStop
+ * @param {keyof MAX_DOTS} size @param {import('./model.js').Route[]} routes
+ */
+function nodeView(node, scene, tabStop, size, routes) {
   const {data} = node;
   const paths = neighborsOf(node, 'path');
   const workloads = node.neighbors.filter((each) => each.kind !== 'path' && scene.shown.has(each));
@@ -96,25 +130,61 @@ function nodeView(node, scene, tabStop, roomy) {
   h('button', {...buttonOf(node, scene, tabStop), class: 'head'},
     h('span', {class: 'name'}, node.name),
     role && h('span', {class: `role ${role}`, title: role}, role),
+    data.behindNat && h('span', {class: 'nat', title: `behind NAT ${data.publicAddress}`}, 'NAT'),
     h('span', {class: 'address'}, data.address), badge(node)),
-  workloads.length > 0 && workloadsView(workloads, scene, roomy),
+  workloads.length > 0 && workloadsView(workloads, scene, size), routesNote(node, routes),
   paths.slice(0, MAX_PATH_NOTES).map((path) => pathNote(node, path)),
-  morePaths > 0 && h('div', {key: 'more', class: 'path-note'}, `and ${morePaths} more`),
+  morePaths > 0 && h('div', {key: 'more', class: `path-note ${paths[0].level}`},
+    `and ${morePaths} more`),
   warnings.length > 0 && h('div', {key: 'warnings', class: 'warning-note'}, icon('warn'),
     h('span', {}, [...new Set(warnings.map((warning) => warning.code))].join(', '))));
 }
 
-/** @param {Item & {kind: 'service'}} service @param {Scene} scene @param {Item} tabStop */
+/** @param {Service} service @param {Scene} scene @param {Item} tabStop */
 function serviceView(service, scene, tabStop) {
-  const {update, ports, mode} = service.data;
-  const unplaced = neighborsOf(service, 'task').filter((task) => !task.data.nodeId).length;
-  const notes = [update, unplaced && `${unplaced} unscheduled`, mode !== 'replicated' && mode,
-    ...ports].filter(Boolean).join(' · ');
+  const {update, ports, stack} = service.data;
+  const prefix = stack && service.name.startsWith(`${stack}_`) ? stack.length + 1 : 0;
   return h('button', {...buttonOf(service, scene, tabStop), key: service.ref,
-    'data-card': service.ref, class: `card service ${classesOf(service, scene)}`},
-  h('span', {class: 'head'}, h('i', {class: 'dot running'}),
-    h('span', {class: 'name'}, service.name)),
-  h('span', {class: 'note'}, notes || service.data.image), badge(service));
+    'data-card': service.ref, class: `service ${classesOf(service, scene)}`},
+  h('i', {class: `dot status ${service.level}`}),
+  h('span', {class: 'name'}, service.name.slice(prefix)),
+  h('span', {class: 'note'}, update || ports.join(' ')),
+  h('span', {class: 'count'}, service.status));
+}
+
+/** @param {Service} service @param {Scene} scene */
+function serviceDot(service, scene) {
+  return h('button', {key: service.ref, type: 'button', tabindex: -1, 'data-ref': service.ref,
+    title: `${service.name}: ${service.status}`, class: `dot status ${classesOf(service, scene)}`});
+}
+
+/** @param {Item[]} items @returns {import('./model.js').Level} */
+function worstLevel(items) {
+  /** @type {import('./model.js').Level[]} */
+  const levels = ['bad', 'warn', 'ok'];
+  return levels.find((level) => items.some((item) => item.level === level)) || 'idle';
+}
+
+/**
+ * @param {string} stack @param {Service[]} services @param {Scene} scene @param {Item} tabStop
+ * @param {boolean} folded
+ */
+function stackView(stack, services, scene, tabStop, folded) {
+  const named = services.filter((each) => !folded || isTroubled(each) || each === scene.selected);
+  const dots = services.filter((each) => !named.includes(each));
+  const level = worstLevel(services);
+  const troubled = services.filter(isTroubled).length;
+  const dim = scene.lit && !services.some((each) => scene.lit && scene.lit.has(each));
+  return h('div', {key: `stack ${stack}`, class:
+    `card stack ${level}${dim ? ' dim' : ''}${named.length > MAX_NARROW_ROWS ? ' wide' : ''}`},
+  h('button', {type: 'button', class: 'head', 'data-filter': STACK_TERM + stack,
+    title: 'Show only these services, or all again'},
+  h('span', {class: stack ? 'title' : 'title muted'}, stack || 'No stack'),
+  h('span', {class: `badge ${troubled ? level : 'idle'}`}, troubled > 0 && icon(level),
+    troubled ? counted(troubled, 'problem') : number(services.length))),
+  h('div', {class: 'rows'}, named.map((each) => serviceView(each, scene, tabStop))),
+  dots.length > 0 && h('div', {class: 'workloads dots'},
+    dots.map((each) => serviceDot(each, scene))));
 }
 
 /** @param {Item & {kind: 'network'}} network @param {Scene} scene @param {Item} tabStop */
@@ -131,22 +201,46 @@ function networkView(network, scene, tabStop) {
 }
 
 /**
- * @template {Item} T
- * @param {string} kind @param {T[]} items
- * @param {(item: T, tabStop: Item) => import('./dom.js').View} view
+ * @param {string} kind @param {Item[]} items
+ * @param {(tabStop: Item) => import('./dom.js').View[]} views
  */
-function column(kind, items, view) {
+function column(kind, items, views) {
   const tabStop = items.find((item) => item.ref === tabStops.get(kind)) || items[0];
   return items.length > 0 && h('div', {key: kind, class: `column ${kind}s`, role: 'group',
     'aria-label': `${counted(items.length, kind)}; the arrow keys move between them`},
-  h('h3', {}, counted(items.length, kind)),
-  h('div', {class: 'cards'}, items.map((item) => view(item, tabStop))));
+  h('h3', {}, counted(items.length, kind)), h('div', {class: 'cards'}, views(tabStop)));
+}
+
+/**
+ * Returns the services of each stack, in their given order.
+ * @param {Service[]} services
+ */
+function byStack(services) {
+  /** @type {Map<string, Service[]>} */
+  const stacks = new Map();
+  for (const service of services) {
+    const members = stacks.get(service.data.stack) || [];
+    members.push(service);
+    stacks.set(service.data.stack, members);
+  }
+  return [...stacks];
+}
+
+/**
+ * Puts problems first, so that they are on the screen, and then the services that have a stack.
+ * @param {Service[]} services
+ */
+function worstFirst(services) {
+  /** @param {Service} service */
+  const rank = (service) => 2 * ({bad: 0, warn: 1, ok: 2, idle: 2})[service.level] +
+    Number(!service.data.stack);
+  return [...services].sort((a, b) => rank(a) - rank(b));
 }
 
 /**
  * Sorts services by the mean position of their networks, so that few lines cross. A network with
  * many members counts less, which keeps a service next to its most specific network.
- * @param {(Item & {kind: 'service'})[]} services @param {Item[]} networks
+ * @param {Service[]} services @param {Item[]} networks
  */
 function nearNetworks(services, networks) {
   const rows = new Map(networks.map((network, row) =>
@@ -182,20 +276,29 @@ function orderNetworks(shown) {
     (network.data.driver === 'overlay' || network.neighbors.length > 0));
 }
 
-/** @param {Scene} scene */
-export function renderMap(scene) {
+/** @param {Scene} scene @param {import('./model.js').Route[]} routes */
+export function renderMap(scene, routes) {
   const networks = orderNetworks(scene.shown);
-  const services = nearNetworks(ofKind(scene.shown, 'service'), networks);
+  const unordered = ofKind(scene.shown, 'service');
   const nodes = ofKind(scene.shown, 'node');
-  const roomy = nodes.length <= MAX_ROOMY_NODES;
+  // The frame and the title of a stack take as much room as one and a half services.
+  const roomy = nodes.length <= ROOMY.nodes && networks.length <= ROOMY.networks &&
+    unordered.length + 1.5 * byStack(unordered).length <= ROOMY.serviceRows;
   const packed = nodes.length <= MAX_MEDIUM_NODES ? 'medium' : 'dense';
+  const size = roomy ? 'roomy' : packed;
+  const services = roomy ? nearNetworks(unordered, networks) : worstFirst(unordered);
   const hasPaths = ofKind(scene.shown, 'path').length > 0;
-  element('map').className = [roomy ? 'roomy' : packed, hasPaths && 'has-paths',
-    scene.lit && 'has-selection'].filter(Boolean).join(' ');
-  render('columns',
-    column('network', networks, (item, tabStop) => networkView(item, scene, tabStop)),
-    column('service', services, (item, tabStop) => serviceView(item, scene, tabStop)),
-    column('node', nodes, (item, tabStop) => nodeView(item, scene, tabStop, roomy)),
+  element('map').className = [size, hasPaths && 'has-paths',
+    nodes.length > MAX_DENSE_NODES && 'crowded'].filter(Boolean).join(' ');
+  const columns = [
+    column('network', networks, (tabStop) =>
+      networks.map((item) => networkView(item, scene, tabStop))),
+    column('service', services, (tabStop) => byStack(services).map(([stack, members]) =>
+      stackView(stack, members, scene, tabStop,
+        stack !== '' && services.length > MAX_NAMED_SERVICES && members.length < services.length))),
+    column('node', nodes, (tabStop) =>
+      nodes.map((item) => nodeView(item, scene, tabStop, size, routes)))];
+  render('columns', roomy ? columns : columns.reverse(),
     !networks.length && !services.length && !nodes.length &&
       h('p', {key: 'empty', class: 'empty'}, 'Nothing matches the filter.'));
 }

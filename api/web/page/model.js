@@ -19,37 +19,20 @@ import {fullness} from './widgets.js';
 /**
  * Anything that can be selected. `ref` is unique and survives updates. `neighbors` are the items
  * that it touches directly, and `words` is what the filter searches.
- * @typedef {Subject & {ref: string, name: string, level: Level, status: string, color: number,
- *   words: string, neighbors: Item[]}} Item
- * @typedef {{overview: Overview, items: Map<string, Item>}} Model
+ * @typedef {Subject & {ref: string, name: string, level: Level, status: string, words: string,
+ *   neighbors: Item[]}} Item
+ * @typedef {{from: Item, to: Item, via: string, data: import('./types.js').Route}} Route
+ * @typedef {{overview: Overview, items: Map<string, Item>, routes: Route[]}} Model
  */
 
 export const NEARLY_FULL = 0.9;
 export const STRANDED = 'on a failed node';
 // A task in a crash loop runs for moments, in which it must not look healthy.
 const RECENT_MS = 15000;
-const COLORS = 10;  // the classes c0 to c9 of map.css
+// A filter term with this prefix matches one stack exactly.
+export const STACK_TERM = 'stack:';
 const ARROWS = new Map([['one-way', '→'], ['both', '↔']]);
 const collator = new Intl.Collator('en', {numeric: true});
-
-// A service keeps its color while the page is open.
-/** @type {Map<string, number>} */
-const serviceColors = new Map();
-
-/** @param {Service[]} services */
-function assignColors(services) {
-  const present = new Set(services.map((service) => service.id));
-  const uses = new Array(COLORS).fill(0);
-  for (const [id, color] of serviceColors) {
-    if (present.has(id)) uses[color] += 1;
-    else serviceColors.delete(id);
-  }
-  for (const service of services.filter((each) => !serviceColors.has(each.id))) {
-    const color = uses.indexOf(Math.min(...uses));
-    serviceColors.set(service.id, color);
-    uses[color] += 1;
-  }
-}
 
 /**
  * Gossip notices a failure before the managers do.
@@ -70,9 +53,8 @@ function nodeState(node) {
 /** @param {Task} task @param {Item | undefined} node @returns {[Level, string]} */
 function taskState(task, node) {
   if (task.state === 'running' && node && node.level === 'bad') return ['warn', STRANDED];
-  if (task.state === 'running' && task.lastError && Math.abs(Date.now() - task.since) < RECENT_MS) {
-    return ['warn', 'restarted'];
-  }
+  const recent = task.lastError && Math.abs(Date.now() - task.since) < RECENT_MS;
+  if (task.state === 'running' && (recent || task.looping)) return ['warn', 'restarted'];
   if (task.state === 'running' || task.state === 'complete') return ['ok', task.state];
   if (task.state === 'failed' || task.state === 'rejected') return ['bad', task.state];
   if (task.lastError) return ['bad', 'restarting'];
@@ -85,7 +67,8 @@ function taskState(task, node) {
  */
 function setServiceState(item, service) {
   const done = service.mode.endsWith('job') ? service.completed : service.running;
-  const troubled = neighborsOf(item, 'task').some(isTroubled) || service.update.endsWith('paused');
+  const troubled = neighborsOf(item, 'task').some(isTroubled) ||
+    service.update.endsWith('paused') || service.problems.some((each) => each.severity !== 'note');
   item.status = `${done}/${service.wanted}`;
   if (troubled) item.level = done === 0 ? 'bad' : 'warn';
   else item.level = done < service.wanted || service.wanted === 0 ? 'idle' : 'ok';
@@ -142,16 +125,14 @@ export function buildModel(overview) {
   const add = (subject, id, name, [level, status], words, touches) => {
     const text = [name, status, ...words].join('\n').toLowerCase();
     /** @type {Item} */
-    const item = {...subject, ref: `${subject.kind}:${id}`, name, level, status, color: -1,
-      words: text, neighbors: []};
+    const item = {...subject, ref: `${subject.kind}:${id}`, name, level, status, words: text,
+      neighbors: []};
     items.set(item.ref, item);
     for (const other of touches.map((ref) => items.get(ref))) {
       if (!other) continue;
       item.neighbors.push(other);
       other.neighbors.push(item);
-      if (other.kind === 'service') item.color = other.color;
     }
-    return item;
   };
   /** @param {string} ref */
   const nameOf = (ref) => (items.get(ref) || {name: ref.split(':')[1].slice(0, 12)}).name;
@@ -162,7 +143,8 @@ export function buildModel(overview) {
   for (const data of managersFirst) {
     const name = data.name.slice(0, data.name.length - domain.length);
     add({kind: 'node', data}, data.id, name, nodeState(data), [data.name, data.address, data.role,
-      data.state, ...data.warnings.map((each) => each.code), ...labelWords(data.labels)], []);
+      data.state, data.behindNat ? `nat ${data.publicAddress}` : '',
+      ...data.warnings.map((each) => each.code), ...labelWords(data.labels)], []);
   }
   const networks = [...overview.networks].sort((a, b) => Number(b.ingress) - Number(a.ingress) ||
     Number(b.driver === 'overlay') - Number(a.driver === 'overlay') || byName(a, b));
@@ -170,12 +152,10 @@ export function buildModel(overview) {
     add({kind: 'network', data}, data.id, data.name, networkState(data),
       [...data.subnets.map((each) => each.subnet), ...labelWords(data.labels)], []);
   }
-  const services = [...overview.services].sort(byName);
-  assignColors(services);
-  for (const data of services) {
+  for (const data of [...overview.services].sort(byName)) {
     add({kind: 'service', data}, data.id, data.name, ['ok', ''],
       [data.image, ...data.ports, ...data.addresses, ...labelWords(data.labels)],
-      data.networkIds.map((id) => `network:${id}`)).color = serviceColors.get(data.id) || 0;
+      data.networkIds.map((id) => `network:${id}`));
   }
   const tasks = overview.tasks.map((data) => ({data,
     name: `${nameOf(`service:${data.serviceId}`)}.${data.slot || data.nodeId}`}));
@@ -192,12 +172,17 @@ export function buildModel(overview) {
     const ends = [`node:${data.fromId}`, `node:${data.toId}`];
     const name = ends.map(nameOf).join(` ${ARROWS.get(data.direction) || '–'} `);
     add({kind: 'path', data}, [...[...ends].sort(), data.port, data.code].join(' '), name,
-      ['bad', data.port], [data.code], ends);
+      [data.code === 'packet-loss' ? 'warn' : 'bad', data.port], [data.code], ends);
   }
   for (const item of items.values()) {
     if (item.kind === 'service') setServiceState(item, item.data);
   }
-  return {overview, items};
+  const routes = overview.routes.flatMap((data) => {
+    const [from, to] = [data.fromId, data.toId].map((id) => items.get(`node:${id}`));
+    const relay = data.relayId ? `relayed by ${nameOf(`node:${data.relayId}`)}` : 'relayed';
+    return from && to ? [{from, to, via: data.relayed ? relay : 'direct', data}] : [];
+  });
+  return {overview, items, routes};
 }
 
 /** @param {Item} item */
@@ -254,7 +239,9 @@ export function visibleItems(model, filter, onlyProblems) {
   const all = [...model.items.values()];
   const terms = filter.toLowerCase().split(/\s+/).filter(Boolean);
   if (!terms.length && !onlyProblems) return new Set(all);
-  const matches = all.filter((item) => terms.every((term) => item.words.includes(term)));
+  const matches = all.filter((item) => terms.every((term) => (term.startsWith(STACK_TERM) ?
+    item.kind === 'service' && STACK_TERM + item.data.stack.toLowerCase() === term :
+    item.words.includes(term))));
   let shown = withRelated(matches);
   if (onlyProblems) {
     // The healthy tasks of a troubled service would bring most nodes back.

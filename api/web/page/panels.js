@@ -1,8 +1,9 @@
-// The panels around the map: the summary, problems, events and address usage.
-import {h, render} from './dom.js';
+// The panels around the map: the summary, problems, events, paths and address usage.
+import {element, h, render} from './dom.js';
 import {NEARLY_FULL, ofKind} from './model.js';
 import {problemView} from './problems.js';
-import {clock, counted, fullness, icon, meter, number, usageText, withoutId} from './widgets.js';
+import {clock, counted, fullness, icon, meter, number, routeText, usageText, withoutId}
+  from './widgets.js';
 
 /**
  * @typedef {import('./model.js').Item} Item
@@ -11,6 +12,9 @@ import {clock, counted, fullness, icon, meter, number, usageText, withoutId} fro
  */
 
 const MAX_PROBLEMS = 50;
+// A longer list shows no remedies. The details of each item still have them.
+const MAX_FULL_PROBLEMS = 3;
+const MAX_ROUTES = 200;
 
 /** @param {string} text */
 function emptyRow(text) {
@@ -45,6 +49,7 @@ export function renderProblems(problems, shown) {
   const listed = problems.filter((problem) => problem.items.some((item) => shown.has(item)))
     .slice(0, MAX_PROBLEMS);
   const more = problems.length - listed.length;
+  element('problems').className = listed.length > MAX_FULL_PROBLEMS ? 'brief' : '';
   render('problems', listed.map(problemView),
     more > 0 && emptyRow(`${counted(more, 'problem')} not listed. Change the filter to see more.`),
     !problems.length && h('li', {key: 'none', class: 'empty'}, icon('ok'),
@@ -77,6 +82,24 @@ export function renderEvents(events) {
         ` ${event.action.replace(/_/g, ' ')} `,
         h('span', {class: 'muted'}, changes)));
   }), !events.length && emptyRow('This daemon has recorded no events yet.'));
+}
+
+/**
+ * Lists the paths of the selected node, or else all of them. The relayed ones come first.
+ * @param {Model} model @param {import('./map.js').Scene} scene
+ */
+export function renderRoutes({routes}, {shown, selected}) {
+  const ends = selected && selected.kind === 'node' ? new Set([selected]) : shown;
+  const rows = routes.filter(({from, to}) => ends.has(from) || ends.has(to));
+  const more = rows.length - MAX_ROUTES;
+  element('routes-panel').hidden = !rows.length;
+  render('routes', rows.slice(0, MAX_ROUTES).map((route) => {
+    const name = `${route.from.name} ↔ ${route.to.name}`;
+    const text = routeText(route);
+    return h('li', {key: `${name} ${route.data.transport}`,
+      title: `${name} (${route.data.transport}): ${text}`},
+    h('b', {}, name), h('span', {class: route.data.relayed ? '' : 'muted'}, text));
+  }), more > 0 && emptyRow(`Select a node to see the other ${number(more)}.`));
 }
 
 /**

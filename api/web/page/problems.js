@@ -45,6 +45,7 @@ function failureOf({name, data}) {
 }
 
 /**
+ * Describes a trouble that is too recent for a finding, or that an older daemon does not judge.
  * Returns nothing if the failure of a node, which is listed itself, explains the service's state.
  * @param {Item & {kind: 'service'}} service @returns {Warning | undefined}
  */
@@ -84,7 +85,8 @@ export function findProblems(model) {
     warnings.forEach((warning) => explained.add(warning));
     const {code, port, detail} = path.data;
     add(warnings.length ? `${code} ${warnings[0].cause}` : path.ref, path,
-      warnings[0] || {code, cause: `${port}: ${detail}`, remedy: 'Run `shoal doctor`.'}, true);
+      warnings[0] || {code, cause: `${port}: ${detail}`, remedy: 'Run `shoal doctor`.'},
+      path.level === 'bad');
   }
   for (const node of nodes) {
     for (const warning of node.data.warnings.filter((each) => !explained.has(each))) {
@@ -92,7 +94,11 @@ export function findProblems(model) {
     }
   }
   for (const service of ofKind(items, 'service').filter(isTroubled)) {
-    const shortfall = shortfallOf(service);
+    const findings = service.data.problems.filter((each) => each.severity !== 'note');
+    for (const finding of findings) {
+      add(`${service.ref} ${finding.code}`, service, finding, service.level === 'bad');
+    }
+    const shortfall = !findings.length && shortfallOf(service);
     if (shortfall) add(service.ref, service, shortfall, service.level === 'bad');
   }
   for (const network of ofKind(items, 'network')) {
@@ -115,5 +121,5 @@ export function problemView(problem) {
       problem.items.slice(0, MAX_LINKS).map((item) => link({...item, level: 'ok'})),
       more > 0 && h('span', {key: 'more', class: 'muted'}, `and ${number(more)} more`),
       problem.code && h('code', {key: 'code', class: 'code'}, problem.code)),
-    h('p', {}, prose(problem.cause)), remedy(problem.remedy));
+    h('p', {class: 'cause'}, prose(problem.cause)), remedy(problem.remedy));
 }

@@ -6,24 +6,28 @@
  * @typedef {{code: string, cause: string, remedy: string}} Warning
  * @typedef {{id: string, name: string, role: string, leader: boolean, state: string,
  *   gossip: string, availability: string, message: string, address: string, version: string,
- *   labels: Label[], warnings: Warning[]}} Node
+ *   labels: Label[], warnings: Warning[], behindNat: boolean, publicAddress: string}} Node
  * @typedef {{subnet: string, size: number, used: number, free: number}} Subnet
  * @typedef {{id: string, name: string, driver: string, ingress: boolean, internal: boolean,
  *   encryption: string, subnets: Subnet[], labels: Label[]}} Network
+ * @typedef {Warning & {severity: string}} ServiceProblem
  * @typedef {{id: string, name: string, mode: string, image: string, wanted: number,
  *   running: number, completed: number, update: string, ports: string[], networkIds: string[],
- *   addresses: string[], labels: Label[]}} Service
+ *   addresses: string[], labels: Label[], stack: string, problems: ServiceProblem[]}} Service
  * @typedef {{id: string, serviceId: string, nodeId: string, slot: number, state: string,
- *   message: string, since: number, addresses: string[], lastError: string}} Task
+ *   message: string, since: number, addresses: string[], lastError: string,
+ *   looping: boolean}} Task
  * @typedef {{id: string, name: string, networkId: string, nodeId: string,
  *   addresses: string[]}} Endpoint
  * @typedef {{fromId: string, toId: string, direction: string, port: string, code: string,
  *   detail: string, since: number}} Path
+ * @typedef {{fromId: string, toId: string, transport: string, relayed: boolean, relayId: string,
+ *   roundTripUs: number, lossPercent: number}} Route
  * @typedef {{number: number, time: number, type: string, action: string, name: string,
  *   attributes: Label[]}} Event
  * @typedef {{clusterId: string, nodeId: string, notices: string[], listsMissing: boolean,
  *   nodes: Node[], networks: Network[], services: Service[], tasks: Task[],
- *   endpoints: Endpoint[], paths: Path[], events: Event[]}} Overview
+ *   endpoints: Endpoint[], paths: Path[], events: Event[], routes: Route[]}} Overview
  *
  * @typedef {{Name: string, Node: string, Result: string, Detail: string}} Hop
  * @typedef {{Code: string, Severity: string, Summary: string, Evidence: string[],

@@ -70,6 +70,18 @@ export function usageText(subnet) {
   return `${number(subnet.used)} ${subnet.size < 1e9 ? `of ${number(subnet.size)}` : 'in use'}`;
 }
 
+/** @param {number} microseconds 0 if unknown */
+export function roundTrip(microseconds) {
+  if (!microseconds) return '';
+  return `${(microseconds / 1000).toFixed(microseconds < 10000 ? 1 : 0)} ms`;
+}
+
+/** @param {import('./model.js').Route} route */
+export function routeText({via, data}) {
+  return [via, roundTrip(data.roundTripUs), data.lossPercent && `${data.lossPercent}% loss`]
+    .filter(Boolean).join(', ');
+}
+
 /**
  * Drops the ID at the end of the name of a task's container or of a global task.
  * @param {string} name
