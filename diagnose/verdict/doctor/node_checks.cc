@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "diagnose/verdict/doctor/wording.h"
+#include "model/node_conditions.h"
 
 namespace shoal::api::doctor {
 namespace {
@@ -43,6 +44,15 @@ diagnose::Finding down_finding(const Survey& survey, size_t index) {
                           removal,
       .evidence = {reaction_of(survey, index), "It does not answer gossip"},
       .nodes = {node.name}};
+  // Only the leader knows that the node's data plane sends beacons.
+  if (!left && node.stored.status().message().starts_with(manager::kDaemonDownPrefix)) {
+    text.summary = "On " + node.name + ", " + node.stored.status().message();
+    text.remedy = "Run `systemctl start shoald` on " + node.name +
+                  ". To replace its tasks now, run `shoal node drain " + node.reference +
+                  "` on a manager";
+    text.evidence.back() = "Its data plane process still sends beacons";
+    return diagnose::error_finding("daemon-down", as_sentences(std::move(text)));
+  }
   if (left) text.evidence = {"It announced by gossip that it leaves"};
   const Flow* connection = survey.find(survey.self, index, agent::GOSSIP_TCP);
   if (!left && connection != nullptr && connection->passed)

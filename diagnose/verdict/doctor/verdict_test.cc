@@ -127,6 +127,9 @@ TEST_F(DoctorVerdict, ASilentNodeIsJudgedByEvidence) {
   block([](const Flow& flow) { return flow.to == 2; });
   add_broken_path(0, "h3", "4789/udp");
   EXPECT_EQ(problems(), Words{"node-down: Node h3 is down or unreachable."});
+  const std::string kept = "shoald is down, and its workloads are kept until 2026-01-02T03:04:05Z";
+  all_.survey.nodes[2].stored.mutable_status()->set_message(kept);
+  EXPECT_EQ(problems(), Words{"daemon-down: On h3, " + kept + "."});
 }
 
 TEST_F(DoctorVerdict, TheMinorityHasTheWrongClockEvenIfItIsThisNode) {
