@@ -4,6 +4,11 @@ add_subdirectory(web)
 # A daemon of the next version: it knows one command more.
 shoal_executable(shoald_next ALONE next_version.cc ${CMAKE_SOURCE_DIR}/node/main.cc DEPS node)
 set_target_properties(shoald_next PROPERTIES OUTPUT_NAME shoald RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin/next)
+shoal_executable(dataplane_next
+  ALONE next_tunnel_version.cc ${CMAKE_SOURCE_DIR}/worker/dataplane/process/main.cc DEPS worker_dataplane_process)
+set_target_properties(dataplane_next PROPERTIES
+  OUTPUT_NAME shoal-dataplane RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin/next)
+add_dependencies(shoald_next dataplane_next)
 # Shifts the wall clock of a daemon (clocks.py).
 add_library(clock_shim MODULE clock_shim.cc)
 target_compile_options(clock_shim PRIVATE -fno-sanitize=all)
@@ -17,7 +22,7 @@ set(suites control_socket demotion dns_upstreams
     address advertise connectivity isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
     firewall vxlan_sources reachability cleanup clones cut_off systemd
     readme lifecycle clocks ca_rotation ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
-    teardown encryption injection containers health adoption volumes services ingress secrets logs service_exec tasks parity
+    teardown data_plane encryption injection containers health adoption volumes services ingress secrets logs service_exec tasks parity
     backend input messages spellings many_ports port_ranges routing plugin_protocol load_images pull_images logins runtime completion links scheduling mounts
     host_access mtu no_ipv6 old_kernel newer_nft compose stacks updates
     bugreport diagnosis doctor doctor_host metrics paths trace ui unhealthy why

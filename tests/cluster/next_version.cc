@@ -1,9 +1,8 @@
 // Takes the place of model/version.cc in a shoald of the next version, which brought a new
 // command: the rotation of a join token. That daemon also speaks one more version of the gossip
-// protocol and of the tunnel protocol.
+// protocol.
 #include "gossip/wire/guard.h"
 #include "model/command.h"
-#include "vxlan/crypt/packet.h"
 
 namespace shoal::manager {
 
@@ -24,4 +23,3 @@ uint32_t state_version() { return kStableSlotsVersion + 1; }
 }  // namespace shoal::manager
 
 uint8_t shoal::gossip::newest_version() { return kBaseVersion + 1; }
-uint8_t shoal::vxlan::newest_tunnel_version() { return kBaseTunnelVersion + 1; }

@@ -13,10 +13,10 @@ from unittest import mock
 
 from releases import BIN, RELEASES, SOURCE, for_each_release
 from containers import ContainerdTest
-from lab import main, run, wait_until
+from lab import ClusterTest, main, run, wait_until
 from part import ECHO_PORT, wait_for
 from scenario import OVERLAYS, SECRET, SERVICE_PORT, Scenario, address
-from workload import finish
+from workload import Workload, finish
 
 REQUEST_INTERVAL_SECONDS = 0.1
 TASK_FORMAT = "{{.ID}},{{.Node}},{{.DesiredState}}"
@@ -83,7 +83,7 @@ class Upgrade(ReleasedLab, ContainerdTest):
                      ["alive"] * (self.HOSTS - 1), f"gossip on {host} sees the other members")
         wait_for(lambda: scenario.shoal("h1", "node ls --format {{.Status}}").split(),
                  ["Ready"] * self.HOSTS, "all nodes are ready")
-        # A restart ends the host's tunnel sessions, so this also needs new handshakes.
+        # Another program ends the host's tunnel sessions, so this also needs new handshakes.
         scenario.check_traffic()
         # Every version must learn of an endpoint that the worker adds now, and of its removal.
         added = OVERLAYS["encrypted"] + ".50"
@@ -115,6 +115,9 @@ class Upgrade(ReleasedLab, ContainerdTest):
             for number, (host, bin_dir) in enumerate(steps):
                 self.replace_daemon(host, bin_dir)
                 self.check_cluster(scenario, f"step{number}")
+                process = self.lab.env(host)["DATA_PLANE"]
+                self.assertEqual(Path(f"/proc/{process}/exe").resolve(),
+                                 (bin_dir / "shoal-dataplane").resolve())
                 if number == 0:
                     for manager in ("h2", "h1"):
                         scenario.check_redeployment(manager)
@@ -123,6 +126,27 @@ class Upgrade(ReleasedLab, ContainerdTest):
             self.lab.environment["SHOAL_BIN_DIR"] = str(bin_dir)
             scenario.check_answers(answers)
         scenario.check_changes()
+
+
+class TunnelHandover(ReleasedLab, ClusterTest):
+    """The tunnel moves between a daemon of 0.2.0 and shoal-dataplane, in both directions."""
+    RELEASE = RELEASES[1]
+
+    def test_an_encrypted_connection_survives(self):
+        self.network("safe", "--opt", "encrypted")
+        server, client = (Workload(self, host, host).attach("safe") for host in self.hosts)
+        server.serve("echo", ECHO_PORT)
+        client.wait_to_reach(server.ip4())
+        stream = client.stream(server.ip4(), ECHO_PORT)
+        self.assertEqual(stream.stdout.readline(), "ready\n")
+        for host, bin_dir in (("h2", BIN), ("h2", self.released), ("h2", BIN), ("h1", BIN)):
+            self.replace_daemon(host, bin_dir)
+            wait_for(lambda host=host: bool(self.lab.env(host)["DATA_PLANE"]), bin_dir == BIN,
+                     "only the new daemon has a shoal-dataplane")
+            client.wait_to_reach(server.ip4())
+        stream.terminate()
+        self.assertGreater(finish(stream)["lines"], 1)
+        self.upgrade_manager("h1")
 
 
 class StoredInvalidTemplate(ReleasedLab, ContainerdTest):

@@ -258,6 +258,21 @@ TEST_P(EspTraffic, AConnectionOutlivesNewKeys) {
   EXPECT_FALSE(leaks());
 }
 
+TEST_P(EspTraffic, KeysAreRenewedWithoutTheDaemonUntilTheHoldTimeEnds) {
+  lab_.set_rekey(std::chrono::seconds(4));
+  lab_.set_hold(std::chrono::seconds(30));
+  make();
+  ASSERT_TRUE(connected());
+  TcpFlow flow(lab_.space("e1"), lab_.space("e2"), ip("10.0.1.2"));
+  lab_.stop_daemon(1);
+  // Keys last six seconds.
+  const auto end = std::chrono::steady_clock::now() + std::chrono::seconds(15);
+  while (std::chrono::steady_clock::now() < end) ASSERT_TRUE(flow.carry(100'000));
+  EXPECT_TRUE(eventually([&] { return !reaches("10.0.1.2"); }, std::chrono::seconds(60)));
+  EXPECT_TRUE(eventually([&] { return lab_.in("h1", "ip xfrm state").empty(); }));
+  EXPECT_FALSE(leaks());
+}
+
 TEST_P(EspTraffic, AConnectionOutlivesADaemonsEndAndTheLossOfAllKeys) {
   make();
   ASSERT_TRUE(connected());
