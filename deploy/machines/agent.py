@@ -5,6 +5,7 @@ leads to. So what a test does to the machine's network does not cut it off, and 
 nor the test sees that wire.
 """
 import ctypes
+import fcntl
 import glob
 import json
 import os
@@ -23,6 +24,7 @@ PORT = 1
 DAEMON_SECONDS = 120  # for the daemon to listen, or to obey SIGTERM, on an emulated processor
 LISTENS = " 00010000 "  # __SO_ACCEPTCON, in /proc/net/unix
 SOCKET = "/run/shoal/shoal.sock"
+DATA_PLANE = "/run/shoal/dataplane.pid"
 
 
 def listen(card, address):
@@ -44,6 +46,18 @@ def listen(card, address):
     os.close(home)
     os.close(away)
     return server
+
+
+def kill_data_plane():
+    """Returns when shoal-dataplane has released the lock on its PID file."""
+    if not os.path.exists(DATA_PLANE):
+        return
+    with open(DATA_PLANE, "r+", encoding="ascii") as file:
+        try:
+            fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            os.kill(int(file.read()), signal.SIGKILL)
+            fcntl.lockf(file, fcntl.LOCK_EX)
 
 
 class Daemon:
@@ -87,6 +101,8 @@ class Daemon:
             self.end(signal.SIGTERM)
         if verb == "kill":
             self.end(signal.SIGKILL)
+        if verb in ("stop", "kill"):  # As in deploy/lab, the host then counts as failed.
+            kill_data_plane()
         if verb in ("start", "restart"):
             self.start()
         return str(self.pid() or "")

@@ -118,7 +118,7 @@ def memory(options, swarm):
         endpoint(1, f"mem{number}", ("shop", "shop2", "shop3")[number % 3])
     del options
     return (
-        resident_mb(read_env(1)["PID"]),
+        sum(resident_mb(read_env(1)[name]) for name in ("PID", "DATA_PLANE")),
         [resident_mb(pid) for pid in swarm.pids(1)] if swarm else None,
     )
 
@@ -191,7 +191,8 @@ def report(throughput, latency, control, resident):
     )
     quotient = f"{shoald / sum(docker):.3f}" if docker else "-"
     lines.append(
-        "| resident memory of `shoald`, leader, 3 networks, 100 endpoints "
+        "| resident memory of `shoald` and `shoal-dataplane`, leader, 3 networks, "
+        "100 endpoints "
         f"| {shoald:.1f} MB | {peer_text} "
         f"| {quotient} | <= 40 MB | {verdict(shoald, 40, False)} |"
     )

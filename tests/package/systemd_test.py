@@ -118,6 +118,11 @@ class MachinesTest(InstalledTest):
         self.assertEqual(len(processes), 1, host)
         return processes
 
+    def data_plane(self, host):
+        """The PIDs of shoal-dataplane on a host."""
+        script = "grep -l '^Name:.shoal-dataplane' /proc/[0-9]*/status | cut -d / -f 3"
+        return self.on(host, "sh", "-c", script).stdout.split()
+
     def running_tasks(self):
         rows = self.shoal("h1", "service", "ps", "--filter", "desired-state=running", "--format",
                           "{{.ID}} {{.CurrentState}}", "echo").splitlines()
@@ -224,6 +229,8 @@ class Systemd(MachinesTest):
         """Runs restart(host, pid) for each host, while connections to all tasks carry traffic."""
         connections = self.connect_to_every_task()
         tasks, processes = self.running_tasks(), in_parallel(self.task_processes)
+        data_planes = in_parallel(self.data_plane)
+        self.assertEqual([len(pids) for pids in data_planes], [1] * len(HOSTS))
 
         def work():
             for host in hosts:
@@ -246,6 +253,7 @@ class Systemd(MachinesTest):
         report(f"slowest echo on the open connections: {longest:.2f} s")
         self.assertEqual(self.running_tasks(), tasks)
         self.assertEqual(in_parallel(self.task_processes), processes)
+        self.assertEqual(in_parallel(self.data_plane), data_planes)
         self.connect_to_every_task()
 
     def step_upgrade(self):
@@ -279,6 +287,7 @@ class Systemd(MachinesTest):
             self.assertEqual(self.on(host, "python3", "-c", NFTABLES).stdout, "")
             self.assertFalse(self.on(host, "which", "shoal", "shoald", check=False).stdout)
             self.assertEqual(self.unit(host, "MainPID"), "0")
+            self.assertEqual(self.data_plane(host), [])
             self.assertEqual(self.kernel_state(host), self.clean_state[host])
 
         self.maxDiff = None
