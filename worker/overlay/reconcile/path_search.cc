@@ -13,6 +13,8 @@ constexpr uint32_t kSmall = 1280;
 // Largest first: who answers only so many in a second answers those.
 constexpr std::array<uint32_t, 15> kUsualSizes = {8900, 4000, 1500, 1492, 1480, 1460, 1440,  1420,
                                                   1400, 1380, 1360, 1340, 1320, 1300, kSmall};
+// Without these, random loss would take the largest request of two searches, and lower the MTU.
+constexpr size_t kRepeatsOfFullSize = 5;
 
 }  // namespace
 
@@ -54,6 +56,7 @@ void PathSearch::ask(const Ip& host, Path& path, std::vector<Echo>& echoes) {
   echoes.push_back({host, path.size});
   const auto found = found_.find(host);
   if (path.searching) {
+    echoes.insert(echoes.end(), kRepeatsOfFullSize, {host, path.size});
     for (const uint32_t usual : kUsualSizes) {
       if (usual < path.size) echoes.push_back({host, usual});
     }

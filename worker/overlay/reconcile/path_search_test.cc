@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "base/ports/ports.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -78,6 +80,17 @@ TEST_F(PathSearchTest, ALostAnswerIsNoNarrowPath) {
       if (number++ != 0 || round / 2 % 3 != 0) search_.answered(echo.host, echo.size);
     }
     ASSERT_EQ(found(), 0U);
+  }
+}
+
+TEST_F(PathSearchTest, RandomLossIsNoNarrowPath) {
+  SeededRng rng(1);
+  for (int round = 0; round < 2000; ++round) {
+    for (const PathSearch::Echo& echo : search_.round({{kHost, 1500}})) {
+      // A fifth of the requests is lost, and a fifth of the replies.
+      if (rng.below(100) >= 36) search_.answered(echo.host, echo.size);
+    }
+    ASSERT_EQ(found(), 0U) << round;
   }
 }
 
