@@ -148,7 +148,7 @@ void add_path_metrics(worker::PathSnapshot snapshot, Families& out) {
   using enum worker::PathState;
   std::vector<worker::PathStatus>& paths = snapshot.paths;
   Family states = out.gauge("shoal_paths", "Checked paths from this node by state.");
-  for (const auto state : {kUnknown, kHealthy, kBroken, kMtuBlackHole, kTcpCorrupted}) {
+  for (const auto state : {kUnknown, kHealthy, kBroken, kMtuBlackHole, kTcpCorrupted, kLossy}) {
     states.add({{"state", to_string(state)}},
                std::ranges::count(paths, state, &worker::PathStatus::state));
   }

@@ -29,6 +29,12 @@ void fill_path(const PathStatus& path, const Clock& clock, agent::Path& out) {
   out.set_lowered_underlay_mtu(path.lowered_underlay_mtu);
   out.set_interface_mtu(path.interface_mtu);
   out.set_lowered_by_black_hole(path.lowered_by_black_hole);
+  out.set_measured_probes(path.measured_probes);
+  out.set_lost_probes(path.lost_probes);
+  out.set_dropped_here(path.dropped_here);
+  out.set_dropped_by_peer(path.dropped_by_peer);
+  out.set_behind_nat(path.behind_nat);
+  out.set_relay(path.relay);
 }
 
 void fill_check(const std::string& self, const worker::PathCheck& check, const Clock& clock,

@@ -1,5 +1,6 @@
 #include "diagnose/verdict/host/path_verdict.h"
 
+#include <algorithm>
 #include <cctype>
 
 #include "worker/overlay/paths/path_warnings.h"
@@ -23,6 +24,8 @@ std::vector<std::string> probe_evidence(const std::string& self, const worker::P
   add(ProbeKind::kSmall, "small probes");
   add(ProbeKind::kFull, "probes of " + std::to_string(path.mtu) + " bytes");
   add(ProbeKind::kTcp, "TCP probes");
+  if (path.behind_nat) out.emplace_back("One of the two nodes is behind NAT.");
+  if (!path.relay.empty()) out.push_back(path.relay + " relays the path.");
   return out;
 }
 
@@ -33,7 +36,19 @@ std::string sentence_of(std::string clause) {
 }
 
 diagnose::Finding fault_finding(const std::string& self, const worker::PathCheck& check) {
-  HealthWarning warning = worker::path_warning(self, check.status);
+  const PathStatus& path = check.status;
+  HealthWarning warning = worker::path_warning(self, path);
+  if (path.state == worker::PathState::kLossy) {
+    const uint32_t percent = path.lost_probes * 100 / std::max(path.measured_probes, 1U);
+    return diagnose::warning_finding(
+        std::move(warning.code),
+        {sentence_of(warning.cause),
+         sentence_of(warning.remedy),
+         {std::to_string(path.lost_probes) + " of " + std::to_string(path.measured_probes) +
+          " probes (" + std::to_string(percent) + "%) from " + self + " to " + path.hostname +
+          " through network " + path.network + " got no answer. Each crosses the path twice."},
+         path_ends(self, path)});
+  }
   return diagnose::error_finding(std::move(warning.code),
                                  {sentence_of(warning.cause), sentence_of(warning.remedy),
                                   probe_evidence(self, check), path_ends(self, check.status)});

@@ -23,12 +23,30 @@ constexpr int kMaxUnconfirmed = 5;
 // A peer that has never answered is probably too old, and gets fewer queries.
 constexpr int kMaxUnconfirmedStranger = 3;
 
+// One or two gaps are outages, such as a peer that sets up its network, and no steady loss.
+constexpr uint32_t kGapsOfLoss = 3;
+// If this many small probes were answered and none of another kind, loss that hits all kinds alike
+// explains it less than once in 4,000 times.
+constexpr uint32_t kAnswersAgainstChance = 12;
+
 PathDirection direction_of_loss(bool out_passes, bool in_passes) {
   if (out_passes) return in_passes ? PathDirection::kUndetermined : PathDirection::kInbound;
   return in_passes ? PathDirection::kOutbound : PathDirection::kBoth;
 }
 
 }  // namespace
+
+PathVerdict weigh_loss(const PathVerdict& verdict, const LossSample& sample, uint32_t min_percent) {
+  const bool one_kind =
+      verdict.state == PathState::kMtuBlackHole || verdict.state == PathState::kTcpCorrupted;
+  if (one_kind && (sample.gaps <= 1 || sample.small_answered >= kAnswersAgainstChance)) {
+    return verdict;
+  }
+  if (sample.gaps >= kGapsOfLoss && sample.lost * 100 >= sample.sent * min_percent) {
+    return {.state = PathState::kLossy, .detail = "some probes are lost"};
+  }
+  return one_kind ? PathVerdict{.detail = "the results are inconsistent"} : verdict;
+}
 
 KindSet Examination::wanted() const {
   return purpose_ == Purpose::kIntroduction ? kTcpBit : kTcpBit | kFullBit;
@@ -49,6 +67,10 @@ Examination::Step Examination::begin_step(bool introduced) {
   const bool hopeful = purpose_ == Purpose::kIntroduction && introduced && !introduced_;
   introduced_ = introduced;
   Step step;
+  if (evidence_.complete) {
+    ++steps_;
+    return step;
+  }
   if (evidence_.second_phase) {
     const KindSet unproven = wanted() & ~(evidence_.out & evidence_.in);
     step.probes = kSmallBit | unproven;
@@ -78,6 +100,7 @@ void Examination::prove(KindSet out, KindSet in) {
   }
   evidence_.out |= out;
   evidence_.in |= in;
+  evidence_.complete = evidence_.complete || (wanted() & ~(evidence_.out & evidence_.in)) == 0;
   if ((out & disputed()) != 0) evidence_.out_step = steps_;
   if ((in & disputed()) != 0) evidence_.in_step = steps_;
 }
@@ -97,7 +120,7 @@ KindSet Examination::on_frame(const ProbeFrame& frame, uint32_t newest) {
   return wanted() & kFullBit;
 }
 
-void Examination::on_report(const PathReport& report, uint32_t newest) {
+void Examination::on_report(const PathReport& report, uint32_t dropped_here, uint32_t newest) {
   // The report that brings the peer's token discards the evidence, but it still answers the query.
   if (report.number == newest) unanswered_ = 0;
   if (!is_current(report.number, newest)) return;
@@ -106,6 +129,8 @@ void Examination::on_report(const PathReport& report, uint32_t newest) {
   if (!report.ready) return restart(newest);
   unconfirmed_ = 0;
   peer_handshake_ = report.handshake;
+  if (report.dropped) evidence_.dropped_by_peer.read(*report.dropped);
+  evidence_.dropped_here.read(dropped_here);
   for (const ProbeKind kind : kProbeKinds) {
     const std::optional<uint32_t>& number = report.received.of(kind);
     if (!number || !is_current(*number, newest)) continue;
@@ -120,6 +145,7 @@ void Examination::on_report(const PathReport& report, uint32_t newest) {
 
 void Examination::restart(uint32_t newest) {
   evidence_ = {};
+  meter.reset();
   first_ = first_query_ = newest + 1;
 }
 
@@ -136,12 +162,19 @@ void Examination::expire_directions() {
 
 std::optional<PathVerdict> Examination::end_step(const Handshake& own, bool settling,
                                                  uint32_t newest) {
+  if (evidence_.complete) {
+    const bool late = purpose_ == Purpose::kOnDemand && steps_ >= kMaxStepsOnDemand;
+    return late ? std::optional(PathVerdict{PathState::kHealthy}) : std::nullopt;
+  }
   if (evidence_.control_returned) {
     evidence_.control_returned = false;
     evidence_.misses = 0;
     ++evidence_.controls;
   } else if (evidence_.second_phase && ++evidence_.misses == kMaxMisses) {
+    // The measurement goes on, because heavy loss looks like this.
+    std::optional<LossMeter> running = std::move(meter);
     restart(newest);
+    meter = std::move(running);
   }
   expire_directions();
   // Frames that were lost for lack of keys say nothing once there are keys.
@@ -180,8 +213,12 @@ std::optional<PathVerdict> Examination::find_fault(const Handshake& own, bool se
   }
   if (seen.out != 0 && seen.in != 0) return std::nullopt;
   if (!seen.keyless) {
-    return PathVerdict{PathState::kBroken, direction_of_loss(seen.out != 0, seen.in != 0), false,
-                       "probes are lost"};
+    return PathVerdict{PathState::kBroken,
+                       direction_of_loss(seen.out != 0, seen.in != 0),
+                       false,
+                       "probes are lost",
+                       seen.in == 0 && seen.dropped_here.grew,
+                       seen.out == 0 && seen.dropped_by_peer.grew};
   }
   if (settling) return std::nullopt;
   // Without keys no frame passes either way, so only the handshake shows the blocked direction. A

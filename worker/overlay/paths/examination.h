@@ -7,13 +7,14 @@
 //
 // The first phase sends small frames until one returns. The second sends the kinds that are still
 // unproven, and small frames as a control, so that a path that breaks meanwhile is not taken for an
-// MTU or TCP problem.
+// MTU or TCP problem. A LossMeter runs beside the steps, so that random loss is not taken for one
+// of those faults either.
 #pragma once
 
 #include <optional>
 #include <string_view>
 
-#include "worker/overlay/paths/probe_wire.h"
+#include "worker/overlay/paths/loss_meter.h"
 
 namespace shoal::worker {
 
@@ -22,9 +23,15 @@ struct PathVerdict {
   PathDirection direction = PathDirection::kUndetermined;
   bool in_handshake = false;  // The nodes cannot agree on keys.
   std::string_view detail;    // a literal
+  // Shoal's own source filter drops the frames of a broken path.
+  bool dropped_here = false;
+  bool dropped_by_peer = false;
 
   friend bool operator==(const PathVerdict&, const PathVerdict&) = default;
 };
+
+// Corrects the verdict of the steps by the measured loss. Loss below `min_percent` is no fault.
+PathVerdict weigh_loss(const PathVerdict& verdict, const LossSample& sample, uint32_t min_percent);
 
 struct ProbeCount {
   uint32_t sent = 0;
@@ -35,7 +42,7 @@ class Examination {
  public:
   enum class Purpose : uint8_t {
     kIntroduction,  // The path's state is unknown. It sends no full-size probes.
-    kSuspicion,     // A probe was lost.
+    kSuspicion,     // A probe was lost, or the path is lossy, or a recheck saw another fault.
     kRecheck,       // The path is faulty.
     kOnDemand,      // CheckPaths
   };
@@ -57,7 +64,8 @@ class Examination {
   Step begin_step(bool introduced);
   // Returns the kinds to send immediately, when the second phase begins.
   KindSet on_frame(const ProbeFrame& frame, uint32_t newest);
-  void on_report(const PathReport& report, uint32_t newest);
+  // `dropped_here` is this node's counterpart of PathReport::dropped.
+  void on_report(const PathReport& report, uint32_t dropped_here, uint32_t newest);
   // The peer has sent its token for the first time.
   void on_introduced() { unconfirmed_ = 0; }
   // The peer has sent a query about this path, so it is ready, whatever it reported before.
@@ -67,13 +75,29 @@ class Examination {
   // Returns the verdict if there is one. `settling` says that a first handshake may be under way.
   std::optional<PathVerdict> end_step(const Handshake& own, bool settling, uint32_t newest);
 
-  bool proven_healthy() const { return (wanted() & ~(evidence_.out & evidence_.in)) == 0; }
+  // Every wanted kind has passed in both directions, so only the meter has work left.
+  bool proven_healthy() const { return evidence_.complete; }
+  KindSet wanted() const;
+  // Most introductions need no measurement, and a recheck must stay cheap.
+  bool needs_meter() const {
+    return purpose_ == Purpose::kIntroduction ? steps_ > 2 : purpose_ != Purpose::kRecheck;
+  }
   Purpose purpose() const { return purpose_; }
 
   Instant next_step;
   PerKind<ProbeCount> counts{};
+  std::optional<LossMeter> meter;
 
  private:
+  struct Counter {
+    std::optional<uint32_t> first;
+    bool grew = false;
+
+    void read(uint32_t value) {
+      if (!first) first = value;
+      grew = value > *first;
+    }
+  };
   struct Evidence {
     KindSet out = 0;   // reached the peer
     KindSet in = 0;    // reached this node
@@ -86,9 +110,11 @@ class Examination {
     int misses = 0;    // the last steps whose small probe did not
     bool control_returned = false;
     bool keyless = false;
+    bool complete = false;
+    Counter dropped_here;
+    Counter dropped_by_peer;
   };
 
-  KindSet wanted() const;
   KindSet disputed() const;
   bool is_current(uint32_t number, uint32_t newest) const;
   void prove(KindSet out, KindSet in);

@@ -12,6 +12,10 @@ static_assert(kStepOnDemand * Examination::kMaxStepsOnDemand < std::chrono::mill
 constexpr Duration kFirstRetry = std::chrono::seconds(1);
 // In probe intervals. A peer that starts or becomes ready sends a query, which ends the wait.
 constexpr int kLongestRetry = 8;
+// A saturated link loses a little, so a health warning needs more loss than a check on demand.
+constexpr uint32_t kLossPercentOfWarning = 5;
+constexpr uint32_t kLossPercentOnDemand = 1;
+constexpr int kIntervalsBetweenMeasurements = 3;
 constexpr PathVerdict kHealthyVerdict{PathState::kHealthy};
 
 }  // namespace
@@ -26,6 +30,10 @@ uint16_t PathChecker::own_paths() const {
 Handshake PathChecker::handshake(const Path& path) const {
   return path.target.transport == PathTransport::kVxlan ? Handshake()
                                                         : facts_.handshake(path.target);
+}
+
+uint32_t PathChecker::dropped(const Path& path) const {
+  return path.target.transport == PathTransport::kVxlan ? facts_.dropped(path.target) : 0;
 }
 
 void PathChecker::set_targets(const std::vector<ProbeTarget>& targets, Instant now) {
@@ -127,7 +135,12 @@ void PathChecker::receive_frame(const NetworkId& network, const ProbeFrame& fram
     if (frame.number == path.newest) path.round_trip = now - path.newest_sent;
   }
   for (std::optional<Examination>* slot : {&path.continuous, &path.on_demand}) {
-    if (slot->has_value()) send_probes(path, **slot, (*slot)->on_frame(frame, path.newest));
+    if (!slot->has_value()) continue;
+    Examination& examination = **slot;
+    if (examination.meter && frame.role == ProbeFrame::Role::kReply) {
+      examination.meter->on_reply(frame.kind, frame.number, now);
+    }
+    send_probes(path, examination, examination.on_frame(frame, path.newest));
   }
   finish_if_healthy(path, now);
 }
@@ -139,8 +152,9 @@ void PathChecker::receive_note(const NodeId& from, const PathNote& note, Instant
   if (found == paths_.end()) return;
   Path& path = found->second;
   learn(path, report.token, report.paths, now);
-  if (path.continuous) path.continuous->on_report(report, path.newest);
-  if (path.on_demand) path.on_demand->on_report(report, path.newest);
+  for (std::optional<Examination>* slot : {&path.continuous, &path.on_demand}) {
+    if (slot->has_value()) (*slot)->on_report(report, dropped(path), path.newest);
+  }
   finish_if_healthy(path, now);
 }
 
@@ -155,6 +169,7 @@ void PathChecker::answer(const NodeId& from, const PathQuery& query, Instant now
     if (report.ready) {
       report.handshake = handshake(path);
       report.received = path.received;
+      if (query.echoes != 0) report.dropped = dropped(path);
       for (const ProbeKind kind : kProbeKinds) {
         if ((query.echoes & kind_bit(kind)) == 0) continue;
         send(path, ProbeFrame::Role::kEcho, kind, query.number);
@@ -165,11 +180,17 @@ void PathChecker::answer(const NodeId& from, const PathQuery& query, Instant now
     }
   }
   effects_.notes.push_back({from, encode_path_note(report), query.every_route});
+  // The two ends then reach their verdicts at about the same time.
+  if (report.ready && query.suspects && found->second.verdict.state == PathState::kHealthy) {
+    start_examinations(now);
+  }
 }
 
 void PathChecker::check(uint64_t id, const std::function<bool(const ProbeTarget&)>& selected,
                         Instant now) {
   Check check;
+  checked_paths_ = static_cast<size_t>(std::ranges::count_if(
+      paths_, [&](const auto& entry) { return selected(entry.second.target); }));
   for (auto& [key, path] : paths_) {
     if (!selected(path.target)) continue;
     if (facts_.is_down(key.first)) {
@@ -214,6 +235,10 @@ void PathChecker::begin_step(Path& path, Examination& examination, Instant now) 
   }
   examination.next_step = now + step_length(path, purpose);
   next_step_ = std::min(next_step_, examination.next_step);
+  if (!examination.meter && examination.needs_meter() && path.peer_token != 0) {
+    examination.meter.emplace(pace(path, purpose), now);
+    measure(path, examination, now);
+  }
 }
 
 Duration PathChecker::step_length(const Path& path, Purpose purpose) const {
@@ -227,12 +252,11 @@ Duration PathChecker::step_length(const Path& path, Purpose purpose) const {
 }
 
 void PathChecker::finish_if_healthy(Path& path, Instant now) {
-  if (path.on_demand && path.on_demand->proven_healthy()) {
-    finish_on_demand(path, kHealthyVerdict, now);
-  }
-  if (path.continuous && path.continuous->proven_healthy()) {
-    finish_continuous(path, kHealthyVerdict, now);
-  }
+  const auto is_done = [now](const std::optional<Examination>& each) {
+    return each && each->proven_healthy() && (!each->meter || each->meter->is_done(now));
+  };
+  if (is_done(path.on_demand)) finish_on_demand(path, kHealthyVerdict, now);
+  if (is_done(path.continuous)) finish_continuous(path, kHealthyVerdict, now);
 }
 
 void PathChecker::count_losses(const Examination& examination) {
@@ -241,10 +265,21 @@ void PathChecker::count_losses(const Examination& examination) {
   }
 }
 
-void PathChecker::finish_continuous(Path& path, const PathVerdict& verdict, Instant now) {
-  if (path.continuous) count_losses(*path.continuous);
-  path.continuous.reset();
-  path.suspected = false;
+void PathChecker::finish_continuous(Path& path, PathVerdict verdict, Instant now) {
+  const std::optional<Examination> ended = std::exchange(path.continuous, std::nullopt);
+  path.suspected = path.disputed = false;
+  if (ended) count_losses(*ended);
+  if (ended && ended->meter) {
+    const bool lossy = path.verdict.state == PathState::kLossy;
+    path.loss = ended->meter->sample();
+    verdict = weigh_loss(verdict, path.loss, lossy ? kLossPercentOnDemand : kLossPercentOfWarning);
+    path.measure_at = now + interval(path, ProbeKind::kTcp) * kIntervalsBetweenMeasurements;
+  } else if (ended && ended->purpose() == Purpose::kRecheck && is_faulty(verdict.state) &&
+             verdict != path.verdict) {
+    // Without a measurement, random loss may be behind the difference.
+    path.disputed = true;
+    return;
+  }
   if (verdict.state == PathState::kUnknown) {
     const Duration longest = interval(path, ProbeKind::kTcp) * kLongestRetry;
     path.backoff =
@@ -266,9 +301,18 @@ void PathChecker::finish_on_demand(Path& path, PathVerdict verdict, Instant now)
   if (!path.on_demand) return;
   count_losses(*path.on_demand);
   const PerKind<ProbeCount> counts = path.on_demand->counts;
+  const LossSample sample = path.on_demand->meter ? path.on_demand->meter->sample() : LossSample();
   path.on_demand.reset();
+  verdict = weigh_loss(verdict, sample, kLossPercentOnDemand);
+  if (sample.sent != 0) {
+    path.loss = sample;
+    path.round_trip = sample.round_trip;
+  }
   const PathState known = path.verdict.state;
-  if (verdict.state == PathState::kHealthy && known != PathState::kHealthy) {
+  if (verdict.state == PathState::kHealthy && known == PathState::kLossy && sample.lost != 0) {
+    verdict = path.verdict;
+  } else if (verdict.state == PathState::kHealthy && known != PathState::kHealthy) {
+    path.continuous.reset();
     finish_continuous(path, verdict, now);
   } else if (verdict.state == PathState::kUnknown && is_faulty(known)) {
     verdict = path.verdict;
@@ -294,7 +338,8 @@ void PathChecker::finish_on_demand(Path& path, PathVerdict verdict, Instant now)
 void PathChecker::abandon(Path& path, std::string_view why, Instant now) {
   const PathVerdict unknown{.detail = why};
   path.continuous.reset();
-  path.suspected = false;
+  path.suspected = path.disputed = false;
+  path.loss = {};
   path.backoff = {};
   for (Routine& routine : path.routine) routine.awaited.reset();
   set_verdict(path, unknown, now);
@@ -325,7 +370,12 @@ PathStatus PathChecker::status_of(const Path& path, const PathVerdict& verdict, 
           .mtu = target.mtu,
           .lowered_underlay_mtu = target.lowered_underlay_mtu,
           .interface_mtu = target.interface_mtu,
-          .lowered_by_black_hole = target.lowered_by_black_hole};
+          .lowered_by_black_hole = target.lowered_by_black_hole,
+          .measured_probes = path.loss.sent,
+          .lost_probes = path.loss.lost,
+          .dropped_here = verdict.dropped_here,
+          .dropped_by_peer = verdict.dropped_by_peer,
+          .behind_nat = target.behind_nat};
 }
 
 std::vector<PathStatus> PathChecker::paths() const {

@@ -4,7 +4,8 @@
 // A healthy path gets a TCP-shaped probe and, less often, a full-size one. The reply has the same
 // shape, so one exchange proves both directions and the two nodes take turns. The intervals grow
 // with the number of paths of the busier node, which keeps every node within kBytesPerSecond. A
-// lost probe starts an Examination, and only an examination can declare a fault.
+// lost probe starts an Examination, and only an examination can declare a fault. A lossy path
+// is examined again every few intervals.
 #pragma once
 
 #include <functional>
@@ -31,10 +32,12 @@ class PathChecker {
   // What a node with healthy paths sends, replies and underlay headers included.
   static constexpr size_t kBytesPerSecond = 950;
 
-  // Both are asked for the current state, and change nothing.
+  // They are asked for the current state, and change nothing.
   struct Facts {
     std::function<bool(const NodeId&)> is_down;
     std::function<Handshake(const ProbeTarget&)> handshake;
+    // Counts the VXLAN packets from that peer that Shoal's source filter has dropped.
+    std::function<uint32_t(const ProbeTarget&)> dropped;
   };
   struct Effects {
     struct Frame {
@@ -91,6 +94,7 @@ class PathChecker {
     Instant since;
     Instant configured;  // when the target or the peer's process last changed
     Duration round_trip{};
+    LossSample loss;
     uint64_t peer_token = 0;  // 0: unknown
     uint16_t peer_paths = 0;
     uint32_t newest = 0;  // the number of the last probe or query
@@ -99,7 +103,9 @@ class PathChecker {
     PerKind<std::optional<uint32_t>> received{};
     std::optional<uint32_t> last_query;  // A query may arrive by several routes.
     bool suspected = false;
-    Instant retry_at;  // of a path whose state is unknown
+    bool disputed = false;  // A recheck saw another fault than the known one.
+    Instant retry_at;       // of a path whose state is unknown
+    Instant measure_at;     // of a lossy path
     Duration backoff{};
     std::optional<Examination> continuous;
     std::optional<Examination> on_demand;
@@ -113,11 +119,14 @@ class PathChecker {
   static PathStatus status_of(const Path& path, const PathVerdict& verdict, Instant since);
   uint16_t own_paths() const;
   Handshake handshake(const Path& path) const;
+  uint32_t dropped(const Path& path) const;
 
   // Scheduling (path_schedule.cc).
   static size_t wire_size(const ProbeTarget& target, ProbeKind kind);
   Duration interval(const Path& path, ProbeKind kind) const;
   Duration first_check_delay(const Path& path);
+  LossMeter::Pace pace(const Path& path, Purpose purpose) const;
+  void measure(Path& path, Examination& examination, Instant now);
   void notice_losses(Path& path, Instant now);
   void start_examinations(Instant now);
   void send_routine(ProbeKind kind, size_t max_probes, Instant now);
@@ -132,7 +141,7 @@ class PathChecker {
   void begin_step(Path& path, Examination& examination, Instant now);
   Duration step_length(const Path& path, Purpose purpose) const;
   void finish_if_healthy(Path& path, Instant now);
-  void finish_continuous(Path& path, const PathVerdict& verdict, Instant now);
+  void finish_continuous(Path& path, PathVerdict verdict, Instant now);
   void finish_on_demand(Path& path, PathVerdict verdict, Instant now);
   void abandon(Path& path, std::string_view why, Instant now);
   void set_verdict(Path& path, const PathVerdict& verdict, Instant now);
@@ -146,6 +155,7 @@ class PathChecker {
   std::map<std::pair<NetworkId, Mac>, Key> senders_;
   uint64_t generation_ = 0;
   std::map<uint64_t, Check> checks_;
+  size_t checked_paths_ = 0;  // by the last check on demand
   Instant next_round_;
   Instant next_step_ = Instant::max();  // No examination has an earlier one.
   PathTotals totals_;

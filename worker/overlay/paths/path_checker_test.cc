@@ -21,9 +21,10 @@ class PathCheckerTest : public testing::Test {
     std::unique_ptr<PathChecker> core;
     std::vector<ProbeTarget> targets;
     Handshake handshake;
-    bool old = false;     // It ignores everything.
-    bool paused = false;  // It handles everything later.
-    bool down = false;    // as gossip says
+    uint32_t filtered = 0;  // by Shoal's source filter
+    bool old = false;       // It ignores everything.
+    bool paused = false;    // It handles everything later.
+    bool down = false;      // as gossip says
     std::vector<std::function<void()>> inbox;
     std::vector<PathChecker::Effects::Change> changes;
     std::vector<PathCheck> checked;
@@ -47,7 +48,8 @@ class PathCheckerTest : public testing::Test {
     hosts_[i].core = std::make_unique<PathChecker>(
         hosts_[i].id, rng_.next() | 1,
         PathChecker::Facts{[this](const NodeId& id) { return hosts_[host_of(id)].down; },
-                           [this, i](const ProbeTarget&) { return hosts_[i].handshake; }},
+                           [this, i](const ProbeTarget&) { return hosts_[i].handshake; },
+                           [this, i](const ProbeTarget&) { return hosts_[i].filtered; }},
         rng_);
     hosts_[i].core->set_targets(hosts_[i].targets, now_);
   }
@@ -280,13 +282,103 @@ TEST_F(PathCheckerTest, AWarningEndsWhenThePeerGoes) {
   }
 }
 
-TEST_F(PathCheckerTest, RandomLossAndALongRoundTripAreNoFault) {
-  drops_ = [this](size_t, size_t, const ProbeFrame&) { return rng_.below(100) < 10; };
-  latency_ = 200ms;
-  mesh(3);
-  run(1h);
+TEST_F(PathCheckerTest, RandomLossIsNamedAndIsNoOtherFault) {
+  for (const auto& [percent, latency] : {std::pair(10U, 200ms), {20U, 0ms}, {50U, 0ms}}) {
+    drops_ = [this, rate = percent](size_t, size_t, const ProbeFrame&) {
+      return rng_.below(100) < rate;
+    };
+    latency_ = latency;
+    resolution_ = 10ms;
+    hosts_.clear();
+    in_flight_.clear();
+    mesh(2);
+    run(4min);
+    for (int checks = 0; checks < 40; ++checks) {
+      ASSERT_EQ(check(0).first, PathState::kLossy) << percent;
+    }
+    for (const Host& host : hosts_) {
+      ASSERT_EQ(host.changes.size(), 1U) << percent;
+      EXPECT_EQ(host.changes[0].status.state, PathState::kLossy) << percent;
+    }
+    const PathStatus& path = hosts_[0].checked.at(0).status;
+    EXPECT_NEAR(100.0 * path.lost_probes / path.measured_probes,
+                100 - (100 - percent) * (100 - percent) / 100.0, 12);
+    EXPECT_EQ(path.round_trip, 2 * latency);
+    drops_ = nullptr;
+    run(16s);
+    EXPECT_EQ(seen(0, 1), kWorks);
+    EXPECT_EQ(seen(1, 0), kWorks);
+  }
+}
+
+TEST_F(PathCheckerTest, LossDoesNotHideAnotherFault) {
+  resolution_ = 10ms;
+  for (const PathState fault : kFaults) {
+    hosts_.clear();
+    plant(fault, false);
+    drops_ = [this, planted = drops_](size_t from, size_t to, const ProbeFrame& frame) {
+      return planted(from, to, frame) || rng_.below(100) < 20;
+    };
+    mesh(2);
+    run(2min);
+    EXPECT_EQ(check(0).first, fault);
+    for (const auto& change : hosts_[0].changes) {
+      const PathState state = change.status.state;
+      EXPECT_TRUE(state == fault || state == PathState::kLossy || state == PathState::kUnknown)
+          << to_string(state) << " instead of " << to_string(fault);
+    }
+  }
+}
+
+TEST_F(PathCheckerTest, AShortOutageIsNoLoss) {
+  mesh(2);
+  for (Duration outage = 100ms; outage < 2s; outage += 100ms) {
+    run(10s);
+    plant(PathState::kBroken, true);
+    run(outage);
+    drops_ = nullptr;
+  }
+  EXPECT_GT(hosts_[0].core->totals().probes_lost, 0U);
   EXPECT_EQ(changes(), 0U);
-  EXPECT_GT(hosts_[0].core->totals().probes_lost, 100U);
+}
+
+TEST(PathLoss, AFaultOfOneKindNeedsEnoughAnswersToExcludeChance) {
+  using enum PathState;
+  const struct {
+    PathState steps;
+    LossSample sample;  // sent, lost, gaps, small answers
+    PathState expected;
+  } cases[] = {
+      {kHealthy, {60, 0, 0, 20}, kHealthy},
+      {kHealthy, {200, 90, 1, 40}, kHealthy},
+      {kHealthy, {200, 4, 4, 66}, kHealthy},
+      {kHealthy, {200, 40, 30, 50}, kLossy},
+      {kUnknown, {100, 90, 9, 4}, kLossy},
+      {kUnknown, {}, kUnknown},
+      {kBroken, {}, kBroken},
+      {kMtuBlackHole, {8, 0, 0, 4}, kMtuBlackHole},
+      {kMtuBlackHole, {120, 40, 30, 40}, kMtuBlackHole},
+      {kMtuBlackHole, {120, 105, 14, 8}, kLossy},
+      {kTcpCorrupted, {60, 57, 2, 3}, kUnknown},
+  };
+  for (const auto& [steps, sample, expected] : cases) {
+    EXPECT_EQ(weigh_loss({steps}, sample, 5).state, expected) << sample.lost << "/" << sample.sent;
+  }
+}
+
+TEST_F(PathCheckerTest, BothEndsKnowWhenShoalsOwnFilterDrops) {
+  mesh(2);
+  drops_ = [this](size_t from, size_t, const ProbeFrame&) {
+    if (from == 0) ++hosts_[1].filtered;
+    return from == 0;
+  };
+  run(30s);
+  EXPECT_EQ(changes(), 2U);
+  EXPECT_TRUE(hosts_[0].core->paths().at(0).dropped_by_peer);
+  EXPECT_TRUE(hosts_[1].core->paths().at(0).dropped_here);
+  plant(PathState::kBroken, false);
+  run(30s);
+  EXPECT_FALSE(hosts_[0].core->paths().at(0).dropped_by_peer) << "old drops explain nothing";
 }
 
 TEST_F(PathCheckerTest, WithoutKeysTheHandshakeShowsTheDirection) {

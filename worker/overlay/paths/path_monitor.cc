@@ -25,7 +25,8 @@ PathMonitor::PathMonitor(const NodeId& self, std::shared_ptr<ProbeSockets> socke
       clock_(clock),
       core_(self, sockets_->token(),
             {[this](const NodeId& node) { return worker_.misses_daemon(node); },
-             [this](const ProbeTarget& target) { return sockets_->handshake(target.key); }},
+             [this](const ProbeTarget& target) { return sockets_->handshake(target.key); },
+             [this](const ProbeTarget& target) { return sockets_->dropped_from(target.address); }},
             rng),
       readable_(new Readable{{strand.context(), sockets_->fd()}}),
       timer_(strand.make_timer()) {
@@ -116,7 +117,11 @@ void PathMonitor::announce(PathChecker::Effects::Change& change) const {
       {"peer", path.hostname},
       {"port", path.port},
       {"code", std::string(to_string(faulty ? path.state : change.before))}};
-  if (faulty) attributes["cause"] = path_warning(name, path).cause;
+  if (faulty) {
+    HealthWarning warning = path_warning(name, path);
+    attributes["code"] = std::move(warning.code);
+    attributes["cause"] = std::move(warning.cause);
+  }
   events::emit("node", faulty ? "path_broken" : "path_recovered", self_.str(),
                std::move(attributes));
 }

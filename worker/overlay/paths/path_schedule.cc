@@ -6,6 +6,8 @@
 namespace shoal::worker {
 namespace {
 
+using namespace std::chrono_literals;
+
 constexpr Duration kRound = std::chrono::seconds(1);
 constexpr Duration kMinTcpInterval = std::chrono::seconds(3);
 constexpr Duration kMinFullInterval = std::chrono::seconds(6);
@@ -20,6 +22,11 @@ constexpr size_t kMaxSuspicions = 16;
 constexpr size_t kMaxIntroductions = 4;
 // With up to this many paths, a new one is checked immediately.
 constexpr size_t kFewPaths = 32;
+// A healthy path gets 20 rounds, and another up to 100.
+constexpr LossMeter::Pace kPaceOnDemand{5ms, 100ms, 900ms, 300ms};
+// This limits a check of many paths to 1,000 rounds a second.
+constexpr Duration kRoundIntervalPerPath = 1ms;
+constexpr LossMeter::Pace kContinuousPace{25ms, 500ms, 2500ms, 600ms};
 
 }  // namespace
 
@@ -51,6 +58,31 @@ Duration PathChecker::first_check_delay(const Path& path) {
   return longest - Duration(rng_.below(static_cast<uint64_t>(longest.count() * 3 / 4)));
 }
 
+LossMeter::Pace PathChecker::pace(const Path& path, Purpose purpose) const {
+  LossMeter::Pace out = kContinuousPace;
+  if (purpose == Purpose::kOnDemand) {
+    out = kPaceOnDemand;
+    out.interval =
+        std::max(out.interval, kRoundIntervalPerPath * static_cast<int64_t>(checked_paths_));
+  }
+  // Loss may come and go, so only a whole measurement shows that it has ended.
+  if (path.verdict.state == PathState::kLossy) {
+    out.shortest = out.longest;
+    out.interval *= 2;
+  }
+  return out;
+}
+
+void PathChecker::measure(Path& path, Examination& examination, Instant now) {
+  if (!examination.meter) return;
+  LossMeter& meter = *examination.meter;
+  if (meter.round_due(now)) {
+    path.newest_sent = now;
+    send_probes(path, examination, meter.begin_round(examination.wanted(), ++path.newest, now));
+  }
+  next_step_ = std::min(next_step_, meter.next_deadline(now));
+}
+
 void PathChecker::tick(Instant now) {
   next_step_ = Instant::max();
   const bool round = now >= next_round_;
@@ -59,6 +91,7 @@ void PathChecker::tick(Instant now) {
     for (std::optional<Examination>* slot : {&path.continuous, &path.on_demand}) {
       if (!slot->has_value()) continue;
       Examination& examination = **slot;
+      measure(path, examination, now);
       if (now < examination.next_step) {
         next_step_ = std::min(next_step_, examination.next_step);
         continue;
@@ -73,6 +106,7 @@ void PathChecker::tick(Instant now) {
         finish_on_demand(path, *verdict, now);
       }
     }
+    finish_if_healthy(path, now);
   }
   if (!round) return;
   next_round_ = now + kRound;
@@ -110,9 +144,11 @@ void PathChecker::start_examinations(Instant now) {
   std::vector<Path*> unknown;
   for (auto& [key, path] : paths_) {
     if (path.continuous) continue;
-    if (is_faulty(path.verdict.state)) {
+    const bool lossy = path.verdict.state == PathState::kLossy;
+    if (lossy && now < path.measure_at) continue;
+    if (is_faulty(path.verdict.state) && !lossy && !path.disputed) {
       start(path, Purpose::kRecheck, now);
-    } else if (path.suspected) {
+    } else if (path.suspected || path.disputed || lossy) {
       if (suspicions++ < kMaxSuspicions) start(path, Purpose::kSuspicion, now);
     } else if (path.verdict.state == PathState::kUnknown && now >= path.retry_at) {
       unknown.push_back(&path);

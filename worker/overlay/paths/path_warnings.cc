@@ -35,10 +35,26 @@ HealthWarning word_fault(const PathStatus& path, const std::vector<std::string>&
             "tx-checksum-ip-generic off` for the underlay interface on " +
                 (one_way ? ends[0] : "each of these hosts")};
   }
-  return {"path-broken", traffic + " on " + path.port + " is lost " + where,
-          "allow " + path.port +
-              " in the hosts' firewalls and in the network between them; `shoal doctor` on a "
-              "manager looks for the rule that drops it"};
+  if (path.state == PathState::kLossy) {
+    // The rate is left out, or each measurement would raise a new warning.
+    return {"packet-loss", "some packets of " + traffic + " are lost " + where,
+            std::string(kLossRemedy)};
+  }
+  if (path.dropped_here || path.dropped_by_peer) {
+    return {"source-filter-drops",
+            "Shoal's own source filter drops " + traffic + " " + where +
+                ", because it arrives on an interface that workloads use",
+            source_filter_remedy(one_way ? ends[1] : "each host")};
+  }
+  const std::string lost = traffic + " on " + path.port + " is lost " + where;
+  if (path.behind_nat) {
+    return {"path-broken", lost,
+            "a node behind NAT needs no open port, but it must reach " + path.port +
+                " of the managers, which relay its traffic; run `shoal doctor` on a manager"};
+  }
+  return {"path-broken", lost,
+          "the cause may be a firewall that does not allow " + path.port +
+              ", a wrong route or a broken link; `shoal doctor` on a manager tells them apart"};
 }
 
 std::string name_peers(const std::vector<const PathStatus*>& paths) {
@@ -55,6 +71,13 @@ std::string name_peers(const std::vector<const PathStatus*>& paths) {
 
 }  // namespace
 
+std::string source_filter_remedy(const std::string& receiver) {
+  return "compare the interface that `nft list set inet shoal-vxlan spoofed_from` shows on " +
+         receiver +
+         " with `ip route get` of the sender's address, and correct the routes or the neighbor "
+         "entries so that the two agree";
+}
+
 std::vector<std::string> path_ends(const std::string& self, const PathStatus& path) {
   const bool self_first = path.direction == PathDirection::kOutbound ||
                           (path.direction != PathDirection::kInbound && self < path.hostname);
@@ -68,11 +91,13 @@ HealthWarning path_warning(const std::string& self, const PathStatus& path) {
 
 std::vector<HealthWarning> path_warnings(const std::string& self,
                                          const std::vector<PathStatus>& paths) {
-  using Fault = std::tuple<PathState, PathTransport, std::string, PathDirection>;
+  using Fault = std::tuple<PathState, PathTransport, std::string, PathDirection, bool, bool>;
   std::map<Fault, std::vector<const PathStatus*>> faults;
   for (const PathStatus& path : paths) {
     if (!is_faulty(path.state)) continue;
-    faults[{path.state, path.transport, path.port, path.direction}].push_back(&path);
+    const bool own = path.dropped_here || path.dropped_by_peer;
+    faults[{path.state, path.transport, path.port, path.direction, own, path.behind_nat}].push_back(
+        &path);
   }
   std::vector<HealthWarning> out;
   for (const auto& [fault, alike] : faults) {

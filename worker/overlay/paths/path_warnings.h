@@ -10,6 +10,12 @@
 
 namespace shoal::worker {
 
+inline constexpr std::string_view kLossRemedy =
+    "the cause may be a faulty or congested link, a rate limit or an overloaded host; compare the "
+    "errors and drops in `ip -s link` and `tc -s qdisc` on both hosts, and run `mtr` between them";
+
+std::string source_filter_remedy(const std::string& receiver);
+
 // Returns the two hostnames, the sender's first. Without a single direction they are sorted.
 std::vector<std::string> path_ends(const std::string& self, const PathStatus& path);
 // `path` is faulty, and has its hostname.

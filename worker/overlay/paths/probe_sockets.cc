@@ -7,11 +7,13 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 
 #include "base/runtime/system_ports.h"
 #include "vxlan/crypt/headers.h"
+#include "vxlan/filter/source_table.h"
 #include "vxlan/netlink/errno_error.h"
 
 namespace shoal::worker {
@@ -162,6 +164,25 @@ void ProbeSockets::note_handshake_message(const PeerKey& peer) {
 void ProbeSockets::forget_handshakes() {
   const std::lock_guard lock(mutex_);
   keys_.clear();
+}
+
+uint32_t ProbeSockets::dropped_from(const Ip& source) {
+  const std::lock_guard lock(mutex_);
+  if (!netfilter_) {
+    const Result<vxlan::NamespaceFd> host = vxlan::NamespaceFd::open_own();
+    if (!host) return 0;
+    Result<vxlan::NetfilterSocket> opened = vxlan::NetfilterSocket::open(*host);
+    if (!opened) return 0;
+    netfilter_.emplace(std::move(*opened));
+  }
+  const auto senders = netfilter_->list(vxlan::kSourceTable.name, vxlan::kDropSpoofed.senders);
+  const auto is_source = [&](const vxlan::MapElement& element) {
+    const auto sender = vxlan::parse_dropped_sender(element);
+    return sender && sender->source == source;
+  };
+  if (!senders || std::ranges::none_of(*senders, is_source)) return 0;
+  const auto count = netfilter_->count(vxlan::kSourceTable.name, vxlan::kDropSpoofed.counter);
+  return count ? static_cast<uint32_t>(*count) : 0;
 }
 
 Handshake ProbeSockets::handshake(const PeerKey& peer) const {

@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "vxlan/filter/elements.h"
 #include "vxlan/netlink/namespace.h"
 #include "worker/overlay/paths/probe_wire.h"
 
@@ -51,6 +52,9 @@ class ProbeSockets {
   void note_handshake_message(const PeerKey& peer);
   void forget_handshakes();
   Handshake handshake(const PeerKey& peer) const;
+  // Returns how many packets the host's source filter has dropped as spoofed, or 0 if no recent one
+  // had this source.
+  uint32_t dropped_from(const Ip& source);
 
  private:
   struct Socket {
@@ -71,6 +75,7 @@ class ProbeSockets {
   std::map<int, NetworkId> networks_;  // by descriptor
   Bytes buffer_;
   std::map<PeerKey, Keys> keys_;
+  std::optional<vxlan::NetfilterSocket> netfilter_;
 };
 
 }  // namespace shoal::worker

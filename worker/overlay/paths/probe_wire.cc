@@ -167,6 +167,7 @@ Bytes encode_path_note(const PathNote& note) {
     out.u8(number ? 1 : 0);
     if (number) out.u32(*number);
   }
+  if (report.dropped) out.u32(*report.dropped);
   return out.take();
 }
 
@@ -189,6 +190,7 @@ std::optional<PathNote> decode_path_note(ByteView bytes) {
     for (std::optional<uint32_t>& number : report.received) {
       if (in.u8() != 0) number = in.u32();
     }
+    if (in.remaining() >= sizeof(uint32_t)) report.dropped = in.u32();
     if (in.ok()) return report;
   }
   return std::nullopt;

@@ -1,0 +1,64 @@
+#include "worker/overlay/paths/loss_meter.h"
+
+#include <algorithm>
+
+namespace shoal::worker {
+
+KindSet LossMeter::begin_round(KindSet kinds, uint32_t number, Instant now) {
+  kinds |= kind_bit(ProbeKind::kSmall);
+  // A dead path is not worth the bytes.
+  if (passing_ == 0) kinds &= ~kind_bit(ProbeKind::kFull);
+  rounds_.push_back({number, now, kinds});
+  next_round_ = now + pace_.interval * (now - start_ < pace_.shortest ? 1 : 2);
+  stopped_ = next_round_ > start_ + pace_.longest;
+  return kinds;
+}
+
+void LossMeter::on_reply(ProbeKind kind, uint32_t number, Instant now) {
+  const auto round = std::ranges::find(rounds_, number, &Round::number);
+  if (round == rounds_.end() || (round->sent & ~round->answered & kind_bit(kind)) == 0) return;
+  round->answered |= kind_bit(kind);
+  passing_ |= kind_bit(kind);
+  round_trips_.push_back(now - round->at);
+}
+
+bool LossMeter::is_done(Instant now) const {
+  // A pause of this process must not cut the wait for the last answers short.
+  if (stopped_ && now >= rounds_.back().at + pace_.grace) return true;
+  if (rounds_.empty() || (!stopped_ && now - start_ < pace_.shortest)) return false;
+  return std::ranges::all_of(rounds_, [&](const Round& round) {
+    return round.answered == round.sent || round.at - start_ >= pace_.shortest;
+  });
+}
+
+Instant LossMeter::next_deadline(Instant now) const {
+  if (is_done(now)) return Instant::max();
+  if (stopped_) return rounds_.back().at + pace_.grace;
+  const Instant shortest = start_ + pace_.shortest;
+  return now < shortest ? std::min(next_round_, shortest) : next_round_;
+}
+
+LossSample LossMeter::sample() const {
+  LossSample out;
+  uint32_t run = 0;
+  for (const Round& round : rounds_) {
+    for (const ProbeKind kind : kProbeKinds) {
+      if ((round.sent & passing_ & kind_bit(kind)) == 0) continue;
+      if ((round.answered & kind_bit(kind)) == 0) {
+        if (out.sent != 0) ++run;
+        continue;
+      }
+      out.sent += run + 1;
+      out.lost += run;
+      if (run != 0) ++out.gaps;
+      if (kind == ProbeKind::kSmall) ++out.small_answered;
+      run = 0;
+    }
+  }
+  std::vector<Duration> times = round_trips_;
+  std::ranges::sort(times);
+  if (!times.empty()) out.round_trip = times[times.size() / 2];
+  return out;
+}
+
+}  // namespace shoal::worker
