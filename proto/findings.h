@@ -56,4 +56,10 @@ inline Hop failed_hop(std::string name, Finding finding) {
   return hop;
 }
 
+// Such as "0.3 ms".
+inline std::string round_trip_text(uint32_t microseconds) {
+  const uint32_t tenths = microseconds < 50 ? 1 : (microseconds + 50) / 100;
+  return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " ms";
+}
+
 }  // namespace shoal::diagnose

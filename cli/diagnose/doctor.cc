@@ -1,5 +1,6 @@
 // `shoal doctor`: prints a checklist, the findings and a verdict.
 #include <algorithm>
+#include <array>
 
 #include "api/view/finding_view.h"
 #include "base/codec/unicode.h"
@@ -63,6 +64,38 @@ std::string verdict_of(size_t errors, size_t warnings) {
   return text + ".\n";
 }
 
+std::string paths_text(const RunDoctorResponse& report) {
+  constexpr int kMaxShownPaths = 12;
+  if (report.paths().empty()) return "";
+  using Row = std::array<std::string, 5>;
+  std::vector<Row> rows{{"FROM", "TO", "PATH", "LOST", "ROUND TRIP"}};
+  for (int i = 0; i < std::min(report.paths_size(), kMaxShownPaths); ++i) {
+    const diagnose::PathMeasurement& path = report.paths(i);
+    const std::string route = path.transport() + (path.behind_nat() ? " across NAT" : "") +
+                              (path.relay().empty() ? "" : " via " + path.relay());
+    rows.push_back(
+        {escape_line(path.from()), escape_line(path.to()), escape_line(route),
+         path.sent() == 0 ? "-"
+                          : std::to_string(path.lost()) + " of " + std::to_string(path.sent()),
+         path.round_trip_us() == 0 ? "-" : diagnose::round_trip_text(path.round_trip_us())});
+  }
+  std::array<size_t, 5> widths{};
+  for (const Row& row : rows) {
+    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
+  }
+  std::string text = "\n";
+  for (const Row& row : rows) {
+    text += "  ";
+    for (size_t i = 0; i + 1 < row.size(); ++i) {
+      text += row[i] + std::string(widths[i] - row[i].size() + 2, ' ');
+    }
+    text += row.back() + "\n";
+  }
+  if (report.paths_size() <= kMaxShownPaths) return text;
+  return text + "  These are the worst of " + std::to_string(report.paths_size()) +
+         " paths. --json lists the others too.\n";
+}
+
 std::string report_text(const RunDoctorResponse& report) {
   size_t width = 0;
   for (const auto& check : report.checks()) width = std::max(width, check.name().size());
@@ -71,6 +104,7 @@ std::string report_text(const RunDoctorResponse& report) {
     text += std::string("  ") + mark_of(check) + "  " + escape_line(check.name()) +
             std::string(width - check.name().size() + 2, ' ') + escape_line(check.detail()) + "\n";
   }
+  text += paths_text(report);
   for (const Finding& finding : report.findings()) text += "\n" + finding_text(finding);
   return text + "\n" +
          verdict_of(count_of(report, Finding::ERROR), count_of(report, Finding::WARNING));
@@ -84,12 +118,25 @@ Value report_document(const RunDoctorResponse& report, bool healthy) {
     check.set_node(report.hostname());
     checks.push(hop_document(check));
   }
+  Value paths = Value::array();
+  for (const diagnose::PathMeasurement& path : report.paths()) {
+    paths.push(Value::object({{"From", path.from()},
+                              {"To", path.to()},
+                              {"Transport", path.transport()},
+                              {"Sent", path.sent()},
+                              {"Lost", path.lost()},
+                              {"OneWay", path.one_way()},
+                              {"RoundTripMicroseconds", path.round_trip_us()},
+                              {"BehindNAT", path.behind_nat()},
+                              {"Relay", path.relay()}}));
+  }
   return Value::object({{"Healthy", healthy},
                         {"Hostname", report.hostname()},
                         {"Role", report.role()},
                         {"Nodes", report.nodes()},
                         {"Findings", std::move(findings)},
-                        {"Checks", std::move(checks)}});
+                        {"Checks", std::move(checks)},
+                        {"Paths", std::move(paths)}});
 }
 
 Result<RunDoctorResponse> ask_daemon(Client& client, const DoctorCommand& command) {

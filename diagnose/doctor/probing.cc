@@ -50,10 +50,26 @@ std::vector<FlowBatch> batches_of(const std::vector<Flow*>& flows, size_t limit,
   return batches;
 }
 
-void record_attempt(Flow& flow, const agent::SentProbe& sent) {
+// Returns the datagrams in a probe. A node sends about as many in a large cluster as in a small
+// one.
+uint32_t datagrams_per_probe(const Survey& survey) {
+  return static_cast<uint32_t>(std::clamp<size_t>(160 / survey.nodes.size(), 3, 16));
+}
+
+void record_attempt(Flow& flow, const agent::SentProbe& sent, Duration timeout) {
   if (sent.outcome() == agent::SentProbe::UNTESTED) {
     if (flow.attempts == 0) flow.last = sent;
     return;
+  }
+  if (sent.full_size() != flow.last.full_size()) flow.full_size_datagrams = 0;
+  // Nodes of 0.2.0 do not report these two numbers.
+  flow.full_size_datagrams += std::max(sent.full_size_datagrams(), 2U);
+  if (!flow.is_udp()) flow.connections += std::max(sent.connections(), 1U);
+  if (sent.round_trip_us() != 0) flow.round_trip_us = sent.round_trip_us();
+  // On a slow path, a connection may time out although nothing was lost.
+  if (sent.connected() != 0 && 1us * sent.round_trip_us() < timeout / 4) {
+    flow.measured += sent.connections();
+    flow.arrived += sent.connected();
   }
   flow.full_size_attempts =
       sent.full_size() == flow.last.full_size() ? flow.full_size_attempts + 1 : 1;
@@ -115,12 +131,15 @@ void Prober::probe() {
     for (Flow& flow : survey_.flows) {
       const bool possible = can_probe(survey_.nodes[flow.from]) &&
                             (!flow.is_udp() || can_probe(survey_.nodes[flow.to]));
-      if (possible && (!flow.passed || flow.lacks_full_size())) open.push_back(&flow);
+      const bool unsure = !flow.passed || flow.lacks_full_size() || flow.lost() != 0;
+      if (possible && unsure && !flow.last.behind_nat()) open.push_back(&flow);
     }
     if (open.empty()) return;
     const auto end = std::chrono::steady_clock::now() + attempt.min_length;
     std::vector<Flow*> sent = send(open, attempt.connect_timeout);
-    std::erase_if(sent, [](const Flow* flow) { return flow->passed && !flow->is_udp(); });
+    std::erase_if(sent, [](const Flow* flow) {
+      return flow->last.behind_nat() || (flow->passed && !flow->is_udp());
+    });
     if (!sent.empty() && !caller_.sleep(end - std::chrono::steady_clock::now())) return;
     std::erase_if(sent, [](const Flow* flow) { return !flow->is_udp(); });
     collect(sent);
@@ -146,6 +165,11 @@ std::vector<Flow*> Prober::send(const std::vector<Flow*>& flows, Duration timeou
           previous = flow;
           auto& target = *request.mutable_targets()->rbegin();
           target.add_kinds(flow->kind);
+          target.set_datagrams(datagrams_per_probe(survey_));
+          // Without a listener at the target, only connections can measure the loss.
+          if (flow->attempts != 0 || !survey_.nodes[flow->to].answers()) {
+            target.set_connections((target.datagrams() + 1) / 2);
+          }
           for (const uint32_t size : sizes_to_try(*flow)) target.add_sizes(size);
         }
         return caller_.start_on(survey_.nodes[batches[i].node].id, rpc::kSendProbes, request,
@@ -160,7 +184,7 @@ std::vector<Flow*> Prober::send(const std::vector<Flow*>& flows, Duration timeou
         }
         auto probe = answer->probes().begin();
         for (Flow* flow : batch.flows) {
-          record_attempt(*flow, *probe++);
+          record_attempt(*flow, *probe++, timeout);
           sent.push_back(flow);
         }
       });
@@ -179,17 +203,23 @@ void Prober::collect(const std::vector<Flow*>& flows) {
                                 kProbeCallSlack);
       },
       [&](size_t i, const Result<agent::CollectProbesResponse>& answer) {
-        if (!answer) survey_.nodes[batches[i].node].error = answer.error().message;
+        SurveyNode& node = survey_.nodes[batches[i].node];
+        if (!answer) node.error = answer.error().message;
+        if (answer && answer->spoofed() > node.listening.spoofed()) {
+          node.spoofed = answer->spoofed() - node.listening.spoofed();
+        }
         for (Flow* flow : batches[i].flows) {
           if (!answer) {
             // What the receiver heard is lost, so the attempts prove nothing.
             flow->attempts = flow->full_size_attempts = 0;
             continue;
           }
+          if (answer->counts()) flow->measured = flow->datagrams;
           const std::vector<uint32_t> tried = sizes_to_try(*flow);
           for (const auto& arrival : answer->arrivals()) {
             if (arrival.sender() != flow->from || arrival.kind() != flow->kind) continue;
             flow->passed = true;
+            flow->arrived += arrival.small();
             flow->largest = std::max(flow->largest, arrival.largest());
           }
           const auto lost = std::ranges::upper_bound(tried, flow->largest);
@@ -201,13 +231,16 @@ void Prober::collect(const std::vector<Flow*>& flows) {
 void Prober::find_rules() {
   std::vector<Flow*> failed;
   for (Flow& flow : survey_.flows) {
-    const bool reverse = flow.kind == agent::FROM_CONTROL_PORT;
     // A rule that drops only new connections lets the reverse probe pass.
-    if (reverse || (flow.tests_a_port() && flow.failed())) failed.push_back(&flow);
+    if (flow.is_reverse() || (flow.tests_a_port() && flow.failed())) failed.push_back(&flow);
   }
   std::vector<FlowBatch> batches = batches_of(failed, kMaxRuleLookupsPerNode, [](const Flow& flow) {
     return std::array{flow.from, flow.to};
   });
+  // Every node looks for another machine with its address.
+  for (size_t node = 0; node < survey_.nodes.size(); ++node) {
+    if (std::ranges::count(batches, node, &FlowBatch::node) == 0) batches.push_back({node});
+  }
   std::erase_if(batches,
                 [&](const FlowBatch& each) { return !can_probe(survey_.nodes[each.node]); });
   call_each(
@@ -227,11 +260,14 @@ void Prober::find_rules() {
       [&](size_t i, const Result<agent::SendProbesResponse>& answer) {
         const FlowBatch& batch = batches[i];
         if (!answer || static_cast<size_t>(answer->probes_size()) != batch.flows.size()) return;
+        survey_.nodes[batch.node].conflicts = {answer->conflicts().begin(),
+                                               answer->conflicts().end()};
         auto probe = answer->probes().begin();
         for (Flow* flow : batch.flows) {
           // A reverse probe stands for connections in the opposite direction.
           if (flow->from == batch.node && flow->tests_a_port()) {
             flow->sender_rule = probe->outbound();
+            flow->neighbors = {probe->neighbors().begin(), probe->neighbors().end()};
           } else {
             flow->receiver_rule = probe->inbound();
           }

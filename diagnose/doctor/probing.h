@@ -36,9 +36,10 @@ class Prober {
 
   // Makes these nodes listen, and records which of them answer.
   void listen(const std::vector<size_t>& nodes, Duration timeout);
-  // Probes the survey's flows, and retries those that fail.
+  // Probes the survey's flows, and retries those that fail or lose packets.
   void probe();
-  // Asks both ends of the flows that failed for firewall rules that explain it.
+  // Asks both ends of the flows that failed for firewall rules that explain it, and all nodes
+  // for address conflicts.
   void find_rules();
   // Tests whether full-size segments reach the silent nodes from the managers.
   void probe_full_segments();

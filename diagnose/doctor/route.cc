@@ -234,6 +234,7 @@ Result<diagnose::RunDoctorResponse> examine_cluster(Caller& caller,
   for (size_t i = 0; i < survey.nodes.size(); ++i) {
     const std::optional<agent::CheckHostResponse>& host = all.hosts[i];
     survey.nodes[i].clock_synchronized = host && host->clock_synchronized();
+    if (const auto& checked = all.paths[i]) note_paths(survey, i, *checked);
   }
   diagnose::RunDoctorResponse response = judge_cluster(all);
   response.set_hostname(survey.nodes[survey.self].name);

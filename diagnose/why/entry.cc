@@ -295,7 +295,7 @@ class EntryWalk {
     Hop hop = at_node(passed_hop("connection", detail), node);
     if (fails(probe)) {
       hop.set_result(Hop::FAILED);
-      *hop.mutable_finding() = failure(probe);
+      *hop.mutable_finding() = out_.has_cause() ? out_.cause() : failure(probe);
     }
     add_hop(out_, std::move(hop));
   }
@@ -329,6 +329,9 @@ class EntryWalk {
     if (!refused && !down.empty()) return node_down(node_, "", down).finding();
     // With several backends, two connections may differ merely because they chose different ones.
     if (connects(local_) && (backends_listen_ || rules_.backends_size() <= 1)) {
+      const doctor::LinkReport link =
+          examine_link(directory_, witness_.value_or(node_id_), node_id_);
+      if (link.cause && link.cause->code() != "source-filter-drops") return *link.cause;
       return error_finding(
           "port-blocked",
           {.summary = port_ + " is blocked from " + witness + " to " + node_ + ".",

@@ -1,7 +1,6 @@
 #include "diagnose/why/targets.h"
 
 #include <algorithm>
-#include <future>
 #include <set>
 
 #include "diagnose/doctor/port_probe.h"
@@ -24,13 +23,11 @@ std::string transport_at(const std::optional<Located>& located, const std::strin
   return "";
 }
 
-std::optional<Finding> probe_between(const Directory& directory, const std::string& one,
-                                     const std::string& other, agent::ProbeKind kind) {
-  if (!directory.has_leader() || !directory.down_evidence(other).empty()) return std::nullopt;
-  Caller caller = directory.caller();
-  const Result<PortVerdict> verdict =
-      probe_port(caller, {one, directory.hostname(one)}, {other, directory.hostname(other)}, kind);
-  return verdict ? verdict->finding : std::nullopt;
+std::optional<Finding> fault_of(const doctor::LinkReport& link, agent::ProbeKind kind) {
+  if (link.cause && link.cause->code() != "source-filter-drops") return link.cause;
+  const auto port = link.ports.find(kind);
+  const auto fault = link.blocked.find(port == link.ports.end() ? "" : port->second);
+  return fault == link.blocked.end() ? std::nullopt : std::optional(fault->second);
 }
 
 }  // namespace
@@ -56,16 +53,23 @@ std::vector<std::string> choose_backends(const Directory& directory,
   return addresses;
 }
 
+doctor::LinkReport examine_link(const Directory& directory, const std::string& one,
+                                const std::string& other) {
+  Caller caller = directory.caller();
+  return probe_link(caller, {one, directory.hostname(one)}, {other, directory.hostname(other)},
+                    directory.has_leader() && directory.down_evidence(other).empty());
+}
+
 std::optional<Finding> find_gossip_fault(const Directory& directory, const std::string& one,
                                          const std::string& other) {
-  const auto probe = [&](agent::ProbeKind kind) {
-    return probe_between(directory, one, other, kind);
-  };
-  auto tcp = std::async(std::launch::async, probe, agent::GOSSIP_TCP);
-  std::optional<Finding> fault = probe(agent::GOSSIP_UDP);
-  std::optional<Finding> tcp_fault = tcp.get();
+  if (!directory.has_leader() || !directory.down_evidence(other).empty()) return std::nullopt;
+  const doctor::LinkReport link = examine_link(directory, one, other);
+  std::optional<Finding> fault = fault_of(link, agent::GOSSIP_UDP);
+  const std::optional<Finding> tcp_fault = fault_of(link, agent::GOSSIP_TCP);
   if (!fault) return tcp_fault;
-  if (tcp_fault) fault->add_evidence(tcp_fault->summary());
+  if (tcp_fault && tcp_fault->summary() != fault->summary()) {
+    fault->add_evidence(tcp_fault->summary());
+  }
   return fault;
 }
 
@@ -116,7 +120,7 @@ void Targets::probe_control_ports() {
     if (!entry && !lacks_keys(leg)) continue;
     leg.blocked_control_port =
         entry ? find_gossip_fault(directory_, from_node_, ends_[i].node_id)
-              : probe_between(directory_, from_node_, ends_[i].node_id, agent::TUNNEL_UDP);
+              : fault_of(examine_link(directory_, from_node_, ends_[i].node_id), agent::TUNNEL_UDP);
     if (leg.blocked_control_port) {
       leg.blocked_control_port->add_evidence(
           entry ? "Gossip carries the neighbor and FDB entries, and one of them is missing."
@@ -179,6 +183,18 @@ void Targets::finish(const std::vector<agent::DestinationTrace>& probes) {
   for (size_t i = 0; i < probes.size() && i < legs_.size(); ++i) legs_[i].trace = probes[i];
   count_arrivals();
   add_paths();
+  add_link();
+}
+
+// Only the first failing leg becomes the cause, so one examination is enough.
+void Targets::add_link() {
+  const auto leg = std::ranges::find_if(legs_, needs_link);
+  if (leg == legs_.end() || leg->blocked_control_port) return;
+  const std::string& node = ends_[static_cast<size_t>(leg - legs_.begin())].node_id;
+  const doctor::LinkReport link = examine_link(directory_, from_node_, node);
+  for (size_t i = 0; i < legs_.size(); ++i) {
+    if (ends_[i].node_id == node) legs_[i].link = link;
+  }
 }
 
 // A target's counters tell whether the packets of a silent probe arrived.

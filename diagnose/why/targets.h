@@ -19,7 +19,10 @@ inline constexpr size_t kMaxConcurrentWalks = 4;
 std::vector<std::string> choose_backends(const Directory& directory,
                                          std::vector<std::string> addresses);
 
-// Returns `port-blocked` if gossip between the two nodes is blocked.
+// Probes the cluster's ports between two nodes.
+doctor::LinkReport examine_link(const Directory& directory, const std::string& one,
+                                const std::string& other);
+// Returns the reason why gossip does not pass between the two nodes, if the probes find one.
 std::optional<Finding> find_gossip_fault(const Directory& directory, const std::string& one,
                                          const std::string& other);
 
@@ -55,6 +58,7 @@ class Targets {
       const std::vector<size_t>& wanted) const;
   void count_arrivals();
   void add_paths();
+  void add_link();
 
   const Directory& directory_;
   const std::string from_node_;

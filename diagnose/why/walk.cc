@@ -158,7 +158,15 @@ class Walk {
   std::optional<Hop> explain_silence(const Leg& leg, const std::optional<Located>& target) const {
     const std::string& address = leg.trace.flow().address();
     if (membership(address) != nullptr) return std::nullopt;
-    if (!target) return known_elsewhere(directory_, from_, address);
+    if (!target) {
+      std::optional<Hop> hop = known_elsewhere(directory_, from_, address);
+      if (hop) {
+        hop->mutable_finding()->add_evidence(
+            "The packets take the source's default route instead. If you mean a machine outside "
+            "the cluster that has the same address, it does not answer.");
+      }
+      return hop;
+    }
     // The host itself is on all of its bridges.
     if (from_.network_mode == "host") return std::nullopt;
     return unreachable_address(from_, party_of(directory_, *target), address);
@@ -181,7 +189,7 @@ class Walk {
   // A failed address without a workload may be a node's, or an upstream server's wildcard answer.
   void explain_external(const Leg& leg) {
     const std::string code = out_.cause().code();
-    if (code != "connection-failed" && code != "nothing-listening") return;
+    if (code != "connection-failed" && code != "connection-refused") return;
     const std::string& address = leg.trace.flow().address();
     if (destination_.port != 0 && directory_.node_at(address) != nullptr) {
       Destination published = destination_;

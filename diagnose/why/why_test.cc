@@ -1,6 +1,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <functional>
+
 #include "diagnose/verdict/why/verdict.h"
 #include "diagnose/why/arguments.h"
 #include "diagnose/why/party.h"
@@ -81,7 +83,25 @@ class WhyVerdict : public testing::Test {
     check.mutable_path()->set_port("4789/udp");
     check.mutable_path()->set_state(state);
     check.mutable_path()->set_direction(direction);
+    check.mutable_path()->set_transport("vxlan");
     check.mutable_finding()->set_code(code);
+    leg_.link = doctor::LinkReport{.open = {"7946/tcp"}};
+  }
+  // The overlay's probes have measured this loss.
+  void lose(uint32_t percent) {
+    path(Path::LOSSY, Path::UNDETERMINED, "packet-loss");
+    leg_.path->mutable_path()->set_measured_probes(100);
+    leg_.path->mutable_path()->set_lost_probes(percent);
+  }
+  static void count(ProbeResult* probe, uint32_t answered, uint32_t sent) {
+    probe->set_outcome(answered == 0 ? ProbeResult::TIMED_OUT : ProbeResult::ANSWERED);
+    probe->set_answered(answered);
+    probe->set_sent(sent);
+  }
+  void leave_cluster() { leg_ = {.source_node = "h1", .trace = leg_.trace}; }
+  void break_path() {
+    probes(ProbeResult::TIMED_OUT, ProbeResult::TIMED_OUT);
+    path(Path::BROKEN, Path::OUTBOUND);
   }
   static Hop fault(const std::string& name, const std::string& code) {
     return failed_hop(name,
@@ -140,6 +160,119 @@ TEST_F(WhyVerdict, ABlackHoleFailsAlthoughASmallConnectionWorks) {
   EXPECT_EQ(cause(), "mtu-black-hole");
   leg_.trace.mutable_full_size_ping()->set_outcome(ProbeResult::TOO_BIG);
   EXPECT_EQ(cause(), "");
+}
+
+TEST_F(WhyVerdict, ACauseIsNamedOnlyIfTheEvidenceExcludesTheOthers) {
+  const auto ping = [&](uint32_t answered, uint32_t sent) {
+    count(leg_.trace.mutable_ping(), answered, sent);
+  };
+  const auto lose_large = [&](uint32_t sent) {
+    count(leg_.trace.mutable_full_size_ping(), 0, sent);
+  };
+  const auto connect = [&](uint32_t answered, uint32_t sent) {
+    count(leg_.trace.mutable_connect(), answered, sent);
+  };
+  const auto blame_link = [&](const char* code) {
+    leg_.link->cause = fault("link", code).finding();
+  };
+  const struct {
+    const char* name;
+    std::function<void()> observe;
+    const char* code;
+  } cases[] = {
+      {"loss", [&] { lose(36); }, "packet-loss"},
+      {"slight loss", [&] { lose(2); }, ""},
+      {"loss takes a few large pings",
+       [&] {
+         lose(36);
+         lose_large(3);
+       },
+       "packet-loss"},
+      {"loss takes a few connections",
+       [&] {
+         lose(36);
+         connect(0, 3);
+       },
+       "packet-loss"},
+      {"loss and a black hole",
+       [&] {
+         lose(36);
+         lose_large(17);
+       },
+       "mtu-black-hole"},
+      {"loss and no listener",
+       [&] {
+         lose(36);
+         probes(ProbeResult::ANSWERED, ProbeResult::REFUSED);
+         *arrival().add_hops() = fault("listener", "nothing-listening");
+       },
+       "nothing-listening"},
+      {"one port fails", [&] { break_path(); }, "port-blocked"},
+      {"no other port was tested",
+       [&] {
+         break_path();
+         leg_.link.reset();
+       },
+       "path-broken"},
+      {"the port is open",
+       [&] {
+         break_path();
+         leg_.link->open.insert("4789/udp");
+       },
+       "path-broken"},
+      {"NAT",
+       [&] {
+         break_path();
+         leg_.path->mutable_path()->set_behind_nat(true);
+       },
+       "path-broken"},
+      {"Shoal's own filter",
+       [&] {
+         break_path();
+         blame_link("source-filter-drops");
+       },
+       "source-filter-drops"},
+      {"a node that seems down has lost its address",
+       [&] {
+         break_path();
+         leg_.if_silent = fault("node", "node-down");
+         blame_link("address-conflict");
+       },
+       "address-conflict"},
+      {"an outside host refuses",
+       [&] {
+         leave_cluster();
+         probes(ProbeResult::ANSWERED, ProbeResult::REFUSED);
+       },
+       "connection-refused"},
+      {"an outside host ignores large pings",
+       [&] {
+         leave_cluster();
+         lose_large(17);
+       },
+       "large-pings-lost"},
+      {"an outside host limits ICMP",
+       [&] {
+         leave_cluster();
+         ping(5, 24);
+         lose_large(17);
+         connect(1, 1);
+       },
+       ""},
+      {"loss on the way to an outside host",
+       [&] {
+         leave_cluster();
+         ping(15, 24);
+         connect(1, 9);
+       },
+       "packet-loss"},
+  };
+  const Leg healthy = leg_;
+  for (const auto& each : cases) {
+    leg_ = healthy;
+    each.observe();
+    EXPECT_EQ(cause(), each.code) << each.name;
+  }
 }
 
 TEST_F(WhyVerdict, CorruptionNeedsEvidence) {

@@ -27,6 +27,9 @@ namespace {
 // An ICMP error takes one round trip.
 constexpr std::chrono::milliseconds kUdpWait{400};
 constexpr std::chrono::milliseconds kEchoRound{250};
+constexpr std::chrono::milliseconds kConnectRetry{100};
+// Random loss must not take all large requests of three rounds.
+constexpr int kLargeEchoesPerRound = 4;
 constexpr std::chrono::milliseconds kDnsRetry{400};
 constexpr uint32_t kSmallEcho = 84;  // the size that ping uses
 constexpr uint32_t kLargestEcho = 65'535;
@@ -72,6 +75,20 @@ Connection connect_to(const HostPort& address, int type, int protocol = 0, bool 
   if (!v4) to.storage.sin6_scope_id = scope;
   const int error = connect(fd.get(), to.get(), to.size) == 0 ? 0 : errno;
   return {std::move(fd), error};
+}
+
+// Starts another connection now and then, and returns the first that has an outcome.
+Connection connect_despite_loss(const HostPort& address, Moment deadline) {
+  std::vector<Connection> attempts;
+  while (true) {
+    attempts.push_back(connect_to(address, SOCK_STREAM, 0, true));
+    if (attempts.back().error != EINPROGRESS) return std::move(attempts.back());
+    wait_for(attempts.back().fd, POLLOUT, std::min(deadline, steady_now() + kConnectRetry));
+    for (Connection& each : attempts) {
+      if (wait_for(each.fd, POLLOUT, steady_now())) return std::move(each);
+    }
+    if (steady_now() >= deadline) return std::move(attempts.front());
+  }
 }
 
 int pending_error(const UniqueFd& fd) {
@@ -222,7 +239,7 @@ uint32_t scope_of(const std::string& zone) {
 
 PortFacts probe_tcp(const HostPort& address, Moment deadline) {
   PortFacts out{address.port, true};
-  const Connection connection = connect_to(address, SOCK_STREAM, 0, true);
+  const Connection connection = connect_despite_loss(address, deadline);
   int error = connection.error;
   if (error == EINPROGRESS) {
     if (!wait_for(connection.fd, POLLOUT, deadline)) return out;
@@ -268,7 +285,7 @@ EchoFacts probe_path_mtu(const Ip& address, Moment deadline) {
     out.mtu = kernel_path_mtu(address);
     if (out.mtu <= kSmallEcho || out.largest >= out.mtu) break;
     // The large request goes first, so that a rate limit does not look like a size limit.
-    echoes.send(out.mtu);
+    for (int i = 0; i < kLargeEchoesPerRound; ++i) echoes.send(out.mtu);
     tried.insert(out.mtu);
     const uint32_t gap = *tried.upper_bound(out.largest) - out.largest;
     for (uint32_t step = kEchoSteps - 1; out.largest != 0 && step > 0; --step) {

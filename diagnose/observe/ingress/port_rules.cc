@@ -2,7 +2,6 @@
 
 #include <net/if.h>
 #include <netinet/in.h>
-#include <poll.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -13,8 +12,8 @@
 #include <system_error>
 
 #include "base/runtime/files.h"
-#include "base/runtime/socket_address.h"
 #include "diagnose/observe/kernel_lookups.h"
+#include "diagnose/observe/trace/probes.h"
 #include "diagnose/verdict/trace/firewall_verdict.h"
 #include "diagnose/verdict/trace/path_hops.h"
 #include "vxlan/filter/elements.h"
@@ -28,8 +27,6 @@ namespace {
 using diagnose::Hop;
 using vxlan::FirewallQuery;
 
-// The kernel retransmits a SYN after one second, so one lost packet does not fail the test.
-constexpr int kConnectTimeoutMs = 1300;
 constexpr size_t kMaxReportedBackends = 1024;
 constexpr size_t kMaxFirewallBackends = 8;
 // nftables pads each field of a concatenation to this size.
@@ -178,21 +175,6 @@ std::array<FirewallQuery, 2> inbound_queries(const InboundFlow& flow, const std:
 }
 
 // Returns 0 or an errno value.
-int connect_error(const HostPort& to) {
-  SocketAddress address = SocketAddress::of(to);
-  const UniqueFd fd(
-      ::socket(address.storage.sin6_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  if (!fd.valid()) return errno;
-  if (::connect(fd.get(), address.get(), address.size) == 0) return 0;
-  if (errno != EINPROGRESS) return errno;
-  pollfd wait{fd.get(), POLLOUT, 0};
-  const int ready = ::poll(&wait, 1, kConnectTimeoutMs);
-  if (ready <= 0) return ready == 0 ? ETIMEDOUT : errno;
-  int error = 0;
-  socklen_t size = sizeof error;
-  return ::getsockopt(fd.get(), SOL_SOCKET, SO_ERROR, &error, &size) == 0 ? error : errno;
-}
-
 }  // namespace
 
 Status trace_port_rules(InboundFlow flow, const std::string& hostname,
@@ -244,20 +226,14 @@ Status trace_port_rules(InboundFlow flow, const std::string& hostname,
 }
 
 agent::ProbeResult connect_from_host(const HostPort& to) {
-  using agent::ProbeResult;
-  const auto began = std::chrono::steady_clock::now();
-  const int error = connect_error(to);
-  const auto took = std::chrono::steady_clock::now() - began;
-  ProbeResult out;
-  if (error == 0) {
-    out.set_outcome(ProbeResult::ANSWERED);
-    out.set_round_trip_us(static_cast<uint32_t>(took / std::chrono::microseconds(1)));
-    return out;
-  }
-  out.set_detail(std::generic_category().message(error));
-  if (error == ECONNREFUSED || error == ECONNRESET) out.set_outcome(ProbeResult::REFUSED);
-  if (error == ETIMEDOUT) out.set_outcome(ProbeResult::TIMED_OUT);
-  if (error == EHOSTUNREACH || error == EACCES) out.set_outcome(ProbeResult::UNREACHABLE);
+  agent::ProbeResult out;
+  int error = 0;
+  worker::run_probes(std::array{worker::LiveProbe{to, 0, &out, false, &error}});
+  // An obstacle on this host, such as a missing route, says nothing about the port.
+  const bool local = out.outcome() == agent::ProbeResult::BLOCKED ||
+                     (out.outcome() == agent::ProbeResult::UNREACHABLE && error != EHOSTUNREACH &&
+                      error != EACCES);
+  if (local) out.set_outcome(agent::ProbeResult::NOT_SENT);
   return out;
 }
 

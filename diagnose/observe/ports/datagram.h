@@ -12,6 +12,9 @@ namespace shoal::node {
 
 inline constexpr size_t kUdpHeaderBytes = 8;
 
+constexpr uint32_t probe_header_bytes(bool v4) { return (v4 ? 20 : 40) + kUdpHeaderBytes; }
+constexpr uint32_t small_probe_size(bool v4) { return probe_header_bytes(v4) + 64; }
+
 struct ProbeDatagram {
   uint64_t nonce = 0;
   uint32_t sender = 0;

@@ -21,7 +21,8 @@ constexpr uint32_t kCapturedBytes = 128;
 // A flood of packets with the nonce must not keep a call busy.
 constexpr size_t kMaxCollected = 8192;
 
-using LargestArrivals = std::map<std::pair<uint32_t, uint8_t>, uint16_t>;  // by sender and kind
+// By sender and kind.
+using Arrivals = std::map<std::pair<uint32_t, uint8_t>, agent::CollectProbesResponse::Arrival>;
 
 Result<UniqueFd> open_raw_socket(int family, uint64_t nonce) {
   UniqueFd fd(socket(family, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, IPPROTO_UDP));
@@ -48,7 +49,7 @@ Result<UniqueFd> open_raw_socket(int family, uint64_t nonce) {
   return fd;
 }
 
-void read_arrivals(const UniqueFd& fd, bool has_ip_header, uint64_t nonce, LargestArrivals& out) {
+void read_arrivals(const UniqueFd& fd, bool has_ip_header, uint64_t nonce, Arrivals& out) {
   std::array<uint8_t, kCapturedBytes> buffer{};
   for (size_t count = 0; fd.valid() && count < kMaxCollected; ++count) {
     const ssize_t size = recv(fd.get(), buffer.data(), buffer.size(), 0);
@@ -60,8 +61,9 @@ void read_arrivals(const UniqueFd& fd, bool has_ip_header, uint64_t nonce, Large
     // Any packet can arrive between the creation of the socket and of its filter.
     if (!probe || probe->nonce != nonce || !agent::ProbeKind_IsValid(probe->kind)) continue;
     if (probe->port != ByteReader(udp.subspan(2)).u16()) continue;
-    uint16_t& largest = out[{probe->sender, probe->kind}];
-    largest = std::max(largest, probe->size);
+    auto& arrival = out[{probe->sender, probe->kind}];
+    arrival.set_largest(std::max<uint32_t>(arrival.largest(), probe->size));
+    if (probe->size == small_probe_size(has_ip_header)) arrival.set_small(arrival.small() + 1);
   }
 }
 
@@ -90,16 +92,16 @@ Result<agent::CollectProbesResponse> ProbeListeners::collect(
   const std::lock_guard lock(mutex_);
   const auto found = listeners_.find(request.nonce());
   if (found == listeners_.end()) return not_found("this node does not listen for these probes");
-  LargestArrivals arrivals;
+  Arrivals arrivals;
   read_arrivals(found->second.v4, true, request.nonce(), arrivals);
   read_arrivals(found->second.v6, false, request.nonce(), arrivals);
   if (request.last()) listeners_.erase(found);
   agent::CollectProbesResponse response;
-  for (const auto& [key, largest] : arrivals) {
-    agent::CollectProbesResponse::Arrival& arrival = *response.add_arrivals();
+  response.set_counts(true);
+  for (auto& [key, arrival] : arrivals) {
     arrival.set_sender(key.first);
     arrival.set_kind(static_cast<agent::ProbeKind>(key.second));
-    arrival.set_largest(largest);
+    *response.add_arrivals() = std::move(arrival);
   }
   return response;
 }

@@ -1,12 +1,17 @@
 // Serves shoal.agent.Ports.
 #include <algorithm>
 #include <memory>
+#include <set>
 
 #include "diagnose/observe/agent.h"
 #include "diagnose/observe/host.h"
+#include "diagnose/observe/ports/arp.h"
 #include "diagnose/observe/ports/listeners.h"
 #include "diagnose/observe/ports/sender.h"
+#include "model/nat.h"
 #include "vxlan/crypt/node_tunnel.h"
+#include "vxlan/filter/elements.h"
+#include "vxlan/filter/source_table.h"
 
 namespace shoal::node {
 namespace {
@@ -15,6 +20,7 @@ using namespace std::chrono_literals;
 
 constexpr size_t kMaxProbesPerCall = 512;
 constexpr int kMaxProbeSizes = 32;
+constexpr uint32_t kMaxProbeRepeats = 16;
 constexpr uint32_t kMaxProbeTimeoutMs = 2000;
 constexpr Duration kListenerPoll = 250ms;
 constexpr Duration kPingPoll = 20ms;
@@ -31,6 +37,10 @@ Status validate(const agent::SendProbesRequest& request) {
       return invalid_argument("a call may send at most " + std::to_string(kMaxProbesPerCall) +
                               " probes, each in at most " + std::to_string(kMaxProbeSizes) +
                               " sizes");
+    }
+    if (std::max(target.datagrams(), target.connections()) > kMaxProbeRepeats) {
+      return invalid_argument("a probe may have at most " + std::to_string(kMaxProbeRepeats) +
+                              " datagrams or connections");
     }
     if (!std::ranges::all_of(target.kinds(), agent::ProbeKind_IsValid)) {
       return invalid_argument("unknown kind of probe");
@@ -61,7 +71,32 @@ std::optional<PortProbe> probe_of(agent::ProbeKind kind, const manager::NodeAddr
   return PortProbe{kind, *peer.gossip, {}, from_control ? self.listen.port : self.gossip_port};
 }
 
+// A node behind NAT needs only the managers' cluster port and the relays' tunnel port, and no open
+// port of its own.
+bool is_unused_because_of_nat(agent::ProbeKind kind, bool from_nat, const manager::Node& peer) {
+  if (manager::is_behind_nat(peer)) return true;
+  return from_nat && kind != agent::CONTROL_TCP &&
+         !(kind == agent::TUNNEL_UDP && manager::is_relay(peer));
+}
+
+bool is_own_host_behind_nat(const RunningParts& parts) {
+  if (!parts.identity || parts.worker == nullptr) return false;
+  const auto& members = parts.worker->worker().catalogue().nodes();
+  const auto self = members.find(parts.identity->node);
+  return self != members.end() && manager::is_behind_nat(self->second);
+}
+
+uint64_t count_spoofed_packets() {
+  const Result<vxlan::NamespaceFd> host = vxlan::NamespaceFd::open_own();
+  if (!host) return 0;
+  Result<vxlan::NetfilterSocket> socket = vxlan::NetfilterSocket::open(*host);
+  if (!socket) return 0;
+  const auto count = socket->count(vxlan::kSourceTable.name, vxlan::kDropSpoofed.counter);
+  return count ? *count : 0;
+}
+
 struct PlannedProbes {
+  std::set<Ip> own_addresses;
   std::vector<PortProbe> probes;
   std::vector<std::pair<NodeId, agent::SentProbe*>> pings;
 };
@@ -74,7 +109,8 @@ Result<PlannedProbes> plan_probes(const RunningParts& parts,
     return conflict("this node is not part of a cluster");
   }
   const auto& members = parts.worker->worker().catalogue().nodes();
-  PlannedProbes plan;
+  const bool behind_nat = is_own_host_behind_nat(parts);
+  PlannedProbes plan{{parts.identity->advertise.ip, parts.identity->data_path}};
   for (const auto& target : request.targets()) {
     const auto member = members.find(NodeId(target.node_id()));
     for (const int number : target.kinds()) {
@@ -88,6 +124,10 @@ Result<PlannedProbes> plan_probes(const RunningParts& parts,
         plan.pings.emplace_back(member->first, &result);
         continue;
       }
+      if (is_unused_because_of_nat(kind, behind_nat, member->second)) {
+        result.set_behind_nat(true);
+        continue;
+      }
       const bool needs_manager = kind == agent::CONTROL_TCP && !request.explain();
       std::optional<PortProbe> probe = probe_of(kind, member->second.addresses, *parts.identity);
       if (!probe || (needs_manager && member->second.spec.role != manager::Role::kManager)) {
@@ -97,6 +137,8 @@ Result<PlannedProbes> plan_probes(const RunningParts& parts,
       result.set_address(probe->to.str());
       probe->sizes.assign(target.sizes().begin(), target.sizes().end());
       probe->result = &result;
+      probe->datagrams = target.datagrams();
+      probe->connections = target.connections();
       plan.probes.push_back(std::move(*probe));
     }
   }
@@ -112,6 +154,28 @@ void forget_foreign_sources(std::vector<PortProbe>& probes) {
         addresses && probe.source->family() == probe.to.ip.family() &&
         std::ranges::count(*addresses, *probe.source, &InterfaceAddress::address) != 0;
     if (!usable) probe.source.reset();
+  }
+}
+
+void add_address_claims(const PlannedProbes& plan, agent::SendProbesResponse& response) {
+  std::set<Ip> addresses = plan.own_addresses;
+  for (const PortProbe& probe : plan.probes) addresses.insert(probe.to.ip);
+  const auto local = interface_addresses();
+  for (const AddressClaims& claims : find_address_claims({addresses.begin(), addresses.end()})) {
+    // Another machine may rightly have an advertised address that it forwards to this host.
+    const bool own =
+        local && std::ranges::count(*local, claims.address, &InterfaceAddress::address) != 0;
+    for (const Mac& mac : claims.others) {
+      for (const PortProbe& probe : plan.probes) {
+        if (probe.to.ip == claims.address) probe.result->add_neighbors(mac.str());
+      }
+      if (!own) continue;
+      agent::SendProbesResponse::AddressConflict& conflict = *response.add_conflicts();
+      conflict.set_address(claims.address.str());
+      conflict.set_interface(claims.interface);
+      conflict.set_own_mac(claims.own_mac.str());
+      conflict.set_other_mac(mac.str());
+    }
   }
 }
 
@@ -144,7 +208,8 @@ Result<agent::SendProbesResponse> send_probes(const AgentContext& node,
   }));
   forget_foreign_sources(plan.probes);
   if (request.explain()) {
-    SHOAL_TRY(find_dropping_rules(plan.probes));
+    add_address_claims(plan, response);
+    if (!plan.probes.empty()) SHOAL_TRY(find_dropping_rules(plan.probes));
     return response;
   }
   for (const PortProbe& probe : plan.probes) {
@@ -169,6 +234,7 @@ agent::ListenForProbesResponse describe_listeners(const AgentContext& node) {
     response.set_serves_gossip_port(
         parts.worker != nullptr &&
         parts.worker->worker().snapshot().counters.contains("gossip_packets_sent_total"));
+    response.set_behind_nat(is_own_host_behind_nat(parts));
     response.set_unix_us(node.clock.wall().nanoseconds / 1000);
     return response;
   });
@@ -186,6 +252,7 @@ void add_port_probe_routes(api::BlockingRoutes& routes, const AgentContext& node
              [&routes, listeners, expire, node](const agent::ListenForProbesRequest& request,
                                                 api::Caller&) {
                agent::ListenForProbesResponse response = describe_listeners(node);
+               response.set_spoofed(count_spoofed_packets());
                Result<bool> first = listeners->listen(request.nonce(), node.clock.now());
                if (first && *first) {
                  if (const Status posted = routes.post(expire); !posted) {
@@ -202,7 +269,9 @@ void add_port_probe_routes(api::BlockingRoutes& routes, const AgentContext& node
              });
   routes.add(rpc::kCollectProbes,
              [listeners](const agent::CollectProbesRequest& request, api::Caller&) {
-               return listeners->collect(request);
+               Result<agent::CollectProbesResponse> response = listeners->collect(request);
+               if (response && !request.last()) response->set_spoofed(count_spoofed_packets());
+               return response;
              });
 }
 

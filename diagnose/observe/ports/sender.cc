@@ -22,9 +22,8 @@ namespace {
 
 using agent::SentProbe;
 
-constexpr uint32_t kSmallPayload = 64;
-constexpr int kSmallDatagrams = 3;
-constexpr int kFullSizeDatagrams = 2;
+constexpr uint32_t kSmallDatagrams = 3;
+constexpr uint32_t kFullSizeDatagrams = 2;
 // A jumbo frame. Only virtual links have a larger MTU.
 constexpr int kMaxProbeSize = 9216;
 
@@ -39,14 +38,16 @@ int int_option(const UniqueFd& fd, int level, int name) {
 }
 
 void record_error(const PortProbe& probe, int error) {
+  if (probe.result->outcome() == SentProbe::PASSED) return;
   SentProbe::Outcome outcome = SentProbe::UNTESTED;
   if (error == ECONNREFUSED || error == ECONNRESET) outcome = SentProbe::REFUSED;
   if (error == EPERM) outcome = SentProbe::DROPPED_LOCALLY;
   if (error == ENETUNREACH || error == EHOSTUNREACH || error == EACCES || error == ENOPROTOOPT) {
     outcome = SentProbe::UNREACHABLE;
   }
-  probe.result->set_outcome(outcome);
-  probe.result->set_error(std::generic_category().message(error));
+  probe.result->set_outcome(error == EINVAL ? SentProbe::UNREACHABLE : outcome);
+  probe.result->set_error(error == EINVAL ? "Invalid argument, as from a blackhole route"
+                                          : std::generic_category().message(error));
 }
 
 // The manager listens on that port. Repair mode is the only way to bind it a second time without
@@ -104,8 +105,8 @@ struct ProbeConnection {
       if (error == 0 && send_segment()) return;
     } else if (sent_segment || error == 0) {
       // The peer closes the connection when it reads the segment. An ICMP error is no black hole.
-      probe->result->set_outcome(SentProbe::PASSED);
-    } else {
+      record_success();
+    } else if (probe->result->outcome() != SentProbe::PASSED) {
       record_error(*probe, error);
       if (error == ECONNREFUSED && has_icmp_error(fd)) {
         probe->result->set_outcome(SentProbe::UNREACHABLE);
@@ -113,6 +114,19 @@ struct ProbeConnection {
       }
     }
     fd = {};
+  }
+
+  void record_success() const {
+    SentProbe& result = *probe->result;
+    result.set_outcome(SentProbe::PASSED);
+    result.set_connected(result.connected() + 1);
+    // The kernel's figure does not include the time that this thread waited for a CPU.
+    tcp_info info{};
+    socklen_t size = sizeof info;
+    if (getsockopt(fd.get(), IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return;
+    if (result.round_trip_us() == 0 || info.tcpi_rtt < result.round_trip_us()) {
+      result.set_round_trip_us(info.tcpi_rtt);
+    }
   }
 
   bool send_segment() {
@@ -124,6 +138,8 @@ struct ProbeConnection {
 
   void time_out() const {
     if (probe->kind == agent::FULL_SIZE_TCP && !sent_segment) return;
+    // Another connection of the probe may have had an answer.
+    if (probe->result->outcome() != SentProbe::UNTESTED) return;
     int unacknowledged = 1;
     if (sent_segment) ioctl(fd.get(), SIOCOUTQ, &unacknowledged);
     probe->result->set_outcome(unacknowledged == 0 ? SentProbe::PASSED : SentProbe::TIMED_OUT);
@@ -161,26 +177,34 @@ vxlan::FirewallQuery query_of(const RuleQuestion& question, const Ip& local,
 }  // namespace
 
 void send_probe_datagrams(const PortProbe& probe, uint64_t nonce, uint32_t sender) {
-  const UniqueFd fd = start_connecting(probe);
-  if (!fd.valid()) return;
   const bool v4 = probe.to.ip.is_v4();
   const int level = v4 ? IPPROTO_IP : IPPROTO_IPV6;
-  set_int_option(fd, level, v4 ? IP_MTU_DISCOVER : IPV6_MTU_DISCOVER, IP_PMTUDISC_DO);
-  const uint32_t headers = (v4 ? 20 : 40) + kUdpHeaderBytes;
+  const uint32_t small = small_probe_size(v4);
+  UniqueFd fd;
   SentProbe& result = *probe.result;
   const auto send_one = [&](uint32_t size) {
     const ProbeDatagram datagram{nonce, sender, static_cast<uint8_t>(probe.kind), probe.to.port,
                                  static_cast<uint16_t>(size)};
-    const Bytes payload = datagram.encode(size - headers);
+    const Bytes payload = datagram.encode(size - probe_header_bytes(v4));
     // An ICMP error about an earlier datagram fails one call, which clears the error.
     return send(fd.get(), payload.data(), payload.size(), 0) >= 0 ||
            send(fd.get(), payload.data(), payload.size(), 0) >= 0;
   };
-  for (int i = 0; i < kSmallDatagrams; ++i) {
-    if (!send_one(headers + kSmallPayload)) return record_error(probe, errno);
+  // Each datagram has its own source port. GRO then joins none, and they take all links of a bond.
+  const uint32_t count = probe.datagrams == 0 ? kSmallDatagrams : probe.datagrams;
+  int error = 0;
+  for (uint32_t i = 0; i < count; ++i) {
+    fd = start_connecting(probe);
+    if (!fd.valid()) return;
+    if (send_one(small)) {
+      result.set_datagrams(result.datagrams() + 1);
+    } else {
+      error = errno;
+    }
   }
+  if (result.datagrams() == 0) return record_error(probe, error);
   result.set_outcome(SentProbe::SENT);
-  result.set_datagrams(kSmallDatagrams);
+  set_int_option(fd, level, v4 ? IP_MTU_DISCOVER : IPV6_MTU_DISCOVER, IP_PMTUDISC_DO);
   if (probe.kind != agent::DATA_PATH_UDP) return;
 
   // A router that reports a smaller MTU lowers this value for the next call, so only a path that
@@ -188,12 +212,14 @@ void send_probe_datagrams(const PortProbe& probe, uint64_t nonce, uint32_t sende
   // append a smaller datagram to a larger one.
   const auto full_size =
       static_cast<uint32_t>(std::min(int_option(fd, level, v4 ? IP_MTU : IPV6_MTU), kMaxProbeSize));
-  if (full_size <= headers + kSmallPayload) return;
+  if (full_size <= small) return;
   for (const uint32_t size : probe.sizes) {
-    if (size > headers + kSmallPayload && size < full_size) send_one(size);
+    if (size > small && size < full_size) send_one(size);
   }
-  for (int i = 0; i < kFullSizeDatagrams; ++i) {
-    if (send_one(full_size) || errno == EPERM) result.set_full_size(full_size);
+  for (uint32_t i = 0; i < std::max(kFullSizeDatagrams, count / 2); ++i) {
+    if (!send_one(full_size) && errno != EPERM) continue;
+    result.set_full_size(full_size);
+    result.set_full_size_datagrams(result.full_size_datagrams() + 1);
   }
 }
 
@@ -201,7 +227,14 @@ void probe_connections(std::span<const PortProbe> probes, Duration timeout) {
   using std::chrono::steady_clock;
   const auto deadline = steady_clock::now() + timeout;
   std::vector<ProbeConnection> open;
-  for (const PortProbe& probe : probes) open.push_back({&probe, start_connecting(probe)});
+  for (const PortProbe& probe : probes) {
+    const bool repeatable = probe.kind == agent::CONTROL_TCP || probe.kind == agent::GOSSIP_TCP;
+    for (uint32_t i = 0; i < (repeatable ? std::max(probe.connections, 1U) : 1); ++i) {
+      open.push_back({&probe, start_connecting(probe)});
+      if (!open.back().fd.valid()) break;
+      probe.result->set_connections(i + 1);
+    }
+  }
   std::vector<pollfd> polled;
   while (true) {
     std::erase_if(open, [](const ProbeConnection& each) { return !each.fd.valid(); });

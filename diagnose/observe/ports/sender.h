@@ -24,6 +24,8 @@ struct PortProbe {
   uint16_t own_port = 0;     // The same port on this host. FROM_CONTROL_PORT leaves from it.
   std::vector<uint32_t> sizes;
   agent::SentProbe* result = nullptr;
+  uint32_t datagrams = 0;  // See SendProbesRequest.Target.
+  uint32_t connections = 0;
 
   bool is_udp() const {
     return kind == agent::GOSSIP_UDP || kind == agent::DATA_PATH_UDP || kind == agent::TUNNEL_UDP;

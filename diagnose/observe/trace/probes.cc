@@ -23,7 +23,9 @@ namespace {
 using agent::ProbeResult;
 using ProbeClock = std::chrono::steady_clock;
 
-constexpr int kProbeAttempts = 3;
+constexpr int kProbeRounds = 3;
+// After a first packet is lost, a round has this many, so that loss does not look like a block.
+constexpr uint32_t kPacketsPerRound = 8;
 constexpr std::chrono::milliseconds kProbeInterval{350};
 constexpr size_t kEchoHeaderSize = 8;
 // A flood of other ICMP packets must not keep a probe reading past its deadline.
@@ -41,14 +43,30 @@ void set_socket_option(int fd, int level, int name, int value) {
   setsockopt(fd, level, name, &value, sizeof value);
 }
 
-// One packet or one handshake. Each attempt has its own socket, and stays open to the end, so that
+// Some echoes or one handshake. Each attempt has its own socket, and stays open to the end, so that
 // a slow answer still counts.
 class ProbeAttempt {
  public:
-  ProbeAttempt(const LiveProbe& probe, uint32_t token) : probe_(&probe), token_(token) {}
+  ProbeAttempt(const LiveProbe& probe, uint32_t token, uint32_t packets)
+      : probe_(&probe), token_(token), answered_(packets) {}
 
   bool pending() const {
-    return fd_.valid() && probe_->result->outcome() == ProbeResult::TIMED_OUT;
+    const ProbeResult::Outcome outcome = probe_->result->outcome();
+    return fd_.valid() && (outcome == ProbeResult::TIMED_OUT ||
+                           (outcome == ProbeResult::ANSWERED && probe_->measures_loss));
+  }
+  bool is_measuring() const { return probe_->measures_loss && pending(); }
+  // Adds the packets to the result, unless their answers may still be on the way.
+  void count() const {
+    ProbeResult& result = *probe_->result;
+    const auto answers = static_cast<uint32_t>(std::ranges::count(answered_, true));
+    const auto needed = 2 * std::chrono::microseconds(result.round_trip_us());
+    if (answers == 0 && result.outcome() == ProbeResult::ANSWERED &&
+        ProbeClock::now() - started_ < needed) {
+      return;
+    }
+    result.set_sent(result.sent() + static_cast<uint32_t>(answered_.size()));
+    result.set_answered(result.answered() + answers);
   }
   pollfd awaited() const {
     return {pending() ? fd_.get() : -1, static_cast<short>(is_echo() ? POLLIN : POLLOUT), 0};
@@ -66,7 +84,9 @@ class ProbeAttempt {
       return;
     }
     int error = connect_socket(fd_.get(), probe_->destination);
-    if (error == 0 && is_echo()) error = send_echo();
+    for (uint32_t i = 0; error == 0 && is_echo() && i < answered_.size(); ++i) {
+      error = send_echo(token_ + i);
+    }
     // A full queue loses the packet, like any other place on the path.
     if (error != 0 && error != EINPROGRESS && error != ENOBUFS && error != EAGAIN) finish(error);
   }
@@ -83,7 +103,7 @@ class ProbeAttempt {
   bool is_echo() const { return probe_->destination.port == 0; }
   bool is_v4() const { return probe_->destination.ip.is_v4(); }
 
-  int send_echo() {
+  int send_echo(uint32_t token) {
     const int level = is_v4() ? SOL_IP : SOL_IPV6;
     set_socket_option(fd_.get(), level, is_v4() ? IP_RECVERR : IPV6_RECVERR, 1);
     static_assert(IP_PMTUDISC_DO == IPV6_PMTUDISC_DO);
@@ -92,7 +112,7 @@ class ProbeAttempt {
     const size_t ip_header = is_v4() ? 20 : 40;
     Bytes echo(std::max<size_t>(probe_->size, ip_header + kEchoHeaderSize) - ip_header);
     echo[0] = is_v4() ? ICMP_ECHO : ICMP6_ECHO_REQUEST;
-    std::memcpy(&echo[4], &token_, sizeof token_);
+    std::memcpy(&echo[4], &token, sizeof token);
     // The payload is zero, so only the header counts. The kernel computes the checksum of ICMPv6.
     uint32_t sum = 0;
     for (size_t at = 0; at < kEchoHeaderSize; at += 2) sum += echo[at] * 256U + echo[at + 1];
@@ -102,9 +122,13 @@ class ProbeAttempt {
     return send(fd_.get(), echo.data(), echo.size(), 0) < 0 ? errno : 0;
   }
 
-  bool has_token(const uint8_t* icmp) const {
-    return std::memcmp(icmp + 4, &token_, sizeof token_) == 0;
+  // Returns which of this attempt's echoes an ICMP header belongs to, or a larger number.
+  uint32_t index_of(const uint8_t* icmp) const {
+    uint32_t token = 0;
+    std::memcpy(&token, icmp + 4, sizeof token);
+    return token - token_;
   }
+  bool has_token(const uint8_t* icmp) const { return index_of(icmp) < answered_.size(); }
 
   // A raw socket also receives the answers and the errors of all other probes to its destination.
   void read_icmp() {
@@ -113,7 +137,9 @@ class ProbeAttempt {
       std::array<uint8_t, 128> packet{};
       if (recv(fd_.get(), packet.data(), packet.size(), 0) < 0) return;
       const uint8_t* icmp = packet.data() + (is_v4() ? size_t{packet[0] & 0x0fU} * 4 : 0);
-      if (icmp[0] == (is_v4() ? ICMP_ECHOREPLY : ICMP6_ECHO_REPLY) && has_token(icmp)) finish(0);
+      if (icmp[0] == (is_v4() ? ICMP_ECHOREPLY : ICMP6_ECHO_REPLY) && has_token(icmp)) {
+        finish(0, index_of(icmp));
+      }
     }
   }
 
@@ -138,17 +164,21 @@ class ProbeAttempt {
     return true;
   }
 
-  void finish(int error) {
+  void finish(int error, uint32_t index = 0) {
+    answered_[index] = error == 0;
+    if (error != 0 || std::ranges::count(answered_, false) == 0) fd_ = UniqueFd();
     ProbeResult& result = *probe_->result;
+    if (result.outcome() == ProbeResult::ANSWERED) return;
     result.set_outcome(outcome_of(error));
     result.set_detail(error == 0 ? "" : std::generic_category().message(error));
+    if (probe_->error != nullptr) *probe_->error = error;
     const auto elapsed = ProbeClock::now() - started_;
     result.set_round_trip_us(static_cast<uint32_t>(elapsed / std::chrono::microseconds(1)));
-    fd_ = UniqueFd();
   }
 
   const LiveProbe* probe_;
-  uint32_t token_;  // the identifier and the sequence number of an echo
+  uint32_t token_;  // the identifier and the sequence number of the first echo
+  std::vector<bool> answered_;
   UniqueFd fd_;
   ProbeClock::time_point started_ = ProbeClock::now();
 };
@@ -183,14 +213,22 @@ void run_probes(std::span<const LiveProbe> probes) {
   const ProbeClock::time_point start = ProbeClock::now();
   uint32_t token = std::random_device()();
   std::vector<ProbeAttempt> attempts;
-  for (int round = 1; round <= kProbeAttempts; ++round) {
+  for (int round = 1; round <= kProbeRounds; ++round) {
+    const bool measuring = std::ranges::any_of(attempts, &ProbeAttempt::is_measuring);
     for (const LiveProbe& probe : probes) {
-      if (probe.result->outcome() != ProbeResult::TIMED_OUT) continue;
-      attempts.emplace_back(probe, ++token).start();
+      const ProbeResult::Outcome outcome = probe.result->outcome();
+      const bool again = measuring && probe.measures_loss && outcome == ProbeResult::ANSWERED;
+      if (outcome != ProbeResult::TIMED_OUT && !again) continue;
+      const uint32_t packets = round == 1 && !probe.measures_loss ? 1 : kPacketsPerRound;
+      const uint32_t per_socket = probe.destination.port == 0 ? packets : 1;
+      for (uint32_t sent = 0; sent < packets; sent += per_socket, token += per_socket) {
+        attempts.emplace_back(probe, token, per_socket).start();
+      }
     }
     await_attempts(attempts,
-                   start + (round == kProbeAttempts ? kProbeTimeout : round * kProbeInterval));
+                   start + (round == kProbeRounds ? kProbeTimeout : round * kProbeInterval));
   }
+  for (const ProbeAttempt& attempt : attempts) attempt.count();
 }
 
 }  // namespace shoal::worker

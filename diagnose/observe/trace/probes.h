@@ -11,13 +11,15 @@
 
 namespace shoal::worker {
 
-// This is long enough for three attempts, and short enough for `why` to answer within 3 s.
+// This is long enough for three rounds, and short enough for `why` to answer within 3 s.
 inline constexpr std::chrono::milliseconds kProbeTimeout{1200};
 
 struct LiveProbe {
   HostPort destination;  // Port 0 stands for an ICMP echo.
   uint32_t size = 0;     // of the echo's IP packet, which is sent with DF
   agent::ProbeResult* result = nullptr;
+  bool measures_loss = false;  // Many echoes are sent even if the first is answered.
+  int* error = nullptr;        // receives the errno behind the outcome
 };
 
 // Runs all probes concurrently in the calling thread's network namespace. It returns as soon as

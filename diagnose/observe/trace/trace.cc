@@ -164,7 +164,7 @@ Status trace_destinations(const TraceSubject& subject, vxlan::NamespaceFd space,
     *trace.mutable_flow() = flow;
     trace_destination(subject, inside, walk, vips, destination, trace);
     if (request.skip_probes() || trace.mtu() == 0) continue;
-    probes.push_back({{destination.ip}, kSmallPingSize, trace.mutable_ping()});
+    probes.push_back({{destination.ip}, kSmallPingSize, trace.mutable_ping(), true});
     probes.push_back({{destination.ip},
                       std::min(trace.mtu(), kLargestPingSize),
                       trace.mutable_full_size_ping()});

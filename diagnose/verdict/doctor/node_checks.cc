@@ -3,6 +3,7 @@
 #include <map>
 #include <tuple>
 
+#include "diagnose/verdict/doctor/link_findings.h"
 #include "diagnose/verdict/doctor/wording.h"
 #include "model/node_conditions.h"
 
@@ -20,6 +21,10 @@ constexpr int64_t kSkewErrorUs = 3600 * kMicrosecondsPerSecond;
 // Describes what the probes from this node to the gossip port of another one showed.
 std::string reaction_of(const Survey& survey, size_t node) {
   const Flow* flow = survey.find(survey.self, node, agent::GOSSIP_TCP);
+  if (flow != nullptr && flow->last.behind_nat()) {
+    return "NAT lies between " + survey.nodes[survey.self].name + " and " +
+           survey.nodes[node].name + ", so its ports were not probed";
+  }
   if (flow == nullptr || flow->attempts == 0) return survey.nodes[node].name + " was not probed";
   const std::string connections =
       "Connections from " + survey.nodes[survey.self].name + " to " + flow->last.address();
@@ -28,7 +33,9 @@ std::string reaction_of(const Survey& survey, size_t node) {
   if (flow->last.outcome() != agent::SentProbe::REFUSED) {
     return connections + " fail (" + flow->last.error() + ")";
   }
-  return connections + " are refused, so shoald is probably stopped";
+  return connections +
+         " are refused: shoald is stopped, a firewall rejects them, or another machine has the "
+         "address";
 }
 
 diagnose::Finding down_finding(const Survey& survey, size_t index) {
@@ -177,10 +184,13 @@ void check_nodes(const Survey& survey, const PortVerdicts& verdicts, bool quorum
   size_t down = 0;
   for (size_t i = 0; i < survey.nodes.size(); ++i) {
     const SurveyNode& node = survey.nodes[i];
-    if (verdicts.down[i]) {
-      ++down;
+    if (verdicts.down[i]) ++down;
+    if (verdicts.conflicts[i] != Conflict::kNone) {
+      findings.push_back(conflict_finding(survey, i, verdicts.conflicts[i]));
+    } else if (verdicts.down[i]) {
       if (!quorum_lost || !node.manager) findings.push_back(down_finding(survey, i));
-    } else if (node.access == SurveyNode::Access::kSilent && !verdicts.cannot_reach_a_manager(i) &&
+    } else if (node.access == SurveyNode::Access::kSilent &&
+               !verdicts.cannot_reach_a_manager(survey, i) &&
                !is_behind_a_black_hole(verdicts, i)) {
       findings.push_back(no_session_finding(survey, i));
     }
@@ -193,6 +203,10 @@ void check_nodes(const Survey& survey, const PortVerdicts& verdicts, bool quorum
     if (!verdicts.down[i] && survey.nodes[i].access == SurveyNode::Access::kSilent) ++silent;
   }
   if (silent != 0) detail += ", " + std::to_string(silent) + " without a session";
+  const auto behind_nat = std::ranges::count_if(survey.nodes, [](const SurveyNode& node) {
+    return node.listening.behind_nat() || !node.stored.addresses().nat_address().empty();
+  });
+  if (behind_nat != 0) detail += ", " + std::to_string(behind_nat) + " behind NAT";
   report.check("nodes", detail, std::move(findings));
   if (silent != 0 || (quorum_lost && down != 0)) report.fail("nodes", diagnose::Finding::ERROR);
 }

@@ -9,14 +9,9 @@ namespace shoal::api::doctor {
 namespace {
 
 using agent::SentProbe;
-using NodePair = std::pair<size_t, size_t>;  // from, to
 
-// More unrelated pairs than this become one finding.
-constexpr size_t kMaxSeparatePairs = 6;
 constexpr size_t kMaxMeasurements = 4;
 constexpr size_t kMaxRules = 2;
-
-bool is_reverse(const Flow& flow) { return flow.kind == agent::FROM_CONTROL_PORT; }
 
 // Returns the port that a reverse probe leaves from.
 std::string control_port_of(const SurveyNode& manager) {
@@ -29,28 +24,29 @@ bool blocks_the_control_port(const Survey& survey, const Flow& reverse) {
   return plain != nullptr && plain->passed && (reverse.failed() || reverse.receiver_rule.certain());
 }
 
-std::vector<bool> find_down_nodes(const Survey& survey) {
+std::vector<bool> find_down_nodes(const Survey& survey, const PortVerdicts& verdicts) {
   struct Signs {
     bool connects = false, gossip_connects = false, pings = false, ping_failed = false,
-         blocked = false;
+         blocked = false, lossy = false;
   };
   std::vector<Signs> signs(survey.nodes.size());
   for (const Flow& flow : survey.flows) {
     Signs& of = signs[flow.to];
+    of.lossy = of.lossy || verdicts.links.is_lossy(flow.from, flow.to);
     if (flow.kind == agent::GOSSIP_PING) {
       of.pings = of.pings || flow.passed;
       of.ping_failed = of.ping_failed || flow.failed();
     } else {
       of.connects = of.connects || flow.passed;
       of.gossip_connects = of.gossip_connects || (flow.kind == agent::GOSSIP_TCP && flow.passed);
-      of.blocked = of.blocked || (is_reverse(flow) && blocks_the_control_port(survey, flow));
+      of.blocked = of.blocked || (flow.is_reverse() && blocks_the_control_port(survey, flow));
     }
   }
   std::vector<bool> down(survey.nodes.size());
   for (size_t i = 0; i < down.size(); ++i) {
     const SurveyNode& node = survey.nodes[i];
     const Signs& of = signs[i];
-    if (node.answers() || of.pings) continue;
+    if (node.answers() || of.pings || of.lossy) continue;
     const bool silent = node.access == SurveyNode::Access::kSilent;
     const bool failed = node.gossip_state == "failed";
     // The kernel accepts connections for a daemon that hangs.
@@ -74,92 +70,40 @@ bool is_not_served(const Survey& survey, const Flow& flow) {
          });
 }
 
-// Sorts the faults of one port into groups: all pairs, one node and all others, or one pair.
-class FaultGrouper {
- public:
-  FaultGrouper(const std::vector<PairFault>& faults, std::set<NodePair> passed)
-      : passed_(std::move(passed)) {
-    for (const PairFault& fault : faults) left_.emplace(NodePair{fault.from, fault.to}, fault);
-  }
-
-  std::vector<FaultGroup> groups() && {
-    std::set<size_t> nodes;
-    for (const auto& [pair, fault] : left_) nodes.insert({pair.first, pair.second});
-    const std::vector<size_t> all(nodes.begin(), nodes.end());
-    if (passed_.empty() && all.size() > 2 && std::ranges::all_of(all, [&](size_t node) {
-          return !peers(node, true).empty() && !peers(node, false).empty();
-        })) {
-      take(all, all, true);
-    }
-    for (const size_t node : all) {
-      const std::vector<size_t> senders = all_peers(node, true);
-      if (!senders.empty() && senders == all_peers(node, false)) take({node}, senders, true);
-    }
-    for (const bool inbound : {true, false}) {
-      for (const size_t node : all) {
-        const std::vector<size_t> others = all_peers(node, inbound);
-        if (others.empty()) continue;
-        inbound ? take(others, {node}, false) : take({node}, others, false);
-      }
-    }
-    take_pairs();
-    return std::move(groups_);
-  }
-
- private:
-  std::vector<size_t> peers(size_t node, bool inbound) const {
-    std::vector<size_t> out;
-    for (const auto& [pair, fault] : left_) {
-      if ((inbound ? pair.second : pair.first) != node) continue;
-      out.push_back(inbound ? pair.first : pair.second);
-    }
-    return out;
-  }
-
-  // Returns the peers that fail, if there are several and none passes.
-  std::vector<size_t> all_peers(size_t node, bool inbound) const {
-    const bool some_pass = std::ranges::any_of(passed_, [&](const NodePair& pair) {
-      return (inbound ? pair.second : pair.first) == node;
-    });
-    std::vector<size_t> out = some_pass ? std::vector<size_t>() : peers(node, inbound);
-    if (out.size() < 2) out.clear();
-    return out;
-  }
-
-  void take(const std::vector<size_t>& senders, const std::vector<size_t>& receivers, bool both) {
-    FaultGroup group{senders, receivers, both};
-    const auto move_in = [&](size_t from, size_t to) {
-      if (auto entry = left_.extract({from, to})) group.faults.push_back(entry.mapped());
-    };
-    for (const size_t from : senders) {
-      for (const size_t to : receivers) {
-        move_in(from, to);
-        if (both) move_in(to, from);
-      }
-    }
-    groups_.push_back(std::move(group));
-  }
-
-  void take_pairs() {
-    if (left_.size() > 2 * kMaxSeparatePairs) {
-      FaultGroup group{.scattered = true};
-      for (const auto& [pair, fault] : std::exchange(left_, {})) {
-        add_once(group.senders, pair.first);
-        add_once(group.receivers, pair.second);
-        group.faults.push_back(fault);
-      }
-      groups_.push_back(std::move(group));
-    }
-    while (!left_.empty()) {
-      const auto [from, to] = left_.begin()->first;
-      take({from}, {to}, left_.contains({to, from}));
-    }
-  }
-
-  std::set<NodePair> passed_;
-  std::map<NodePair, PairFault> left_;
-  std::vector<FaultGroup> groups_;
+struct Results {
+  std::vector<PairFault> faults;
+  std::set<NodePair> passed;
 };
+
+// The flow says nothing about a port or a link.
+bool is_excused(const Flow& flow, const PortVerdicts& verdicts) {
+  return verdicts.down[flow.to] || flow.kind == agent::GOSSIP_PING ||
+         verdicts.conflicts[flow.to] != Conflict::kNone ||
+         verdicts.conflicts[flow.from] != Conflict::kNone;
+}
+
+void judge_links(const Survey& survey, PortVerdicts& verdicts) {
+  const Links& links = verdicts.links;
+  Results dead;
+  Results lossy;
+  for (const Flow& flow : survey.flows) {
+    if (is_excused(flow, verdicts)) continue;
+    const NodePair pair{flow.from, flow.to};
+    if (flow.failed() && links.is_dead(flow.from, flow.to)) {
+      dead.faults.push_back({flow.from, flow.to, "", &flow});
+    }
+    const auto link = links.measured().find(pair);
+    if (link == links.measured().end()) continue;
+    dead.passed.insert(pair);
+    if (link->second.is_lossy()) {
+      lossy.faults.push_back({flow.from, flow.to, "", &flow});
+    } else {
+      lossy.passed.insert(pair);
+    }
+  }
+  verdicts.dead = group_faults(dead.faults, std::move(dead.passed));
+  verdicts.lossy = group_faults(lossy.faults, std::move(lossy.passed));
+}
 
 // Ports that fail between the same nodes have one cause.
 void add_merging_ports(std::vector<FaultGroup>& all, FaultGroup group) {
@@ -196,51 +140,6 @@ void merge_into_dead_links(std::vector<FaultGroup>& groups) {
   std::erase_if(groups, [](const FaultGroup& group) { return group.faults.empty(); });
 }
 
-Words names_of(const Survey& survey, const std::vector<size_t>& nodes) {
-  Words names;
-  for (const size_t node : nodes) names.push_back(survey.nodes[node].name);
-  return names;
-}
-
-Words nodes_of(const Survey& survey, const FaultGroup& group) {
-  std::vector<size_t> nodes = group.senders;
-  for (const size_t node : group.receivers) add_once(nodes, node);
-  return names_of(survey, nodes);
-}
-
-std::string direction_of(const Survey& survey, const FaultGroup& group) {
-  const std::string senders = listed(names_of(survey, group.senders));
-  const std::string receivers = listed(names_of(survey, group.receivers));
-  if (group.scattered) return "on many paths between " + listed(nodes_of(survey, group));
-  if (!group.both_directions) return "from " + senders + " to " + receivers;
-  if (group.senders == group.receivers) return "between " + senders + " in both directions";
-  return "between " + senders + (group.receivers.size() > 1 ? " and each of " : " and ") +
-         receivers + " in both directions";
-}
-
-std::string failure_of(const Flow& flow) {
-  return flow.last.outcome() == SentProbe::TIMED_OUT ? "timed out"
-                                                     : "failed (" + flow.last.error() + ")";
-}
-
-std::string measurement_of(const Survey& survey, const PairFault& fault) {
-  const Flow& flow = *fault.flow;
-  const std::string& from = survey.nodes[fault.from].name;
-  const std::string& to = survey.nodes[fault.to].name;
-  if (is_reverse(flow)) {
-    if (!flow.failed()) return from + " is up: it accepts connections on " + flow.port();
-    return counted(flow.attempts, "connection") + " from source port " + fault.what + " of " + to +
-           " to " + flow.last.address() + " " + failure_of(flow) +
-           ", while other source ports work";
-  }
-  if (flow.last.outcome() == SentProbe::SENT) {
-    return to + " received none of the " + std::to_string(flow.datagrams) + " datagrams that " +
-           from + " sent to " + flow.last.address();
-  }
-  return std::to_string(flow.attempts) + (flow.is_udp() ? " attempts to send" : " connections") +
-         " from " + from + " to " + flow.last.address() + " " + failure_of(flow);
-}
-
 template <typename Describe>
 Words first_measurements(const FaultGroup& group, Describe describe) {
   // Each port gets a line before any port gets a second one.
@@ -264,7 +163,7 @@ Words first_measurements(const FaultGroup& group, Describe describe) {
 void add_contrast(const Survey& survey, const PairFault& fault, Words& evidence) {
   const std::string& from = survey.nodes[fault.from].name;
   const std::string& to = survey.nodes[fault.to].name;
-  if (is_reverse(*fault.flow)) {
+  if (fault.flow->is_reverse()) {
     evidence.push_back(from + " cannot be asked, so the port was tested from the manager's side");
   }
   Words open;
@@ -305,37 +204,53 @@ Words add_rules(const Survey& survey, const FaultGroup& group, Words& evidence, 
 
 }  // namespace
 
-bool PortVerdicts::is_blocked(size_t one, size_t other, const std::string& port) const {
-  return std::ranges::any_of(blocked, [&](const FaultGroup& group) {
+bool PortVerdicts::is_explained(size_t one, size_t other, const std::string& port) const {
+  const auto has_port = [&](const FaultGroup& group) {
     return std::ranges::any_of(group.faults, [&](const PairFault& fault) {
       return fault.what == port && std::minmax(fault.from, fault.to) == std::minmax(one, other);
     });
-  });
+  };
+  return std::ranges::any_of(blocked, has_port) || std::ranges::any_of(filtered, has_port) ||
+         links.is_dead(one, other) || links.is_dead(other, one) ||
+         conflicts[one] != Conflict::kNone || conflicts[other] != Conflict::kNone;
 }
 
-bool PortVerdicts::cannot_reach_a_manager(size_t node) const {
+bool PortVerdicts::cannot_reach_a_manager(const Survey& survey, size_t node) const {
+  if (conflicts[node] != Conflict::kNone) return true;
+  for (size_t other = 0; other < survey.nodes.size(); ++other) {
+    if (!survey.nodes[other].manager || down[other]) continue;
+    if (links.is_lossy(node, other) || links.is_dead(node, other) || links.is_dead(other, node)) {
+      return true;
+    }
+  }
   return std::ranges::any_of(blocked, [&](const FaultGroup& group) {
     return std::ranges::any_of(group.faults, [&](const PairFault& fault) {
       return fault.from == node &&
-             (fault.flow->kind == agent::CONTROL_TCP || is_reverse(*fault.flow));
+             (fault.flow->kind == agent::CONTROL_TCP || fault.flow->is_reverse());
     });
   });
 }
 
 PortVerdicts judge_ports(const Survey& survey) {
-  struct Results {
-    std::vector<PairFault> faults;
-    std::set<NodePair> passed;
-  };
-  PortVerdicts verdicts{.down = find_down_nodes(survey)};
+  PortVerdicts verdicts{Links(survey), find_conflicts(survey)};
+  verdicts.down = find_down_nodes(survey, verdicts);
+  judge_links(survey, verdicts);
+  const Links& links = verdicts.links;
+  Results filtered;
   std::map<agent::ProbeKind, Results> ports;
   Results sizes;
   for (const Flow& flow : survey.flows) {
-    if (verdicts.down[flow.to] || flow.kind == agent::GOSSIP_PING) continue;
-    if (flow.kind == agent::FULL_SIZE_TCP) {
+    if (is_excused(flow, verdicts)) continue;
+    const bool dead =
+        links.is_dead(flow.from, flow.to) || (!flow.is_udp() && links.is_dead(flow.to, flow.from));
+    if (dead || (!flow.passed && links.loss_explains(flow))) continue;
+    if (flow.kind == agent::DATA_PATH_UDP && flow.failed() && flow.datagrams != 0 &&
+        survey.nodes[flow.to].spoofed >= flow.datagrams && !flow.receiver_rule.certain()) {
+      filtered.faults.push_back({flow.from, flow.to, flow.port(), &flow});
+    } else if (flow.kind == agent::FULL_SIZE_TCP) {
       if (flow.last.outcome() != SentProbe::TIMED_OUT) continue;
       sizes.faults.push_back({flow.from, flow.to, "", &flow});
-    } else if (is_reverse(flow)) {
+    } else if (flow.is_reverse()) {
       Results& control = ports[agent::CONTROL_TCP];
       if (blocks_the_control_port(survey, flow)) {
         control.faults.push_back(
@@ -344,7 +259,9 @@ PortVerdicts judge_ports(const Survey& survey) {
     } else if (flow.passed) {
       ports[flow.kind].passed.emplace(flow.from, flow.to);
       if (flow.kind != agent::DATA_PATH_UDP) continue;
-      if (flow.is_black_hole()) sizes.faults.push_back({flow.from, flow.to, "", &flow});
+      if (flow.is_black_hole() && !links.loss_explains(flow)) {
+        sizes.faults.push_back({flow.from, flow.to, "", &flow});
+      }
       if (!flow.lacks_full_size()) sizes.passed.emplace(flow.from, flow.to);
     } else if (flow.failed() && !is_not_served(survey, flow)) {
       ports[flow.kind].faults.push_back({flow.from, flow.to, flow.port(), &flow});
@@ -353,12 +270,13 @@ PortVerdicts judge_ports(const Survey& survey) {
     }
   }
   for (auto& [kind, results] : ports) {
-    for (FaultGroup& group : FaultGrouper(results.faults, std::move(results.passed)).groups()) {
+    for (FaultGroup& group : group_faults(results.faults, std::move(results.passed))) {
       add_merging_ports(verdicts.blocked, std::move(group));
     }
   }
   merge_into_dead_links(verdicts.blocked);
-  verdicts.black_holes = FaultGrouper(sizes.faults, std::move(sizes.passed)).groups();
+  verdicts.filtered = group_faults(filtered.faults, {});
+  verdicts.black_holes = group_faults(sizes.faults, std::move(sizes.passed));
   return verdicts;
 }
 
@@ -391,10 +309,13 @@ diagnose::Finding blocked_port_finding(const Survey& survey, const FaultGroup& g
 
 diagnose::Finding black_hole_finding(const Survey& survey, const FaultGroup& group) {
   uint32_t largest = 0;
+  bool exact = true;  // Random loss may have taken packets of other sizes.
   for (const PairFault& fault : group.faults) {
     const uint32_t size = fault.flow->largest;
+    exact = exact && fault.flow->lost() == 0;
     if (size != 0 && (largest == 0 || size < largest)) largest = size;
   }
+  if (!exact) largest = 0;
   const auto describe = [&](const PairFault& fault) {
     const Flow& flow = *fault.flow;
     const std::string path = "From " + survey.nodes[fault.from].name + " to " +

@@ -1,41 +1,32 @@
-// Decides what the probes of a Survey prove. These functions do no IO.
+// Decides what the probes of a Survey prove. A port counts as blocked only if neither an address
+// conflict, Shoal's own filter, a dead link nor random loss explains its probes. It does no IO.
 #pragma once
 
 #include <string>
 #include <vector>
 
-#include "diagnose/verdict/doctor/survey.h"
+#include "diagnose/verdict/doctor/fault_groups.h"
+#include "diagnose/verdict/doctor/links.h"
 #include "proto/finding.pb.h"
 
 namespace shoal::api::doctor {
 
-// A fault on the way from one node to another.
-struct PairFault {
-  size_t from = 0;
-  size_t to = 0;
-  std::string what;  // the port, such as "4789/udp"; empty for an MTU black hole
-  const Flow* flow = nullptr;
-};
-
-// Faults that one finding reports.
-struct FaultGroup {
-  std::vector<size_t> senders;
-  std::vector<size_t> receivers;
-  bool both_directions = false;
-  bool scattered = false;  // Not every sender fails to reach every receiver.
-  std::vector<PairFault> faults;
-};
-
 struct PortVerdicts {
-  std::vector<bool> down;  // by node
+  Links links;
+  std::vector<Conflict> conflicts;   // by node
+  std::vector<bool> down;            // by node
+  std::vector<FaultGroup> filtered;  // by Shoal's own source filter
+  std::vector<FaultGroup> dead;
+  std::vector<FaultGroup> lossy;
   std::vector<FaultGroup> blocked;
   std::vector<FaultGroup> black_holes;
   // Managers that do not answer, and whose cluster port resets the connections of all nodes.
   std::vector<const Flow*> refusing;
 
-  // Looks in both directions.
-  bool is_blocked(size_t one, size_t other, const std::string& port) const;
-  bool cannot_reach_a_manager(size_t node) const;
+  // A finding explains why the port fails between these nodes, in either direction.
+  bool is_explained(size_t one, size_t other, const std::string& port) const;
+  // A finding explains why the node may have no session.
+  bool cannot_reach_a_manager(const Survey& survey, size_t node) const;
 };
 
 // The result points into `survey`.

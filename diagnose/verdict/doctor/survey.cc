@@ -98,6 +98,18 @@ bool plan_for_dropouts(Survey& survey) {
   return !dropouts.empty();
 }
 
+void note_paths(Survey& survey, size_t node, const agent::CheckPathsResponse& paths) {
+  for (const agent::PathCheck& check : paths.checks()) {
+    const agent::Path& path = check.path();
+    if (path.state() != agent::Path::BROKEN) continue;
+    const auto found = std::ranges::find(survey.nodes, path.peer_id(), &SurveyNode::id);
+    if (found == survey.nodes.end()) continue;
+    const auto peer = static_cast<size_t>(found - survey.nodes.begin());
+    if (path.direction() != agent::Path::INBOUND) survey.broken_overlays.emplace(node, peer);
+    if (path.direction() != agent::Path::OUTBOUND) survey.broken_overlays.emplace(peer, node);
+  }
+}
+
 std::vector<uint32_t> sizes_to_try(const Flow& flow) {
   if (!flow.lacks_full_size()) return {};
   const uint32_t limit = flow.smallest_lost > flow.largest

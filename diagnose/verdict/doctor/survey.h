@@ -5,13 +5,17 @@
 #include <algorithm>
 #include <cstdint>
 #include <limits>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "proto/agent_paths.pb.h"
 #include "proto/agent_ports.pb.h"
 #include "proto/common.pb.h"
 
 namespace shoal::api::doctor {
+
+using NodePair = std::pair<size_t, size_t>;  // from, to
 
 // The bounds of how far a node's clock is ahead of this one, in microseconds. A delay only widens
 // them, so a loaded machine cannot make a clock look wrong.
@@ -47,6 +51,8 @@ struct SurveyNode {
   agent::ListenForProbesResponse listening;
   ClockOffset clock;
   bool clock_synchronized = false;
+  uint64_t spoofed = 0;  // the packets that its source filter dropped during the probes
+  std::vector<agent::SendProbesResponse::AddressConflict> conflicts;
 
   bool answers() const { return access == Access::kAnswers; }
 };
@@ -68,13 +74,22 @@ struct Flow {
   uint32_t full_size_attempts = 0;  // with the full size of `last`
   agent::DroppingRule sender_rule;
   agent::DroppingRule receiver_rule;
+  uint32_t full_size_datagrams = 0;  // with the full size of `last`
+  uint32_t connections = 0;
+  // The small datagrams or the connections whose fate is known, and those of them that passed.
+  uint32_t measured = 0;
+  uint32_t arrived = 0;
+  uint32_t round_trip_us = 0;
+  std::vector<std::string> neighbors;  // the MAC addresses that answer for the receiver
 
   bool is_udp() const {
     return kind == agent::GOSSIP_UDP || kind == agent::DATA_PATH_UDP || kind == agent::TUNNEL_UDP;
   }
   // The other kinds only supply evidence about a node that does not answer.
   bool tests_a_port() const { return kind <= agent::TUNNEL_UDP; }
+  bool is_reverse() const { return kind == agent::FROM_CONTROL_PORT; }
   bool failed() const { return !passed && attempts >= kMinAttempts; }
+  uint32_t lost() const { return passed && arrived < measured ? measured - arrived : 0; }
   bool lacks_full_size() const { return passed && is_udp() && largest < last.full_size(); }
   bool is_black_hole() const { return lacks_full_size() && full_size_attempts >= kMinAttempts; }
   // Such as "4789/udp".
@@ -87,7 +102,8 @@ struct Survey {
   std::vector<SurveyNode> nodes;
   size_t self = 0;
   std::vector<Flow> flows;
-  bool sampled = false;  // Not all pairs were probed.
+  bool sampled = false;                // Not all pairs were probed.
+  std::set<NodePair> broken_overlays;  // The path checks lose all probes in this direction.
 
   const Flow* find(size_t from, size_t to, agent::ProbeKind kind) const;
 };
@@ -100,6 +116,8 @@ void plan_flows(Survey& survey);
 // Treats the nodes that stopped answering during the probes as silent ones, and plans their flows.
 // Returns false if there are none.
 bool plan_for_dropouts(Survey& survey);
+// Records the broken paths among the checks of one node.
+void note_paths(Survey& survey, size_t node, const agent::CheckPathsResponse& paths);
 // Returns sizes between the largest packet that arrived and the smallest that was lost, ascending.
 std::vector<uint32_t> sizes_to_try(const Flow& flow);
 

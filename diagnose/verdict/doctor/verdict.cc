@@ -3,6 +3,8 @@
 #include <map>
 #include <set>
 
+#include "diagnose/verdict/doctor/link_findings.h"
+#include "diagnose/verdict/doctor/measurements.h"
 #include "diagnose/verdict/doctor/node_checks.h"
 #include "diagnose/verdict/doctor/port_findings.h"
 #include "diagnose/verdict/doctor/wording.h"
@@ -93,6 +95,11 @@ class ClusterJudge {
     std::vector<HostReport> hosts = filter_hosts(quorum_lost);
     adopt_firewall_remedies();
     Findings path_findings = filter_paths();
+    const std::string links = describe_links(verdicts_.links);
+    if (!links.empty() || !verdicts_.dead.empty()) {
+      report_.check("links", links.empty() ? "no probe passed" : links,
+                    link_findings(survey_, verdicts_));
+    }
     check_ports();
     check_paths(std::move(path_findings));
     check_clocks(survey_, report_);
@@ -102,7 +109,9 @@ class ClusterJudge {
     add_host_reports(std::move(hosts), report_);
     add_leaders_warnings();
     add_notes();
-    return std::move(report_).finish();
+    diagnose::RunDoctorResponse response = std::move(report_).finish();
+    for (auto& path : measure_paths(all_, verdicts_.links)) *response.add_paths() = std::move(path);
+    return response;
   }
 
  private:
@@ -144,18 +153,19 @@ class ClusterJudge {
   bool is_replaced(size_t node, const Finding& finding, bool quorum_lost) {
     const std::string& code = finding.code();
     if (code == "firewall-drops-traffic") return explains_blocked_port(node, finding);
-    if (code == "path-broken" || code == "tcp-corrupted" || code == "mtu-black-hole") {
+    if (code == "path-broken" || code == "tcp-corrupted" || code == "mtu-black-hole" ||
+        code == "packet-loss" || code == "source-filter-drops") {
       // A health warning lags behind the fresh check of the paths.
       return all_.paths[node] && finding.nodes_size() == 1;
     }
     // A node without a session tests its managers by itself, and so did the port probes.
     if (code == "port-blocked" || code == "manager-unreachable") {
-      return !all_.named_managers && (verdicts_.cannot_reach_a_manager(node) ||
+      return !all_.named_managers && (verdicts_.cannot_reach_a_manager(survey_, node) ||
                                       count_managers(true) != 0 || !verdicts_.refusing.empty());
     }
     if (code == "check-incomplete") return !all_.named_managers && finding.nodes_size() > 1;
     if (code == "no-manager") {
-      return quorum_lost || verdicts_.cannot_reach_a_manager(node) ||
+      return quorum_lost || verdicts_.cannot_reach_a_manager(survey_, node) ||
              (count_managers(true) != 0 && count_managers(false) == 0);
     }
     if (code == "no-leader") return quorum_lost || (all_.raft && all_.raft->leader_id() != 0);
@@ -240,8 +250,11 @@ class ClusterJudge {
         if (known == by_id.end() || verdicts_.down[known->second]) continue;
         const size_t peer = known->second;
         ++path_states_[check.path().state()];
-        if (!check.has_finding() || verdicts_.is_blocked(node, peer, check.path().port())) continue;
+        if (!check.path().relay().empty()) ++relayed_;
+        if (!check.has_finding() || verdicts_.is_explained(node, peer, check.path().port()))
+          continue;
         const Finding& finding = check.finding();
+        if (finding.code() == "packet-loss" && verdicts_.links.is_lossy(node, peer)) continue;
         if (finding.code() == "mtu-black-hole" && merge_black_hole(node, peer, finding)) continue;
         const auto [low, high] = std::minmax(node, peer);
         if (!seen.emplace(finding.code(), check.path().transport(), low, high).second) continue;
@@ -288,6 +301,9 @@ class ClusterJudge {
       const std::string probes = (open == tested ? "" : std::to_string(open) + " of ") +
                                  counted(tested, "probe") + " passed";
       report_.check("ports", listed(ports) + ": " + probes, std::move(blocked_));
+      if (!verdicts_.dead.empty() || !verdicts_.filtered.empty()) {
+        report_.fail("ports", Finding::ERROR);
+      }
     }
     if (sized == 0) return;
     std::string size = "full-size packets";
@@ -307,10 +323,13 @@ class ClusterJudge {
     const size_t unknown = path_states_[agent::Path::UNKNOWN];
     report_.check("overlays",
                   std::to_string(healthy) + " of " + counted(total, "path") + " healthy" +
-                      (unknown == 0 ? "" : ", " + std::to_string(unknown) + " unknown"),
+                      (unknown == 0 ? "" : ", " + std::to_string(unknown) + " unknown") +
+                      (relayed_ == 0 ? "" : ", " + std::to_string(relayed_) + " relayed"),
                   std::move(findings));
     // A faulty path may be explained by a finding about a port or the MTU.
-    if (healthy + unknown < total) report_.fail("overlays", Finding::ERROR);
+    const size_t lossy = path_states_[agent::Path::LOSSY];
+    if (lossy != 0) report_.fail("overlays", Finding::WARNING);
+    if (healthy + unknown + lossy < total) report_.fail("overlays", Finding::ERROR);
   }
 
   // The hosts judge their own certificates, and this only words the line of the checklist.
@@ -397,6 +416,7 @@ class ClusterJudge {
   std::set<size_t> merged_black_holes_;
   std::map<size_t, std::map<size_t, const Finding*>> firewalls_;  // by group, then by node
   std::map<agent::Path::State, size_t> path_states_;
+  size_t relayed_ = 0;
   Report report_;
 };
 

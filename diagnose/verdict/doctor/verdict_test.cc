@@ -54,8 +54,41 @@ class DoctorVerdict : public testing::Test {
       if (!matches(flow)) continue;
       flow.passed = false;
       flow.attempts = attempts;
+      flow.datagrams = 64;
+      flow.connections = flow.is_reverse() ? attempts : 25;
       flow.last.set_outcome(flow.is_udp() ? SentProbe::SENT : SentProbe::TIMED_OUT);
     }
+  }
+
+  // Makes all flows between h1 and h2 that pass lose this much.
+  void lose(uint32_t percent) {
+    for (Flow& flow : all_.survey.flows) {
+      if (flow.from + flow.to != 1 || !flow.tests_a_port()) continue;
+      flow.measured = 100;
+      flow.arrived = 100 - percent;
+      flow.round_trip_us = 1500;
+    }
+  }
+
+  Flow& flow(size_t from, size_t to, agent::ProbeKind kind) {
+    return *std::ranges::find_if(all_.survey.flows, [&](const Flow& each) {
+      return each.from == from && each.to == to && each.kind == kind;
+    });
+  }
+  void fail(size_t from, size_t to, agent::ProbeKind kind) {
+    block([&](const Flow& each) { return &each == &flow(from, to, kind); });
+  }
+  void lose_full_size(uint32_t datagrams) {
+    Flow& sized = flow(0, 1, agent::DATA_PATH_UDP);
+    sized.last.set_full_size(1500);
+    sized.largest = 1400;
+    sized.full_size_attempts = 4;
+    sized.full_size_datagrams = datagrams;
+  }
+  void refuse_with_two_macs() {
+    block([](const Flow& f) { return f.kind == agent::GOSSIP_TCP ? f.to == 1 : f.is_reverse(); });
+    flow(0, 1, agent::GOSSIP_TCP).last.set_outcome(SentProbe::REFUSED);
+    flow(0, 1, agent::GOSSIP_TCP).neighbors = {"02:00:00:00:00:02", "02:00:00:00:00:03"};
   }
 
   void add_broken_path(size_t node, const std::string& peer, const std::string& port) {
@@ -97,9 +130,8 @@ TEST_F(DoctorVerdict, OneCauseGivesOneFinding) {
       {[&](const Flow& f) { return vxlan(f) && (f.from == 3 || f.to == 3); },
        "4789/udp is blocked between h4 and each of h1, h2 and h3 in both directions."},
       {vxlan, "4789/udp is blocked between h1, h2, h3 and h4 in both directions."},
-      {[](const Flow& f) { return f.from + f.to == 1; },
-       "2377/tcp, 7946/tcp, 7946/udp, 4789/udp and 7947/udp are blocked between h1 and h2 in both "
-       "directions."}};
+      {[](const Flow& f) { return f.from + f.to == 1 && f.is_udp(); },
+       "7946/udp, 4789/udp and 7947/udp are blocked between h1 and h2 in both directions."}};
   for (const auto& [matches, summary] : cases) {
     cluster(4);
     block(matches);
@@ -130,6 +162,128 @@ TEST_F(DoctorVerdict, ASilentNodeIsJudgedByEvidence) {
   const std::string kept = "shoald is down, and its workloads are kept until 2026-01-02T03:04:05Z";
   all_.survey.nodes[2].stored.mutable_status()->set_message(kept);
   EXPECT_EQ(problems(), Words{"daemon-down: On h3, " + kept + "."});
+}
+
+TEST_F(DoctorVerdict, ACauseIsNamedOnlyIfTheEvidenceExcludesTheOthers) {
+  const std::string loss =
+      "packet-loss: About 20% of the probes are lost between h1 and h2 in both directions.";
+  const std::string conflict =
+      "address-conflict: Another machine has the same address as h2, 192.0.2.2.";
+  const auto cut = [](const Flow& f) { return f.from == 0 || !f.is_udp(); };
+  const struct {
+    const char* name;
+    bool silent;  // h2 does not answer the leader.
+    std::function<void()> observe;
+    Words problems;
+  } cases[] = {
+      {"loss", false, [&] { lose(20); }, {loss}},
+      {"one lost datagram",
+       false,
+       [&] {
+         lose(0);
+         --flow(0, 1, agent::GOSSIP_UDP).arrived;
+       },
+       {}},
+      {"loss takes a few connections",
+       false,
+       [&] {
+         lose(20);
+         fail(0, 1, agent::GOSSIP_TCP);
+         flow(0, 1, agent::GOSSIP_TCP).connections = 4;
+       },
+       {loss}},
+      {"loss takes a few large packets",
+       false,
+       [&] {
+         lose(20);
+         lose_full_size(4);
+       },
+       {loss}},
+      {"loss and a black hole",
+       false,
+       [&] {
+         lose(20);
+         lose_full_size(32);
+       },
+       {"mtu-black-hole: Full-size packets are lost without an ICMP error from h1 to h2.", loss}},
+      {"loss and a blocked port",
+       false,
+       [&] {
+         lose(20);
+         fail(0, 1, agent::DATA_PATH_UDP);
+       },
+       {"port-blocked: 4789/udp is blocked from h1 to h2.", loss}},
+      {"loss delays a node's answers",
+       true,
+       [&] {
+         lose(20);
+         fail(0, 1, agent::FROM_CONTROL_PORT);
+         fail(0, 1, agent::GOSSIP_PING);
+       },
+       {"packet-loss: About 20% of the probes are lost from h1 to h2."}},
+      {"nothing passes",
+       false,
+       [&] { block([](const Flow&) { return true; }); },
+       {"path-broken: No probe passes between h1 and h2 in both directions on any tested port."}},
+      {"nothing passes one way",
+       false,
+       [&] { block(cut); },
+       {"path-broken: No probe passes from h1 to h2 on any tested port."}},
+      {"Shoal's own filter",
+       false,
+       [&] {
+         fail(0, 1, agent::DATA_PATH_UDP);
+         all_.survey.nodes[1].spoofed = 96;
+       },
+       {"source-filter-drops: Shoal's own source filter drops 4789/udp from h1 to h2, because the "
+        "packets arrive on an interface that workloads use."}},
+      {"a few unrelated drops",
+       false,
+       [&] {
+         fail(0, 1, agent::DATA_PATH_UDP);
+         all_.survey.nodes[1].spoofed = 5;
+       },
+       {"port-blocked: 4789/udp is blocked from h1 to h2."}},
+      {"a node sees its address elsewhere",
+       false,
+       [&] {
+         block(cut);
+         all_.survey.nodes[1].conflicts.emplace_back().set_address("192.0.2.2");
+       },
+       {conflict}},
+      {"another machine refuses for a running node",
+       true,
+       [&] { refuse_with_two_macs(); },
+       {conflict}},
+      {"two MACs and no sign of the daemon",
+       true,
+       [&] {
+         refuse_with_two_macs();
+         fail(0, 1, agent::GOSSIP_PING);
+       },
+       {"node-down: Node h2 is down or unreachable, and another machine may have its address "
+        "192.0.2.2."}},
+      {"two interfaces of one host",
+       false,
+       [&] { refuse_with_two_macs(); },
+       {"port-blocked: 7946/tcp is blocked from h1 to h2."}},
+  };
+  for (const auto& each : cases) {
+    cluster(2, each.silent ? std::set<size_t>{1} : std::set<size_t>{});
+    each.observe();
+    EXPECT_EQ(problems(), each.problems) << each.name;
+  }
+}
+
+TEST_F(DoctorVerdict, ThePathWithTheMostLossComesFirst) {
+  cluster(3);
+  lose(20);
+  const diagnose::RunDoctorResponse response = judge_cluster(all_);
+  ASSERT_EQ(response.paths_size(), 6);
+  EXPECT_EQ(response.paths(1).from() + response.paths(1).to(), "h2h1");
+  EXPECT_EQ(response.paths(1).sent(), 300U);
+  EXPECT_EQ(response.paths(1).lost(), 60U);
+  EXPECT_EQ(response.paths(1).round_trip_us(), 1500U);
 }
 
 TEST_F(DoctorVerdict, TheMinorityHasTheWrongClockEvenIfItIsThisNode) {

@@ -39,6 +39,14 @@ inline std::string seconds_text(int64_t seconds) {
   return seconds < 2 * kDay ? in(kHour) + " hours" : in(kDay) + " days";
 }
 
+// Such as "20%". Some loss is never "0%".
+inline std::string percent_text(uint64_t part, uint64_t whole) {
+  return std::to_string(part == 0 ? 0 : std::max<uint64_t>(1, (part * 100 + whole / 2) / whole)) +
+         "%";
+}
+
+using diagnose::round_trip_text;
+
 // Returns the name if a shell and the command line both take it literally, and otherwise the ID.
 inline std::string reference_to(const std::string& name, const std::string& id) {
   const auto plain = [](char c) {

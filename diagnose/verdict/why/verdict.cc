@@ -2,11 +2,14 @@
 
 #include <algorithm>
 
+#include "diagnose/verdict/why/loss.h"
+
 namespace shoal::api::why {
 namespace {
 
 using agent::Path;
 using agent::ProbeResult;
+using doctor::round_trip_text;
 
 bool is_answered(const ProbeResult& probe) { return probe.outcome() == ProbeResult::ANSWERED; }
 bool is_sent(const ProbeResult& probe) { return probe.outcome() != ProbeResult::NOT_SENT; }
@@ -25,11 +28,6 @@ bool lacks(const Leg& leg, bool (*is_wanted)(const Hop&)) {
           (leg.arrival && std::ranges::any_of(leg.arrival->hops(), failed)));
 }
 
-std::string milliseconds_text(uint32_t microseconds) {
-  const uint32_t tenths = std::max(1U, (microseconds + 50) / 100);
-  return std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " ms";
-}
-
 class Judge {
  public:
   explicit Judge(const Leg& leg)
@@ -44,12 +42,18 @@ class Judge {
   Report run() {
     if (leg_.stopped || (leg_.if_silent && !answers_)) {
       Report out;
-      add_hop(out, leg_.stopped.value_or(leg_.if_silent.value_or(Hop())));
+      Hop hop = leg_.stopped.value_or(leg_.if_silent.value_or(Hop()));
+      // A node that seems to be down may have lost its address, or only its link to this node.
+      if (const Finding* const cause = link_cause(); !leg_.stopped && cause != nullptr) {
+        hop = at_node(failed_hop("underlay", *cause), leg_.source_node);
+      }
+      add_hop(out, std::move(hop));
       if (!leg_.stopped && is_sent(probe_)) add_hop(out, probe_hop(out.cause()));
       return out;
     }
     hops_.assign(trace_.hops().begin(), trace_.hops().end());
     if (leg_.crosses_underlay) hops_.push_back(at_node(underlay_hop(), leg_.source_node));
+    if (auto hop = loss_hop(leg_)) hops_.push_back(at_node(std::move(*hop), leg_.source_node));
     if (auto hop = mtu_hop()) hops_.push_back(at_node(std::move(*hop), leg_.source_node));
     if (auto hop = checksum_hop()) hops_.push_back(at_node(std::move(*hop), leg_.source_node));
     if (leg_.arrival) {
@@ -76,9 +80,19 @@ class Judge {
     return {leg_.source_node, leg_.target_node};
   }
 
+  const Finding* link_cause() const {
+    if (!leg_.link || !leg_.link->cause) return nullptr;
+    const bool encrypted = leg_.path && leg_.path->path().transport() != "vxlan";
+    const Finding& cause = *leg_.link->cause;
+    return encrypted && cause.code() == "source-filter-drops" ? nullptr : &cause;
+  }
+
   Finding blocked_port(const agent::PathCheck& check) const {
     const Path& path = check.path();
-    if (path.direction() == Path::UNDETERMINED) return check.finding();
+    if (path.direction() == Path::UNDETERMINED || path.behind_nat() || path.dropped_here() ||
+        path.dropped_by_peer()) {
+      return check.finding();
+    }
     if (path.direction() == Path::BOTH && leg_.node_silent) {
       Finding broken = check.finding();
       broken.add_evidence(
@@ -88,27 +102,43 @@ class Judge {
                         " reaches " + path.peer_address() + " at all. Then run `shoal doctor`.");
       return broken;
     }
+    // One port is to blame only if others pass.
+    if (!leg_.link || leg_.link->open.empty()) return check.finding();
+    if (leg_.link->open.contains(path.port())) {
+      Finding broken = check.finding();
+      broken.add_evidence("Plain datagrams to " + path.port() + " pass, so the port is open.");
+      broken.set_remedy(
+          "The cause may be a filter that looks inside the packets, a fault that comes and goes, "
+          "or the state of either host. Read `shoal status` on both hosts, and try again.");
+      return leg_.link->loss.value_or(broken);
+    }
     const bool inbound = path.direction() == Path::INBOUND;
     const std::string& sender = inbound ? leg_.target_node : leg_.source_node;
     const std::string& receiver = inbound ? leg_.source_node : leg_.target_node;
     const std::string way = path.direction() == Path::BOTH ? between() + " in both directions"
                                                            : "from " + sender + " to " + receiver;
-    const auto& evidence = check.finding().evidence();
+    std::vector<std::string> evidence(check.finding().evidence().begin(),
+                                      check.finding().evidence().end());
+    evidence.push_back("Probes pass on " + list_text(leg_.link->open) + ".");
     return error_finding(
         "port-blocked",
         {.summary = path.port() + " is blocked " + way + ".",
          .remedy = "Allow " + path.port() + " " + way +
                    " in the hosts' firewalls, and in every router or security group between them.",
-         .evidence = {evidence.begin(), evidence.end()},
+         .evidence = evidence,
          .nodes = {sender, receiver}});
   }
 
   Hop underlay_hop() const {
+    if (const Finding* const cause = link_cause()) return failed_hop("underlay", *cause);
     if (!leg_.path) return skipped_hop("underlay", leg_.path_unknown);
     const Path& path = leg_.path->path();
     if (path.state() == Path::UNKNOWN) return skipped_hop("underlay", path.detail());
     if (path.state() == Path::BROKEN) return failed_hop("underlay", blocked_port(*leg_.path));
-    return passed_hop("underlay", path.port() + " passes " + between() + " in both directions");
+    std::string detail = path.port() + " passes " + between() + " in both directions";
+    if (path.behind_nat()) detail += ", across NAT";
+    if (!path.relay().empty()) detail += ", relayed by " + path.relay();
+    return passed_hop("underlay", detail);
   }
 
   std::optional<Hop> mtu_hop() const {
@@ -133,11 +163,30 @@ class Judge {
       return std::nullopt;
     }
     if (is_answered(trace_.ping()) && large.outcome() == ProbeResult::TIMED_OUT) {
-      return failed_hop("mtu", black_hole(size));
+      if (loss_explains(leg_, large))
+        return skipped_hop("mtu", "loss may have taken the large pings");
+      return failed_hop("mtu", is_external() ? large_pings_lost(size) : black_hole(size));
     }
     if (path_state() == Path::HEALTHY)
       return passed_hop("mtu", "full-size probes pass " + between());
     return std::nullopt;
+  }
+
+  bool is_external() const { return leg_.target_node.empty(); }
+
+  Finding large_pings_lost(const std::string& size) const {
+    const std::string& address = trace_.flow().address();
+    return error_finding(
+        "large-pings-lost",
+        {.summary =
+             address + ", which is no workload, answers small pings but none of " + size + ".",
+         .remedy =
+             "If large transfers work, the destination only ignores large pings. If they hang, "
+             "the path has an MTU black hole: allow ICMP \"fragmentation needed\" and "
+             "\"packet too big\" on it, or lower the MTU of the network.",
+         .evidence = {"No ICMP error arrived.",
+                      "No hop beyond " + leg_.source_node + " can be examined."},
+         .nodes = nodes()});
   }
 
   Finding black_hole(const std::string& size) const {
@@ -179,7 +228,7 @@ class Judge {
 
   // Any answer proves the path, but only a completed connection proves the rules for its port.
   bool is_disproved(const Hop& hop) const {
-    if (hop.name() == "mtu" || hop.name() == "tcp integrity") return false;
+    if (hop.name() == "mtu" || hop.name() == "tcp integrity" || hop.name() == "loss") return false;
     if ((is_firewall(hop) && hop.finding().code() != "port-blocked") || hop.name() == "listener") {
       return !trace_.flow().udp() && is_answered(probe_);
     }
@@ -200,9 +249,10 @@ class Judge {
   std::optional<Finding> find_cause() const {
     const Hop* const underlay = failed_named("underlay");
     const Hop* const mtu = failed_named("mtu");
+    const Hop* const loss = failed_named("loss");
     const Hop* const first = first_failed([&](const Hop& hop) {
       // Wrong kernel state or a host's own firewall also fails the probes of the underlay.
-      if (&hop == underlay || &hop == mtu) return false;
+      if (&hop == underlay || &hop == mtu || &hop == loss) return false;
       return underlay == nullptr || (hop.name() != "host firewall" && hop.name() != "listener");
     });
     if (first != nullptr) {
@@ -210,8 +260,11 @@ class Judge {
       return from_peer ? leg_.blocked_control_port.value_or(first->finding()) : first->finding();
     }
     if (underlay != nullptr) return with_firewall(underlay->finding());
-    if (is_sent(probe_) && !is_answered(probe_) && !is_inconclusive()) return from_probe();
-    return mtu != nullptr ? std::optional(mtu->finding()) : std::nullopt;
+    if (is_sent(probe_) && !is_answered(probe_) && !is_inconclusive()) {
+      return loss != nullptr && loss_explains(leg_, probe_) ? loss->finding() : from_probe();
+    }
+    if (mtu != nullptr) return mtu->finding();
+    return loss != nullptr ? std::optional(loss->finding()) : std::nullopt;
   }
 
   Finding with_firewall(Finding blocked) const {
@@ -232,6 +285,15 @@ class Judge {
 
   Finding from_probe() const {
     std::vector<std::string> evidence;
+    if (refused_ && is_external()) {
+      return error_finding(
+          "connection-refused",
+          {.summary = "The connection to " + where_ + ", which is no workload, is refused.",
+           .remedy = "Either no server listens on that port, or a firewall rejects the connection. "
+                     "Check both at the destination.",
+           .evidence = {"No hop beyond " + leg_.source_node + " can be examined."},
+           .nodes = nodes()});
+    }
     if (refused_ && !(leg_.arrival && leg_.arrival->listening())) {
       evidence = {"The test connection was refused. A firewall that rejects it looks the same."};
       if (!leg_.unexamined.empty()) {
@@ -244,7 +306,7 @@ class Judge {
            .remedy = "Start the server on that port, and make it listen on all addresses instead "
                      "of 127.0.0.1.",
            .evidence = evidence,
-           .nodes = {leg_.target_node.empty() ? leg_.source_node : leg_.target_node}});
+           .nodes = {leg_.target_node}});
     }
     if (tcp_) evidence.push_back("A ping " + outcome_text(trace_.ping()) + ".");
     if (refused_) evidence.emplace_back("A socket listens, so a rule must reject the connection.");
@@ -301,6 +363,14 @@ class Judge {
 bool lacks_peer_entry(const Leg& leg) { return lacks(leg, is_peer_entry); }
 bool lacks_keys(const Leg& leg) { return lacks(leg, is_key); }
 
+bool needs_link(const Leg& leg) {
+  if (!leg.crosses_underlay || leg.stopped) return false;
+  const agent::DestinationTrace& trace = leg.trace;
+  if (is_answered(trace.ping()) || is_answered(trace.connect())) return false;
+  const Path::State state = leg.path ? leg.path->path().state() : Path::UNKNOWN;
+  return state == Path::BROKEN || (state == Path::UNKNOWN && is_sent(trace.ping()));
+}
+
 Report judge(const Leg& leg) { return Judge(leg).run(); }
 
 Report judge_backends(const std::vector<Leg>& legs) {
@@ -339,7 +409,10 @@ Report judge_backends(const std::vector<Leg>& legs) {
 std::string outcome_text(const ProbeResult& probe) {
   switch (probe.outcome()) {
     case ProbeResult::ANSWERED:
-      return "was answered in " + milliseconds_text(probe.round_trip_us());
+      return "was answered in " + round_trip_text(probe.round_trip_us()) +
+             (probe.sent() <= 1 ? ""
+                                : " (" + std::to_string(probe.answered()) + " of " +
+                                      std::to_string(probe.sent()) + " attempts)");
     case ProbeResult::REFUSED:
       return "was refused";
     case ProbeResult::TIMED_OUT:

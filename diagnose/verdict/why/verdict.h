@@ -1,13 +1,15 @@
 // Decides which cause explains the facts about one path. It does no IO.
 //
 // A probe outranks an examination: a hop that seems broken is no cause if packets get through it.
-// Among several faults, the cause is the one that must be fixed first.
+// A cause is named only if the measurements exclude the others, above all random loss. Among
+// several faults, the cause is the one that must be fixed first.
 #pragma once
 
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "diagnose/verdict/doctor/link_findings.h"
 #include "diagnose/verdict/why/report.h"
 #include "proto/agent_paths.pb.h"
 
@@ -37,11 +39,15 @@ struct Leg {
   std::optional<Hop> stopped;
   // This explains a missing neighbor entry, FDB entry or ESP key.
   std::optional<Finding> blocked_control_port;
+  // The probes of the cluster's ports between the two nodes. See needs_link().
+  std::optional<doctor::LinkReport> link;
 };
 
 // Reports whether a neighbor or FDB entry that gossip should have delivered is missing.
 bool lacks_peer_entry(const Leg& leg);
 bool lacks_keys(const Leg& leg);
+// Reports whether the leg fails between the nodes, so that only Leg::link can tell why.
+bool needs_link(const Leg& leg);
 
 // Returns the hops of the leg in the packet's order, and the cause.
 Report judge(const Leg& leg);
