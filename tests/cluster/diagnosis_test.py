@@ -146,6 +146,34 @@ class Paths(Diagnosis, ClusterTest):
             self.assertIn("ethtool", cause["Remedy"])
             self.doctor_names("tcp-corrupted", "h2", "h3")
 
+    def test_packet_loss_is_named_and_no_other_cause(self):
+        self.pair()
+        with self.faults.lossy("h2", "h3", 20, both=True):
+            self.why_names("client", "server:7", "packet-loss", "h2", "h3", "%")
+            self.doctor_names("packet-loss", "%", "between h2 and h3")
+            paths = self.report("h1", "doctor")[1]["Paths"]
+        self.assertEqual({(each["From"], each["To"], each["Transport"])
+                          for each in paths if each["Lost"]},
+                         {(*pair, transport) for pair in (("h2", "h3"), ("h3", "h2"))
+                          for transport in ("underlay", "vxlan")})
+        self.assertTrue(all(each["Sent"] and each["RoundTripMicroseconds"] for each in paths), paths)
+
+    def test_a_second_machine_with_a_nodes_address(self):
+        self.wait_until_healthy()
+        with self.faults.duplicate_address("h3", announced=False):
+            self.doctor_names("address-conflict", "h3", self.lab.env("h3")["ADDRESS"], host="h3")
+
+    @slow
+    def test_a_duplicate_address_is_no_stopped_daemon(self):
+        self.wait_until_healthy()
+        self.addCleanup(self.wait_until_healthy)
+        with self.faults.duplicate_address("h3"):
+            wait_until(lambda: self.lab.json("h1", "node", "inspect", "h3")[0]["Status"]["State"]
+                       == "down", "h3 loses its session", NOTICE_SECONDS)
+            self.doctor_names("address-conflict", "h3", host="h3")
+            found, = self.problems()
+            self.assertIn("another machine", found["Summary"].lower())
+
 
 @slow
 class Managers(Diagnosis, ClusterTest):

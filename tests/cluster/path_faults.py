@@ -7,8 +7,10 @@ Faults in the fabric are invisible to both hosts, like those of a router or a cl
 """
 import contextlib
 import itertools
+import os
+import subprocess
 
-from lab import run
+from lab import run, wait_until
 
 # Matches VXLAN packets that carry TCP over IPv4. The offsets are bits from the UDP header.
 INNER_TCP = "udp dport 4789 @th,224,16 0x0800 @th,312,8 6"
@@ -49,6 +51,44 @@ class PathFaults:
         """Drops the packets to a port such as "4789/udp"."""
         number, protocol = port.split("/")
         return self.in_fabric(sender, receiver, f"{protocol} dport {number} drop", both)
+
+    def lossy(self, sender, receiver, percent, both=False, match="meta protocol ip"):
+        """Drops a share of the packets at random."""
+        return self.in_fabric(sender, receiver, f"{match} numgen random mod 100 < {percent} drop",
+                              both)
+
+    @contextlib.contextmanager
+    def machine(self, address):
+        """Connects a machine that is no host of the lab. Yields the prefix of its commands."""
+        port = f"other{next(self.numbers)}"
+        fabric = ("nsenter", f"--net={self.fabric}")
+        with subprocess.Popen(["unshare", "--net", "cat"], stdin=subprocess.PIPE) as holder:
+            netns = f"/proc/{holder.pid}/ns/net"
+            wait_until(lambda: os.readlink(netns) != os.readlink("/proc/self/ns/net"),
+                       "the machine has its network namespace")
+            inside = ("nsenter", f"--net={netns}")
+            run(*fabric, "ip", "link", "add", port, "up", "master", "fabric", "type", "veth",
+                "peer", "name", "eth0", "netns", holder.pid)
+            try:
+                run(*inside, "sh", "-ec",
+                    f"ip link set eth0 up; ip address add {address}/24 dev eth0")
+                yield inside
+            finally:
+                run(*fabric, "ip", "link", "del", port)
+
+    @contextlib.contextmanager
+    def duplicate_address(self, host, announced=True):
+        """Gives a host's address to another machine, which may also win the hosts' ARP caches."""
+        address = self.lab.env(host)["ADDRESS"]
+        announce = ("busybox", "arping", "-q", "-U", "-I", "eth0")
+        try:
+            with self.machine(address) as inside, contextlib.ExitStack() as stack:
+                if announced:
+                    arping = stack.enter_context(subprocess.Popen([*inside, *announce, address]))
+                    stack.callback(arping.kill)
+                yield
+        finally:
+            self.lab.on(host, *announce, "-c", "2", address, check=False)
 
     def black_hole(self, one, other, mtu=1300, match=""):
         """Drops larger packets without an ICMP error.
