@@ -73,6 +73,9 @@ endforeach()
 add_test(NAME long_density COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/density_test.py -v)
 set_tests_properties(long_density PROPERTIES LABELS density TIMEOUT 2400 RUN_SERIAL TRUE SKIP_RETURN_CODE 77
   ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
+add_test(NAME faults_causes COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/causes_long_test.py -v)
+set_tests_properties(faults_causes PROPERTIES LABELS faults TIMEOUT 2400 RUN_SERIAL TRUE SKIP_RETURN_CODE 77
+  ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 # The slow cases of other runtimes and of the LAN features.
 foreach(suite IN ITEMS fast_path floating libnetwork multicast own_settings runtimes spoofing)
   add_test(NAME lan_${suite} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_long_test.py -v)
