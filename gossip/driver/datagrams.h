@@ -5,6 +5,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <array>
 #include <boost/asio/ip/udp.hpp>
 #include <memory>
@@ -16,6 +17,16 @@
 #include "gossip/wire/seal.h"
 
 namespace shoal::gossip {
+
+// What a jumbo frame saves in packets is not worth the paths that do not carry it.
+inline constexpr size_t kMostMtu = 1500;
+
+// What a datagram may have on the link.
+inline size_t packet_budget(const Ip& address, size_t link_mtu) {
+  const size_t headers = address.is_v4() ? 28 : 48;  // IP and UDP
+  const size_t mtu = std::min(link_mtu, kMostMtu);
+  return mtu > headers ? mtu - headers : 0;
+}
 
 class Datagrams {
  public:

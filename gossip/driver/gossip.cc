@@ -8,6 +8,7 @@
 #include "gossip/driver/datagrams.h"
 #include "gossip/driver/endpoint.h"
 #include "gossip/driver/rate_limit.h"
+#include "gossip/driver/sockets.h"
 #include "gossip/driver/streams.h"
 #include "gossip/node/core.h"
 #include "gossip/wire/guard.h"
@@ -29,56 +30,6 @@ constexpr Duration kMaxPutOff = std::chrono::milliseconds(100);
 // A deadline in the past wakes no sooner than this: no core can spin the strand.
 constexpr Duration kMinWait = std::chrono::milliseconds(1);
 
-// What a jumbo frame saves in packets is not worth the paths that do not carry it.
-constexpr size_t kMostMtu = 1500;
-
-// What a datagram may have on the link.
-size_t packet_budget(const Ip& address, size_t link_mtu) {
-  const size_t headers = address.is_v4() ? 28 : 48;  // IP and UDP
-  const size_t mtu = std::min(link_mtu, kMostMtu);
-  return mtu > headers ? mtu - headers : 0;
-}
-
-struct Sockets {
-  udp::socket datagrams;
-  tcp::acceptor acceptor;
-};
-
-Error bind_error(const ErrorCode& error, const HostPort& at) {
-  if (error == boost::asio::error::address_in_use) {
-    return already_exists("port " + std::to_string(at.port) + " is already in use on " +
-                          at.ip.str() +
-                          ": stop the process that listens on it, or choose another gossip port");
-  }
-  return unavailable("cannot listen on " + at.str() + ": " + error.message());
-}
-
-Result<Sockets> bind_sockets(boost::asio::io_context& context, const HostPort& at) {
-  Sockets sockets{udp::socket(context), tcp::acceptor(context)};
-  ErrorCode error;
-  const tcp::endpoint stream(to_address(at.ip), at.port);
-  sockets.acceptor.open(stream.protocol(), error);
-  if (error) return bind_error(error, at);
-  sockets.acceptor.set_option(tcp::acceptor::reuse_address(true), error);
-  if (!at.ip.is_v4()) {
-    sockets.acceptor.set_option(boost::asio::ip::v6_only(!at.ip.is_unspecified()), error);
-  }
-  sockets.acceptor.bind(stream, error);
-  if (!error) sockets.acceptor.listen(tcp::acceptor::max_listen_connections, error);
-  if (error) return bind_error(error, at);
-  const udp::endpoint datagram(to_address(at.ip), sockets.acceptor.local_endpoint().port());
-  sockets.datagrams.open(datagram.protocol(), error);
-  if (error) return bind_error(error, at);
-  if (!at.ip.is_v4()) {
-    sockets.datagrams.set_option(boost::asio::ip::v6_only(!at.ip.is_unspecified()), error);
-  }
-  sockets.datagrams.bind(datagram, error);
-  if (error) return bind_error(error, at);
-  sockets.datagrams.non_blocking(true, error);
-  if (error) return bind_error(error, at);
-  return sockets;
-}
-
 static_assert(Gossip::kMaxSeeds == Swim::kMaxSeeds);
 
 // What runs; kept alive by the handle, and weakly known to what it started.
@@ -99,16 +50,13 @@ class Driver : public std::enable_shared_from_this<Driver> {
         advertised_(config.advertise),
         datagrams_(std::move(sockets.datagrams), bound_.ip.family()),
         rate_limit_(rng.next()),
-        streams_(
-            strand, clock, std::move(sockets.acceptor),
-            {[this](PacketKind kind, ByteView header) { return guard_.check_header(kind, header); },
-             [this](std::span<uint8_t> question) { return answer(question); },
-             [this](DropReason reason) { core_.count_drop(reason); }}),
-        timer_(strand.make_timer()) {}
+        streams_(strand, clock, std::move(sockets.acceptor), stream_hooks()),
+        timer_(strand.make_timer()),
+        location_{config.bind, config.advertise, config.link_mtu} {}
 
   void start() {
     streams_.start();
-    wait_datagrams();
+    wait_datagrams(datagrams_);
     wake_soon();
   }
   void stop();
@@ -117,6 +65,7 @@ class Driver : public std::enable_shared_from_this<Driver> {
   void set_keys(KeyRing keys) { guard_.set_keys(std::move(keys)); }
   void leave(std::function<void()> done);
   Status relocate(const Location& location);
+  Status set_second_network(std::optional<SecondNetwork> network);
 
   Core& core() { return core_; }
   Instant now() const { return clock_.now(); }
@@ -125,8 +74,26 @@ class Driver : public std::enable_shared_from_this<Driver> {
   const HostPort& advertised() const { return advertised_; }
 
  private:
-  void wait_datagrams();
+  // A socket that is bound to one address does not serve the second network.
+  struct SecondSockets {
+    SecondSockets(Driver& driver, Sockets sockets)
+        : datagrams(std::move(sockets.datagrams), Family::kV4),
+          streams(driver.strand_, driver.clock_, std::move(sockets.acceptor),
+                  driver.stream_hooks()) {}
+    Datagrams datagrams;
+    Streams streams;
+  };
+
+  Streams::Hooks stream_hooks() {
+    return {[this](PacketKind kind, ByteView header) { return guard_.check_header(kind, header); },
+            [this](std::span<uint8_t> question) { return answer(question); },
+            [this](DropReason reason) { core_.count_drop(reason); }};
+  }
+  void announce_location();
+  HostPort route_to(const Peer& peer, const HostPort& address) const;
+  void wait_datagrams(Datagrams& datagrams);
   bool receive_datagrams();
+  bool receive_from(Datagrams& datagrams);
   void receive(const Datagrams::Received& received, Instant now);
   Bytes answer(std::span<uint8_t> question);
   std::optional<ByteView> open_answer(std::optional<Bytes>& sealed, const QuestionName& question);
@@ -150,6 +117,9 @@ class Driver : public std::enable_shared_from_this<Driver> {
   SourceRateLimit rate_limit_;
   Streams streams_;
   std::unique_ptr<Timer> timer_;
+  Location location_;
+  std::optional<SecondNetwork> second_;
+  std::unique_ptr<SecondSockets> second_sockets_;
   std::function<void()> left_;
   bool waking_ = false;     // A run is posted.
   bool has_input_ = false;  // The core has received a datagram since its last tick.
@@ -165,6 +135,10 @@ void Driver::stop() {
   stopped_ = true;
   datagrams_.close();
   streams_.close();
+  if (second_sockets_) {
+    second_sockets_->datagrams.close();
+    second_sockets_->streams.close();
+  }
   timer_->cancel();
 }
 
@@ -196,6 +170,7 @@ void Driver::step(bool drained) {
   Effects effects = core_.take_effects(now);
   for (const Effects::Datagram& datagram : effects.datagrams) send(datagram);
   datagrams_.flush();
+  if (second_sockets_) second_sockets_->datagrams.flush();
   if (datagrams_.take_too_large()) core_.too_large(now);
   for (Effects::Exchange& exchange : effects.exchanges) ask(std::move(exchange));
   for (Effects::TcpProbe& asked : effects.tcp_probes) probe(std::move(asked));
@@ -246,32 +221,68 @@ Status Driver::relocate(const Location& location) {
     datagrams_.rebind(std::move(sockets.datagrams));
     streams_.rebind(std::move(sockets.acceptor));
     bound_ = location.bind;
-    wait_datagrams();
+    wait_datagrams(datagrams_);
   }
-  advertised_ = location.advertise;
-  datagrams_.link_changed();
-  core_.relocate(advertised_, packet_budget(advertised_.ip, location.link_mtu), clock_.now());
-  guard_.set_epoch(core_.epoch());
-  wake_soon();
+  location_ = location;
+  announce_location();
   return ok_status();
 }
 
-void Driver::wait_datagrams() {
-  datagrams_.socket().async_wait(udp::socket::wait_read,
-                                 [weak = weak_from_this()](const ErrorCode& error) {
-                                   const auto self = weak.lock();
-                                   if (!self || self->stopped_ || error) return;
-                                   const bool drained = self->receive_datagrams();
-                                   self->wait_datagrams();
-                                   // A run that is posted takes the input along.
-                                   if (self->has_input_ && !self->waking_) self->step(drained);
-                                 });
+Status Driver::set_second_network(std::optional<SecondNetwork> network) {
+  const bool moved = !network || !second_ || network->address != second_->address;
+  if (moved && network && !bound_.ip.is_unspecified()) {
+    const HostPort at{network->address.ip, bound_.port};
+    Sockets sockets = SHOAL_TRY(bind_sockets(strand_.context(), at, true));
+    second_sockets_ = std::make_unique<SecondSockets>(*this, std::move(sockets));
+    second_sockets_->streams.start();
+    wait_datagrams(second_sockets_->datagrams);
+  }
+  if (!network) second_sockets_.reset();
+  const bool same_location =
+      !moved && network->advertised == second_->advertised && network->mtu == second_->mtu;
+  second_ = std::move(network);
+  if (!same_location) announce_location();
+  return ok_status();
 }
 
-// True when the socket is empty.
+void Driver::announce_location() {
+  advertised_ = location_.advertise;
+  if (second_ && second_->advertised) advertised_.ip = second_->address.ip;
+  const size_t mtu = second_ ? std::min(location_.link_mtu, second_->mtu) : location_.link_mtu;
+  datagrams_.link_changed();
+  core_.relocate(advertised_, packet_budget(location_.advertise.ip, mtu), clock_.now());
+  guard_.set_epoch(core_.epoch());
+  wake_soon();
+}
+
+HostPort Driver::route_to(const Peer& peer, const HostPort& address) const {
+  if (!second_) return address;
+  const auto detour = second_->detours.find(peer.id);
+  return detour == second_->detours.end() ? address : detour->second;
+}
+
+void Driver::wait_datagrams(Datagrams& datagrams) {
+  const auto ready = [weak = weak_from_this(),
+                      second = &datagrams != &datagrams_](const ErrorCode& error) {
+    const auto self = weak.lock();
+    if (!self || self->stopped_ || error || (second && !self->second_sockets_)) return;
+    const bool drained = self->receive_datagrams();
+    self->wait_datagrams(second ? self->second_sockets_->datagrams : self->datagrams_);
+    // A run that is posted takes the input along.
+    if (self->has_input_ && !self->waking_) self->step(drained);
+  };
+  datagrams.socket().async_wait(udp::socket::wait_read, ready);
+}
+
+// True when the sockets are empty.
 bool Driver::receive_datagrams() {
+  const bool second_drained = !second_sockets_ || receive_from(second_sockets_->datagrams);
+  return receive_from(datagrams_) && second_drained;
+}
+
+bool Driver::receive_from(Datagrams& datagrams) {
   for (int i = 0; i < kReceiveBatches; ++i) {
-    const std::span<const Datagrams::Received> batch = datagrams_.receive();
+    const std::span<const Datagrams::Received> batch = datagrams.receive();
     const Instant now = clock_.now();
     for (const Datagrams::Received& received : batch) receive(received, now);
     if (batch.size() < Datagrams::kBatch) return true;
@@ -308,8 +319,10 @@ void Driver::receive(const Datagrams::Received& received, Instant now) {
 
 // Sealed where it is sent from.
 void Driver::send(const Effects::Datagram& datagram) {
-  datagrams_.add(datagram.to, guard_.seal(datagrams_.next(), PacketKind::kDatagram, datagram.peer,
-                                          datagram.plain));
+  const HostPort to = route_to(datagram.peer, datagram.to);
+  const bool second = second_sockets_ && second_->address.contains(to.ip);
+  Datagrams& out = second ? second_sockets_->datagrams : datagrams_;
+  out.add(to, guard_.seal(out.next(), PacketKind::kDatagram, datagram.peer, datagram.plain));
 }
 
 Bytes Driver::answer(std::span<uint8_t> question) {
@@ -345,7 +358,7 @@ void Driver::ask(Effects::Exchange exchange) {
     self->guard_.set_epoch(self->core_.epoch());
     self->wake_soon();
   };
-  streams_.ask(exchange.to, std::move(sealed), finish);
+  streams_.ask(route_to(exchange.peer, exchange.to), std::move(sealed), finish);
 }
 
 void Driver::probe(Effects::TcpProbe probe) {
@@ -359,7 +372,7 @@ void Driver::probe(Effects::TcpProbe probe) {
     self->guard_.set_epoch(self->core_.epoch());
     self->wake_soon();
   };
-  streams_.probe(probe.to, std::move(sealed), tcp_timeout_, finish);
+  streams_.probe(route_to(probe.peer, probe.to), std::move(sealed), tcp_timeout_, finish);
 }
 
 Counters Driver::counters() const {
@@ -388,6 +401,16 @@ class Handle final : public Gossip {
   }
   Status relocate(const Location& location) override { return driver_->relocate(location); }
   uint64_t probes_received() const override { return driver_->core().probes_received(); }
+  Status set_second_network(std::optional<SecondNetwork> network) override {
+    return driver_->set_second_network(std::move(network));
+  }
+  void check_address(const NodeId& node, const HostPort& address) override {
+    driver_->core().check_address(node, address);
+    driver_->wake_soon();
+  }
+  std::optional<Instant> answered_at(const NodeId& node, const HostPort& address) const override {
+    return driver_->core().address_checks().answered(node, address);
+  }
   void join_network(const NetworkId& network) override {
     driver_->core().join_network(network, driver_->now());
     driver_->wake_soon();

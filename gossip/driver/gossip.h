@@ -15,6 +15,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -62,6 +63,18 @@ struct Location {
   friend bool operator==(const Location&, const Location&) = default;
 };
 
+// A second network between the members, which reaches those that the first does not. It is IPv4,
+// and has the same ports.
+struct SecondNetwork {
+  Prefix address;  // of this node; the host need not have it yet
+  size_t mtu = 0;
+  bool advertised = false;  // The others are told this address instead of the Location's.
+  // Packets for these members go there, whatever address the members advertise.
+  std::map<NodeId, HostPort> detours;
+
+  friend bool operator==(const SecondNetwork&, const SecondNetwork&) = default;
+};
+
 class Observer {
  public:
   virtual ~Observer() = default;
@@ -98,6 +111,11 @@ class Gossip {
   // Counts the probes that other members sent to the advertised address. It shows whether an
   // address behind NAT works.
   virtual uint64_t probes_received() const = 0;
+  // The errors are those of start(), and change nothing.
+  virtual Status set_second_network(std::optional<SecondNetwork> network) = 0;
+  // Pings a node at an address. The second method returns when the node last answered there.
+  virtual void check_address(const NodeId& node, const HostPort& address) = 0;
+  virtual std::optional<Instant> answered_at(const NodeId& node, const HostPort& address) const = 0;
 
   virtual void join_network(const NetworkId& network) = 0;
   // Own entries in it are withdrawn; the observer gets a removal for each entry seen there.

@@ -65,6 +65,7 @@ void Core::receive_open(const HostPort& from, ByteView plain, Instant now) {
   for (const Message& message : packet->messages) {
     // An answer proves itself by the number of its question.
     if (const auto* ack = std::get_if<Ack>(&message)) {
+      address_checks_.acked(head.sender, ack->number, now);
       swim_.measure_ack(head.sender, *ack, now);
       swim_.receive_ack(head.sender, *ack);
     }
@@ -97,6 +98,15 @@ void Core::call(const HostPort& to, Instant now) {
   callers_[callers_count_++] = to;
 }
 
+// The ping is open, so that the node can answer it without a session with this one.
+void Core::check_address(const NodeId& node, const HostPort& address) {
+  const uint32_t number = swim_.take_ping_number();
+  address_checks_.sent(node, address, number);
+  Packer packer(swim_.head(), plain_budget());
+  packer.add(encode_message(Ping{number, node}));
+  for (Bytes& plain : packer.take()) effects_.datagrams.push_back({address, {}, std::move(plain)});
+}
+
 bool Core::is_self(const Peer& peer) const {
   return peer.id == config_.self && (peer.epoch == epoch() || peer.epoch == config_.epoch);
 }
@@ -112,6 +122,7 @@ void Core::receive_message(const Head& head, const HostPort& from, const Message
     swim_.receive_ping_request(*request, from, now);
   } else if (const auto* ack = std::get_if<Ack>(&message)) {
     path_.acked(ack->number, now);
+    address_checks_.acked(head.sender, ack->number, now);
     swim_.measure_ack(head.sender, *ack, now);
     swim_.receive_ack(head.sender, *ack);
   } else if (const auto* testimony = std::get_if<Testimony>(&message)) {
@@ -229,6 +240,7 @@ void Core::remove(const NetworkId& network, const std::string& key) {
 
 void Core::forget(const NodeId& node, Instant now) {
   swim_.forget(node);
+  address_checks_.forget(node);
   settle(now);
   tables_.forget(node);
   pending_.erase(node);

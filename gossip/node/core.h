@@ -21,6 +21,7 @@
 #include <map>
 #include <set>
 
+#include "gossip/node/address_checks.h"
 #include "gossip/node/counters.h"
 #include "gossip/node/path_probe.h"
 #include "gossip/node/spread.h"
@@ -123,6 +124,9 @@ class Core : private Spread::Audience {
   Status upsert(const NetworkId& network, const std::string& key, Bytes value);
   void remove(const NetworkId& network, const std::string& key);
   void forget(const NodeId& node, Instant now);
+  // Pings the node there, whether or not it is a member.
+  void check_address(const NodeId& node, const HostPort& address);
+  const AddressChecks& address_checks() const { return address_checks_; }
   void ping(const std::vector<NodeId>& nodes) {
     for (const NodeId& node : nodes) swim_.ping(node);
   }
@@ -274,6 +278,7 @@ class Core : private Spread::Audience {
 
   bool left_told_ = false;
   uint64_t probes_received_ = 0;
+  AddressChecks address_checks_;
   Effects effects_;
   Counters counters_;
 };

@@ -135,6 +135,8 @@ class Swim {
   std::optional<Instant> heard(const NodeId& id) const;
   // A ping beside the probes; nothing follows when no answer comes.
   void ping(const NodeId& id);
+  // Returns a number for a ping that the caller sends itself.
+  uint32_t take_ping_number() { return next_number_++; }
   // The life a member is known in; nobody when it is not known.
   Peer peer(const NodeId& id) const;
   // Of the live members that say to be at an address, the one that started last.

@@ -428,6 +428,7 @@ struct GossipState {
   std::vector<HostPort> live;  // what is to be remembered
   std::map<NodeId, Instant> heard;
   std::vector<NodeId> pinged;
+  std::optional<gossip::SecondNetwork> second_network;
 };
 
 class FakeGossip final : public gossip::Gossip {
@@ -438,6 +439,12 @@ class FakeGossip final : public gossip::Gossip {
   void set_seeds(std::vector<HostPort> seeds) override { state_.seeds = std::move(seeds); }
   Status relocate(const gossip::Location&) override { return ok_status(); }
   uint64_t probes_received() const override { return 0; }
+  Status set_second_network(std::optional<gossip::SecondNetwork> network) override {
+    state_.second_network = std::move(network);
+    return ok_status();
+  }
+  void check_address(const NodeId&, const HostPort&) override {}
+  std::optional<Instant> answered_at(const NodeId&, const HostPort&) const override { return {}; }
   void join_network(const NetworkId& network) override { state_.entries[network]; }
   void leave_network(const NetworkId& network) override { state_.entries.erase(network); }
   Status upsert(const NetworkId& network, std::string key, Bytes value) override {
