@@ -45,6 +45,7 @@ ManagerImpl::ManagerImpl(ManagerConfig config, Strand& strand, Clock& clock, Rng
   gossip_keys_->store_changed();
   cluster_api_->set_health_source(
       [this](const Node& node) { return dispatcher_->core().health_of(node); });
+  cluster_api_->set_tunnel_source(std::bind_front(&DispatcherServer::tunnel_of, dispatcher_.get()));
   cluster_api_->set_node_relay(std::bind_front(&DispatcherServer::call_node, dispatcher_.get()));
   cluster_api_->set_exec_ports(
       {[this](const NodeId& node) { return dispatcher_->core().stream_of(node).has_value(); },

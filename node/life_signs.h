@@ -20,6 +20,12 @@ class GossipSigns final : public manager::LifeSigns {
   void ask(const std::vector<NodeId>& nodes) override {
     if (worker_ != nullptr) worker_->ping(nodes);
   }
+  void check_address(const NodeId& node, const HostPort& address) override {
+    if (worker_ != nullptr) worker_->check_address(node, address);
+  }
+  std::optional<Instant> answered_at(const NodeId& node, const HostPort& address) const override {
+    return worker_ != nullptr ? worker_->answered_at(node, address) : std::nullopt;
+  }
 
  private:
   worker::Worker* worker_ = nullptr;

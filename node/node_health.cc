@@ -54,6 +54,7 @@ std::vector<HealthWarning> Node::health_warnings() const {
 void Node::add_cluster_warnings(std::vector<HealthWarning>& out) const {
   const worker::Worker& worker = worker_view_->worker();
   add_each(out, "overlay-network", worker.warnings(), kAutomaticRetry);
+  for (HealthWarning& warning : worker.site_warnings()) out.push_back(std::move(warning));
   add_each(out, "routing-mesh", worker_view_->ingress_problems(), kAutomaticRetry);
   // With a session, a release is pending only for the moment that its call takes.
   if (worker.pending_releases() > 0 && !worker_view_->session_error().message.empty()) {

@@ -13,6 +13,10 @@ namespace shoal::node {
 namespace {
 
 constexpr uint16_t kClusterPort = 2377;
+// The leader decides within about 2 seconds whether a node is behind NAT, or within 15 if it hears
+// no gossip from the node. A worker can also learn of it later.
+constexpr std::chrono::seconds kWorkerNatWait{5};
+constexpr std::chrono::seconds kManagerNatWait{17};
 
 }  // namespace
 
@@ -49,6 +53,7 @@ Result<control::JoinResponse> Node::do_join(const control::JoinRequest& request)
 
   bool committed = false;
   bool registered = false;
+  std::optional<Ip> nat_address;
   const auto make = [&]() -> Status {
     SHOAL_TRY(write_file_atomic(paths_.unfinished(), ""));
     SHOAL_TRY(write_identity_files(paths_.state_dir, identity));
@@ -65,7 +70,16 @@ Result<control::JoinResponse> Node::do_join(const control::JoinRequest& request)
       return deadline_exceeded(
           "received a certificate, but timed out registering with the managers: " + why.message);
     }
-    if (identity.role != manager::Role::kManager) return ok_status();
+    const bool is_manager = identity.role == manager::Role::kManager;
+    nat_address =
+        worker_part_->wait_nat_address(is_manager ? kManagerNatWait : kWorkerNatWait, stop);
+    if (!is_manager) return ok_status();
+    if (nat_address) {
+      return conflict("this host is behind NAT at " + nat_address->str() +
+                      ", and the managers cannot reach it at " + identity.advertise.ip.str() +
+                      ", so it cannot be a manager: join with the worker token, or forward the "
+                      "cluster's ports to it and join with its public --advertise-addr");
+    }
     return manager_part_->join(identity.managers, kRaftJoinTimeout, stop);
   };
   if (const Status made = make(); !made) {
@@ -93,6 +107,7 @@ Result<control::JoinResponse> Node::do_join(const control::JoinRequest& request)
   control::JoinResponse response;
   response.set_node_id(identity.node.str());
   response.set_role(manager::wire::to_wire(identity.role));
+  if (nat_address) response.set_nat_address(nat_address->str());
   return response;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "diagnose/observe/host.h"
 #include "gossip/swim/pace.h"
 #include "node/host_record.h"
 #include "node/tunnel_key.h"
@@ -140,6 +141,13 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
       if (raw->worker_) raw->worker_->on_sightings(sightings);
     });
   };
+  options.on_tunnel_paths = [raw, &strand](worker::TunnelPaths tunnel) {
+    strand.post([raw, tunnel = std::move(tunnel)]() mutable {
+      if (!raw->worker_) return;
+      raw->session_->report_tunnel(tunnel.paths);
+      raw->worker_->on_tunnel_paths(std::move(tunnel));
+    });
+  };
   const auto probe_sockets = SHOAL_TRY(worker::ProbeSockets::create());
   options.probe_sockets = probe_sockets;
   options.on_probe_targets = [raw, &strand](std::vector<worker::ProbeTarget> targets) {
@@ -175,6 +183,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
   session.addresses = addresses_of(identity);
   session.self = identity.node;
   session.own_manager = part->hooks_.own_manager;
+  session.source_towards = address_towards;
   part->generation_path_ = paths.generation();
   if (const auto text = read_file(paths.generation())) {
     session.generation = worker::decode_generation(*text);
@@ -378,6 +387,13 @@ void WorkerPart::on_generation(const worker::GenerationFence::Record& record) {
 void WorkerPart::on_cluster(worker::ClusterInfo cluster) {
   worker_->on_cluster(cluster);
   hooks_.on_cluster(cluster);
+  if (cluster.checking_nat) return;
+  {
+    const std::lock_guard lock(mutex_);
+    nat_checked_ = true;
+    nat_address_ = cluster.node.addresses.nat_address;
+  }
+  registered_changed_.notify_all();
 }
 
 void WorkerPart::on_assignments(const worker::Assignments& assignments, Instant opened) {
@@ -414,6 +430,13 @@ bool WorkerPart::refused() const {
 bool WorkerPart::wait_registered(std::chrono::milliseconds timeout, const std::stop_token& stop) {
   std::unique_lock lock(mutex_);
   return registered_changed_.wait_for(lock, stop, timeout, [this] { return registered_; });
+}
+
+std::optional<Ip> WorkerPart::wait_nat_address(std::chrono::milliseconds timeout,
+                                               const std::stop_token& stop) {
+  std::unique_lock lock(mutex_);
+  registered_changed_.wait_for(lock, stop, timeout, [this] { return nat_checked_; });
+  return nat_address_;
 }
 
 }  // namespace shoal::node

@@ -71,6 +71,10 @@ class WorkerPart final : public worker::SessionObserver, public ObservedWorker {
   // Blocks, not on the strand: until the session was active once. False after `timeout`, or when
   // `stop` is requested.
   bool wait_registered(std::chrono::milliseconds timeout, const std::stop_token& stop);
+  // Blocks in the same way until the leader has decided whether this node is behind NAT. Returns
+  // the node's NAT address if it is.
+  std::optional<Ip> wait_nat_address(std::chrono::milliseconds timeout,
+                                     const std::stop_token& stop);
 
  private:
   WorkerPart(Strand& strand, Hooks hooks);
@@ -107,9 +111,11 @@ class WorkerPart final : public worker::SessionObserver, public ObservedWorker {
   Ip source_;  // Underlay::source
   std::string generation_path_;
   Error session_error_;
-  std::mutex mutex_;  // guards registered_
+  std::mutex mutex_;  // guards registered_ and the members after it
   std::condition_variable_any registered_changed_;
   bool registered_ = false;
+  bool nat_checked_ = false;
+  std::optional<Ip> nat_address_;
 };
 
 // Removes all overlay networks and their endpoints from the kernel, and returns the errors.

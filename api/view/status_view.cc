@@ -71,6 +71,14 @@ Value status_document(const control::StatusResponse& status) {
   return document;
 }
 
+std::string join_text(const control::JoinResponse& joined) {
+  const std::string out = "This node (" + joined.node_id() + ") joined the cluster as a " +
+                          (joined.role() == common::ROLE_MANAGER ? "manager" : "worker") + ".\n";
+  if (joined.nat_address().empty()) return out;
+  return out + "It is behind NAT at " + joined.nat_address() +
+         ", so only encrypted overlay networks reach it from other sites.\n";
+}
+
 std::string status_text(const control::StatusResponse& status) {
   std::string out = "Cluster:    " + membership_text(status);
   if (!status.cluster_id().empty()) out += " (" + status.cluster_id() + ")";
@@ -83,6 +91,13 @@ std::string status_text(const control::StatusResponse& status) {
     out += "Node:       " + status.node().id() + " (" +
            escape_line(status.node().description().hostname()) + ", " +
            role_text(status.node().spec().role()) + ")\n";
+    if (const auto& addresses = status.node().addresses(); !addresses.nat_address().empty()) {
+      out += "Network:    behind NAT at " + addresses.nat_address();
+      if (!addresses.virtual_address().empty()) {
+        out += ", virtual address " + addresses.virtual_address();
+      }
+      out += "\n";
+    }
     for (const auto& manager : status.managers()) {
       out += "Manager:    " + manager.address() + (manager.leader() ? " leader" : "") +
              (manager.connected() ? " connected" : "") + "\n";

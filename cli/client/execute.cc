@@ -158,9 +158,7 @@ class Executor {
     request.set_data_path_addr(command.addresses.data_path_addr);
     request.set_gossip_port(command.addresses.gossip_port);
     request.set_availability(availability_of(command.addresses.availability));
-    const auto response = SHOAL_TRY(client_.call(kJoin, request));
-    out_ += "This node (" + response.node_id() + ") joined the cluster as a " +
-            (response.role() == common::ROLE_MANAGER ? "manager" : "worker") + ".\n";
+    out_ += join_text(SHOAL_TRY(client_.call(kJoin, request)));
     return ok_status();
   }
 

@@ -413,6 +413,8 @@ common::Node ClusterApi::node_view(const Node& node) const {
     out.mutable_manager()->set_leader(node.raft_id == replica_.leader_raft_id());
     out.mutable_manager()->set_reachable(replica_.reachable(node.raft_id));
   }
+  if (const auto* paths = tunnel_of_ ? tunnel_of_(node.id) : nullptr)
+    *out.mutable_tunnel() = *paths;
   if (!health_of_) return out;
   for (const HealthWarning& warning : health_of_(node)) *out.add_health() = wire::to_wire(warning);
   return out;

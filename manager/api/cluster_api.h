@@ -28,6 +28,9 @@ class ClusterApi final : public ClusterHandler {
   // Supplies the warnings that node listings show.
   using HealthOf = std::function<std::vector<HealthWarning>(const Node&)>;
   void set_health_source(HealthOf health_of) { health_of_ = std::move(health_of); }
+  // The same for the summaries of tunnel paths. The function may return null.
+  using TunnelOf = std::function<const common::TunnelSummary*(const NodeId&)>;
+  void set_tunnel_source(TunnelOf tunnel_of) { tunnel_of_ = std::move(tunnel_of); }
 
   // Supplies the leader's way to serve CallNode. The last argument receives the node's response.
   using NodeRelay = std::function<void(const shoal::control::CallNodeRequest&, Duration timeout,
@@ -88,6 +91,7 @@ class ClusterApi final : public ClusterHandler {
   RaftMembers& members_;
   LogCalls& logs_;
   HealthOf health_of_;
+  TunnelOf tunnel_of_;
   NodeRelay node_relay_;
   std::optional<TaskExecRelay> execs_;
   std::function<Status()> yield_;

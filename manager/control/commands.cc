@@ -11,6 +11,7 @@
 #include "manager/control/gossip_keys.h"
 #include "manager/control/network_spec.h"
 #include "manager/control/queries.h"
+#include "model/nat.h"
 #include "model/rules/rules.h"
 #include "model/weight.h"
 
@@ -40,6 +41,11 @@ std::string random_bytes(Rng& rng, size_t size) {
 // The state may hold data that only the managers' version can read. A node of an older version
 // would halt on it, or silently lose it. Version 0 is that of a node that has not described itself.
 Status check_can_manage(const Store& store, const Node& node) {
+  if (const std::optional<Ip>& seen_at = node.addresses.nat_address) {
+    return conflict("node " + printable(node.description.hostname) + " is behind NAT at " +
+                    seen_at->str() +
+                    ", so it cannot become a manager: all nodes must reach a manager directly");
+  }
   const uint32_t version = node.description.state_version;
   if (version == 0 || version >= state_version() || !store.check_version(version + 1)) {
     return ok_status();
@@ -47,6 +53,22 @@ Status check_can_manage(const Store& store, const Node& node) {
   return conflict("node " + printable(node.description.hostname) +
                   " runs an older shoald than the managers, so it cannot become one: upgrade it "
                   "first");
+}
+
+// A value that is already stored stays, because 0.2.0 accepted any.
+Status check_relay_label(const Node& node, const Labels& labels) {
+  const auto label = labels.find(kRelayLabel);
+  const auto stored = node.spec.labels.find(kRelayLabel);
+  if (label == labels.end() || (stored != node.spec.labels.end() && *stored == *label)) {
+    return ok_status();
+  }
+  if (label->second != "true" && label->second != "false") {
+    return invalid_argument("invalid label " + std::string(kRelayLabel) + "=" +
+                            printable(label->second) + ": expected true or false");
+  }
+  if (label->second == "false" || !is_behind_nat(node)) return ok_status();
+  return conflict("node " + printable(node.description.hostname) +
+                  " is behind NAT, so it cannot be a relay: choose a node that all others reach");
 }
 
 bool has_family(const std::vector<Prefix>& pools, Family family) {
@@ -260,6 +282,7 @@ Result<Command> update_node(const Store& store, std::string_view node, const Nod
   if (change.labels) {
     // Not when it is applied: to older managers it is a label like any other.
     SHOAL_TRY(weight_of(*change.labels));
+    SHOAL_TRY(check_relay_label(found, *change.labels));
     op.spec->labels = *change.labels;
   }
   return propose(store, std::move(op), draw);

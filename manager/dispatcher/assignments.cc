@@ -3,6 +3,7 @@
 #include <array>
 
 #include "manager/dispatcher/dispatcher.h"
+#include "model/nat.h"
 #include "model/task_conditions.h"
 
 namespace shoal::manager {
@@ -15,6 +16,10 @@ Node peer_view(const Node& node) {
   out.spec.role = node.spec.role;
   out.description.hostname = node.description.hostname;
   out.description.tunnel_key = node.description.tunnel_key;
+  out.description.state_version = node.description.state_version;
+  if (const auto relay = node.spec.labels.find(kRelayLabel); relay != node.spec.labels.end()) {
+    out.spec.labels.insert(*relay);
+  }
   out.addresses = node.addresses;
   out.version = node.version;
   return out;
@@ -113,6 +118,7 @@ void Dispatcher::note_change(const Change& change, Instant now) {
 void Dispatcher::note_node(const Node& node, bool removed, Instant now) {
   const auto known = public_.find(node.id);
   board_.note_changed();
+  nat_.node_changed(node.id);
   if (removed) {
     board_.report(node.id, {});
     for (const auto& [stream, claim] : std::map(claims_)) {
@@ -168,10 +174,12 @@ void Dispatcher::refresh_common() {
       view.raft_id = node->raft_id;
       view.version = 0;                     // compared below: only what is told counts
       view.description.tunnel_key.clear();  // the catalogue has it
+      view.description.state_version = 0;
+      view.spec.labels.clear();
       info.managers.push_back(std::move(view));
       if (node->addresses.gossip) info.gossip_seeds.push_back(*node->addresses.gossip);
     } else if (node->addresses.gossip && extra.size() < kMaxExtraSeeds) {
-      extra.push_back(*node->addresses.gossip);
+      extra.push_back(*gossip_address_of(node->addresses));
     }
   }
   info.gossip_seeds.insert(info.gossip_seeds.end(), extra.begin(), extra.end());
@@ -189,6 +197,8 @@ ClusterInfo Dispatcher::info_for(const NodeId& id) const {
   if (const Node* node = store_.node(id)) {
     info.node = *node;
     info.warnings = board_.for_status(*node);
+    info.checking_nat = nat_.is_checking(*node);
+    if (const auto refused = nat_.refused_manager(id)) info.node.addresses.nat_address = refused;
   }
   return info;
 }

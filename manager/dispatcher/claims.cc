@@ -21,7 +21,7 @@ std::string host_text(const NodeDescription& description, const NodeAddresses& a
 }  // namespace
 
 void Dispatcher::registered(StreamId stream, NodeDescription description, NodeAddresses addresses,
-                            Instant now, HostClaim host) {
+                            Instant now, HostClaim host, SessionOrigin origin) {
   const auto it = sessions_.find(stream);
   if (it == sessions_.end()) return;
   Session& session = it->second;
@@ -48,8 +48,8 @@ void Dispatcher::registered(StreamId stream, NodeDescription description, NodeAd
     wait = std::clamp(health->second.deadline - now, kChallengeTime, kMaxWaitForOriginal);
   }
   unregistered_.erase({session.register_by, stream});
-  claims_[stream] = {std::move(description), std::move(addresses), std::move(host), now,
-                     now + wait};
+  claims_[stream] = {
+      std::move(description), std::move(addresses), std::move(host), now, now + wait, origin};
   judge_claim(stream, now);
 }
 
@@ -152,6 +152,7 @@ void Dispatcher::admit(StreamId stream, Instant now) {
   health.stream = stream;
   health.heard = true;
   health.cut_off = false;
+  nat_.registered(node, claim.description, claim.addresses, claim.origin, now);
   health.description = std::move(claim.description);
   health.addresses = std::move(claim.addresses);
   health.proposed = false;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "model/nat.h"
 #include "model/node_conditions.h"
 
 namespace shoal::manager {
@@ -12,8 +13,13 @@ Duration Dispatcher::period() const {
 }
 
 Dispatcher::PublicNode Dispatcher::public_part(const Node& node) {
-  return {node.description.hostname, node.description.tunnel_key, node.addresses, node.spec.role,
-          node.raft_id};
+  return {node.description.hostname,
+          node.description.tunnel_key,
+          node.addresses,
+          node.spec.role,
+          node.raft_id,
+          node.description.state_version,
+          is_relay(node)};
 }
 
 void Dispatcher::become_leader(Instant now) {
@@ -44,6 +50,8 @@ void Dispatcher::step_down(const Error& reason) {
   gate_.clear();
   reports_.clear();
   board_.clear();
+  nat_.clear();
+  address_checks_.clear();
   claims_.clear();
 }
 
@@ -60,6 +68,7 @@ void Dispatcher::store_replaced(Instant now) {
   for (const Node* node : store_.nodes()) {
     public_[node->id] = public_part(*node);
     watch(*node, now);
+    nat_.node_changed(node->id);
     wishes_.insert(node->id);
   }
   refresh_common();
@@ -229,6 +238,7 @@ void Dispatcher::forget_stream(StreamId stream) {
   if (const auto owner = by_node_.find(it->second.node);
       owner != by_node_.end() && owner->second == stream) {
     gate_.left(owner->first);
+    nat_.session_ended(owner->first);
     by_node_.erase(owner);
     if (const auto health = health_.find(it->second.node); health != health_.end()) {
       health->second.stream.reset();
@@ -250,6 +260,7 @@ void Dispatcher::tick(Instant now) {
   }
   judge_claims(now);
   board_.tick(now);
+  for (AddressCheck& check : nat_.tick(now)) address_checks_.push_back(std::move(check));
   while (!unregistered_.empty() && unregistered_.begin()->first <= now) {
     close(unregistered_.begin()->second,
           deadline_exceeded("timed out waiting for the session's Register message"));
@@ -280,7 +291,7 @@ Instant Dispatcher::next_deadline() const {
     next = std::min(next, health.proposed ? health.propose_after : Instant{});
   }
   if (board_.changed()) next = std::min(next, next_share_);
-  next = std::min(next, board_.next_deadline());
+  next = std::min({next, board_.next_deadline(), nat_.next_deadline()});
   next = std::min({next, views_.next_deadline(), gate_.next_deadline(), reports_.next_deadline()});
   return next;
 }
@@ -293,9 +304,10 @@ NodeState Dispatcher::state_of(const Node& node) const {
 
 // What the store should say of a node and does not.
 std::optional<Operation> Dispatcher::wish(const Node& node, const Health& health) const {
-  const bool never_registered = node.status.state == NodeState::kUnknown && node.raft_id == 0;
+  const bool never_joined = node.raft_id == 0 && (node.status.state == NodeState::kUnknown ||
+                                                  nat_.refused_manager(node.id));
   const bool last_manager = node.spec.role == Role::kManager && store_.manager_count() == 1;
-  if (health.expired && never_registered && !last_manager) {
+  if (health.expired && never_joined && !last_manager) {
     if (node.spec.role == Role::kWorker) return RemoveNode{node.id, true};
     UpdateNode demotion{.id = node.id, .spec = node.spec};
     demotion.spec->role = Role::kWorker;
@@ -308,17 +320,32 @@ std::optional<Operation> Dispatcher::wish(const Node& node, const Health& health
     update.description = health.description;
     differs = true;
   }
-  if (health.addresses && *health.addresses != node.addresses) {
-    update.addresses = health.addresses;
+  NodeAddresses addresses = nat_.addresses_of(node, health.addresses.value_or(node.addresses));
+  if (addresses != node.addresses) {
+    update.addresses = std::move(addresses);
     differs = true;
   }
   if (!differs) return std::nullopt;
   return update;
 }
 
+void Dispatcher::follow_nat() {
+  for (const NodeId& id : nat_.take_changed()) {
+    const auto health = health_.find(id);
+    if (health == health_.end()) continue;
+    health->second.proposed = false;
+    wishes_.insert(id);
+    const std::optional<StreamId> stream = health->second.stream;
+    if (!stream) continue;
+    sessions_.at(*stream).cluster_dirty = true;
+    if (!sessions_.at(*stream).writing) dirty_.insert(*stream);
+  }
+}
+
 Dispatcher::Effects Dispatcher::take_effects(Instant now) {
   Effects effects;
   if (leading_) {
+    follow_nat();
     for (auto it = wishes_.begin(); it != wishes_.end();) {
       Health& health = health_.at(*it);
       const Node* node = store_.node(*it);
@@ -356,6 +383,7 @@ Dispatcher::Effects Dispatcher::take_effects(Instant now) {
   effects.close = std::exchange(closes_, {});
   effects.clones = std::exchange(new_clones_, {});
   effects.ask = take_asked(now);
+  effects.checks = std::exchange(address_checks_, {});
   return effects;
 }
 

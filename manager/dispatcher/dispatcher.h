@@ -22,6 +22,7 @@
 // is a node whose daemon is down while its data plane sends beacons.
 //
 // A registration is a claim until it is clear that no other host runs the same node (claims.cc).
+// The leader then decides whether the node is behind NAT (nat_watch.h).
 //
 // What all sessions are told alike is collected once and shared; a session that was busy then
 // remembers for itself what it missed. Lists come in messages of kMaxListed objects. In a large
@@ -53,6 +54,7 @@
 #include "base/types/result.h"
 #include "manager/dispatcher/broadcast_pace.h"
 #include "manager/dispatcher/health_board.h"
+#include "manager/dispatcher/nat_watch.h"
 #include "manager/dispatcher/service_views.h"
 #include "manager/dispatcher/stop_gate.h"
 #include "manager/dispatcher/task_reports.h"
@@ -123,7 +125,10 @@ class Dispatcher {
     std::vector<NodeId> ask;  // for a sign of life
     std::vector<Operation> commands;
     std::vector<RefusedClone> clones;  // to be logged; each comes with a `close`
-    bool empty() const { return send.empty() && close.empty() && ask.empty() && commands.empty(); }
+    std::vector<AddressCheck> checks;  // to be pinged there
+    bool empty() const {
+      return send.empty() && close.empty() && ask.empty() && commands.empty() && checks.empty();
+    }
   };
 
   // `self` is the node that this dispatcher runs on.
@@ -133,7 +138,8 @@ class Dispatcher {
         self_(std::move(self)),
         views_(store),
         reports_(store),
-        board_(store) {}
+        board_(store),
+        nat_(store) {}
 
   void become_leader(Instant now);
   // Closes every stream with `reason`.
@@ -143,7 +149,7 @@ class Dispatcher {
   // Inputs from streams.
   void opened(StreamId stream, const NodeId& node, Instant now);
   void registered(StreamId stream, NodeDescription description, NodeAddresses addresses,
-                  Instant now, HostClaim host = {});
+                  Instant now, HostClaim host = {}, SessionOrigin origin = {});
   // What the node says of itself has changed.
   void described(StreamId stream, NodeDescription description, Instant now);
   void heartbeat(StreamId stream, Instant now);
@@ -153,6 +159,8 @@ class Dispatcher {
   void gossiped(const NodeId& node, Instant when);
   // The node's data plane is sending beacons, and holds its tables until `until`.
   void kept(const NodeId& node, WallTime until, Instant now);
+  // Before tick(), the server answers each of nat().due() with nat().observe().
+  NatWatch& nat() { return nat_; }
   // Replaces the warnings that the node reported.
   void health_reported(StreamId stream, const std::vector<HealthWarning>& warnings);
   // What became of the node's tasks; those of others are passed over. It happened at `wall`.
@@ -260,6 +268,7 @@ class Dispatcher {
     HostClaim host;
     Instant since;
     Instant until;  // It is admitted then, unless another host has shown itself.
+    SessionOrigin origin;
   };
   enum class Verdict { kWait, kAdmit, kDisplace, kRefuse };
   // What all nodes are told of one node.
@@ -269,6 +278,8 @@ class Dispatcher {
     NodeAddresses addresses;
     Role role = Role::kWorker;
     uint64_t raft_id = 0;
+    uint32_t state_version = 0;
+    bool relay = false;
     friend bool operator==(const PublicNode&, const PublicNode&) = default;
   };
 
@@ -281,6 +292,7 @@ class Dispatcher {
   void note_change(const Change& change, Instant now);
   void note_node(const Node& node, bool removed, Instant now);
   void refresh_common();
+  void follow_nat();
   Status check_tunnel_key(const NodeId& node, const std::string& key) const;
   // Null: there is none, and a stream that said something else first is closed.
   Session* registered_session(StreamId stream);
@@ -354,6 +366,8 @@ class Dispatcher {
   StopGate gate_;
   TaskReports reports_;
   HealthBoard board_;
+  NatWatch nat_;
+  std::vector<AddressCheck> address_checks_;
   Instant next_share_;
   std::map<StreamId, Claim> claims_;
   Instant next_judgement_;

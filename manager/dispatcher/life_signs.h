@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/types/id.h"
+#include "base/types/ip.h"
 #include "base/types/time.h"
 
 namespace shoal::manager {
@@ -22,6 +23,9 @@ class LifeSigns {
   virtual std::optional<WallTime> kept_until(const NodeId& /*node*/) const { return std::nullopt; }
   // Makes those who live be heard, soon.
   virtual void ask(const std::vector<NodeId>& nodes) = 0;
+  // Pings a node at an address. The second method returns when the node last answered there.
+  virtual void check_address(const NodeId& node, const HostPort& address) = 0;
+  virtual std::optional<Instant> answered_at(const NodeId& node, const HostPort& address) const = 0;
 };
 
 }  // namespace shoal::manager

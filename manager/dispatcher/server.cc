@@ -5,6 +5,7 @@
 #include "manager/control/commands.h"
 #include "manager/control/down_nodes.h"
 #include "manager/control/encryption.h"
+#include "manager/dispatcher/peer_address.h"
 #include "manager/dispatcher/wire.h"
 #include "model/security/credentials.h"
 #include "model/wire/common_wire.h"
@@ -85,11 +86,13 @@ grpc::ServerBidiReactor<grpc::ByteBuffer, grpc::ByteBuffer>* DispatcherServer::S
                                              });
                                            },
                                            [this, id] { post([this, id] { over(id); }); }});
-  post([this, id, caller, stream] { open(id, caller, stream); });
+  post([this, id, caller, source = peer_address(context->peer()), stream] {
+    open(id, caller, source, stream);
+  });
   return stream.get();
 }
 
-void DispatcherServer::open(StreamId id, const Caller& caller,
+void DispatcherServer::open(StreamId id, const Caller& caller, const std::optional<Ip>& source,
                             const std::shared_ptr<SessionStream>& stream) {
   Status status = may_dispatch(caller);
   if (status && streams_.size() >= kMaxStreams) {
@@ -98,6 +101,7 @@ void DispatcherServer::open(StreamId id, const Caller& caller,
   }
   if (!status) return stream->finish(refusal(status.error()), leader_text(), false);
   streams_[id] = stream;
+  if (source) sources_[id] = *source;
   core_.opened(id, caller.node, clock_.now());
   stream->read();
   pump();
@@ -112,6 +116,8 @@ void DispatcherServer::over(StreamId id) {
   }
   core_.closed(id, clock_.now());
   callable_.erase(id);
+  sources_.erase(id);
+  tunnels_.erase(id);
   relayed_.session_ended(id, "the connection was closed");
   pump();
 }
@@ -145,7 +151,7 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
     if (message.register_().answers_calls()) callable_.insert(id);
     registration->host.clone = message.has_clone();
     core_.registered(id, std::move(registration->description), std::move(registration->addresses),
-                     clock_.now(), std::move(registration->host));
+                     clock_.now(), std::move(registration->host), origin_of(id, sent));
   } else if (message.has_description()) {
     auto description = wire::from_wire(message.description());
     if (!description) return stream->second->finish(to_grpc(description.error()), "", false);
@@ -160,6 +166,8 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
     core_.services_in_place(id, message.services().round());
   } else if (message.has_health()) {
     receive_health(id, message.health());
+  } else if (message.has_tunnel()) {
+    receive_tunnel(id, message.tunnel());
   } else if (message.has_answer()) {
     const dispatch::CallAnswer& answer = message.answer();
     relayed_.receive(id, answer.id(), chunk_of(answer), answer.more());
@@ -386,6 +394,7 @@ void DispatcherServer::pump() {
   // Both must use one time, or a deadline could pass between them and be judged on old evidence.
   const Instant now = clock_.now();
   ask_who_was_heard(now);
+  observe_addresses(now);
   core_.tick(now);
   relayed_.tick(clock_.now());
   while (true) {
@@ -411,6 +420,9 @@ void DispatcherServer::pump() {
       stream->second->write(std::move(batch));
     }
     if (life_signs_ != nullptr && !effects.ask.empty()) life_signs_->ask(effects.ask);
+    for (const AddressCheck& check : effects.checks) {
+      life_signs_->check_address(check.node, check.address);
+    }
     for (auto& command : effects.commands) {
       replica_.propose({replica_.wall(), replica_.rng().next(), std::move(command)},
                        [](const Result<Answer>&) {});

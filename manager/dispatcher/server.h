@@ -48,6 +48,8 @@ class DispatcherServer final : public DispatchService {
   void stop();
   const Dispatcher& core() const { return core_; }
   LogSource& logs() { return logs_; }
+  // Returns what the node last reported in its session, or null.
+  const common::TunnelSummary* tunnel_of(const NodeId& node) const;
   // Sends the call over the node's session. `done` is called once, on the strand.
   void call_node(const shoal::control::CallNodeRequest& request, Duration timeout,
                  RelayedCalls::Done done);
@@ -78,10 +80,14 @@ class DispatcherServer final : public DispatchService {
   };
 
   void post(std::function<void()> work);
-  void open(StreamId id, const Caller& caller, const std::shared_ptr<SessionStream>& stream);
+  void open(StreamId id, const Caller& caller, const std::optional<Ip>& source,
+            const std::shared_ptr<SessionStream>& stream);
   void over(StreamId id);
   void receive(StreamId id, const dispatch::WorkerMessage& message);
   void receive_health(StreamId id, const dispatch::Health& health);
+  void receive_tunnel(StreamId id, const common::TunnelSummary& tunnel);
+  SessionOrigin origin_of(StreamId id, const dispatch::Register& sent) const;
+  void observe_addresses(Instant now);
   void emit_on_managers(const dispatch::NodeEvent& event);
   void send_to_managers(const dispatch::ManagerMessage& message);
   Result<StreamId> callable_stream(const Node& node) const;
@@ -115,6 +121,8 @@ class DispatcherServer final : public DispatchService {
   std::unordered_map<StreamId, std::shared_ptr<SessionStream>> streams_;
   std::unordered_set<StreamId> callable_;  // The nodes on these streams answer relayed calls.
   RelayedCalls relayed_;
+  std::unordered_map<StreamId, Ip> sources_;
+  std::unordered_map<StreamId, common::TunnelSummary> tunnels_;
   // The warnings that events have announced. Unlike the core's, they outlast a node's session.
   std::map<NodeId, std::vector<HealthWarning>> announced_;
   std::map<SharedNews, grpc::Slice> encoded_;  // while the core holds it

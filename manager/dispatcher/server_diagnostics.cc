@@ -1,4 +1,5 @@
-// The DispatcherServer relays calls to nodes here, and turns changes of their health into events.
+// The DispatcherServer relays calls to nodes here, turns changes of their health into events, and
+// collects what it learns about NAT and tunnels.
 #include "base/runtime/events.h"
 #include "manager/dispatcher/server.h"
 #include "model/health_report.h"
@@ -81,6 +82,40 @@ void DispatcherServer::receive_health(StreamId id, const dispatch::Health& healt
   };
   emit("warning_cleared", added_warnings(after, before));
   emit("warning_raised", added_warnings(before, after));
+}
+
+// Without gossip no address can be checked, so no node is judged.
+SessionOrigin DispatcherServer::origin_of(StreamId id, const dispatch::Register& sent) const {
+  const auto observed = sources_.find(id);
+  if (life_signs_ == nullptr || observed == sources_.end()) return {};
+  const Result<Ip> source = Ip::parse(sent.source_address());
+  return {observed->second, source ? std::optional(*source) : std::nullopt};
+}
+
+void DispatcherServer::observe_addresses(Instant now) {
+  for (const auto& [node, address] : core_.nat().due(now)) {
+    core_.nat().observe(node, life_signs_->heard(node), life_signs_->answered_at(node, address));
+  }
+}
+
+void DispatcherServer::receive_tunnel(StreamId id, const common::TunnelSummary& tunnel) {
+  constexpr int kMaxRelays = 8;
+  tunnels_.erase(id);
+  if (core_.node_of(id) == nullptr || (tunnel.direct() == 0 && tunnel.relayed() == 0)) return;
+  common::TunnelSummary& kept = tunnels_[id];
+  kept.set_direct(tunnel.direct());
+  kept.set_relayed(tunnel.relayed());
+  kept.set_round_trip_us(tunnel.round_trip_us());
+  kept.set_max_round_trip_us(tunnel.max_round_trip_us());
+  for (const std::string& relay : tunnel.relay_ids()) {
+    if (kept.relay_ids_size() < kMaxRelays && is_id(relay)) kept.add_relay_ids(relay);
+  }
+}
+
+const common::TunnelSummary* DispatcherServer::tunnel_of(const NodeId& node) const {
+  const std::optional<StreamId> stream = core_.stream_of(node);
+  const auto found = stream ? tunnels_.find(*stream) : tunnels_.end();
+  return found == tunnels_.end() ? nullptr : &found->second;
 }
 
 void DispatcherServer::emit_on_managers(const dispatch::NodeEvent& event) {

@@ -26,6 +26,7 @@ void put(dispatch::ManagerMessage& out, const ClusterInfo& message) {
   info.set_encrypt_by_default(message.encrypt_by_default);
   for (const HealthWarning& warning : message.warnings) *info.add_warnings() = to_wire(warning);
   info.set_root_certificates(message.root_certificates);
+  info.set_checking_nat(message.checking_nat);
 }
 
 void put(dispatch::ManagerMessage& out, const Assignments& message) {

@@ -4,8 +4,10 @@
 #include <charconv>
 
 #include "model/container/project.h"
+#include "model/nat.h"
 #include "vxlan/netlink/ipv6_support.h"
 #include "worker/host/drivers/endpoint_options.h"
+#include "worker/overlay/reconcile/sites.h"
 
 namespace shoal::worker {
 namespace {
@@ -83,12 +85,15 @@ OverlayNetwork overlay_of(const manager::Network& network) {
 std::vector<TunnelHost> tunnel_hosts_of(const std::map<NodeId, manager::Node>& nodes,
                                         const NodeId& self) {
   std::vector<TunnelHost> out;
+  const bool virtual_addresses = uses_virtual_addresses(nodes);
   for (const auto& [id, node] : nodes) {
     const std::string& key = node.description.tunnel_key;
     TunnelHost host;
     if (id == self || !node.addresses.data_path || key.size() != host.key.size()) continue;
     host.node = id;
     host.vtep = *node.addresses.data_path;
+    host.site = site_of(node, virtual_addresses);
+    host.knows_relays = !manager::predates_relays(node);
     std::copy(key.begin(), key.end(), host.key.begin());
     out.push_back(host);
   }

@@ -253,6 +253,9 @@ void Worker::on_assignments(const Assignments& assignments, Instant opened) {
   const bool cache_stale = shared_changed || changes_task_endpoints(catalogue_, assignments);
   catalogue_.apply(assignments);
   desired_networks_stale_ = desired_networks_stale_ || shared_changed;
+  if (assignments.complete || !assignments.nodes.empty() || !assignments.removed_nodes.empty()) {
+    follow_sites();
+  }
   for (const manager::Network& network : assignments.networks) {
     uncached_networks_.insert(network.id);
   }

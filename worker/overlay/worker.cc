@@ -52,6 +52,7 @@ void Worker::start(OverlayRecords state, std::optional<ClusterInfo> cluster,
   epoch_ = state.epoch;
   assignments.complete = true;
   catalogue_.apply(assignments);
+  follow_sites();
   Sandboxes& sandboxes = ports_.sandboxes;
   sandboxes.add_driver(Scope::kOverlay, *this, ports_.disk);
   for (auto& [id, attachment] : state.attachments) {
@@ -169,6 +170,8 @@ void Worker::update_desired_networks() {
     }
   }
   desired_.tunnel_hosts = tunnel_hosts_of(catalogue_.nodes(), config_.self);
+  desired_.site = site_;
+  desired_.keeps_tunnel = keeps_tunnel();
 }
 
 // What the kernel should hold.
@@ -283,7 +286,7 @@ void Worker::on_published_ports_follow(uint64_t round) {
 
 void Worker::advertise(const Attachment& attachment) {
   const manager::Endpoint& endpoint = attachment.endpoint;
-  const EndpointRecord record = record_of(attachment, config_.data_path);
+  const EndpointRecord record = record_of(attachment, vtep_on(endpoint.network_id));
   ports_.sandboxes.names().upsert(name_entry(endpoint.network_id, network_name(endpoint.network_id),
                                              endpoint.id.str(), record));
   if (!gossip_) return;
@@ -333,6 +336,7 @@ void Worker::start_gossip() {
   gossip_backoff_.reset();
   gossip_error_.clear();
   gossip_ = std::move(*started);
+  if (second_network_) set_second_network();
   gossip_->set_seeds(seeds());
   for (const NodeId& node : cluster_->removed_nodes) gossip_->forget(node);
   for (const auto& [id, local] : locals()) {

@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "base/types/backoff.h"
+#include "base/types/health_warning.h"
 #include "worker/overlay/lan/lan_channel.h"
 #include "worker/overlay/leases.h"
 #include "worker/overlay/peers.h"
@@ -112,6 +113,7 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   void on_published_ports_follow(uint64_t round);
   // For the sake of encrypted overlays, by reason.
   void on_drops(std::map<std::string, uint64_t> drops) { drops_ = std::move(drops); }
+  void on_tunnel_paths(TunnelPaths paths) { tunnel_paths_ = std::move(paths); }
   // From what leads to services.
   void on_balance_problems(std::vector<std::string> problems) {
     balance_problems_ = std::move(problems);
@@ -140,6 +142,15 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   void relocate_gossip(const gossip::Location& location);
   // See gossip::Gossip::probes_received().
   uint64_t probes_received() const;
+  // See gossip::Gossip::check_address().
+  void check_address(const NodeId& node, const HostPort& address);
+  std::optional<Instant> answered_at(const NodeId& node, const HostPort& address) const;
+  // How the tunnel reached its peers in the data plane's last periodic pass.
+  const TunnelPaths& tunnel_paths() const { return tunnel_paths_; }
+  // Returns nothing unless the path to `peer` is relayed.
+  std::optional<NodeId> relay_of(const NodeId& peer) const;
+  // Returns the warnings about nodes behind NAT and the networks that do not reach them.
+  std::vector<HealthWarning> site_warnings() const;
   // Returns the cluster ports of the managers that gossip finds at another address than the leader
   // last reported.
   std::vector<HostPort> moved_managers() const;
@@ -243,6 +254,13 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   void begin_epoch();
   void start_gossip();
 
+  // Nodes behind NAT (worker_sites.cc).
+  void follow_sites();
+  void set_second_network();
+  // Returns the address that this node's endpoint records name on a network.
+  Ip vtep_on(const NetworkId& id) const;
+  bool keeps_tunnel() const;
+
   // What outlives this process (worker_disk.cc).
   void cache_soon();
   void cache_now();
@@ -288,6 +306,9 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   std::unique_ptr<gossip::Gossip> gossip_;
   bool gossip_allowed_ = true;
   std::string gossip_error_;
+  Site site_;
+  std::optional<gossip::SecondNetwork> second_network_;
+  TunnelPaths tunnel_paths_;
 
   bool adopted_ = false;     // kAdoptGrace is over
   bool ways_known_ = false;  // of every attached network: whether it is internal

@@ -25,7 +25,7 @@ bool Worker::set_data_path(const Ip& advertised, const Ip& local) {
   config_.data_path = advertised;
   config_.local = local;
   if (moved) {
-    peers_.set_self(advertised);
+    if (!site_.nat_address) peers_.set_self(advertised);
     for (const auto& [id, endpoint] : locals()) {
       if (endpoint.plumbed) advertise(endpoint.record);
     }

@@ -7,6 +7,7 @@
 #include "model/wire/health_wire.h"
 #include "worker/session/client_impl.h"
 #include "worker/session/relayed_call.h"
+#include "worker/session/tunnel_summary.h"
 
 namespace shoal::worker {
 namespace {
@@ -117,6 +118,10 @@ dispatch::WorkerMessage SessionClient::Impl::registration() {
       static_cast<uint32_t>(std::chrono::ceil<std::chrono::seconds>(claim.probation).count()));
   out.mutable_host()->set_refused(claim.refused);
   out.set_answers_calls(true);
+  if (config_.source_towards) {
+    const Result<Ip> source = config_.source_towards(stream_target_);
+    if (source) out.set_source_address(source->str());
+  }
   const OwnManager own = config_.own_manager ? config_.own_manager() : OwnManager();
   if (own.generation) fence_.advance(*own.generation, session_.managers());
   save_generation();
@@ -137,6 +142,15 @@ void SessionClient::Impl::report_health() {
   for (const HealthWarning& each : warnings) *health.add_warnings() = manager::wire::to_wire(each);
   stream_->send_health(std::move(health));
   health_sent_ = std::move(warnings);
+}
+
+void SessionClient::Impl::report_tunnel(const std::vector<TunnelPath>& paths) {
+  if (!stream_ || !session_.active()) return;
+  common::TunnelSummary summary = summarize_tunnel(paths);
+  if (!is_worth_reporting(tunnel_sent_, summary, clock_.now() - tunnel_sent_at_)) return;
+  tunnel_sent_ = summary;
+  tunnel_sent_at_ = clock_.now();
+  stream_->send_tunnel(std::move(summary));
 }
 
 void SessionClient::Impl::run_call(const dispatch::RelayedCall& call) {
@@ -210,6 +224,7 @@ void SessionClient::Impl::run(Session::Effect& effect) {
     }
     observer_.on_session(state->active, state->manager, state->error);
     health_sent_.reset();
+    tunnel_sent_.Clear();
     if (state->active) report_health();
   }
 }
@@ -321,6 +336,9 @@ void SessionClient::send_logs(dispatch::SendLogsRequest request, std::function<v
 void SessionClient::tell_services_in_place(uint64_t round) { impl_->tell_services_in_place(round); }
 void SessionClient::set_health_source(std::function<std::vector<HealthWarning>()> source) {
   impl_->set_health_source(std::move(source));
+}
+void SessionClient::report_tunnel(const std::vector<TunnelPath>& paths) {
+  impl_->report_tunnel(paths);
 }
 void SessionClient::serve_calls(rpc::Handler& backend) { impl_->serve_calls(backend); }
 const IdentityGuard& SessionClient::identity_guard() const { return impl_->guard(); }

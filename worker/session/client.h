@@ -60,6 +60,8 @@ struct SessionClientConfig {
   std::optional<HostPort> original_manager;
   GenerationFence::Record generation;       // remembered
   std::function<OwnManager()> own_manager;  // called before each registration; may be empty
+  // Returns the host's own address on the route to a manager. It may be empty.
+  std::function<Result<Ip>(const HostPort&)> source_towards;
 };
 
 class SessionClient final : public ManagerCalls {
@@ -107,6 +109,8 @@ class SessionClient final : public ManagerCalls {
   void set_local_ranges(manager::LocalRanges ranges);
   // Supplies the warnings that are reported to the leader while there is a session.
   void set_health_source(std::function<std::vector<HealthWarning>()> source);
+  // Reports the tunnel's paths to the leader, if they have changed noticeably.
+  void report_tunnel(const std::vector<TunnelPath>& paths);
   // Runs the calls that the leader relays through `backend`, which must outlive this client.
   void serve_calls(rpc::Handler& backend);
   // What became of tasks. Lost with the session: who tells looks at what the managers know of each

@@ -48,6 +48,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   }
   void set_host_routes(std::vector<Prefix> routes);
   void set_local_ranges(manager::LocalRanges ranges);
+  void report_tunnel(const std::vector<TunnelPath>& paths);
   void set_hostname(std::string hostname);
   void set_engine_labels(manager::Labels labels);
   void set_certificate(std::string roots_digest, WallTime expires_at);
@@ -123,6 +124,8 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   std::unique_ptr<Timer> health_timer_;
   std::function<std::vector<HealthWarning>()> health_source_;
   std::optional<std::vector<HealthWarning>> health_sent_;  // on the open stream
+  common::TunnelSummary tunnel_sent_;                      // on the open stream
+  Instant tunnel_sent_at_;
   std::map<HostPort, std::shared_ptr<grpc::Channel>> channels_;
   std::shared_ptr<Stream> stream_;
   uint64_t stream_number_ = 0;

@@ -70,6 +70,11 @@ void Stream::send_health(dispatch::Health health) {
   write_due();
 }
 
+void Stream::send_tunnel(common::TunnelSummary tunnel) {
+  tunnel_due_ = std::move(tunnel);
+  write_due();
+}
+
 void Stream::send_reports(dispatch::TaskReports reports) {
   reports_due_.MergeFrom(reports);
   write_due();
@@ -108,7 +113,7 @@ void Stream::take_answer_chunk(dispatch::CallAnswer& out) {
 }
 
 void Stream::write_due() {
-  const bool due = heartbeat_due_ || description_due_ || health_due_ ||
+  const bool due = heartbeat_due_ || description_due_ || health_due_ || tunnel_due_ ||
                    reports_due_.reports_size() > 0 || round_due_ != 0 || !answers_due_.empty();
   if (!holds_ || writing_ || !due) return;
   writing_ = true;
@@ -123,6 +128,8 @@ void Stream::write_due() {
     *out_.mutable_health() = *std::exchange(health_due_, std::nullopt);
   } else if (heartbeat_due_) {
     out_.mutable_heartbeat()->set_quiet(*std::exchange(heartbeat_due_, std::nullopt));
+  } else if (tunnel_due_) {
+    *out_.mutable_tunnel() = *std::exchange(tunnel_due_, std::nullopt);
   } else {
     take_answer_chunk(*out_.mutable_answer());
   }

@@ -45,6 +45,7 @@ class Stream final
   // After Register; of several that wait the newest is sent.
   void send_description(common::NodeDescription description);
   void send_health(dispatch::Health health);
+  void send_tunnel(common::TunnelSummary tunnel);
   // In the order given; of the rounds that wait the newest is sent.
   void send_reports(dispatch::TaskReports reports);
   void send_services_round(uint64_t round);
@@ -81,6 +82,7 @@ class Stream final
   std::optional<bool> heartbeat_due_;  // whether it may be quiet
   std::optional<common::NodeDescription> description_due_;
   std::optional<dispatch::Health> health_due_;
+  std::optional<common::TunnelSummary> tunnel_due_;
   dispatch::TaskReports reports_due_;
   uint64_t round_due_ = 0;
   std::deque<dispatch::CallAnswer> answers_due_;

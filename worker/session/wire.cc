@@ -49,6 +49,7 @@ Result<ClusterInfo> from_wire(const dispatch::ClusterInfo& cluster) {
   out.encrypt_by_default = cluster.encrypt_by_default();
   out.warnings = manager::wire::from_wire(cluster.warnings());
   out.root_certificates = cluster.root_certificates();
+  out.checking_nat = cluster.checking_nat();
   return out;
 }
 

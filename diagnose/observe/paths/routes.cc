@@ -50,6 +50,25 @@ void fill_check(const std::string& self, const worker::PathCheck& check, const C
   if (auto finding = judge_path(self, check)) *out.mutable_finding() = std::move(*finding);
 }
 
+void fill_tunnels(const worker::Worker& worker, agent::ListPathsResponse& out) {
+  const auto& nodes = worker.catalogue().nodes();
+  for (const worker::TunnelPath& path : worker.tunnel_paths().paths) {
+    const auto peer = nodes.find(path.peer);
+    if (peer == nodes.end()) continue;
+    common::TunnelPath& added = *out.add_tunnels();
+    added.set_peer_id(path.peer.str());
+    added.set_peer_hostname(peer->second.description.hostname);
+    added.set_peer_behind_nat(peer->second.addresses.nat_address.has_value());
+    added.set_route(static_cast<common::TunnelPath::Route>(path.route));
+    added.set_round_trip_us(static_cast<uint32_t>(path.round_trip / std::chrono::microseconds(1)));
+    if (path.address) added.set_address(path.address->str());
+    if (const auto relay = nodes.find(path.relay); relay != nodes.end()) {
+      added.set_relay_id(path.relay.str());
+      added.set_relay_hostname(relay->second.description.hostname);
+    }
+  }
+}
+
 agent::ListPathsResponse list_paths(const AgentContext& node) {
   agent::ListPathsResponse out;
   const RunningParts parts = node.parts();
@@ -58,6 +77,7 @@ agent::ListPathsResponse list_paths(const AgentContext& node) {
   out.set_node_id(parts.identity->node.str());
   out.set_hostname(snapshot.hostname);
   for (const PathStatus& path : snapshot.paths) fill_path(path, node.clock, *out.add_paths());
+  fill_tunnels(parts.worker->worker(), out);
   agent::PathTotals& totals = *out.mutable_totals();
   totals.set_probes_sent(snapshot.totals.probes_sent);
   totals.set_probes_lost(snapshot.totals.probes_lost);

@@ -147,8 +147,9 @@ uint32_t Engine::read_link_mtu(bool everywhere, PassResult& result) {
 }
 
 void Engine::look_at_paths() {
-  if (state().underlay_mtu != 0 || models_.vteps().empty()) return;
-  const Status looked = path_mtu_.look(state().data_path_address, models_.vteps());
+  const std::set<Ip> vteps = models_.vteps();
+  if (state().underlay_mtu != 0 || vteps.empty()) return;
+  const Status looked = path_mtu_.look(state().data_path_address, vteps);
   // The link's MTU is taken then, which is told of where it cannot be read either.
   if (!looked.ok())
     log::debug(kComponent, "cannot probe the path MTU error={}", looked.error().message);
@@ -216,9 +217,12 @@ Engine::Prepared Engine::prepare_encrypted(bool everywhere, PassResult& result) 
   result.problems.insert(result.problems.end(), found.begin(), found.end());
   Status tunnel = sync_tunnel();
   Status esp = prepare_esp(everywhere, result);
+  virtual_link_.prune(state(), result.problems);
   if (tunnel.ok()) tunnel = tunnel_end_.ensure(state(), wanted);
+  virtual_link_.ensure(state(), tunnel, everywhere, result.problems);
   if (everywhere) {
     tunnel_end_.read_status();
+    tunnel_report_.send(state(), tunnel_end_.status());
     silent_ = tunnel_end_.find_silent();
     const std::vector<Error> unheard = esp_end_.find_problems();
     silent_.insert(silent_.end(), unheard.begin(), unheard.end());

@@ -31,8 +31,10 @@
 #include "worker/overlay/attach/probe_ports.h"
 #include "worker/overlay/attach/source_filter.h"
 #include "worker/overlay/attach/tunnel_end.h"
+#include "worker/overlay/attach/tunnel_report.h"
 #include "worker/overlay/attach/underlay_link.h"
 #include "worker/overlay/attach/untracked.h"
+#include "worker/overlay/attach/virtual_link.h"
 #include "worker/overlay/fastpath/fast_path.h"
 #include "worker/overlay/groups/listener_watch.h"
 #include "worker/overlay/reconcile/overlay_models.h"
@@ -159,6 +161,8 @@ class Engine {
   Barrier barrier_{host_, watches_};
   TunnelEnd tunnel_end_{options_, host_, [this] { wake(); }};
   EspEnd esp_end_{host_, tunnel_end_.process()};
+  VirtualLink virtual_link_{host_, host_socket_, tunnel_end_};
+  TunnelReport tunnel_report_{options_};
   Untracked untracked_{host_};
   FastPath fast_path_{options_, host_};
   SourceFilter source_filter_{host_};

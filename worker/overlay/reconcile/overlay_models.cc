@@ -6,8 +6,10 @@
 #include <unordered_set>
 #include <utility>
 
+#include "model/nat.h"
 #include "worker/overlay/reconcile/guarded.h"
 #include "worker/overlay/reconcile/list_changes.h"
+#include "worker/overlay/reconcile/sites.h"
 
 namespace shoal::worker {
 namespace {
@@ -33,7 +35,10 @@ std::set<EndpointId> OverlayModels::set_state(WorkerState state) {
   std::set<EndpointId> changed = change_locals(state);
   change_remotes(state);
   if (state.tunnel_hosts != state_.tunnel_hosts) change_keys(state);
-  if (state.self != state_.self || state.behind_nat != state_.behind_nat) wanted_outdated_ = true;
+  if (state.self != state_.self || state.behind_nat != state_.behind_nat ||
+      state.site != state_.site) {
+    wanted_outdated_ = true;
+  }
   if (!members_.take_changes().empty()) ++members_version_;
   state_ = std::move(state);
   return changed;
@@ -78,11 +83,11 @@ void OverlayModels::change_remotes(const WorkerState& next) {
   const TrackedSet<Ip>::Changes changes = vtep_networks_.take_changes();
   for (const Ip& vtep : changes.added) {
     vteps_.insert(vtep);
-    members_.count(vtep, 1);
+    if (!manager::is_virtual(vtep)) members_.count(vtep, 1);
   }
   for (const Ip& vtep : changes.removed) {
     vteps_.erase(vtep);
-    members_.count(vtep, -1);
+    if (!manager::is_virtual(vtep)) members_.count(vtep, -1);
   }
 }
 
@@ -90,7 +95,22 @@ void OverlayModels::change_keys(const WorkerState& next) {
   for (const TunnelHost& host : next.tunnel_hosts) members_.count(host.vtep, 1);
   for (const TunnelHost& host : state_.tunnel_hosts) members_.count(host.vtep, -1);
   TunnelKeys keys;
-  for (const TunnelHost& host : next.tunnel_hosts) keys[{host.node, host.vtep}] = host.key;
+  std::map<NodeId, Site> behind_nat;
+  routers_.clear();
+  for (const TunnelHost& host : next.tunnel_hosts) {
+    keys[{host.node, host.vtep}] = host.key;
+    // Gossip may name either address while a node moves between NAT and no NAT.
+    if (!host.site.virtual_address) continue;
+    keys[{host.node, *host.site.virtual_address}] = host.key;
+    if (!host.site.nat_address) continue;
+    behind_nat.emplace(host.node, host.site);
+    routers_.emplace(*host.site.virtual_address, *host.site.nat_address);
+  }
+  if (behind_nat != behind_nat_) {
+    behind_nat_ = std::move(behind_nat);
+    narrowest_.clear();
+    wanted_outdated_ = true;
+  }
   std::vector<std::pair<TunnelKeys::key_type, TunnelKey>> changed;
   std::ranges::set_symmetric_difference(keys, keys_, std::back_inserter(changed));
   keys_ = std::move(keys);
@@ -104,13 +124,27 @@ void OverlayModels::exclude(const EndpointId& id) {
   if (endpoint != nullptr && excluded_.insert(id).second) model_of(endpoint->network).remove(id);
 }
 
+Ip OverlayModels::real_address(const Ip& vtep) const {
+  const auto router = routers_.find(vtep);
+  return router == routers_.end() ? vtep : router->second;
+}
+
+std::set<Ip> OverlayModels::vteps() const {
+  std::set<Ip> out;
+  for (const Ip& vtep : vteps_) {
+    if (const Ip real = real_address(vtep); !manager::is_virtual(real)) out.insert(out.end(), real);
+  }
+  return out;
+}
+
 const NarrowestPath& OverlayModels::narrowest_path(const NetworkId& network) {
   const auto [entry, added] = narrowest_.try_emplace(network);
   NarrowestPath& narrowest = entry->second;
   if (!added) return narrowest;
   for (const auto& [vtep, endpoints] : model_of(network).vteps().all()) {
-    const auto path = path_mtus_.find(vtep);
-    if (path != path_mtus_.end() && path->second < narrowest.mtu) narrowest = {path->second, vtep};
+    const auto path = path_mtus_.find(real_address(vtep));
+    if (path == path_mtus_.end() || path->second >= narrowest.mtu) continue;
+    narrowest = {path->second, path->first};
   }
   return narrowest;
 }
@@ -178,6 +212,10 @@ void OverlayModels::choose_probes() {
     std::unordered_set<Mac> macs;
     for (const auto& [node, vtep] : model->nodes()) {
       if (chosen.contains({node, transport})) continue;
+      const auto hidden = behind_nat_.find(node);
+      const Site site = hidden == behind_nat_.end() ? Site() : hidden->second;
+      // A network that cannot cross the NAT has its own warning.
+      if (transport != PathTransport::kTunnel && nat_separates(state_.site, site)) continue;
       const Mac mac = probe_mac(node);
       if (model->has_mac(mac) || !macs.insert(mac).second) continue;
       if (model != ordered.back()) chosen.insert({node, transport});
@@ -186,6 +224,8 @@ void OverlayModels::choose_probes() {
       wanted_.probes.push_back({node, transport, network.id, network.name, network.ingress,
                                 network.underlay_mtu != 0, vtep, state_.data_path_port, key,
                                 model->settings().mtu});
+      wanted_.probes.back().behind_nat =
+          transport == PathTransport::kTunnel && (state_.site.nat_address || site.nat_address);
     }
     model->set_probed(std::move(probed));
   }

@@ -27,8 +27,11 @@ class OverlayModels {
   const LocalEndpoint* local(const EndpointId& id) const;
   // The local endpoints that are not established yet.
   const std::set<EndpointId>& attaching() const { return attaching_; }
-  const std::set<Ip>& vteps() const { return vteps_; }  // of all remote endpoints
-  // The addresses of vteps() and of the nodes that have a key. The version changes with them.
+  // The VTEPs of all remote endpoints, whose path MTUs matter. The router of a node behind NAT
+  // stands for its virtual address.
+  std::set<Ip> vteps() const;
+  // The real addresses among those VTEPs, and those of the nodes that have a key. The version
+  // changes with them.
   const TrackedSet<Ip>& members() const { return members_; }
   uint64_t members_version() const { return members_version_; }
 
@@ -44,6 +47,7 @@ class OverlayModels {
   std::set<EndpointId> change_locals(const WorkerState& next);
   void change_remotes(const WorkerState& next);
   void change_keys(const WorkerState& next);
+  Ip real_address(const Ip& vtep) const;
   const NarrowestPath& narrowest_path(const NetworkId& network);
   void choose_probes();
   void find_encrypted();
@@ -58,6 +62,8 @@ class OverlayModels {
   TrackedSet<Ip> members_;
   uint64_t members_version_ = 0;
   TunnelKeys keys_;
+  std::map<NodeId, Site> behind_nat_;
+  std::map<Ip, Ip> routers_;  // The NAT addresses of these nodes, by virtual address.
   std::map<Ip, uint32_t> path_mtus_;
   std::map<NetworkId, NarrowestPath> narrowest_;  // a cache
   std::vector<Error> path_problems_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "model/nat.h"
 #include "worker/overlay/reconcile/guarded.h"
 #include "worker/overlay/reconcile/replication.h"
 
@@ -35,7 +36,7 @@ Status check_endpoint(const LocalEndpoint& endpoint, const OverlaySettings& sett
 
 // Returns why the endpoint cannot be reached, or nothing.
 std::string check_remote(const RemoteEndpoint& remote, const Ip& local) {
-  if (remote.vtep.family() != local.family()) {
+  if (remote.vtep.family() != local.family() && !manager::is_virtual(remote.vtep)) {
     return "its node uses a different address family than this node (" + local.str() + ")";
   }
   if (remote.vtep.is_unspecified() || remote.vtep.is_multicast()) {
@@ -84,7 +85,7 @@ OverlayPlacement place(const RemoteEndpoint& remote, const OverlaySettings& sett
   OverlayPlacement out;
   OverlayEntries& entries = out.entries;
   if (network.lan.spoof_check) entries.guarded = guard_members(remote);
-  if (remote.vtep == settings.local) return out;  // ours: a table that is behind
+  if (remote.vtep == settings.vtep) return out;  // ours: a table that is behind
   const auto refuse = [&](const std::string& why) {
     out.errors.push_back(invalid_argument("the endpoint with MAC " + remote.mac.str() + " at " +
                                           remote.vtep.str() + " on network " + network.name +

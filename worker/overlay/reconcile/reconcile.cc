@@ -115,6 +115,10 @@ OverlaySettings overlay_settings(const WorkerState& state, const OverlayNetwork&
                                  std::vector<Error>& problems) {
   OverlaySettings settings{network, state.data_path_address, state.data_path_port};
   settings.network.vips.clear();
+  settings.vtep = settings.local;
+  if (state.site.nat_address && has_tunnel(network)) {
+    settings.vtep = state.site.virtual_address.value_or(settings.local);
+  }
   uint32_t underlay = network.underlay_mtu != 0 ? network.underlay_mtu : state.underlay_mtu;
   if (underlay == 0) underlay = follow_path(network, settings.local, link_mtu, narrowest, problems);
   settings.mtu = mtu_of(network, underlay, settings.local);

@@ -63,6 +63,7 @@ struct OverlaySettings {
   uint16_t port = 0;       // the data-path port
   uint32_t mtu = 0;        // of the overlay's interfaces
   std::string no_ipv6;     // why it cannot carry IPv6 on this host; empty: it can
+  Ip vtep{};  // that this node's endpoint records name: `local`, or the virtual address
 
   friend bool operator==(const OverlaySettings&, const OverlaySettings&) = default;
 };

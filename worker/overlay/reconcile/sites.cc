@@ -1,0 +1,150 @@
+#include "worker/overlay/reconcile/sites.h"
+
+#include <algorithm>
+#include <set>
+
+#include "model/nat.h"
+
+namespace shoal::worker {
+namespace {
+
+// Overlays have VNIs from 1 on.
+constexpr Vni kVirtualVni{0};
+constexpr size_t kMaxNamedNodes = 5;
+
+// Returns "node a", or "nodes a, b and 3 more".
+std::string named_nodes(const std::set<std::string>& names) {
+  std::string out = names.size() == 1 ? "node" : "nodes";
+  size_t count = 0;
+  for (const std::string& name : names) {
+    if (++count <= kMaxNamedNodes) out += (count == 1 ? " " : ", ") + name;
+  }
+  if (count > kMaxNamedNodes) out += " and " + std::to_string(count - kMaxNamedNodes) + " more";
+  return out;
+}
+
+template <typename Condition>
+std::set<std::string> hostnames_if(const NodesById& nodes, const Condition& condition) {
+  std::set<std::string> out;
+  for (const auto& [id, node] : nodes) {
+    if (condition(node)) out.insert(node.description.hostname);
+  }
+  return out;
+}
+
+HealthWarning cut_network_warning(const OverlayNetwork& network, bool behind_nat,
+                                  const std::set<std::string>& peers) {
+  const std::string cause = "network " + network.name +
+                            (network.esp ? " uses ESP" : " is not encrypted") +
+                            ", so it cannot reach " + named_nodes(peers) + " across " +
+                            (behind_nat ? "this node's NAT" : "NAT");
+  if (network.ingress) {
+    return {"nat-cuts-network", cause,
+            "while no service publishes a port, run `shoal network rm " + network.name +
+                "` and `shoal network create --ingress --opt encrypted " + network.name + "`"};
+  }
+  return {"nat-cuts-network", cause,
+          "move its services and containers to a network that was created with `shoal network "
+          "create -d overlay --attachable --opt encrypted NAME`"};
+}
+
+}  // namespace
+
+bool uses_virtual_addresses(const NodesById& nodes) {
+  return std::ranges::any_of(nodes, [](const auto& item) {
+    return manager::virtual_address_in_use(item.second.addresses).has_value();
+  });
+}
+
+Site site_of(const manager::Node& node, bool in_use) {
+  Site out{.relay = manager::is_relay(node)};
+  if (!in_use || !node.addresses.virtual_address) return out;
+  out.virtual_address = node.addresses.virtual_address;
+  out.nat_address = node.addresses.nat_address;
+  return out;
+}
+
+Mac virtual_mac(const Ip& address) {
+  std::array<uint8_t, 6> bytes{0x02, 0x53};
+  std::ranges::copy(address.bytes().first(4), bytes.begin() + 2);
+  return Mac(bytes);
+}
+
+std::optional<VirtualNetwork> plan_virtual_network(const WorkerState& state, uint32_t link_mtu) {
+  if (!state.site.virtual_address) return std::nullopt;
+  VirtualNetwork out{*state.site.virtual_address};
+  out.tunnel.vni = kVirtualVni;
+  out.tunnel.device = kVirtualLinkName;
+  out.tunnel.mtu =
+      std::clamp(overlay_mtu(link_mtu, state.data_path_address, true), kMinMtuV4, kVirtualMtu);
+  for (const TunnelHost& host : state.tunnel_hosts) {
+    if (!host.site.virtual_address || !(state.site.nat_address || host.site.nat_address)) continue;
+    out.neighbors.push_back(*host.site.virtual_address);
+    out.tunnel.hosts.emplace(virtual_mac(*host.site.virtual_address), host.key);
+    out.tunnel.peers.insert(host.key);
+  }
+  std::ranges::sort(out.neighbors);
+  return out;
+}
+
+std::vector<HealthWarning> nat_warnings(const NodesById& nodes, const NodeId& self) {
+  std::vector<HealthWarning> out;
+  const auto own = nodes.find(self);
+  if (own == nodes.end()) return out;
+  const manager::Node& node = own->second;
+  if (node.spec.role == manager::Role::kManager) {
+    const auto hidden = hostnames_if(nodes, [](const manager::Node& each) {
+      return manager::is_behind_nat(each) && manager::predates_relays(each);
+    });
+    if (!hidden.empty()) {
+      out.push_back({"nat-needs-upgrade",
+                     "overlay networks cannot reach " + named_nodes(hidden) +
+                         " behind NAT, because the shoald there is too old",
+                     "upgrade shoald on all nodes"});
+    }
+  }
+  if (!manager::is_behind_nat(node)) return out;
+  if (const auto old = hostnames_if(nodes, manager::predates_relays); !old.empty()) {
+    out.push_back(
+        {"nat-needs-upgrade",
+         std::string("this node is behind NAT, and its overlay networks reach ") +
+             (node.addresses.virtual_address ? "only upgraded nodes"
+                                             : "no other site until all nodes are upgraded"),
+         "upgrade shoald on " + named_nodes(old)});
+  } else if (hostnames_if(nodes, manager::is_relay).empty()) {
+    out.push_back({"no-relay", "this node is behind NAT, and the cluster has no relay",
+                   "run `shoal node update --label-add shoal.relay=true NODE` for a node that all "
+                   "others can reach"});
+  }
+  return out;
+}
+
+std::vector<HealthWarning> cut_network_warnings(const NodesById& nodes, const NodeId& self,
+                                                const std::vector<OverlayNetwork>& networks,
+                                                const SharedList<RemoteEndpoint>& remotes) {
+  std::vector<HealthWarning> out;
+  const auto own = nodes.find(self);
+  if (own == nodes.end() || !uses_virtual_addresses(nodes)) return out;
+  const Site site = site_of(own->second, true);
+  std::map<NetworkId, std::set<std::string>> cut;
+  for (const OverlayNetwork& network : networks) {
+    if (transport_of(network) != PathTransport::kTunnel) cut[network.id];
+  }
+  if (cut.empty()) return out;
+  for (const RemoteEndpoint& remote : remotes) {
+    const auto peers = cut.find(remote.network);
+    const auto peer = nodes.find(remote.node);
+    if (peers != cut.end() && peer != nodes.end() &&
+        nat_separates(site, site_of(peer->second, true))) {
+      peers->second.insert(peer->second.description.hostname);
+    }
+  }
+  for (const OverlayNetwork& network : networks) {
+    const auto peers = cut.find(network.id);
+    if (peers == cut.end() || peers->second.empty()) continue;
+    out.push_back(cut_network_warning(network, site.nat_address.has_value(), peers->second));
+  }
+  return out;
+}
+
+}  // namespace shoal::worker
