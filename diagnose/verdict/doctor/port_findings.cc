@@ -31,6 +31,8 @@ std::vector<bool> find_down_nodes(const Survey& survey, const PortVerdicts& verd
   };
   std::vector<Signs> signs(survey.nodes.size());
   for (const Flow& flow : survey.flows) {
+    // The answers to this sender may go to another machine.
+    if (verdicts.conflicts[flow.from] == Conflict::kCertain) continue;
     Signs& of = signs[flow.to];
     of.lossy = of.lossy || verdicts.links.is_lossy(flow.from, flow.to);
     if (flow.kind == agent::GOSSIP_PING) {

@@ -251,6 +251,16 @@ TEST_F(DoctorVerdict, ACauseIsNamedOnlyIfTheEvidenceExcludesTheOthers) {
          all_.survey.nodes[1].conflicts.emplace_back().set_address("192.0.2.2");
        },
        {conflict}},
+      {"the node with the conflict gets no answers",
+       false,
+       [&] {
+         cluster(2, {0});
+         all_.survey.self = 1;
+         all_.survey.nodes[0].access = Access::kUnasked;
+         all_.survey.nodes[1].conflicts.emplace_back().set_address("192.0.2.2");
+         block([](const Flow&) { return true; });
+       },
+       {conflict}},
       {"another machine refuses for a running node",
        true,
        [&] { refuse_with_two_macs(); },
