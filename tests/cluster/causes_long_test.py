@@ -1,9 +1,12 @@
 #!/usr/bin/env python3
 """Plants the faults of planted_faults.py in one cluster, and asks `doctor` and `why` about each.
 
-No answer and no health warning may name a wrong cause, and nine faults of ten must be named
-exactly. SHOAL_FAULTS=TEXT plants only the faults whose names contain that text.
+No answer and no health warning may name a wrong cause, and nine faults of ten must get exactly the
+expected answers. A few faults leave no evidence of their cause, and expect an observation with its
+candidates; they are counted apart. SHOAL_FAULTS=TEXT plants only the faults whose names contain
+that text.
 """
+import collections
 import contextlib
 import json
 import os
@@ -20,8 +23,10 @@ EXACT_SHARE = 0.9
 # A task that waits becomes a finding after 30 seconds.
 NAMING_SECONDS = 50
 RECOVERY_SECONDS = 90
-# These codes give an observation and its candidates. They name no cause, so they are never wrong.
-OBSERVATIONS = {"path-broken", "connection-failed"}
+# These codes give an observation and its candidates. They name no cause.
+OBSERVATIONS = {"path-broken", "connection-failed", "connection-refused", "large-pings-lost"}
+# These two say only that probes failed.
+ALWAYS_TRUE = {"path-broken", "connection-failed"}
 
 
 class Causes(ContainerdTest):
@@ -100,22 +105,24 @@ class Causes(ContainerdTest):
         self.assertGreaterEqual(len(faults), MIN_FAULTS)
         faults = [each for each in faults if os.environ.get("SHOAL_FAULTS", "") in each.name]
         self.wait_until_healthy()
-        exact, wrong = 0, []
+        results, wrong = collections.Counter(), []
         for fault in faults:
             began = time.monotonic()
             missing, seen = self.examine(fault)
-            right = {*(answer.code for answer in fault.answers), *fault.also, *OBSERVATIONS}
+            right = {*(answer.code for answer in fault.answers), *fault.also, *ALWAYS_TRUE}
             said = {(each["Code"], each["Summary"]) for each in seen}
             errors = sorted(each for each in said if each[0] not in right)
             wrong += [(fault.name, *each) for each in errors]
-            exact += not missing and not errors
-            result = "WRONG" if errors else "inexact" if missing else "exact"
-            print(f"{result:8}{time.monotonic() - began:4.0f} s  {fault.name}", file=sys.stderr)
-            for code, summary in sorted(said) if result != "exact" else ():
+            observed = {answer.code for answer in fault.answers} <= OBSERVATIONS
+            result = "WRONG" if errors else "MISSED" if missing else \
+                "observed" if observed else "named"
+            results[result] += 1
+            print(f"{result:9}{time.monotonic() - began:3.0f} s  {fault.name}", file=sys.stderr)
+            for code, summary in sorted(said) if errors or missing else ():
                 print(f"{'':16}{code}: {summary}", file=sys.stderr)
-        print(f"{exact} of {len(faults)} faults are named exactly", file=sys.stderr)
+        print(f"{len(faults)} faults: {dict(results)}", file=sys.stderr)
         self.assertEqual(wrong, [])
-        self.assertGreaterEqual(exact, EXACT_SHARE * len(faults))
+        self.assertLessEqual(results["MISSED"], (1 - EXACT_SHARE) * len(faults))
 
 
 if __name__ == "__main__":

@@ -156,7 +156,8 @@ class Paths(Diagnosis, ClusterTest):
                           for each in paths if each["Lost"]},
                          {(*pair, transport) for pair in (("h2", "h3"), ("h3", "h2"))
                           for transport in ("underlay", "vxlan")})
-        self.assertTrue(all(each["Sent"] and each["RoundTripMicroseconds"] for each in paths), paths)
+        for each in paths:
+            self.assertTrue(each["Sent"] and each["RoundTripMicroseconds"], each)
 
     def test_a_second_machine_with_a_nodes_address(self):
         self.wait_until_healthy()

@@ -15,6 +15,8 @@ from lab import run, wait_until
 # Matches VXLAN packets that carry TCP over IPv4. The offsets are bits from the UDP header.
 INNER_TCP = "udp dport 4789 @th,224,16 0x0800 @th,312,8 6"
 INNER_TCP_CHECKSUM = "@th,528,16"
+# Every machine() has this MAC, so that the ARP caches stay right when one replaces another.
+OTHER_MAC = "02:00:00:00:77:01"
 
 
 class PathFaults:
@@ -68,7 +70,7 @@ class PathFaults:
                        "the machine has its network namespace")
             inside = ("nsenter", f"--net={netns}")
             run(*fabric, "ip", "link", "add", port, "up", "master", "fabric", "type", "veth",
-                "peer", "name", "eth0", "netns", holder.pid)
+                "peer", "name", "eth0", "address", OTHER_MAC, "netns", holder.pid)
             try:
                 run(*inside, "sh", "-ec",
                     f"ip link set eth0 up; ip address add {address}/24 dev eth0")

@@ -2,7 +2,7 @@
 
 h1 is the manager. The container `client` on h2 talks to the container `server` on h3, which
 publishes port 8081, through the overlay `net`. `client-safe` and `server-safe` share an encrypted
-overlay. The address OUTSIDE belongs to a machine that is no part of the cluster.
+overlay. The address `outside` belongs to a machine that is no part of the cluster.
 """
 import contextlib
 import os
@@ -130,9 +130,10 @@ class PlantedFaults:
 
     @contextlib.contextmanager
     def outside_machine(self, rule=None):
-        """Runs a web server at OUTSIDE, behind a firewall with one rule."""
+        """Runs a server at the outside address, behind a firewall with one rule."""
+        listen = ("busybox", "nc", "-ll", "-p", "80", "-e", "true")
         with self.paths.machine(self.outside) as inside, \
-                subprocess.Popen([*inside, "busybox", "nc", "-ll", "-p", "80", "-e", "true"]) as server:
+                subprocess.Popen([*inside, *listen]) as server:
             try:
                 if rule:
                     run(*inside, "nft", "table inet wall { chain c { type filter hook input "
@@ -171,7 +172,8 @@ class PlantedFaults:
                     both("port-blocked", "4789/udp", "from h2 to h3"))
         yield Fault("VXLAN blocked both ways", (blocked("h2", "h3", "4789/udp", True),),
                     both("port-blocked", "4789/udp", "both directions"))
-        yield Fault("VXLAN dropped by the receiver", (on_host("h3", "input", "udp dport 4789 drop"),),
+        yield Fault("VXLAN dropped by the receiver",
+                    (on_host("h3", "input", "udp dport 4789 drop"),),
                     both("port-blocked", "4789/udp", "admin"), ("firewall-drops-traffic",))
         yield Fault("the tunnel's port blocked", (blocked("h3", "h2", "7947/udp"),),
                     (doctor("port-blocked", "7947/udp", "from h3 to h2"),))
