@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "base/types/check.h"
-
 namespace shoal::vxlan {
 namespace {
 
@@ -39,7 +37,10 @@ void KeyExchange::set_peer(const TunnelPeer& known, Instant now) {
   if (known.key == self_.public_key) return;
   Peer& peer = peers_[known.key];
   // Where a peer was heard counts for more than what was said before, not than what is said anew.
-  if (known.address && known.address != peer.known.address) peer.address = known.address;
+  if (known.address && !known.behind_nat &&
+      (known.address != peer.known.address || peer.known.behind_nat)) {
+    peer.address = known.address;
+  }
   peer.known = known;
   peer.keep_alive_at = peer.is_kept_alive() ? now : Instant::max();
   arm(peer);
@@ -74,19 +75,63 @@ void KeyExchange::renew(const PublicKey& key, Instant now) {
   arm(it->second);
 }
 
-void KeyExchange::note_traffic(uint32_t index, const Traffic& traffic, Instant now) {
+void KeyExchange::check(const PublicKey& key, Instant now) {
+  const auto it = peers_.find(key);
+  if (it == peers_.end()) return;
+  Peer& peer = it->second;
+  Session* current = peer.find(peer.current);
+  if (current == nullptr) {
+    start_in_turn(peer, now);
+  } else if (current->ping_at == Instant::max()) {
+    ping(peer, *current, now);
+  }
+  arm(peer);
+}
+
+std::optional<Bytes> KeyExchange::seal(const PublicKey& key, ByteView message) {
+  const auto it = peers_.find(key);
+  Session* current = it == peers_.end() ? nullptr : it->second.find(it->second.current);
+  if (current == nullptr || current->version < kRelayTunnelVersion) return std::nullopt;
+  return seal_message(current->remote_index, current->version, current->sent++, message,
+                      current->send);
+}
+
+void KeyExchange::note_use(const PublicKey& key, Instant now) {
+  const auto it = peers_.find(key);
+  Session* current = it == peers_.end() ? nullptr : it->second.find(it->second.current);
+  if (current == nullptr || std::exchange(current->used, true)) return;
+  if (current->rekey_at == Instant::max()) renew(key, now);
+}
+
+uint8_t KeyExchange::version_of(const PublicKey& key, uint32_t index) {
+  const auto it = peers_.find(key);
+  const Session* session = it == peers_.end() ? nullptr : it->second.find(index);
+  return session == nullptr ? 0 : session->version;
+}
+
+bool KeyExchange::is_calling(const PublicKey& key) const {
+  const auto it = peers_.find(key);
+  return it != peers_.end() && (it->second.attempt || queued_.contains(key));
+}
+
+std::optional<Instant> KeyExchange::heard_at(const PublicKey& key) const {
+  const auto it = peers_.find(key);
+  return it == peers_.end() ? std::nullopt : it->second.heard_at;
+}
+
+bool KeyExchange::note_traffic(uint32_t index, const Traffic& traffic, Instant now) {
   Peer* peer = peer_of(index);
   Session* session = peer == nullptr ? nullptr : peer->find(index);
-  if (session == nullptr) return;
+  if (session == nullptr) return false;
   const bool sent = traffic.sent > session->traffic.sent;
   const bool received = traffic.received > session->traffic.received;
   session->traffic = traffic;
-  if (!sent && !received && traffic.sent < kRekeyPackets) return;
+  if (!sent && !received && traffic.sent < kRekeyPackets) return false;
   // When it was time for new keys, these had not been used.
   const bool overdue = !session->used && (sent || received) && session->rekey_at == Instant::max();
   session->used = session->used || sent || received;
   if (received) {
-    heard(*peer, *session, traffic.from.value_or(session->from), now);
+    heard(*peer, *session, traffic.from ? traffic.from : session->from, now);
   } else if (sent && session->ping_at == Instant::max()) {
     session->silent_since = std::min(session->silent_since, now);
     if (now - session->silent_since >= kSilence) ping(*peer, *session, now);
@@ -95,6 +140,7 @@ void KeyExchange::note_traffic(uint32_t index, const Traffic& traffic, Instant n
     start_in_turn(*peer, now);
   }
   arm(*peer);
+  return sent || received;
 }
 
 void KeyExchange::tick(Instant now) {
@@ -186,7 +232,7 @@ std::optional<Instant> KeyExchange::unanswered_since(const PublicKey& key) const
 }
 
 void KeyExchange::start(Peer& peer, Instant now) {
-  if (peer.attempt || !peer.address) return;
+  if (!can_call(peer)) return;
   if (!peer.unanswered_since) peer.unanswered_since = now;
   queued_.erase(peer.known.key);
   starting_.insert(peer.known.key);
@@ -197,7 +243,7 @@ void KeyExchange::start(Peer& peer, Instant now) {
 
 // The order is random, so that the nodes of a cluster do not all call the same peer first.
 void KeyExchange::start_in_turn(Peer& peer, Instant now) {
-  if (peer.attempt || !peer.address || queued_.contains(peer.known.key)) return;
+  if (!can_call(peer) || queued_.contains(peer.known.key)) return;
   if (starting_.size() < kMaxStarting) return start(peer, now);
   const Duration longest = rekey_ / kLongestQueued;
   const Duration sooner(rng_.below(static_cast<uint64_t>(longest.count() / 2)));
@@ -226,7 +272,8 @@ void KeyExchange::send_initiation(Peer& peer, Instant now) {
 
   // By turns where it was heard and where it is said to be: who passed its packets on from
   // elsewhere must not keep the two apart for good.
-  attempt.to = attempt.tries % 2 == 0 ? peer.known.address.value_or(*peer.address) : *peer.address;
+  const bool listed = attempt.tries % 2 == 0 && peer.known.address && !peer.known.behind_nat;
+  attempt.to = listed ? *peer.known.address : peer.address.value_or(HostPort());
 
   const std::span<uint8_t> packet = attempt.packet;
   TunnelHeader{PacketType::kInitiation, attempt.index}.write(packet);
@@ -240,7 +287,8 @@ void KeyExchange::send_initiation(Peer& peer, Instant now) {
   }
   const bool cookie = peer.cookie && now < peer.cookie_until;
   seal_macs(packet, peer.known.key, cookie ? &*peer.cookie : nullptr);
-  effects_.push_back(SendPacket{attempt.to, Bytes(packet.begin(), packet.end())});
+  effects_.push_back(SendPacket{attempt.to, Bytes(packet.begin(), packet.end()), peer.known.key,
+                                attempt.tries > 1});
 }
 
 void KeyExchange::end_attempt(Peer& peer) {
@@ -270,14 +318,13 @@ KeyExchange::Session& KeyExchange::install(Peer& peer, uint32_t index, uint32_t 
                                  theirs.lanes, crypto::derive_key(keys.send, "shoal tunnel data"),
                                  crypto::derive_key(keys.receive, "shoal tunnel data"),
                                  derive_esp_key(keys.send), derive_esp_key(keys.receive),
-                                 session.expires});
+                                 session.expires, session.version});
   return session;
 }
 
 void KeyExchange::use(Peer& peer, Session& session) {
-  SHOAL_CHECK(peer.address.has_value(), "a session came from somewhere");
   peer.current = session.index;
-  effects_.push_back(UseKeys{peer.known.key, session.index, *peer.address});
+  effects_.push_back(UseKeys{peer.known.key, session.index, peer.address.value_or(HostPort())});
 }
 
 void KeyExchange::confirm(Peer& peer, Session& session) {
@@ -295,15 +342,18 @@ void KeyExchange::revoke(Peer& peer, uint32_t index) {
   effects_.push_back(RevokeKeys{peer.known.key, index});
 }
 
-void KeyExchange::heard(Peer& peer, Session& session, const HostPort& from, Instant now) {
+void KeyExchange::heard(Peer& peer, Session& session, const Source& from, Instant now) {
+  peer.heard_at = now;
   peer.unanswered_since.reset();
   session.pings = 0;
   session.ping_at = Instant::max();
   session.silent_since = Instant::max();
-  session.from = from;
-  const bool moved = peer.address != from;
-  peer.address = from;
-  const bool behind_nat = peer.known.address && *peer.known.address != from;
+  const bool moved = from && peer.address != from;
+  if (from) peer.address = session.from = from;
+  // Path selection keeps the mappings of a peer that is known to be behind a NAT.
+  const bool selected = peer.known.behind_nat && session.version >= kRelayTunnelVersion;
+  const bool behind_nat =
+      !selected && peer.known.address && peer.address && peer.known.address != peer.address;
   if (behind_nat != peer.behind_nat && peer.known.keep_alive == Duration::zero()) {
     peer.keep_alive_at = now;
   }

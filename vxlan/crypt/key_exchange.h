@@ -59,8 +59,11 @@ enum class PathKind : uint8_t { kNone, kDirect, kRelayed };
 
 // Effects.
 struct SendPacket {
-  HostPort to;
+  HostPort to;  // Its port is 0 if only a relay can reach the peer.
   Bytes packet;
+  std::optional<PublicKey> peer;  // none: this answers the packet that was just received
+  bool retry = false;             // an initiation after an unanswered one
+  uint8_t hops = 0;               // the IP packet's TTL; 0: the default
 };
 // From now on packets to `index` may come; the peer calls the session `remote_index`.
 struct InstallKeys {
@@ -74,19 +77,27 @@ struct InstallKeys {
   EspKey esp_send;  // others, for the kernel's ESP
   EspKey esp_receive;
   Instant expires;  // at the latest, also when no RevokeKeys comes
+  uint8_t version = kBaseTunnelVersion;
 };
 // Frames to the peer are sealed with these keys and sent there, until the next UseKeys.
 struct UseKeys {
   PublicKey peer{};
   uint32_t index = 0;
   HostPort to;
+
+  friend bool operator==(const UseKeys&, const UseKeys&) = default;
 };
 // Nothing is sealed or opened with these keys any more.
 struct RevokeKeys {
   PublicKey peer{};
   uint32_t index = 0;
 };
-using KeyEffect = std::variant<SendPacket, InstallKeys, UseKeys, RevokeKeys>;
+// The packet that was just received held an authentic message (message.h).
+struct MessageCame {
+  PublicKey peer{};
+  Bytes message;
+};
+using KeyEffect = std::variant<SendPacket, InstallKeys, UseKeys, RevokeKeys, MessageCame>;
 
 // Packets of a session since its start, as the data path counts them.
 struct Traffic {
@@ -139,13 +150,27 @@ class KeyExchange {
   void prepare(const PublicKey& key, Instant now);
   // New keys, whatever there is, in their turn. Until they come the old ones are used.
   void renew(const PublicKey& key, Instant now);
+  // Asks for a sign of life: a ping, or a handshake if there are no keys.
+  void check(const PublicKey& key, Instant now);
+  // With relays, a peer without an address can be called too.
+  void set_has_relays(bool has_relays) { has_relays_ = has_relays; }
+  // Seals a message with the current keys. Returns nothing without keys of version 2 or later.
+  std::optional<Bytes> seal(const PublicKey& key, ByteView message);
+  // The current keys carry more than probes, so they are renewed like keys that carry frames.
+  void note_use(const PublicKey& key, Instant now);
+  // Returns 0 if the peer has no such session.
+  uint8_t version_of(const PublicKey& key, uint32_t index);
+  bool is_calling(const PublicKey& key) const;
+  std::optional<Instant> heard_at(const PublicKey& key) const;
   // Since when it was called for keys and has not been heard; nothing when it was not, or has.
   std::optional<Instant> unanswered_since(const PublicKey& key) const;
 
   // All that comes to the tunnel's port but records, which are the data path's.
-  TunnelDrop receive(const HostPort& from, ByteView packet, Instant now);
+  // If `relayed` is set, `from` is a relay's address, and never becomes the peer's.
+  TunnelDrop receive(const HostPort& from, ByteView packet, Instant now, bool relayed = false);
   // For each session with traffic, every few seconds; at once when it comes from elsewhere.
-  void note_traffic(uint32_t index, const Traffic& traffic, Instant now);
+  // Returns whether there was traffic since the last call.
+  bool note_traffic(uint32_t index, const Traffic& traffic, Instant now);
 
   void tick(Instant now);
   Instant next_deadline() const;
@@ -165,7 +190,9 @@ class KeyExchange {
     crypto::SecretKey receive;
     uint64_t sent = 0;
     uint64_t next = 0;       // the lowest counter not heard yet
-    HostPort from;           // where the peer spoke from, or its initiation came from
+    // Since version 2, packets take several paths and may overtake each other.
+    Window<256> seen;
+    std::optional<HostPort> from;  // where the peer spoke from, or its initiation came from
     bool confirmed = false;  // the peer has shown that it holds the keys
     bool used = false;       // there was traffic
     Traffic traffic;
@@ -196,6 +223,7 @@ class KeyExchange {
     uint32_t current = 0;             // index of the one that seals; 0: none
     std::optional<Attempt> attempt;
     std::optional<Instant> unanswered_since;
+    std::optional<Instant> heard_at;
     std::optional<Mac16> cookie;
     Instant cookie_until;
     bool behind_nat = false;
@@ -208,11 +236,15 @@ class KeyExchange {
     bool is_kept_alive() const { return has_nat() || known.keep_alive > Duration::zero(); }
   };
 
-  TunnelDrop take(const HostPort& from, ByteView packet, Instant now);
-  TunnelDrop take_initiation(const HostPort& from, ByteView packet, Instant now);
-  TunnelDrop take_response(const HostPort& from, uint32_t index, ByteView packet, Instant now);
+  // The peer's own address, if the packet came directly.
+  using Source = std::optional<HostPort>;
+
+  TunnelDrop take(const HostPort& from, const Source& source, ByteView packet, Instant now);
+  TunnelDrop take_initiation(const HostPort& from, const Source& source, ByteView packet,
+                             Instant now);
+  TunnelDrop take_response(const Source& source, uint32_t index, ByteView packet, Instant now);
   TunnelDrop take_cookie(uint32_t index, ByteView packet, Instant now);
-  TunnelDrop take_control(const HostPort& from, const TunnelHeader& header, ByteView packet,
+  TunnelDrop take_control(const Source& source, const TunnelHeader& header, ByteView packet,
                           Instant now);
 
   Peer* peer_of(uint32_t index);
@@ -220,6 +252,7 @@ class KeyExchange {
   KeyPair draw_ephemeral();
   uint64_t timestamp(Instant now);
 
+  bool can_call(const Peer& peer) const { return !peer.attempt && (peer.address || has_relays_); }
   void start(Peer& peer, Instant now);
   void start_in_turn(Peer& peer, Instant now);
   void start_queued(Instant now);
@@ -232,7 +265,7 @@ class KeyExchange {
   void confirm(Peer& peer, Session& session);
   void revoke(Peer& peer, uint32_t index);
   // Something authentic and new came from the peer.
-  void heard(Peer& peer, Session& session, const HostPort& from, Instant now);
+  void heard(Peer& peer, Session& session, const Source& from, Instant now);
   void doubt(Peer& peer, Instant now);
   void send_control(Peer& peer, Session& session, Control what);
   void ping(Peer& peer, Session& session, Instant now);
@@ -249,6 +282,7 @@ class KeyExchange {
   const TunnelTerms terms_;
   const Duration rekey_;
   uint64_t last_timestamp_ = 0;
+  bool has_relays_ = false;
   Door door_;
   RateLimit doubtful_{Door::kPerSecond, Door::kBurst};  // responses beyond kMostForged
   std::map<PublicKey, Peer> peers_;

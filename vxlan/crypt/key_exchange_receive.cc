@@ -6,25 +6,27 @@
 
 namespace shoal::vxlan {
 
-TunnelDrop KeyExchange::receive(const HostPort& from, ByteView packet, Instant now) {
-  const TunnelDrop drop = take(from, packet, now);
+TunnelDrop KeyExchange::receive(const HostPort& from, ByteView packet, Instant now, bool relayed) {
+  const TunnelDrop drop = take(from, relayed ? Source() : from, packet, now);
   ++dropped_[static_cast<size_t>(drop)];
   return drop;
 }
 
-TunnelDrop KeyExchange::take(const HostPort& from, ByteView packet, Instant now) {
+TunnelDrop KeyExchange::take(const HostPort& from, const Source& source, ByteView packet,
+                             Instant now) {
   TunnelHeader header;
   const TunnelDrop drop = parse(packet, header);
   if (drop != TunnelDrop::kNone) return drop;
   switch (header.type) {
     case PacketType::kInitiation:
-      return take_initiation(from, packet, now);
+      return take_initiation(from, source, packet, now);
     case PacketType::kResponse:
-      return take_response(from, header.index, packet, now);
+      return take_response(source, header.index, packet, now);
     case PacketType::kCookie:
       return take_cookie(header.index, packet, now);
     case PacketType::kControl:
-      return take_control(from, header, packet, now);
+    case PacketType::kMessage:
+      return take_control(source, header, packet, now);
   }
   return TunnelDrop::kNotOurs;
 }
@@ -34,7 +36,8 @@ KeyExchange::Peer* KeyExchange::peer_of(uint32_t index) {
   return owner == indexes_.end() ? nullptr : &peers_.at(owner->second);
 }
 
-TunnelDrop KeyExchange::take_initiation(const HostPort& from, ByteView packet, Instant now) {
+TunnelDrop KeyExchange::take_initiation(const HostPort& from, const Source& source, ByteView packet,
+                                        Instant now) {
   if (!door_.knows_us(packet, kInitiationSize - 2 * kMacSize)) return TunnelDrop::kMac;
   const TunnelDrop admitted = door_.admit(from, packet, now);
   if (admitted == TunnelDrop::kBusy) {
@@ -92,14 +95,14 @@ TunnelDrop KeyExchange::take_initiation(const HostPort& from, ByteView packet, I
   const auto waiting = std::ranges::find(peer.sessions, false, &Session::confirmed);
   if (waiting != peer.sessions.end()) revoke(peer, waiting->index);
   Session& session = install(peer, index, remote_index, *theirs, *keys, now);
-  session.from = from;
+  session.from = source;
   session.expires = now + kConfirmWithin;
   effects_.push_back(SendPacket{from, std::move(response)});
   arm(peer);
   return TunnelDrop::kNone;
 }
 
-TunnelDrop KeyExchange::take_response(const HostPort& from, uint32_t index, ByteView packet,
+TunnelDrop KeyExchange::take_response(const Source& source, uint32_t index, ByteView packet,
                                       Instant now) {
   if (!door_.knows_us(packet, kResponseSize - kMacSize)) return TunnelDrop::kMac;
   Peer* peer = peer_of(index);
@@ -117,9 +120,10 @@ TunnelDrop KeyExchange::take_response(const HostPort& from, uint32_t index, Byte
     return TunnelDrop::kForged;
   }
   peer->attempt.reset();  // its index becomes the session's
-  peer->address = from;
+  peer->heard_at = now;
+  if (source) peer->address = source;
   Session& session = install(*peer, index, remote_index, *theirs, *keys, now);
-  session.from = from;
+  session.from = source;
   session.confirmed = true;
   ping(*peer, session, now);  // before any frame: it tells the responder that the keys are held
   use(*peer, session);
@@ -141,11 +145,12 @@ TunnelDrop KeyExchange::take_cookie(uint32_t index, ByteView packet, Instant now
   peer->cookie = cookie;
   peer->cookie_until = now + Door::kCookieLife - std::chrono::seconds(5);
   seal_macs(attempt.packet, peer->known.key, &*cookie);
-  effects_.push_back(SendPacket{attempt.to, Bytes(attempt.packet.begin(), attempt.packet.end())});
+  effects_.push_back(SendPacket{attempt.to, Bytes(attempt.packet.begin(), attempt.packet.end()),
+                                peer->known.key, attempt.tries > 1});
   return TunnelDrop::kNone;
 }
 
-TunnelDrop KeyExchange::take_control(const HostPort& from, const TunnelHeader& header,
+TunnelDrop KeyExchange::take_control(const Source& source, const TunnelHeader& header,
                                      ByteView packet, Instant now) {
   const uint32_t index = header.index;
   Peer* peer = peer_of(index);
@@ -153,14 +158,29 @@ TunnelDrop KeyExchange::take_control(const HostPort& from, const TunnelHeader& h
   if (session == nullptr) return TunnelDrop::kUnknownIndex;
   if (header.version != session->version) return TunnelDrop::kVersion;
   const uint64_t counter = number_at(packet, kTunnelHeader, kCounterSize);
-  if (counter < session->next) return TunnelDrop::kReplayed;
+  const bool in_order = session->version < kRelayTunnelVersion;
+  if (in_order ? counter < session->next : session->seen.seen(counter)) {
+    return TunnelDrop::kReplayed;
+  }
+  if (header.type == PacketType::kMessage) {
+    if (in_order) return TunnelDrop::kVersion;
+    std::optional<Bytes> message = open_message(packet, session->receive);
+    if (!message) return TunnelDrop::kForged;
+    session->seen.mark(counter);
+    // A probe tries an address. Only its reply proves that the address works.
+    heard(*peer, *session, std::nullopt, now);
+    effects_.push_back(MessageCame{peer->known.key, *std::move(message)});
+    arm(*peer);
+    return TunnelDrop::kNone;
+  }
   const std::optional<uint8_t> what = open_control(packet, session->receive);
   if (!what) return TunnelDrop::kForged;
   session->next = counter + 1;
+  session->seen.mark(counter);
   if (*what == static_cast<uint8_t>(Control::kEnd)) {
     revoke(*peer, index);
   } else {
-    heard(*peer, *session, from, now);
+    heard(*peer, *session, source, now);
     if (*what == static_cast<uint8_t>(Control::kPing)) {
       send_control(*peer, *session, Control::kPong);
     } else if (*what == static_cast<uint8_t>(Control::kHeardElsewhere)) {
@@ -173,9 +193,10 @@ TunnelDrop KeyExchange::take_control(const HostPort& from, const TunnelHeader& h
 }
 
 void KeyExchange::send_control(Peer& peer, Session& session, Control what) {
+  Bytes packet = seal_control(session.remote_index, session.version, session.sent++,
+                              static_cast<uint8_t>(what), session.send);
   effects_.push_back(
-      SendPacket{*peer.address, seal_control(session.remote_index, session.version, session.sent++,
-                                             static_cast<uint8_t>(what), session.send)});
+      SendPacket{peer.address.value_or(HostPort()), std::move(packet), peer.known.key});
 }
 
 }  // namespace shoal::vxlan

@@ -57,6 +57,7 @@ ssize_t write_packet(int queue, const Coalescer::Packet& packet) {
 Lane::Session::Session(const TunnelSession& told, uint8_t lane,
                        std::shared_ptr<SharedSession> common)
     : peer(told.peer),
+      roams(told.roams),
       opening(make_aead(told.cipher, told.receive_key, EvpAead::Use::kOpen)),
       sealing(make_aead(told.cipher, told.send_key, EvpAead::Use::kSeal)),
       sealer(*sealing, lane, told.send_id),
@@ -326,8 +327,11 @@ void Lane::open(const ReceiveBatch::Datagram& datagram) {
   uint32_t id = kMaxSession + 1;  // of `session`: none yet
   for (ByteView rest = datagram.bytes; !rest.empty();) {
     const ByteView record = rest.first(std::min(datagram.record, rest.size()));
-    rest = rest.subspan(record.size());
     const auto header = parse_record(record);
+    const bool may_relay = header && header->session != id;
+    const size_t relayed = may_relay ? relay_.forward(datagram, rest, header->session) : 0;
+    rest = rest.subspan(std::max(relayed, record.size()));
+    if (relayed != 0) continue;
     if (!header || record.size() > Coalescer::kMaxPlaintext) {
       if (is_port_probe(record)) continue;
       const bool message = !header && (record[0] & 0x80) == 0;
@@ -372,6 +376,7 @@ void Lane::open_record_of(Session& session, const RecordHeader& header, ByteView
   SharedSession::Count::add(session.count.received, 1);
   SharedSession::Count::add(session.count.bytes_received, record.size());
   if (!coalescer_.add(record.size() - kSealing, session.peer)) ++counters_.malformed;
+  if (!session.roams) return;
   if (from == session.address && session.moves == shared.moves.load(std::memory_order_relaxed)) {
     return;
   }

@@ -16,6 +16,7 @@
 
 #include "vxlan/crypt/ciphers.h"
 #include "vxlan/crypt/coalescer.h"
+#include "vxlan/crypt/relay_forwarder.h"
 #include "vxlan/crypt/session.h"
 
 struct epoll_event;
@@ -68,6 +69,7 @@ class Lane {
   void remove_network(Vni vni);
   void set_forwarding(Vni vni, const TunnelForwarding& forwarding);
   void change_hosts(Vni vni, const HostChanges& changes);
+  void set_relay_route(const SetRelayRoute& route) { relay_.set_route(route); }
   TunnelCounters counters() const;
 
  private:
@@ -75,6 +77,7 @@ class Lane {
     Session(const TunnelSession& told, uint8_t lane, std::shared_ptr<SharedSession> shared);
 
     PeerNumber peer;
+    bool roams;
     std::unique_ptr<Aead> opening;
     std::unique_ptr<Aead> sealing;
     RecordSealer sealer;
@@ -154,6 +157,7 @@ class Lane {
   ReceiveBatch incoming_;
   Coalescer coalescer_;
   TunnelCounters counters_;
+  RelayForwarder relay_{socket_.get(), outgoing_, counters_};
 
   std::mutex posted_guard_;  // of `posted_`
   std::vector<std::function<void(Lane&)>> posted_;

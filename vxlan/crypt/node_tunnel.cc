@@ -44,7 +44,7 @@ Result<std::unique_ptr<NodeTunnel>> NodeTunnel::start(std::vector<UniqueFd> sock
   TunnelOptions told;
   told.events.on_message = [self](const HostPort& from, ByteView message) {
     const std::lock_guard lock(self->inbox_guard_);
-    if (self->messages_.size() == kMostMessages || message.size() > kInitiationSize) {
+    if (self->messages_.size() == kMostMessages || message.size() > kMaxTunnelPacket) {
       ++self->not_heard_;
       return;
     }
@@ -62,12 +62,13 @@ Result<std::unique_ptr<NodeTunnel>> NodeTunnel::start(std::vector<UniqueFd> sock
 }
 
 NodeTunnel::NodeTunnel(const Options& options, uint8_t lanes)
-    : core_(options.identity, options.context, rng_, clock_.now(), clock_.wall(),
+    : core_(options.identity, options.context, options.local, rng_, clock_.now(), clock_.wall(),
             {lanes, fastest_cipher()}, options.rekey),
-      role_(options.role),
       report_every_(std::min(kReport, options.rekey / 8)),
       esp_(options.esp),
-      on_keys_(options.on_keys) {}
+      on_keys_(options.on_keys) {
+  core_.set_role(options.role, clock_.now());
+}
 
 NodeTunnel::~NodeTunnel() {
   {
@@ -99,8 +100,9 @@ void NodeTunnel::work() {
 
 void NodeTunnel::take(const std::vector<Message>& messages, const Wanted& wanted) {
   const std::lock_guard lock(guard_);
-  const Instant now = clock_.now();
+  Instant now = clock_.now();
   for (const Message& message : messages) {
+    now = clock_.now();  // Round-trip times are measured with it.
     core_.receive(message.from, message.bytes, now);
     // A response must not wait for a long backlog, because a retry makes it useless.
     settle();
@@ -127,15 +129,16 @@ void NodeTunnel::report(const Peer& peer, Instant now) {
     const SessionTraffic traffic = tunnel_->traffic(session);
     const auto found = by_esp_.find(session);
     const EspKeeper::Packets esp = found == by_esp_.end() ? EspKeeper::Packets{} : found->second;
-    core_.note_traffic(
-        session, {traffic.sent + esp.sent, traffic.received + esp.received, traffic.address}, now);
+    core_.note_traffic(peer.known.key, session,
+                       {traffic.sent + esp.sent, traffic.received + esp.received, traffic.address},
+                       now);
     report_at_ = std::min(report_at_, now + report_every_);
   }
 }
 
 void NodeTunnel::settle() {
   // One may lead to others only by way of the core, not by being carried out.
-  for (KeyEffect& effect : core_.take_effects()) carry_out(effect);
+  for (TunnelEffect& effect : core_.take_effects()) carry_out(effect);
   const Instant next = std::min(core_.next_deadline(), report_at_);
   const std::lock_guard lock(inbox_guard_);
   const bool sooner = next < wake_at_;
@@ -143,15 +146,15 @@ void NodeTunnel::settle() {
   if (sooner) came_.notify_one();
 }
 
-void NodeTunnel::carry_out(KeyEffect& effect) {
+void NodeTunnel::carry_out(TunnelEffect& effect) {
   if (const auto* send = std::get_if<SendPacket>(&effect)) {
     // One that is lost, here or on its way, is sent again by who needs an answer.
-    (void)tunnel_->send(send->to, send->packet);
+    (void)tunnel_->send(send->to, send->packet, send->hops);
   } else if (const auto* keys = std::get_if<InstallKeys>(&effect)) {
     Peer& peer = peers_.at(keys->peer);
-    const Status added =
-        tunnel_->add_session({peer.number, keys->remote_lanes, keys->index, keys->remote_index,
-                              keys->cipher, keys->receive, keys->send});
+    const Status added = tunnel_->add_session({peer.number, keys->remote_lanes, keys->index,
+                                               keys->remote_index, keys->cipher, keys->receive,
+                                               keys->send, keys->version < kRelayTunnelVersion});
     SHOAL_CHECK(added.ok(), "the core names sessions by numbers that are free and in bounds");
     if (esp_ != nullptr && peer.known.address) {
       esp_->install({keys->peer, peer.known.address->ip, keys->index, keys->remote_index,
@@ -182,6 +185,8 @@ void NodeTunnel::carry_out(KeyEffect& effect) {
     peer.sessions.erase(revoked->index);
     if (peer.current == revoked->index) peer.current = 0;
     if (on_keys_ && peer.current == 0) on_keys_(revoked->peer, KeyEvent::kKeysGone);
+  } else if (const auto* route = std::get_if<SetRelayRoute>(&effect)) {
+    tunnel_->set_relay_route(*route);
   }
 }
 
@@ -204,7 +209,7 @@ void NodeTunnel::set_peers(std::vector<TunnelPeer> peers) {
     peer.known = std::move(known);
   }
   for (const auto& [key, peer] : peers_) {
-    if (!named.contains(key)) core_.remove_peer(key);
+    if (!named.contains(key)) core_.remove_peer(key, now);
   }
   settle();
   if (peers_.size() > named.size()) tunnel_->flush();
@@ -225,10 +230,16 @@ void NodeTunnel::set_peers(std::vector<TunnelPeer> peers) {
 
 void NodeTunnel::set_role(const TunnelRole& role) {
   const std::lock_guard lock(guard_);
-  role_ = role;
+  core_.set_role(role, clock_.now());
+  settle();
 }
 
-void NodeTunnel::check(const std::vector<PublicKey>& peers) { renew(peers); }
+void NodeTunnel::check(const std::vector<PublicKey>& peers) {
+  const std::lock_guard lock(guard_);
+  const Instant now = clock_.now();
+  for (const PublicKey& key : peers) core_.check(key, now);
+  settle();
+}
 
 void NodeTunnel::renew(const std::vector<PublicKey>& peers) {
   const std::lock_guard lock(guard_);
@@ -322,13 +333,18 @@ TunnelStatus NodeTunnel::status() {
     }
     TunnelPeerStatus& one = status.peers.emplace_back();
     one.key = key;
-    one.unanswered_since = core_.unanswered_since(key);
+    one.unanswered_since = core_.keys().unanswered_since(key);
     one.address = peer.known.address;
     if (peer.current != 0) {
       one.address = peer.address;
       one.keys_since = peer.keys_since;
-      one.path = PathKind::kDirect;
     }
+    const TunnelCore::PathStatus path = core_.path(key);
+    one.path = path.kind;
+    if (path.kind == PathKind::kRelayed) one.relay = path.relay;
+    if (path.relay && !one.relay) one.address = peer.known.address;
+    one.rtt = path.rtt;
+    one.heard_at = core_.keys().heard_at(key);
     one.packets_sent = all.past.sent;
     one.packets_received = all.past.received;
     one.bytes_sent = all.past.bytes_sent;
@@ -338,7 +354,7 @@ TunnelStatus NodeTunnel::status() {
   status.handshakes = handshakes_;
   for (size_t i = 1; i < static_cast<size_t>(TunnelDrop::kCount); ++i) {
     const auto drop = static_cast<TunnelDrop>(i);
-    status.dropped["handshake_" + std::string(to_string(drop))] = core_.dropped(drop);
+    status.dropped["handshake_" + std::string(to_string(drop))] = core_.keys().dropped(drop);
   }
   status.dropped["handshake_not_heard"] = not_heard_;
   const TunnelCounters counters = tunnel_->counters();
@@ -350,6 +366,13 @@ TunnelStatus NodeTunnel::status() {
   status.dropped["unreachable"] = counters.unreachable;
   status.dropped["too_large"] = counters.too_large;
   status.dropped["not_taken"] = counters.not_taken;
+  status.dropped["handshake_malformed"] = core_.drops().malformed;
+  status.dropped["relay_refused"] = core_.drops().refused;
+  status.dropped["relay_rate_limited"] = core_.drops().rate_limited;
+  status.dropped["relay_overloaded"] = counters.relay_overloaded;
+  status.relayed_packets = counters.relayed;
+  status.relayed_bytes = counters.relayed_bytes;
+  if (const auto observed = core_.observed(); !observed.empty()) status.observed = observed.front();
   return status;
 }
 
@@ -357,8 +380,9 @@ std::map<PublicKey, HostPort> NodeTunnel::unanswered(Instant since) {
   const std::lock_guard lock(guard_);
   std::map<PublicKey, HostPort> silent;
   for (const auto& [key, peer] : peers_) {
-    if (core_.unanswered_since(key).value_or(Instant::max()) > since) continue;
-    silent.emplace(key, peer.current != 0 ? peer.address : peer.known.address.value_or(HostPort()));
+    if (core_.keys().unanswered_since(key).value_or(Instant::max()) > since) continue;
+    const bool direct = peer.current != 0 && !core_.path(key).relay;
+    silent.emplace(key, direct ? peer.address : peer.known.address.value_or(HostPort()));
   }
   return silent;
 }

@@ -3,7 +3,7 @@
 //
 //     TAP device of an overlay  ⇄  Tunnel (a thread per lane)  ⇄  one UDP port of the node
 //                                        ⇅ keys, messages
-//                                  KeyExchange (a thread)
+//                                  TunnelCore (a thread): keys, paths and relays
 //
 // Fails closed: a frame for a peer without keys waits for them, is dropped when they do not come,
 // and never leaves but sealed. The process may end, also by being killed: the TAP devices stay, the
@@ -25,8 +25,8 @@
 #include <vector>
 
 #include "base/runtime/system_ports.h"
-#include "vxlan/crypt/key_exchange.h"
 #include "vxlan/crypt/tunnel.h"
+#include "vxlan/crypt/tunnel_core.h"
 
 namespace shoal::vxlan {
 
@@ -193,15 +193,14 @@ class NodeTunnel {
   void report(const Peer& peer, Instant now);
   // Carries out what the core wants.
   void settle();
-  void carry_out(KeyEffect& effect);
+  void carry_out(TunnelEffect& effect);
   void forward(Vni vni);
 
   SystemClock clock_;
   SystemRng rng_;
 
   std::mutex guard_;  // of what follows, to `inbox_guard_`. No lane ever waits for it.
-  KeyExchange core_;
-  TunnelRole role_;
+  TunnelCore core_;
   const Duration report_every_;
   std::map<PublicKey, Peer> peers_;
   std::map<PeerNumber, PublicKey> numbers_;

@@ -21,6 +21,8 @@ bool fits(PacketType type, size_t size) {
       return size == kCookieSize;
     case PacketType::kControl:
       return size == kControlSize;
+    case PacketType::kMessage:
+      return size >= kControlSize && size <= kMaxTunnelPacket;
   }
   return false;
 }
@@ -71,10 +73,11 @@ TunnelDrop parse(ByteView packet, TunnelHeader& header) {
   if (packet.size() < kTunnelHeader) return TunnelDrop::kSize;
   if (packet[0] != kMagic[0] || packet[1] != kMagic[1]) return TunnelDrop::kNotOurs;
   header.version = packet[2];
-  const bool in_session = packet[3] == static_cast<uint8_t>(PacketType::kControl);
+  const bool in_session = packet[3] == static_cast<uint8_t>(PacketType::kControl) ||
+                          packet[3] == static_cast<uint8_t>(PacketType::kMessage);
   if (!in_session && header.version != kBaseTunnelVersion) return TunnelDrop::kVersion;
   if (packet[3] < static_cast<uint8_t>(PacketType::kInitiation) ||
-      packet[3] > static_cast<uint8_t>(PacketType::kControl)) {
+      packet[3] > static_cast<uint8_t>(PacketType::kMessage)) {
     return TunnelDrop::kNotOurs;
   }
   header.type = static_cast<PacketType>(packet[3]);
@@ -137,6 +140,29 @@ std::optional<uint8_t> open_control(ByteView packet, const crypto::Key& key) {
     return std::nullopt;
   }
   return what;
+}
+
+Bytes seal_message(uint32_t remote_index, uint8_t version, uint64_t counter, ByteView message,
+                   const crypto::Key& key) {
+  Bytes packet(kControlHeader + message.size() + crypto::kTagSize);
+  TunnelHeader{PacketType::kMessage, remote_index, version}.write(packet);
+  put_number(std::span(packet).subspan(kTunnelHeader, kCounterSize), counter);
+  crypto_aead_chacha20poly1305_ietf_encrypt(packet.data() + kControlHeader, nullptr, message.data(),
+                                            message.size(), packet.data(), kControlHeader, nullptr,
+                                            nonce_of(counter).data(), key.data());
+  return packet;
+}
+
+std::optional<Bytes> open_message(ByteView packet, const crypto::Key& key) {
+  const uint64_t counter = number_at(packet, kTunnelHeader, kCounterSize);
+  const ByteView sealed = packet.subspan(kControlHeader);
+  Bytes message(sealed.size() - crypto::kTagSize);
+  if (crypto_aead_chacha20poly1305_ietf_decrypt(message.data(), nullptr, nullptr, sealed.data(),
+                                                sealed.size(), packet.data(), kControlHeader,
+                                                nonce_of(counter).data(), key.data()) != 0) {
+    return std::nullopt;
+  }
+  return message;
 }
 
 void put_number(std::span<uint8_t> out, uint64_t number) {

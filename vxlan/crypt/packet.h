@@ -1,6 +1,6 @@
 // What nodes send each other about keys, and why something received is dropped. Frames travel in
 // records (record.h), which begin otherwise. docs/protocol/tunnel.md draws the bytes. Every packet
-// has the size of its type or is dropped, so nothing here allocates by what a stranger says.
+// has a size that its type allows or is dropped, so nothing here allocates by what a stranger says.
 #pragma once
 
 #include <cstdint>
@@ -18,6 +18,7 @@ enum class PacketType : uint8_t {
   kResponse = 2,
   kCookie = 3,   // a busy responder's: come again with this
   kControl = 4,  // a ping or pong, sealed with a session's keys
+  kMessage = 5,  // message.h, sealed with the same keys; since version 2
 };
 
 // Why something received was dropped.
@@ -44,6 +45,8 @@ using Mac16 = std::array<uint8_t, kMacSize>;
 // Every node speaks this protocol version, and handshakes always use it. The handshake negotiates
 // the version of the session.
 inline constexpr uint8_t kBaseTunnelVersion = 1;
+// This version added messages, and with them relays and path selection.
+inline constexpr uint8_t kRelayTunnelVersion = 2;
 // The newest protocol version that this program speaks. The handshake can express up to 16.
 uint8_t newest_tunnel_version();
 
@@ -65,6 +68,9 @@ inline constexpr size_t kCookieSize = kTunnelHeader + kCookieNonce + kMacSize + 
 inline constexpr size_t kCounterSize = 8;
 inline constexpr size_t kControlHeader = kTunnelHeader + kCounterSize;
 inline constexpr size_t kControlSize = kControlHeader + 1 + crypto::kTagSize;
+// The largest packet in an envelope, and the largest of all: an envelope around that one.
+inline constexpr size_t kMaxRelayedPacket = 256;
+inline constexpr size_t kMaxTunnelPacket = kControlSize + sizeof(PublicKey) + kMaxRelayedPacket;
 
 struct TunnelHeader {
   PacketType type = PacketType::kInitiation;
@@ -107,6 +113,11 @@ Bytes seal_control(uint32_t remote_index, uint8_t version, uint64_t counter, uin
                    const crypto::Key& key);
 // Nothing when it does not open.
 std::optional<uint8_t> open_control(ByteView packet, const crypto::Key& key);
+
+// The same for a message. Its header is authenticated too.
+Bytes seal_message(uint32_t remote_index, uint8_t version, uint64_t counter, ByteView message,
+                   const crypto::Key& key);
+std::optional<Bytes> open_message(ByteView packet, const crypto::Key& key);
 
 void put_number(std::span<uint8_t> out, uint64_t number);  // big endian, as long as `out`
 uint64_t number_at(ByteView packet, size_t offset, size_t size);

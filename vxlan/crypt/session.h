@@ -26,6 +26,8 @@ struct TunnelSession {
   Cipher cipher = Cipher::kChaCha20Poly1305;
   crypto::SecretKey receive_key;
   crypto::SecretKey send_key;
+  // Records go to where the last one came from. Otherwise only seal_with() moves the session.
+  bool roams = true;
 };
 
 // Where the frames of one overlay go. Nothing is learnt from frames.
@@ -54,13 +56,17 @@ struct TunnelCounters {
   uint64_t unreachable = 0;  // frames to a host that no peer has, or for whose peer no keys came
   uint64_t too_large = 0;    // frames larger than the MTU of their overlay
   uint64_t not_taken = 0;    // datagrams and packets that the system refused
+  uint64_t relayed = 0;      // records forwarded for other nodes
+  uint64_t relayed_bytes = 0;
+  uint64_t relay_overloaded = 0;  // such records that exceeded their sender's share
 
   void add(const TunnelCounters& other) {
     for (const auto counter :
          {&TunnelCounters::sent, &TunnelCounters::received, &TunnelCounters::replayed,
           &TunnelCounters::forged, &TunnelCounters::unknown, &TunnelCounters::malformed,
           &TunnelCounters::foreign, &TunnelCounters::held, &TunnelCounters::unreachable,
-          &TunnelCounters::too_large, &TunnelCounters::not_taken}) {
+          &TunnelCounters::too_large, &TunnelCounters::not_taken, &TunnelCounters::relayed,
+          &TunnelCounters::relayed_bytes, &TunnelCounters::relay_overloaded}) {
       this->*counter += other.*counter;
     }
   }

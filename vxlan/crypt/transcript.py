@@ -112,11 +112,12 @@ def blake(key, data, size=32):
     return hashlib.blake2b(data, key=key, digest_size=size).digest()
 
 
-def transcript():
+def transcript(version):
     a, b = b"\x0a" * 32, b"\x0b" * 32            # static secrets
     ea, eb = b"\x11" * 32, b"\x22" * 32          # ephemeral ones
     index_a, index_b = b"\0" + b"\x11" * 3, b"\0" + b"\x22" * 3
-    terms_a, terms_b = b"\3\1", b"\1\0"        # lanes, and whether AES-256-GCM is the fastest
+    newest = version - 1 << 4                    # after the lanes, beside the bit for AES-256-GCM
+    terms_a, terms_b = bytes([3, newest | 1]), bytes([1, newest])
     time = struct.pack(">Q", 1_700_000_000_123_456_789)
 
     header = b"St\1\1" + index_a
@@ -147,8 +148,10 @@ def transcript():
     from_a, from_b = noise.hkdf(b"")              # Split()
     control = b"shoal tunnel control"
     number = struct.pack(">Q", 0)
-    yield "ping", b"St\1\4" + index_b + number + seal(blake(from_a, control), counted(0), b"\1")
-    yield "pong", b"St\1\4" + index_a + number + seal(blake(from_b, control), counted(0), b"\2")
+    start = b"St" + bytes([version])
+    ping = start + b"\4" + index_b + number + seal(blake(from_a, control), counted(0), b"\1")
+    yield "ping", ping
+    yield "pong", start + b"\4" + index_a + number + seal(blake(from_b, control), counted(0), b"\2")
     for n, frame in enumerate((b"first frame", b"second")):
         header = b"\x82" + index_b[1:] + struct.pack(">L", n)  # of a's third lane
         text = frame + struct.pack(">L", 4097 << 8)
@@ -157,10 +160,21 @@ def transcript():
     for index, key in ((index_b, from_a), (index_a, from_b)):  # as the kernel is told them
         salt = blake(key, b"shoal tunnel esp salt")[:4]
         yield "esp", b"\x53" + index[1:] + blake(key, b"shoal tunnel esp") + salt
+    if version == 1:
+        return
+
+    # The messages of docs/protocol/relays.md: a probe, a reply, an offer and an envelope.
+    at_a, at_b = (bytes([4, 192, 0, 2, host]) + struct.pack(">H", 4790) for host in (1, 2))
+    probe = struct.pack(">LQ", 1, 2)
+    for n, text in enumerate((b"\1" + probe, b"\2" + probe + at_b, b"\3\1" + at_a + b"\0" + at_b,
+                              b"\5" + public(b) + ping), 1):
+        header = start + b"\5" + index_b + struct.pack(">Q", n)
+        yield "message", header + seal(blake(from_a, control), counted(n), text, header)
 
 
 def main():
-    text = "".join(f"{name} {packet.hex()}\n" for name, packet in transcript())
+    text = "".join(f"{name} {packet.hex()}\n"
+                   for version in (1, 2) for name, packet in transcript(version))
     if sys.argv[1:2] != ["--check"]:
         sys.stdout.write(text)
         return 0

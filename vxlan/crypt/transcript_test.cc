@@ -9,6 +9,7 @@
 #include "base/codec/text.h"
 #include "vxlan/crypt/evp_aead.h"
 #include "vxlan/crypt/key_exchange.h"
+#include "vxlan/crypt/message.h"
 
 namespace shoal::vxlan {
 namespace {
@@ -61,11 +62,11 @@ std::string esp_line(uint32_t receiver, const EspKey& key) {
   return line("esp", out.take());
 }
 
-TEST(Transcript, IsWhatAnIndependentComputationSays) {
+std::string conversation(uint8_t version) {
   const HostPort at_a = HostPort::parse("192.0.2.1:4790").value();
   const HostPort at_b = HostPort::parse("192.0.2.2:4790").value();
-  Speaker a(0x0a, 0x11, {3, Cipher::kAes256Gcm});
-  Speaker b(0x0b, 0x22, {1, Cipher::kChaCha20Poly1305});
+  Speaker a(0x0a, 0x11, {3, Cipher::kAes256Gcm, version});
+  Speaker b(0x0b, 0x22, {1, Cipher::kChaCha20Poly1305, version});
   a.core.set_peer({b.identity.public_key, at_b, {}}, {});
   b.core.set_peer({a.identity.public_key, at_a, {}}, {});
 
@@ -75,16 +76,16 @@ TEST(Transcript, IsWhatAnIndependentComputationSays) {
   Door busy(b.identity.public_key, b.rng);
   const Bytes cookie = busy.cookie(at_a, initiation, {});
   spoken += line("cookie", cookie);
-  ASSERT_EQ(a.core.receive(at_b, cookie, {}), TunnelDrop::kNone);
+  EXPECT_EQ(a.core.receive(at_b, cookie, {}), TunnelDrop::kNone);
   const Bytes again = a.said().at(0);
   spoken += line("initiation", again);
-  ASSERT_EQ(b.core.receive(at_a, again, {}), TunnelDrop::kNone);
+  EXPECT_EQ(b.core.receive(at_a, again, {}), TunnelDrop::kNone);
   const Bytes response = b.said().at(0);
   spoken += line("response", response);
-  ASSERT_EQ(a.core.receive(at_b, response, {}), TunnelDrop::kNone);
+  EXPECT_EQ(a.core.receive(at_b, response, {}), TunnelDrop::kNone);
   const Bytes ping = a.said().at(0);
   spoken += line("ping", ping);
-  ASSERT_EQ(b.core.receive(at_a, ping, {}), TunnelDrop::kNone);
+  EXPECT_EQ(b.core.receive(at_a, ping, {}), TunnelDrop::kNone);
   spoken += line("pong", b.said().at(0));
 
   const InstallKeys& keys = a.keys.at(0);
@@ -98,10 +99,21 @@ TEST(Transcript, IsWhatAnIndependentComputationSays) {
   }
   spoken += esp_line(keys.remote_index, keys.esp_send);
   spoken += esp_line(keys.index, keys.esp_receive);
+  if (version < kRelayTunnelVersion) return spoken;
 
+  const PathProbe probe{1, 2};
+  for (const TunnelMessage& message : std::vector<TunnelMessage>{
+           probe, PathReply{probe, at_b}, AddressOffer{false, {{at_a, true}, {at_b, false}}},
+           RelayEnvelope{false, b.identity.public_key, ping}}) {
+    spoken += line("message", a.core.seal(b.identity.public_key, encode_message(message)).value());
+  }
+  return spoken;
+}
+
+TEST(Transcript, IsWhatAnIndependentComputationSays) {
   std::ifstream file(SHOAL_TRANSCRIPT);
   const std::string computed{std::istreambuf_iterator<char>(file), {}};
-  EXPECT_EQ(spoken, computed);
+  EXPECT_EQ(conversation(kBaseTunnelVersion) + conversation(kRelayTunnelVersion), computed);
 }
 
 }  // namespace

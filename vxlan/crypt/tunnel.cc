@@ -1,6 +1,8 @@
 #include "vxlan/crypt/tunnel.h"
 
+#include <array>
 #include <cerrno>
+#include <cstring>
 
 #include "vxlan/netlink/errno_error.h"
 
@@ -162,10 +164,27 @@ SessionTraffic Tunnel::traffic(uint32_t receive_id) {
   return found == sessions_.end() ? SessionTraffic{} : found->second->traffic();
 }
 
-Status Tunnel::send(const HostPort& to, ByteView message) {
+void Tunnel::set_relay_route(const SetRelayRoute& route) {
+  const std::lock_guard lock(guard_);
+  post_to_lanes([route](Lane& lane) { lane.set_relay_route(route); });
+}
+
+Status Tunnel::send(const HostPort& to, ByteView message, uint8_t hops) {
   SocketAddress address = SocketAddress::of(to);
-  if (sendto(lanes_[0]->socket(), message.data(), message.size(), MSG_NOSIGNAL | MSG_DONTWAIT,
-             address.get(), address.size) < 0) {
+  iovec part{const_cast<uint8_t*>(message.data()), message.size()};  // The kernel only reads it.
+  msghdr header{address.get(), address.size, &part, 1, nullptr, 0, 0};
+  alignas(cmsghdr) std::array<uint8_t, CMSG_SPACE(sizeof(int))> room{};
+  if (hops != 0) {
+    header.msg_control = room.data();
+    header.msg_controllen = room.size();
+    cmsghdr* const control = CMSG_FIRSTHDR(&header);
+    control->cmsg_level = to.ip.is_v4() ? int{IPPROTO_IP} : int{IPPROTO_IPV6};
+    control->cmsg_type = to.ip.is_v4() ? IP_TTL : IPV6_HOPLIMIT;
+    control->cmsg_len = CMSG_LEN(sizeof(int));
+    const int limit = hops;
+    std::memcpy(CMSG_DATA(control), &limit, sizeof limit);
+  }
+  if (sendmsg(lanes_[0]->socket(), &header, MSG_NOSIGNAL | MSG_DONTWAIT) < 0) {
     return errno_error(errno, "send to " + to.str());
   }
   return ok_status();

@@ -46,13 +46,15 @@ class Tunnel {
   // Records to its peer are sealed with it from now on.
   void seal_with(uint32_t receive_id, const HostPort& to);
   void remove_session(uint32_t receive_id);
+  void set_relay_route(const SetRelayRoute& route);
   // Waits until all lanes have applied the changes so far.
   void flush();
   // Nothing went through a session that is not there.
   SessionTraffic traffic(uint32_t receive_id);
 
   // A message of a handshake, from the port that records come from too.
-  Status send(const HostPort& to, ByteView message);
+  // `hops` is its TTL, or 0 for the default.
+  Status send(const HostPort& to, ByteView message, uint8_t hops = 0);
   TunnelCounters counters();
   uint16_t port() const;
 

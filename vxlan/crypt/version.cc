@@ -3,6 +3,6 @@
 
 namespace shoal::vxlan {
 
-uint8_t newest_tunnel_version() { return kBaseTunnelVersion; }
+uint8_t newest_tunnel_version() { return kRelayTunnelVersion; }
 
 }  // namespace shoal::vxlan

@@ -49,15 +49,15 @@ class Others {
             bind(socket_.get(), any.get(), any.size) == 0,
         "the namespace is new");
     for (uint32_t number = 1; number <= count; ++number) {
-      cores_.push_back(std::make_unique<KeyExchange>(identity_of(number), ByteView(), rng_,
-                                                     clock_.now(), clock_.wall()));
+      cores_.push_back(std::make_unique<TunnelCore>(identity_of(number), ByteView(), HostPort(),
+                                                    rng_, clock_.now(), clock_.wall()));
     }
   }
 
   [[noreturn]] void work() {
     const PublicKey node = identity_of(0).public_key;
     for (uint32_t number = 1; number <= cores_.size(); ++number) {
-      KeyExchange& core = *cores_[number - 1];
+      TunnelCore& core = *cores_[number - 1];
       core.set_peer({node, kNode, {}}, clock_.now());
       core.want(node, clock_.now());
       settle(number);
@@ -105,8 +105,8 @@ class Others {
   }
 
   void settle(uint32_t number) {
-    KeyExchange& core = *cores_[number - 1];
-    for (KeyEffect& effect : core.take_effects()) {
+    TunnelCore& core = *cores_[number - 1];
+    for (TunnelEffect& effect : core.take_effects()) {
       auto* const send = std::get_if<SendPacket>(&effect);
       if (send == nullptr) continue;
       Letter letter(send->packet);
@@ -125,7 +125,7 @@ class Others {
   SystemClock clock_;
   SystemRng rng_;
   UniqueFd socket_;
-  std::vector<std::unique_ptr<KeyExchange>> cores_;  // of number 1 and up
+  std::vector<std::unique_ptr<TunnelCore>> cores_;  // of number 1 and up
   Deadlines<uint32_t> deadlines_;
 };
 
