@@ -50,6 +50,18 @@ class Links(OneHostTest):
         self.assertIn(self.address("db"),
                       self.shoal("exec", "web", "nslookup", "-type=a", "sql").stdout)
 
+    def test_hosts_follows_the_linked_container(self):
+        def linked():
+            hosts = self.shoal("exec", "web", "cat", "/etc/hosts").stdout
+            return [line for line in hosts.splitlines() if "sql" in line]
+        self.start("db", "--hostname", "pg")
+        self.start("web", "--link", "db:sql")
+        self.assertEqual(linked(), [f"{self.address('db')}\tsql pg db"])
+        self.shoal("kill", "db")
+        wait_until(lambda: not linked(), "the line is removed")
+        self.shoal("start", "db")
+        wait_until(lambda: linked() == [f"{self.address('db')}\tsql pg db"], "the line is back")
+
     def test_only_the_default_bridge_refuses_an_unknown_container(self):
         self.refused('No such container: "nobody"', "create", "--link", "nobody", "box", "true")
         self.assertEqual(self.names(), [])

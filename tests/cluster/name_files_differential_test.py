@@ -39,12 +39,23 @@ FLAGS = {
 # These combinations are refused.
 IMPOSSIBLE = {("host", "no-ipv6"), ("dual", "no-ipv6")}
 # By the name of a case: the lines that only dockerd writes, and those that only Shoal writes.
-EXPECTED = {}
+OWN = [f"{address}\tbox.corp.test box" for address in ("172.17.0.N", "172.30.1.N", "172.30.3.N",
+                                                       "fd30::N")]
+EXPECTED = {
+    # dockerd 26 keeps the addresses on networks that the container has left. Later versions do not.
+    "bridge disconnect bridge": ([OWN[0]], []),
+    "bridge disconnect dual": ([OWN[0], *OWN[2:]], []),
+    "user disconnect user": ([OWN[1]], []),
+    "user disconnect dual": (OWN[1:], []),
+    # Shoal's resolver answers for links too, and forwards all other queries.
+    "bridge link": (["nameserver 192.0.2.53"], ["nameserver 127.0.0.11"]),
+}
 FILES = ("cat", "/etc/resolv.conf", "/etc/hosts")
 
 
 def lines_of(text):
     text = re.sub(r"^(172\.\d+\.\d+\.|fd30::)\w+", r"\1N", text, flags=re.MULTILINE)
+    text = text.replace("::0\t", "::\t")  # Later versions of dockerd shorten these addresses too.
     return [line for line in text.splitlines() if line and not line.startswith("#")]
 
 

@@ -13,7 +13,8 @@ namespace shoal::worker {
 // The result is empty if a new endpoint may
 // join them, and holds the existing endpoint if the request repeats an earlier attach.
 // Fails with kAlreadyExists if the namespace is on that network with other options, and with
-// kConflict if the namespace would be on "none" and on another network.
+// kConflict if the namespace would be on "none" and on another network. Other runtimes may give a
+// namespace several interfaces on one network.
 Result<std::optional<Attached>> admit(const AttachRequest& request, const manager::Network* network,
                                       const std::vector<SandboxResolvers::Member>& members);
 

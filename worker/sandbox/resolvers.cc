@@ -43,7 +43,7 @@ NameServers name_servers_of(const std::vector<SandboxResolvers::Member>& members
 }  // namespace
 
 Status SandboxResolvers::sync(const NamespaceRef& space, std::vector<Member> members,
-                              const std::vector<Ip>& host) {
+                              const std::vector<Ip>& host, std::vector<HostsLine> linked) {
   // The networks "host" and "none" have no DNS records.
   std::erase_if(members, [](const Member& member) {
     if (member.network == nullptr) return false;
@@ -68,6 +68,7 @@ Status SandboxResolvers::sync(const NamespaceRef& space, std::vector<Member> mem
   bool may_forward = shared;  // The runtime's resolver decides what may leave the host.
   SpaceNames names;
   names.servers = name_servers_of(members);
+  names.hosts = std::move(linked);
   for (const auto& [endpoint, network] : members) {
     resolver.scopes.at(static_cast<size_t>(endpoint->scope)) = true;
     networks.push_back(endpoint->record.endpoint.network_id);

@@ -50,9 +50,9 @@ class SandboxResolvers {
   explicit SandboxResolvers(Resolvers& server) : server_(server) {}
 
   // Starts, reconfigures or stops the resolver of a namespace with these plumbed endpoints.
-  // `host` is what "host-gateway" means if none of them is on a bridge.
+  // `host` is what "host-gateway" means if none of them is on a bridge. `linked` goes into hosts.
   Status sync(const NamespaceRef& space, std::vector<Member> members,
-              const std::vector<Ip>& host = {});
+              const std::vector<Ip>& host = {}, std::vector<HostsLine> linked = {});
   // Returns the port to which the drivers redirect queries: 0 if the namespace has no resolver, or
   // a shared one.
   uint16_t port(const NamespaceRef& space) const;

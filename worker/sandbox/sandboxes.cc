@@ -6,6 +6,7 @@
 #include "base/runtime/log.h"
 #include "base/runtime/unanswered.h"
 #include "base/types/check.h"
+#include "worker/host/local/predefined.h"
 #include "worker/sandbox/external/external_endpoints.h"
 #include "worker/sandbox/external/handovers.h"
 #include "worker/sandbox/external/name_registrar.h"
@@ -22,6 +23,27 @@ bool has_extra_hosts(const EndpointTable& table, const NamespaceRef& space) {
   return std::ranges::any_of(table.in_namespace(space_key(space)), [](const SandboxEndpoint* each) {
     return !each->record.endpoint.spec.names.hosts.empty();
   });
+}
+
+// As in Docker, a link on the default bridge is also a line in hosts.
+std::vector<HostsLine> linked_hosts(const EndpointTable& table, const NamespaceRef& space) {
+  std::vector<HostsLine> out;
+  for (const SandboxEndpoint* own : table.in_namespace(space_key(space), Scope::kLocal)) {
+    if (own->record.network_name != kDefaultBridge) continue;
+    for (const std::string& text : own->record.endpoint.spec.names.links) {
+      const Result<LinkSpec> link = parse_link(text);
+      if (!link) continue;
+      for (const SandboxEndpoint* target : table.named(link->endpoint)) {
+        const manager::Endpoint& other = target->record.endpoint;
+        if (!target->plumbed || other.network_id != own->record.endpoint.network_id) continue;
+        std::string names = link->alias;
+        if (is_host_name(other.spec.names.hostname)) names += " " + other.spec.names.hostname;
+        if (link->alias != link->endpoint) names += " " + link->endpoint;
+        for (const Prefix& address : other.addresses) out.push_back({address.ip, names});
+      }
+    }
+  }
+  return out;
 }
 
 }  // namespace
@@ -134,7 +156,7 @@ Status Sandboxes::sync_resolver(const NamespaceRef& space) {
   const NetworkDriver* const local = slot(Scope::kLocal).driver;
   std::vector<Ip> host;
   if (local != nullptr && has_extra_hosts(table_, space)) host = local->host_addresses(space);
-  Status served = resolvers_.sync(space, members(space), host);
+  Status served = resolvers_.sync(space, members(space), host, linked_hosts(table_, space));
   if (resolvers_.port(space) != port) {
     for (const SandboxEndpoint* each : table_.in_namespace(space_key(space))) table_.touch(*each);
   }

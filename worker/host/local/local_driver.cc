@@ -1,9 +1,24 @@
 // This file holds LocalNetworks' side of NetworkDriver. See local_networks.h.
+#include "base/runtime/log.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/local/local_networks.h"
 #include "worker/host/local/published.h"
 
 namespace shoal::worker {
+namespace {
+
+// `changed` has joined or left the default bridge, where links are lines in hosts.
+void update_links(Sandboxes& sandboxes, const Attachment& changed) {
+  for (const auto& [id, each] : sandboxes.table().on_network(changed.endpoint.network_id)) {
+    if (!each->plumbed || each->record.endpoint.spec.names.links.empty()) continue;
+    const Status synced = sandboxes.sync(Scope::kLocal, each->record.space);
+    if (synced || synced.error().code == ErrorClass::kNotFound) continue;
+    log::warn("local", "cannot update the links of an endpoint endpoint={} error={}", id.str(),
+              synced.error().message);
+  }
+}
+
+}  // namespace
 
 bool LocalNetworks::is_local_network(const std::string& reference) const {
   const auto found = book_->find_network(reference);
@@ -175,6 +190,7 @@ void LocalNetworks::plumb(const Attachment& record, Done<PlumbedInterface> done)
 
 void LocalNetworks::announce(const Attachment& record, std::function<void()> done) {
   add_dns_records(record);
+  if (record.endpoint.network_id == default_bridge_) update_links(ports_.sandboxes, record);
   tell_ways_out(space_key(record.space));
   done();
 }
@@ -183,6 +199,7 @@ void LocalNetworks::unplumb(const Attachment& record, std::function<void()> done
   const manager::Endpoint& endpoint = record.endpoint;
   ports_.sandboxes.names().remove(endpoint.network_id, endpoint.id.str());
   wanted_.erase(endpoint.id);
+  if (endpoint.network_id == default_bridge_) update_links(ports_.sandboxes, record);
   if (needs_gwbridge(endpoint)) {
     gwbridge_.withdraw(endpoint.id);
     gwbridge_.serve_plugin(record.space, needs_gwbridge(record.space));

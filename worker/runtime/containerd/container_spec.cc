@@ -158,6 +158,7 @@ Result<SpaceNames> first_names_of(const containers::ContainerSpec& spec, NameDef
   if (spec.network_mode() == "host" && defaults.host_gateway.empty()) {
     defaults.host_gateway = {*Ip::parse("127.0.0.1")};
   }
+  if (spec.network_mode() != "host") out.servers = NameServers::kUpstreamsV4;
   add_defaults(out, defaults);
   return out;
 }

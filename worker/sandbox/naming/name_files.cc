@@ -51,6 +51,14 @@ ResolvConf with_overrides(const SpaceNames& names, std::string_view host) {
   const std::vector<ZonedIp>& servers = own.empty() ? names.default_servers : own;
   if (!servers.empty()) out.servers.clear();
   for (const ZonedIp& server : servers) out.servers.push_back(server.str());
+  if (own.empty() && names.servers != NameServers::kEmbedded) {
+    std::erase_if(out.servers, [&](const std::string& server) {
+      // This also fails for an address with a zone, which names an interface of the host.
+      const Result<Ip> ip = Ip::parse(server);
+      return !ip || ip->is_loopback() || ip->is_unspecified() ||
+             (ip->is_v6() && names.servers == NameServers::kUpstreamsV4);
+    });
+  }
   if (!names.search.empty()) {
     out.search = names.search;
     std::erase(out.search, ".");
@@ -101,15 +109,7 @@ ResolvConf parse_resolv_conf(std::string_view text) {
 
 std::string render_resolv_conf(const SpaceNames& names, std::string_view host) {
   ResolvConf file = with_overrides(names, host);
-  if (names.resolver.servers.empty()) {
-    std::erase_if(file.servers, [&](const std::string& server) {
-      // This also fails for an address with a zone, which names an interface of the host.
-      const Result<Ip> ip = Ip::parse(server);
-      return !ip || ip->is_loopback() || ip->is_unspecified() ||
-             (ip->is_v6() && names.servers != NameServers::kUpstreams);
-    });
-  }
-  // Only the embedded resolver knows links, and reaches upstreams on the host's loopback.
+  // Only the embedded resolver knows every link, and reaches upstreams on the host's loopback.
   if (names.servers == NameServers::kEmbedded || file.servers.empty() ||
       !names.resolver.links.empty()) {
     file.servers = {"127.0.0.11"};

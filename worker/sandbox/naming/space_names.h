@@ -43,7 +43,7 @@ struct HostGateway {
 };
 
 // The name servers that resolv.conf lists. As in Docker, the default bridge uses the upstreams
-// directly, if it can reach any.
+// directly, if it can reach any. The network "host" has no such choice, and keeps kEmbedded.
 enum class NameServers : uint8_t { kEmbedded, kUpstreamsV4, kUpstreams };
 
 struct SpaceNames {
