@@ -33,7 +33,7 @@ set(docker_suites archives builds cluster containers events http images networks
 list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})
 # Only the long tier runs these suites.
-set(suites_slow certificates chaos distance failover gossip_keys join_retry load real_shop runtimes scale slow_runc
+set(suites_slow certificates chaos dead_node distance failover gossip_keys join_retry load real_shop runtimes scale slow_runc
     snapshot soak source transfer)
 # These suites run alone, because they load the machine or say how soon something must have happened.
 set(suites_alone transfer partition failover scale rounds gossip quickstart soak load)
@@ -124,6 +124,7 @@ foreach(pair IN ITEMS netavark:with-new-podman docker_ssh:with-new-clients pull_
   set_tests_properties(clients_${suite} PROPERTIES LABELS clients TIMEOUT 900 SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
+shoal_cluster_suite(clients name_files_differential)
 add_test(NAME clients_differential
   COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/docker_differential_test.py -v)
 set_tests_properties(clients_differential PROPERTIES LABELS clients TIMEOUT 900 SKIP_RETURN_CODE 77
