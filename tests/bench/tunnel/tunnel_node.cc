@@ -1,9 +1,11 @@
-// tunnel_node HOST UNDERLAY LOCAL PEER OVERLAY DEVICE LANES
+// tunnel_node HOST UNDERLAY LOCAL PEER OVERLAY DEVICE LANES [RELAY]
 //
 // One end of an encrypted tunnel between hosts 1 and 2: HOST is which, UNDERLAY and OVERLAY are
 // paths of network namespaces, LOCAL and PEER addresses with port. Makes or adopts the TAP device
 // DEVICE in OVERLAY, calls the other, says "ready", and ends with its standard input, saying what
 // it counted. The identities are made of the hosts' numbers, and so no secret.
+//
+// RELAY is the address of host 3. Hosts 1 and 2 then count as behind NAT, and host 3 only relays.
 #include <cstdio>
 #include <cstdlib>
 
@@ -13,6 +15,7 @@ namespace shoal::vxlan {
 namespace {
 
 constexpr Vni kVni{4097};
+constexpr uint8_t kRelay = 3;
 
 KeyPair identity_of(uint8_t host) {
   crypto::Key secret{};
@@ -30,12 +33,24 @@ Status run(char** arguments) {
   options.local = SHOAL_TRY(HostPort::parse(arguments[3]));
   options.lanes = static_cast<size_t>(std::atoi(arguments[7]));
   const HostPort peer = SHOAL_TRY(HostPort::parse(arguments[4]));
+  const bool has_relay = arguments[8] != nullptr;
+  options.role = {host == kRelay, has_relay && host != kRelay};
   const auto tunnel = SHOAL_TRY(NodeTunnel::start(underlay, options));
   const PublicKey key = identity_of(other).public_key;
-  tunnel->set_peers({{key, peer, {}}});
-  SHOAL_TRY(tunnel->add_network(kVni, overlay, arguments[6],
-                                NodeTunnel::mtu(1500, options.local.ip.family())));
-  tunnel->set_forwarding(kVni, {{{Mac({2, 0, 0, 0, 0x77, other}), key}}, {key}});
+  std::vector<TunnelPeer> peers{{key, peer, {}}};
+  if (has_relay) {
+    const HostPort relay = SHOAL_TRY(HostPort::parse(arguments[8]));
+    peers = {{.key = identity_of(1).public_key, .behind_nat = true},
+             {.key = identity_of(2).public_key, .behind_nat = true},
+             {.key = identity_of(kRelay).public_key, .address = relay, .relay = true}};
+    peers.erase(peers.begin() + host - 1);
+  }
+  tunnel->set_peers(std::move(peers));
+  if (host != kRelay) {
+    SHOAL_TRY(tunnel->add_network(kVni, overlay, arguments[6],
+                                  NodeTunnel::mtu(1500, options.local.ip.family())));
+    tunnel->set_forwarding(kVni, {{{Mac({2, 0, 0, 0, 0x77, other}), key}}, {key}});
+  }
   std::puts("ready");
   std::fflush(stdout);
   while (std::getchar() != EOF) continue;
@@ -53,8 +68,9 @@ Status run(char** arguments) {
 }  // namespace shoal::vxlan
 
 int main(int count, char** arguments) {
-  if (count != 8) {
-    std::fputs("usage: tunnel_node HOST UNDERLAY LOCAL PEER OVERLAY DEVICE LANES\n", stderr);
+  if (count != 8 && count != 9) {
+    std::fputs("usage: tunnel_node HOST UNDERLAY LOCAL PEER OVERLAY DEVICE LANES [RELAY]\n",
+               stderr);
     return 2;
   }
   const shoal::Status done = shoal::vxlan::run(arguments);

@@ -1,0 +1,121 @@
+"""The tunnel between two namespaces, directly and through a relay in a third, beside Nebula in both
+modes where it is installed. All three share this machine's CPUs."""
+
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+
+from measure import Place, program, run, servers, tcp_gbps, verdict_row, wait_until
+from tunnel import rounds
+
+HOSTS, RELAY = (1, 2), 3
+# The hosts cannot reach each other on the ports of the relayed systems.
+PORTS = {"direct": 7001, "relayed": 7002, "Nebula direct": 7003, "Nebula relayed": 7004}
+
+
+def space(name):
+    return f"shoalb-relay-{name}"
+
+
+def address(host):
+    return f"192.168.91.{host}"
+
+
+def add_space(stack, name):
+    run("ip", "netns", "add", space(name))
+    stack.callback(run, "ip", "netns", "del", space(name))
+    return Place(["ip", "netns", "exec", space(name)], None)
+
+
+def network(stack):
+    fabric = add_space(stack, "fabric")
+    fabric.run("ip", "link", "add", "fab", "up", "type", "bridge")
+    for host in (*HOSTS, RELAY):
+        place = add_space(stack, host)
+        fabric.run("ip", "link", "add", f"p{host}", "up", "master", "fab", "type", "veth",
+                   "peer", "name", "eth0", "netns", space(host))
+        place.run("ip", "addr", "add", f"{address(host)}/24", "dev", "eth0")
+        place.run("ip", "link", "set", "eth0", "up")
+        place.run("nft", "table ip cut { chain in { type filter hook input priority 0; "
+                  f"ip daddr != {address(RELAY)} ip saddr != {address(RELAY)} "
+                  f"udp dport {{ {PORTS['relayed']}, {PORTS['Nebula relayed']} }} drop; }}; }}")
+
+
+def start(stack, *command, **options):
+    process = subprocess.Popen([str(part) for part in command], **options)
+    stack.callback(process.wait, timeout=10)
+    stack.callback(process.terminate)
+    return process
+
+
+def shoal(stack, name):
+    port, places = PORTS[name], []
+    relay = [f"{address(RELAY)}:{port}"] if name == "relayed" else []
+    for host in (RELAY, *HOSTS) if relay else HOSTS:
+        inside = add_space(stack, f"{name}{host}")
+        node = start(stack, program("tunnel_node"), host, f"/run/netns/{space(host)}",
+                     f"{address(host)}:{port}", f"{address(3 - host)}:{port}",
+                     f"/run/netns/{space(f'{name}{host}')}", "tap0", os.cpu_count(), *relay,
+                     stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        if node.stdout.readline() != b"ready\n":
+            raise RuntimeError("tunnel_node did not start")
+        if host != RELAY:
+            inside.run("ip", "link", "set", "tap0", "address", f"02:00:00:00:77:0{host}")
+            inside.run("ip", "addr", "add", f"10.80.0.{host}/24", "dev", "tap0")
+            places.append(Place(inside.prefix, f"10.80.0.{host}"))
+    return places
+
+
+def nebula(stack, name):
+    """With its default cipher, AES, and the largest MTU that fits: a relay adds 32 bytes."""
+    port, relayed = PORTS[name], name == "Nebula relayed"
+    subnet = f"10.81.{int(relayed)}"
+    folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+    run("nebula-cert", "ca", "-name", "bench", cwd=folder)
+    anything = [{"port": "any", "proto": "any", "host": "any"}]
+    for host in (RELAY, *HOSTS):
+        run("nebula-cert", "sign", "-name", host, "-ip", f"{subnet}.{host}/24", cwd=folder)
+        others = [] if host == RELAY else [f"{subnet}.{RELAY}"]
+        config = {
+            "pki": {"ca": "ca.crt", "cert": f"{host}.crt", "key": f"{host}.key"},
+            "static_host_map": {each: [f"{address(RELAY)}:{port}"] for each in others},
+            "lighthouse": {"am_lighthouse": host == RELAY, "hosts": others,
+                           "local_allow_list": {"192.168.91.0/24": True}},
+            "relay": {"am_relay": host == RELAY, "relays": others if relayed else []},
+            "listen": {"host": address(host), "port": port,
+                       "read_buffer": 8 << 20, "write_buffer": 8 << 20},
+            "tun": {"dev": f"nebula{int(relayed)}", "mtu": 1408 if relayed else 1440},
+            "firewall": {"inbound": anything, "outbound": anything},
+        }
+        (folder / f"{host}.yml").write_text(json.dumps(config), encoding="utf-8")
+        start(stack, "ip", "netns", "exec", space(host), "nebula", "-config", f"{host}.yml",
+              cwd=folder, stdout=subprocess.DEVNULL)
+    return [Place(["ip", "netns", "exec", space(host)], f"{subnet}.{host}") for host in HOSTS]
+
+
+def measure(options):
+    with contextlib.ExitStack() as stack:
+        network(stack)
+        systems = {name: shoal(stack, name) for name in ("direct", "relayed")}
+        serving = [server for _, server in systems.values()]
+        if shutil.which("nebula"):
+            systems |= {name: nebula(stack, name) for name in ("Nebula direct", "Nebula relayed")}
+            serving.append(systems["Nebula direct"][1])  # Both are in one namespace.
+        for server in serving:
+            stack.enter_context(servers(server))
+        for name, (client, server) in systems.items():
+            wait_until(lambda a=client, b=server: a.run("ping", "-c", 1, "-W", 1, b.address), 30,
+                       f"a path ({name})")
+            tcp_gbps(client, server, 1)
+        series = rounds(options, systems, tcp_gbps)
+    rows = [("relayed", "direct", 0.5), ("direct", "Nebula direct", 1),
+            ("relayed", "Nebula relayed", 1)]
+    return "\n".join([
+        "| what | tunnel | against | ratio (median, min to max) | target | |",
+        "|---|---|---|---|---|---|",
+        *(verdict_row(f"TCP, {ours}", series[ours], (theirs, series[theirs]), target)
+          for ours, theirs, target in rows if theirs in series), ""])
