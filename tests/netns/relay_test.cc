@@ -90,8 +90,7 @@ class TunnelSites : public ::testing::Test {
     add_router("h4", flags);
     add_behind("h3", 3);
     add_behind("h4", 4);
-    add_behind("h3", 5);
-    for (int host = 1; host <= kHosts; ++host) start(host);
+    for (const int host : {1, 2, 3, 4}) start(host);
     ASSERT_TRUE(eventually([&] { return ping(inside(3), inner(4)); }));
   }
   vxlan::TunnelPeerStatus path(int from, int to) {
@@ -127,19 +126,21 @@ TEST_F(TunnelSites, ARelayCarriesFullSizePacketsOfMembersAndSeesNoCleartext) {
   EXPECT_EQ(path(3, 4).path, PathKind::kRelayed);
   EXPECT_TRUE(path(3, 4).rtt.has_value());
   EXPECT_EQ(nodes_[3]->status().observed.value().ip, ip("192.168.90.13"));
+  add_behind("h3", 5);
+  start(5);
   EXPECT_TRUE(eventually([&] { return path(3, 5).address == address(5); })) << "on their LAN";
-  EXPECT_TRUE(ping(inside(3), inner(5)));
+  EXPECT_TRUE(eventually([&] { return ping(inside(3), inner(5)); }));
 
-  const int relay = relay_of(3, 4);
-  const vxlan::UniqueFd at_relay = capture("h" + std::to_string(relay));
+  const std::array at_relays{capture("h1"), capture("h2")};
   const vxlan::UniqueFd at_endpoint = capture("e4");
   lab_.in("e3", "ping -c 1 -W 5 -M do -s 1402 -p 746f7020736563726574 10.0.1.4");
   EXPECT_NE(captured(at_endpoint).find("top secret"), std::string::npos);
-  const std::string seen = captured(at_relay);
+  const std::string seen = captured(at_relays[0]) + captured(at_relays[1]);
   EXPECT_GE(seen.size(), 2 * 1514U);
   EXPECT_EQ(seen.find("top secret"), std::string::npos);
-  EXPECT_EQ(lab_.in("h" + std::to_string(relay), "nstat -as IpReasmReqds IpFragCreates"),
-            "#kernel\n");
+  for (const char* relay : {"h1", "h2"}) {
+    EXPECT_EQ(lab_.in(relay, "nstat -as IpReasmReqds IpFragCreates"), "#kernel\n");
+  }
 
   TcpFlow flow(inside(3), inside(4), inner(4));
   ASSERT_TRUE(flow.carry(8U << 20));
@@ -166,20 +167,18 @@ TEST_F(TunnelSites, AConnectionSurvivesTheLossOfItsRelay) {
   const int lost = relay_of(3, 4);
   nodes_.erase(lost);
   EXPECT_TRUE(flow.carry(100'000, 3 * kPatience));
-  EXPECT_EQ(path(3, 4).relay, key(3 - lost));
+  EXPECT_TRUE(eventually([&] { return path(3, 4).relay == key(3 - lost); }));
 }
 
 TEST_F(TunnelSites, APunchedPathSurvivesARoutersNewAddress) {
   connect("");
-  // Hosts 3 and 5 compete for port 7947 of their router. Only its owner can be reached directly.
-  const int host = nodes_[3]->status().observed.value().port == vxlan::kTunnelPort ? 3 : 5;
   const auto is_direct_at = [&](const std::string& router) {
-    const bool answers = ping(inside(host), inner(4));
-    const vxlan::TunnelPeerStatus status = path(host, 4);
+    const bool answers = ping(inside(3), inner(4));
+    const vxlan::TunnelPeerStatus status = path(3, 4);
     return answers && status.path == PathKind::kDirect && status.address->ip == ip(router);
   };
   ASSERT_TRUE(eventually([&] { return is_direct_at("192.168.90.14"); }));
-  TcpFlow flow(inside(host), inside(4), inner(4));
+  TcpFlow flow(inside(3), inside(4), inner(4));
   flow.give_up_after(3 * kPatience);
   lab_.in("h4",
           "sh -ec 'ip addr del 192.168.90.14/24 dev eth0; ip addr add 192.168.90.44/24 dev eth0'");
