@@ -7,13 +7,17 @@
 
 namespace shoal::cli {
 
-inline const std::vector<Column> kNodeColumns = {{"ID", "{{.ID}}"},
-                                                 {"HOSTNAME", "{{.Hostname}}"},
-                                                 {"STATUS", "{{.Status}}"},
-                                                 {"AVAILABILITY", "{{.Availability}}"},
-                                                 {"MANAGER STATUS", "{{.ManagerStatus}}"},
-                                                 {"ADDRESS", "{{.Address}}"},
-                                                 {"ENGINE VERSION", "{{.EngineVersion}}"}};
+inline std::vector<Column> node_columns(bool with_paths) {
+  std::vector<Column> columns = {{"ID", "{{.ID}}"},
+                                 {"HOSTNAME", "{{.Hostname}}"},
+                                 {"STATUS", "{{.Status}}"},
+                                 {"AVAILABILITY", "{{.Availability}}"},
+                                 {"MANAGER STATUS", "{{.ManagerStatus}}"},
+                                 {"ADDRESS", "{{.Address}}"},
+                                 {"ENGINE VERSION", "{{.EngineVersion}}"}};
+  if (with_paths) columns.push_back({"PATHS", "{{.Paths}}"});
+  return columns;
+}
 inline const std::vector<Column> kNetworkColumns = {{"NETWORK ID", "{{.ID}}"},
                                                     {"NAME", "{{.Name}}"},
                                                     {"DRIVER", "{{.Driver}}"},

@@ -254,11 +254,8 @@ class Executor {
                   << health_text(warning) << "\n";
       }
     }
-    std::vector<Column> columns = kNodeColumns;
-    if (std::ranges::any_of(response.nodes(), has_indirect_paths)) {
-      columns.push_back({"PATHS", "{{.Paths}}"});
-    }
-    return print_list(columns, rows);
+    const bool with_paths = std::ranges::any_of(response.nodes(), has_indirect_paths);
+    return print_list(node_columns(with_paths), rows);
   }
 
   Status operator()(const NodeInspectCommand& command) {

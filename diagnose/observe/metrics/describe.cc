@@ -142,6 +142,7 @@ void add_worker_metrics(const WorkerFacts& facts, const worker::TunnelTotals& tu
   add_gossip(facts, out);
   add_tunnel(facts, tunnel, out);
   add_path_metrics(facts.paths, out);
+  add_site_metrics(facts.site, out);
 }
 
 void add_path_metrics(worker::PathSnapshot snapshot, Families& out) {

@@ -18,6 +18,7 @@ void add_node_metrics(const NodeFacts& facts, Families& out);
 void add_worker_metrics(const WorkerFacts& facts, const worker::TunnelTotals& tunnel,
                         Families& out);
 void add_path_metrics(worker::PathSnapshot snapshot, Families& out);
+void add_site_metrics(SiteFacts facts, Families& out);
 void add_reconcile_metrics(const worker::PlaneStats::Reconcilers& reconcilers, Families& out);
 void add_traffic_metrics(const TrafficMeter& meter, Families& out);
 

@@ -4,6 +4,7 @@
 
 #include "diagnose/observe/agent.h"
 #include "manager/manager.h"
+#include "model/nat.h"
 
 namespace shoal::node::metrics {
 namespace {
@@ -22,6 +23,10 @@ void gather_worker(ObservedWorker& part, NodeFacts& out) {
   out.worker = WorkerFacts{has_session, std::move(snapshot.members), std::move(snapshot.counters),
                            part.path_checks()};
   const worker::Catalogue& catalogue = part.worker().catalogue();
+  SiteFacts& site = out.worker->site;
+  site.behind_nat = snapshot.cluster && manager::is_behind_nat(snapshot.cluster->node);
+  site.tunnels = part.worker().tunnel_paths();
+  for (const auto& [id, node] : catalogue.nodes()) site.hostnames[id] = node.description.hostname;
   for (const auto& [id, network] : catalogue.networks()) out.networks.insert(network->spec.name);
   for (const auto& [id, service] : catalogue.services()) out.services.insert(service->name);
 }

@@ -19,14 +19,22 @@
 namespace shoal::node {
 struct AgentContext;
 }
+#include "worker/overlay/reconcile/tunnel_path.h"
 
 namespace shoal::node::metrics {
+
+struct SiteFacts {
+  bool behind_nat = false;
+  worker::TunnelPaths tunnels;
+  std::map<NodeId, std::string> hostnames;
+};
 
 struct WorkerFacts {
   bool has_session = false;
   std::vector<gossip::MemberInfo> members;
   std::map<std::string, uint64_t> counters;  // those of `shoal status`
   worker::PathSnapshot paths;
+  SiteFacts site{};
 };
 
 // A workload's network namespace.

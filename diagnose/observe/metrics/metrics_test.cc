@@ -88,6 +88,27 @@ TEST(MetricFamilies, TroubledServicesAndSubnetsKeepTheirNames) {
   EXPECT_THAT(text, HasSubstr("addresses{network=\"_other\",subnet=\"_other\"} 50\n"));
 }
 
+TEST(MetricFamilies, RelayedPathsKeepTheirNames) {
+  SiteFacts facts{.behind_nat = true};
+  for (size_t i = 0; i < 2 * kMaxNamed; ++i) {
+    const std::string number = std::to_string(i);
+    const NodeId peer = *NodeId::parse(std::string(25 - number.size(), 'a') + number);
+    facts.hostnames[peer] = "h" + number;
+    facts.tunnels.paths.push_back({.peer = peer, .route = worker::TunnelRoute::kDirect});
+  }
+  worker::TunnelPath& last = facts.tunnels.paths.back();
+  last.route = worker::TunnelRoute::kRelayed;
+  last.relay = facts.tunnels.paths.front().peer;
+  last.round_trip = std::chrono::milliseconds(250);
+  Families out;
+  add_site_metrics(facts, out);
+  const std::string text = text_of(std::move(out));
+  EXPECT_THAT(text, HasSubstr("\nshoal_node_behind_nat 1\n"));
+  EXPECT_THAT(text, HasSubstr("shoal_tunnel_paths{route=\"direct\"} 199\n"));
+  EXPECT_THAT(text, HasSubstr("round_trip_seconds{peer=\"h199\",relay=\"h0\"} 0.25\n"));
+  EXPECT_EQ(series_count(text, "shoal_tunnel_round_trip_seconds"), kMaxNamed);
+}
+
 TEST(MetricFamilies, FaultyPathsKeepTheirNames) {
   worker::PathSnapshot snapshot{.hostname = "self"};
   for (size_t i = 0; i < 2 * kMaxNamed; ++i) {
