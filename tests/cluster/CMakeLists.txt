@@ -28,13 +28,13 @@ set(suites control_socket demotion dns_upstreams
     bugreport diagnosis doctor doctor_host metrics paths trace ui unhealthy why
     cni external fast_path floating libnetwork multicast own_settings shared_resolver spoofing
     volume_plugins file_updates task_features log_drivers
-    docker_agents maintenance partition rounds gossip quickstart)
+    sites docker_agents maintenance partition rounds gossip quickstart)
 set(docker_suites archives builds cluster containers events http images networks runtime services shop socket streams tools versions)
 list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})
 # Only the long tier runs these suites.
 set(suites_slow certificates chaos dead_node distance failover gossip_keys join_retry load real_shop runtimes scale slow_runc
-    snapshot soak source transfer)
+    sites_long snapshot soak source transfer)
 # These suites run alone, because they load the machine or say how soon something must have happened.
 set(suites_alone transfer partition failover scale rounds gossip quickstart soak load)
 
