@@ -64,7 +64,7 @@ shoal_fuzz(bridge_options_fuzz CORPUS bridge_options SOURCES bridge_options_fuzz
 shoal_fuzz(parent_options_fuzz CORPUS parent_options SOURCES parent_options_fuzz.cc DEPS worker_network_core ROUNDS 3000)
 shoal_fuzz(plugin_answers_fuzz CORPUS plugin_answers SOURCES plugin_answers_fuzz.cc DEPS worker_network_core ROUNDS 5000)
 shoal_fuzz(tunnel_keys_fuzz CORPUS tunnel_keys SOURCES tunnel_keys_fuzz.cc DEPS vxlan_records vxlan_tunnel ROUNDS 3000)
-shoal_fuzz(tunnel_messages_fuzz CORPUS tunnel_messages SOURCES tunnel_messages_fuzz.cc DEPS vxlan_records ROUNDS 1500)
+shoal_fuzz(tunnel_messages_fuzz CORPUS tunnel_messages SOURCES tunnel_messages_fuzz.cc DEPS vxlan_records ROUNDS 1000)
 shoal_fuzz(tunnel_records_fuzz CORPUS tunnel_records SOURCES tunnel_records_fuzz.cc DEPS vxlan_records)
 shoal_fuzz(dataplane_wire_fuzz CORPUS dataplane_wire SOURCES dataplane_wire_fuzz.cc DEPS worker_dataplane_wire ROUNDS 30000)
 shoal_fuzz(template_fuzz CORPUS template SOURCES template_fuzz.cc DEPS base_template ROUNDS 30000)

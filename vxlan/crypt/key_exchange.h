@@ -189,12 +189,12 @@ class KeyExchange {
     crypto::SecretKey send;  // of control packets, as the next four
     crypto::SecretKey receive;
     uint64_t sent = 0;
-    uint64_t next = 0;       // the lowest counter not heard yet
+    uint64_t next = 0;  // the lowest counter not heard yet
     // Since version 2, packets take several paths and may overtake each other.
     Window<256> seen;
     std::optional<HostPort> from;  // where the peer spoke from, or its initiation came from
-    bool confirmed = false;  // the peer has shown that it holds the keys
-    bool used = false;       // there was traffic
+    bool confirmed = false;        // the peer has shown that it holds the keys
+    bool used = false;             // there was traffic
     Traffic traffic;
     Instant silent_since = Instant::max();  // frames were sent, and nothing came
     Instant created;

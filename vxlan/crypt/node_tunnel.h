@@ -52,8 +52,8 @@ struct TunnelStatus {
   std::vector<TunnelPeerStatus> peers;
   // Packets and frames dropped since the start, by reason; every reason is there.
   std::map<std::string, uint64_t> dropped;
-  SessionTraffic traffic;   // since the start, including that of former peers
-  uint64_t handshakes = 0;  // Only those that produced new keys count.
+  SessionTraffic traffic;            // since the start, including that of former peers
+  uint64_t handshakes = 0;           // Only those that produced new keys count.
   std::optional<HostPort> observed;  // this node's address as a relay sees it
   uint64_t relayed_packets = 0;      // that this node forwarded for others
   uint64_t relayed_bytes = 0;

@@ -18,7 +18,7 @@
 
 namespace shoal::vxlan {
 
-// From now on, records of this session from this address are sent to `to`, or nowhere.
+// From now on, records of `session` that come from `from` are sent to `to`, or nowhere.
 struct SetRelayRoute {
   HostPort from;
   uint32_t session = 0;
