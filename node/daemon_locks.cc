@@ -17,6 +17,9 @@ Result<UniqueFd> lock_run_dir(const std::string& run_dir, RunDirUser user) {
   SHOAL_TRY(make_directories(run_dir));
   const bool daemon = user == RunDirUser::kDaemon;
   UniqueFd directory(open(run_dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  struct flock mark {};
+  mark.l_type = F_RDLCK;
+  if (daemon && directory.valid()) fcntl(directory.get(), F_OFD_SETLK, &mark);
   if (directory.valid() && flock(directory.get(), (daemon ? LOCK_SH : LOCK_EX) | LOCK_NB) == 0) {
     return directory;
   }

@@ -12,6 +12,9 @@ enum class RunDirUser { kDaemon, kCleanup };
 
 // Locks the run directory until the descriptor is closed. Daemons share the lock, and a cleanup
 // holds it exclusively. Returns kConflict if the lock is not available.
+//
+// A daemon also takes a read lock of fcntl(). shoal-dataplane tells it by that lock from a daemon
+// of 0.2.0, for which it must exit.
 Result<UniqueFd> lock_run_dir(const std::string& run_dir, RunDirUser user);
 
 // Returns kConflict if another shoald runs in this network namespace. That daemon may use other

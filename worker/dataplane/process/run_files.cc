@@ -13,9 +13,12 @@
 namespace shoal::worker::dataplane {
 namespace {
 
-// A daemon that knows this process connects before it creates its sockets, and one that is exiting
-// releases its lock soon after it has removed them.
-constexpr int kTakeoverTicks = 3;
+// A daemon that knows this process takes this second lock first (node/daemon_locks.h).
+bool has_current_daemon(int directory) {
+  struct flock lock {};
+  lock.l_type = F_WRLCK;
+  return fcntl(directory, F_OFD_GETLK, &lock) != 0 || lock.l_type != F_UNLCK;
+}
 
 }  // namespace
 
@@ -65,19 +68,16 @@ bool RunFiles::removed() const {
 
 // Every daemon holds a shared lock on the run directory. A test of that lock would make a daemon
 // that starts at that moment fail, so it is made only after a daemon has changed the directory.
-bool RunFiles::has_other_daemon(bool connected) {
+bool RunFiles::has_older_daemon() {
   struct stat directory {};
   if (fstat(directory_.get(), &directory) != 0) return false;
   const bool changed =
       directory.st_mtim.tv_sec != changed_.tv_sec || directory.st_mtim.tv_nsec != changed_.tv_nsec;
   changed_ = directory.st_mtim;
-  if (connected || (!changed && locked_ticks_ == 0)) {
-    locked_ticks_ = 0;
-    return false;
+  if (!changed || has_current_daemon(directory_.get())) return false;
+  if (flock(directory_.get(), LOCK_EX | LOCK_NB) != 0) {
+    return errno == EWOULDBLOCK && !has_current_daemon(directory_.get());
   }
-  if (++locked_ticks_ < kTakeoverTicks) return false;
-  locked_ticks_ = 0;
-  if (flock(directory_.get(), LOCK_EX | LOCK_NB) != 0) return errno == EWOULDBLOCK;
   flock(directory_.get(), LOCK_UN);
   return false;
 }

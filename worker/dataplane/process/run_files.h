@@ -23,7 +23,7 @@ class RunFiles {
   bool removed() const;
   // Call it once per tick. It tells whether a daemon runs that does not know this process, such as
   // version 0.2.0 after a downgrade. That daemon needs the tunnel's port and devices.
-  bool has_other_daemon(bool connected);
+  bool has_older_daemon();
 
  private:
   UniqueFd directory_;
@@ -31,7 +31,6 @@ class RunFiles {
   UniqueFd listener_;
   uid_t owner_ = 0;
   timespec changed_{};  // The directory's modification time at the last tick.
-  int locked_ticks_ = 0;
 };
 
 }  // namespace shoal::worker::dataplane

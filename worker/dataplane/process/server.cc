@@ -167,7 +167,7 @@ void Server::expire_parts(Instant now) {
 
 const char* Server::tick() {
   if (files_.removed()) return "the run directory was removed";
-  if (files_.has_other_daemon(daemon_ != nullptr)) return "an older shoald has taken over";
+  if (!daemon_ && files_.has_older_daemon()) return "an older shoald has taken over";
   // The first check after the daemon's last request ends one tick later. A suspended daemon counts
   // as gone.
   const bool alone = ++silent_ticks_ >= (daemon_ ? kStuckTicks : 2);
