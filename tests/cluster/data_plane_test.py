@@ -159,6 +159,22 @@ class Supervision(DataPlaneTest):
         stream.terminate()
         print(f"a replacement pauses a connection for {finish(stream)['longest_gap']:.2f} s")
 
+    def test_a_missing_or_failing_program_is_a_warning(self):
+        client, server = self.pair()
+        broken = self.scratch / "broken"
+        broken.mkdir()
+        shutil.copy(BIN / "shoald", broken)
+        self.addCleanup(self.start_daemon)
+        for cause in ("cannot open", "has stopped"):
+            self.restart_from(broken)
+            wait_until(lambda cause=cause: any(
+                "DNS and encrypted networks do not work" in line and cause in line
+                for line in self.lab.shoal("h2", "status").stdout.splitlines()), cause)
+            shutil.copy("/bin/false", broken / "shoal-dataplane")
+        self.restart_from(BIN)
+        client.wait_to_reach(server.ip4())
+        self.assertNotIn("DNS and encrypted", self.lab.shoal("h2", "status").stdout)
+
     def test_a_suspended_process_is_replaced_and_does_not_hang_the_daemon(self):
         client, server = self.pair()
         stream = self.stream(client, server)

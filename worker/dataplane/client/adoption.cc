@@ -48,8 +48,8 @@ Result<UniqueFd> open_program(const std::string& path) {
   UniqueFd program(opened.valid() ? fcntl(opened.get(), F_DUPFD_CLOEXEC, kFirstConnection + 1)
                                   : -1);
   if (program.valid()) return program;
-  return internal_error(vxlan::errno_error(errno, "open " + path).message +
-                        ": install shoal-dataplane in the directory of shoald, and restart shoald");
+  // Callers take kNotFound for a network or an endpoint that is gone.
+  return internal_error(vxlan::errno_error(errno, "open " + path).message);
 }
 
 std::optional<Adopted> adopt(const std::string& run_dir, int program, int wake) {

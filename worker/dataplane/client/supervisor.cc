@@ -15,6 +15,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/runtime/health.h"
 #include "base/runtime/log.h"
 #include "base/runtime/system_ports.h"
 #include "vxlan/netlink/errno_error.h"
@@ -29,6 +30,16 @@ constexpr char kSupervisorLog[] = "dataplane_process";
 constexpr std::chrono::seconds kCallTime{5};
 // A process that has just lost its last job often gets another, as when a container is replaced.
 constexpr int kIdlePongs = 3;
+// A process that has answered this many pings works. One failure is no warning, but several are.
+constexpr int kHealthyPongs = 5;
+constexpr int kFailuresToWarn = 3;
+
+HealthWarning failure_warning(const Error& why) {
+  return {"data-plane-failing",
+          "DNS and encrypted networks do not work on this host: " + why.message,
+          "check that shoal-dataplane is installed beside shoald, read the daemon's log, and "
+          "restart shoald"};
+}
 
 uint8_t current_log_level() {
   uint8_t level = 0;
@@ -62,6 +73,7 @@ class Supervisor::Impl {
     bool net_admin = false;
     int unanswered_ticks = 0;
     bool stalled = false;  // A call has timed out, and no reply has arrived since.
+    int pongs = 0;
     int idle_pongs = 0;
     uint32_t first_quiet_ping = 0;  // No client has been active since this ping was sent.
   };
@@ -69,8 +81,11 @@ class Supervisor::Impl {
   Options options;
   Result<UniqueFd> program = UniqueFd();
   UniqueFd wake;
-  std::optional<Child> child;  // This and `not_before` belong to the thread.
+  health::Source warning;
+  // These three belong to the thread.
+  std::optional<Child> child;
   Instant not_before;
+  int failures = 0;  // in a row
 
   std::recursive_mutex callback_mutex;  // Held while callbacks run, and taken before `mutex`.
   std::mutex mutex;                     // guards what follows, and `options.hold`
@@ -228,6 +243,10 @@ Status Supervisor::Impl::handle(Frame frame) {
     const std::lock_guard lock(mutex);
     run->unanswered_ticks = 0;
     run->stalled = false;
+    if (++run->pongs == kHealthyPongs) {
+      failures = 0;
+      warning.clear();
+    }
     run->idle_pongs = idle && frame.id >= run->first_quiet_ping ? run->idle_pongs + 1 : 0;
     if (frame.id == stop_ping && run->idle_pongs > 0) {
       run->idle_pongs = kIdlePongs;
@@ -292,6 +311,9 @@ void Supervisor::Impl::end_run(const std::optional<Error>& failure) {
     }
   }
   const Error why = failure.value_or(unavailable("shoal-dataplane is restarting"));
+  failures = failure ? failures + 1 : 0;
+  if (failures == 0) warning.clear();
+  if (failures == kFailuresToWarn) warning.raise(failure_warning(why));
   if (child) {
     const Result<std::string> status = child->kill();
     if (!failure && status) {
@@ -321,6 +343,7 @@ Result<std::unique_ptr<Supervisor>> Supervisor::start(Options options) {
   impl->wake = UniqueFd(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   if (!impl->wake.valid()) return vxlan::errno_error(errno, "create an eventfd");
   impl->program = open_program(impl->options.program);
+  if (!impl->program) impl->warning.raise(failure_warning(impl->program.error()));
   const int program = impl->program ? impl->program->get() : -1;
   if (std::optional<Adopted> adopted = adopt(impl->options.run_dir, program, impl->wake.get())) {
     impl->child = std::move(adopted->child);
