@@ -128,6 +128,11 @@ Result<PlannedProbes> plan_probes(const RunningParts& parts,
         result.set_behind_nat(true);
         continue;
       }
+      const std::optional<NodeId> relay =
+          kind == agent::TUNNEL_UDP ? parts.worker->worker().relay_of(member->first) : std::nullopt;
+      if (const auto via = relay ? members.find(*relay) : members.end(); via != members.end()) {
+        result.set_relay(via->second.description.hostname);
+      }
       const bool needs_manager = kind == agent::CONTROL_TCP && !request.explain();
       std::optional<PortProbe> probe = probe_of(kind, member->second.addresses, *parts.identity);
       if (!probe || (needs_manager && member->second.spec.role != manager::Role::kManager)) {

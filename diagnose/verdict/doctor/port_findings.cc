@@ -168,6 +168,9 @@ void add_contrast(const Survey& survey, const PairFault& fault, Words& evidence)
   if (fault.flow->is_reverse()) {
     evidence.push_back(from + " cannot be asked, so the port was tested from the manager's side");
   }
+  if (const std::string& relay = fault.flow->last.relay(); !relay.empty()) {
+    evidence.push_back("Meanwhile, " + relay + " relays their encrypted traffic");
+  }
   Words open;
   for (const Flow& flow : survey.flows) {
     if (flow.from != fault.from || flow.to != fault.to || !flow.passed) continue;

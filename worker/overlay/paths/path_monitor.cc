@@ -97,7 +97,7 @@ void PathMonitor::carry_out() {
     });
   }
   for (auto& [id, results] : effects.checks) {
-    for (PathCheck& result : results) result.status.hostname = hostname_of(result.status.peer);
+    for (PathCheck& result : results) add_names(result.status);
     const auto done = checks_.extract(id);
     if (done) done.mapped()(hostname_of(self_), std::move(results));
   }
@@ -105,7 +105,7 @@ void PathMonitor::carry_out() {
 
 void PathMonitor::announce(PathChecker::Effects::Change& change) const {
   PathStatus& path = change.status;
-  path.hostname = hostname_of(path.peer);
+  add_names(path);
   const std::string name = hostname_of(self_);
   const bool faulty = is_faulty(path.state);
   log::info("paths", "path state changed peer={} port={} old={} new={}", path.hostname, path.port,
@@ -133,9 +133,17 @@ std::string PathMonitor::hostname_of(const NodeId& node) const {
   return named ? found->second.description.hostname : node.str();
 }
 
+void PathMonitor::add_names(PathStatus& path) const {
+  path.hostname = hostname_of(path.peer);
+  if (path.transport != PathTransport::kTunnel) return;
+  if (const std::optional<NodeId> relay = worker_.relay_of(path.peer)) {
+    path.relay = hostname_of(*relay);
+  }
+}
+
 PathSnapshot PathMonitor::snapshot() const {
   PathSnapshot out{hostname_of(self_), core_.paths(), core_.totals()};
-  for (PathStatus& path : out.paths) path.hostname = hostname_of(path.peer);
+  for (PathStatus& path : out.paths) add_names(path);
   return out;
 }
 

@@ -43,6 +43,8 @@ class PathMonitor {
   void carry_out();
   void announce(PathChecker::Effects::Change& change) const;
   std::string hostname_of(const NodeId& node) const;
+  // Fills in the hostnames of the peer and of the relay.
+  void add_names(PathStatus& path) const;
 
   const NodeId self_;
   const std::shared_ptr<ProbeSockets> sockets_;
