@@ -8,6 +8,7 @@
 
 #include "base/runtime/log.h"
 #include "diagnose/observe/host.h"
+#include "model/nat.h"
 #include "vxlan/netlink/dump.h"
 #include "worker/host/hostnet/forwarding_claim.h"
 
@@ -66,8 +67,8 @@ Result<std::vector<AssignedAddress>> dump_assigned(vxlan::NetlinkSocket& socket,
     if (found == links.end()) continue;
     const vxlan::Link& link = found->second;
     const bool alias = !address.label.empty() && address.label != link.name;
-    out.push_back({link.name, address.prefix, link.mtu,
-                   address.stable && !alias && !vxlan::carries_mark(link)});
+    const bool own = vxlan::carries_mark(link) || manager::is_virtual(address.prefix.ip);
+    out.push_back({link.name, address.prefix, link.mtu, address.stable && !alias && !own});
   }
   return out;
 }
