@@ -160,7 +160,7 @@ void StateDirectory::save_cluster(ClusterInfo cluster, Catalogue::Content conten
   cache_thread_.post([this, done = std::move(done), path = cache_file(directory_),
                       cluster = std::move(cluster),
                       content = std::make_shared<const Catalogue::Content>(std::move(content))] {
-    Pace pace;
+    shoal::Pace pace;
     const Bytes file = encode_cache(cluster, *content, [&pace] { pace.rest_when_due(); });
     const Status written = write_file_atomic(path, as_text(file));
     if (!written) log::warn("state", "cannot write a state file error={}", written.error().message);

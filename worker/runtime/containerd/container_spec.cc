@@ -23,10 +23,6 @@ namespace {
 
 constexpr char kPath[] = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-std::string_view key_of(std::string_view variable) {
-  return variable.substr(0, variable.find('='));
-}
-
 std::vector<std::string> tmpfs_options_of(const containers::Mount& mount) {
   std::array<char, 16> mode{};
   std::to_chars(mode.data(), mode.data() + 15, mount.tmpfs_mode() ? mount.tmpfs_mode() : 01777, 8);
