@@ -71,6 +71,8 @@ bool Ingress::is_published() const {
 }
 
 void Ingress::review() {
+  // This includes the cached services, so a task that was replaced while no daemon ran departs too.
+  departed_.follow(ports_.catalogue().services());
   const uint64_t round = ports_.catalogue().services_round();
   if (round == 0 && clock_.now() < begun_ + kPatience) {
     return timer_->wake_at(begun_ + kPatience, guarded([this] { review(); }));
@@ -111,7 +113,6 @@ bool Ingress::update_state(const NetworkPtr& wanted) {
 }
 
 bool Ingress::note_lost() {
-  departed_.follow(ports_.catalogue().services());
   const auto exists = [&state = *state_](const NetworkId& network, const Ip& ip) {
     if (network != state.network) return false;
     return !state.complete ||
