@@ -171,6 +171,15 @@ TEST(NameVerdict, TellsUnknownNamesFromDeadServers) {
   EXPECT_EQ(judge("db", evidence.resolver, silent, silent), "firewall-drops-traffic");
 }
 
+TEST(NameVerdict, OnlyTheDefaultBridgeIsMeantToBypassTheResolver) {
+  const auto summary = [](const char* network) {
+    const TraceSubject subject{.endpoints = {{.network_name = network}}};
+    return judge_name(subject, {.name = "db", .has_resolver = true}).hop().finding().summary();
+  };
+  EXPECT_THAT(summary("front"), HasSubstr("does not use Shoal's resolver"));
+  EXPECT_THAT(summary("bridge"), HasSubstr("has no address"));
+}
+
 TEST(Probes, APingDoesNotOverruleARuleForAPort) {
   agent::DestinationTrace trace;
   trace.mutable_flow()->set_port(80);

@@ -153,7 +153,11 @@ class NameJudge {
   }
 
   NameTrace unknown_in_cluster(const DnsReply& own) const {
-    if (!evidence_.uses_resolver) {
+    const auto is_default_bridge = [](const TracedEndpoint& endpoint) {
+      return endpoint.network_name == "bridge";
+    };
+    // The default bridge has no names, so it lists the upstreams directly.
+    if (!evidence_.uses_resolver && !std::ranges::all_of(subject_.endpoints, is_default_bridge)) {
       return unknown(NameTrace::NXDOMAIN,
                      subject_.quoted() + " cannot resolve " + name_ +
                          ", because its resolv.conf does not use Shoal's resolver",
