@@ -59,7 +59,7 @@ class Names(Outages):
         return far, client
 
     def veths(self):
-        return len(self.lab.on("h2", "ip", "-o", "link", "show", "type", "veth").stdout.splitlines())
+        return self.lab.on("h2", "ip", "-o", "link", "show", "type", "veth").stdout.count("\n")
 
     def queries(self):
         return self.lab.json("h2", "status", "--json")["Counters"]["dns_queries_total"]
