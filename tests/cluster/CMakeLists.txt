@@ -20,7 +20,7 @@ set_tests_properties(lab PROPERTIES LABELS netns TIMEOUT 300 COST 1000 SKIP_RETU
 # Labs live side by side, and a suite mostly waits: several run at once.
 set(suites control_socket demotion dns_upstreams
     address advertise connectivity isolation crash repair managers roles quorum backup state refusals damage ports gone strangers hostile
-    firewall vxlan_sources reachability cleanup clones cut_off systemd
+    firewall vxlan_sources reachability cleanup clones cut_off daemon_down systemd
     readme lifecycle clocks ca_rotation ipv6 fulldisk autolock versions local config story predefined gwbridge names options drivers plugins
     teardown data_plane encryption injection containers health adoption volumes services ingress secrets logs service_exec tasks parity
     backend input messages spellings many_ports port_ranges routing plugin_protocol load_images pull_images logins runtime completion links scheduling mounts
