@@ -178,6 +178,12 @@ class Cluster(ContainerdTest):
             [drops.value("shoal_network_drops_total", network="net", reason="stacked_vlan"),
              drops.value("shoal_endpoint_drops_total", network="net", endpoint="spoofer")], [1, 1])
 
+        self.network("sealed", "--opt", "encrypted")
+        client, server = (Workload(self, host, host).attach("sealed") for host in ("h2", "h3"))
+        client.wait_to_reach(server.ip4())
+        wait_until(lambda: Scrape(self.lab, "h2").value(
+            "shoal_tunnel_round_trip_seconds", peer="h3", relay=""), "the tunnel has a direct path")
+
         # Some metrics exist only during a fault.
         exported = faulty.names.union(*(Scrape(self.lab, host).names for host in self.hosts))
         page = (SOURCE / "docs/reference/metrics.md").read_text()
