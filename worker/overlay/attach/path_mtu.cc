@@ -1,9 +1,9 @@
 #include "worker/overlay/attach/path_mtu.h"
 
 #include <linux/filter.h>
-#include <linux/icmp.h>
 #include <linux/icmpv6.h>
 #include <netinet/in.h>
+#include <netinet/ip_icmp.h>
 #include <sys/socket.h>
 
 #include <algorithm>
