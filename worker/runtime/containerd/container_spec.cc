@@ -23,6 +23,10 @@ namespace {
 
 constexpr char kPath[] = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
+std::string_view key_of(std::string_view variable) {
+  return variable.substr(0, variable.find('='));
+}
+
 std::vector<std::string> tmpfs_options_of(const containers::Mount& mount) {
   std::array<char, 16> mode{};
   std::to_chars(mode.data(), mode.data() + 15, mount.tmpfs_mode() ? mount.tmpfs_mode() : 01777, 8);
@@ -162,6 +166,66 @@ Result<SpaceNames> first_names_of(const containers::ContainerSpec& spec, NameDef
 bool keeps_first_names(const containers::ContainerSpec& spec) {
   return !spec.network_mode().empty() ||
          (!spec.networks().empty() && spec.networks(0).network() == "none");
+}
+
+std::vector<std::string> merge_env(std::vector<std::string> base,
+                                   const std::vector<std::string>& env) {
+  std::unordered_map<std::string, size_t> places;
+  for (size_t i = 0; i < base.size(); ++i) places.emplace(key_of(base[i]), i);
+  for (const std::string& variable : env) {
+    const auto [place, is_new] = places.emplace(key_of(variable), base.size());
+    if (is_new) base.emplace_back();
+    // A name without a value removes the variable. Its entry stays empty until the end.
+    const bool removes = variable.find('=') == variable.npos;
+    base[place->second] = removes ? "" : variable;
+    if (removes) places.erase(place);
+  }
+  std::erase(base, "");
+  return base;
+}
+
+Result<OciProcess> process_of(const containers::ContainerSpec& spec, const ImageConfig& image) {
+  OciProcess out;
+  const bool own_entrypoint = !spec.entrypoint().empty() || spec.no_entrypoint();
+  if (own_entrypoint) {
+    out.args.assign(spec.entrypoint().begin(), spec.entrypoint().end());
+  } else {
+    out.args = image.entrypoint;
+  }
+  // The image's command belongs to the image's entrypoint.
+  if (!spec.command().empty()) {
+    out.args.insert(out.args.end(), spec.command().begin(), spec.command().end());
+  } else if (!own_entrypoint) {
+    out.args.insert(out.args.end(), image.command.begin(), image.command.end());
+  }
+  if (out.args.empty()) {
+    return invalid_argument(
+        "No command specified: the image has no CMD or ENTRYPOINT; add a command after the image "
+        "name");
+  }
+  out.env = {kPath};
+  if (!spec.hostname().empty()) out.env.push_back("HOSTNAME=" + spec.hostname());
+  if (spec.tty()) out.env.emplace_back("TERM=xterm");
+  out.env = merge_env(std::move(out.env), image.env);
+  out.env = merge_env(std::move(out.env), {spec.env().begin(), spec.env().end()});
+  out.cwd = !spec.working_dir().empty()  ? spec.working_dir()
+            : !image.working_dir.empty() ? image.working_dir
+                                         : "/";
+  out.terminal = spec.tty();
+  out.no_new_privileges = SHOAL_TRY(parse_security_options(spec)).no_new_privileges;
+  for (const containers::Ulimit& limit : spec.ulimits()) {
+    std::string type = "RLIMIT_" + limit.name();
+    std::transform(type.begin(), type.end(), type.begin(), [](char c) {
+      return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
+    });
+    // -1, which is none, is the highest number here as for the kernel.
+    out.limits.push_back({std::move(type), static_cast<uint64_t>(limit.soft()),
+                          static_cast<uint64_t>(limit.hard())});
+  }
+  out.capabilities =
+      SHOAL_TRY(capabilities({spec.cap_add().begin(), spec.cap_add().end()},
+                             {spec.cap_drop().begin(), spec.cap_drop().end()}, spec.privileged()));
+  return out;
 }
 
 OciContainer container_of(const containers::ContainerSpec& spec, OciProcess process,
