@@ -109,7 +109,8 @@ class Paths(Diagnosis, ClusterTest):
                                            ("h2", "h3", True)):
                 with self.subTest(port=port, sender=sender, both=both):
                     self.wait_until_reachable("client", "server:7")
-                    with self.faults.blocked(sender, receiver, port, both):
+                    with self.faults.without_relay(), \
+                            self.faults.blocked(sender, receiver, port, both):
                         self.why_names("client", "server:7", "port-blocked", port,
                                        *direction(sender, receiver, both))
             self.doCleanups()

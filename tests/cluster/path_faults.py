@@ -49,6 +49,15 @@ class PathFaults:
         finally:
             self.lab.on(host, "nft", "delete table inet admin")
 
+    @contextlib.contextmanager
+    def without_relay(self, manager="h1"):
+        """Keeps the manager from bridging a broken link for the encrypted overlays."""
+        self.lab.shoal(manager, "node", "update", "--label-add", "shoal.relay=false", manager)
+        try:
+            yield
+        finally:
+            self.lab.shoal(manager, "node", "update", "--label-rm", "shoal.relay", manager)
+
     def blocked(self, sender, receiver, port, both=False):
         """Drops the packets to a port such as "4789/udp"."""
         number, protocol = port.split("/")

@@ -63,7 +63,8 @@ class Paths(ClusterTest):
         expected = {"h1": [no_keys], "h2": [one_way, tunnel, both], "h3": [one_way, tunnel],
                     "h4": [both, no_keys]}
         # Gossip between h2 and h4 is cut too, and h1 and h4 never complete a handshake.
-        with self.faults.blocked("h2", "h3", "4789/udp"), \
+        with self.faults.without_relay(), \
+                self.faults.blocked("h2", "h3", "4789/udp"), \
                 self.faults.blocked("h3", "h2", "7947/udp"), \
                 self.faults.in_fabric("h2", "h4", "drop", both=True), \
                 self.faults.blocked("h4", "h1", "7947/udp"):
