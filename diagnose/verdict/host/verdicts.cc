@@ -77,7 +77,8 @@ std::optional<diagnose::Finding> judge_disk(const std::string& host, const DiskF
   const bool few_bytes = disk.free_bytes < std::min(kLowBytes, disk.bytes / kLowFraction);
   const bool few_inodes = disk.free_inodes < std::min(kLowInodes, disk.inodes / kLowFraction);
   if (!no_bytes && !no_inodes && !few_bytes && !few_inodes) return std::nullopt;
-  const bool inodes = !no_bytes && (no_inodes || !few_bytes);
+  // A small file system always counts as without bytes, even if it lacks only inodes.
+  const bool inodes = no_inodes ? !(no_bytes && few_bytes) : !no_bytes && !few_bytes;
   const bool full = no_bytes || no_inodes;
   text.summary = subject + (full ? " has run out of " : " is nearly out of ") +
                  (inodes ? "inodes." : "space.");

@@ -47,6 +47,8 @@ TEST(HostVerdicts, ADiskIsLowByBothItsShareAndItsSize) {
   EXPECT_EQ(judge(100 * kGiB, 4096), Codes{"ERROR disk-full"});
   EXPECT_EQ(judge(100 * kGiB, 50 * kGiB, 1'000'000, 1000), Codes{"WARNING disk-full"});
   EXPECT_EQ(judge(100 * kGiB, 50 * kGiB, 1'000'000, 0), Codes{"ERROR disk-full"});
+  const DiskFacts small{"the state directory", "/x", 1, 4 << 20, 3 << 20, 400, 0};
+  EXPECT_TRUE(judge_disks("h", {small}).findings.at(0).summary().ends_with("out of inodes."));
 }
 
 TEST(HostVerdicts, RenewalIsOverdueInTheLastTenthOfTheValidity) {
