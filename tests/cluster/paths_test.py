@@ -62,12 +62,10 @@ class Paths(ClusterTest):
         no_keys = ("path-broken", "encrypted overlay traffic on 7947/udp is lost from h4 to h1")
         expected = {"h1": [no_keys], "h2": [one_way, tunnel, both], "h3": [one_way, tunnel],
                     "h4": [both, no_keys]}
-        # Gossip between h2 and h4 is cut too, and h1 and h4 never complete a handshake. h1 would
-        # relay the tunnel between h2 and h3 if h3 could reach it.
+        # Gossip between h2 and h4 is cut too, and h1 and h4 never complete a handshake.
         with self.faults.without_relay(), \
                 self.faults.blocked("h2", "h3", "4789/udp"), \
                 self.faults.blocked("h3", "h2", "7947/udp"), \
-                self.faults.blocked("h3", "h1", "7947/udp"), \
                 self.faults.in_fabric("h2", "h4", "drop", both=True), \
                 self.faults.blocked("h4", "h1", "7947/udp"):
             self.network("late", "--opt", "encrypted")
