@@ -127,6 +127,9 @@ class PortSurvey {
     const std::string holder =
         worker::find_port_owner(tcp ? PortProtocol::kTcp : PortProtocol::kUdp, Ip(), address.port);
     if (holder.empty() || holder.ends_with("(pid " + std::to_string(getpid()) + ")")) return;
+    if (!tcp && address.port == vxlan::kTunnelPort && holder.starts_with("shoal-dataplane (")) {
+      return;
+    }
     // The kernel's VXLAN socket belongs to no process. Shoal's may linger, and it can share
     // another.
     const bool by_kernel = !holder.ends_with(')');
