@@ -2,10 +2,9 @@
 """The control plane of nodes behind NAT: their recognition, their device and their warnings."""
 import re
 
-from containers import main
+from containers import main, root_file_system
 from lab import wait_until
 from sites import NETWORK, SitesTest
-from web import IMAGE, TARGET, import_image
 from workload import Workload
 
 LINK = "shoal_nat"
@@ -56,22 +55,24 @@ class OneSite(NatTest):
         self.wait_until_healthy()
 
     def test_2_the_remedy_for_the_ingress_network(self):
-        import_image(self.lab, self.hosts, self.files)
+        root_file_system(self.files / "busybox.tar")
+        self.lab.shoal("h2", "import", self.files / "busybox.tar", "busybox")
 
         def publish():
             self.lab.shoal("h1", "service", "create", "--no-resolve-image", "--name", "web", "-p",
-                           f"8080:{TARGET}", "--constraint", "node.hostname==h2", IMAGE, "serve",
-                           TARGET)
+                           "8080:80", "--constraint", "node.hostname==h2", "--stop-signal", "KILL",
+                           "busybox", "httpd", "-f")
 
         def remove():
             self.lab.shoal("h1", "service", "rm", "web")
             wait_until(lambda: not self.lab.shoal("h2", "ps", "-aq").stdout, "no task is left")
 
         publish()
-        commands = self.remedy("h2", "nat-cuts-network")
+        delete, create = self.remedy("h2", "nat-cuts-network")
         remove()
-        for command in commands:
-            self.lab.on("h1", "sh", "-c", f"yes | {' '.join(command)}")
+        wait_until(lambda: self.lab.on("h1", *delete, check=False).returncode == 0,
+                   "the nodes have left the ingress network")
+        self.lab.on("h1", *create)
         publish()
         self.addCleanup(remove)
         connect = f"import socket; socket.create_connection(('{self.manager}', 8080), 1)"

@@ -41,7 +41,8 @@ HealthWarning cut_network_warning(const OverlayNetwork& network, bool behind_nat
   if (network.ingress) {
     return {"nat-cuts-network", cause,
             "while no service publishes a port, run `shoal network rm " + network.name +
-                "` and `shoal network create --ingress --opt encrypted " + network.name + "`"};
+                "` and `shoal network create --ingress --ipv6 --opt encrypted " + network.name +
+                "`"};
   }
   return {"nat-cuts-network", cause,
           "move its services and containers to a network that was created with `shoal network "
