@@ -4,7 +4,7 @@ import time
 
 from containers import main
 from encryption_test import Capture
-from lab import wait_until
+from lab import Refused, wait_until
 from sites import ECHO, MAPPING_SECONDS, NETWORK, SitesTest, Transfer
 from web import IMAGE, PROGRAM, TARGET, import_image, parse
 
@@ -21,9 +21,10 @@ class Routers(SitesTest):
     def assert_all_tasks_answer(self, command, address, port, client):
         def answered():
             asked = command(PROGRAM, "ask", "tcp", 50, 60, port, f"{client}={address}").stdout
-            requests = parse(asked)
-            return {each.task for each in requests} == set(self.hosts) and \
-                all(each.outcome == "ok" for each in requests)
+            seen = {(each.task, each.outcome) for each in parse(asked)}
+            if seen != {(host, "ok") for host in self.hosts}:
+                raise Refused(str(sorted(seen)))
+            return True
 
         wait_until(answered, f"all tasks answer {client} at {address}", deadline=60)
 

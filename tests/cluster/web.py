@@ -28,7 +28,7 @@ def write_image(path):
     root_file_system(path)
     linked = run("ldd", PROGRAM).stdout
     with tarfile.open(path, "a") as tar:
-        tar.add(PROGRAM, "bin/web")
+        tar.add(PROGRAM.resolve(), "bin/web")
         for library in re.findall(r"(/\S+) \(0x", linked):
             tar.add(Path(library).resolve(), library.lstrip("/"))
 
