@@ -13,7 +13,7 @@ import {badge, counted, fullness, icon, meter, number, roundTrip, withoutId} fro
 /** @typedef {Item & {kind: 'service'}} Service */
 
 // This much fits into the three columns, on a screen of 1440 by 900 pixels.
-const ROOMY = {nodes: 4, networks: 8, serviceRows: 19};
+const ROOMY = {nodes: 4, networks: 7, serviceRows: 19};
 const MAX_MEDIUM_NODES = 15;
 const MAX_DENSE_NODES = 32;
 // With more services, a stack names only those that have a problem.
@@ -22,7 +22,7 @@ const MAX_NAMED_SERVICES = 80;
 const MAX_NARROW_ROWS = 12;
 // A node with more tasks shows their number, and only those that have a problem or are selected.
 const MAX_DOTS = {roomy: 60, medium: 26, dense: 7};
-const MAX_NAMED_TASKS = 6;
+const MAX_NAMED_TASKS = 18;  // shared by all nodes
 const MAX_PATH_NOTES = 2;
 
 // The Tab key stops once in each column, at this item.
@@ -52,7 +52,8 @@ function shapeOf(item) {
  * @param {Item[]} all @param {Scene} scene @param {keyof MAX_DOTS} size
  */
 function workloadsView(all, scene, size) {
-  const named = size === 'roomy' && all.length <= MAX_NAMED_TASKS;
+  const named = size === 'roomy' &&
+    all.length * ofKind(scene.shown, 'node').length <= MAX_NAMED_TASKS;
   const lit = scene.selected && scene.selected.kind !== 'node' && scene.lit;
   const workloads = size !== 'dense' && all.length <= MAX_DOTS[size] ? all :
     [...all.filter(isTroubled), ...all.filter((each) => !isTroubled(each) && lit && lit.has(each))]
