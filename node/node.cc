@@ -71,6 +71,14 @@ std::function<void()> job(Work work, Done done) {
   return [work = std::move(work), done = std::move(done)] { done(work()); };
 }
 
+// Whether a node's names are known only from an earlier daemon, because its own daemon is down.
+bool awaits_kept_node(const worker::Worker& worker) {
+  return std::ranges::any_of(worker.catalogue().nodes(), [&worker](const auto& node) {
+    return worker.kept_until(node.first) &&
+           !worker.remote_endpoints().hides_endpoints_of(node.first);
+  });
+}
+
 }  // namespace
 
 Node::Node(Paths paths, Config config, ClientGroup group, Missing missing, Duration shortest_expiry,
@@ -195,7 +203,7 @@ Status Node::start() {
   containers_->start();
   strand_.call([this] {
     host_view_->finish_restoring(
-        [this] { return worker_view_ == nullptr || worker_view_->worker().knows_peers(); });
+        [this] { return worker_view_ == nullptr || !awaits_kept_node(worker_view_->worker()); });
     watch_host();
   });
   return ok_status();

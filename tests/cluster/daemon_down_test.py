@@ -53,7 +53,10 @@ class Names(Outages):
         far = Workload(self, "h1", "far").attach("shop")
         near = Workload(self, "h2", "near").attach("own")
         self.assertEqual(near.start(*UPSTREAM).stdout.readline(), "ready\n")
-        client = Workload(self, "h2", "client").attach("own", "--dns", near.ip4()).attach("shop")
+        # The upstream has an address for every name. With ndots, it is not asked for Shoal's.
+        client = Workload(self, "h2", "client")
+        client.attach("own", "--dns", near.ip4(), "--dns-option", "ndots:1").attach("shop")
+        self.assertEqual(client.resolve("unknown"), [])
         client.wait_for_name("far", [far.ip4()])
         far.wait_for_name("client", [client.ip4("shop")])
         return far, client

@@ -35,17 +35,14 @@ bool PresencePart::idle() {
   return strand_.call([this] { return beacons_.targets.empty(); });
 }
 
-// A daemon that connects but never reaches the cluster does not extend the beacons.
 void PresencePart::renew(Instant until) {
-  strand_.post([this, until] {
-    latest_until_ = until;
-    if (!released_) until_ = until;
-  });
+  strand_.post([this, until] { latest_until_ = until; });
 }
 
+// A daemon that connects but never reaches the cluster does not extend the beacons.
 void PresencePart::release() {
   strand_.post([this] {
-    released_ = true;
+    if (!std::exchange(released_, true)) until_ = latest_until_;
     send_beacons();
   });
 }
@@ -56,7 +53,6 @@ void PresencePart::expire() {
 
 void PresencePart::set(SetBeacons beacons) {
   beacons_ = std::move(beacons);
-  until_ = latest_until_;
   if (std::exchange(released_, false)) overlap_until_ = clock_.now() + kBeaconOverlap;
 }
 
