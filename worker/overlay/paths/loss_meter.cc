@@ -26,6 +26,10 @@ bool LossMeter::is_done(Instant now) const {
   // A pause of this process must not cut the wait for the last answers short.
   if (stopped_ && now >= rounds_.back().at + pace_.grace) return true;
   if (rounds_.empty() || (!stopped_ && now - start_ < pace_.shortest)) return false;
+  return began_without_loss();
+}
+
+bool LossMeter::began_without_loss() const {
   return std::ranges::all_of(rounds_, [&](const Round& round) {
     return round.answered == round.sent || round.at - start_ >= pace_.shortest;
   });
@@ -41,7 +45,10 @@ Instant LossMeter::next_deadline(Instant now) const {
 LossSample LossMeter::sample() const {
   LossSample out;
   uint32_t run = 0;
+  const bool clean = began_without_loss();
   for (const Round& round : rounds_) {
+    // Nobody has waited for these rounds, and their answers may overtake each other.
+    if (clean && round.at - start_ >= pace_.shortest) break;
     for (const ProbeKind kind : kProbeKinds) {
       if ((round.sent & passing_ & kind_bit(kind)) == 0) continue;
       if ((round.answered & kind_bit(kind)) == 0) {

@@ -48,6 +48,8 @@ class LossMeter {
     KindSet answered = 0;
   };
 
+  bool began_without_loss() const;
+
   Pace pace_;
   Instant start_;
   Instant next_round_;

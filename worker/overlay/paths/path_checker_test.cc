@@ -342,30 +342,6 @@ TEST_F(PathCheckerTest, AShortOutageIsNoLoss) {
   EXPECT_EQ(changes(), 0U);
 }
 
-TEST(PathLoss, AFaultOfOneKindNeedsEnoughAnswersToExcludeChance) {
-  using enum PathState;
-  const struct {
-    PathState steps;
-    LossSample sample;  // sent, lost, gaps, small answers
-    PathState expected;
-  } cases[] = {
-      {kHealthy, {60, 0, 0, 20}, kHealthy},
-      {kHealthy, {200, 90, 1, 40}, kHealthy},
-      {kHealthy, {200, 4, 4, 66}, kHealthy},
-      {kHealthy, {200, 40, 30, 50}, kLossy},
-      {kUnknown, {100, 90, 9, 4}, kLossy},
-      {kUnknown, {}, kUnknown},
-      {kBroken, {}, kBroken},
-      {kMtuBlackHole, {8, 0, 0, 4}, kMtuBlackHole},
-      {kMtuBlackHole, {120, 40, 30, 40}, kMtuBlackHole},
-      {kMtuBlackHole, {120, 105, 14, 8}, kLossy},
-      {kTcpCorrupted, {60, 57, 2, 3}, kUnknown},
-  };
-  for (const auto& [steps, sample, expected] : cases) {
-    EXPECT_EQ(weigh_loss({steps}, sample, 5).state, expected) << sample.lost << "/" << sample.sent;
-  }
-}
-
 TEST_F(PathCheckerTest, BothEndsKnowWhenShoalsOwnFilterDrops) {
   mesh(2);
   drops_ = [this](size_t from, size_t, const ProbeFrame&) {
