@@ -134,6 +134,13 @@ void Prober::probe() {
       const bool unsure = !flow.passed || flow.lacks_full_size() || flow.lost() != 0;
       if (possible && unsure && !flow.last.behind_nat()) open.push_back(&flow);
     }
+    // In the last attempts, the flows that pass must not use up a rate limit before the others.
+    const auto is_proven = [](const Flow* flow) {
+      return flow->passed && !flow->lacks_full_size();
+    };
+    if (&attempt >= &kAttempts[2] && !std::ranges::all_of(open, is_proven)) {
+      std::erase_if(open, is_proven);
+    }
     if (open.empty()) return;
     const auto end = std::chrono::steady_clock::now() + attempt.min_length;
     std::vector<Flow*> sent = send(open, attempt.connect_timeout);

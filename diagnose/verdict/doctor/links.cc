@@ -7,6 +7,8 @@ namespace {
 
 // A cause is named only if chance explains the observation less often than this.
 constexpr double kMaxChance = 1e-4;
+// Such loss is rarely random. A rate limit can take all datagrams that are sent after the first.
+constexpr double kHeavyLoss = 0.6;
 
 }  // namespace
 
@@ -55,7 +57,8 @@ bool Links::loss_explains(const Flow& flow) const {
   const Link back = link(flow.to, flow.from);
   if (flow.is_udp()) {
     const uint32_t tries = flow.passed ? flow.full_size_datagrams : flow.datagrams;
-    return there.lost != 0 && std::pow(there.loss(), tries) > kMaxChance;
+    return there.loss() > kHeavyLoss ||
+           (there.lost != 0 && std::pow(there.loss(), tries) > kMaxChance);
   }
   const double loss = there.one_way && back.one_way ? 1 - (1 - there.loss()) * (1 - back.loss())
                                                     : std::max(there.loss(), back.loss());

@@ -213,6 +213,13 @@ TEST_F(DoctorVerdict, ACauseIsNamedOnlyIfTheEvidenceExcludesTheOthers) {
          fail(0, 1, agent::DATA_PATH_UDP);
        },
        {"port-blocked: 4789/udp is blocked from h1 to h2.", loss}},
+      {"a rate limit takes the later datagrams",
+       false,
+       [&] {
+         lose(80);
+         fail(0, 1, agent::DATA_PATH_UDP);
+       },
+       {"packet-loss: About 80% of the probes are lost between h1 and h2 in both directions."}},
       {"loss delays a node's answers",
        true,
        [&] {

@@ -112,6 +112,11 @@ class Judge {
           "or the state of either host. Read `shoal status` on both hosts, and try again.");
       return leg_.link->loss.value_or(broken);
     }
+    // The port was probed, and loss may explain its silence.
+    if (leg_.link->loss && leg_.link->ports.contains(agent::DATA_PATH_UDP) &&
+        path.transport() != "esp" && !leg_.link->blocked.contains(path.port())) {
+      return check.finding();
+    }
     const bool inbound = path.direction() == Path::INBOUND;
     const std::string& sender = inbound ? leg_.target_node : leg_.source_node;
     const std::string& receiver = inbound ? leg_.source_node : leg_.target_node;
