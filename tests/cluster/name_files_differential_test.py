@@ -124,5 +124,23 @@ class NameFiles(DockerTest):
         self.assertEqual(found, EXPECTED)
 
 
+class DaemonSettings(DockerTest):
+    JOIN = False
+
+    def test_each_start_uses_the_configuration_on_the_predefined_networks(self):
+        networks = ("bridge", "host", "none")
+        for network in networks:
+            self.container(network, "--network", network, "busybox", "sleep", "999")
+        config = self.files / "shoald.toml"
+        config.write_text('dns = ["192.0.2.2"]\ndns-search = ["a.test"]\ndns-opts = ["rotate"]\n')
+        run(self.lab.PROGRAM, "restart", "h1",
+            env={**self.lab.environment, "SHOAL_LAB_CONFIG": str(config)})
+        self.docker("restart", "-t", "0", *networks)
+        for network in networks:
+            text = self.docker("exec", network, "cat", "/etc/resolv.conf").stdout
+            self.assertEqual(lines_of(text),
+                             ["nameserver 192.0.2.2", "search a.test", "options rotate"], network)
+
+
 if __name__ == "__main__":
     main()
