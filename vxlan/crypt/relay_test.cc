@@ -174,6 +174,25 @@ TEST(RelayBudget, ACongestedLinkIsLeftToQuietSenders) {
   EXPECT_TRUE(budget.admits(RelayMember::address_of(2), true, {}));
 }
 
+// A relay's lanes are faster than its key exchange, so a record could overtake its route's probe.
+TEST(RelayedSites, NewKeysAreUsedOnlyWhenTheRelayHasTheirRoute) {
+  SiteWorld world;
+  const SiteNode& relay = world.add_relay();
+  SiteNode& a = world.add_node(&world.add_router(true));
+  SiteNode& b = world.add_node(&world.add_router(true));
+  world.start_all();
+  world.talk(a, b, seconds(1));
+  const uint32_t old_keys = a.sealing.at(b.key()).index;
+  a.core->renew(b.key(), world.now);
+  world.settle(a);
+  for (int i = 0; i < 200; ++i) {
+    world.run(milliseconds(1));
+    const uint32_t session = a.sessions.at(a.sealing.at(b.key()).index).remote_index;
+    ASSERT_TRUE(relay.routes.contains({a.core->observed().at(0), session})) << i;
+  }
+  EXPECT_NE(a.sealing.at(b.key()).index, old_keys);
+}
+
 TEST(RelayedSites, TheRelayHoldsNoKeyOfTheSessionsThatItCarries) {
   SiteWorld world;
   SiteNode& relay = world.add_relay();
