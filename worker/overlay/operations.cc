@@ -4,7 +4,6 @@
 #include <charconv>
 
 #include "model/container/project.h"
-#include "model/nat.h"
 #include "vxlan/netlink/ipv6_support.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/overlay/reconcile/sites.h"
@@ -93,7 +92,6 @@ std::vector<TunnelHost> tunnel_hosts_of(const std::map<NodeId, manager::Node>& n
     host.node = id;
     host.vtep = *node.addresses.data_path;
     host.site = site_of(node, virtual_addresses);
-    host.knows_relays = !manager::predates_relays(node);
     std::copy(key.begin(), key.end(), host.key.begin());
     out.push_back(host);
   }
