@@ -60,6 +60,13 @@ class Reachability(PublishedTest):
         cls.places.update({way: (host, task.result()) for way, (host, task) in tasks.items()})
         for way in WAYS:
             cls.addClassCleanup(cls.serve(*cls.places[way], 80))
+        # h1 also reaches itself on loopback, and its containers reach it at their default gateways.
+        cls.near = {"h1": ["127.0.0.1"]}
+        for client, (host, inside) in cls.places.items():
+            if host == "h1" and inside:
+                routes = cls.lab.on(host, *inside, "sh", "-c", "ip -4 route; ip -6 route").stdout
+                cls.near[client] = re.findall(r"default via (\S+)", routes)
+                assert cls.near[client], routes
 
     @classmethod
     def container(cls, name, network, *flags):
@@ -148,14 +155,7 @@ class Reachability(PublishedTest):
 
     def targets(self, client, addresses, offset=0):
         """Returns what the client must reach, as ADDRESS:PORT."""
-        if client == "h1":
-            addresses = [*addresses, "127.0.0.1"]
-        elif client not in ("outside", "h2", "mesh-there"):
-            # A container also reaches its host at its default gateway.
-            for family in ("-4", "-6"):
-                routes = self.at(client, "ip", "-j", family, "route", "show", "default")
-                addresses = addresses + [route["gateway"] for route in routes]
-        pairs = [(address, way) for address in addresses for way in WAYS
+        pairs = [(address, way) for address in addresses + self.near.get(client, []) for way in WAYS
                  if way != "one-address" or address == self.first[0]]
         pairs += itertools.product(self.there, ("mesh-here", "mesh-there"))
         # The default bridge has no IPv6.
@@ -166,12 +166,15 @@ class Reachability(PublishedTest):
         addresses = self.set_up_host(features)
         left = {client: self.targets(client, addresses) for client in (*CLIENTS, *WAYS)}
 
+        def ask(client):
+            lost = failures(self.at(client, *WHO_ASKS, "ask", "", *left[client]))
+            left[client] = sorted({target.partition("/")[0] for target in lost})
+            if not lost:
+                del left[client]
+
         def all_answered():
-            for client, places in list(left.items()):
-                lost = failures(self.at(client, *WHO_ASKS, "ask", "", *places))
-                left[client] = sorted({target.partition("/")[0] for target in lost})
-                if not lost:
-                    del left[client]
+            with ThreadPoolExecutor(4) as pool:
+                list(pool.map(ask, list(left)))
             return not left
 
         try:
