@@ -3,6 +3,7 @@
 #include <grp.h>
 #include <linux/capability.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -30,9 +31,20 @@ Status become_nobody() {
   return ok_status();
 }
 
+// Lets the resolver's thread take the lowest real-time priority (base/runtime/real_time.h). The
+// kernel kills the process if it computes at that priority for two seconds without a pause.
+void allow_real_time() {
+  constexpr rlim_t kMaxMicroseconds = 2'000'000;
+  const rlimit time{kMaxMicroseconds, kMaxMicroseconds};
+  const rlimit priority{1, 1};
+  // Without CAP_SYS_RESOURCE, the thread runs at the normal priority.
+  if (setrlimit(RLIMIT_RTTIME, &time) == 0) (void)setrlimit(RLIMIT_RTPRIO, &priority);
+}
+
 }  // namespace
 
 Status drop_privileges(bool net_admin) {
+  allow_real_time();
   if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0) {
     return vxlan::errno_error(errno, "set no_new_privs");
   }

@@ -24,7 +24,7 @@ bool is_gone(const NamespaceOwner& owner) {
 }  // namespace
 
 ResolverPart::ResolverPart(SendEvent send_event) {
-  strand_.start("shoal-dns");
+  strand_.start("shoal-dns", Strand::Turn::kFirst);
   strand_.call([&] {
     const auto want = [send = std::move(send_event)](const std::string& key, int family, int type) {
       send({encode(UpstreamSockets{key, family == AF_INET6, type == SOCK_STREAM})});
