@@ -119,12 +119,13 @@ TEST_F(LivenessTest, ADaemonThatReturnsEndsTheKeeping) {
 TEST_F(LivenessTest, WarningsReachManagersWithoutRaftAndEndWithTheirNode) {
   register_node('m', 'm');
   const size_t before = proposed_;
-  dispatcher_.health_reported('a', {{"disk-full", "the disk is full", "free space"}});
+  dispatcher_.health_reported('a', {{"clock-skew", "the clock is wrong", "set it"}});
   elapse(2);
-  EXPECT_THAT(codes(), testing::ElementsAre("disk-full"));
+  EXPECT_THAT(codes(), testing::ElementsAre("clock-skew"));
   EXPECT_EQ(proposed_, before);
   ASSERT_EQ(told<ClusterInfo>('m').back().warnings.size(), 1U);
-  EXPECT_THAT(told<ClusterInfo>('m').back().warnings[0].cause, testing::HasSubstr("a (disk-full)"));
+  EXPECT_THAT(told<ClusterInfo>('m').back().warnings[0].cause,
+              testing::HasSubstr("a (clock-skew)"));
   EXPECT_TRUE(told<ClusterInfo>('b').back().warnings.empty());
   elapse(16, false);
   EXPECT_TRUE(codes().empty());
