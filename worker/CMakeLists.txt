@@ -18,7 +18,9 @@ shoal_library(worker_dataplane_wire SHELL FOLDERS dataplane/wire DEPS vxlan_tunn
 shoal_library(worker_dataplane_process SHELL FOLDERS dataplane/process
   EXCEPT dataplane/process/main.cc DEPS worker_dataplane_wire worker_dns_server)
 shoal_executable(shoal-dataplane SOURCES dataplane/process/main.cc DEPS worker_dataplane_process)
-target_link_options(shoal-dataplane PRIVATE -Wl,--gc-sections)
+if(NOT SHOAL_SANITIZE)  # The process then maps fewer pages.
+  target_link_options(shoal-dataplane PRIVATE -static-libstdc++ -static-libgcc -Wl,--gc-sections)
+endif()
 
 shoal_library(worker_network SHELL FOLDERS . EXCEPT dataplane/process dns runtime tasks
   DEPS gossip_driver model_security model_wire proto_rpc proto_stubs vxlan_fastpath vxlan_tunnel
