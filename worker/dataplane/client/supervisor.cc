@@ -26,8 +26,10 @@ namespace shoal::worker::dataplane {
 namespace {
 
 constexpr char kSupervisorLog[] = "dataplane_process";
-// Longer than a start of the process takes on an overloaded host.
-constexpr std::chrono::seconds kCallTime{5};
+// A new process may have to be read from a slow disk, and may make the kernel load modules.
+constexpr int kStartTicks = 30;
+// Calls end when a stuck process is killed. This bounds those that a process skips.
+constexpr std::chrono::seconds kCallTime{45};
 // A process that has just lost its last job often gets another, as when a container is replaced.
 constexpr int kIdlePongs = 3;
 // A process that has answered this many pings works. One failure is no warning, but several are.
@@ -72,7 +74,6 @@ class Supervisor::Impl {
     UniqueFd child_end{};  // Valid until the process is started.
     bool net_admin = false;
     int unanswered_ticks = 0;
-    bool stalled = false;  // A call has timed out, and no reply has arrived since.
     int pongs = 0;
     int idle_pongs = 0;
     uint32_t first_quiet_ping = 0;  // No client has been active since this ping was sent.
@@ -142,6 +143,7 @@ Status Supervisor::Impl::open_run() {
     return vxlan::errno_error(errno, "create the data plane's socket");
   }
   run = Run{std::make_shared<Connection>(UniqueFd(ends[0]), wake.get()), UniqueFd(ends[1])};
+  run->unanswered_ticks = kStuckTicks - kStartTicks;
   run->connection->send({.payload = {encode(Hello{})}});
   ping();
   poke();
@@ -242,7 +244,6 @@ Status Supervisor::Impl::handle(Frame frame) {
     const bool idle = SHOAL_TRY(decode<bool>(body));
     const std::lock_guard lock(mutex);
     run->unanswered_ticks = 0;
-    run->stalled = false;
     if (++run->pongs == kHealthyPongs) {
       failures = 0;
       warning.clear();
@@ -430,19 +431,15 @@ void PartClient::post(Payload request, Done done) {
 }
 
 Result<Payload> PartClient::call(Payload request) {
-  const auto late = [] { return deadline_exceeded("shoal-dataplane does not answer"); };
   const auto reply = std::make_shared<std::promise<Result<Payload>>>();
   auto result = reply->get_future();
   std::unique_lock lock(supervisor_.mutex);
-  if (supervisor_.run && supervisor_.run->stalled) return late();
   const uint32_t id = ++supervisor_.last_id;
   SHOAL_TRY(supervisor_.send(part_, id, std::move(request)));
   supervisor_.pending[id] = {part_, [reply](Result<Payload> r) { reply->set_value(std::move(r)); }};
   lock.unlock();
   if (result.wait_for(kCallTime) == std::future_status::ready) return result.get();
-  lock.lock();
-  if (supervisor_.run && supervisor_.pending.contains(id)) supervisor_.run->stalled = true;
-  return late();
+  return deadline_exceeded("shoal-dataplane does not answer");
 }
 
 void PartClient::need_net_admin() {

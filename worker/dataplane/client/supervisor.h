@@ -85,8 +85,8 @@ class PartClient {
   // Sends a request, and never blocks. Requests are handled in order. `done` is called once, and
   // never from within post(). If it is empty, an error of the part is logged.
   void post(Payload request, Done done = {});
-  // Waits for the reply, for five seconds at most. After kDeadlineExceeded the request may still
-  // be handled, and further calls fail immediately until the process answers or is replaced.
+  // Waits for the reply, or until the process is replaced as stuck, which takes ten seconds. After
+  // kDeadlineExceeded the request may still be handled.
   Result<Payload> call(Payload request);
   // Makes the process keep CAP_NET_ADMIN from now on. A process without it is replaced, so call
   // sync() next.
