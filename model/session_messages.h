@@ -31,7 +31,7 @@ struct ClusterInfo {
   // For `status`: a clone of this node, and on a manager also the warnings of other nodes.
   std::vector<HealthWarning> warnings;
   std::string root_certificates;  // Cluster::trusted_roots(); empty from an older leader
-  bool checking_nat = false;  // The leader has not decided yet whether the node is behind NAT.
+  bool checking_nat = false;      // The leader has not decided yet whether the node is behind NAT.
 
   friend bool operator==(const ClusterInfo&, const ClusterInfo&) = default;
 };

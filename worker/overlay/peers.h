@@ -95,7 +95,7 @@ class Peers {
   uint64_t last_revision_ = 0;
   std::set<NodeId> failed_;
   std::map<NodeId, std::set<manager::TaskId>> kept_;  // with their backends
-  std::map<Place, Ignored> ignored_;  // entries that name self_
+  std::map<Place, Ignored> ignored_;                  // entries that name self_
 };
 
 // The name table's entry of an endpoint whose gossip key is `key`.
