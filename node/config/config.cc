@@ -28,8 +28,7 @@ namespace {
 // handshake has to be repeated; who holds them for an hour could as well hold them for ever.
 constexpr int64_t kLeastRekey = 2;
 constexpr int64_t kMostRekey = 3600;
-// The daemon renews the hold time every second. A day covers any maintenance.
-constexpr int64_t kLeastHold = 5;
+constexpr int64_t kLeastHold = 5;  // The daemon renews the hold time every second.
 constexpr int64_t kMostHold = 86400;
 // Seconds. Below, who is only busy is taken for dead; beyond, names and ports lead to the dead.
 constexpr int64_t kLeastDetection = 1;

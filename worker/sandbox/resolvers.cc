@@ -4,7 +4,7 @@
 #include <string_view>
 #include <tuple>
 
-#include "worker/host/local/predefined.h"
+#include "worker/sandbox/naming/default_bridge.h"
 
 namespace shoal::worker {
 namespace {
@@ -34,7 +34,7 @@ NameServers name_servers_of(const std::vector<SandboxResolvers::Member>& members
   bool ipv6 = false;
   for (const auto& [endpoint, network] : members) {
     const bool is_local = endpoint->scope == Scope::kLocal && network != nullptr;
-    if (!is_local || network->spec.name != kDefaultBridge) return NameServers::kEmbedded;
+    if (!is_local || !is_default_bridge(network->spec.name)) return NameServers::kEmbedded;
     for (const Prefix& address : endpoint->record.endpoint.addresses) ipv6 |= address.ip.is_v6();
   }
   return ipv6 ? NameServers::kUpstreams : NameServers::kUpstreamsV4;

@@ -6,10 +6,10 @@
 #include "base/runtime/log.h"
 #include "base/runtime/unanswered.h"
 #include "base/types/check.h"
-#include "worker/host/local/predefined.h"
 #include "worker/sandbox/external/external_endpoints.h"
 #include "worker/sandbox/external/handovers.h"
 #include "worker/sandbox/external/name_registrar.h"
+#include "worker/sandbox/naming/default_bridge.h"
 
 namespace shoal::worker {
 namespace {
@@ -29,7 +29,7 @@ bool has_extra_hosts(const EndpointTable& table, const NamespaceRef& space) {
 std::vector<HostsLine> linked_hosts(const EndpointTable& table, const NamespaceRef& space) {
   std::vector<HostsLine> out;
   for (const SandboxEndpoint* own : table.in_namespace(space_key(space), Scope::kLocal)) {
-    if (own->record.network_name != kDefaultBridge) continue;
+    if (!is_default_bridge(own->record.network_name)) continue;
     for (const std::string& text : own->record.endpoint.spec.names.links) {
       const Result<LinkSpec> link = parse_link(text);
       if (!link) continue;
