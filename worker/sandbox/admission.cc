@@ -33,7 +33,8 @@ const char* differing_option(const AttachRequest& request, const Attachment& rec
 // CNI identifies an attachment by its container and interface name, whatever the network.
 bool is_further_interface(const AttachRequest& request, const Attachment& record) {
   return !request.owner.empty() && !record.owner.empty() && !record.handed_over &&
-         request.owner != record.owner && request.ifname != record.ifname;
+         request.owner != record.owner && !request.ifname.empty() &&
+         request.ifname != record.ifname;
 }
 
 bool is_none_network(const manager::Network* network) {
