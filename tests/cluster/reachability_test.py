@@ -113,6 +113,9 @@ class Reachability(PublishedTest):
             return (f"ip link add {name} address {mac} up type bridge mcast_snooping 0\n"
                     f"ip link set {port} master {name}\n")
 
+        # Any interface of h1 answers ARP, so the neighbors forget h1 after those interfaces go.
+        self.addCleanup(self.sh, "ip neigh flush dev eth0 nud all", "h2")
+        self.addCleanup(self.outside, "ip", "neigh", "flush", "dev", "fabric")
         self.set_br_netfilter("br_netfilter" in features)
         addresses, uplink, bridged = list(self.first), "eth0", "uplink in a bridge" in features
         if bridged:
@@ -136,10 +139,7 @@ class Reachability(PublishedTest):
             if bridged:
                 self.change(bridge("vmbr1", "eth1"), "ip link del vmbr1")
             self.sh(add(second, "vmbr1" if bridged else "eth1", "noprefixroute"))
-            self.change(f"ip neigh replace {self.first[0]} lladdr {mac} dev eth0",
-                        f"ip neigh del {self.first[0]} dev eth0", "h2")
-        self.sh("ip neigh flush dev eth0", "h2")
-        self.outside("ip", "neigh", "flush", "dev", "fabric")
+            self.sh(f"ip neigh replace {self.first[0]} lladdr {mac} dev eth0", "h2")
         if "FORWARD drop" in features:
             self.drop_forwarded_packets()
         return addresses

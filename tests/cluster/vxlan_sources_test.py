@@ -130,6 +130,8 @@ class Sources(ClusterTest):
 
         def arrive_on(port, bridge=None):
             """h2 now sends to a second interface of h1, which has no address."""
+            # The interface answers ARP for all of h1's addresses, so h2 forgets its MAC last.
+            undo.callback(self.lab.on, "h2", "ip", "neigh", "del", h1, "dev", "eth0")
             run(*fabric, "ip", "link", "add", port, "up", "master", "fabric", "type", "veth",
                 "peer", "name", port, "address", mac, "netns", self.lab.env("h1")["NETNS"])
             undo.callback(self.lab.on, "h1", "ip", "link", "del", port)
@@ -140,7 +142,6 @@ class Sources(ClusterTest):
                 undo.callback(self.lab.on, "h1", "ip", "link", "del", bridge)
                 self.lab.on("h1", "ip", "link", "set", port, "master", bridge)
             self.lab.on("h2", "ip", "neigh", "replace", h1, "lladdr", mac, "dev", "eth0")
-            undo.callback(self.lab.on, "h2", "ip", "neigh", "del", h1, "dev", "eth0")
 
         def listed(name):
             return self.lab.on("h1", "nft", "list", "set", "inet", "shoal-vxlan", name).stdout
