@@ -170,7 +170,8 @@ TEST_F(Nft, ReloadsTheTablesOfAHost) {
 
 TEST_F(Nft, ReloadsTheSpoofCheckOfAHostAndOfAnOverlay) {
   const vxlan::GuardMember member{"ve1", Mac({2, 0, 0, 0, 0, 7}), {ip("10.0.0.5"), ip("fd00::5")}};
-  for (const auto& rules : {vxlan::GuardRules{}, vxlan::GuardRules{true, "vxlan0", 1000, 1500}}) {
+  for (const auto& rules :
+       {vxlan::GuardRules{.isolation = true}, vxlan::GuardRules{true, "vxlan0", 1000, 1500}}) {
     nft::Table table = vxlan::render_guard_table(rules);
     for (nft::Set& set : table.sets) {
       set.add_own(vxlan::guard_elements(rules, 9));
