@@ -19,6 +19,7 @@ void LossMeter::on_reply(ProbeKind kind, uint32_t number, Instant now) {
   if (round == rounds_.end() || (round->sent & ~round->answered & kind_bit(kind)) == 0) return;
   round->answered |= kind_bit(kind);
   passing_ |= kind_bit(kind);
+  last_answer_ = now;
   round_trips_.push_back(now - round->at);
 }
 
@@ -42,17 +43,29 @@ Instant LossMeter::next_deadline(Instant now) const {
   return now < shortest ? std::min(next_round_, shortest) : next_round_;
 }
 
+bool LossMeter::may_be_queued(const Round& round, ProbeKind kind) const {
+  return pace_.queues && std::ranges::none_of(rounds_, [&](const Round& later) {
+           return later.at > round.at && (later.number - round.number) % kProbeFlows == 0 &&
+                  (later.answered & kind_bit(kind)) != 0;
+         });
+}
+
 LossSample LossMeter::sample() const {
-  LossSample out;
+  if (round_trips_.empty()) return {};
+  std::vector<Duration> times = round_trips_;
+  std::ranges::sort(times);
+  LossSample out{.round_trip = times[times.size() / 2]};
+  // The more the round trips vary, the longer an answer may take.
+  const Duration slowest = times.back() + (times.back() - times.front());
   uint32_t run = 0;
   const bool clean = began_without_loss();
   for (const Round& round : rounds_) {
     // Nobody has waited for these rounds, and their answers may overtake each other.
-    if (clean && round.at - start_ >= pace_.shortest) break;
+    if (clean ? round.at - start_ >= pace_.shortest : last_answer_ - round.at < slowest) break;
     for (const ProbeKind kind : kProbeKinds) {
       if ((round.sent & passing_ & kind_bit(kind)) == 0) continue;
       if ((round.answered & kind_bit(kind)) == 0) {
-        if (out.sent != 0) ++run;
+        if (out.sent != 0 && !may_be_queued(round, kind)) ++run;
         continue;
       }
       out.sent += run + 1;
@@ -62,9 +75,6 @@ LossSample LossMeter::sample() const {
       run = 0;
     }
   }
-  std::vector<Duration> times = round_trips_;
-  std::ranges::sort(times);
-  if (!times.empty()) out.round_trip = times[times.size() / 2];
   return out;
 }
 

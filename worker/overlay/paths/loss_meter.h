@@ -1,7 +1,8 @@
 // A LossMeter measures the loss and the round-trip time of one path with rounds of probes. Pure.
 //
 // A probe counts as lost only between two answered ones. Silence before the first answer or after
-// the last one may be a peer that starts, pauses or leaves, and is for the Examination to judge.
+// the last one may be a peer that starts, pauses or leaves, and is for the Examination to judge. A
+// probe whose answer may merely be late is not counted at all.
 #pragma once
 
 #include <vector>
@@ -26,6 +27,8 @@ class LossMeter {
     Duration shortest{};  // The measurement ends here if every probe is answered.
     Duration longest{};   // No round starts later.
     Duration grace{};     // for the last answers
+    // Each flow may wait in its own queue, as for a thread of the tunnel on a busy host.
+    bool queues = false;
   };
 
   LossMeter(const Pace& pace, Instant now) : pace_(pace), start_(now), next_round_(now) {}
@@ -49,10 +52,13 @@ class LossMeter {
   };
 
   bool began_without_loss() const;
+  // Its flow has answered no later probe.
+  bool may_be_queued(const Round& round, ProbeKind kind) const;
 
   Pace pace_;
   Instant start_;
   Instant next_round_;
+  Instant last_answer_;
   bool stopped_ = false;
   std::vector<Round> rounds_;
   std::vector<Duration> round_trips_;

@@ -2,6 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <map>
+
+#include "base/ports/ports.h"
 #include "worker/overlay/paths/examination.h"
 
 namespace shoal::worker {
@@ -22,6 +25,41 @@ TEST(PathLoss, AnswersThatOvertakeEachOtherAreNoLoss) {
   }
   EXPECT_EQ(meter.sample().sent, 20U);
   EXPECT_EQ(meter.sample().lost, 0U);
+}
+
+TEST(PathLoss, AQueueThatStallsToTheEndIsNoLoss) {
+  for (const bool queues : {true, false}) {
+    Instant now{1'000'000'000};
+    LossMeter meter({5ms, 100ms, 900ms, 300ms, queues}, now);
+    for (uint32_t number = 0; meter.round_due(now); ++number, now = meter.next_deadline(now)) {
+      meter.begin_round(0, number, now);
+      if (number % 2 == 0) meter.on_reply(ProbeKind::kSmall, number, now);
+    }
+    // Without queues, half of the flows take a broken link.
+    EXPECT_EQ(meter.sample().lost == 0, queues);
+  }
+}
+
+TEST(PathLoss, ALongAndVaryingRoundTripIsNoLoss) {
+  SeededRng rng(1);
+  for (int run = 0; run < 100; ++run) {
+    const Instant start{1'000'000'000};
+    LossMeter meter({5ms, 100ms, 900ms, 300ms}, start);
+    std::multimap<Instant, uint32_t> answers;
+    uint32_t number = 0;
+    for (Instant now = start; !meter.is_done(now); now = now + 5ms) {
+      if (meter.round_due(now)) {
+        meter.begin_round(0, ++number, now);
+        // One probe is really lost, so the measurement runs to its end.
+        if (number != 10)
+          answers.emplace(now + 200ms + 1ms * static_cast<int64_t>(rng.below(400)), number);
+      }
+      for (; !answers.empty() && answers.begin()->first <= now; answers.erase(answers.begin())) {
+        meter.on_reply(ProbeKind::kSmall, answers.begin()->second, now);
+      }
+    }
+    ASSERT_EQ(meter.sample().lost, 1U) << run;
+  }
 }
 
 TEST(PathLoss, AFaultOfOneKindNeedsEnoughAnswersToExcludeChance) {

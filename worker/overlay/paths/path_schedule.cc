@@ -65,6 +65,7 @@ LossMeter::Pace PathChecker::pace(const Path& path, Purpose purpose) const {
     out.interval =
         std::max(out.interval, kRoundIntervalPerPath * static_cast<int64_t>(checked_paths_));
   }
+  out.queues = path.target.transport == PathTransport::kTunnel;
   // Loss may come and go, so only a whole measurement shows that it has ended.
   if (path.verdict.state == PathState::kLossy) {
     out.shortest = out.longest;

@@ -14,7 +14,6 @@ constexpr uint8_t kTcp = 6;
 // 198.18.0.0/15 is reserved for benchmarks (RFC 2544). The source address varies, so that probes
 // take all routes of an underlay that balances by flow.
 constexpr uint32_t kFirstSource = 0xc6120001;
-constexpr uint32_t kSources = 8;
 constexpr uint32_t kDestination = 0xc61200fe;
 constexpr uint16_t kDiscardPort = 9;
 
@@ -102,7 +101,7 @@ Bytes encode_probe(const ProbeFrame& frame, uint32_t mtu) {
   out.u8(1);            // No router may forward it.
   out.u8(tcp ? kTcp : kIcmp);
   out.u16(0);
-  out.u32(kFirstSource + frame.number % kSources);
+  out.u32(kFirstSource + frame.number % kProbeFlows);
   out.u32(kDestination);
   write_transport_header(out, frame);
   out.u64(frame.token);

@@ -30,6 +30,9 @@ inline constexpr uint16_t kProbeTransportOffset = 34;
 inline constexpr uint16_t kProbeChecksumOffset = 16;
 inline constexpr uint16_t kProbeTokenOffset = 54;
 
+// Probes of one kind whose numbers differ by a multiple of this have the same addresses.
+inline constexpr uint32_t kProbeFlows = 8;
+
 struct ProbeFrame {
   // A reply has the kind and the number of its probe. An echo is sent in answer to a query.
   enum class Role : uint8_t { kProbe, kReply, kEcho };
