@@ -91,6 +91,7 @@ TEST_F(LivenessTest, BeaconsKeepTheTasksOfANodeWithoutItsDaemon) {
                         "shoald is down, and its workloads are kept until 1970-01-01T00:15:00Z"}));
   EXPECT_TRUE(is_cut_off(a()));
   EXPECT_THAT(codes(), testing::ElementsAre("daemon-down"));
+  elapse_kept(60);  // Node m never registers, and expires meanwhile.
   const size_t before = proposed_;
   elapse_kept(300);
   elapse(4, false);
