@@ -190,12 +190,32 @@ void send_probe_datagrams(const PortProbe& probe, uint64_t nonce, uint32_t sende
     return send(fd.get(), payload.data(), payload.size(), 0) >= 0 ||
            send(fd.get(), payload.data(), payload.size(), 0) >= 0;
   };
-  // Each datagram has its own source port. GRO then joins none, and they take all links of a bond.
+  // Each small datagram has its own source port. GRO then joins none, and they take all links of a
+  // bond.
+  const auto open = [&] {
+    fd = start_connecting(probe);
+    if (fd.valid()) {
+      set_int_option(fd, level, v4 ? IP_MTU_DISCOVER : IPV6_MTU_DISCOVER, IP_PMTUDISC_DO);
+    }
+    return fd.valid();
+  };
+  if (!open()) return;
   const uint32_t count = probe.datagrams == 0 ? kSmallDatagrams : probe.datagrams;
+  // A router that reports a smaller MTU lowers this value for the next call, so only a path that
+  // drops packets silently keeps losing the largest ones.
+  const auto full_size =
+      static_cast<uint32_t>(std::min(int_option(fd, level, v4 ? IP_MTU : IPV6_MTU), kMaxProbeSize));
+  const bool sized = probe.kind == agent::DATA_PATH_UDP && full_size > small;
+  // The large datagrams go first, so that a rate limit does not look like a size limit.
+  for (uint32_t i = 0; sized && i < std::max(kFullSizeDatagrams, count / 2); ++i) {
+    // A router's error about the first one makes the kernel refuse the others.
+    if (!send_one(full_size) && errno != EPERM) continue;
+    result.set_full_size(full_size);
+    result.set_full_size_datagrams(result.full_size_datagrams() + 1);
+  }
   int error = 0;
   for (uint32_t i = 0; i < count; ++i) {
-    fd = start_connecting(probe);
-    if (!fd.valid()) return;
+    if (!open()) return;
     if (send_one(small)) {
       result.set_datagrams(result.datagrams() + 1);
     } else {
@@ -204,22 +224,9 @@ void send_probe_datagrams(const PortProbe& probe, uint64_t nonce, uint32_t sende
   }
   if (result.datagrams() == 0) return record_error(probe, error);
   result.set_outcome(SentProbe::SENT);
-  set_int_option(fd, level, v4 ? IP_MTU_DISCOVER : IPV6_MTU_DISCOVER, IP_PMTUDISC_DO);
-  if (probe.kind != agent::DATA_PATH_UDP) return;
-
-  // A router that reports a smaller MTU lowers this value for the next call, so only a path that
-  // drops packets silently keeps losing the largest ones. The sizes ascend, because GRO would
-  // append a smaller datagram to a larger one.
-  const auto full_size =
-      static_cast<uint32_t>(std::min(int_option(fd, level, v4 ? IP_MTU : IPV6_MTU), kMaxProbeSize));
-  if (full_size <= small) return;
+  // The sizes ascend, because GRO would append a smaller datagram to a larger one.
   for (const uint32_t size : probe.sizes) {
-    if (size > small && size < full_size) send_one(size);
-  }
-  for (uint32_t i = 0; i < std::max(kFullSizeDatagrams, count / 2); ++i) {
-    if (!send_one(full_size) && errno != EPERM) continue;
-    result.set_full_size(full_size);
-    result.set_full_size_datagrams(result.full_size_datagrams() + 1);
+    if (sized && size > small && size < full_size) send_one(size);
   }
 }
 

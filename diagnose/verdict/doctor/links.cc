@@ -8,7 +8,7 @@ namespace {
 // A cause is named only if chance explains the observation less often than this.
 constexpr double kMaxChance = 1e-4;
 // Such loss is rarely random. A rate limit can take all datagrams that are sent after the first.
-constexpr double kHeavyLoss = 0.6;
+constexpr double kHeavyLoss = 0.4;
 
 }  // namespace
 
