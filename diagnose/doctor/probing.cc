@@ -17,6 +17,7 @@ struct Attempt {
 };
 constexpr std::array<Attempt, 4> kAttempts{
     {{250ms, 0ms}, {400ms, 150ms}, {600ms, 300ms}, {900ms, 500ms}}};
+constexpr Duration kDistantTimeout = 2s;
 // The time for a call to travel, and to wait for a CPU.
 constexpr Duration kProbeCallSlack = 3s;
 constexpr size_t kMaxProbesPerNode = 512;
@@ -54,6 +55,16 @@ std::vector<FlowBatch> batches_of(const std::vector<Flow*>& flows, size_t limit,
 // one.
 uint32_t datagrams_per_probe(const Survey& survey) {
   return static_cast<uint32_t>(std::clamp<size_t>(160 / survey.nodes.size(), 3, 16));
+}
+
+// A port must not seem blocked because the round trip is longer than the timeout. The bounds of a
+// node's clock are as far apart as its call took.
+bool may_be_distant(const Survey& survey) {
+  constexpr int64_t kSlowCallUs = 400'000;
+  return std::ranges::any_of(survey.nodes, [](const SurveyNode& node) {
+    return node.clock.known() ? node.clock.max_us - node.clock.min_us > kSlowCallUs
+                              : node.gossip_state == "alive";
+  });
 }
 
 void record_attempt(Flow& flow, const agent::SentProbe& sent, Duration timeout) {
@@ -143,7 +154,8 @@ void Prober::probe() {
     }
     if (open.empty()) return;
     const auto end = std::chrono::steady_clock::now() + attempt.min_length;
-    std::vector<Flow*> sent = send(open, attempt.connect_timeout);
+    const bool patient = &attempt == &kAttempts.back() && may_be_distant(survey_);
+    std::vector<Flow*> sent = send(open, patient ? kDistantTimeout : attempt.connect_timeout);
     std::erase_if(sent, [](const Flow* flow) {
       return flow->last.behind_nat() || (flow->passed && !flow->is_udp());
     });
