@@ -28,6 +28,8 @@ constexpr uint32_t kGapsOfLoss = 3;
 // If this many small probes were answered and none of another kind, loss that hits all kinds alike
 // explains it less than once in 4,000 times.
 constexpr uint32_t kAnswersAgainstChance = 12;
+// Heavier loss is rarely random, and may well favor one kind.
+constexpr uint32_t kMaxRandomLossPercent = 55;
 
 PathDirection direction_of_loss(bool out_passes, bool in_passes) {
   if (out_passes) return in_passes ? PathDirection::kUndetermined : PathDirection::kInbound;
@@ -39,9 +41,9 @@ PathDirection direction_of_loss(bool out_passes, bool in_passes) {
 PathVerdict weigh_loss(const PathVerdict& verdict, const LossSample& sample, uint32_t min_percent) {
   const bool one_kind =
       verdict.state == PathState::kMtuBlackHole || verdict.state == PathState::kTcpCorrupted;
-  if (one_kind && (sample.gaps <= 1 || sample.small_answered >= kAnswersAgainstChance)) {
-    return verdict;
-  }
+  const bool chance_excluded = sample.small_answered >= kAnswersAgainstChance &&
+                               sample.lost * 100 <= sample.sent * kMaxRandomLossPercent;
+  if (one_kind && (sample.gaps <= 1 || chance_excluded)) return verdict;
   if (sample.gaps >= kGapsOfLoss && sample.lost * 100 >= sample.sent * min_percent) {
     return {.state = PathState::kLossy, .detail = "some probes are lost"};
   }

@@ -112,7 +112,9 @@ void PathChecker::send(Path& path, ProbeFrame::Role role, ProbeKind kind, uint32
 }
 
 void PathChecker::send_probes(Path& path, Examination& examination, KindSet kinds) {
-  for (const ProbeKind kind : kProbeKinds) {
+  // The kinds take turns at going first, because a rate limit drops those that follow.
+  for (size_t i = 0; i < kProbeKinds.size(); ++i) {
+    const ProbeKind kind = kProbeKinds[(path.newest + i) % kProbeKinds.size()];
     if ((kinds & kind_bit(kind)) == 0) continue;
     ++examination.counts.of(kind).sent;
     send(path, ProbeFrame::Role::kProbe, kind, path.newest);

@@ -324,9 +324,22 @@ TEST_F(PathCheckerTest, LossDoesNotHideAnotherFault) {
     EXPECT_EQ(check(0).first, fault);
     for (const auto& change : hosts_[0].changes) {
       const PathState state = change.status.state;
-      EXPECT_TRUE(state == fault || state == PathState::kLossy || state == PathState::kUnknown)
-          << to_string(state) << " instead of " << to_string(fault);
+      EXPECT_TRUE(state == fault || state == PathState::kLossy || state == PathState::kUnknown);
     }
+  }
+}
+
+TEST_F(PathCheckerTest, ARateLimitIsLoss) {
+  resolution_ = 5ms;
+  mesh(2);
+  run(3s);
+  for (const Duration spacing : {4ms, 10ms, 30ms}) {
+    drops_ = [this, spacing, next = now_](size_t from, size_t, const ProbeFrame&) mutable {
+      const bool early = now_ < next;
+      if (from == 0 && !early) next = now_ + spacing;
+      return from == 0 && early;
+    };
+    for (int checks = 0; checks < 10; ++checks) EXPECT_EQ(check(0).first, PathState::kLossy);
   }
 }
 
