@@ -122,9 +122,12 @@ class PlantedFaults:
 
     @contextlib.contextmanager
     def full_conntrack_table(self, host):
+        # On a busy machine, the first entries would expire before the table is full.
+        timeout = "sysctl -qw net.netfilter.nf_conntrack_udp_timeout="
         try:
-            self.lab.on(host, sys.executable, "-c", FILL_CONNTRACK)
-            yield
+            with self.shell(host, timeout + "600", timeout + "30"):
+                self.lab.on(host, sys.executable, "-c", FILL_CONNTRACK, timeout=180)
+                yield
         finally:
             self.lab.on(host, sys.executable, "-c", FLUSH_CONNTRACK)
 
