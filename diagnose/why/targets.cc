@@ -65,7 +65,7 @@ std::optional<Finding> find_gossip_fault(const Directory& directory, const std::
   if (!directory.has_leader() || !directory.down_evidence(other).empty()) return std::nullopt;
   const doctor::LinkReport link = examine_link(directory, one, other);
   std::optional<Finding> fault = fault_of(link, agent::GOSSIP_UDP);
-  const std::optional<Finding> tcp_fault = fault_of(link, agent::GOSSIP_TCP);
+  std::optional<Finding> tcp_fault = fault_of(link, agent::GOSSIP_TCP);
   if (!fault) return tcp_fault;
   if (tcp_fault && tcp_fault->summary() != fault->summary()) {
     fault->add_evidence(tcp_fault->summary());

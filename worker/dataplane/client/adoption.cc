@@ -59,7 +59,7 @@ std::optional<Adopted> adopt(const std::string& run_dir, int program, int wake) 
   if (!found || !*found) return {};
   Child& child = **found;
   Result<UniqueFd> socket = connect_in(run_dir);
-  const auto connection = socket ? std::make_shared<Connection>(*std::move(socket), wake) : nullptr;
+  const auto connection = socket ? std::make_shared<Connection>(std::move(*socket), wake) : nullptr;
   const Result<Hello> hello = connection ? greet(*connection) : socket.error();
   if (hello && hello->busy) return {};
   if (hello && hello->version == kProtocolVersion && child.runs(program)) {

@@ -311,13 +311,13 @@ void PathChecker::finish_on_demand(Path& path, PathVerdict verdict, Instant now)
     path.round_trip = sample.round_trip;
   }
   const PathState known = path.verdict.state;
-  if (verdict.state == PathState::kHealthy && known == PathState::kLossy && sample.lost != 0) {
+  const bool still_lossy =
+      verdict.state == PathState::kHealthy && known == PathState::kLossy && sample.lost != 0;
+  if (still_lossy || (verdict.state == PathState::kUnknown && is_faulty(known))) {
     verdict = path.verdict;
   } else if (verdict.state == PathState::kHealthy && known != PathState::kHealthy) {
     path.continuous.reset();
     finish_continuous(path, verdict, now);
-  } else if (verdict.state == PathState::kUnknown && is_faulty(known)) {
-    verdict = path.verdict;
   } else if (is_faulty(verdict.state)) {
     // A health warning needs the longer examination.
     path.suspected = true;
