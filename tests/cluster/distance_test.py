@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """A worker that is one second of round-trip time away from its manager, as over a satellite."""
+import json
 import subprocess
 
 from containers import main
@@ -52,6 +53,8 @@ class Distance(ShopTest):
             self.assertEqual(counters["gossip_failures_total"], 0, host)
             # The first probe does not know the distance yet.
             self.assertLessEqual(counters["gossip_suspicions_total"], 3, host)
+        report = json.loads(self.lab.shoal("h1", "doctor", "--json", check=False).stdout)
+        self.assertEqual([each for each in report["Findings"] if each["Severity"] != "note"], [])
 
 
 if __name__ == "__main__":
