@@ -59,11 +59,20 @@ LossSample LossMeter::sample() const {
   const Duration slowest = times.back() + (times.back() - times.front());
   uint32_t run = 0;
   const bool clean = began_without_loss();
+  // A fault of one kind, such as a black hole, may begin or end during the measurement.
+  KindSet begun = 0;
+  PerKind<const Round*> last{};
+  for (const Round& round : rounds_) {
+    for (const ProbeKind kind : kProbeKinds) {
+      if ((round.answered & kind_bit(kind)) != 0) last.of(kind) = &round;
+    }
+  }
   for (const Round& round : rounds_) {
     // Nobody has waited for these rounds, and their answers may overtake each other.
     if (clean ? round.at - start_ >= pace_.shortest : last_answer_ - round.at < slowest) break;
+    begun |= round.answered;
     for (const ProbeKind kind : kProbeKinds) {
-      if ((round.sent & passing_ & kind_bit(kind)) == 0) continue;
+      if ((round.sent & begun & kind_bit(kind)) == 0 || &round > last.of(kind)) continue;
       if ((round.answered & kind_bit(kind)) == 0) {
         if (out.sent != 0 && !may_be_queued(round, kind)) ++run;
         continue;

@@ -1,8 +1,8 @@
 // A LossMeter measures the loss and the round-trip time of one path with rounds of probes. Pure.
 //
-// A probe counts as lost only between two answered ones. Silence before the first answer or after
-// the last one may be a peer that starts, pauses or leaves, and is for the Examination to judge. A
-// probe whose answer may merely be late is not counted at all.
+// A probe counts as lost only between two answered ones of its kind. Silence before the first
+// answer or after the last one may be a peer that starts, pauses or leaves, and is for the
+// Examination to judge. A probe whose answer may merely be late is not counted at all.
 #pragma once
 
 #include <vector>

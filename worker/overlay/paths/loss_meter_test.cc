@@ -62,6 +62,20 @@ TEST(PathLoss, ALongAndVaryingRoundTripIsNoLoss) {
   }
 }
 
+TEST(PathLoss, ABlackHoleThatBeginsOrEndsMeanwhileIsNoLoss) {
+  for (const bool begins : {true, false}) {
+    Instant now{1'000'000'000};
+    LossMeter meter({10ms, 900ms, 900ms, 300ms}, now);
+    for (uint32_t number = 0; meter.round_due(now); ++number, now = meter.next_deadline(now)) {
+      meter.begin_round(kind_bit(ProbeKind::kFull), number, now);
+      meter.on_reply(ProbeKind::kSmall, number, now);
+      if ((number < 40) == begins) meter.on_reply(ProbeKind::kFull, number, now);
+    }
+    EXPECT_GT(meter.sample().sent, 100U);
+    EXPECT_EQ(meter.sample().lost, 0U) << begins;
+  }
+}
+
 TEST(PathLoss, AFaultOfOneKindNeedsEnoughAnswersToExcludeChance) {
   using enum PathState;
   const struct {
