@@ -91,9 +91,11 @@ TEST_F(LivenessTest, BeaconsKeepTheTasksOfANodeWithoutItsDaemon) {
                         "shoald is down, and its workloads are kept until 1970-01-01T00:15:00Z"}));
   EXPECT_TRUE(is_cut_off(a()));
   EXPECT_THAT(codes(), testing::ElementsAre("daemon-down"));
-  elapse_kept(60);  // Node m never registers, and expires meanwhile.
-  const size_t before = proposed_;
+  const uint64_t version = a().version;
   elapse_kept(300);
+  ASSERT_EQ(store_.node(node_id('m'))->status.state, NodeState::kDown) << "it never registered";
+  ASSERT_EQ(store_.node(node_id('b'))->status.state, NodeState::kReady);
+  const size_t before = proposed_;
   elapse(4, false);
   elapse_kept(10);
   dispatcher_.step_down(unavailable("another leads"));
@@ -102,7 +104,9 @@ TEST_F(LivenessTest, BeaconsKeepTheTasksOfANodeWithoutItsDaemon) {
   elapse(4, false);
   elapse_kept(10);
   EXPECT_EQ(proposed_, before) << "neither a gap nor an election changes the status";
+  EXPECT_EQ(a().version, version);
   elapse(13, false);
+  EXPECT_NE(a().version, version);
   EXPECT_EQ(a().status, (NodeStatus{NodeState::kDown, "no heartbeat"}));
 }
 

@@ -23,6 +23,7 @@ EXACT_SHARE = 0.9
 # A task that waits becomes a finding after 30 seconds.
 NAMING_SECONDS = 50
 RECOVERY_SECONDS = 90
+MEASUREMENT_SECONDS = 5  # A continuous path check measures loss for up to 3.1 seconds.
 # These codes give an observation and its candidates. They name no cause.
 OBSERVATIONS = {"path-broken", "connection-failed", "connection-refused", "large-pings-lost"}
 # These two say only that probes failed.
@@ -96,6 +97,9 @@ class Causes(ContainerdTest):
             for question in (doctor(""), why("")):
                 with contextlib.suppress(Refused):
                     seen.extend(self.ask(question))
+        if "packet-loss" in {*(answer.code for answer in fault.answers), *fault.also}:
+            # A measurement that began under this fault must not be counted against the next one.
+            time.sleep(MEASUREMENT_SECONDS)
         self.wait_until_healthy()
         return missing, seen + self.warnings_since(began)
 
