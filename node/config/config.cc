@@ -28,8 +28,8 @@ namespace {
 // handshake has to be repeated; who holds them for an hour could as well hold them for ever.
 constexpr int64_t kLeastRekey = 2;
 constexpr int64_t kMostRekey = 3600;
-constexpr int64_t kLeastHold = 5;  // The daemon renews the hold time every second.
-constexpr int64_t kMostHold = 86400;
+constexpr int64_t kMinHold = 5;  // The daemon renews the hold time every second.
+constexpr int64_t kMaxHold = 86400;
 // Seconds. Below, who is only busy is taken for dead; beyond, names and ports lead to the dead.
 constexpr int64_t kLeastDetection = 1;
 constexpr int64_t kMostDetection = 60;
@@ -327,7 +327,7 @@ const std::vector<Key>& keys() {
       key("bridge-accept-fwmark", true, &Config::bridge_accept_fwmark, mark_of),
       key("encryption-rekey", false, &Config::encryption_rekey,
           seconds_of<kLeastRekey, kMostRekey>),
-      key("data-plane-hold", false, &Config::data_plane_hold, seconds_of<kLeastHold, kMostHold>),
+      key("data-plane-hold", false, &Config::data_plane_hold, seconds_of<kMinHold, kMaxHold>),
       key("detection-time", false, &Config::detection_time,
           seconds_of<kLeastDetection, kMostDetection>),
       key("overlay-fast-path", false, &Config::overlay_fast_path, flag_of),
