@@ -134,6 +134,25 @@ struct NameSettings {
   friend bool operator==(const NameSettings&, const NameSettings&) = default;
 };
 
+// The size of each list of a policy, in bytes. It holds 10,000 rules with subnets and ports.
+inline constexpr size_t kMaxPolicyText = 256U << 10;
+// The version of commands that carry a network policy, and of nodes that enforce one.
+inline constexpr uint32_t kPolicyVersion = 10;
+
+// A network policy as its labels spell it; model/policy/rules.h parses it. An absent direction is
+// open.
+struct PolicyText {
+  std::optional<std::string> in;
+  std::optional<std::string> out;
+  std::optional<std::string> published;
+  bool audit = false;
+  Unknown unknown;
+
+  bool empty() const { return !in && !out && !published && !audit; }
+
+  friend bool operator==(const PolicyText&, const PolicyText&) = default;
+};
+
 struct EndpointSpec {
   std::string name;  // unique in its network, whatever the case of its letters
   std::vector<std::string> aliases;
@@ -146,6 +165,7 @@ struct EndpointSpec {
   std::vector<Ip> link_local;  // that its interface has besides: nobody leases them
   std::optional<Mac> mac;      // the requested MAC address
   Unknown unknown;
+  PolicyText policy{};  // only of a standalone container; a task has its service's policy
 
   friend bool operator==(const EndpointSpec&, const EndpointSpec&) = default;
 };

@@ -120,6 +120,16 @@ ServiceLabels parse_service_labels(const ServiceSpec& spec) {
   return out;
 }
 
+std::vector<ServicePort> with_port_labels(std::vector<ServicePort> ports,
+                                          const ServiceLabels& labels) {
+  for (ServicePort& port : ports) {
+    if (labels.prefers_local && port.mode == PublishMode::kIngress) port.prefer_local = true;
+    const auto bound = labels.bind_addresses.find(port.published);
+    if (bound != labels.bind_addresses.end()) port.address = bound->second;
+  }
+  return ports;
+}
+
 std::vector<LabelProblem> find_label_problems(const ServiceSpec& spec,
                                               const Labels& container_labels) {
   std::vector<LabelProblem> out;

@@ -5,6 +5,7 @@
 // versions accepted any label: an invalid one has no effect, and raises a health warning.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -14,6 +15,7 @@ namespace shoal::manager {
 
 inline constexpr char kStableLabel[] = "shoal.stable";
 inline constexpr char kReleaseLabel[] = "shoal.release";
+inline constexpr char kFloatingLabel[] = "shoal.floating";
 // `service ps` prints this many characters of a task's ID.
 inline constexpr size_t kShortTaskId = 12;
 
@@ -23,11 +25,25 @@ struct ServiceLabels {
   // Prefixes of task IDs. The slot of such a task gives up that task's node and the data on it.
   // A task ID never recurs, so a label that stays releases nothing later.
   std::vector<std::string> released;
+  // The policy has only the lists that can be parsed.
+  PolicyText policy;
+  // One live node holds each of these addresses. They are sorted, and do not repeat.
+  std::vector<Ip> floating;
+  // Ingress ports and VIPs use the tasks on the client's node, as long as it has any.
+  bool prefers_local = false;
+  bool client_affinity = false;
+  // The address that a published port listens on, by the port's number.
+  std::map<uint16_t, Ip> bind_addresses;
 
   bool releases(const TaskId& task) const;
 };
 
 ServiceLabels parse_service_labels(const ServiceSpec& spec);
+
+// Returns `ports` with the bind addresses and the locality that the labels give them. The stored
+// spec and ports stay as they were sent, so that removing a label undoes its effect.
+std::vector<ServicePort> with_port_labels(std::vector<ServicePort> ports,
+                                          const ServiceLabels& labels);
 
 struct LabelProblem {
   std::string cause;

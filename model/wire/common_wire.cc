@@ -85,6 +85,28 @@ Result<NameSettings> from_wire(const common::NameSettings& names) {
 
 }  // namespace
 
+common::PolicyText to_wire(const PolicyText& policy) {
+  common::PolicyText out;
+  if (policy.in) out.set_in(*policy.in);
+  if (policy.out) out.set_out(*policy.out);
+  if (policy.published) out.set_published(*policy.published);
+  out.set_audit(policy.audit);
+  put_unknown(policy.unknown, out);
+  return out;
+}
+
+Result<PolicyText> from_wire(const common::PolicyText& policy) {
+  PolicyText out;
+  if (policy.has_in()) out.in = SHOAL_TRY(text(policy.in(), "shoal.allow.in", kMaxPolicyText));
+  if (policy.has_out()) out.out = SHOAL_TRY(text(policy.out(), "shoal.allow.out", kMaxPolicyText));
+  if (policy.has_published()) {
+    out.published = SHOAL_TRY(text(policy.published(), "shoal.allow.published", kMaxPolicyText));
+  }
+  out.audit = policy.audit();
+  out.unknown = SHOAL_TRY(unknown_of(policy));
+  return out;
+}
+
 common::EndpointSpec to_wire(const EndpointSpec& spec) {
   common::EndpointSpec out;
   out.set_name(spec.name);
@@ -96,6 +118,7 @@ common::EndpointSpec to_wire(const EndpointSpec& spec) {
   out.set_gateway_priority(spec.gateway_priority);
   for (const Ip& address : spec.link_local) out.add_link_local(address.str());
   if (spec.mac) out.set_mac(spec.mac->str());
+  if (spec.policy != PolicyText()) *out.mutable_policy() = to_wire(spec.policy);
   put_unknown(spec.unknown, out);
   return out;
 }
@@ -115,6 +138,7 @@ Result<EndpointSpec> from_wire(const common::EndpointSpec& spec) {
   out.names = SHOAL_TRY(from_wire(spec.names()));
   out.driver_options = SHOAL_TRY(labels(spec.driver_options(), "driver options"));
   out.gateway_priority = spec.gateway_priority();
+  out.policy = SHOAL_TRY(from_wire(spec.policy()));
   if (!spec.mac().empty()) out.mac = SHOAL_TRY(parse_endpoint_mac(spec.mac()));
   out.link_local = SHOAL_TRY(list<Ip>(spec.link_local(), "link-local addresses", kMaxList,
                                       [](const std::string& ip) { return Ip::parse(ip); }));

@@ -41,6 +41,8 @@ Result<NetworkSpec> from_wire(const common::NetworkSpec& spec);  // driver "" re
 common::Network to_wire(const Network& network);
 Result<Network> from_wire(const common::Network& network);
 
+common::PolicyText to_wire(const PolicyText& policy);
+Result<PolicyText> from_wire(const common::PolicyText& policy);
 common::EndpointSpec to_wire(const EndpointSpec& spec);
 Result<EndpointSpec> from_wire(const common::EndpointSpec& spec);
 common::Endpoint to_wire(const Endpoint& endpoint);
