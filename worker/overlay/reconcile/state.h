@@ -15,6 +15,7 @@
 #include "model/lan_options.h"
 #include "vxlan/model/model.h"
 #include "worker/overlay/lan/reports.h"
+#include "worker/overlay/reconcile/endpoint_policies.h"
 #include "worker/overlay/reconcile/shared_list.h"
 #include "worker/overlay/reconcile/siblings.h"
 
@@ -151,6 +152,7 @@ struct WorkerState {
   // The tunnel runs even without a local endpoint, because this node relays or needs its virtual
   // address.
   bool keeps_tunnel = false;
+  EndpointPolicies policies{};
 
   friend bool operator==(const WorkerState&, const WorkerState&) = default;
 };
