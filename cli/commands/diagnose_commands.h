@@ -14,6 +14,12 @@ struct WhyCommand {
   std::string source;
   std::string destination;
 };
+struct FlowsCommand {
+  std::string name;
+  bool denied = false;
+  bool follow = false;
+  bool suggest = false;
+};
 struct UiCommand {
   std::string listen = "127.0.0.1:0";
   std::vector<std::string> allowed_hosts;
@@ -22,6 +28,7 @@ struct BugreportCommand {
   std::string output;
 };
 
-using DiagnoseCommand = std::variant<DoctorCommand, WhyCommand, UiCommand, BugreportCommand>;
+using DiagnoseCommand =
+    std::variant<DoctorCommand, WhyCommand, FlowsCommand, UiCommand, BugreportCommand>;
 
 }  // namespace shoal::cli

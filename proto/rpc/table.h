@@ -129,6 +129,7 @@
   SHOAL_READ_RPC(X, diagnose, Doctor, RunDoctor) \
   SHOAL_READ_RPC(X, diagnose, Why, ExplainPath) \
   SHOAL_READ_RPC(X, diagnose, Overview, GetOverview) \
+  SHOAL_READ_RPC(X, diagnose, Flows, GetFlows) \
   SHOAL_READ_RPC(X, diagnose, Metrics, GetMetrics) \
   SHOAL_READ_RPC(X, diagnose, Bugreport, CollectReport) \
   SHOAL_READ_RPC(X, agent, Host, CheckHost) \
@@ -142,6 +143,8 @@
   SHOAL_READ_RPC(X, agent, Trace, TraceSource) \
   SHOAL_READ_RPC(X, agent, Trace, TraceTarget) \
   SHOAL_READ_RPC(X, agent, Ingress, TracePublishedPort) \
+  SHOAL_READ_RPC(X, agent, Flows, ListFlows) \
+  SHOAL_READ_RPC(X, agent, Flows, IgnoreProbes) \
   SHOAL_RESOURCES_RPC(X, FindNetworks, kRead, FindNetworksRequest, control, ListNetworksResponse) \
   SHOAL_RESOURCES_RPC(X, FindServices, kRead, FindServicesRequest, control, ListServicesResponse) \
   SHOAL_RESOURCES_RPC(X, FindTasks, kRead, FindTasksRequest, control, ListTasksResponse) \

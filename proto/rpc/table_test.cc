@@ -17,6 +17,7 @@
 #include "proto/doctor.pb.h"
 #include "proto/events.pb.h"
 #include "proto/external.pb.h"
+#include "proto/flows.pb.h"
 #include "proto/images.pb.h"
 #include "proto/metrics.pb.h"
 #include "proto/overview.pb.h"
@@ -61,6 +62,8 @@ TEST(RpcTable, EachRpcHasOneRow) {
                            agent::TaskExec::descriptor()->file(),
                            agent::CheckHostRequest::descriptor()->file(),
                            agent::ListenForProbesRequest::descriptor()->file(),
+                           agent::ListFlowsRequest::descriptor()->file(),
+                           diagnose::GetFlowsRequest::descriptor()->file(),
                            agent::ListPathsRequest::descriptor()->file(),
                            agent::DescribeWorkloadRequest::descriptor()->file(),
                            agent::TracePublishedPortRequest::descriptor()->file()}) {
