@@ -34,6 +34,17 @@ void add_diagnose_commands(CLI::App& root, Invocation& invocation) {
       ->required();
   why->add_flag("--json", invocation.output.json, kJsonHelp);
 
+  auto [flows, query] = add_diagnose_leaf<FlowsCommand>(
+      root, invocation, "flows", "Show the connections that network policies recorded");
+  flows->add_option("SERVICE", query->name, "Service, stack or container at either end");
+  CLI::Option* const denied =
+      flows->add_flag("--denied", query->denied, "Only what was denied, or would be without audit");
+  CLI::Option* const follow =
+      flows->add_flag("-f,--follow", query->follow, "Keep printing new connections");
+  flows->add_flag("--suggest", query->suggest, "Print the labels that allow the recorded flows")
+      ->excludes(denied, follow);
+  flows->add_flag("--json", invocation.output.json, "Print JSON; with --follow, one flow a line");
+
   auto [ui, page] =
       add_diagnose_leaf<UiCommand>(root, invocation, "ui", "Serve a live map of the cluster");
   ui->add_option("--listen", page->listen, "Address and port (default: a free port on 127.0.0.1)");

@@ -1,4 +1,4 @@
-// Declares `doctor`, `why`, `ui` and `bugreport`.
+// Declares `doctor`, `why`, `flows`, `ui` and `bugreport`.
 #pragma once
 
 #include <CLI/CLI.hpp>

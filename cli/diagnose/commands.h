@@ -1,4 +1,4 @@
-// Runs `doctor`, `why`, `ui` and `bugreport`.
+// Runs `doctor`, `why`, `flows`, `ui` and `bugreport`.
 #pragma once
 
 #include <string>
@@ -12,6 +12,8 @@ namespace shoal::cli {
 Status run_diagnosis(Client& client, const Output& output, const DoctorCommand& command,
                      std::string& out, int& code);
 Status run_diagnosis(Client& client, const Output& output, const WhyCommand& command,
+                     std::string& out, int& code);
+Status run_diagnosis(Client& client, const Output& output, const FlowsCommand& command,
                      std::string& out, int& code);
 Status run_diagnosis(Client& client, const Output& output, const UiCommand& command,
                      std::string& out, int& code);
