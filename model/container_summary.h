@@ -17,6 +17,7 @@ struct ContainerSummary {
   std::vector<std::string> ignored;  // see model/settings/ignored_settings.h
   std::string log_driver;            // Empty unless it sends to a collector.
   bool has_log_options = false;      // It has options that a worker of 0.2.0 ignores.
+  std::string network_mode;          // "host" or "none"; empty: the task has networks.
 };
 
 using SummarizeContainer = std::function<ContainerSummary(const TaskSpec&)>;

@@ -1,4 +1,4 @@
-// The `shoal.*` labels of a service, secret or config, as typed values. A table in
+// The `shoal.*` labels of a service, container, secret or config, as typed values. A table in
 // service_labels.cc has one row for each label of a service. No other code reads these labels.
 //
 // A request with an invalid label is refused. A stored service always loads, because earlier
@@ -39,6 +39,11 @@ struct ServiceLabels {
 };
 
 ServiceLabels parse_service_labels(const ServiceSpec& spec);
+// Reads only `stable` and `released`, for callers that run for each task. A policy can be long.
+ServiceLabels parse_slot_labels(const ServiceSpec& spec);
+
+// Returns the first label with an effect that a node older than kPolicyVersion ignores, or "".
+std::string first_label_for_newer_nodes(const ServiceLabels& labels);
 
 // Returns `ports` with the bind addresses and the locality that the labels give them. The stored
 // spec and ports stay as they were sent, so that removing a label undoes its effect.
@@ -56,6 +61,10 @@ struct LabelProblem {
 // `container_labels` are those of the tasks' containers, where these labels have no effect.
 std::vector<LabelProblem> find_label_problems(const ServiceSpec& spec,
                                               const Labels& container_labels);
+
+// These two take the labels of a standalone container, without those of its image.
+PolicyText parse_container_policy(const Labels& labels);
+std::vector<LabelProblem> find_container_label_problems(const Labels& labels);
 
 // Whether a secret or config has shoal.update=rolling, so that the Docker API can change its data.
 bool has_rolling_updates(const Labels& file_labels);

@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <functional>
+#include <map>
 #include <stop_token>
 #include <string>
 #include <utility>
@@ -25,6 +26,7 @@ struct FoundNetwork {
   std::string name{};
   std::vector<std::string> gateways{};  // as in containers::NetworkInfo
   std::string driver{};
+  std::map<std::string, std::string> options{};
 };
 
 // How a container gets onto networks, as the daemon does it for any workload. Answered on any
