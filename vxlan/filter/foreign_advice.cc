@@ -41,13 +41,22 @@ std::string shell_safe(std::string name) {
   return name;
 }
 
-// Returns the subnet that holds all nodes, with room for nodes that join later.
-Prefix cluster_subnet(const ClusterTraffic& cluster) {
-  Prefix subnet{cluster.local, static_cast<uint8_t>(cluster.local.is_v4() ? 24 : 64)};
+// Returns the subnet of the nearby nodes, with room for nodes that join later, and then the address
+// of each other node. One subnet for several sites could be most of the internet.
+Sentences cluster_sources(const ClusterTraffic& cluster) {
+  const bool v4 = cluster.local.is_v4();
+  const Prefix nearby = Prefix{cluster.local, static_cast<uint8_t>(v4 ? 20 : 56)}.network();
+  Prefix subnet{cluster.local, static_cast<uint8_t>(v4 ? 24 : 64)};
   for (const Ip& peer : cluster.peers) {
-    while (peer.family() == subnet.ip.family() && !subnet.network().contains(peer)) --subnet.length;
+    while (nearby.contains(peer) && !subnet.network().contains(peer)) --subnet.length;
   }
-  return subnet.network();
+  Sentences out = {subnet.network().str()};
+  for (const std::set<Ip>* nodes : {&cluster.peers, &cluster.routers}) {
+    for (const Ip& node : *nodes) {
+      if (node.is_v4() == v4 && !subnet.network().contains(node)) add_once(out, node.str());
+    }
+  }
+  return out;
 }
 
 // These return the words that add a rule directly before `rule`, or else before the policy.
@@ -70,7 +79,9 @@ bool is_bridge_name(const std::string& name) {
 class Remedy {
  public:
   Remedy(const FirewallNeeds& needs, bool legacy_is_default)
-      : needs_(needs), legacy_is_default_(legacy_is_default) {}
+      : needs_(needs),
+        legacy_is_default_(legacy_is_default),
+        sources_(cluster_sources(needs.cluster)) {}
 
   void add(const ForeignDrop& drop) {
     const bool iptables =
@@ -149,20 +160,21 @@ class Remedy {
     return separated(out, ",");
   }
 
-  std::string nodes() const { return cluster_subnet(needs_.cluster).str(); }
   void run(const Sentences& words) { add_once(commands_, separated(words, " ")); }
 
   void add_firewalld(const ForeignDrop& drop) {
     reloads_firewalld_ = true;
     Sentences words = {"firewall-cmd --permanent"};
     if (drop.input) {
-      const std::string rule = std::string("--add-rich-rule='rule family=") +
-                               (needs_.cluster.local.is_v4() ? "ipv4" : "ipv6") +
-                               " source address=" + nodes();
-      for (const auto& [protocol, port] : ports()) {
-        words.insert(words.end(), {rule, "port port=" + port, "protocol=" + protocol, "accept'"});
+      for (const std::string& source : sources_) {
+        const std::string rule = std::string("--add-rich-rule='rule family=") +
+                                 (needs_.cluster.local.is_v4() ? "ipv4" : "ipv6") +
+                                 " source address=" + source;
+        for (const auto& [protocol, port] : ports()) {
+          words.insert(words.end(), {rule, "port port=" + port, "protocol=" + protocol, "accept'"});
+        }
+        words.insert(words.end(), {rule, "protocol value=esp accept'"});
       }
-      words.insert(words.end(), {rule, "protocol value=esp accept'"});
     } else {
       words.emplace_back("--zone=trusted");
       note_patterns();
@@ -174,10 +186,13 @@ class Remedy {
 
   void add_ufw(const ForeignDrop& drop) {
     if (drop.input) {
-      for (const char* protocol : {"tcp", "udp"}) {
-        run({"ufw allow from", nodes(), "to any port", ports_of(protocol), "proto", protocol});
+      for (const std::string& source : sources_) {
+        for (const char* protocol : {"tcp", "udp"}) {
+          run({"ufw allow from", source, "to any port", ports_of(protocol), "proto", protocol});
+        }
+        run({"ufw allow from", source, "to any proto esp"});
       }
-      return run({"ufw allow from", nodes(), "to any proto esp"});
+      return;
     }
     note_patterns();
     for (const std::string& name : patterns('+')) {
@@ -215,11 +230,12 @@ class Remedy {
                             : "add the commands to the script that loads this firewall");
     }
     if (!drop.input) return add_iptables_forward(drop, program);
+    const std::string sources = separated(sources_, ",");
     for (const char* protocol : {"tcp", "udp"}) {
-      run({program, "-I INPUT -s", nodes(), "-p", protocol, "-m multiport --dports",
+      run({program, "-I INPUT -s", sources, "-p", protocol, "-m multiport --dports",
            ports_of(protocol), "-j ACCEPT"});
     }
-    run({program, "-I INPUT -s", nodes(), "-p esp -j ACCEPT"});
+    run({program, "-I INPUT -s", sources, "-p esp -j ACCEPT"});
   }
 
   void add_iptables_forward(const ForeignDrop& drop, const std::string& program) {
@@ -257,7 +273,8 @@ class Remedy {
     Sentences rules;
     if (drop.input) {
       const std::string from =
-          (needs_.cluster.local.is_v4() ? "ip saddr " : "ip6 saddr ") + nodes();
+          (needs_.cluster.local.is_v4() ? "ip saddr " : "ip6 saddr ") +
+          (sources_.size() == 1 ? sources_[0] : "{ " + separated(sources_, ", ") + " }");
       for (const char* protocol : {"tcp", "udp"}) {
         rules.push_back(separated({from, protocol, "dport {", ports_of(protocol), "}"}, " "));
       }
@@ -279,6 +296,7 @@ class Remedy {
 
   const FirewallNeeds& needs_;
   const bool legacy_is_default_;
+  const Sentences sources_;
   Sentences commands_;
   Sentences saving_;
   Sentences exact_;

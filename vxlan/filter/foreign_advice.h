@@ -39,6 +39,8 @@ struct ClusterTraffic {
   uint16_t gossip_port = 0;  // 0: unknown
   uint16_t data_path_port = 0;
   uint16_t control_port = 0;  // 0: This node is no manager.
+  // The public addresses of nodes behind NAT. They need only a manager's ports.
+  std::set<Ip> routers{};
 
   friend bool operator==(const ClusterTraffic&, const ClusterTraffic&) = default;
 };
@@ -47,7 +49,7 @@ struct FirewallNeeds {
   std::vector<ForwardedLink> links;
   ClusterTraffic cluster;
 
-  bool empty() const { return links.empty() && cluster.peers.empty(); }
+  bool empty() const { return links.empty() && cluster.peers.empty() && cluster.routers.empty(); }
 };
 
 // IP protocol numbers.

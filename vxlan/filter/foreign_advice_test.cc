@@ -78,6 +78,24 @@ TEST(FirewallAdvice, OnePacketIsNeverLetPastDockersIsolation) {
               HasSubstr("iptables -I DOCKER-USER 2 -p tcp --dport 80 -j RETURN"));
 }
 
+TEST(FirewallAdvice, NamesTheNodesAtOtherSitesOneByOne) {
+  const FirewallNeeds needs{{},
+                            {.local = *Ip::parse("192.0.2.1"),
+                             .peers = {*Ip::parse("192.0.2.9"), *Ip::parse("10.1.0.2")},
+                             .data_path_port = 4789,
+                             .routers = {*Ip::parse("203.0.113.7")}}};
+  const auto remedy_for = [&](ForeignDrop drop) {
+    drop.input = true;
+    return advise({drop}, needs, false).value_or(HealthWarning()).remedy;
+  };
+  EXPECT_THAT(remedy_for(forward_drop("ip", "filter", "INPUT")),
+              HasSubstr("iptables -I INPUT -s 192.0.2.0/24,10.1.0.2,203.0.113.7 -p udp"));
+  EXPECT_THAT(remedy_for(forward_drop("inet", "filter", "input")),
+              HasSubstr("ip saddr { 192.0.2.0/24, 10.1.0.2, 203.0.113.7 } udp dport"));
+  EXPECT_THAT(remedy_for(forward_drop("inet", "firewalld", "filter_INPUT")),
+              HasSubstr("source address=203.0.113.7 port port=7947 protocol=udp"));
+}
+
 TEST(FirewallAdvice, OpensTheClusterPortsOnlyToTheNodesSubnet) {
   ForeignDrop drop = forward_drop("ip", "filter", "INPUT");
   drop.input = drop.has_ufw = true;

@@ -75,6 +75,13 @@ std::vector<SamplePacket> cluster_samples(const ClusterTraffic& cluster, const s
     packet.state = SamplePacket::State::kUntracked;
     out.push_back(packet);
   }
+  sampled = 0;
+  for (const Ip& router : cluster.routers) {
+    if (cluster.control_port == 0 || router.family() != cluster.local.family()) continue;
+    if (++sampled > kMaxSampledPeers) break;
+    out.push_back(
+        {router.family(), link, "", router, cluster.local, cluster.control_port, kSampleTcp});
+  }
   return out;
 }
 

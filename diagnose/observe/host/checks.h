@@ -35,7 +35,7 @@ struct NodeView {
   Ip data_path;
   uint16_t gossip_port = kDefaultGossipPort;
   uint16_t data_path_port = kDefaultDataPathPort;
-  std::vector<PeerAddresses> peers;
+  std::vector<PeerAddresses> peers;  // except those that are behind another router
   bool encrypts = false;     // The cluster has an encrypted network.
   bool holds_vxlan = false;  // Overlays work on this node, so its VXLAN socket is Shoal's.
   std::vector<NetworkSubnet> subnets;

@@ -150,6 +150,7 @@ class InputCheck {
                      view_.data_path_port,
                      !view_.member || view_.manager ? view_.listen.port : uint16_t{0}};
     for (const PeerAddresses& peer : view_.peers) needs.cluster.peers.insert(peer.cluster);
+    needs.cluster.routers = view_.needs.cluster.routers;
     const auto advice = vxlan::check_foreign_firewalls(needs);
     if (!advice) return "";
     const std::optional<HealthWarning>& warning = *advice;

@@ -82,9 +82,13 @@ void copy_cluster(ObservedWorker& part, const NodeIdentity& identity, Snapshot& 
       view.subnets.push_back({network->spec.name, subnet.prefix, true});
     }
   }
+  const auto self = catalogue.nodes().find(identity.node);
+  const std::optional<Ip> own_router =
+      self == catalogue.nodes().end() ? std::nullopt : self->second.addresses.nat_address;
   for (const auto& [id, node] : catalogue.nodes()) {
     const std::optional<HostPort>& gossip = node.addresses.gossip;
     if (id == identity.node || !gossip) continue;
+    if (node.addresses.nat_address && node.addresses.nat_address != own_router) continue;
     view.peers.push_back({gossip->ip, node.addresses.data_path.value_or(gossip->ip)});
   }
   view.holds_vxlan = !part.worker().endpoint_table().all(worker::Scope::kOverlay).empty() &&

@@ -21,6 +21,16 @@ std::set<Ip> other_members(const OverlayModels& models) {
   return out;
 }
 
+// Returns the public and the private address of each node behind another router than this node's.
+std::set<std::pair<Ip, Ip>> routers_of(const WorkerState& state) {
+  std::set<std::pair<Ip, Ip>> out;
+  for (const TunnelHost& host : state.tunnel_hosts) {
+    const std::optional<Ip>& router = host.site.nat_address;
+    if (router && router != state.site.nat_address) out.emplace(*router, host.vtep);
+  }
+  return out;
+}
+
 std::set<Vni> clear_vnis(const OverlayModels& models, uint16_t port) {
   std::set<Vni> out;
   for (const auto& [id, model] : models.all()) {
@@ -87,7 +97,8 @@ Result<bool> SourceFilter::ensure(const OverlayModels& models, bool complete, bo
                 models.members_version(),
                 clear_vnis(models, local.port),
                 complete,
-                uplinks_.names()};
+                uplinks_.names(),
+                routers_of(state)};
   if (inputs == inputs_ && installed_ && socket_) {
     if (!look) return false;
     const Result<uint32_t> generation = socket_->generation();
@@ -95,7 +106,13 @@ Result<bool> SourceFilter::ensure(const OverlayModels& models, bool complete, bo
   }
   inputs_.reset();
   const std::set<Ip> members = other_members(models);
-  firewall_->set_cluster({local.ip, members, state.gossip_port, local.port, state.control_port});
+  vxlan::ClusterTraffic traffic{local.ip, members, state.gossip_port, local.port,
+                                state.control_port};
+  for (const auto& [router, hidden] : inputs.routers) {
+    traffic.routers.insert(router);
+    traffic.peers.erase(hidden);
+  }
+  firewall_->set_cluster(std::move(traffic));
   Installed next{local, vxlan::source_elements(members, inputs.vnis), true};
   if (next.elements.empty()) {
     if (!complete || removed_) return false;

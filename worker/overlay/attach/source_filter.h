@@ -44,6 +44,7 @@ class SourceFilter {
     std::set<Vni> vnis;
     bool complete = false;
     std::set<std::string> uplinks;
+    std::set<std::pair<Ip, Ip>> routers;
 
     friend bool operator==(const Inputs&, const Inputs&) = default;
   };
