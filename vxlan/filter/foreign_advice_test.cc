@@ -86,7 +86,7 @@ TEST(FirewallAdvice, NamesTheNodesAtOtherSitesOneByOne) {
                              .routers = {*Ip::parse("203.0.113.7")}}};
   const auto remedy_for = [&](ForeignDrop drop) {
     drop.input = true;
-    return advise({drop}, needs, false).value_or(HealthWarning()).remedy;
+    return advise({&drop, 1}, needs, false).value_or(HealthWarning()).remedy;
   };
   EXPECT_THAT(remedy_for(forward_drop("ip", "filter", "INPUT")),
               HasSubstr("iptables -I INPUT -s 192.0.2.0/24,10.1.0.2,203.0.113.7 -p udp"));

@@ -35,7 +35,8 @@ struct NodeView {
   Ip data_path;
   uint16_t gossip_port = kDefaultGossipPort;
   uint16_t data_path_port = kDefaultDataPathPort;
-  std::vector<PeerAddresses> peers;  // except those that are behind another router
+  // Nodes behind another router are left out.
+  std::vector<PeerAddresses> peers;
   bool encrypts = false;     // The cluster has an encrypted network.
   bool holds_vxlan = false;  // Overlays work on this node, so its VXLAN socket is Shoal's.
   std::vector<NetworkSubnet> subnets;
