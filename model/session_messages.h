@@ -47,6 +47,8 @@ struct AssignedTask {
   bool stop = false;                    // it may get its stop signal
   // Present only while the task may still have to pull its image.
   std::optional<RegistryCredentials> registry_credentials;
+  // The task must not start yet, because a node that enforces a policy may still deny it.
+  bool wait = false;
 
   friend bool operator==(const AssignedTask&, const AssignedTask&) = default;
 };
@@ -73,8 +75,27 @@ struct ServiceView {
   std::vector<Network> networks;
   std::vector<Backend> backends;
   bool client_affinity = false;  // of its VIPs and published ports
+  // These come from the service's labels (model/settings/service_labels.h).
+  PolicyText policy{};
+  std::string stack{};
+  std::vector<Ip> floating{};
+  bool prefers_local = false;
 
   friend bool operator==(const ServiceView&, const ServiceView&) = default;
+};
+
+// The managers' record of an endpoint, as far as a network policy needs it.
+struct EndpointIdentity {
+  EndpointId id;
+  NetworkId network;
+  NodeId node;
+  Mac mac;
+  std::vector<Ip> addresses;
+  ServiceId service;  // empty: a standalone endpoint
+  std::string name;
+  bool ingress = false;  // It is its node's own endpoint on the ingress network.
+
+  friend bool operator==(const EndpointIdentity&, const EndpointIdentity&) = default;
 };
 
 // Everything, or a change; either may come in several messages, of which all but the last say
@@ -98,6 +119,14 @@ struct Assignments {
   uint64_t services_round = 0;
   std::vector<TaskFile> files;  // that tasks of the worker's node use
   std::vector<TaskFileId> removed_files;
+  // These four concern only the networks on which an endpoint of the worker's node has a policy.
+  // The worker applies the lists in this order, and answers with the round when its kernel follows.
+  std::vector<NetworkId> reset_identities{};  // All earlier identities on these are forgotten.
+  std::vector<EndpointId> removed_identities{};
+  std::vector<EndpointIdentity> identities{};
+  uint64_t identities_round = 0;
+  // Only in a worker's cache: removed services whose tasks have not stopped yet.
+  std::vector<ServiceView> departed_services{};
 };
 
 struct HeartbeatAck {};
@@ -127,8 +156,8 @@ struct ReadLogs {
 
 using SessionMessage = std::variant<Registered, ClusterInfo, Assignments, HeartbeatAck, ReadLogs>;
 
-// What many sessions are told in the same words: lists of networks, nodes and services, nothing
-// else.
+// What many sessions are told in the same words: lists of networks, nodes, services and
+// identities, nothing else.
 using SharedNews = std::shared_ptr<const Assignments>;
 
 // One message of a session. `shared`, may be null and goes with Assignments alone: what it lists is

@@ -47,6 +47,10 @@ void put(dispatch::ManagerMessage& out, const Assignments& message) {
   set.set_services_round(message.services_round);
   for (const TaskFile& file : message.files) *set.add_files() = to_wire(file);
   for (const TaskFileId& id : message.removed_files) set.add_removed_files(id.str());
+  for (const NetworkId& id : message.reset_identities) set.add_reset_identities(id.str());
+  for (const EndpointId& id : message.removed_identities) set.add_removed_identities(id.str());
+  for (const EndpointIdentity& each : message.identities) *set.add_identities() = to_wire(each);
+  set.set_identities_round(message.identities_round);
 }
 
 void put(dispatch::ManagerMessage& out, const HeartbeatAck&) { out.mutable_heartbeat_ack(); }

@@ -55,6 +55,7 @@ dispatch::AssignedTask to_wire(const AssignedTask& task) {
   out.mutable_service_labels()->insert(task.service_labels.begin(), task.service_labels.end());
   for (const ServicePort& port : task.host_ports) *out.add_host_ports() = to_wire(port);
   out.set_stop(task.stop);
+  out.set_wait(task.wait);
   put_credentials(task.registry_credentials, out);
   return out;
 }
@@ -67,6 +68,7 @@ Result<AssignedTask> from_wire(const dispatch::AssignedTask& task) {
   out.service_labels = SHOAL_TRY(labels(task.service_labels(), "labels"));
   out.host_ports = SHOAL_TRY(ports(task.host_ports()));
   out.stop = task.stop();
+  out.wait = task.wait();
   out.registry_credentials = SHOAL_TRY(credentials_in(task));
   return out;
 }
@@ -76,6 +78,10 @@ dispatch::ServiceView to_wire(const ServiceView& service) {
   out.set_id(service.id.str());
   out.set_name(service.name);
   out.set_client_affinity(service.client_affinity);
+  if (!service.policy.empty()) *out.mutable_policy() = to_wire(service.policy);
+  out.set_stack(service.stack);
+  for (const Ip& address : service.floating) out.add_floating(address.str());
+  out.set_prefers_local(service.prefers_local);
   for (const ServicePort& port : service.ports) *out.add_ports() = to_wire(port);
   for (const ServiceView::Network& network : service.networks) {
     auto& of = *out.add_networks();
@@ -102,6 +108,10 @@ Result<ServiceView> from_wire(const dispatch::ServiceView& service) {
   out.id = SHOAL_TRY(ServiceId::parse(service.id()));
   out.name = SHOAL_TRY(text(service.name(), "the service's name", kMaxText));
   out.client_affinity = service.client_affinity();
+  out.policy = SHOAL_TRY(from_wire(service.policy()));
+  out.stack = service.stack();
+  out.floating = SHOAL_TRY(addresses(service.floating()));
+  out.prefers_local = service.prefers_local();
   out.ports = SHOAL_TRY(ports(service.ports()));
   out.networks = SHOAL_TRY(list<ServiceView::Network>(
       service.networks(), "the service's networks", kMaxList,
@@ -109,6 +119,34 @@ Result<ServiceView> from_wire(const dispatch::ServiceView& service) {
   out.backends = SHOAL_TRY(list<ServiceView::Backend>(
       service.backends(), "the service's tasks", kMaxBackends,
       [](const dispatch::ServiceView::Backend& backend) { return from_wire(backend); }));
+  return out;
+}
+
+dispatch::Identity to_wire(const EndpointIdentity& identity) {
+  dispatch::Identity out;
+  out.set_endpoint_id(identity.id.str());
+  out.set_network_id(identity.network.str());
+  out.set_node_id(identity.node.str());
+  out.set_mac(identity.mac.str());
+  for (const Ip& address : identity.addresses) out.add_addresses(address.str());
+  out.set_service_id(identity.service.str());
+  out.set_name(identity.name);
+  out.set_ingress(identity.ingress);
+  return out;
+}
+
+Result<EndpointIdentity> from_wire(const dispatch::Identity& identity) {
+  EndpointIdentity out;
+  out.id = SHOAL_TRY(EndpointId::parse(identity.endpoint_id()));
+  out.network = SHOAL_TRY(NetworkId::parse(identity.network_id()));
+  out.node = SHOAL_TRY(NodeId::parse(identity.node_id()));
+  out.mac = SHOAL_TRY(Mac::parse(identity.mac()));
+  out.addresses = SHOAL_TRY(addresses(identity.addresses()));
+  if (!identity.service_id().empty()) {
+    out.service = SHOAL_TRY(ServiceId::parse(identity.service_id()));
+  }
+  out.name = SHOAL_TRY(text(identity.name(), "the endpoint's name", kMaxText));
+  out.ingress = identity.ingress();
   return out;
 }
 

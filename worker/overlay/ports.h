@@ -49,6 +49,8 @@ class ManagerCalls {
   virtual void doubt(const HostPort& manager) = 0;
   // This node follows what they said of services, up to this round.
   virtual void tell_services_in_place(uint64_t round) = 0;
+  // The inbound rules in the kernel follow the identities up to this round.
+  virtual void tell_identities_in_place(uint64_t round) = 0;
 };
 
 // The data plane (worker/overlay/attach/data_plane.h).

@@ -107,7 +107,9 @@ class FakeManagers final : public ManagerCalls {
   void hurry() override { ++hurries; }
   void doubt(const HostPort& manager) override { doubted.push_back(manager); }
   void tell_services_in_place(uint64_t round) override { rounds.push_back(round); }
+  void tell_identities_in_place(uint64_t round) override { identities_round = round; }
 
+  uint64_t identities_round = 0;
   std::vector<uint64_t> rounds;
 
   std::vector<HostPort> doubted;

@@ -18,6 +18,8 @@ using NetworkPtr = std::shared_ptr<const manager::Network>;
 
 using ServicePtr = std::shared_ptr<const ServiceView>;
 
+using IdentityPtr = std::shared_ptr<const EndpointIdentity>;
+
 using FilePtr = std::shared_ptr<const manager::TaskFile>;
 
 class Catalogue {
@@ -47,6 +49,9 @@ class Catalogue {
     std::vector<manager::Endpoint> endpoints;
     std::vector<manager::Node> nodes;
     std::vector<ServicePtr> services;
+    // PolicyResolver::add_to() fills in these two.
+    std::vector<IdentityPtr> identities{};
+    std::vector<ServicePtr> departed_services{};
   };
   Content content() const;
 

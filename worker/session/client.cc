@@ -334,6 +334,9 @@ void SessionClient::send_logs(dispatch::SendLogsRequest request, std::function<v
   impl_->send_logs(std::move(request), std::move(done));
 }
 void SessionClient::tell_services_in_place(uint64_t round) { impl_->tell_services_in_place(round); }
+void SessionClient::tell_identities_in_place(uint64_t round) {
+  impl_->tell_identities_in_place(round);
+}
 void SessionClient::set_health_source(std::function<std::vector<HealthWarning>()> source) {
   impl_->set_health_source(std::move(source));
 }

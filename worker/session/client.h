@@ -118,6 +118,7 @@ class SessionClient final : public ManagerCalls {
   void tell_tasks(const std::vector<manager::TaskReport>& reports);
   // What follows from the services of the catalogue is in place up to this round.
   void tell_services_in_place(uint64_t round) override;
+  void tell_identities_in_place(uint64_t round) override;
   // A piece of logs, to the manager of the session. `done` when it takes the next, however long
   // that lasts; kNotFound: nobody reads them any more. It is not tried again.
   void send_logs(dispatch::SendLogsRequest request, std::function<void(Status)> done);

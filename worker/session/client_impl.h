@@ -67,6 +67,9 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   void tell_services_in_place(uint64_t round) {
     if (stream_ && session_.active()) stream_->send_services_round(round);
   }
+  void tell_identities_in_place(uint64_t round) {
+    if (stream_ && session_.active()) stream_->send_identities_round(round);
+  }
   void send_logs(dispatch::SendLogsRequest request, std::function<void(Status)> done);
   template <typename Request, typename Response>
   void call(Request request,

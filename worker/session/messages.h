@@ -8,6 +8,7 @@ namespace shoal::worker {
 using manager::AssignedTask;
 using manager::Assignments;
 using manager::ClusterInfo;
+using manager::EndpointIdentity;
 using manager::ReadLogs;
 using manager::Registered;
 using manager::ServiceId;

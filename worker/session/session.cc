@@ -26,13 +26,18 @@ void append(Assignments& to, Assignments& more) {
   append(to.files, more.files);
   append(to.removed_files, more.removed_files);
   to.services_round = std::max(to.services_round, more.services_round);
+  append(to.reset_identities, more.reset_identities);
+  append(to.removed_identities, more.removed_identities);
+  append(to.identities, more.identities);
+  to.identities_round = std::max(to.identities_round, more.identities_round);
 }
 
 size_t listed(const Assignments& lists) {
   return lists.networks.size() + lists.removed_networks.size() + lists.endpoints.size() +
          lists.removed_endpoints.size() + lists.nodes.size() + lists.removed_nodes.size() +
          lists.tasks.size() + lists.removed_tasks.size() + lists.services.size() +
-         lists.removed_services.size() + lists.files.size() + lists.removed_files.size();
+         lists.removed_services.size() + lists.files.size() + lists.removed_files.size() +
+         lists.reset_identities.size() + lists.removed_identities.size() + lists.identities.size();
 }
 
 }  // namespace

@@ -85,6 +85,11 @@ void Stream::send_services_round(uint64_t round) {
   write_due();
 }
 
+void Stream::send_identities_round(uint64_t round) {
+  identities_due_ = round;
+  write_due();
+}
+
 void Stream::send_answer(uint64_t call, Result<std::string> answer) {
   dispatch::CallAnswer& due = answers_due_.emplace_back();
   due.set_id(call);
@@ -114,12 +119,15 @@ void Stream::take_answer_chunk(dispatch::CallAnswer& out) {
 
 void Stream::write_due() {
   const bool due = heartbeat_due_ || description_due_ || health_due_ || tunnel_due_ ||
-                   reports_due_.reports_size() > 0 || round_due_ != 0 || !answers_due_.empty();
+                   reports_due_.reports_size() > 0 || round_due_ != 0 || identities_due_ != 0 ||
+                   !answers_due_.empty();
   if (!holds_ || writing_ || !due) return;
   writing_ = true;
   out_.Clear();
   if (description_due_) {
     *out_.mutable_description() = *std::exchange(description_due_, std::nullopt);
+  } else if (identities_due_ != 0) {
+    out_.mutable_identities()->set_round(std::exchange(identities_due_, 0));
   } else if (reports_due_.reports_size() > 0) {
     out_.mutable_tasks()->Swap(&reports_due_);
   } else if (round_due_ != 0) {

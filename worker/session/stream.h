@@ -49,6 +49,7 @@ class Stream final
   // In the order given; of the rounds that wait the newest is sent.
   void send_reports(dispatch::TaskReports reports);
   void send_services_round(uint64_t round);
+  void send_identities_round(uint64_t round);
   // Answers are sent in chunks, and only while no other message waits.
   void send_answer(uint64_t call, Result<std::string> answer);
   size_t unsent_answers() const { return answers_due_.size(); }
@@ -85,6 +86,7 @@ class Stream final
   std::optional<common::TunnelSummary> tunnel_due_;
   dispatch::TaskReports reports_due_;
   uint64_t round_due_ = 0;
+  uint64_t identities_due_ = 0;
   std::deque<dispatch::CallAnswer> answers_due_;
   size_t answer_sent_ = 0;  // bytes of the first answer
   bool holds_ = true;       // gRPC waits for end_writing()

@@ -75,6 +75,13 @@ Result<Assignments> from_wire(const dispatch::Assignments& assignments) {
   out.files = SHOAL_TRY(objects<manager::TaskFile>(assignments.files()));
   out.removed_files =
       SHOAL_TRY(ids<manager::TaskFileId>(assignments.removed_files(), "removed_files"));
+  out.reset_identities =
+      SHOAL_TRY(ids<NetworkId>(assignments.reset_identities(), "reset_identities"));
+  out.removed_identities =
+      SHOAL_TRY(ids<EndpointId>(assignments.removed_identities(), "removed_identities"));
+  out.identities = SHOAL_TRY(objects<EndpointIdentity>(assignments.identities()));
+  out.identities_round = assignments.identities_round();
+  out.departed_services = SHOAL_TRY(objects<ServiceView>(assignments.departed_services()));
   return out;
 }
 
@@ -159,6 +166,14 @@ Bytes encode_cache(const ClusterInfo& cluster, const Catalogue::Content& content
   }
   for (const auto& service : content.services) {
     *one.add_services() = manager::wire::to_wire(*service);
+    add();
+  }
+  for (const auto& identity : content.identities) {
+    *one.add_identities() = manager::wire::to_wire(*identity);
+    add();
+  }
+  for (const auto& service : content.departed_services) {
+    *one.add_departed_services() = manager::wire::to_wire(*service);
     add();
   }
   ByteWriter out;

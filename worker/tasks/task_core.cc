@@ -72,7 +72,7 @@ void TaskCore::take(const AssignedTask& task, bool complete, Moment at) {
   held.assigned = true;
   held.disposal = task.task.desired == TaskState::kRemove ? Kind::kRemove : Kind::kKeepVolumes;
   held.wanted = task.task.desired <= TaskState::kRunning;
-  held.held_back = task.task.desired == TaskState::kReady;
+  held.held_back = task.task.desired == TaskState::kReady || task.wait;
   // A new leader asks anew who still sends to it; it is on its way out all the same.
   held.may_stop = held.may_stop || (task.stop && !held.wanted);
   // For a wanted task, the leader answers a shutdown of the host, which may be over by now.
