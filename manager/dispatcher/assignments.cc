@@ -39,7 +39,10 @@ size_t size_of(const Labels& labels) {
 size_t size_of(const ServiceView& view) {
   constexpr size_t kId = 32;
   constexpr size_t kAddresses = 80;  // one of each family, and the network's id
-  size_t size = view.ports.size() * kId;
+  size_t size = view.ports.size() * kId + view.stack.size();
+  for (const auto* rules : {&view.policy.in, &view.policy.out, &view.policy.published}) {
+    if (*rules) size += (*rules)->size();
+  }
   for (const auto& network : view.networks) size += kAddresses + size_of(network.aliases);
   for (const auto& backend : view.backends) size += 2 * kId + backend.addresses.size() * kAddresses;
   return size;
@@ -102,6 +105,7 @@ void Dispatcher::note_change(const Change& change, Instant now) {
   } else if (const auto* network = std::get_if<Network>(&change.object)) {
     changed_.networks.insert(network->id);
   } else if (const auto* endpoint = std::get_if<Endpoint>(&change.object)) {
+    note_identity(*endpoint, change.removed);
     const auto owner = by_node_.find(endpoint->node_id);
     if (owner == by_node_.end()) return;
     Session& session = sessions_.at(owner->second);
@@ -265,6 +269,7 @@ std::vector<Told> Dispatcher::batch(Session& session, Instant now) {
   if (session.ack_due) out.push_back({HeartbeatAck{}, nullptr});
   for (ReadLogs& read : session.reads) out.push_back({std::move(read), nullptr});
   session.greet = session.cluster_dirty = session.ack_due = session.services_due = false;
+  session.identities_due = false;
   session.missed = {};
   session.endpoints.clear();
   session.tasks.clear();
@@ -283,11 +288,16 @@ std::vector<Told> Dispatcher::assignments_for(Session& session, Instant now) {
   std::vector<Assignments> own = own_lists(session);
   std::vector<Told> out;
   for (SharedNews& part : news) out.push_back({Assignments{}, std::move(part)});
-  if (out.empty() && session.greet) out.push_back({Assignments{}, nullptr});
+  IdentityFeed::Batch identities = identities_.take(session.node, session.greet);
+  for (SharedNews& part : identities.parts) out.push_back({Assignments{}, std::move(part)});
+  if (out.empty() && (session.greet || identities.round != 0)) {
+    out.push_back({Assignments{}, nullptr});
+  }
   for (size_t i = 0; i < own.size(); ++i) {
     if (i > 0 || out.empty()) out.emplace_back();
     out.back().message = std::move(own[i]);
   }
+  if (!out.empty()) std::get<Assignments>(out.back().message).identities_round = identities.round;
   return out;
 }
 

@@ -139,6 +139,7 @@ void Dispatcher::admit(StreamId stream, Instant now) {
   if (by_node_.empty()) next_round_ = now + period();
   by_node_[node] = stream;
   gate_.joined(node, now);
+  start_gate_.joined(node, now);
   session.registered = true;
   session.greet = true;
   session.ack_due = false;

@@ -48,6 +48,10 @@ void Dispatcher::step_down(const Error& reason) {
   views_.clear();
   large_views_.clear();
   gate_.clear();
+  identities_.clear();
+  start_gate_.clear();
+  to_hold_.clear();
+  released_.clear();
   reports_.clear();
   board_.clear();
   nat_.clear();
@@ -73,6 +77,7 @@ void Dispatcher::store_replaced(Instant now) {
   }
   refresh_common();
   begin_services(now);
+  begin_identities();
   for (auto& [stream, session] : sessions_) {
     if (!session.registered) continue;
     session.greet = true;
@@ -238,6 +243,8 @@ void Dispatcher::forget_stream(StreamId stream) {
   if (const auto owner = by_node_.find(it->second.node);
       owner != by_node_.end() && owner->second == stream) {
     gate_.left(owner->first);
+    start_gate_.left(owner->first);
+    identities_.session_ended(owner->first);
     nat_.session_ended(owner->first);
     by_node_.erase(owner);
     if (const auto health = health_.find(it->second.node); health != health_.end()) {
@@ -291,7 +298,8 @@ Instant Dispatcher::next_deadline() const {
     next = std::min(next, health.proposed ? health.propose_after : Instant{});
   }
   if (board_.changed()) next = std::min(next, next_share_);
-  next = std::min({next, board_.next_deadline(), nat_.next_deadline()});
+  next =
+      std::min({next, board_.next_deadline(), nat_.next_deadline(), start_gate_.next_deadline()});
   next = std::min({next, views_.next_deadline(), gate_.next_deadline(), reports_.next_deadline()});
   return next;
 }
@@ -384,6 +392,7 @@ Dispatcher::Effects Dispatcher::take_effects(Instant now) {
   effects.clones = std::exchange(new_clones_, {});
   effects.ask = take_asked(now);
   effects.checks = std::exchange(address_checks_, {});
+  effects.released = std::exchange(released_, {});
   return effects;
 }
 

@@ -33,6 +33,9 @@
 // may stop when no node leads to it any longer (stop_gate.h). What a node says of its tasks goes
 // into the store (task_reports.h) and comes back as a change of the task: that is its receipt.
 //
+// A node that enforces a network policy gets the identities of its peers (identity_feed.h), and a
+// new endpoint waits until those nodes know it (start_gate.h).
+//
 // The secrets and configs of its tasks go to a node before these, and to no other node; when no
 // task there uses one any more, the node is told to forget it.
 //
@@ -56,6 +59,7 @@
 #include "manager/dispatcher/health_board.h"
 #include "manager/dispatcher/nat_watch.h"
 #include "manager/dispatcher/service_views.h"
+#include "manager/dispatcher/start_gate.h"
 #include "manager/dispatcher/stop_gate.h"
 #include "manager/dispatcher/task_reports.h"
 #include "manager/store/store.h"
@@ -126,8 +130,10 @@ class Dispatcher {
     std::vector<Operation> commands;
     std::vector<RefusedClone> clones;  // to be logged; each comes with a `close`
     std::vector<AddressCheck> checks;  // to be pinged there
+    std::vector<EndpointId> released;  // See hold_endpoint().
     bool empty() const {
-      return send.empty() && close.empty() && ask.empty() && commands.empty() && checks.empty();
+      return send.empty() && close.empty() && ask.empty() && commands.empty() && checks.empty() &&
+             released.empty();
     }
   };
 
@@ -137,6 +143,8 @@ class Dispatcher {
         rng_(rng),
         self_(std::move(self)),
         views_(store),
+        identities_(store, views_),
+        start_gate_(identities_),
         reports_(store),
         board_(store),
         nat_(store) {}
@@ -167,6 +175,11 @@ class Dispatcher {
   void reported(StreamId stream, std::vector<TaskReport> reports, WallTime wall);
   // What follows from the services on this node is as they were told up to this round.
   void services_in_place(StreamId stream, uint64_t round);
+  // The inbound rules on this node follow the identities up to this round.
+  void identities_in_place(StreamId stream, uint64_t round);
+  // The leader calls it after a standalone endpoint was attached or renamed. If it returns true,
+  // the answer must wait until the endpoint is in Effects::released, or until step_down().
+  bool hold_endpoint(const Endpoint& endpoint);
   // Sends a node for logs; false: it has no session.
   bool read_logs(const NodeId& node, ReadLogs read);
   // What the node says of itself: in its session, which may not be in the store yet, else the
@@ -237,9 +250,10 @@ class Dispatcher {
     std::vector<ReadLogs> reads;
     Common missed;              // while a batch was under way
     bool services_due = false;  // the next batch names the round that it ends
+    bool identities_due = false;
     bool due() const {
       return greet || cluster_dirty || ack_due || !missed.empty() || !endpoints.empty() ||
-             !tasks.empty() || !reads.empty();
+             !tasks.empty() || !reads.empty() || identities_due;
     }
   };
   // What this leader knows of one node of the store.
@@ -328,6 +342,11 @@ class Dispatcher {
   static std::optional<NodeStatus> changed_status(const Node& node, const Health& health);
   void share_health(Instant now);
 
+  // identities.cc
+  void note_identity(const Endpoint& endpoint, bool removed);
+  void begin_identities();
+  void renew_identities(const std::set<ServiceId>& policies, Instant now);
+
   // services.cc
   void begin_services(Instant now);
   void renew_services(Instant now);
@@ -364,6 +383,10 @@ class Dispatcher {
   ServiceViews views_;
   std::map<ServiceId, SharedNews> large_views_;  // as views_ has them
   StopGate gate_;
+  IdentityFeed identities_;
+  StartGate start_gate_;
+  std::vector<EndpointId> to_hold_;  // until their identities are in a round
+  std::vector<EndpointId> released_;
   TaskReports reports_;
   HealthBoard board_;
   NatWatch nat_;

@@ -67,6 +67,7 @@ class DispatcherTest : public ::testing::Test {
       if (effects.empty()) return;
       for (auto& close : effects.close) closed_[close.stream] = close.reason;
       for (const NodeId& node : effects.ask) ++asked_[node];
+      released_.insert(effects.released.begin(), effects.released.end());
       for (auto& send : effects.send) {
         auto& inbox = inbox_[send.stream];
         for (const Told& told : send.messages) {
@@ -92,6 +93,9 @@ class DispatcherTest : public ::testing::Test {
     lists.removed_nodes = told.shared->removed_nodes;
     lists.services = told.shared->services;
     lists.removed_services = told.shared->removed_services;
+    lists.reset_identities = told.shared->reset_identities;
+    lists.removed_identities = told.shared->removed_identities;
+    lists.identities = told.shared->identities;
     return out;
   }
   void advance(Duration by) {
@@ -133,6 +137,7 @@ class DispatcherTest : public ::testing::Test {
   std::map<StreamId, Error> closed_;
   std::set<StreamId> blocked_;
   std::map<NodeId, int> asked_;  // for a sign of life
+  std::set<EndpointId> released_;
   size_t proposed_ = 0;
   bool hold_ = false;
 };

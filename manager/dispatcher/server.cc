@@ -164,6 +164,8 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
     core_.reported(id, std::move(*reports), clock_.wall());
   } else if (message.has_services()) {
     core_.services_in_place(id, message.services().round());
+  } else if (message.has_identities()) {
+    core_.identities_in_place(id, message.identities().round());
   } else if (message.has_health()) {
     receive_health(id, message.health());
   } else if (message.has_tunnel()) {
@@ -175,7 +177,7 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
   stream->second->read();
   // Many nodes say these at the same time, and one answer does for all.
   if (message.has_tasks() || message.has_services() || message.has_health() ||
-      message.has_answer()) {
+      message.has_answer() || message.has_identities()) {
     return push();
   }
   pump();
@@ -270,8 +272,24 @@ void DispatcherServer::attach(const Unary& call, const dispatch::AttachEndpointR
     if (const Network* network = replica_.store().network(endpoint->network_id)) {
       *response->mutable_network() = wire::to_wire(*network);
     }
-    finish(call, ok_status());
+    finish_when_known(call, *endpoint);
   });
+}
+
+void DispatcherServer::finish_when_known(const Unary& call, const Endpoint& endpoint) {
+  // A leader that has not caught up yet knows no policies. The node repeats its request.
+  if (!core_.leading()) return finish(call, not_leader(replica_));
+  if (!core_.hold_endpoint(endpoint)) return finish(call, ok_status());
+  ++unary_calls_;
+  held_calls_.emplace(endpoint.id, call);
+  push();
+}
+
+void DispatcherServer::finish_held(const EndpointId& id, const Status& status) {
+  while (const auto held = held_calls_.extract(id)) {
+    --unary_calls_;
+    finish(held.mapped(), status);
+  }
 }
 
 void DispatcherServer::detach(const Unary& call, const dispatch::DetachEndpointRequest& request) {
@@ -289,10 +307,15 @@ void DispatcherServer::detach(const Unary& call, const dispatch::DetachEndpointR
 
 // The core's shell.
 
+void DispatcherServer::step_down(const Error& reason) {
+  core_.step_down(reason);
+  while (!held_calls_.empty()) finish_held(EndpointId(held_calls_.begin()->first), reason);
+}
+
 void DispatcherServer::leader_changed() {
   if (stopped_) return;
   if (core_.leading()) {
-    core_.step_down(not_leader(replica_));
+    step_down(not_leader(replica_));
     pump();
   }
   logs_.clear(not_leader(replica_));
@@ -346,7 +369,7 @@ void DispatcherServer::store_replaced() {
 void DispatcherServer::stop() {
   if (stopped_) return;
   stopped_ = true;
-  core_.step_down(unavailable("this manager is stopping"));
+  step_down(unavailable("this manager is stopping"));
   logs_.clear(unavailable("this manager is stopping"));
   pump();
   catch_up_timer_->cancel();
@@ -419,6 +442,7 @@ void DispatcherServer::pump() {
       for (const Told& told : send.messages) batch.push_back(encode(told));
       stream->second->write(std::move(batch));
     }
+    for (const EndpointId& id : effects.released) finish_held(id, ok_status());
     if (life_signs_ != nullptr && !effects.ask.empty()) life_signs_->ask(effects.ask);
     for (const AddressCheck& check : effects.checks) {
       life_signs_->check_address(check.node, check.address);

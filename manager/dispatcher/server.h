@@ -95,6 +95,10 @@ class DispatcherServer final : public DispatchService {
               dispatch::AttachEndpointResponse* response);
   void detach(const Unary& call, const dispatch::DetachEndpointRequest& request);
   void rename(const Unary& call, const dispatch::RenameEndpointRequest& request);
+  // Answers an attach or a rename once the nodes that enforce a policy know the endpoint.
+  void finish_when_known(const Unary& call, const Endpoint& endpoint);
+  void finish_held(const EndpointId& id, const Status& status);
+  void step_down(const Error& reason);
   // Whether the node can have an endpoint on it, when the network is encrypted.
   Status check_encryption(const std::string& network, const NodeId& node) const;
   Status may_dispatch(const Caller& caller) const;
@@ -125,7 +129,8 @@ class DispatcherServer final : public DispatchService {
   std::unordered_map<StreamId, common::TunnelSummary> tunnels_;
   // The warnings that events have announced. Unlike the core's, they outlast a node's session.
   std::map<NodeId, std::vector<HealthWarning>> announced_;
-  std::map<SharedNews, grpc::Slice> encoded_;  // while the core holds it
+  std::map<SharedNews, grpc::Slice> encoded_;    // while the core holds it
+  std::multimap<EndpointId, Unary> held_calls_;  // They count as unary_calls_.
   std::atomic<StreamId> next_stream_{1};
   size_t unary_calls_ = 0;
   bool stopped_ = false;

@@ -20,8 +20,11 @@ void DispatcherServer::rename(const Unary& call, const dispatch::RenameEndpointR
     return control::propose(replica_.store(), manager::RenameEndpoint{id, node, request.name()},
                             {replica_.wall(), replica_.rng()});
   };
-  change(replica_, build, [this, call](const Result<Answer>& answer) {
+  change(replica_, build, [this, call, &request](const Result<Answer>& answer) {
     --unary_calls_;
+    const Endpoint* const renamed =
+        answer ? replica_.store().endpoint(EndpointId(request.endpoint_id())) : nullptr;
+    if (renamed != nullptr) return finish_when_known(call, *renamed);
     finish(call, answer ? ok_status() : Status(answer.error()));
   });
 }

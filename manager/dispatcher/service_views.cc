@@ -1,9 +1,12 @@
 #include "manager/dispatcher/service_views.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "model/container/project.h"
 #include "model/node_conditions.h"
+#include "model/policy/match.h"
+#include "model/settings/service_labels.h"
 #include "model/task_conditions.h"
 #include "model/weight.h"
 
@@ -46,7 +49,8 @@ std::vector<ServicePort> ports_of(const Service& service, PublishMode mode) {
   std::vector<ServicePort> out;
   std::copy_if(service.ports.begin(), service.ports.end(), std::back_inserter(out),
                [mode](const ServicePort& port) { return port.mode == mode; });
-  return out;
+  if (out.empty()) return out;
+  return with_port_labels(std::move(out), parse_service_labels(service.spec));
 }
 
 void ServiceViews::begin(Instant now) {
@@ -129,7 +133,13 @@ bool ServiceViews::renew_service(const Service& service, Told& told, News& news)
     told.host_ports = std::move(host_ports);
   }
   ServiceView after{service.id, service.spec.name, ports_of(service, PublishMode::kIngress)};
-  after.client_affinity = service.spec.client_affinity;
+  ServiceLabels labels = parse_service_labels(service.spec);
+  after.client_affinity = service.spec.client_affinity || labels.client_affinity;
+  after.policy = std::move(labels.policy);
+  after.stack = policy::stack_of(service.spec.labels);
+  after.floating = std::move(labels.floating);
+  after.prefers_local = labels.prefers_local;
+  if (after.policy != told.view.policy) news.policies.insert(service.id);
   const auto vips = store_.vips_of(service.id);
   const std::string project = project_of(service.spec.labels);
   for (const NetworkUse& use : service.spec.task.networks) {
@@ -142,10 +152,11 @@ bool ServiceViews::renew_service(const Service& service, Told& told, News& news)
     }
     after.networks.push_back(std::move(network));
   }
-  after.backends.swap(told.view.backends);
-  std::swap(after, told.view);
-  return after.ports != told.view.ports || after.networks != told.view.networks ||
-         after.client_affinity != told.view.client_affinity;
+  std::vector<ServiceView::Backend> backends = std::exchange(told.view.backends, {});
+  const bool differs = after != told.view;
+  told.view = std::move(after);
+  told.view.backends = std::move(backends);
+  return differs;
 }
 
 bool ServiceViews::renew_backend(const TaskId& id, Told& told, News& news) const {
@@ -179,6 +190,8 @@ Instant ServiceViews::due(const ServiceId& id) const {
   // A new service never waits, and may take the name or a port that this one has just given up.
   const Service* service = store_.service(id);
   const bool same_spec = service != nullptr && service->spec_version == told->second.spec_version;
+  // The labels hold the policy, which must not arrive later than a task that needs it.
+  if (service != nullptr && !same_spec && service->spec.labels != told->second.labels) return {};
   const Instant held_until = same_spec ? held_until_ : Instant{};
   if (backends <= kSmallView) return held_until;
   return std::max(held_until, told->second.at + kViewSpacing * static_cast<int64_t>(backends));

@@ -37,6 +37,7 @@ class ServiceViews {
     std::set<ServiceId> services;  // whose view is another, or gone
     std::vector<TaskId> left;      // were backends before
     std::vector<TaskId> tasks;     // whose nodes are told other labels or ports of their service
+    std::set<ServiceId> policies;  // These services have another policy.
   };
   News renew(Instant now);
   // Before `time`, renew() reports only services that were created, updated or removed.
@@ -81,7 +82,7 @@ class ServiceViews {
 // Whether the task must get no new connections: it is unwanted, or its host is shutting down.
 bool is_leaving(const Store& store, const Task& task);
 
-// Those of a service that are published in this way, with what was drawn.
+// Those of a service that are published in this way, with what was drawn and what its labels add.
 std::vector<ServicePort> ports_of(const Service& service, PublishMode mode);
 
 }  // namespace shoal::manager

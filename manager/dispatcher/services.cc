@@ -79,6 +79,7 @@ void Dispatcher::renew_services(Instant now) {
   const ServiceViews::News news = views_.renew(now);
   if (!news.services.empty()) gate_.begin_round(store_.applied_index());
   changed_.services.insert(news.services.begin(), news.services.end());
+  renew_identities(news.policies, now);
   for (const ServiceId& id : news.services) large_views_.erase(id);
   for (const TaskId& id : news.left) {
     const Task* task = store_.task(id);
@@ -135,6 +136,7 @@ AssignedTask Dispatcher::assigned(const Task& task) const {
   AssignedTask out;
   out.task = task;
   out.stop = is_leaving(store_, task) && !gate_.holds(task.id) && !views_.leads_to(task);
+  out.wait = start_gate_.holds(task.id);
   const Service* service = store_.service(task.service_id);
   if (service == nullptr) return out;
   if (const TaskSpec* spec = service->task_of(task.revision)) out.spec = *spec;
