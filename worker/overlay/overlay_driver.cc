@@ -7,6 +7,7 @@
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/publish/publish.h"
 #include "worker/overlay/worker.h"
+#include "worker/policy/policy_resolver.h"
 
 namespace shoal::worker {
 namespace {
@@ -252,6 +253,7 @@ void Worker::on_assignments(const Assignments& assignments, Instant opened) {
   const bool shared_changed = changes_shared_objects(assignments);
   const bool cache_stale = shared_changed || changes_task_endpoints(catalogue_, assignments);
   catalogue_.apply(assignments);
+  follow_policies(assignments);
   desired_networks_stale_ = desired_networks_stale_ || shared_changed;
   if (assignments.complete || !assignments.nodes.empty() || !assignments.removed_nodes.empty()) {
     follow_sites();
@@ -288,6 +290,21 @@ void Worker::on_assignments(const Assignments& assignments, Instant opened) {
   // The routing mesh must acknowledge a generation even if no service changed with it.
   if (assignments.services_round != 0 && ports_.on_change) ports_.on_change();
   if (cache_stale || cache_failed_) cache_soon();
+}
+
+// The acknowledgement need not wait for the cache, because the next process leaves the kernel's
+// rules alone until it has heard from a leader.
+void Worker::follow_policies(const Assignments& update) {
+  if (policies_->follow(update)) {
+    for (const auto& changed : policy_watchers_) changed();
+  }
+  if (update.identities_round != 0) {
+    refresh_kernel([this, round = update.identities_round](const PassResult&) {
+      ports_.managers.tell_identities_in_place(round);
+    });
+  }
+  if (policies_->is_stale()) kernel_dirty();
+  if (update.identities_round != 0 || !update.reset_identities.empty()) cache_soon();
 }
 
 void Worker::remove_unassigned(const EndpointId& id) {

@@ -6,6 +6,7 @@
 #include "vxlan/netlink/ipv6_support.h"
 #include "worker/host/publish/publish.h"
 #include "worker/overlay/operations.h"
+#include "worker/policy/policy_resolver.h"
 
 namespace shoal::worker {
 namespace {
@@ -32,6 +33,7 @@ gossip::KeyRing gossip_keys(const manager::GossipKeyRing& ring) {
 Worker::Worker(WorkerConfig config, Ports ports)
     : config_(std::move(config)),
       ports_(std::move(ports)),
+      policies_(std::make_unique<PolicyResolver>(catalogue_)),
       leases_(ports_, catalogue_),
       peers_(ports_.sandboxes.names(), config_.data_path),
       lan_(config_.self, config_.claims_dir, ports_.clock, ports_.make_timer(),
@@ -52,6 +54,7 @@ void Worker::start(OverlayRecords state, std::optional<ClusterInfo> cluster,
   epoch_ = state.epoch;
   assignments.complete = true;
   catalogue_.apply(assignments);
+  policies_->restore(assignments);
   follow_sites();
   Sandboxes& sandboxes = ports_.sandboxes;
   sandboxes.add_driver(Scope::kOverlay, *this, ports_.disk);
@@ -124,6 +127,7 @@ void Worker::stop() {
     timer->cancel();
   }
   leases_.stop();
+  policy_watchers_.clear();
   ports_.sandboxes.remove_driver(Scope::kOverlay);
   lan_.set_gossip(nullptr);
   if (gossip_) gossip_->stop();
@@ -138,6 +142,9 @@ void Worker::update_desired_endpoints() {
       const Attachment& record = local->second.record;
       wanted = local_endpoint_of(record, ports_.sandboxes.resolvers().port(record.space));
       wanted->siblings = endpoint_table().siblings_of(local->second);
+      policies_->add_local(record.endpoint, wanted->established);
+    } else {
+      policies_->remove_local(id);
     }
     const auto held = desired_.local.lower_bound(id, &LocalEndpoint::id);
     const bool known = held != desired_.local.end() && held->id == id;
@@ -183,6 +190,7 @@ WorkerState Worker::desired() {
   state.data_path_address = config_.local.value_or(config_.data_path);
   state.behind_nat = state.data_path_address != config_.data_path;
   if (cluster_ && cluster_->data_path_port != 0) state.data_path_port = cluster_->data_path_port;
+  state.policies = policies_->inbound();
   state.remote = peers_.remotes();
   if (!gossip_allowed_) state.tunnel_hosts.clear();
   for (const auto& [id, removal] : ports_.sandboxes.removals(Scope::kOverlay)) {

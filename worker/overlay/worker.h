@@ -35,6 +35,8 @@
 
 namespace shoal::worker {
 
+class PolicyResolver;
+
 struct WorkerConfig {
   NodeId self;
   Ip data_path;             // this host's VTEP
@@ -157,6 +159,13 @@ class Worker final : private gossip::Observer, private NetworkDriver {
 
   bool reaches_managers() const { return ports_.managers.reachable(); }
   const Catalogue& catalogue() const { return catalogue_; }
+  // See worker/policy/policy_resolver.h.
+  PolicyResolver& policies() const { return *policies_; }
+  // Calls `changed` when PolicyResolver::follow() reports a change, before any task of that update
+  // starts. It must stay valid until stop().
+  void watch_policies(std::function<void()> changed) {
+    policy_watchers_.push_back(std::move(changed));
+  }
   const std::optional<ClusterInfo>& cluster() const { return cluster_; }
   // Attached endpoints of this node.
   std::vector<manager::Endpoint> endpoints() const;
@@ -246,6 +255,7 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   void send_state();
   void sync_all_sandboxes();
   void follow_services(const Assignments& news);
+  void follow_policies(const Assignments& update);
   // Publishes the endpoint in the local DNS records and through gossip.
   void advertise(const Attachment& attachment);
   std::optional<std::set<Ip>> addresses_on(const NetworkId& network) const;
@@ -284,6 +294,8 @@ class Worker final : private gossip::Observer, private NetworkDriver {
   bool stopping_ = false;
 
   Catalogue catalogue_;
+  const std::unique_ptr<PolicyResolver> policies_;
+  std::vector<std::function<void()>> policy_watchers_;
   std::optional<ClusterInfo> cluster_;
   uint64_t epoch_ = 0;
   bool epoch_written_ = false;                         // or refused: the disk has answered

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "worker/overlay/worker.h"
+#include "worker/policy/policy_resolver.h"
 
 namespace shoal::worker {
 
@@ -29,7 +30,9 @@ void Worker::cache_now() {
         for (const auto& done : awaiting) done();
         if (--cache_writes_ == 0 && !awaiting_cache_.empty()) cache_now();
       });
-  ports_.disk.save_cluster(std::move(cluster), catalogue_.content(), std::move(written));
+  Catalogue::Content content = catalogue_.content();
+  policies_->add_to(content);
+  ports_.disk.save_cluster(std::move(cluster), std::move(content), std::move(written));
 }
 
 void Worker::when_cached(std::function<void()> done) {
