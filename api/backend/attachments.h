@@ -40,6 +40,9 @@ class Attachments {
 
   // On the strand: what concerns the cluster can be asked for here.
   Status require_cluster() const;
+  // Refuses an endpoint whose policy its network or the cluster cannot enforce.
+  Status check_policy(const worker::AttachRequest& request,
+                      const std::optional<manager::Network>& swarm_scoped) const;
   bool is_local(const std::string& network) const;
   Result<manager::Network> find_network(const std::string& network) const;
   Result<common::Endpoint> find_endpoint(const std::string& network,

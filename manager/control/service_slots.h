@@ -13,6 +13,10 @@ namespace shoal::manager::control {
 // to refuse another change.
 Status check_service_labels(const Store& store, const ServiceSpec& spec, const Service* before,
                             const SummarizeContainer& summarize);
+// The part of that check that depends on the cluster's nodes and networks. These may have changed
+// since a spec was accepted, so a rollback needs it too.
+Status check_network_labels(const Store& store, const ServiceSpec& spec, const Service* before,
+                            const SummarizeContainer& summarize);
 
 // Adds to the message of each current task where its slot has left data behind.
 void note_left_data(const Store& store, const SummarizeContainer& summarize,

@@ -18,6 +18,7 @@
 
 #include "base/ports/ports.h"
 #include "base/types/health_warning.h"
+#include "manager/orchestrator/network_labels.h"
 #include "manager/orchestrator/plan_tasks.h"
 #include "manager/orchestrator/rooms.h"
 #include "manager/orchestrator/slot_homes.h"
@@ -109,6 +110,7 @@ class Orchestrator {
   std::set<std::pair<WallTime, ServiceId>> later_;
   std::unordered_map<ServiceId, WallTime> later_by_service_;
   std::map<ServiceId, std::vector<HealthWarning>> warnings_;
+  UnknownPolicyNames unknown_names_;
   // The newest home of each slot, by the service's name. It outlasts the service, but not this
   // process.
   std::map<std::string, std::map<uint32_t, NodeId>> last_homes_;

@@ -25,12 +25,13 @@ class Services {
   using Addresses = std::function<std::optional<std::set<Ip>>(const NetworkId&)>;
 
   Services(dns::NameTable& names, Balance& balance, Clock& clock, std::unique_ptr<Timer> timer,
-           Addresses addresses)
+           Addresses addresses, NodeId self = {})
       : names_(names),
         balance_(balance),
         clock_(clock),
         timer_(std::move(timer)),
-        addresses_(std::move(addresses)) {}
+        addresses_(std::move(addresses)),
+        map_(std::move(self)) {}
 
   // What the catalogue has now, changed by `news`. `done` (may be empty) when names and VIPs
   // follow. Until the first call, which needs all that there is, no namespace is touched: what an

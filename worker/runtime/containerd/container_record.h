@@ -17,6 +17,8 @@ namespace shoal::worker {
 
 inline constexpr char kRecordExtension[] = "shoal";
 inline constexpr uint32_t kContainerRecordVersion = 1;
+// A record with a policy has this version, because an older daemon would start the container open.
+inline constexpr uint32_t kPolicyRecordVersion = 2;
 
 // Returns containerd's namespace for the daemon that keeps its containers in `directory`.
 std::string containerd_namespace_of(const std::string& directory);

@@ -10,6 +10,8 @@
 // that. Where it is so with all tasks of a service, it is with none: often it is this node that is
 // alone, or only the daemons of the others are gone.
 //
+// With shoal.traffic=local, a VIP has only the tasks on this host, as long as there are any.
+//
 // Pure; what follows from a call is collected until take().
 #pragma once
 
@@ -54,6 +56,8 @@ TaskAddresses addresses_of(const ServiceView& service, const NetworkId& network,
 
 class ServiceMap {
  public:
+  explicit ServiceMap(NodeId self = {}) : self_(std::move(self)) {}
+
   // All that the catalogue has, as far as `news` say that it changed.
   void follow(const Catalogue& catalogue, const Assignments& news);
   void set_missing(const NodeId& node, bool missing);
@@ -80,6 +84,7 @@ class ServiceMap {
   void put(const ServiceView::Network& network, Known& service);
   void drop(const NetworkId& network, const OnNetwork& was);
 
+  NodeId self_;
   std::map<ServiceId, Known> services_;
   std::map<NetworkId, std::string> joined_;
   std::map<NetworkId, size_t> vips_;  // how many
