@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Encrypted overlays between virtual machines, whose kernel has ESP: nothing of them passes in
 clear, come what may."""
+import re
 import subprocess
 from collections import Counter
 
@@ -11,6 +12,7 @@ from workload import Workload, finish
 
 TUNNEL, ESP = "safe", "sealed"
 INJECT = SOURCE / "tests/cluster/inject.py"
+ESP_CASES = SOURCE / "tests/netns/esp_test.cc"
 FORGED = 2000  # of each of five kinds
 OPTIONS = {TUNNEL: (), ESP: ("-o", "encryption=esp")}
 
@@ -105,10 +107,16 @@ class Encrypted(MachineTest):
 
     def test_esp_on_one_machine(self):
         """The cases of tests/netns that a kernel without ESP passes over."""
-        done = self.lab.on("h2", "netns_test", "--source=esp_test.cc", check=False,
-                           timeout=UP_SECONDS)
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-        self.assertNotIn("SKIPPED", done.stdout)
+        cases = re.findall(r"^TEST_P\((\w+), (\w+)\)", ESP_CASES.read_text(), re.MULTILINE)
+        self.assertGreater(len(cases), 10)
+        # Each case has its own time limit, because all of them take over ten minutes.
+        for suite, name in cases:
+            with self.subTest(name):
+                done = self.lab.on("h2", "netns_test", f"--gtest_filter=*/{suite}.{name}/*",
+                                   check=False, timeout=UP_SECONDS)
+                self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+                self.assertIn("[       OK ]", done.stdout)
+                self.assertNotIn("SKIPPED", done.stdout)
 
     def become_another_node(self, host):
         """It leaves the cluster and joins it."""
