@@ -143,14 +143,15 @@ Result<std::vector<MapElement>> parse_elements(ByteView message, std::string_vie
   return out;
 }
 
-void parse_element_counts(ByteView message, std::map<Bytes, uint64_t>& out) {
+void parse_element_records(ByteView message, std::vector<ElementRecord>& out) {
   if (message.size() < kHeaders) return;
   const ByteView list = attribute_of(message.subspan(kHeaders), NFTA_SET_ELEM_LIST_ELEMENTS);
   for_each_attribute(list, [&](int, ByteView element) {
     const ByteView counter =
         attribute_of(attribute_of(element, NFTA_SET_ELEM_EXPR), NFTA_EXPR_DATA);
-    const uint64_t packets = ByteReader(attribute_of(counter, NFTA_COUNTER_PACKETS)).u64();
-    if (packets != 0) out[value_of(attribute_of(element, NFTA_SET_ELEM_KEY))] = packets;
+    out.push_back({value_of(attribute_of(element, NFTA_SET_ELEM_KEY)),
+                   ByteReader(attribute_of(counter, NFTA_COUNTER_PACKETS)).u64(),
+                   ByteReader(attribute_of(element, NFTA_SET_ELEM_EXPIRATION)).u64()});
   });
 }
 

@@ -38,8 +38,15 @@ Bytes encode_element_dump(std::string_view table, std::string_view map, uint32_t
                           TableFamily family = TableFamily::kInet);
 // The elements of one message (header included) that answers it. kDataLoss when it is none.
 Result<std::vector<MapElement>> parse_elements(ByteView message, std::string_view map);
-// Adds the packets that each element of such a message has counted to `out`, by key.
-void parse_element_counts(ByteView message, std::map<Bytes, uint64_t>& out);
+
+// An element that the rules have added to a set with a timeout.
+struct ElementRecord {
+  Bytes key;
+  uint64_t packets = 0;     // 0 unless the set counts
+  uint64_t expires_ms = 0;  // from now
+};
+// Appends the elements of such a message to `out`.
+void parse_element_records(ByteView message, std::vector<ElementRecord>& out);
 
 // Asks for a counter that has a name; the packets it counted, of the answer (header included).
 Bytes encode_counter_request(std::string_view table, std::string_view counter, uint32_t sequence);

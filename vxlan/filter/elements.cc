@@ -150,15 +150,24 @@ Result<std::vector<MapElement>> NetfilterSocket::list(std::string_view table, st
   return out;
 }
 
-Result<std::map<Bytes, uint64_t>> NetfilterSocket::element_counts(const TableId& table,
-                                                                  std::string_view set) {
-  std::map<Bytes, uint64_t> out;
+Result<std::vector<ElementRecord>> NetfilterSocket::records(const TableId& table,
+                                                            std::string_view set) {
+  std::vector<ElementRecord> out;
   SHOAL_TRY(dump(encode_element_dump(table.name, set, sequence_++, table.family),
                  "read " + std::string(set) + " in nftables table " + table.str(),
                  [&](ByteView message) {
-                   parse_element_counts(message, out);
+                   parse_element_records(message, out);
                    return ok_status();
                  }));
+  return out;
+}
+
+Result<std::map<Bytes, uint64_t>> NetfilterSocket::element_counts(const TableId& table,
+                                                                  std::string_view set) {
+  std::map<Bytes, uint64_t> out;
+  for (ElementRecord& record : SHOAL_TRY(records(table, set))) {
+    if (record.packets != 0) out[std::move(record.key)] = record.packets;
+  }
   return out;
 }
 

@@ -46,6 +46,8 @@ class NetfilterSocket {
   // Returns the packets that the elements of a set have counted (nft::Set::counts), by key. It
   // leaves out the elements that have counted none.
   Result<std::map<Bytes, uint64_t>> element_counts(const TableId& table, std::string_view set);
+  // Returns all elements with their counters and expiry times. kNotFound as for list().
+  Result<std::vector<ElementRecord>> records(const TableId& table, std::string_view set);
   // The packets that a counter of that name has seen.
   Result<uint64_t> count(std::string_view table, std::string_view counter);
   // Forgets the tracked connections that were led to `address`, whoever began them; of one

@@ -43,13 +43,6 @@ constexpr uint32_t kMinNeighbourRate = 100;
 // allowed, a rate per minute of such frames is about that rate per second of packets.
 constexpr uint32_t kGsoUnitSeconds = 60, kGsoBurst = 4;
 
-// Returns the address that Linux derives from a MAC (RFC 4291, appendix A).
-Ip link_local_of(const Mac& mac) {
-  const auto& b = mac.bytes();
-  return Ip::v6({0xfe, 0x80, 0, 0, 0, 0, 0, 0, static_cast<uint8_t>(b[0] ^ 2), b[1], b[2], 0xff,
-                 0xfe, b[3], b[4], b[5]});
-}
-
 // Appends a MAC as nd_option() reads it from a link-layer address option.
 Fields with_option(Fields key, const Mac& mac) {
   std::array<uint8_t, 7> option{1};
@@ -223,6 +216,12 @@ void add_isolation(Table& table) {
 
 }  // namespace
 }  // namespace guard
+
+Ip link_local_of(const Mac& mac) {
+  const auto& b = mac.bytes();
+  return Ip::v6({0xfe, 0x80, 0, 0, 0, 0, 0, 0, static_cast<uint8_t>(b[0] ^ 2), b[1], b[2], 0xff,
+                 0xfe, b[3], b[4], b[5]});
+}
 
 nft::Table render_guard_table(const GuardRules& rules) {
   using namespace nft;

@@ -72,6 +72,9 @@ struct GuardMember {
   friend auto operator<=>(const GuardMember&, const GuardMember&) = default;  // NOLINT
 };
 
+// Returns the address that Linux derives from a MAC (RFC 4291, appendix A).
+Ip link_local_of(const Mac& mac);
+
 // Returns the table without elements.
 nft::Table render_guard_table(const GuardRules& rules);
 // Returns the counters of a network.

@@ -293,13 +293,15 @@ class ExpressionWriter {
           out_.put_number(NFTA_RT_DREG, reg);
         });
       case FieldLayout::kTcpOption:
+      case FieldLayout::kExtensionHeader:
         return out_.put_expression("exthdr", [&] {
           constexpr uint32_t kAfterKindAndLength = 2;
           out_.put_number(store ? NFTA_EXTHDR_SREG : NFTA_EXTHDR_DREG, reg);
           out_.put_byte(NFTA_EXTHDR_TYPE, static_cast<uint8_t>(layout.selector));
           out_.put_number(NFTA_EXTHDR_OFFSET, kAfterKindAndLength);
           out_.put_number(NFTA_EXTHDR_LEN, layout.size);
-          out_.put_number(NFTA_EXTHDR_OP, NFT_EXTHDR_OP_TCPOPT);
+          const bool option = layout.origin == FieldLayout::kTcpOption;
+          out_.put_number(NFTA_EXTHDR_OP, option ? NFT_EXTHDR_OP_TCPOPT : NFT_EXTHDR_OP_IPV6);
         });
       default:
         return payload(layout, reg, store);

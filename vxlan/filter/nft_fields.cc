@@ -48,6 +48,9 @@ Bytes describe_field(Field field) {
     case kIp6Daddr:
       return header(kIp6Header, 9);
     case kIifname:
+    case kOifname:
+    case kL4proto:
+    case kMark:
     case kPriority:
       return describe_expression(kMeta, UserData().put(0, layout.selector));
     case kCtZone:
@@ -111,6 +114,7 @@ FieldLayout layout_of(Field field) {
     case kLeavesByIpsec:   return {L::kRoute, NFT_RT_XFRM, 1, T::kBoolean, kHost};
     case kEtherSaddr:      return {L::kLinkHeader, 6, 6, T::kEther, kNetwork};
     case kEtherDaddr:      return {L::kLinkHeader, 0, 6, T::kEther, kNetwork};
+    case kFrameType:       return {L::kLinkHeader, 12, 2, T::kEtherType, kNetwork};
     case kVlanTag:         return {L::kLinkHeader, 14, 4, T::kInteger, kNetwork};
     case kArpSenderMac:    return {L::kNetworkHeader, 8, 6, T::kEther, kNetwork};
     case kArpSenderIp:     return {L::kNetworkHeader, 14, 4, T::kIpv4, kNetwork};
@@ -118,8 +122,11 @@ FieldLayout layout_of(Field field) {
     case kIpDaddr:         return {L::kNetworkHeader, 16, 4, T::kIpv4, kNetwork};
     case kIp6Saddr:        return {L::kNetworkHeader, 8, 16, T::kIpv6, kNetwork};
     case kIp6Daddr:        return {L::kNetworkHeader, 24, 16, T::kIpv6, kNetwork};
+    case kIpFragment:      return {L::kNetworkHeader, 6, 2, T::kInteger, kNetwork};
+    case kIp6Fragment:     return {L::kExtensionHeader, 44, 2, T::kInteger, kNetwork};
     case kSport:           return {L::kTransportHeader, 0, 2, T::kService, kNetwork};
     case kDport:           return {L::kTransportHeader, 2, 2, T::kService, kNetwork};
+    case kDportBlock:      return {L::kTransportHeader, 2, 1, T::kInteger, kNetwork};
     case kTcpFlags:        return {L::kTransportHeader, 13, 1, T::kTcpFlag, kNetwork};
     case kTcpMss:          return {L::kTcpOption, 2, 2, T::kInteger, kNetwork};
     case kRouteMss:        return {L::kRoute, NFT_RT_TCPMSS, 2, T::kInteger, kHost};

@@ -41,6 +41,7 @@ struct FieldLayout {
     kNetworkHeader,
     kTransportHeader,
     kTcpOption,
+    kExtensionHeader,
     kConntrack,
     kOriginalTuple,
     kReplyTuple,

@@ -38,15 +38,20 @@ enum Field : uint8_t {
   kLeavesByIpsec,  // rt ipsec: 0 or 1
   kEtherSaddr,
   kEtherDaddr,
-  kVlanTag,  // the priority and the ID in a frame's first tag, and the next type
+  kFrameType,  // ether type; unlike kEtherType, it shows a VLAN tag
+  kVlanTag,    // the priority and the ID in a frame's first tag, and the next type
   kArpSenderMac,
   kArpSenderIp,
   kIpSaddr,
   kIpDaddr,
   kIp6Saddr,
   kIp6Daddr,
+  // These two need a match on the protocol first. The second ends a rule without such a header.
+  kIpFragment,   // ip frag-off: the flags and the offset
+  kIp6Fragment,  // the offset and the flags of a fragment header
   kSport,
   kDport,
+  kDportBlock,  // the destination port divided by 256
   kTcpFlags,
   kTcpMss,    // tcp option maxseg size; the kernel only ever lowers it
   kRouteMss,  // rt mtu

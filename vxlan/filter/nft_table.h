@@ -89,8 +89,8 @@ struct Set {
   uint32_t timeout_ms = 0;
   uint32_t max_size = 0;             // 0: unlimited
   std::vector<MapElement> elements;  // in any order; duplicates are ignored
-  // A set may have one of these. Each element then counts the packets that a rule finds in the set,
-  // or has its own token bucket, beyond which the rule ends.
+  // A set may have one of these. Each element then counts the packets that a rule finds in the set
+  // or adds to it, or has its own token bucket, beyond which the rule ends.
   bool counts = false;
   std::optional<Limit> limit;
 
