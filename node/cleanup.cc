@@ -222,6 +222,7 @@ Status clean_up(const Paths& paths) {
   // The containers may need DNS and the tunnel until they have stopped.
   collect(worker::dataplane::Supervisor::stop_process(paths.run_dir), "cannot stop shoal-dataplane",
           errors);
+  collect(worker::dataplane::remove_floating_ips_here(), "cannot remove the floating IPs", errors);
   const size_t earlier_errors = errors.errors().size();
   // IP forwarding is restored with the local networks, and only if the ingress interface is gone.
   collect(remove_ingress(paths, errors), "cannot remove the routing mesh", errors);

@@ -10,6 +10,7 @@
 #include "diagnose/observe/host.h"
 #include "model/nat.h"
 #include "vxlan/netlink/dump.h"
+#include "vxlan/netlink/floating_ip.h"
 #include "worker/host/hostnet/forwarding_claim.h"
 
 namespace shoal::node {
@@ -24,7 +25,7 @@ struct ListedAddress {
 };
 
 std::optional<ListedAddress> parse_listed(const nlmsghdr* message) {
-  if (message->nlmsg_type != RTM_NEWADDR) return std::nullopt;
+  if (message->nlmsg_type != RTM_NEWADDR || vxlan::is_floating_ip(message)) return std::nullopt;
   const auto& header = *static_cast<const ifaddrmsg*>(nlmsg_data(message));
   const auto attributes = vxlan::Attributes::of<ifaddrmsg>(message);
   // On a point-to-point link IFA_ADDRESS is the peer's address.

@@ -31,6 +31,17 @@ void add_dns(Counters& out, const worker::dns::DnsCounters& dns) {
                              dns.listeners.tcp_connections_refused;
 }
 
+void fill_floating_ip(control::FloatingIp& out, const worker::FloatingIpReport& report) {
+  const worker::FloatingIpStatus& status = report.status;
+  out.set_address(status.address.str());
+  out.set_state(worker::to_string(status.state));
+  out.set_node_id(status.holder.str());
+  out.set_hostname(report.holder_name);
+  if (status.user) out.set_mac(status.user->str());
+  out.set_interface(status.interface);
+  out.mutable_services()->Assign(report.services.begin(), report.services.end());
+}
+
 }  // namespace
 
 void Node::status(Done<control::StatusResponse> done) {
@@ -110,6 +121,9 @@ void Node::fill_status(control::StatusResponse& out) const {
     }
     item.set_gossip_address(member.address.str());
     item.set_state(std::string(gossip::to_string(member.state)));
+  }
+  for (const worker::FloatingIpReport& report : worker_view_->floating_ips()) {
+    fill_floating_ip(*out.add_floating_ips(), report);
   }
   out.set_networks(static_cast<uint32_t>(snapshot.networks));
   out.set_endpoints(static_cast<uint32_t>(snapshot.endpoints));

@@ -7,6 +7,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "worker/dataplane/client/floating_ip_client.h"
 #include "worker/dataplane/client/supervisor.h"
 #include "worker/runtime/containerd/container_shutdown.h"
 #include "worker/runtime/containerd/host_shutdown.h"
@@ -52,6 +53,9 @@ Status stop_containers_for_shutdown(const Paths& paths) {
     if (const Status stopped = worker::dataplane::Supervisor::stop_process(paths.run_dir);
         !stopped) {
       log::warn("shutdown", "cannot stop the data plane process error={}", stopped.error().message);
+    }
+    if (const Status removed = worker::dataplane::remove_floating_ips_here(); !removed) {
+      log::warn("shutdown", "cannot release a floating IP error={}", removed.error().message);
     }
   }
   worker::ContainerShutdown containers(paths.containerd, paths.containers_dir);

@@ -7,6 +7,7 @@
 #include "base/runtime/log.h"
 #include "diagnose/observe/host.h"
 #include "gossip/swim/pace.h"
+#include "model/ingress.h"
 #include "node/host_record.h"
 #include "node/tunnel_key.h"
 #include "vxlan/crypt/noise.h"
@@ -78,6 +79,7 @@ std::vector<Error> remove_overlays(
 
 void clear_host(const Paths& paths, HostPart& host) {
   worker::dataplane::stop_beacons(host.process());
+  worker::dataplane::stop_floating_ips(host.process());
   clear_ingress(paths);
   host.close_gwbridge();
   const auto dns_needed = [&host](const worker::NamespaceRef& space) {
@@ -253,6 +255,7 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     part->runtime_ = std::make_unique<RuntimeWatch>(paths.containerd, strand, clock);
     part->worker_->start(std::move(loaded.state), std::move(cluster), std::move(assignments));
     part->start_beacons(identity.node, tunnel_secret, paths, config, host, clock);
+    part->start_floating_ips(identity, paths, host, clock);
     part->tasks_ = std::make_unique<worker::TaskRunner>(
         place, containers, part->worker_->catalogue(), strand, clock,
         [raw](const std::vector<manager::TaskReport>& reports) {
@@ -303,12 +306,42 @@ void WorkerPart::start_beacons(const NodeId& self, const crypto::SecretKey& tunn
   beacons_->review(true);
 }
 
+void WorkerPart::start_floating_ips(const Identity& identity, const Paths& paths, HostPart& host,
+                                    const Clock& clock) {
+  const auto describe = [this, self = identity.node,
+                         shutdown = worker::HostShutdown(paths.run_dir)] {
+    using Will = worker::FloatingIpCandidacy::Will;
+    worker::FloatingIpNode node{.self = self, .has_session = session_->reachable()};
+    const auto gates = worker_->endpoint_table().named(manager::ingress_endpoint_name(self));
+    node.has_mesh = std::ranges::any_of(gates, &worker::SandboxEndpoint::attached);
+    node.nodes = worker_->catalogue().nodes().size();
+    const auto& cluster = worker_->cluster();
+    if (!cluster || leaving_ || refused() || shutdown.is_under_way() ||
+        !session_->identity_guard().standing().may_gossip) {
+      return node;
+    }
+    if (cluster->node.spec.availability == manager::Availability::kActive) node.will = Will::kTake;
+    if (cluster->node.spec.availability == manager::Availability::kPause) node.will = Will::kKeep;
+    return node;
+  };
+  floating_ips_ = std::make_unique<worker::dataplane::FloatingIpClient>(
+      worker::dataplane::FloatingIpClient::Options{identity.cluster, identity.node, describe},
+      worker_->catalogue(), worker_->missing(), host.process(), strand_, clock);
+  floating_ips_->review();
+}
+
+std::vector<worker::FloatingIpReport> WorkerPart::floating_ips() const {
+  return floating_ips_ ? floating_ips_->reports() : std::vector<worker::FloatingIpReport>();
+}
+
 WorkerPart::~WorkerPart() {
   strand_.call([this] {
     if (local_networks_ != nullptr) local_networks_->watch_ranges({});
     // The host may have begun to shut down.
     if (beacons_) beacons_->review(false);
     beacons_.reset();
+    if (floating_ips_) floating_ips_->review();
+    floating_ips_.reset();
     routes_.reset();
     paths_.reset();
     logs_.reset();
@@ -402,6 +435,7 @@ void WorkerPart::on_assignments(const worker::Assignments& assignments, Instant 
     beacons_->review(assignments.complete || !assignments.nodes.empty() ||
                      !assignments.removed_nodes.empty());
   }
+  if (floating_ips_) floating_ips_->review();
   if (tasks_) tasks_->on_assignments(assignments);
   ingress_->review_soon();
 }

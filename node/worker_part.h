@@ -20,6 +20,7 @@
 #include "node/runtime_watch.h"
 #include "node/shutdown_watch.h"
 #include "worker/dataplane/client/beacon_exchange.h"
+#include "worker/dataplane/client/floating_ip_client.h"
 #include "worker/overlay/adapters.h"
 #include "worker/overlay/attach/host_route_watch.h"
 #include "worker/overlay/paths/path_status.h"
@@ -50,10 +51,13 @@ class WorkerPart final : public worker::SessionObserver, public ObservedWorker {
   worker::Worker& worker() override { return *worker_; }
   worker::SessionClient& session() override { return *session_; }
   std::vector<std::string> ingress_problems() const override { return ingress_->problems(); }
+  std::vector<worker::FloatingIpReport> floating_ips() const override;
   worker::PathSnapshot path_checks() const override;
   worker::PathMonitor* path_monitor() override { return paths_.get(); }
   // Worker::leave(), and nothing is attached anew for published ports.
   void leave(std::function<void(Status)> done) {
+    leaving_ = true;
+    if (floating_ips_) floating_ips_->review();
     ingress_->stop();
     worker_->leave(std::move(done));
   }
@@ -81,6 +85,8 @@ class WorkerPart final : public worker::SessionObserver, public ObservedWorker {
 
   void start_beacons(const NodeId& self, const crypto::SecretKey& tunnel_secret, const Paths& paths,
                      const Config& config, HostPart& host, const Clock& clock);
+  void start_floating_ips(const Identity& identity, const Paths& paths, HostPart& host,
+                          const Clock& clock);
   void on_session(bool active, const HostPort& manager, const Error& error) override;
   void on_standing(const worker::Standing& standing) override;
   void on_generation(const worker::GenerationFence::Record& record) override;
@@ -99,6 +105,8 @@ class WorkerPart final : public worker::SessionObserver, public ObservedWorker {
   std::unique_ptr<worker::SessionClient> session_;
   std::unique_ptr<worker::Worker> worker_;
   std::unique_ptr<worker::dataplane::BeaconExchange> beacons_;
+  std::unique_ptr<worker::dataplane::FloatingIpClient> floating_ips_;
+  bool leaving_ = false;
   std::unique_ptr<worker::PathMonitor> paths_;
   std::unique_ptr<RuntimeWatch> runtime_;
   std::unique_ptr<worker::TaskRunner> tasks_;

@@ -7,6 +7,7 @@ shoal_library(worker_network_core PURE
           overlay/groups/group_wire.cc overlay/groups/listeners.cc
           sandbox/naming/name_files.cc sandbox/naming/space_names.cc
           service/balance/departed_backends.cc service/balance/service_map.cc
+          service/floating_ip/candidacy.cc
           session/catalogue.cc session/generation_fence.cc session/host_routes.cc
           session/identity_guard.cc session/record.cc session/session.cc
   FOLDERS host/drivers host/plugins host/publish overlay/lan overlay/paths overlay/reconcile
@@ -14,7 +15,9 @@ shoal_library(worker_network_core PURE
   EXCEPT host/plugins/client.cc host/plugins/discovery.cc overlay/lan/lan_channel.cc
          overlay/paths/path_monitor.cc overlay/paths/probe_sockets.cc
   DEPS model vxlan_plan worker_dns)
-shoal_library(worker_dataplane_wire SHELL FOLDERS dataplane/wire DEPS vxlan_tunnel worker_dns)
+shoal_library(worker_floating_ip PURE SOURCES service/floating_ip/election.cc DEPS base_types)
+shoal_library(worker_dataplane_wire SHELL FOLDERS dataplane/wire
+  DEPS vxlan_tunnel worker_dns worker_floating_ip)
 shoal_library(worker_dataplane_process SHELL FOLDERS dataplane/process
   EXCEPT dataplane/process/main.cc DEPS worker_dataplane_wire worker_dns_server)
 shoal_executable(shoal-dataplane SOURCES dataplane/process/main.cc DEPS worker_dataplane_process)

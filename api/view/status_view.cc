@@ -27,6 +27,18 @@ std::string dropped_frames_text(const control::StatusResponse& status) {
   return out;
 }
 
+std::string floating_ip_text(const control::FloatingIp& ip) {
+  std::string out = "Floating:   " + ip.address();
+  if (!ip.node_id().empty()) {
+    out += " on " + escape_line(ip.hostname().empty() ? ip.node_id() : ip.hostname());
+  } else {
+    out += " " + ip.state() + (ip.mac().empty() ? "" : " by " + ip.mac());
+  }
+  std::string services;
+  for (const std::string& name : ip.services()) services += (services.empty() ? "" : ", ") + name;
+  return out + " (" + escape_line(services) + ")\n";
+}
+
 }  // namespace
 
 Value status_document(const control::StatusResponse& status) {
@@ -52,6 +64,17 @@ Value status_document(const control::StatusResponse& status) {
   }
   document.set("Managers", managers);
   document.set("Members", members);
+  Value floating_ips = Value::array();
+  for (const auto& ip : status.floating_ips()) {
+    floating_ips.push(Value::object({{"Address", ip.address()},
+                                     {"State", ip.state()},
+                                     {"NodeID", ip.node_id()},
+                                     {"Hostname", ip.hostname()},
+                                     {"MacAddress", ip.mac()},
+                                     {"Interface", ip.interface()},
+                                     {"Services", list_value(ip.services())}}));
+  }
+  document.set("FloatingIPs", floating_ips);
   document.set("EncryptByDefault", status.encrypt_by_default());
   document.set("Networks", status.networks());
   document.set("Endpoints", status.endpoints());
@@ -107,6 +130,7 @@ std::string status_text(const control::StatusResponse& status) {
              escape_line(member.hostname().empty() ? member.node_id() : member.hostname()) + " " +
              member.gossip_address() + " " + member.state() + "\n";
     }
+    for (const auto& ip : status.floating_ips()) out += floating_ip_text(ip);
     out += "Networks:   " + std::to_string(status.networks()) +
            (status.encrypt_by_default() ? ", encrypted by default" : "") + "\n";
     out += "Endpoints:  " + std::to_string(status.endpoints()) + " on this node\n";

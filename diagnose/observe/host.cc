@@ -22,6 +22,7 @@
 #include "manager/scheduler/scheduler.h"
 #include "model/command.h"
 #include "vxlan/netlink/dump.h"
+#include "vxlan/netlink/floating_ip.h"
 
 namespace shoal::node {
 namespace {
@@ -82,6 +83,16 @@ Result<std::set<std::string>> own_links() {
   return out;
 }
 
+// These move to other hosts, so they are never the host's own.
+Result<std::set<Ip>> held_floating_ips() {
+  vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open_here());
+  std::set<Ip> out;
+  for (const vxlan::HostAddress& each : SHOAL_TRY(vxlan::dump_host_addresses(socket))) {
+    if (each.floating) out.insert(each.prefix.ip);
+  }
+  return out;
+}
+
 }  // namespace
 
 Result<std::vector<InterfaceAddress>> interface_addresses() {
@@ -91,12 +102,13 @@ Result<std::vector<InterfaceAddress>> interface_addresses() {
   }
   const std::unique_ptr<ifaddrs, decltype(&freeifaddrs)> list(raw, freeifaddrs);
   const std::set<std::string> bridges = SHOAL_TRY(own_links());
+  const std::set<Ip> floating = SHOAL_TRY(held_floating_ips());
   std::vector<InterfaceAddress> out;
   for (const ifaddrs* item = raw; item != nullptr; item = item->ifa_next) {
     if (item->ifa_addr == nullptr || (item->ifa_flags & IFF_UP) == 0) continue;
     if (bridges.contains(item->ifa_name)) continue;
     const Result<HostPort> address = host_port(item->ifa_addr);
-    if (address) out.push_back({item->ifa_name, address->ip});
+    if (address && !floating.contains(address->ip)) out.push_back({item->ifa_name, address->ip});
   }
   return out;
 }

@@ -11,6 +11,7 @@
 #include "worker/overlay/paths/path_status.h"
 #include "worker/overlay/worker.h"
 #include "worker/sandbox/sandboxes.h"
+#include "worker/service/floating_ip/status.h"
 #include "worker/session/client.h"
 
 namespace shoal::worker {
@@ -37,6 +38,7 @@ class ObservedWorker {
   virtual worker::Worker& worker() = 0;
   virtual worker::SessionClient& session() = 0;
   virtual std::vector<std::string> ingress_problems() const = 0;
+  virtual std::vector<worker::FloatingIpReport> floating_ips() const = 0;
   virtual worker::PathSnapshot path_checks() const = 0;
   // Is null while the worker stops.
   virtual worker::PathMonitor* path_monitor() = 0;

@@ -8,6 +8,8 @@
 
 #include <array>
 #include <cstdint>
+#include <optional>
+#include <span>
 #include <vector>
 
 #include "base/types/ip.h"
@@ -17,6 +19,21 @@ namespace shoal::vxlan {
 
 // The whole Ethernet frame.
 std::vector<uint8_t> render_announcement(const Ip& ip, const Mac& mac);
+
+// The same for IPv4 as an ARP request (RFC 5227, 2.3). Some routers ignore the reply.
+std::vector<uint8_t> render_arp_announcement(const Ip& ip, const Mac& mac);
+// Asks whether a machine uses `ip`, and changes no neighbor cache: an ARP probe (RFC 5227, 2.1.1)
+// or the solicitation of duplicate address detection (RFC 4862, 5.4.2).
+std::vector<uint8_t> render_probe(const Ip& ip, const Mac& mac);
+
+struct AddressUser {
+  Ip ip;
+  Mac mac;
+
+  friend bool operator==(const AddressUser&, const AddressUser&) = default;
+};
+// Returns the sender of an ARP packet, or the target and the sender of a neighbor advertisement.
+std::optional<AddressUser> parse_address_user(std::span<const uint8_t> frame);
 
 // A raw socket of the calling thread's namespace that sends frames on any of its links.
 Result<UniqueFd> open_announcer_here();

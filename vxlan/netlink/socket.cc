@@ -17,6 +17,7 @@
 #include <cerrno>
 
 #include "vxlan/netlink/errno_error.h"
+#include "vxlan/netlink/floating_ip.h"
 
 namespace shoal::vxlan {
 namespace {
@@ -386,7 +387,7 @@ bool NetlinkMonitor::read_each_with_id(const std::function<void(const nlmsghdr*,
     int left = static_cast<int>(size);
     for (auto* part = reinterpret_cast<nlmsghdr*>(scratch.data()); nlmsg_ok(part, left);
          part = nlmsg_next(part, &left)) {
-      each(part, id);
+      if (id != kOwnNamespace || !renews_floating_ip(part)) each(part, id);
     }
   }
 }

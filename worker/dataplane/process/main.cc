@@ -12,6 +12,7 @@
 
 #include "base/runtime/log.h"
 #include "base/runtime/log_output.h"
+#include "worker/dataplane/process/floating_ip_part.h"
 #include "worker/dataplane/process/presence_part.h"
 #include "worker/dataplane/process/privileges.h"
 #include "worker/dataplane/process/resolver_part.h"
@@ -33,6 +34,8 @@ Status serve(const std::string& run_dir, bool net_admin) {
   server.add(PartId::kResolver, "shoal-dns-feed",
              std::make_unique<ResolverPart>(server.events_of(PartId::kResolver)));
   server.add(PartId::kPresence, "shoal-presence", std::make_unique<PresencePart>());
+  server.add(PartId::kFloatingIp, "shoal-floating",
+             std::make_unique<FloatingIpPart>(server.events_of(PartId::kFloatingIp)));
   const char* const reason = server.run(UniqueFd(kFirstConnection));
   log::info(kMainLog, "exiting reason={}", reason);
   _exit(0);

@@ -14,11 +14,12 @@ namespace shoal::worker::dataplane {
 inline constexpr uint32_t kProtocolVersion = 1;
 
 // To add a part, name it here and construct it in process/main.cc.
-enum class PartId : uint8_t { kTunnel, kResolver, kPresence };
-inline constexpr size_t kParts = 3;
+enum class PartId : uint8_t { kTunnel, kResolver, kPresence, kFloatingIp };
+inline constexpr size_t kParts = 4;
 
 inline const char* to_string(PartId part) {
-  constexpr std::array<const char*, kParts> kNames = {"tunnel", "resolver", "presence"};
+  constexpr std::array<const char*, kParts> kNames = {"tunnel", "resolver", "presence",
+                                                      "floating_ip"};
   return kNames.at(static_cast<size_t>(part));
 }
 
