@@ -21,6 +21,7 @@ const char* differing_option(const AttachRequest& request, const Attachment& rec
   if (asked.mac && *asked.mac != record.endpoint.mac) return "MAC address";
   if (asked.link_local != held.link_local) return "link-local addresses";
   if (asked.gateway_priority != held.gateway_priority) return "gateway priority";
+  if (!asked.policy.empty() && asked.policy != held.policy) return "network policy";
   if (!request.ifname.empty() && request.ifname != record.ifname) return "interface name";
   if (!std::ranges::all_of(asked.addresses, has_address)) return "addresses";
   if (!asked.aliases.empty() && !std::ranges::is_permutation(asked.aliases, held.aliases)) {

@@ -194,16 +194,24 @@ class Sandboxes::Attach : public std::enable_shared_from_this<Attach> {
     owner_.table_.set_plumbed(endpoint(), true);
     const Status served = owner_.sync(scope_, request_.space);
     if (!served) return undo(served.error().wrap("cannot set up DNS in the namespace"));
-    driver_.plumb(endpoint().record, then(&Attach::save_attachment));
+    driver_.plumb(endpoint().record, then(&Attach::await_policy));
   }
 
-  void save_attachment(const Result<PlumbedInterface>& plumbed) {
+  void await_policy(const Result<PlumbedInterface>& plumbed) {
     if (!plumbed) return undo(plumbed.error());
     Attachment& record = endpoint().record;
     record.ifname = plumbed->ifname;
     record.mtu = plumbed->mtu;
     record.endpoint.ports = plumbed->ports;
     if (!plumbed->mac.is_zero()) record.endpoint.mac = plumbed->mac;
+    NetworkDriver* const local = owner_.slot(Scope::kLocal).driver;
+    if (scope_ == Scope::kLocal || local == nullptr) return save_attachment(ok_status());
+    local->when_enforced(record.space, then(&Attach::save_attachment));
+  }
+
+  void save_attachment(const Status& enforced) {
+    if (!enforced) return undo(enforced.error());
+    Attachment& record = endpoint().record;
     record.phase = Attachment::Phase::kAttached;
     owner_.table_.touch(endpoint());
     operation_->may_have_happened = true;

@@ -79,6 +79,11 @@ class NetworkDriver {
   // Reports that the driver's set of plumbed endpoints in this namespace changed.
   virtual void update(const NamespaceRef& space) = 0;
   virtual void plumb(const Attachment& record, Done<PlumbedInterface> done) = 0;
+  // Answers when this driver's interfaces in the namespace are under the workload's network policy.
+  // The local driver is asked for an overlay's endpoint too, because it provides the default route.
+  virtual void when_enforced(const NamespaceRef& /*space*/, const Done<void>& done) {
+    done(ok_status());
+  }
   // Brings the kernel up to date after a handed-over endpoint entered or left this namespace.
   virtual void settle(const NamespaceRef& /*space*/, const std::function<void()>& done) { done(); }
   // Publishes an endpoint that is plumbed and persisted, for example its DNS records.

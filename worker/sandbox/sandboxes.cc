@@ -96,6 +96,13 @@ void Sandboxes::set_project(const EndpointId& id, const std::string& project) {
   slot(endpoint->scope).driver->announce(record, [] {});
 }
 
+void Sandboxes::set_policy(const EndpointId& id, manager::PolicyText policy) {
+  SandboxEndpoint* const endpoint = table_.find(id);
+  if (endpoint == nullptr) return;
+  endpoint->record.endpoint.spec.policy = std::move(policy);
+  if (find_attached(id) != nullptr) save(*endpoint);
+}
+
 void Sandboxes::review_names() { registrar_->review(); }
 
 void Sandboxes::add_driver(Scope scope, NetworkDriver& driver, EndpointStore& store) {

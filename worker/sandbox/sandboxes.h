@@ -100,6 +100,8 @@ class Sandboxes {
   // Puts an endpoint into a stack or Compose project: on disk, in DNS and in its resolver. If its
   // driver has not restored it yet, the project is applied then.
   void set_project(const EndpointId& id, const std::string& project);
+  // Stores its service's policy in the record of a task's local endpoint, for the next start.
+  void set_policy(const EndpointId& id, manager::PolicyText policy);
   // Removes an endpoint in any phase, after the operations that are queued for its namespace.
   // `done` may be empty, and is not called if the driver is removed first.
   void remove(const EndpointId& id, std::function<void()> done);

@@ -202,6 +202,29 @@ void get_owner(ByteReader& in, Attachment& record) {
   if (record.owner.empty()) in.fail();
 }
 
+void put_policy(ByteWriter& out, const manager::PolicyText& policy) {
+  for (const auto* rules : {&policy.in, &policy.out, &policy.published}) {
+    out.u8(rules->has_value() ? 1 : 0);
+    if (rules->has_value()) out.text(**rules);
+  }
+  out.u8(policy.audit ? 1 : 0);
+}
+
+manager::PolicyText get_policy(ByteReader& in) {
+  const auto get_flag = [&in] {
+    const uint8_t value = in.u8();
+    if (value > 1) in.fail();
+    return value == 1;
+  };
+  manager::PolicyText policy;
+  for (auto* rules : {&policy.in, &policy.out, &policy.published}) {
+    if (get_flag()) *rules = in.text(manager::kMaxPolicyText);
+  }
+  policy.audit = get_flag();
+  if (policy.empty()) in.fail();
+  return policy;
+}
+
 bool has_settings(const manager::Endpoint& endpoint) {
   const manager::EndpointSpec& spec = endpoint.spec;
   return spec.names != manager::NameSettings() || !spec.driver_options.empty() ||
@@ -214,7 +237,9 @@ bool has_settings(const manager::Endpoint& endpoint) {
 Bytes encode_attachment(const Attachment& attachment) {
   ByteWriter out;
   const bool owned = !attachment.owner.empty();
-  if (!attachment.project.empty()) {
+  const manager::PolicyText& policy = attachment.endpoint.spec.policy;
+  if (!policy.empty()) put_policy(out, policy);
+  if (!attachment.project.empty() || !policy.empty()) {
     out.text(attachment.project);
     out.u8(owned ? 1 : 0);
   }
@@ -225,6 +250,7 @@ Bytes encode_attachment(const Attachment& attachment) {
   const manager::EndpointSpec& spec = attachment.endpoint.spec;
   if (!spec.link_local.empty() || has_zones(spec)) put_link_local(out, spec);
   if (has_zones(spec)) put_zones(out, spec);
+  if (!policy.empty()) return encode_frame(kPolicyEndpointKind, out.view());
   if (!attachment.project.empty()) return encode_frame(kProjectEndpointKind, out.view());
   return encode_frame(owned ? kOwnedEndpointKind : kEndpointKind, out.view());
 }
@@ -235,8 +261,11 @@ Result<Attachment> decode_attachment(ByteView file, const std::string& path) {
   if (owned) frame = decode_frame(kOwnedEndpointKind, file, path);
   const bool has_project = !frame && frame.error().code == ErrorClass::kUnimplemented;
   if (has_project) frame = decode_frame(kProjectEndpointKind, file, path);
+  const bool has_policy = !frame && frame.error().code == ErrorClass::kUnimplemented;
+  if (has_policy) frame = decode_frame(kPolicyEndpointKind, file, path);
   const Bytes payload = SHOAL_TRY(std::move(frame));
   ByteReader in(payload);
+  manager::PolicyText policy = has_policy ? get_policy(in) : manager::PolicyText();
   Attachment out;
   if (has_project) {
     out.project = in.text(kMaxText);
@@ -244,6 +273,7 @@ Result<Attachment> decode_attachment(ByteView file, const std::string& path) {
   }
   if (owned) get_owner(in, out);
   get_attachment(in, out);
+  out.endpoint.spec.policy = std::move(policy);
   get_ports(in, out.endpoint);
   if (!in.done()) get_settings(in, out.endpoint.spec);
   if (!in.done()) get_link_local(in, out.endpoint.spec);

@@ -102,6 +102,10 @@ inline constexpr FrameKind kOwnedEndpointKind{kEndpointKind.magic, 2, kEndpointK
 // whether the owner's fields follow.
 inline constexpr FrameKind kProjectEndpointKind{kEndpointKind.magic, 3, kEndpointKind.noun,
                                                 kEndpointKind.remedy};
+// Format 4 is for a record with a network policy, which an older shoald would not enforce. It
+// begins with the policy, and continues like format 3.
+inline constexpr FrameKind kPolicyEndpointKind{kEndpointKind.magic, 4, kEndpointKind.noun,
+                                               kEndpointKind.remedy};
 Bytes encode_attachment(const Attachment& attachment);
 Result<Attachment> decode_attachment(ByteView file, const std::string& path);
 
