@@ -167,7 +167,10 @@ void HostPart::drop_inherited_names(Duration delay, std::function<bool()> knows_
 
 void HostPart::close_gwbridge() {
   const auto closed = std::make_shared<std::promise<void>>();
-  strand_.post([this, closed] { networks_->gwbridge().close([closed] { closed->set_value(); }); });
+  strand_.post([this, closed] {
+    networks_->forget_cluster();
+    networks_->gwbridge().close([closed] { closed->set_value(); });
+  });
   if (closed->get_future().wait_for(kCloseTime) != std::future_status::ready) {
     log::warn("local", "timed out removing the gateway bridge name={}", worker::kGwbridgeName);
   }

@@ -33,6 +33,10 @@ HostPort own_manager(const Identity& identity, const Underlay& underlay) {
   return {listen.is_unspecified() ? Ip::v4(kLoopback) : listen, identity.listen.port};
 }
 
+void follow_policies(const worker::Worker& worker, worker::LocalNetworks& networks) {
+  networks.follow_cluster(&worker.catalogue(), &worker.policies());
+}
+
 }  // namespace
 
 manager::NodeAddresses addresses_of(const Identity& identity) {
@@ -253,7 +257,11 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     part->session_->set_health_source(part->hooks_.health);
     part->worker_->allow_gossip(part->session_->identity_guard().standing().may_gossip);
     part->runtime_ = std::make_unique<RuntimeWatch>(paths.containerd, strand, clock);
+    // The start may create gateway endpoints, which need their policies.
+    part->local_networks_ = &host.networks();
+    follow_policies(*part->worker_, host.networks());
     part->worker_->start(std::move(loaded.state), std::move(cluster), std::move(assignments));
+    follow_policies(*part->worker_, host.networks());
     part->start_beacons(identity.node, tunnel_secret, paths, config, host, clock);
     part->start_floating_ips(identity, paths, host, clock);
     part->tasks_ = std::make_unique<worker::TaskRunner>(
@@ -274,7 +282,6 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     part->routes_ = SHOAL_TRY(worker::HostRouteWatch::start(
         strand, clock, std::move(routes),
         [raw](std::vector<Prefix> now) { raw->session_->set_host_routes(std::move(now)); }));
-    part->local_networks_ = &host.networks();
     const auto report = [raw] { raw->session_->set_local_ranges(raw->local_networks_->ranges()); };
     part->local_networks_->watch_ranges(report);
     report();
@@ -351,6 +358,7 @@ WorkerPart::~WorkerPart() {
     if (ingress_) ingress_->stop();
     if (session_) session_->stop();
     if (worker_) worker_->stop();
+    if (local_networks_ != nullptr) local_networks_->follow_cluster(nullptr, nullptr);
     worker_.reset();
     session_.reset();
     disk_.reset();
@@ -431,6 +439,10 @@ void WorkerPart::on_cluster(worker::ClusterInfo cluster) {
 
 void WorkerPart::on_assignments(const worker::Assignments& assignments, Instant opened) {
   worker_->on_assignments(assignments, opened);
+  if (assignments.complete || !assignments.services.empty() || !assignments.nodes.empty() ||
+      !assignments.removed_services.empty() || !assignments.removed_nodes.empty()) {
+    follow_policies(*worker_, *local_networks_);
+  }
   if (beacons_) {
     beacons_->review(assignments.complete || !assignments.nodes.empty() ||
                      !assignments.removed_nodes.empty());

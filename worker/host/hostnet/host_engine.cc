@@ -96,6 +96,7 @@ void HostEngine::set_state(HostState state) {
   }
   state_ = std::move(state);
   bridge_guard_.set_state(*state_, touched_);
+  policy_.set_state(*state_, touched_);
   host_links_.set_state(*state_, touched_);
   port_rules_.stand_by(
       std::ranges::any_of(*state_->networks, [](const auto& network) { return !network.parent; }));
@@ -158,6 +159,7 @@ HostPass HostEngine::pass(Look how, bool repairing) {
     if (!routed.ok()) result.problems.push_back(routed.error());
   }
   extend_spoof_check(how, result);
+  extend_policy(how, result);
   pass_rules(result);
   watch_firewalls(how);
   const std::optional<HostSight> sight = pass_networks(changed || changes.networks, result);
@@ -165,6 +167,9 @@ HostPass HostEngine::pass(Look how, bool repairing) {
   pass_endpoints(how, sight ? &*sight : nullptr, result);
   if (result.interrupted) return result;
   bridge_guard_.prune();
+  if (const Status pruned = policy_.filter().prune(); !pruned) {
+    result.problems.push_back(pruned.error());
+  }
   if (repairing) endpoints_.remove_gone_from(result.endpoint_errors);
   result.gone = endpoints_.gone_ids();
   result.elapsed = SystemClock().now() - start;
@@ -424,6 +429,7 @@ Status HostEngine::pass_endpoint(const HostEndpoint& wanted, const HostSight* se
     const vxlan::NamespaceState parent = SHOAL_TRY(outer(wanted.desired.parent->name, seen));
     for (const vxlan::Link& link : parent.links) held->mtu = std::min(held->mtu, link.mtu);
   }
+  if (!wanted.policy.text.empty()) SHOAL_TRY(enforced_);
   const auto broken = result.network_errors.find(wanted.desired.network);
   if (broken != result.network_errors.end()) return broken->second;
   Result<EndpointHandle*> ensured = endpoints_.ensure(id, wanted.space, host_.identity());

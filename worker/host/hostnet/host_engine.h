@@ -18,6 +18,7 @@
 #include "vxlan/netlink/apply.h"
 #include "vxlan/netlink/generation.h"
 #include "worker/host/hostnet/bridge_guard.h"
+#include "worker/host/hostnet/edge_policy.h"
 #include "worker/host/hostnet/forwarding.h"
 #include "worker/host/hostnet/host_links.h"
 #include "worker/host/hostnet/host_plane.h"
@@ -101,6 +102,7 @@ class HostEngine {
   // Finds changes of rules that were not notified.
   void check_generation();
   void extend_spoof_check(Look how, HostPass& result);
+  void extend_policy(Look how, HostPass& result);
   void watch_firewalls(Look how);
   void pass_endpoints(Look how, const HostSight* seen, HostPass& result);
   void pass_ports(bool bridges_too, HostPass& result);
@@ -152,11 +154,14 @@ class HostEngine {
   bool table_due_ = false;
   bool ports_due_ = false;
   bool guard_due_ = false;
+  bool policy_due_ = false;
   std::map<EndpointId, std::vector<vxlan::OpenPorts>> open_ports_;  // none is empty
   std::shared_ptr<FirewallWatch> firewall_ = FirewallWatch::of(host_);
   GuardWatch guard_watch_;
   PortRules port_rules_;
   BridgeGuard bridge_guard_;
+  EdgePolicy policy_;
+  Status enforced_ = ok_status();  // in this pass
   PolicyRouting policy_routing_{options_.run_dir};
   Forwarding forwarding_v4_;
   Forwarding forwarding_v6_;

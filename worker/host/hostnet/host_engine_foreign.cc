@@ -25,15 +25,16 @@ void HostEngine::note_rule_changes() {
   if (!rules_) return;
   // These sockets add and remove single elements, which is no reason to list whole tables.
   const std::set<uint32_t> own = {bridge_guard_.guard().port_id(), port_rules_.port_id(),
-                                  table_.port_id()};
+                                  table_.port_id(), policy_.filter().port_id()};
   const bool whole = rules_->read_each([&](const nlmsghdr* message) {
     if (message->nlmsg_pid != 0 && own.contains(message->nlmsg_pid)) return;
     const std::string table = vxlan::notified_table(message);
     table_due_ = table_due_ || table == vxlan::kHostTable;
     ports_due_ = ports_due_ || table == vxlan::kPortsTable;
     guard_due_ = guard_due_ || table == vxlan::kGuardTable.name;
+    policy_due_ = policy_due_ || table == vxlan::kEdgeTable.name;
   });
-  if (!whole) table_due_ = ports_due_ = guard_due_ = true;
+  if (!whole) table_due_ = ports_due_ = guard_due_ = policy_due_ = true;
 }
 
 void HostEngine::check_generation() {
@@ -41,7 +42,7 @@ void HostEngine::check_generation() {
   guard_due_ = true;
   if (++rules_unchecked_ < kRulesCheckEvery) return;
   rules_unchecked_ = 0;
-  if (!rules_ || generation_.moved(*rules_)) table_due_ = ports_due_ = true;
+  if (!rules_ || generation_.moved(*rules_)) table_due_ = ports_due_ = policy_due_ = true;
 }
 
 void HostEngine::watch_firewalls(Look how) {

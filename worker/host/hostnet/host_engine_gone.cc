@@ -206,7 +206,7 @@ bool HostEngine::handle_event(uint64_t token) {
   }
   if (rules_ && token == rules_token_) {
     note_rule_changes();
-    return table_due_ || ports_due_ || guard_due_;
+    return table_due_ || ports_due_ || guard_due_ || policy_due_;
   }
   return endpoints_.handle_event(token);
 }

@@ -8,19 +8,31 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "base/types/error.h"
 #include "base/types/time.h"
+#include "model/objects.h"
 #include "vxlan/filter/host_table.h"
 #include "vxlan/filter/ports_table.h"
 #include "vxlan/model/host.h"
+#include "worker/host/publish/publish.h"
 #include "worker/overlay/attach/data_plane.h"
 #include "worker/overlay/reconcile/state.h"
 
 namespace shoal::worker {
+
+// The part of a workload's network policy that the host's namespace enforces.
+struct HostPolicy {
+  manager::PolicyText text;      // without `in`; empty if there is nothing to enforce or record
+  std::vector<Ip> name_servers;  // the workload's own
+  std::vector<PortBinding> ports;
+
+  friend bool operator==(const HostPolicy&, const HostPolicy&) = default;
+};
 
 struct HostEndpoint {
   vxlan::DesiredEndpoint desired;
@@ -29,6 +41,7 @@ struct HostEndpoint {
   std::vector<vxlan::PortForward> ports;
   std::vector<vxlan::OpenPorts> open;  // asked for at its own address
   std::vector<Ip> sibling_ips{};       // see worker/overlay/reconcile/siblings.h
+  HostPolicy policy{};
 
   friend bool operator==(const HostEndpoint&, const HostEndpoint&) = default;
 };
@@ -43,6 +56,10 @@ struct HostState {
   // Taken out of their namespaces: what an earlier process made is known by no other means. Listed
   // until on_endpoint_departed() tells that nothing of it is left.
   std::vector<DepartedEndpoint> departed;
+  // The addresses of the cluster, which `internet` excludes; may be null. Until a leader has
+  // confirmed them, the kernel also keeps those that it has.
+  std::shared_ptr<const std::vector<Ip>> cluster_addresses{};
+  bool cluster_confirmed = false;
 
   // Null when it is not there.
   const HostEndpoint* endpoint(const EndpointId& id) const;

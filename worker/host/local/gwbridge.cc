@@ -81,9 +81,14 @@ std::shared_ptr<const HostEndpoint> Gwbridge::wanted_of(const Attachment& record
                             .gateway = true,
                             .published = !endpoint.ports.empty()};
   const Book& book = home_.book();
-  return std::make_shared<const HostEndpoint>(
-      HostEndpoint{book.driver(network_).endpoint(*book.network(network_), placement), record.space,
-                   0, forwards_of(endpoint)});
+  return std::make_shared<const HostEndpoint>(HostEndpoint{
+      book.driver(network_).endpoint(*book.network(network_), placement),
+      record.space,
+      0,
+      forwards_of(endpoint),
+      {},
+      {},
+      host_policy_of(endpoint.spec.policy, endpoint.spec.names.servers, endpoint.ports)});
 }
 
 std::map<std::string, EndpointId> Gwbridge::endpoint_ids() const {
@@ -224,6 +229,8 @@ void Gwbridge::review(const std::string& key) {
     put_leg(key, space);
   } else if (!due && space.leg) {
     take_leg(key, space);
+  } else if (space.leg) {
+    review_policy(key, *space.leg);
   }
   relay_ports(key);
 }
@@ -253,6 +260,7 @@ void Gwbridge::put_leg(const std::string& key, Space& space) {
   record.network_name = kGwbridgeName;
   record.endpoint.ports = ports_of(key);
   record.space = space.ref;
+  update_policy(key, record.endpoint.spec);
   put_wanted(record);
   space.leg = Leg{std::move(record)};
   save_leg(*space.leg);

@@ -23,6 +23,7 @@
 
 #include "worker/host/local/book.h"
 #include "worker/host/local/ports.h"
+#include "worker/host/local/workload_policies.h"
 
 namespace shoal::worker {
 
@@ -38,6 +39,7 @@ class Gwbridge final : public WaysOut {
     std::function<Book&()> book;
     // What else this namespace is on that leads out; null: nothing.
     std::function<const manager::Endpoint*(const std::string& space)> way_out;
+    const WorkloadPolicies& policies;
     // The result of has_leg() or ports_of() changed for this namespace.
     std::function<void(const NamespaceRef&)> egress_changed;
     // The kernel has applied such a change.
@@ -82,6 +84,8 @@ class Gwbridge final : public WaysOut {
   bool adopt(const Attachment& attachment);
   // Something else that this namespace is on came or went.
   void review(const std::string& key);
+  // The policies of services may have changed.
+  void review_policies();
   // The namespace of that endpoint is gone; false: it is none of its legs.
   bool on_gone(const EndpointId& id);
 
@@ -139,6 +143,10 @@ class Gwbridge final : public WaysOut {
   const Publication* find_twin(const EndpointId& id, const std::string& key) const;
   void ports_changed(const NamespaceRef& space);
   void relay_ports(const std::string& key);
+  // Copies the workload's policy into the record of its gateway endpoint, which keeps it for the
+  // next start. Returns whether it changed.
+  bool update_policy(const std::string& key, manager::EndpointSpec& spec) const;
+  void review_policy(const std::string& key, Leg& leg);
   void save_leg(const Leg& leg);
   bool is_due(const std::string& key, const Space& space) const;
   void review_all();

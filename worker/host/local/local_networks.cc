@@ -276,6 +276,8 @@ void LocalNetworks::remove(const std::string& network,
 HostState LocalNetworks::desired() const {
   HostState state;
   state.networks = wanted_networks_;
+  state.cluster_addresses = policies_.cluster_addresses();
+  state.cluster_confirmed = policies_.cluster_confirmed();
   state.endpoints.reserve(wanted_.size());
   for (const auto& [id, wanted] : wanted_) state.endpoints.push_back(wanted);
   gwbridge_.add_wanted(state.endpoints);
@@ -366,6 +368,10 @@ HostEndpoint LocalNetworks::wanted_of(const SandboxEndpoint& local,
   const Siblings siblings = ports_.sandboxes.table().siblings_of(local);
   share_routes(siblings, wanted.desired);
   wanted.sibling_ips = siblings.ips;
+  if (!endpoint.spec.policy.empty()) {
+    const auto workload = ports_.sandboxes.table().in_namespace(space_key(record.space));
+    wanted.policy = host_policy_of(endpoint.spec.policy, name_servers_in(workload), endpoint.ports);
+  }
   add_answer(record.endpoint.id, gateway, wanted.desired);
   std::erase_if(wanted.desired.gateways, [&](const Ip& ip) { return !leads(ip.family()); });
   return wanted;
@@ -373,8 +379,12 @@ HostEndpoint LocalNetworks::wanted_of(const SandboxEndpoint& local,
 
 void LocalNetworks::update_wanted(const NamespaceRef& space) {
   const EndpointTable::List here = locals_in(space_key(space));
+  const EndpointTable::List workload = ports_.sandboxes.table().in_namespace(space_key(space));
   for (const SandboxEndpoint* local : here) {
     const manager::Endpoint& endpoint = local->record.endpoint;
+    if (auto policy = policies_.change_for(endpoint.spec.policy, workload)) {
+      ports_.sandboxes.set_policy(endpoint.id, std::move(*policy));
+    }
     std::shared_ptr<const HostEndpoint>& current = wanted_[endpoint.id];
     if (current == nullptr && endpoint.network_id == default_bridge_ && ++on_default_bridge_ == 1) {
       note_networks();
@@ -394,6 +404,7 @@ Gwbridge::Home LocalNetworks::gwbridge_home() {
         const SandboxEndpoint* const out = way_out(locals_in(space));
         return out == nullptr ? nullptr : &out->record.endpoint;
       },
+      .policies = policies_,
       .egress_changed =
           [this](const NamespaceRef& space) {
             update_wanted(space);

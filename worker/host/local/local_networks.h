@@ -22,10 +22,13 @@
 #include "worker/host/local/ports.h"
 #include "worker/host/local/predefined.h"
 #include "worker/host/local/swarm_networks.h"
+#include "worker/host/local/workload_policies.h"
 #include "worker/host/plugins/plugins.h"
 #include "worker/sandbox/sandboxes.h"
 
 namespace shoal::worker {
+
+struct EdgeOwners;
 
 // What the operator of this host chose, for networks that are made from then on.
 struct LocalSettings {
@@ -87,6 +90,14 @@ class LocalNetworks final : private NetworkDriver {
   }
   void on_kernel_problems(std::vector<std::string> problems) { problems_ = std::move(problems); }
 
+  // Applies the policies of the cluster's services to this host's tasks. Both objects must live
+  // until the next call. If they are null, every workload keeps its policy.
+  void follow_cluster(const Catalogue* catalogue, PolicyResolver* services);
+  // This host has left its cluster.
+  void forget_cluster();
+  // Returns what read_edge_flows() needs (edge_flows.h).
+  EdgeOwners edge_owners() const;
+
   // Returns the subnets that local networks have or are configured to have, and their pools.
   manager::LocalRanges ranges() const;
   // `changed` is called whenever ranges() may have changed. It may be empty.
@@ -132,6 +143,7 @@ class LocalNetworks final : private NetworkDriver {
   void join(const Attachment& record, const Done<void>& done) override;
   void update(const NamespaceRef& space) override;
   void plumb(const Attachment& record, Done<PlumbedInterface> done) override;
+  void when_enforced(const NamespaceRef& space, const Done<void>& done) override;
   void announce(const Attachment& record, std::function<void()> done) override;
   void unplumb(const Attachment& record, std::function<void()> done) override;
   void reserve_ports(manager::Endpoint endpoint, const Done<manager::Endpoint>& done);
@@ -231,6 +243,7 @@ class LocalNetworks final : private NetworkDriver {
   std::map<EndpointId, std::shared_ptr<const HostEndpoint>> wanted_;
   std::shared_ptr<const HostNetworks> wanted_networks_ = std::make_shared<const HostNetworks>();
   std::unique_ptr<plugin::Plugins> plugins_;
+  WorkloadPolicies policies_;
   Gwbridge gwbridge_;
   SwarmNetworks swarm_networks_;
   Unanswered unanswered_;  // creates and removals of networks

@@ -81,6 +81,8 @@ void Ingress::review() {
   keep_gate(wanted.get());
   bool changed = update_state(wanted);
   if (note_lost()) changed = true;
+  state_->confirmed = round != 0 || wanted == nullptr;
+  if (wanted != nullptr && round != 0 && round_ == 0) changed = true;
   const IngressState& state = *state_;
   const bool well = !changed && (tries_ == 0 || changing_gate_);
   if (well && round == round_) return;
@@ -281,6 +283,8 @@ void Ingress::publish(const ServiceView& told, const NetworkId& network) {
   }
   made.missing = std::move(tasks.missing);
   made.client_affinity = told.client_affinity;
+  made.allowed = told.policy.published;
+  made.audit = told.policy.audit;
   bool prefers_local = false;
   for (const manager::ServicePort& port : told.ports) {
     made.ports.push_back({static_cast<uint8_t>(port.protocol), port.published, port.target,

@@ -71,6 +71,21 @@ IngressPass IngressEngine::pass(Look look, bool) {
 }
 
 void IngressEngine::pass_host(bool look, IngressPass& result) {
+  const Result<bool> repaired = policy_.filter().extend(host_, look);
+  if (!repaired) result.errors.push_back(repaired.error());
+  if (repaired && *repaired) ++result.ops;
+  ports_.want(repaired ? state_->services : policy_.with_limited_ports_closed());
+  const size_t errors = result.errors.size();
+  pass_ports(look, result);
+  for (Error& problem : policy_.problems()) result.problems.push_back(std::move(problem));
+  // A port that could not be removed keeps its limit.
+  if (result.errors.size() > errors) return;
+  if (const Status pruned = policy_.filter().prune(); !pruned) {
+    result.errors.push_back(pruned.error());
+  }
+}
+
+void IngressEngine::pass_ports(bool look, IngressPass& result) {
   const auto take = [&](const Result<size_t>& done) {
     if (done.ok()) {
       result.ops += *done;

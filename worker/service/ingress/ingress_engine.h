@@ -14,6 +14,7 @@
 #include "worker/kernel/look.h"
 #include "worker/service/ingress/ingress_plane.h"
 #include "worker/service/ingress/ipv4_fallback.h"
+#include "worker/service/ingress/mesh_policy.h"
 #include "worker/service/ingress/passage.h"
 #include "worker/service/ingress/port_leads.h"
 #include "worker/service/ingress/return_paths.h"
@@ -51,13 +52,13 @@ class IngressEngine {
 
   void want(IngressState state) {
     returns_.want(state.services);
-    // Thousands, which nobody else looks at.
-    ports_.want(std::move(state.services));
+    policy_.want(state.services, state.confirmed);
     state_ = std::move(state);
   }
   // Notifications that contain `text` cause a pass.
   Status watch(const std::vector<int>& groups, std::string text);
   void pass_host(bool look, IngressPass& result);
+  void pass_ports(bool look, IngressPass& result);
 
   struct Watch {
     vxlan::NetlinkMonitor monitor;
@@ -71,6 +72,7 @@ class IngressEngine {
   bool first_ = true;
   Ipv4Fallback fallback_;
   Passage passage_;
+  MeshPolicy policy_;
   PortLeads ports_;
   ReturnPaths returns_;
 };

@@ -40,6 +40,8 @@ struct PublishedService {
   std::vector<Ip> missing;   // those that are left out, as their nodes are missed
   std::vector<Ip> local;     // those of this host; said only when a port prefers them
   bool client_affinity = false;
+  std::optional<std::string> allowed{};  // the label shoal.allow.published
+  bool audit = false;
 
   friend bool operator==(const PublishedService&, const PublishedService&) = default;
 };
@@ -79,6 +81,8 @@ struct IngressState {
   // Backends whose connections are to be reset (worker/service/balance/departed_backends.h). An
   // address is in every state until a pass has seen it.
   std::set<Ip> lost{};
+  // False while the services come from the cache, whose policies may be older than the kernel's.
+  bool confirmed = true;
 };
 
 struct IngressPass {
