@@ -184,6 +184,13 @@ class Cluster(ContainerdTest):
         wait_until(lambda: Scrape(self.lab, "h2").value(
             "shoal_tunnel_round_trip_seconds", peer="h3", relay=""), "the tunnel has a direct path")
 
+        floating = self.lab.env("h1")["ADDRESS"].rsplit(".", 1)[0] + ".245"
+        self.lab.shoal("h1", "service", "create", "-d", "--name", "floats", "--replicas", "0",
+                       "-p", "8099:80", "-l", f"shoal.floating={floating}", "busybox")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "floats")
+        wait_until(lambda: Scrape(self.lab, "h2").series("shoal_floating_ip_held"),
+                   "h2 knows the floating IP")
+
         # Some metrics exist only during a fault.
         exported = faulty.names.union(*(Scrape(self.lab, host).names for host in self.hosts))
         page = (SOURCE / "docs/reference/metrics.md").read_text()

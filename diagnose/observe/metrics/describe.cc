@@ -143,6 +143,8 @@ void add_worker_metrics(const WorkerFacts& facts, const worker::TunnelTotals& tu
   add_tunnel(facts, tunnel, out);
   add_path_metrics(facts.paths, out);
   add_site_metrics(facts.site, out);
+  Family floating = out.gauge("shoal_floating_ip_held", "1 if this node holds the floating IP.");
+  for (const auto& [address, held] : facts.floating_ips) floating.add({{"address", address}}, held);
 }
 
 void add_path_metrics(worker::PathSnapshot snapshot, Families& out) {

@@ -22,6 +22,9 @@ void gather_worker(ObservedWorker& part, NodeFacts& out) {
   }
   out.worker = WorkerFacts{has_session, std::move(snapshot.members), std::move(snapshot.counters),
                            part.path_checks()};
+  for (const worker::FloatingIpReport& each : part.floating_ips()) {
+    out.worker->floating_ips[each.status.address.str()] = each.held_here;
+  }
   const worker::Catalogue& catalogue = part.worker().catalogue();
   SiteFacts& site = out.worker->site;
   site.behind_nat = snapshot.cluster && manager::is_behind_nat(snapshot.cluster->node);

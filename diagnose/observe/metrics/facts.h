@@ -35,6 +35,7 @@ struct WorkerFacts {
   std::map<std::string, uint64_t> counters;  // those of `shoal status`
   worker::PathSnapshot paths;
   SiteFacts site{};
+  std::map<std::string, bool> floating_ips{};  // true: this node holds the address
 };
 
 // A workload's network namespace.
