@@ -44,6 +44,7 @@ endfunction()
 
 shoal_fuzz(dns_codec_fuzz CORPUS dns SOURCES dns_codec_fuzz.cc DEPS worker_dns)
 shoal_fuzz(beacon_fuzz CORPUS beacon SOURCES beacon_fuzz.cc DEPS worker_dataplane_wire ROUNDS 30000)
+shoal_fuzz(floating_ip_fuzz CORPUS floating_ip SOURCES floating_ip_fuzz.cc DEPS worker_dataplane_wire ROUNDS 30000)
 shoal_fuzz(config_fuzz CORPUS config SOURCES config_fuzz.cc DEPS node)
 shoal_fuzz(resolv_conf_fuzz CORPUS resolv_conf SOURCES resolv_conf_fuzz.cc DEPS worker_dns)
 shoal_fuzz(space_names_fuzz CORPUS space_names SOURCES space_names_fuzz.cc DEPS worker_network_core)

@@ -30,5 +30,14 @@ TEST(Announcement, OfIpv6HasAChecksumThatAddsUp) {
   EXPECT_EQ(sum, 0xffffU);
 }
 
+TEST(Announcement, NamesItsUserAndAProbeDoesNot) {
+  const Ip v4 = Ip::v4({10, 0, 1, 2});
+  for (const Ip& ip : {v4, *Ip::parse("fd01::2")}) {
+    EXPECT_EQ(parse_address_user(render_announcement(ip, kMac)), (AddressUser{ip, kMac}));
+    EXPECT_FALSE(parse_address_user(render_probe(ip, kMac)));
+  }
+  EXPECT_EQ(parse_address_user(render_arp_announcement(v4, kMac)), (AddressUser{v4, kMac}));
+}
+
 }  // namespace
 }  // namespace shoal::vxlan
