@@ -262,8 +262,8 @@ Result<std::unique_ptr<WorkerPart>> WorkerPart::start(
     follow_policies(*part->worker_, host.networks());
     part->worker_->start(std::move(loaded.state), std::move(cluster), std::move(assignments));
     follow_policies(*part->worker_, host.networks());
-    part->start_beacons(identity.node, tunnel_secret, paths, config, host, clock);
     part->start_floating_ips(identity, paths, host, clock);
+    part->start_beacons(identity.node, tunnel_secret, paths, config, host, clock);
     part->tasks_ = std::make_unique<worker::TaskRunner>(
         place, containers, part->worker_->catalogue(), strand, clock,
         [raw](const std::vector<manager::TaskReport>& reports) {
@@ -301,8 +301,9 @@ void WorkerPart::start_beacons(const NodeId& self, const crypto::SecretKey& tunn
   }
   options.wants_keeping = [this, shutdown = worker::HostShutdown(paths.run_dir)] {
     const auto is_workload = [](const auto& item) { return !item.second.record.is_gate(); };
+    // The holder of a floating IP needs the other nodes to keep its ingress endpoint.
     const bool has_workloads =
-        !worker_->catalogue().tasks().empty() ||
+        !worker_->catalogue().tasks().empty() || !floating_ips().empty() ||
         std::ranges::any_of(worker_->endpoint_table().all(worker::Scope::kOverlay), is_workload);
     return has_workloads && session_->identity_guard().standing().may_gossip &&
            !shutdown.is_under_way();
@@ -443,11 +444,11 @@ void WorkerPart::on_assignments(const worker::Assignments& assignments, Instant 
       !assignments.removed_services.empty() || !assignments.removed_nodes.empty()) {
     follow_policies(*worker_, *local_networks_);
   }
+  if (floating_ips_) floating_ips_->review();
   if (beacons_) {
     beacons_->review(assignments.complete || !assignments.nodes.empty() ||
                      !assignments.removed_nodes.empty());
   }
-  if (floating_ips_) floating_ips_->review();
   if (tasks_) tasks_->on_assignments(assignments);
   ingress_->review_soon();
 }

@@ -14,7 +14,7 @@ from metrics_test import PORT, Scrape
 from shop import WHO, ShopTest
 
 # The kernel's lifetime of the address, after which a move would have happened.
-LIFETIME_SECONDS = 10
+LIFETIME_SECONDS = 4
 
 
 class FloatingIp(ShopTest):
@@ -103,6 +103,10 @@ class FloatingIp(ShopTest):
         self.create("web", 8080, self.ip4, "--mode", "global")
         wait_until(lambda: len(self.running("web")) == 3, "all tasks run")
         holder, took = self.holder(self.ip4), self.took(self.ip4)
+        # The holder then depends on the other nodes' tasks.
+        self.lab.shoal("h1", "service", "update", "-d", "--constraint-add",
+                       f"node.hostname!={holder}", "web")
+        wait_until(lambda: not self.lab.shoal(holder, "ps", "-q").stdout, "the holder has no task")
 
         def assert_stays(seconds):
             end = time.monotonic() + seconds
@@ -119,11 +123,11 @@ class FloatingIp(ShopTest):
         self.addCleanup(self.lab, "start", holder)
         self.lab("kill", "--daemon-only", holder)
         assert_stays(LIFETIME_SECONDS + 3)
-        # An upgrade replaces the data plane process.
-        self.lab("kill", holder)
+        # A daemon replaces a process that it cannot adopt, as in an upgrade.
+        Path(self.lab.env(holder)["SOCKET"]).with_name("dataplane.sock").unlink()
         self.lab("start", holder)
         assert_stays(LIFETIME_SECONDS + 3)
-        self.lab("kill", holder)
+        self.timed_move("both processes killed", holder, lambda host: self.lab("kill", host))
         self.holder(self.ip4, but=holder)
 
     @slow

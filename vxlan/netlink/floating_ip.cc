@@ -66,6 +66,14 @@ Status put_floating_ip(NetlinkSocket& socket, int link, const Ip& ip, Duration l
   return socket.request(message, "add the address " + ip.str());
 }
 
+Status renew_floating_ips(NetlinkSocket& socket, Duration lifetime) {
+  for (const HostAddress& each : SHOAL_TRY(dump_host_addresses(socket))) {
+    if (each.floating)
+      SHOAL_TRY(put_floating_ip(socket, each.link, each.prefix.ip, lifetime, true));
+  }
+  return ok_status();
+}
+
 Status remove_floating_ips(NetlinkSocket& socket, const std::optional<Ip>& only) {
   for (const HostAddress& each : SHOAL_TRY(dump_host_addresses(socket))) {
     const Ip& ip = each.prefix.ip;

@@ -31,6 +31,8 @@ Result<std::vector<HostAddress>> dump_host_addresses(NetlinkSocket& socket);
 // the link has the address.
 Status put_floating_ip(NetlinkSocket& socket, int link, const Ip& ip, Duration lifetime,
                        bool renew);
+// Gives every floating IP this lifetime.
+Status renew_floating_ips(NetlinkSocket& socket, Duration lifetime);
 // Removes this floating IP from every link, or all floating IPs. Other addresses stay.
 Status remove_floating_ips(NetlinkSocket& socket, const std::optional<Ip>& only = {});
 

@@ -19,8 +19,10 @@
 #include "base/runtime/log.h"
 #include "base/runtime/system_ports.h"
 #include "vxlan/netlink/errno_error.h"
+#include "vxlan/netlink/floating_ip.h"
 #include "worker/dataplane/client/adoption.h"
 #include "worker/dataplane/wire/codec.h"
+#include "worker/service/floating_ip/election.h"
 
 namespace shoal::worker::dataplane {
 namespace {
@@ -351,6 +353,9 @@ Result<std::unique_ptr<Supervisor>> Supervisor::start(Options options) {
     impl->run = Impl::Run{std::move(adopted->connection)};
     impl->run->net_admin = adopted->net_admin;
     for (Impl::Client& client : impl->clients) client.news = Sync::kAdopted;
+  } else if (auto socket = vxlan::NetlinkSocket::open_here()) {
+    // Nothing renews them until the worker runs. If this fails, they move to other nodes.
+    (void)vxlan::renew_floating_ips(*socket, FloatingIpElection::kStartupLifetime);
   }
   impl->thread = std::thread([raw = impl.get()] { raw->work(); });
   return std::unique_ptr<Supervisor>(new Supervisor(std::move(impl)));

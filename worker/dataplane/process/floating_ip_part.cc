@@ -17,7 +17,7 @@ namespace {
 // Notifications are read at this interval, because every new container causes several.
 constexpr Duration kHostCheckInterval = std::chrono::milliseconds(250);
 // Each scan renews the addresses.
-constexpr Duration kHostScanInterval = std::chrono::seconds(2);
+constexpr Duration kHostScanInterval = std::chrono::seconds(1);
 
 Status watch_readable(const UniqueFd& epoll, const UniqueFd& fd) {
   epoll_event event{.events = EPOLLIN, .data = {}};

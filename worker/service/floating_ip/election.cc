@@ -13,7 +13,7 @@ using CandidateWill = FloatingIpCandidacy::Will;
 
 // The first step sends only a claim, which gives a less fit holder time to release the address.
 constexpr int kStepsToTake = 4;
-// A machine that has answered must miss more probes, at kClaimInterval.
+// A foreign machine that has answered must miss more probes, at kClaimInterval.
 constexpr int kStepsAfterAnswer = 6;
 // A holder counts these in claims. It probes every 2 seconds, and repeats its first announcements
 // every 30 seconds for neighbors that missed them.
@@ -22,8 +22,6 @@ constexpr int kAnnouncements = 3;
 constexpr int kClaimsPerRefresh = 60;
 // Two holders of this cluster settle sooner than this, so a longer conflict is with a foreign one.
 constexpr Duration kConflictTime = std::chrono::milliseconds(1200);
-// The kernel checks lifetimes about once per second.
-constexpr Duration kExpirySlack = std::chrono::seconds(2);
 
 // Rendezvous hashing spreads the addresses over the nodes.
 uint64_t rendezvous_hash(const NodeId& node, const Ip& address) {
@@ -77,7 +75,7 @@ bool FloatingIpElection::may_take() const {
 
 // The kernel of a holder answers probes for a while after its data plane process has ended.
 bool FloatingIpElection::may_be_last_holder(Instant now) const {
-  return !last_holder_.empty() && now < last_holder_at_ + kLifetime + kExpirySlack;
+  return !last_holder_.empty() && now < last_holder_at_ + kLifetime + kStartupLifetime;
 }
 
 void FloatingIpElection::receive(const FloatingIpClaim& claim, Instant now) {
@@ -116,7 +114,8 @@ void FloatingIpElection::receive_as_holder(const FloatingIpClaim& claim, Instant
 }
 
 void FloatingIpElection::receive_hold(const FloatingIpClaim& claim, Instant now) {
-  const bool fitter = may_take() && candidacy_.fitness > claim.fitness;
+  // Without a session, the node's fitness may rest on tasks that are gone.
+  const bool fitter = may_take() && candidacy_.has_session && candidacy_.fitness > claim.fitness;
   if (!fitter || claim.node != last_holder_) fitter_since_.reset();
   if (fitter && !fitter_since_) fitter_since_ = now;
   last_holder_ = claim.node;
@@ -184,12 +183,13 @@ void FloatingIpElection::tick(Instant now) {
 
 // Steps are counted, not timed, so a process that was stalled still sends all its probes.
 void FloatingIpElection::tick_probing(Instant now) {
-  if (quiet_steps_ >= (user_ ? kStepsAfterAnswer : kStepsToTake)) return start_holding(now);
+  const bool wary = user_ && !may_be_last_holder(now);
+  if (quiet_steps_ >= (wary ? kStepsAfterAnswer : kStepsToTake)) return start_holding(now);
   effects_.claim = own_claim(ClaimKind::kProbe);
   effects_.claim->user = foreign_user(now);
   effects_.probe = user_ || quiet_steps_ > 0;
   ++quiet_steps_;
-  due_ = now + (user_ ? kClaimInterval : kProbeInterval);
+  due_ = now + (wary ? kClaimInterval : kProbeInterval);
 }
 
 void FloatingIpElection::tick_holding(Instant now) {

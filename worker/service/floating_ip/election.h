@@ -5,7 +5,7 @@
 // address.
 //
 //     standby   listens. It starts to probe when the holder falls silent or releases the address,
-//               or when it has been fitter than the holder for kTakeoverDelay.
+//               or when it has a session and has been fitter than the holder for kTakeoverDelay.
 //     probing   sends claims, and ARP or ND probes. It returns to standby when it hears a better
 //               node, and holds the address after several probes that no machine has answered.
 //     holding   sends claims and announcements. It gives up for a fitter node, for a better second
@@ -71,9 +71,11 @@ class FloatingIpElection {
   // A holder that loses its local task keeps the address this long, so that a rolling update does
   // not chase the address from node to node.
   static constexpr Duration kLocalGrace = std::chrono::seconds(30);
-  // The kernel drops the address this long after the last renewal. That covers a replacement of the
-  // data plane process, during which the kernel answers probes and forwards as before.
-  static constexpr Duration kLifetime = std::chrono::seconds(10);
+  // The kernel drops the address this long after the last renewal. Until then it answers probes and
+  // forwards as before, so a crashed data plane process can be replaced.
+  static constexpr Duration kLifetime = std::chrono::seconds(4);
+  // A daemon that starts without a process, as in an upgrade, grants this once.
+  static constexpr Duration kStartupLifetime = std::chrono::seconds(15);
 
   struct Effects {
     std::optional<FloatingIpClaim> claim;

@@ -179,13 +179,13 @@ TEST_F(FloatingIpElectionTest, DrainHandsOverWithinASecondAndPauseKeeps) {
 
 TEST_F(FloatingIpElectionTest, ReplacedProcessKeepsTheAddressWithoutAWarning) {
   lan.kill_process(first);
-  EXPECT_EQ(lan.holders_during(8s), std::set{first});
+  EXPECT_EQ(lan.holders_during(3s), std::set{first});
   for (const int i : {other, 3 - first - other})
     EXPECT_FALSE(lan.election(i).foreign_user(lan.now));
   lan.start(first);
   EXPECT_EQ(lan.holders_during(30s), std::set{first});
   lan.kill_process(first);
-  lan.run(14s);
+  lan.run(5s);
   EXPECT_NE(lan.holder(), first);
 }
 
@@ -245,6 +245,11 @@ TEST_F(FloatingIpElectionTest, FollowsLocalTasksButOutlastsARollingUpdate) {
   EXPECT_EQ(lan.holder(), first);
 }
 
+TEST_F(FloatingIpElectionTest, NodeWithoutASessionDoesNotTrustItsFitness) {
+  lan.set(other, {IpWill::kTake, {2, true, 0}, false});
+  EXPECT_EQ(lan.holders_during(10s), std::set{first});
+}
+
 TEST_F(FloatingIpElectionTest, NodeWithoutASessionLeavesARetiredAddressAlone) {
   lan.set(other, {IpWill::kTake, FloatingIpLan::kFit.fitness, false});
   lan.retire(3 - first - other);
@@ -287,11 +292,14 @@ TEST(FloatingIpSimulation, EndsWithOneFittestHolderThatTheClientKnows) {
     lan.foreign = false;
     std::optional<FloatingIpFitness> best;
     bool all_run = true;
+    bool possible = false;
     for (int i = 0; i < lan.size(); ++i) {
       FloatingIpLan::Host& host = lan.host(i);
       host.segment = 0;
       all_run = all_run && (host.election || !lan.has_address(i));
-      if (host.election && host.candidacy.will == IpWill::kTake) {
+      if (!host.election || host.candidacy.will != IpWill::kTake) continue;
+      possible = true;
+      if (host.candidacy.has_session) {
         best = std::max(best, std::optional(host.candidacy.fitness));
       }
     }
@@ -302,9 +310,9 @@ TEST(FloatingIpSimulation, EndsWithOneFittestHolderThatTheClientKnows) {
     if (lan.drops_claims) lan.run(40s);
     const std::set<int> holders = lan.holders_during(10s);
     ASSERT_LE(holders.size(), 1U);
-    if (!best) continue;
+    if (!possible) continue;
     ASSERT_EQ(holders, std::set{lan.holder()});
-    ASSERT_TRUE(lan.drops_claims || lan.host(lan.holder()).candidacy.fitness >= *best);
+    ASSERT_TRUE(lan.drops_claims || lan.host(lan.holder()).candidacy.fitness >= best);
   }
 }
 
