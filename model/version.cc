@@ -7,6 +7,7 @@
 #include "model/ipam/address_space.h"
 #include "model/nat.h"
 #include "model/port_limits.h"
+#include "model/rules/rules.h"
 
 namespace shoal::manager {
 namespace {
@@ -69,6 +70,16 @@ bool has_generic_resources(const Operation& operation) {
   return change != nullptr && std::ranges::any_of(change->create, gets_some);
 }
 
+bool needs_policy_version(const Operation& operation) {
+  if (const ServiceSpec* spec = service_spec_in(operation)) {
+    return std::ranges::any_of(spec->labels, [](const auto& label) {
+      return is_long_policy_label(label.first, label.second);
+    });
+  }
+  const auto* attach = std::get_if<AttachEndpoint>(&operation);
+  return attach != nullptr && !attach->spec.policy.empty();
+}
+
 }  // namespace
 
 // Version 2 brought encrypted networks: a manager that knows none would let nodes onto them that
@@ -85,8 +96,10 @@ bool has_generic_resources(const Operation& operation) {
 // It also brought the renaming of endpoints, and endpoint names that an older manager refuses,
 // and requested MAC addresses on overlays.
 // Version 10 brought addresses that pass from one task of a stable slot to the next.
-// It also brought the virtual addresses of nodes.
+// It also brought the virtual addresses of nodes, the policies of endpoints, and long policy
+// labels.
 uint32_t version_of(const Operation& operation) {
+  if (needs_policy_version(operation)) return kPolicyVersion;
   if (has_generic_resources(operation)) return kGenericResourcesVersion;
   const auto* file = std::get_if<CreateFile>(&operation);
   if (file != nullptr && !file->file.template_driver.empty()) return kTemplatedFilesVersion;

@@ -5,6 +5,7 @@
 
 #include "model/container/long_names.h"
 #include "model/ipam/subnet_plan.h"
+#include "model/policy/rules.h"
 
 namespace shoal::manager {
 namespace {
@@ -84,6 +85,11 @@ Status check_name(std::string_view noun, std::string_view name) {
   return invalid_argument("invalid " + std::string(noun) + " name " + quote_printable(name) +
                           ": expected 1 to 63 letters, digits, \"_\", \".\" and \"-\", starting "
                           "with a letter or digit");
+}
+
+bool is_long_policy_label(std::string_view key, std::string_view value) {
+  return value.size() > kMaxTextLength &&
+         (key == policy::kInLabel || key == policy::kOutLabel || key == policy::kPublishedLabel);
 }
 
 Status check_labels(std::string_view noun, const Labels& labels) {

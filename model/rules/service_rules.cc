@@ -64,7 +64,11 @@ std::string text_of(const ServicePort& port) {
 
 Status check_service_spec(const ServiceSpec& spec) {
   SHOAL_TRY(check_name("service", spec.name));
-  SHOAL_TRY(check_labels("service labels", spec.labels));
+  Labels bounded;
+  for (const auto& [key, value] : spec.labels) {
+    bounded.emplace(key, is_long_policy_label(key, value) ? std::string() : value);
+  }
+  SHOAL_TRY(check_labels("service labels", bounded));
   if (spec.replicas > kMostReplicas) {
     return invalid_argument("a service can have at most " + std::to_string(kMostReplicas) +
                             " replicas");

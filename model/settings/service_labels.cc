@@ -1,9 +1,14 @@
 #include "model/settings/service_labels.h"
 
 #include <algorithm>
+#include <charconv>
 #include <optional>
 #include <string_view>
 
+#include "base/codec/nearest.h"
+#include "model/policy/networks.h"
+#include "model/policy/rules.h"
+#include "model/quote.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager {
@@ -12,6 +17,14 @@ namespace {
 constexpr std::string_view kLabelPrefix = "shoal.";
 constexpr char kUpdateLabel[] = "shoal.update";
 constexpr char kRolling[] = "rolling";
+constexpr char kTrafficLabel[] = "shoal.traffic";
+constexpr char kAffinityLabel[] = "shoal.affinity";
+// The row stands for one key for each published port.
+constexpr char kBindLabel[] = "shoal.publish.PORT.ip";
+constexpr std::string_view kBindPrefix = "shoal.publish.";
+constexpr std::string_view kBindSuffix = ".ip";
+// Each address is probed, renewed and announced separately.
+constexpr size_t kMaxFloatingAddresses = 16;
 
 std::optional<std::vector<std::string>> parse_task_prefixes(std::string_view text) {
   std::vector<std::string> out;
@@ -30,13 +43,18 @@ bool is_job_spec(const ServiceSpec& spec) {
   return spec.mode == ServiceMode::kReplicatedJob || spec.mode == ServiceMode::kGlobalJob;
 }
 
-bool read_stable(const std::string& value, const ServiceSpec& spec, ServiceLabels& out) {
-  out.stable = value == "true" && !is_job_spec(spec);
-  return value == "true" || value == "false";
+using Label = Labels::value_type;
+
+// The message of an error is the reason, and is empty if the row's valid values say it all.
+Status valid_if(bool valid) { return valid ? ok_status() : invalid_argument(""); }
+
+Status read_stable(const Label& label, const ServiceSpec& spec, ServiceLabels& out) {
+  out.stable = label.second == "true" && !is_job_spec(spec);
+  return valid_if(label.second == "true" || label.second == "false");
 }
 
-std::optional<LabelProblem> check_stable(const std::string& value, const ServiceSpec& spec) {
-  if (value == "false") return std::nullopt;
+std::optional<LabelProblem> check_stable(const Label& label, const ServiceSpec& spec) {
+  if (label.second == "false") return std::nullopt;
   if (is_job_spec(spec)) {
     return LabelProblem{"label shoal.stable does not apply to a job", "remove the label"};
   }
@@ -50,37 +68,169 @@ std::optional<LabelProblem> check_stable(const std::string& value, const Service
       "use stop-first for updates and rollbacks, or remove the label"};
 }
 
-bool read_release(const std::string& value, const ServiceSpec&, ServiceLabels& out) {
-  out.released = parse_task_prefixes(value).value_or(std::vector<std::string>());
-  return !out.released.empty();
+Status read_release(const Label& label, const ServiceSpec&, ServiceLabels& out) {
+  out.released = parse_task_prefixes(label.second).value_or(std::vector<std::string>());
+  return valid_if(!out.released.empty());
+}
+
+template <auto kParse, auto kDirection>
+Status read_rules(const Label& label, const ServiceSpec&, ServiceLabels& out) {
+  SHOAL_TRY(kParse(label.second));
+  out.policy.*kDirection = label.second;
+  return ok_status();
+}
+
+Status read_policy_mode(const Label& label, const ServiceSpec&, ServiceLabels& out) {
+  out.policy.audit = label.second == "audit";
+  return valid_if(out.policy.audit || label.second == "enforce");
+}
+
+bool is_floating_candidate(const Ip& address) {
+  if (address.is_loopback() || address.is_multicast() || address.is_link_local()) return false;
+  // The other addresses that begin with these bytes are reserved, or map IPv4 into IPv6.
+  const uint8_t first = address.bytes().front();
+  return first != 0 && (address.is_v6() || first < 240);
+}
+
+Status read_floating(const Label& label, const ServiceSpec& spec, ServiceLabels& out) {
+  std::vector<Ip> addresses;
+  const std::string& text = label.second;
+  for (size_t start = 0; start <= text.size();) {
+    const size_t end = std::min(text.find(',', start), text.size());
+    std::string item = text.substr(start, end - start);
+    item.erase(item.find_last_not_of(' ') + 1).erase(0, item.find_first_not_of(' '));
+    const Result<Ip> address = Ip::parse(item);
+    if (!address || !is_floating_candidate(*address)) {
+      return invalid_argument(quote_input(item) + " is not a unicast address for a LAN");
+    }
+    addresses.push_back(*address);
+    start = end + 1;
+  }
+  std::ranges::sort(addresses);
+  addresses.erase(std::unique(addresses.begin(), addresses.end()), addresses.end());
+  SHOAL_TRY(valid_if(addresses.size() <= kMaxFloatingAddresses));
+  if (std::ranges::count(spec.ports, PublishMode::kIngress, &ServicePort::mode) != 0) {
+    out.floating = std::move(addresses);
+  }
+  return ok_status();
+}
+
+std::optional<LabelProblem> check_floating(const Label&, const ServiceSpec& spec) {
+  if (std::ranges::count(spec.ports, PublishMode::kIngress, &ServicePort::mode) != 0) return {};
+  return LabelProblem{"label shoal.floating needs a port that is published with mode=ingress",
+                      "publish a port, or remove the label"};
+}
+
+Status read_traffic(const Label& label, const ServiceSpec& spec, ServiceLabels& out) {
+  out.prefers_local = label.second == "local" && spec.endpoint_mode == EndpointMode::kVip;
+  return valid_if(label.second == "local" || label.second == "cluster");
+}
+
+Status read_affinity(const Label& label, const ServiceSpec& spec, ServiceLabels& out) {
+  out.client_affinity = label.second == "client" && spec.endpoint_mode == EndpointMode::kVip;
+  return valid_if(label.second == "client" || label.second == "none");
+}
+
+std::optional<LabelProblem> check_balanced(const Label& label, const ServiceSpec& spec) {
+  const bool is_default = label.second == "cluster" || label.second == "none";
+  if (is_default || spec.endpoint_mode == EndpointMode::kVip) return std::nullopt;
+  return LabelProblem{"label " + label.first +
+                          " does not apply with endpoint mode dnsrr, in which clients choose a "
+                          "task themselves",
+                      "use endpoint mode vip, or remove the label"};
+}
+
+// Returns the port of a key such as "shoal.publish.8090.ip", or 0 for any other key.
+uint16_t port_of_bind_label(std::string_view key) {
+  if (!key.starts_with(kBindPrefix)) return 0;
+  key.remove_prefix(kBindPrefix.size());
+  uint16_t port = 0;
+  const char* const stop = std::from_chars(key.begin(), key.end(), port).ptr;
+  return !key.starts_with('0') && std::string_view(stop, key.end()) == kBindSuffix ? port : 0;
+}
+
+std::optional<LabelProblem> check_bind(const Label& label, const ServiceSpec& spec) {
+  const uint16_t number = port_of_bind_label(label.first);
+  const Ip address = *Ip::parse(label.second);
+  const std::string subject = "label " + label.first;
+  bool published = false;
+  for (const ServicePort& port : spec.ports) {
+    if (port.published != number) continue;
+    published = true;
+    if (port.address && *port.address != address) {
+      return LabelProblem{subject + " conflicts with the port's own address " + port.address->str(),
+                          "remove one of the two"};
+    }
+    if (port.mode == PublishMode::kIngress && address.is_v6() && address.is_loopback()) {
+      return LabelProblem{subject + " cannot bind an ingress port to ::1",
+                          "use 127.0.0.1, or publish with mode=host"};
+    }
+  }
+  if (published) return std::nullopt;
+  return LabelProblem{subject + " names a port that the service does not publish",
+                      "write the published port, not the target port, or remove the label"};
+}
+
+Status read_bind(const Label& label, const ServiceSpec& spec, ServiceLabels& out) {
+  const Result<Ip> address = Ip::parse(label.second);
+  SHOAL_TRY(valid_if(address && !address->is_multicast()));
+  if (!check_bind(label, spec)) out.bind_addresses[port_of_bind_label(label.first)] = *address;
+  return ok_status();
 }
 
 struct LabelRow {
   const char* key;
   const char* valid_values;
-  // Returns false for an invalid value, which must have no effect.
-  bool (*read)(const std::string& value, const ServiceSpec& spec, ServiceLabels& out);
+  // Returns an error for an invalid value, which must have no effect.
+  Status (*read)(const Label& label, const ServiceSpec& spec, ServiceLabels& out);
   // Compares a valid value with the rest of the spec.
-  std::optional<LabelProblem> (*check)(const std::string& value, const ServiceSpec& spec) = nullptr;
+  std::optional<LabelProblem> (*check)(const Label& label, const ServiceSpec& spec) = nullptr;
 };
 
 constexpr LabelRow kLabelRows[] = {
     {kStableLabel, "true or false", read_stable, check_stable},
     {kReleaseLabel, "task IDs of at least 12 characters, separated by commas", read_release},
+    {policy::kInLabel, "a list such as \"api:5432, self, container:backup\", or none",
+     read_rules<policy::parse_in_rules, &PolicyText::in>},
+    {policy::kOutLabel, "a list such as \"192.0.2.0/24:53/udp, internet:443\", or none",
+     read_rules<policy::parse_out_rules, &PolicyText::out>},
+    {policy::kPublishedLabel, "a list such as \"192.0.2.0/24:8080, [2001:db8::/32]\", or none",
+     read_rules<policy::parse_published_rules, &PolicyText::published>},
+    {policy::kModeLabel, "audit or enforce", read_policy_mode},
+    {kFloatingLabel, "at most 16 IP addresses without a prefix length, separated by commas",
+     read_floating, check_floating},
+    {kTrafficLabel, "local or cluster", read_traffic, check_balanced},
+    {kAffinityLabel, "client or none", read_affinity, check_balanced},
+    {kBindLabel, "one IP address of the nodes, such as 127.0.0.1", read_bind, check_bind},
 };
 
-const LabelRow* find_label_row(const std::string& key) {
+const LabelRow* find_label_row(std::string_view key) {
+  if (key == kBindLabel) return nullptr;
+  if (port_of_bind_label(key) != 0) key = kBindLabel;
   for (const LabelRow& row : kLabelRows) {
     if (key == row.key) return &row;
   }
   return nullptr;
 }
 
-// These keys are reserved for network policy. A service must not look protected when it is open.
+// Returns whether the key is that of a policy label, or a likely typo of one.
+bool is_like_policy_key(const std::string& key) {
+  const std::string lower = folded(key);
+  if (!lower.starts_with("shoal")) return false;
+  const auto is_close = [&lower](const char* known) { return resembles(lower, known); };
+  return lower.starts_with("shoal.allow") || lower.starts_with("shoal.policy") ||
+         is_close(policy::kInLabel) || is_close(policy::kOutLabel) ||
+         is_close(policy::kPublishedLabel) || is_close(policy::kModeLabel);
+}
+
+bool is_shoal_key(const std::string& key) {
+  return key.starts_with(kLabelPrefix) || is_like_policy_key(key);
+}
+
+// A workload must not look protected when it is open, so some typos are refused.
 LabelProblem unknown_label(const std::string& key, const std::string& valid) {
-  const bool reserved = key.starts_with("shoal.allow") || key.starts_with("shoal.policy");
   return {"unknown label " + printable(key), "remove or correct it; valid labels: " + valid,
-          reserved};
+          is_like_policy_key(key)};
 }
 
 LabelProblem unknown_label(const std::string& key) {
@@ -90,18 +240,34 @@ LabelProblem unknown_label(const std::string& key) {
   }
   std::string valid;
   for (const LabelRow& row : kLabelRows) valid.append(valid.empty() ? "" : ", ").append(row.key);
-  return unknown_label(key, valid);
+  LabelProblem out = unknown_label(key, valid);
+  out.refused = out.refused || key.starts_with(kBindPrefix);
+  return out;
 }
 
-std::optional<LabelProblem> label_problem(const std::string& key, const std::string& value,
-                                          const ServiceSpec& spec) {
+std::optional<LabelProblem> label_problem(const Label& label, const ServiceSpec& spec) {
+  const auto& [key, value] = label;
   const LabelRow* const row = find_label_row(key);
   if (row == nullptr) return unknown_label(key);
-  if (ServiceLabels unused; !row->read(value, spec, unused)) {
-    return LabelProblem{"invalid value \"" + printable(value) + "\" for label " + key,
+  ServiceLabels unused;
+  if (const Status read = row->read(label, spec, unused); !read) {
+    const std::string& reason = read.error().message;
+    return LabelProblem{reason.empty()
+                            ? "invalid value \"" + printable(value) + "\" for label " + key
+                            : "invalid label " + key + ": " + reason,
                         std::string("use ") + row->valid_values};
   }
-  return row->check == nullptr ? std::nullopt : row->check(value, spec);
+  return row->check == nullptr ? std::nullopt : row->check(label, spec);
+}
+
+ServiceLabels read_labels(const Labels& labels, const ServiceSpec& spec) {
+  ServiceLabels out;
+  for (auto label = labels.lower_bound(std::string(kLabelPrefix));
+       label != labels.end() && label->first.starts_with(kLabelPrefix); ++label) {
+    const LabelRow* const row = find_label_row(label->first);
+    if (row != nullptr) (void)row->read(*label, spec, out);
+  }
+  return out;
 }
 
 }  // namespace
@@ -112,12 +278,27 @@ bool ServiceLabels::releases(const TaskId& task) const {
 }
 
 ServiceLabels parse_service_labels(const ServiceSpec& spec) {
+  return read_labels(spec.labels, spec);
+}
+
+ServiceLabels parse_slot_labels(const ServiceSpec& spec) {
   ServiceLabels out;
-  for (const LabelRow& row : kLabelRows) {
-    const auto label = spec.labels.find(row.key);
-    if (label != spec.labels.end()) row.read(label->second, spec, out);
+  for (const char* key : {kStableLabel, kReleaseLabel}) {
+    const auto label = spec.labels.find(key);
+    if (label != spec.labels.end()) (void)find_label_row(key)->read(*label, spec, out);
   }
   return out;
+}
+
+std::string first_label_for_newer_nodes(const ServiceLabels& labels) {
+  if (!labels.policy.empty()) return policy::first_label(labels.policy);
+  if (!labels.floating.empty()) return kFloatingLabel;
+  if (labels.prefers_local) return kTrafficLabel;
+  if (labels.client_affinity) return kAffinityLabel;
+  if (labels.bind_addresses.empty()) return {};
+  return std::string(kBindPrefix)
+      .append(std::to_string(labels.bind_addresses.begin()->first))
+      .append(kBindSuffix);
 }
 
 std::vector<ServicePort> with_port_labels(std::vector<ServicePort> ports,
@@ -133,19 +314,46 @@ std::vector<ServicePort> with_port_labels(std::vector<ServicePort> ports,
 std::vector<LabelProblem> find_label_problems(const ServiceSpec& spec,
                                               const Labels& container_labels) {
   std::vector<LabelProblem> out;
-  for (const auto& [key, value] : spec.labels) {
-    if (!key.starts_with(kLabelPrefix)) continue;
-    if (auto problem = label_problem(key, value, spec)) out.push_back(*std::move(problem));
+  for (const Label& label : spec.labels) {
+    if (!is_shoal_key(label.first)) continue;
+    if (auto problem = label_problem(label, spec)) out.push_back(*std::move(problem));
   }
   for (const auto& [key, value] : container_labels) {
     const auto own = spec.labels.find(key);
     const bool repeated = own != spec.labels.end() && own->second == value;
-    if (!key.starts_with(kLabelPrefix) || repeated) continue;
+    if (!is_shoal_key(key) || repeated) continue;
     if (find_label_row(key) != nullptr) {
-      out.push_back({"label " + key + " has no effect on a container",
+      out.push_back({"label " + key + " has no effect on " +
+                         (is_like_policy_key(key) ? "the containers of a service" : "a container"),
                      "set it on the service, with --label or under deploy.labels in a stack file"});
     } else {
       out.push_back(unknown_label(key));
+    }
+  }
+  return out;
+}
+
+PolicyText parse_container_policy(const Labels& labels) { return read_labels(labels, {}).policy; }
+
+std::vector<LabelProblem> find_container_label_problems(const Labels& labels) {
+  std::vector<LabelProblem> out;
+  for (const Label& label : labels) {
+    const std::string& key = label.first;
+    const bool known = find_label_row(key) != nullptr;
+    if (!is_like_policy_key(key)) {
+      if (!known) continue;
+      out.push_back({"label " + key + " has no effect on a standalone container",
+                     "set it on a service", false});
+    } else if (!known) {
+      out.push_back(unknown_label(
+          key, "shoal.allow.in, shoal.allow.out, shoal.allow.published, shoal.policy"));
+    } else if (auto problem = label_problem(label, {})) {
+      out.push_back(*std::move(problem));
+    } else if (key == policy::kInLabel &&
+               std::ranges::count(*policy::parse_in_rules(label.second), policy::PeerKind::kSelf,
+                                  &policy::PeerRule::kind) != 0) {
+      out.push_back({"the rule self in label " + key + " applies only to a service",
+                     "name the other containers with container:NAME"});
     }
   }
   return out;

@@ -169,6 +169,7 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
   containers::ContainerSpec spec;
   if (!spec.ParseFromString(task.container)) return out;
   out.labels.insert(spec.labels().begin(), spec.labels().end());
+  out.network_mode = spec.network_mode();
   out.ignored = settings::ignored_settings(spec, true);
   if (is_collector_driver(spec.log_driver())) out.log_driver = spec.log_driver();
   out.has_log_options = !log_setting_since_0_3("", log_options_of(spec)).empty();

@@ -1,6 +1,7 @@
 #include "model/wire/common_wire.h"
 
 #include "model/mac_address.h"
+#include "model/rules/rules.h"
 #include "model/wire/checks.h"
 
 namespace shoal::manager::wire {
@@ -10,8 +11,10 @@ Result<std::map<std::string, std::string>> labels(
   SHOAL_TRY(count(values.size(), field, kMaxLabels));
   std::map<std::string, std::string> out;
   for (const auto& [key, value] : values) {
+    const bool is_policy = is_long_policy_label(key, value);
     out.emplace(SHOAL_TRY(text(key, field, kMaxText)),
-                SHOAL_TRY(text(value, field, kMaxLabelValue)));
+                SHOAL_TRY(is_policy ? text(value, key.c_str(), kMaxPolicyText)
+                                    : text(value, field, kMaxLabelValue)));
   }
   return out;
 }
