@@ -5,7 +5,7 @@
 #include "model/command.h"
 #include "model/container/image_name.h"
 #include "model/registry.h"
-#include "model/settings/service_labels.h"
+#include "model/settings/message_labels.h"
 #include "model/spec/mount_rules.h"
 #include "model/wire/registry_wire.h"
 #include "proto/containers.pb.h"
@@ -118,10 +118,10 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
     return request_.resolve_image() != control::RESOLVE_IMAGE_NEVER && !pinned_by_client();
   }
 
-  bool is_stable() const {
-    manager::ServiceSpec spec;
-    spec.labels.insert(request_.spec().labels().begin(), request_.spec().labels().end());
-    return manager::parse_service_labels(spec).stable;
+  // Returns a label that an older leader would accept and ignore, or "".
+  std::string newer_label() const {
+    const manager::ServiceLabels labels = settings::service_labels_of(request_.spec());
+    return labels.stable ? manager::kStableLabel : manager::first_label_for_newer_nodes(labels);
   }
 
   void compare_with(const services::Service& service) {
@@ -144,7 +144,8 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
           manager::image_registry(task().image()));
     }
     const bool depends_on_versions =
-        is_stable() || has_subpaths_or_plugins(task()) || !task().generic_resources().empty() ||
+        !newer_label().empty() || has_subpaths_or_plugins(task()) ||
+        !task().generic_resources().empty() ||
         (pinned_by_client() &&
          (!task().placement().platforms().empty() || has_newer_settings(task())));
     if (!resolve && !depends_on_versions && !request_.has_registry_credentials()) return submit();
@@ -158,10 +159,11 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
   // An older leader would silently drop the credentials, and an older manager would keep a pin
   // when the image changes.
   void check_versions(const control::ListNodesResponse& nodes, bool resolve) {
-    // An older leader would accept the label, and then move the tasks away from their data.
+    // An older leader would accept the label, and then leave the service open, or move its tasks
+    // away from their data.
     const auto unstable = older_node(nodes, true, manager::kStableSlotsVersion);
-    if (unstable && is_stable()) {
-      return reply_(unimplemented("cannot use label shoal.stable, because manager " + *unstable +
+    if (const std::string label = unstable ? newer_label() : ""; !label.empty()) {
+      return reply_(unimplemented("cannot use label " + label + ", because manager " + *unstable +
                                   " runs an older shoald: upgrade it first"));
     }
     const auto without_plugins = older_node(nodes, false, manager::kStableSlotsVersion);

@@ -8,6 +8,7 @@
 #include "base/codec/unicode.h"
 #include "model/container/image_name.h"
 #include "model/registry.h"
+#include "model/settings/message_labels.h"
 #include "model/settings/service_ports.h"
 #include "model/settings/service_spec.h"
 
@@ -136,10 +137,25 @@ std::string ports_text(const google::protobuf::RepeatedPtrField<services::Port>&
   return out;
 }
 
+namespace {
+
+// Returns the service's ports with the addresses that its labels bind them to.
+google::protobuf::RepeatedPtrField<services::Port> bound_ports(const services::Service& service) {
+  const auto bound = settings::service_labels_of(service.spec()).bind_addresses;
+  auto out = service.ports();
+  for (services::Port& port : out) {
+    const auto address = bound.find(static_cast<uint16_t>(port.published()));
+    if (address != bound.end()) port.set_address(address->second.str());
+  }
+  return out;
+}
+
+}  // namespace
+
 Value service_row(const control::ServiceState& state, bool full) {
   const services::Service& service = state.service();
   google::protobuf::RepeatedPtrField<services::Port> everywhere;
-  for (const services::Port& port : service.ports()) {
+  for (const services::Port& port : bound_ports(service)) {
     if (port.mode() == services::INGRESS) *everywhere.Add() = port;
   }
   return Value::object({{"ID", id_text(service.id(), full)},
@@ -220,7 +236,7 @@ std::string service_text(const control::InspectServiceResponse& response) {
   line("Endpoint Mode:", spec.endpoint_mode() == services::DNSRR ? "dnsrr" : "vip");
   if (spec.client_affinity()) line("Affinity:", "client IP");
   for (const common::Endpoint& vip : response.vips()) line("Virtual IP:", joined(vip.addresses()));
-  line("Ports:", ports_text(service.ports()));
+  line("Ports:", ports_text(bound_ports(service)));
   return out;
 }
 

@@ -5,6 +5,7 @@
 #include "base/crypto/crypto.h"
 #include "manager/api/call_context.h"
 #include "manager/control/commands.h"
+#include "manager/orchestrator/network_labels.h"
 #include "manager/security/token.h"
 #include "model/wire/common_wire.h"
 
@@ -174,6 +175,7 @@ void CaService::issue(const ca::IssueCertificateRequest& request,
           "this node runs an older shoald, which cannot join while the root CA is being rotated: "
           "upgrade it, or join after the rotation");
     }
+    SHOAL_TRY(check_node_enforces_policies(replica_.store(), node.description));
     // A node object for a request that cannot be signed would stay behind.
     SHOAL_TRY(sign(request.csr(), id, role));
     return control::create_node(replica_.store(), std::move(node),

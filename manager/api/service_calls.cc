@@ -179,8 +179,12 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
     if (!asked.rollback()) wanted.spec = SHOAL_TRY(spec_of(replica_.store(), asked.spec()));
     const Store& store = replica_.store();
     Command command = SHOAL_TRY(control::update_service_once(store, request, wanted, draw()));
+    const Service* stored = SHOAL_TRY(store.find_service(wanted.service));
+    if (std::get<UpdateService>(command.operation).rollback && stored->previous) {
+      SHOAL_TRY(
+          control::check_network_labels(store, *stored->previous, stored, summarize_container));
+    }
     if (wanted.spec) {
-      const Service* stored = SHOAL_TRY(store.find_service(wanted.service));
       SHOAL_TRY(check_runnable_update(store, *stored, *wanted.spec));
       SHOAL_TRY(control::check_service_labels(store, *wanted.spec, stored, summarize_container));
     }

@@ -11,7 +11,9 @@
 #include "manager/control/gossip_keys.h"
 #include "manager/control/network_spec.h"
 #include "manager/control/queries.h"
+#include "manager/orchestrator/network_labels.h"
 #include "model/nat.h"
+#include "model/policy/networks.h"
 #include "model/rules/rules.h"
 #include "model/weight.h"
 
@@ -244,6 +246,11 @@ Result<Command> remove_network(const Store& store, std::string_view network, Dra
 Result<Command> attach_endpoint(const Store& store, EndpointId id, std::string_view network,
                                 const NodeId& node, EndpointSpec spec, Draw draw) {
   const Network* found = SHOAL_TRY(store.find_network(network));
+  if (!spec.policy.empty()) {
+    SHOAL_TRY(policy::parse_policy(spec.policy));
+    SHOAL_TRY(policy::refuse(policy::network_problem(spec.policy, found->spec)));
+    SHOAL_TRY(check_nodes_know_label(store, policy::first_label(spec.policy)));
+  }
   if (id.empty()) id = random_id<EndpointId>(draw.rng);
   if (spec.name.empty()) spec.name = id.str().substr(0, kShortIdLength);
   std::set<std::string> seen;

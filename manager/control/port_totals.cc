@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/port_limits.h"
+#include "model/settings/service_labels.h"
 
 namespace shoal::manager::control {
 namespace {
@@ -17,7 +18,8 @@ struct PortTotals {
       : all(spec.ports.size()),
         host(static_cast<size_t>(
             std::ranges::count(spec.ports, PublishMode::kHost, &ServicePort::mode))),
-        with_affinity(spec.client_affinity ? all - host : 0) {}
+        with_affinity(
+            spec.client_affinity || parse_service_labels(spec).client_affinity ? all - host : 0) {}
 
   size_t all = 0;
   size_t host = 0;

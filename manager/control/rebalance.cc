@@ -48,7 +48,7 @@ std::vector<SlotPosition> slot_positions(const Store& store, const Service& serv
 
 // Returns why no task of the service may move, or "".
 std::string service_pin(const Service& service, const SummarizeContainer& summarize) {
-  if (parse_service_labels(service.spec).stable) return "the service has the label shoal.stable";
+  if (parse_slot_labels(service.spec).stable) return "the service has the label shoal.stable";
   const std::set<std::string> volumes = summarize(service.spec.task).local_volumes;
   if (!volumes.empty()) return "the service uses the local volume " + printable(*volumes.begin());
   switch (service.update.state) {

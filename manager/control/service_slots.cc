@@ -4,8 +4,10 @@
 #include <map>
 #include <string>
 
+#include "manager/orchestrator/network_labels.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_homes.h"
+#include "model/policy/networks.h"
 #include "model/settings/service_labels.h"
 
 namespace shoal::manager::control {
@@ -14,7 +16,7 @@ namespace {
 // A mistyped ID would release nothing, and the slot would go on waiting.
 Status check_releases(const Store& store, const ServiceLabels& labels, const Service& before,
                       const SummarizeContainer& summarize) {
-  const std::vector<std::string> known = parse_service_labels(before.spec).released;
+  const std::vector<std::string> known = parse_slot_labels(before.spec).released;
   if (labels.released.empty() || labels.released == known) return ok_status();
   const SlotHomes homes(store, before, summarize);
   for (const std::string& prefix : labels.released) {
@@ -35,7 +37,39 @@ Status check_releases(const Store& store, const ServiceLabels& labels, const Ser
   return ok_status();
 }
 
+// Returns the settings that an older node ignores, without those that `old` has too.
+ServiceLabels added_since(const ServiceLabels& old, ServiceLabels now) {
+  if (now.policy == old.policy) now.policy = {};
+  if (std::ranges::includes(old.floating, now.floating)) now.floating.clear();
+  if (std::ranges::includes(old.bind_addresses, now.bind_addresses)) now.bind_addresses.clear();
+  now.prefers_local = now.prefers_local && !old.prefers_local;
+  now.client_affinity = now.client_affinity && !old.client_affinity;
+  return now;
+}
+
 }  // namespace
+
+Status check_network_labels(const Store& store, const ServiceSpec& spec, const Service* before,
+                            const SummarizeContainer& summarize) {
+  const ServiceLabels labels = parse_service_labels(spec);
+  if (first_label_for_newer_nodes(labels).empty()) return ok_status();
+  const ServiceLabels old =
+      before == nullptr ? ServiceLabels() : parse_service_labels(before->spec);
+  std::vector<LabelProblem> known;
+  if (before != nullptr && old.policy == labels.policy) {
+    known = find_policy_problems(store, before->spec, old.policy, summarize(before->spec.task));
+  }
+  for (const LabelProblem& problem :
+       find_policy_problems(store, spec, labels.policy, summarize(spec.task))) {
+    if (std::ranges::count(known, problem) == 0) return policy::refuse(problem);
+  }
+  for (const Ip& address : labels.floating) {
+    if (std::ranges::count(old.floating, address) != 0) continue;
+    SHOAL_TRY(policy::refuse(floating_problem(store, address)));
+  }
+  const std::string added = first_label_for_newer_nodes(added_since(old, labels));
+  return added.empty() ? ok_status() : check_nodes_know_label(store, added);
+}
 
 Status check_service_labels(const Store& store, const ServiceSpec& spec, const Service* before,
                             const SummarizeContainer& summarize) {
@@ -47,8 +81,9 @@ Status check_service_labels(const Store& store, const ServiceSpec& spec, const S
     if (!problem.refused || std::ranges::count(known, problem) != 0) continue;
     return invalid_argument(problem.cause + ": " + problem.remedy);
   }
-  const ServiceLabels labels = parse_service_labels(spec);
-  const bool was_stable = before != nullptr && parse_service_labels(before->spec).stable;
+  SHOAL_TRY(check_network_labels(store, spec, before, summarize));
+  const ServiceLabels labels = parse_slot_labels(spec);
+  const bool was_stable = before != nullptr && parse_slot_labels(before->spec).stable;
   if (const Node* older =
           labels.stable && !was_stable ? node_without_stable_slots(store) : nullptr) {
     return unimplemented("cannot use label shoal.stable, because node " +

@@ -13,6 +13,7 @@
 #include "model/generic_resources.h"
 #include "model/registry.h"
 #include "model/rules/rules.h"
+#include "model/settings/service_labels.h"
 #include "model/task_conditions.h"
 
 namespace shoal::manager::control {
@@ -117,7 +118,7 @@ ServiceView view_of(const Store& store, const Service& service) {
 std::pair<std::set<ServicePort>, bool> ports_of_tasks(const ServiceSpec& spec) {
   std::set<ServicePort> of_host;
   bool on_ingress = false;
-  for (const ServicePort& port : spec.ports) {
+  for (const ServicePort& port : with_port_labels(spec.ports, parse_service_labels(spec))) {
     if (port.mode == PublishMode::kHost) {
       of_host.insert(port);
     } else {

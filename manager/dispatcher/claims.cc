@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "manager/dispatcher/dispatcher.h"
+#include "manager/orchestrator/network_labels.h"
 
 namespace shoal::manager {
 namespace {
@@ -35,6 +36,14 @@ void Dispatcher::registered(StreamId stream, NodeDescription description, NodeAd
   }
   if (const Status own = check_tunnel_key(node, description.tunnel_key); !own) {
     return close(stream, own.error());
+  }
+  // This refuses only a downgrade. An older release accepted any label, so a cluster in the middle
+  // of its upgrade can have a policy, and must keep its older nodes.
+  const Node* stored = store_.node(node);
+  if (stored != nullptr && stored->description.state_version >= kPolicyVersion) {
+    if (const Status able = check_node_enforces_policies(store_, description); !able) {
+      return close(stream, able.error());
+    }
   }
   // One attempt per host is enough, and an abandoned one must not displace its successor.
   for (const auto& [other, claim] : std::map(claims_)) {

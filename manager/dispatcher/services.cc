@@ -5,6 +5,7 @@
 #include "base/crypto/crypto.h"
 #include "manager/dispatcher/dispatcher.h"
 #include "model/registry.h"
+#include "model/rules/rules.h"
 #include "model/task_conditions.h"
 
 namespace shoal::manager {
@@ -145,7 +146,10 @@ AssignedTask Dispatcher::assigned(const Task& task) const {
     out.registry_credentials = credentials_for(*service, out.spec.image);
   }
   out.service_name = service->spec.name;
-  out.service_labels = service->spec.labels;
+  // The service's view carries a long policy once for all of its tasks.
+  for (const auto& [key, value] : service->spec.labels) {
+    if (!is_long_policy_label(key, value)) out.service_labels.emplace(key, value);
+  }
   out.host_ports = ports_of(*service, PublishMode::kHost);
   return out;
 }

@@ -82,6 +82,7 @@ UpdateService rollback_of(const Store& store, const Service& service, const Task
 void Orchestrator::become_leader() {
   step_down();
   leading_ = true;
+  unknown_names_.load(store_);
   for (const Node* node : store_.nodes()) note_node(*node, false);
   for (const Service* service : store_.services()) note_service(*service);
   for (const Node* node : store_.nodes()) {
@@ -100,10 +101,11 @@ void Orchestrator::step_down() {
   later_.clear();
   later_by_service_.clear();
   warnings_.clear();
+  unknown_names_ = {};
 }
 
 std::vector<HealthWarning> Orchestrator::warnings() const {
-  std::vector<HealthWarning> out;
+  std::vector<HealthWarning> out = unknown_names_.warnings();
   for (const auto& [id, own] : warnings_) out.insert(out.end(), own.begin(), own.end());
   return out;
 }
@@ -135,6 +137,7 @@ void Orchestrator::note_service(const Service& service) {
 
 void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
   if (!leading_) return;
+  unknown_names_.applied(store_, changes);
   for (const Change& change : changes) {
     if (const auto* service = std::get_if<Service>(&change.object)) {
       if (change.removed) {

@@ -76,7 +76,7 @@ void choose_slots(const Service& service, const Surroundings& around,
     for (const NodeId& node : wanted) slots.try_emplace({0, node});
     return;
   }
-  if (parse_service_labels(service.spec).stable) {
+  if (parse_slot_labels(service.spec).stable) {
     // Stable slots differ by their data, so users must be able to predict which ones go.
     while (slots.size() > service.spec.replicas) {
       remove_slot(around, slots, std::prev(slots.end()), plan);
@@ -277,7 +277,7 @@ bool stops_first(const Service& service) {
   const UpdateState state = service.update.state;
   const bool back = state == UpdateState::kRollingBack || state == UpdateState::kRollbackPaused;
   const UpdateConfig& how = back ? service.spec.rollback : service.spec.update;
-  return how.order == UpdateOrder::kStopFirst || parse_service_labels(service.spec).stable;
+  return how.order == UpdateOrder::kStopFirst || parse_slot_labels(service.spec).stable;
 }
 
 ServicePlan plan_tasks(const Service& service, std::span<const Task* const> tasks,
@@ -292,7 +292,7 @@ ServicePlan plan_tasks(const Service& service, std::span<const Task* const> task
   Slots& slots = found.slots;
   choose_slots(service, around, found.occupied, slots, plan);
   // The next task of a stable slot can take over the addresses only from one that has ended.
-  const bool prepares = around.upgraded && !parse_service_labels(service.spec).stable;
+  const bool prepares = around.upgraded && !parse_slot_labels(service.spec).stable;
   for (auto& [key, slot] : slots) {
     slot.key = key;
     slot.prepares = prepares;

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "manager/orchestrator/network_labels.h"
 #include "model/generic_resources.h"
 #include "model/rules/rules.h"
 
@@ -112,6 +113,9 @@ std::vector<HealthWarning> service_warnings(const Store& store, const Service& s
                    subject + "label shoal.stable is not fully enforced, because node " +
                        store.node_name(older->id) + " runs an older shoald",
                    "upgrade or remove that node"});
+  }
+  for (HealthWarning& warning : network_label_warnings(store, service, container)) {
+    out.push_back(std::move(warning));
   }
   for (const std::string& setting : container.ignored) {
     out.push_back({"setting-ignored", (subject + "Shoal does not apply ").append(setting),

@@ -39,7 +39,7 @@ std::map<uint64_t, std::string> volumes_by_revision(const Service& service,
 SlotHomes::SlotHomes(const Store& store, const Service& service,
                      const SummarizeContainer& summarize)
     : store_(store), service_(service) {
-  const ServiceLabels labels = parse_service_labels(service.spec);
+  const ServiceLabels labels = parse_slot_labels(service.spec);
   const bool replicated = service.spec.mode == ServiceMode::kReplicated;
   std::map<uint64_t, std::string> volumes;
   if (replicated) volumes = volumes_by_revision(service, summarize);

@@ -299,7 +299,7 @@ TEST_F(SlotHomesTest, InvalidLabelsAreRefusedButStoredOnesOnlyWarn) {
   };
   EXPECT_THAT(check(with(kStableLabel, "yes")), HasSubstr("use true or false"));
   EXPECT_THAT(check(with(kReleaseLabel, "abc,")), HasSubstr("at least 12 characters"));
-  EXPECT_THAT(check(with("shoal.allow.in", "api")), HasSubstr("unknown label"));
+  EXPECT_THAT(check(with("shoal.allow.inn", "api")), HasSubstr("unknown label"));
   EXPECT_EQ(check(with("shoal.stabel", "true")), "");
   ServiceSpec bad = with(kStableLabel, "true");
   EXPECT_EQ(check(bad), "");
