@@ -4,6 +4,8 @@
 
 #include "base/types/error_reason.h"
 #include "manager/security/data_key.h"
+#include "model/policy/networks.h"
+#include "model/policy/rules.h"
 #include "model/quote.h"
 #include "model/wire/checks.h"
 #include "model/wire/common_wire.h"
@@ -104,6 +106,7 @@ worker::ContainerNetworks Attachments::for_containers() {
             if (spec.driver != "overlay") out.gateways.push_back(subnet.gateway.str());
           }
           out.driver = spec.driver;
+          out.options = spec.options;
           done(std::move(out));
         });
       },
@@ -174,6 +177,9 @@ void Attachments::attach(control::AttachRequest request, rpc::Deadline deadline,
     if (!names) {
       return done(names.error());
     }
+    if (const Status enforced = check_policy(*out, swarm_scoped); !enforced) {
+      return done(enforced.error());
+    }
     out->deadline = attach_deadline(clock_, deadline);
     const auto answer = [this, done](const Result<worker::Attached>& attached) {
       if (!attached || parts_.local == nullptr) return done(to_wire(attached));
@@ -226,9 +232,45 @@ Status Attachments::resolve_endpoint(worker::AttachRequest& request) const {
   if (first.space.is_host()) {
     return conflict("endpoint " + what + " is not in a container's network namespace");
   }
+  // Another network must not open a workload that has a policy.
+  if (parts_.worker != nullptr) {
+    const auto& services = parts_.worker->catalogue().services();
+    const auto service = services.find(first.endpoint.service_id);
+    if (service != services.end() && !service->second->policy.empty()) {
+      const std::string& name = service->second->name;
+      return conflict("cannot connect a task of service \"" + name +
+                      "\", which has a network policy: use `shoal service update --network-add "
+                      "NETWORK " +
+                      name + "`");
+    }
+  }
+  if (request.spec.policy.empty()) request.spec.policy = first.endpoint.spec.policy;
   request.space = first.space;
   if (request.spec.name.empty()) request.spec.name = first.endpoint.spec.name;
   return ok_status();
+}
+
+Status Attachments::check_policy(const worker::AttachRequest& request,
+                                 const std::optional<manager::Network>& swarm_scoped) const {
+  const manager::PolicyText& text = request.spec.policy;
+  if (text.empty()) return ok_status();
+  SHOAL_TRY(policy::parse_policy(text));
+  const Result<manager::Network> network = find_network(request.network);
+  // The attach reports an unknown network, and the leader checks an overlay again.
+  if (!network && !swarm_scoped) return ok_status();
+  const manager::NetworkSpec& spec = network ? network->spec : swarm_scoped->spec;
+  SHOAL_TRY(policy::refuse(policy::network_problem(text, spec)));
+  if (spec.driver != "overlay" || parts_.worker == nullptr) return ok_status();
+  // An older leader would accept the endpoint. It is known by sending no node's version.
+  std::string managers;
+  for (const auto& [id, node] : parts_.worker->catalogue().nodes()) {
+    if (node.description.state_version != 0) return ok_status();
+    if (node.spec.role != manager::Role::kManager) continue;
+    managers.append(managers.empty() ? "" : " or ").append(node.description.hostname);
+  }
+  if (managers.empty()) return ok_status();
+  return unimplemented("cannot use label " + policy::first_label(text) + ", because manager " +
+                       managers + " runs an older shoald: upgrade it first");
 }
 
 bool Attachments::is_local(const std::string& network) const {

@@ -5,6 +5,7 @@
 
 #include "base/runtime/log.h"
 #include "worker/runtime/apply_defaults.h"
+#include "worker/runtime/container_policy.h"
 #include "worker/runtime/containerd/container_record.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/host_files.h"
@@ -48,6 +49,7 @@ void Containers::stop() {
 Result<containers::CreateResponse> Containers::create(const containers::CreateRequest& request) {
   SHOAL_TRY(table_.ready());
   SHOAL_TRY(check_container_spec(request.spec()));
+  const auto label_warnings = SHOAL_TRY(check_container_labels(request.spec(), networks_));
   const Took took;
   const Images::Found image = SHOAL_TRY(images_.find(request.spec().image()));
   containers::ContainerSpec spec = SHOAL_TRY(host_.complete_spec(request.spec(), *image.config));
@@ -64,6 +66,7 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
   const std::lock_guard turn(of->turn);
   log::info(kLog, "created a container id={} name={} {}", of->id(), of->spec().name(), took.text());
   containers::CreateResponse response;
+  response.mutable_warnings()->Add(label_warnings.begin(), label_warnings.end());
   if (request.spec().platform().empty()) {
     response.set_platform_warning(image.image.platform_warning());
   }
@@ -77,6 +80,10 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
     response.set_stderr(pipes.stderr());
   }
   const std::lock_guard lock(table_.mutex());
+  if (const std::string label = ignored_policy_label(of->record); !label.empty()) {
+    response.add_warnings("the image's label " + label +
+                          " has no effect: set it on the container, with --label");
+  }
   *response.mutable_container() = of->record;
   return response;
 }

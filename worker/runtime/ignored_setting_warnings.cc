@@ -3,6 +3,7 @@
 #include "model/settings/ignored_settings.h"
 #include "model/spec/log_config.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/container_policy.h"
 #include "worker/runtime/containerd/host_files.h"
 
 namespace shoal::worker {
@@ -21,6 +22,11 @@ void IgnoredSettingWarnings::add(const containers::Container& container) {
   if (!container.has_log_drivers() && !is_ignored_log_driver(spec.log_driver())) {
     list = log_setting_since_0_3(spec.log_driver(), log_options_of(spec));
     if (!list.empty()) list += " (created by 0.2.0)";
+  }
+  // The creation of a newer container has warned of its image's label.
+  if (const std::string label = ignored_policy_label(container);
+      !label.empty() && !container.has_log_drivers()) {
+    list += (list.empty() ? "label " : ", label ") + label + " (created by 0.2.0)";
   }
   // The leader warns of the other settings of a task.
   for (const std::string& setting : settings::ignored_settings(spec, has_unified_cgroups())) {
@@ -48,7 +54,7 @@ void IgnoredSettingWarnings::report() {
   }
   source_.raise({"setting-ignored", cause,
                  "create the container without that setting; if 0.2.0 created it, create it again "
-                 "with the same log settings"});
+                 "with the same settings"});
 }
 
 }  // namespace shoal::worker

@@ -10,6 +10,7 @@
 #include "base/types/error_reason.h"
 #include "model/container/name_rules.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/container_policy.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/lifecycle_events.h"
 
@@ -68,8 +69,9 @@ void replace_settings(const common::EndpointSpec& requested, common::EndpointSpe
   spec.MergeFrom(requested);
 }
 
-control::AttachRequest request_of(const containers::ContainerSpec& spec, const Attachments& all,
+control::AttachRequest request_of(const containers::Container& record, const Attachments& all,
                                   size_t index, uint32_t pid) {
+  const containers::ContainerSpec& spec = record.spec();
   control::AttachRequest request;
   request.set_network(all[index].network());
   request.set_pid(pid);
@@ -78,6 +80,8 @@ control::AttachRequest request_of(const containers::ContainerSpec& spec, const A
   *request.mutable_spec() = all[index].spec();
   request.mutable_spec()->set_name(spec.name());
   request.mutable_spec()->mutable_names()->set_hostname(spec.hostname());
+  request.mutable_spec()->clear_policy();
+  if (record.has_policy()) *request.mutable_spec()->mutable_policy() = record.policy();
   return request;
 }
 
@@ -173,7 +177,7 @@ Status ContainerEndpoints::attach_all(const ContainerPtr& of, uint32_t pid) {
   std::vector<common::Endpoint> endpoints;
   // One after the other: the first is eth0.
   for (size_t i = 0; i < wanted.size(); ++i) {
-    auto attached = networks_.attach_one(request_of(of->spec(), wanted, i, pid),
+    auto attached = networks_.attach_one(request_of(of->record, wanted, i, pid),
                                          std::chrono::system_clock::now() + kAttachTime);
     if (!attached) {
       const std::lock_guard lock(table_.mutex());
@@ -228,7 +232,10 @@ Result<control::AttachResponse> ContainerEndpoints::connect(
                                        " is already connected to that network: see `shoal inspect`")
                             .because(ErrorReason::kAlreadyConnected);
   Attachments all = attachments_of(before.spec());
-  if (before.status().pid() == 0) SHOAL_TRY(networks_.find_network(request.network()));
+  if (before.status().pid() == 0) {
+    const FoundNetwork network = SHOAL_TRY(networks_.find_network(request.network()));
+    SHOAL_TRY(check_network_enforces(before.policy(), network));
+  }
   const auto same = std::ranges::find_if(all, [&](const containers::Attachment& each) {
     return networks_.is_same_network(each.network(), request.network());
   });
@@ -252,7 +259,7 @@ Result<control::AttachResponse> ContainerEndpoints::connect(
     // The link goes with the last endpoint, and the record may list endpoints that are gone.
     SHOAL_TRY(link_names(of, pid));
     control::AttachRequest own =
-        request_of(before.spec(), share_out(all, true), static_cast<size_t>(index), pid);
+        request_of(before, share_out(all, true), static_cast<size_t>(index), pid);
     own.set_ifname(request.ifname());
     response = SHOAL_TRY(networks_.attach_one(std::move(own), deadline));
     for (const common::Endpoint& endpoint : before.status().endpoints()) {

@@ -15,7 +15,7 @@ std::string containerd_namespace_of(const std::string& directory) {
 }
 
 void pack_record(containers::Container record, containerd::Container& to) {
-  record.set_version(kContainerRecordVersion);
+  record.set_version(record.has_policy() ? kPolicyRecordVersion : kContainerRecordVersion);
   google::protobuf::Any& packed = (*to.mutable_extensions())[kRecordExtension];
   packed.set_type_url("shoal.containers.Container");
   packed.set_value(record.SerializeAsString());
@@ -26,10 +26,10 @@ Result<containers::Container> unpack_record(const containerd::Container& from) {
   if (extension == from.extensions().end()) return not_found("Shoal did not create it");
   containers::Container record;
   const bool parsed = record.ParseFromString(extension->second.value());
-  if (parsed && record.version() > kContainerRecordVersion) {
+  if (parsed && record.version() > kPolicyRecordVersion) {
     return unimplemented("its record has version " + std::to_string(record.version()) +
-                         ", and this shoald reads up to " +
-                         std::to_string(kContainerRecordVersion) + ": upgrade Shoal");
+                         ", and this shoald reads up to " + std::to_string(kPolicyRecordVersion) +
+                         ": upgrade Shoal");
   }
   if (!parsed || record.id() != from.id()) return data_loss("its record is damaged");
   return record;

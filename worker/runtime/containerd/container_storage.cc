@@ -6,6 +6,7 @@
 #include "model/container/image_name.h"
 #include "model/container/project.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/container_policy.h"
 #include "worker/runtime/container_project.h"
 #include "worker/runtime/containerd/accounts.h"
 #include "worker/runtime/containerd/container_record.h"
@@ -33,6 +34,7 @@ Status ContainerStorage::make(const ContainerPtr& of, const Images::Found& image
   containers::Container record = of->record;
   containers::ContainerSpec& spec = *record.mutable_spec();
   const std::string project = project_of(spec.labels());
+  store_policy(spec, record);
   inherit(*image.config, spec);
   record.set_image_digest(image.image.id());
   record.mutable_image_ports()->Assign(image.config->exposed.begin(), image.config->exposed.end());

@@ -1,0 +1,71 @@
+#include "worker/runtime/container_policy.h"
+
+#include "model/policy/networks.h"
+#include "model/policy/rules.h"
+#include "model/settings/service_labels.h"
+#include "model/wire/common_wire.h"
+#include "worker/runtime/container.h"
+
+namespace shoal::worker {
+namespace {
+
+manager::Labels standalone_labels(const containers::ContainerSpec& spec) {
+  if (is_task_spec(spec)) return {};
+  return {spec.labels().begin(), spec.labels().end()};
+}
+
+}  // namespace
+
+void store_policy(const containers::ContainerSpec& spec, containers::Container& record) {
+  const manager::PolicyText policy = manager::parse_container_policy(standalone_labels(spec));
+  if (!policy.empty()) *record.mutable_policy() = manager::wire::to_wire(policy);
+}
+
+Result<std::vector<std::string>> check_container_labels(const containers::ContainerSpec& spec,
+                                                        const NetworkCalls& networks) {
+  const manager::Labels labels = standalone_labels(spec);
+  std::vector<std::string> warnings;
+  for (const manager::LabelProblem& problem : manager::find_container_label_problems(labels)) {
+    if (problem.refused) SHOAL_TRY(policy::refuse(problem));
+    warnings.push_back(problem.cause + ": " + problem.remedy);
+  }
+  const manager::PolicyText text = manager::parse_container_policy(labels);
+  if (text.empty()) return warnings;
+  SHOAL_TRY(policy::refuse(policy::network_mode_problem(text, spec.network_mode())));
+  std::vector<std::string> names;
+  bool publishes = spec.publish_all();
+  for (const containers::Attachment& each : spec.networks()) {
+    names.push_back(each.network());
+    publishes = publishes || !each.spec().ports().empty();
+  }
+  if (publishes && text.in && !text.published) {
+    warnings.emplace_back(
+        "label shoal.allow.in does not cover published ports: list their clients in the label "
+        "shoal.allow.published");
+  }
+  if (names.empty() && spec.network_mode().empty()) names.emplace_back("bridge");
+  for (const std::string& name : names) {
+    // The start reports a network that does not exist, and checks each network again.
+    const Result<FoundNetwork> network = networks.find_network(name);
+    if (network) SHOAL_TRY(check_network_enforces(manager::wire::to_wire(text), *network));
+  }
+  return warnings;
+}
+
+Status check_network_enforces(const common::PolicyText& policy, const FoundNetwork& network) {
+  const manager::PolicyText text = SHOAL_TRY(manager::wire::from_wire(policy));
+  return policy::refuse(policy::network_problem(
+      text, {.name = network.name, .driver = network.driver, .options = network.options}));
+}
+
+std::string ignored_policy_label(const containers::Container& record) {
+  if (is_task_spec(record.spec())) return {};
+  const auto& labels = record.spec().labels();
+  const common::PolicyText& own = record.policy();
+  if (!own.has_in() && labels.contains(policy::kInLabel)) return policy::kInLabel;
+  if (!own.has_out() && labels.contains(policy::kOutLabel)) return policy::kOutLabel;
+  const bool published = !own.has_published() && labels.contains(policy::kPublishedLabel);
+  return published ? policy::kPublishedLabel : "";
+}
+
+}  // namespace shoal::worker

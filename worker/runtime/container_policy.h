@@ -1,0 +1,28 @@
+// The network policy of a standalone container. It comes from the container's own labels when the
+// container is created, and stays in its record. The labels of its image have no effect.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/types/result.h"
+#include "proto/containers.pb.h"
+#include "worker/runtime/network_calls.h"
+
+namespace shoal::worker {
+
+// `spec` must not have its image's labels yet. A task gets no policy here, because it has its
+// service's.
+void store_policy(const containers::ContainerSpec& spec, containers::Container& record);
+
+// Refuses the spec of a new container if its policy is invalid or cannot be enforced. Returns the
+// warnings about its other `shoal.*` labels. It blocks.
+Result<std::vector<std::string>> check_container_labels(const containers::ContainerSpec& spec,
+                                                        const NetworkCalls& networks);
+Status check_network_enforces(const common::PolicyText& policy, const FoundNetwork& network);
+
+// Returns the key of a policy label that the container shows and does not have, or "". Such a label
+// comes from the image, or an older release stored it.
+std::string ignored_policy_label(const containers::Container& record);
+
+}  // namespace shoal::worker
