@@ -38,8 +38,9 @@ Worker::Worker(WorkerConfig config, Ports ports)
       peers_(ports_.sandboxes.names(), config_.data_path),
       lan_(config_.self, config_.claims_dir, ports_.clock, ports_.make_timer(),
            [this] { kernel_dirty(); }),
-      services_(ports_.sandboxes.names(), ports_.balance, ports_.clock, ports_.make_timer(),
-                [this](const NetworkId& network) { return addresses_on(network); }),
+      services_(
+          ports_.sandboxes.names(), ports_.balance, ports_.clock, ports_.make_timer(),
+          [this](const NetworkId& network) { return addresses_on(network); }, config_.self),
       in_place_([this](uint64_t round) { ports_.managers.tell_services_in_place(round); }),
       adopt_timer_(ports_.make_timer()),
       return_timer_(ports_.make_timer()),

@@ -18,6 +18,18 @@ std::vector<std::string> with_tasks(const std::vector<std::string>& names) {
   return out;
 }
 
+std::vector<Ip> local_backends(const ServiceView& service, const NetworkId& network,
+                               const NodeId& self, Family family) {
+  std::vector<Ip> out;
+  for (const ServiceView::Backend& task : service.backends) {
+    const auto addresses = task.addresses.find(network);
+    if (task.node != self || addresses == task.addresses.end()) continue;
+    std::ranges::copy_if(addresses->second, std::back_inserter(out),
+                         [family](const Ip& ip) { return ip.family() == family; });
+  }
+  return out;
+}
+
 }  // namespace
 
 TaskAddresses addresses_of(const ServiceView& service, const NetworkId& network,
@@ -180,8 +192,10 @@ void ServiceMap::put(const ServiceView::Network& network, Known& service) {
   }
   for (const Ip& vip : network.vips) {
     std::vector<Ip> to;
-    for (const Ip& ip : tasks.shares) {
-      if (ip.family() == vip.family()) to.push_back(ip);
+    if (view.prefers_local) to = local_backends(view, network.id, self_, vip.family());
+    if (to.empty()) {
+      std::ranges::copy_if(tasks.shares, std::back_inserter(to),
+                           [&vip](const Ip& ip) { return ip.family() == vip.family(); });
     }
     const auto before = was.vips.find(vip);
     const bool is_new = before == was.vips.end();

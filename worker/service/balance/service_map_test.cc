@@ -108,6 +108,24 @@ TEST_F(Services, NamesLeadToVipsAndVipsToTasksOfTheirFamily) {
       << "a task's address has the name of its endpoint, not the service's";
 }
 
+TEST_F(Services, AVipPrefersTheTasksOfThisHostWhileItHasAny) {
+  map_ = ServiceMap(NodeId(id_text("a")));
+  map_.join(kFront, "front");
+  ServiceView service = web({task("a", {"10.0.1.5"}), task("b", {"10.0.1.6", "fd00::6"})});
+  service.prefers_local = true;
+  say({service});
+  EXPECT_EQ(led("10.0.1.2"), ips({"10.0.1.5"}));
+  EXPECT_EQ(led("fd00::2"), ips({"fd00::6"}));
+  EXPECT_EQ(resolve("tasks.web").size(), 3U);
+  service.prefers_local = false;
+  say({service});
+  EXPECT_EQ(led("10.0.1.2"), ips({"10.0.1.5", "10.0.1.6"}));
+  service.prefers_local = true;
+  service.backends.erase(service.backends.begin());
+  say({service});
+  EXPECT_EQ(led("10.0.1.2"), ips({"10.0.1.6"}));
+}
+
 TEST_F(Services, WithoutVipsTheNameHasTheTasks) {
   map_.join(kFront, "front");
   ServiceView service = web({task("a", {"10.0.1.5"}), task("b", {"10.0.1.6"})});
