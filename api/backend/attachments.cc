@@ -76,6 +76,20 @@ Result<control::AttachResponse> to_wire(const Result<worker::Attached>& attached
   return response;
 }
 
+Status check_not_task_with_policy(const worker::Catalogue& catalogue,
+                                  const manager::Endpoint& endpoint) {
+  manager::ServiceId id = endpoint.service_id;
+  // On a local network, only the end of the endpoint's name identifies a task.
+  const std::string& name = endpoint.spec.name;
+  const auto task = catalogue.tasks().find(manager::TaskId(name.substr(name.rfind('.') + 1)));
+  if (task != catalogue.tasks().end()) id = task->second.task.service_id;
+  const auto service = catalogue.services().find(id);
+  if (service == catalogue.services().end() || service->second->policy.empty()) return ok_status();
+  return conflict("cannot connect a task of service \"" + service->second->name +
+                  "\", which has a network policy: add the network to the service, with `shoal "
+                  "service update --network-add`");
+}
+
 }  // namespace
 
 Instant attach_deadline(const Clock& clock, rpc::Deadline deadline) {
@@ -234,15 +248,7 @@ Status Attachments::resolve_endpoint(worker::AttachRequest& request) const {
   }
   // Another network must not open a workload that has a policy.
   if (parts_.worker != nullptr) {
-    const auto& services = parts_.worker->catalogue().services();
-    const auto service = services.find(first.endpoint.service_id);
-    if (service != services.end() && !service->second->policy.empty()) {
-      const std::string& name = service->second->name;
-      return conflict("cannot connect a task of service \"" + name +
-                      "\", which has a network policy: use `shoal service update --network-add "
-                      "NETWORK " +
-                      name + "`");
-    }
+    SHOAL_TRY(check_not_task_with_policy(parts_.worker->catalogue(), first.endpoint));
   }
   if (request.spec.policy.empty()) request.spec.policy = first.endpoint.spec.policy;
   request.space = first.space;
