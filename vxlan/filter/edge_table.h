@@ -31,7 +31,8 @@ inline constexpr TableId kEdgeTable{TableFamily::kInet, "shoal-edge"};
 inline constexpr TableId kEdgePortTable{TableFamily::kBridge, "shoal-edge"};
 inline constexpr TableId kMeshPolicyTable{TableFamily::kInet, "shoal-mesh-policy"};
 
-inline constexpr uint32_t kEdgeCacheMs = 250;
+// The kernel lists a timeout as it was given only if that is a whole number of its clock ticks.
+inline constexpr uint32_t kEdgeCacheMs = 200;
 // A record outlasts the time for which a host keeps its tasks without a daemon.
 inline constexpr uint32_t kEdgeRecordMs = 20 * 60'000;
 // This applies to each set of records. A full set changes no verdict.

@@ -29,6 +29,18 @@ EdgeElements take_list_elements(EdgeElements& elements) {
   return out;
 }
 
+// The kernel rebuilds a set of ranges for each one that is removed: 10,000 take many seconds.
+bool is_slow_to_remove(const EdgeElements& elements) {
+  constexpr ptrdiff_t kMaxRemovedRanges = 256;
+  const auto is_range = [](const vxlan::MapElement& each) { return !each.key_end.empty(); };
+  return std::ranges::count_if(elements, is_range) > kMaxRemovedRanges;
+}
+
+// Whether the element names something that a list applies to, such as a workload's address.
+bool is_edge_subject(const vxlan::MapElement& element) {
+  return element.value.empty() && !vxlan::is_list_set(element.map);
+}
+
 bool has_edge_set(const vxlan::nft::Table& table, std::string_view name) {
   return std::ranges::count(table.sets, name, &vxlan::nft::Set::name) > 0;
 }
@@ -53,7 +65,10 @@ Result<bool> EdgeFilter::extend(const vxlan::NamespaceFd& host, bool look) {
   const bool damaged = observed_ && SHOAL_TRY(check(look));
   if (!observed_) SHOAL_TRY(observe());
   if (phase_ != Phase::kWanted) return false;
-  if (!wanted_.empty() && (!intact_ || !add_missing())) SHOAL_TRY(replace());
+  const Elements stale = edge_difference(held_, wanted_);
+  const bool swaps_long_list = trust_ != Trust::kNothing && is_slow_to_remove(stale) &&
+                               std::ranges::none_of(stale, is_edge_subject);
+  if (!wanted_.empty() && (!intact_ || swaps_long_list || !add_missing())) SHOAL_TRY(replace());
   phase_ = Phase::kExtended;
   return damaged;
 }
@@ -169,13 +184,16 @@ Status EdgeFilter::prune() {
   if (trust_ == Trust::kNotNodes) {
     std::erase_if(removed, [](const auto& each) { return vxlan::is_node_set(each.map); });
   }
+  if (is_slow_to_remove(removed)) {
+    SHOAL_TRY(replace());
+    removed.clear();
+  }
   const Elements lists = take_list_elements(removed);
   SHOAL_TRY(change(removed, {}));
   SHOAL_TRY(change(lists, {}));
   phase_ = Phase::kPruned;
+  if (std::ranges::none_of(removed, is_edge_subject) || remove_records(removed)) return ok_status();
   // The removal fails as a whole if one of the records has just expired.
-  const auto is_key = [](const vxlan::MapElement& each) { return each.value.empty(); };
-  if (std::ranges::none_of(removed, is_key) || remove_records(removed)) return ok_status();
   return remove_records(removed);
 }
 

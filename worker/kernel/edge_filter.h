@@ -1,9 +1,9 @@
 // EdgeFilter keeps tables of vxlan/filter/edge_table.h in the host's namespace.
 //
 // A reconcile pass calls extend() before it creates ports and DNAT rules, and prune() after it has
-// removed them, so nothing is ever without its limit. Only elements change, which keeps the flow
-// records, and the tables that an earlier process left are adopted. Without elements, there are no
-// tables.
+// removed them, so nothing is ever without its limit. It adopts the tables that an earlier process
+// left and changes only elements, which keeps the flow records. Only a repair and the removal of a
+// very long list replace the tables. Without elements, there are no tables.
 //
 // One thread at a time.
 #pragma once
