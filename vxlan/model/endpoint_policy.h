@@ -22,8 +22,8 @@ struct AllowedPorts {
 // address matters because a peer that forwards packets puts its own MAC on those of others.
 struct AllowedPeer {
   Mac mac;
-  // The addresses of the managers' record. IPv6 link-local addresses, and the floating addresses
-  // that the peer holds, are allowed without being listed.
+  // The addresses of the managers' record. The IPv6 link-local address that derives from the MAC,
+  // and the floating addresses that the peer holds, are allowed without being listed.
   std::vector<Ip> addresses;
   // This is true for a node's ingress endpoint, which forwards the packets of outside clients.
   bool any_address = false;
