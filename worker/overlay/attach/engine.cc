@@ -431,6 +431,7 @@ Status Engine::remove_overlay(const std::string& path) {
       overlay_tokens_.erase(overlay.second.token);
       probe_ports_.release(overlay.first);
       guards_.release(overlay.first);
+      policies_.erase(overlay.first);
     }
     return removed;
   });

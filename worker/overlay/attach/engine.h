@@ -26,6 +26,7 @@
 #include "worker/overlay/attach/esp_end.h"
 #include "worker/overlay/attach/floating_end.h"
 #include "worker/overlay/attach/overlay_guards.h"
+#include "worker/overlay/attach/overlay_policy.h"
 #include "worker/overlay/attach/overlay_work.h"
 #include "worker/overlay/attach/path_mtu.h"
 #include "worker/overlay/attach/probe_ports.h"
@@ -117,6 +118,10 @@ class Engine {
   Status pass_overlay(const OverlayModel& model, OverlayWork& work,
                       const OverlayModel::Changes& changes, Look look, PassResult& result);
   Result<OverlayHandle*> ensure_overlay(const NetworkId& network);
+  void keep_policies(const OverlayModel& model, OverlayWork& work, const OverlayHandle& overlay,
+                     Look look, PassResult& result);
+  // Fails unless the endpoint may have a working port.
+  Status check_policy(const Visit& visit, const EndpointId& id);
   Status pass_devices(const Visit& visit, const OverlayModel::Changes& changes);
   // Returns whether the notified links need a change.
   Result<bool> check_links(const Visit& visit);
@@ -167,7 +172,8 @@ class Engine {
   FastPath fast_path_{options_, host_};
   SourceFilter source_filter_{host_};
   OverlayGuards guards_;
-  std::vector<Error> silent_;  // hosts, found by the last full pass
+  std::map<NetworkId, OverlayPolicy> policies_;  // of the overlays that have a handle
+  std::vector<Error> silent_;                    // hosts, found by the last full pass
   DataPathPort port_;
   std::optional<Error> port_taken_;  // found by the last full pass
   UnderlayLink underlay_{host_socket_};

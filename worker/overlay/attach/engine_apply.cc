@@ -125,6 +125,7 @@ void Engine::pass_overlays(Look look, const Prepared& encrypted, PassResult& res
       if (held != overlays_.end()) held->second.applied.reset();
     }
     const OverlayModel::Changes changes = take_changes(model, work);
+    if (held != overlays_.end()) keep_policies(model, work, held->second, look, result);
     const PathTransport transport = transport_of(model.settings().network);
     const Status able = transport == PathTransport::kTunnel ? encrypted.tunnel
                         : transport == PathTransport::kEsp  ? encrypted.esp
@@ -188,8 +189,10 @@ Status Engine::pass_overlay(const OverlayModel& model, OverlayWork& work,
     return ok_status();
   }
   const std::string where = "network " + network.str();
+  const bool is_new = held == overlays_.end();
   const Result<OverlayHandle*> ensured = ensure_overlay(network);
   if (!ensured) return ensured.error().wrap(where);
+  if (is_new) keep_policies(model, work, **ensured, look, result);
   const Visit visit{model, work, **ensured, look, result};
   if (guards_.extend(model, visit.overlay.space, look == Look::kEverywhere)) {
     ++result.ops;
@@ -197,10 +200,51 @@ Status Engine::pass_overlay(const OverlayModel& model, OverlayWork& work,
   }
   const Status done = pass_devices(visit, changes);
   if (!done.ok()) return done.error().wrap(where);
+  if (complete_) {
+    const Status pruned = policies_[network].prune(model);
+    if (!pruned.ok()) result.problems.push_back(pruned.error().wrap(where));
+  }
   pass_endpoints(visit);
   // After the next change of the model, these notifications would look like drift.
   work.note(visit.overlay.monitor.read(), model);
   return ok_status();
+}
+
+void Engine::keep_policies(const OverlayModel& model, OverlayWork& work,
+                           const OverlayHandle& overlay, Look look, PassResult& result) {
+  const std::string where = "network " + model.devices().network.str();
+  const auto change = policies_[model.devices().network].ensure(model, work, state(), overlay.space,
+                                                                look == Look::kEverywhere);
+  if (!change) {
+    result.problems.push_back(change.error().wrap("cannot enforce network policy").wrap(where));
+    for (const auto& [id, policy] : state().policies.by_endpoint) {
+      if (model.endpoint(id) != nullptr) work.due.insert(id);
+    }
+  } else if (*change != OverlayPolicy::Change::kNone) {
+    ++result.ops;
+    if (*change == OverlayPolicy::Change::kRepaired) log_.add(where, "restore the network policy");
+  }
+}
+
+Status Engine::check_policy(const Visit& visit, const EndpointId& id) {
+  const auto entry = state().policies.by_endpoint.find(id);
+  if (entry == state().policies.by_endpoint.end()) return ok_status();
+  const bool covered = policies_[visit.network()].covers(id);
+  if (covered && !guards_.is_failing(visit.network())) return ok_status();
+  const Result<vxlan::Link> port = vxlan::get_link(visit.overlay.socket, vxlan::port_name(id));
+  const bool attached = port.ok() && models_.locals().at(id).established;
+  if (!entry->second) {
+    return attached ? ok_status() : unavailable("the endpoint's network policy is not known yet");
+  }
+  if (attached && (covered || entry->second->audit)) return ok_status();
+  if (port.ok() && port->up) {
+    const vxlan::SetLink down{.name = port->name, .index = port->index, .up = false};
+    SHOAL_TRY(run({{vxlan::Place::kOverlay, down}}, {.overlay = &visit.overlay.socket},
+                  "endpoint " + id.str(), visit.result));
+  }
+  return unavailable(
+      "cannot install the endpoint's network policy, so its interface stays down: `shoal status` "
+      "shows the kernel's error");
 }
 
 Status Engine::pass_devices(const Visit& visit, const OverlayModel::Changes& changes) {
@@ -287,8 +331,11 @@ void Engine::pass_endpoints(const Visit& visit) {
     const vxlan::DesiredEndpoint* const wanted = visit.model.endpoint(id);
     if (wanted == nullptr) continue;
     touched_.insert(id);
-    const Status attached = models_.locals().at(id).handed_over ? pass_handed_over(visit, *wanted)
-                                                                : pass_endpoint(visit, *wanted);
+    Status attached = check_policy(visit, id);
+    if (attached.ok()) {
+      attached = models_.locals().at(id).handed_over ? pass_handed_over(visit, *wanted)
+                                                     : pass_endpoint(visit, *wanted);
+    }
     if (!attached.ok()) visit.result.endpoint_errors.emplace(id, attached.error());
     if (!attached.ok() || !is_settled(*wanted)) {
       work.due.insert(id);

@@ -43,6 +43,11 @@ bool OverlayGuards::extend(const OverlayModel& model, const vxlan::NamespaceFd& 
   return guarded.guard->extend(space, look) == Guard::Change::kRepaired;
 }
 
+bool OverlayGuards::is_failing(const NetworkId& network) const {
+  const auto found = guards_.find(network);
+  return found != guards_.end() && found->second.guard && found->second.guard->is_failing();
+}
+
 void OverlayGuards::release(const NetworkId& network) { guards_.erase(network); }
 
 void OverlayGuards::prune() {

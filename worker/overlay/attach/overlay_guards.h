@@ -23,6 +23,8 @@ class OverlayGuards {
   // Call this after deleting ports, and only once the state is complete. Until then, the addresses
   // that an earlier process knew stay protected.
   void prune();
+  // Whether the kernel has refused the overlay's table.
+  bool is_failing(const NetworkId& network) const;
   // Closes the sockets that would keep the overlay's namespace alive.
   void release(const NetworkId& network);
 

@@ -28,6 +28,16 @@ std::vector<vxlan::GuardMember> guard_members(const std::vector<Ip>& vips, const
   return members;
 }
 
+std::set<vxlan::GuardMember> guard_members(const std::set<const vxlan::EndpointPolicy*>& policies) {
+  std::set<vxlan::GuardMember> members;
+  for (const vxlan::EndpointPolicy* const policy : policies) {
+    for (const vxlan::InboundRule& rule : policy->rules) {
+      for (const auto& peer : rule.peers) members.insert({"", peer.mac, peer.addresses});
+    }
+  }
+  return members;
+}
+
 vxlan::GuardRules guard_rules(const manager::LanOptions& lan,
                               const vxlan::DesiredOverlay& overlay) {
   // With this floor, a change of the path's MTU rarely changes the rules.

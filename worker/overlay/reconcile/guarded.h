@@ -2,6 +2,7 @@
 // (vxlan/filter/guard_table.h). Pure.
 #pragma once
 
+#include <set>
 #include <vector>
 
 #include "vxlan/filter/guard_table.h"
@@ -14,6 +15,9 @@ vxlan::GuardMember guard_member(const LocalEndpoint& endpoint);
 std::vector<vxlan::GuardMember> guard_members(const RemoteEndpoint& remote);
 // Returns the VIPs of the network's services, and this node's probe MAC.
 std::vector<vxlan::GuardMember> guard_members(const std::vector<Ip>& vips, const NodeId& self);
+// Returns the peers that these policies list. A policy can outlive a peer's gossip record, and no
+// local endpoint may take the peer's addresses meanwhile.
+std::set<vxlan::GuardMember> guard_members(const std::set<const vxlan::EndpointPolicy*>& policies);
 
 vxlan::GuardRules guard_rules(const manager::LanOptions& lan, const vxlan::DesiredOverlay& overlay);
 

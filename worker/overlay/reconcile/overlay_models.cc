@@ -164,6 +164,15 @@ void OverlayModels::update(uint32_t link_mtu, const std::map<Ip, uint32_t>& path
     OverlayModel::Extras& own = extras[network.id];
     if (network.lan.spoof_check) own.guarded = guard_members(network.vips, state_.self);
   }
+  std::map<NetworkId, std::set<const vxlan::EndpointPolicy*>> policies;
+  for (const auto& [id, policy] : state_.policies.by_endpoint) {
+    const LocalEndpoint* const endpoint = local(id);
+    if (policy && endpoint != nullptr) policies[endpoint->network].insert(policy.get());
+  }
+  for (const auto& [network, own] : policies) {
+    if (!extras.contains(network)) continue;
+    std::ranges::copy(guard_members(own), std::back_inserter(extras[network].guarded));
+  }
   for (const RemoteGroups& report : state_.groups) {
     const auto own = extras.find(report.network);
     const bool listens = report.groups.all || !report.groups.macs.empty();

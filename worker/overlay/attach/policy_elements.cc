@@ -1,0 +1,92 @@
+#include "worker/overlay/attach/policy_elements.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "vxlan/filter/nft_encode.h"
+
+namespace shoal::worker {
+
+using vxlan::kPolicyTable;
+
+Result<bool> PolicyElements::refresh(const vxlan::NamespaceFd& space, bool thorough) {
+  if (!socket_) socket_ = SHOAL_TRY(vxlan::NetfilterSocket::open(space));
+  const uint32_t generation = SHOAL_TRY(socket_->generation());
+  if (known() && generation == (thorough ? elements_generation_ : rules_generation_)) return false;
+  const State believed = std::exchange(state_, State::kUnknown);
+  const auto wanted = vxlan::nft::Listing::of(vxlan::policy_table());
+  const auto listed = SHOAL_TRY(socket_->read_table(kPolicyTable, false, wanted.chain_names()));
+  const State found = listed.matches(wanted) ? State::kIntact
+                      : listed.exists()      ? State::kDamaged
+                                             : State::kAbsent;
+  bool changed = found != believed;
+  if (thorough || changed) {
+    ByPort ports;
+    const std::vector<std::string> names = listed.set_names(false);
+    for (const vxlan::nft::Set& set : vxlan::policy_table().sets) {
+      if (set.timeout_ms != 0 || std::ranges::count(names, set.name) == 0) continue;
+      for (vxlan::MapElement& element : SHOAL_TRY(list(set.name))) {
+        ports[vxlan::port_in_key(element.key)].push_back(std::move(element));
+      }
+    }
+    for (auto& [port, elements] : ports) {
+      // A dump repeats elements if the kernel resizes the set meanwhile.
+      std::sort(elements.begin(), elements.end());
+      elements.erase(std::unique(elements.begin(), elements.end()), elements.end());
+    }
+    changed = changed || ports != held_;
+    held_ = std::move(ports);
+    elements_generation_ = generation;
+  }
+  rules_generation_ = generation;
+  state_ = found;
+  return changed;
+}
+
+Result<PolicyElements::Elements> PolicyElements::list(std::string_view set) {
+  return socket_->list(kPolicyTable.name, set, kPolicyTable.family);
+}
+
+Status PolicyElements::write(ByPort ports, const Elements& timed) {
+  std::vector<vxlan::ElementChange> changes;
+  for (auto& [port, elements] : ports) {
+    Elements& before = held_[port];
+    for (const bool add : {false, true}) {
+      Elements only;
+      std::ranges::set_difference(add ? elements : before, add ? before : elements,
+                                  std::back_inserter(only));
+      for (vxlan::MapElement& element : only) changes.push_back({add, std::move(element)});
+    }
+    before = std::move(elements);
+    if (before.empty()) held_.erase(port);
+  }
+  for (const vxlan::MapElement& element : timed) changes.push_back({true, element});
+  if (held_.empty() ? state_ == State::kAbsent : intact() && changes.empty()) return ok_status();
+  const Status written = intact() && !held_.empty()
+                             ? socket_->change(kPolicyTable.name, changes, kPolicyTable.family)
+                             : write_table(held_, timed);
+  if (!written) {
+    state_ = State::kUnknown;
+    held_.clear();
+    return written;
+  }
+  state_ = held_.empty() ? State::kAbsent : State::kIntact;
+  ++rules_generation_;
+  ++elements_generation_;
+  return ok_status();
+}
+
+Status PolicyElements::write_table(const ByPort& ports, const Elements& timed) {
+  vxlan::nft::Transaction transaction;
+  // Any removal costs an RCU grace period, even that of a table that does not exist.
+  if (state_ != State::kAbsent) transaction.removed.push_back(kPolicyTable);
+  if (!ports.empty()) {
+    for (vxlan::nft::Set& set : transaction.added.emplace_back(vxlan::policy_table()).sets) {
+      for (const auto& [port, elements] : ports) set.add_own(elements);
+      set.add_own(timed);
+    }
+  }
+  return socket_->commit(vxlan::nft::encode(transaction), kPolicyTable.str());
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,24 @@
+// Decides which open flows of a workload belong to one of its overlay endpoints, and which of those
+// its policy forbids. An open flow names its peer by address, because a socket knows no MAC. Pure.
+#pragma once
+
+#include <span>
+#include <vector>
+
+#include "vxlan/filter/policy_table.h"
+#include "worker/overlay/reconcile/state.h"
+
+namespace shoal::worker {
+
+// Returns the flows that cross the endpoint's port.
+std::vector<vxlan::OpenFlow> flows_through(const LocalEndpoint& endpoint,
+                                           const OverlayNetwork& network,
+                                           std::span<const vxlan::HeldAddress> floating,
+                                           std::vector<vxlan::OpenFlow> flows);
+
+// Returns the flows that could not start under this policy.
+std::vector<vxlan::OpenFlow> forbidden_flows(const vxlan::EndpointPolicy& policy,
+                                             std::span<const vxlan::HeldAddress> floating,
+                                             std::vector<vxlan::OpenFlow> flows);
+
+}  // namespace shoal::worker
