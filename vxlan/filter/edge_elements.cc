@@ -171,8 +171,9 @@ void add_pinned_port(std::string_view port, std::span<const Ip> addresses,
   out.push_back(MapElement::make(edge::kPinnedLinks, Fields().ifname(port)));
   for (const Ip& address : addresses) {
     out.push_back(edge::address_element(edge::kPinnedAddresses, address));
-    out.push_back(
-        MapElement::make(edge::kOwnAddresses(address.family()), Fields().ifname(port).ip(address)));
+    const Fields own = Fields().ifname(port).ip(address);
+    out.push_back(MapElement::make(edge::kOwnAddresses(address.family()), own));
+    if (address.is_v6()) out.push_back(MapElement::make(edge::kOwnTargets, own));
   }
 }
 

@@ -43,5 +43,6 @@ inline constexpr std::string_view kPinnedLinks = "pinned_links";
 // These are in the bridge table.
 inline constexpr std::string_view kPinnedPorts = "pinned_ports";
 inline constexpr Name kOwnAddresses{"own4", "own6"};
+inline constexpr std::string_view kOwnTargets = "own_nd_targets";
 
 }  // namespace shoal::vxlan::edge

@@ -18,6 +18,7 @@ constexpr Field kList = kPriority;
 constexpr uint32_t kConfirmed = 8;   // in kCtStatus: this is not the connection's first packet
 constexpr uint32_t kUntracked = 64;  // in kCtState
 constexpr uint8_t kIgmp = 2, kGre = 47, kEsp = 50, kAh = 51;
+constexpr uint32_t kNeighbourAdvertisement = 136;
 constexpr uint32_t kMaxCached = 65'536;
 // This is after the spoof check, and before br_netfilter and the chains of ebtables.
 constexpr int32_t kAfterGuard = -390;
@@ -257,13 +258,19 @@ void add_published(Family family, Table& table, Chain& forward, Chain& output) {
 Table port_table() {
   Table table{kEdgePortTable};
   add_set(table, kPinnedPorts, {kIifname});
-  Chain pinned{"pinned"};
+  add_set(table, kOwnTargets, {kIifname, kNdTarget});
+  // A workload that could claim a free address would receive the replies to packets that a
+  // neighbour has forwarded for it.
+  const Rule advertisement =
+      Rule().is(kEtherType, kEtherIp6).protocol(kIcmp6).is(kIcmp6Type, kNeighbourAdvertisement);
+  Chain pinned{"pinned", {}, {Rule(advertisement).jump("advertisement")}};
   for (const Family family : kFamilies) {
     const Key own{kIifname, saddr(family)};
     add_set(table, kOwnAddresses(family), own);
     pinned.rules.push_back(Rule().in(own, kOwnAddresses(family)).accept());
   }
-  pinned.rules.push_back(Rule().is(kEtherType, kEtherArp).accept());
+  pinned.rules.push_back(Rule().in({kIifname, kArpSenderIp}, kOwnAddresses.v4).accept());
+  pinned.rules.push_back(Rule().is(kArpSenderIp, Ip()).accept());
   // The host forwards nothing from these sources.
   pinned.rules.push_back(discovery(Rule().within(kIp6Saddr, link_local6())).accept());
   pinned.rules.push_back(discovery(Rule().is(kIp6Saddr, Ip::v6({}))).accept());
@@ -271,7 +278,10 @@ Table port_table() {
   table.chains = {{"prerouting",
                    Hook{kFilter, kPrerouting, kAfterGuard},
                    {Rule().in({kIifname}, kPinnedPorts).go_to(pinned.name)}},
-                  pinned};
+                  pinned,
+                  {"advertisement",
+                   {},
+                   {Rule().in({kIifname, kNdTarget}, kOwnTargets).leave(), Rule().drop()}}};
   return table;
 }
 
