@@ -5,6 +5,7 @@ shoal_library(worker_dns_server SHELL HOT FOLDERS dns EXCEPT dns/server/test_net
 shoal_library(worker_network_core PURE
   SOURCES host/local/book.cc host/local/pools.cc host/local/predefined.cc host/local/templates.cc
           overlay/groups/group_wire.cc overlay/groups/listeners.cc
+          policy/identity_index.cc policy/inbound_rules.cc policy/policy_resolver.cc
           sandbox/naming/name_files.cc sandbox/naming/space_names.cc
           service/balance/departed_backends.cc service/balance/service_map.cc
           service/floating_ip/candidacy.cc
