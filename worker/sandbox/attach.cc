@@ -278,7 +278,11 @@ void Sandboxes::attach(Scope scope, AttachRequest request,
                                    " endpoints: detach one first"));
   }
   ++slot(scope).counters.attaches;
-  std::make_shared<Attach>(*this, scope, std::move(request), std::move(done))->start();
+  auto observed = [this, done = std::move(done)](Result<Attached> result) {
+    if (result && observer_.attached) observer_.attached(result->endpoint);
+    done(std::move(result));
+  };
+  std::make_shared<Attach>(*this, scope, std::move(request), std::move(observed))->start();
 }
 
 }  // namespace shoal::worker

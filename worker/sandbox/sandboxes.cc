@@ -272,10 +272,14 @@ void Sandboxes::queue_removal(const OperationPtr& operation, const Attachment& r
     done();
   };
   const std::string key = lock_key(id, record.space, record.handed_over);
-  lock(operation, key, [this, operation, id, awaited, target, finish] {
+  const auto proceed = step(operation, [this, operation, id, awaited, target, finish] {
     if (target() == nullptr) return finish();
     operation->may_have_happened = true;
     take_down(operation, id, awaited, finish);
+  });
+  lock(operation, key, [this, target, proceed] {
+    if (target() == nullptr || !observer_.before_removal) return proceed();
+    observer_.before_removal(target()->record.endpoint, proceed);
   });
 }
 

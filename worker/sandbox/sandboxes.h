@@ -66,6 +66,13 @@ class Sandboxes {
     uint64_t detaches = 0;
   };
 
+  // Lets the flow records be read while their endpoint still exists.
+  struct Observer {
+    std::function<void(const manager::Endpoint&)> attached;
+    // The removal continues when the second argument is called.
+    std::function<void(const manager::Endpoint&, std::function<void()>)> before_removal;
+  };
+
   explicit Sandboxes(Ports ports);
   // Every driver must be removed first.
   ~Sandboxes();
@@ -115,6 +122,7 @@ class Sandboxes {
   // NetworkDriver::name_limits() may have changed, or a rename that failed may succeed now.
   void review_names();
 
+  void set_observer(Observer observer) { observer_ = std::move(observer); }
   ExternalEndpoints& external() { return *external_; }
   const EndpointTable& table() const { return table_; }
   std::set<EndpointId> take_changed_overlays() { return table_.take_changed_overlays(); }
@@ -177,6 +185,7 @@ class Sandboxes {
   void wake_waiting();
 
   Ports ports_;
+  Observer observer_;
   std::shared_ptr<int> alive_ = std::make_shared<int>(0);
   std::array<Slot, kScopes> slots_;
   EndpointTable table_;
