@@ -8,6 +8,7 @@ namespace shoal::api {
 
 void add_doctor_route(BlockingRoutes& routes);
 void add_why_route(BlockingRoutes& routes);
+void add_flows_route(BlockingRoutes& routes);
 void add_overview_route(BlockingRoutes& routes, std::string (*own_hostname)());
 
 }  // namespace shoal::api

@@ -9,6 +9,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "diagnose/observe/agent.h"
+#include "diagnose/observe/flows/recorder.h"
 #include "diagnose/observe/host.h"
 #include "diagnose/routes.h"
 #include "manager/security/data_key.h"
@@ -160,7 +161,11 @@ void Node::start_containers() {
         add_path_routes(routes, context);
         add_trace_routes(routes, context);
         add_ingress_trace_routes(routes, context);
-        add_metrics_routes(routes, context);
+        flows_ = std::make_unique<FlowRecorder>(context);
+        strand_.call([this] { flows_->watch(host_view_->sandboxes()); });
+        add_flow_routes(routes, context, *flows_);
+        add_metrics_routes(routes, context, *flows_);
+        api::add_flows_route(diagnoses);
         add_bugreport_routes(routes, paths_);
         api::add_doctor_route(diagnoses);
         api::add_why_route(diagnoses);
@@ -251,6 +256,7 @@ void Node::stop() {
   join_work_.begin();
   role_work_.begin();
   if (backend_) backend_->stop_diagnostics();
+  if (flows_) flows_->stop();
   if (containers_) containers_->stop();
   strand_.call([this] {
     if (host_view_ != nullptr) host_view_->keep_names();
@@ -334,6 +340,7 @@ Status Node::start_worker(const Identity& identity) {
     worker_part_->session().serve_calls(*backend_);
     parts_.worker = &worker_part_->worker();
     life_signs_.set_worker(&worker_part_->worker());
+    flows_->watch(worker_part_->worker());
     if (removal_pending_) on_manager_removed();
   });
   return ok_status();

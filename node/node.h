@@ -42,6 +42,7 @@
 namespace shoal::node {
 
 class CertificateKeeper;
+class FlowRecorder;
 class HostWatch;
 struct Renewed;
 
@@ -213,6 +214,7 @@ class Node final : public api::Lifecycle {
   std::optional<Identity> identity_;
   std::unique_ptr<HostPart> host_part_;  // from start() to stop()
   std::unique_ptr<worker::Containers> containers_;
+  std::unique_ptr<FlowRecorder> flows_;
   std::unique_ptr<api::Backend> backend_;
   std::unique_ptr<WorkerPart> worker_part_;
   std::unique_ptr<ManagerPart> manager_part_;

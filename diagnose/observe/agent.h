@@ -23,6 +23,8 @@ class Containers;
 
 namespace shoal::node {
 
+class FlowRecorder;
+
 // The public facts of a node that is part of a cluster.
 struct NodeIdentity {
   NodeId node;
@@ -78,6 +80,6 @@ void add_port_probe_routes(api::BlockingRoutes& routes, const AgentContext& node
 void add_path_routes(api::BlockingRoutes& routes, const AgentContext& node);
 void add_trace_routes(api::BlockingRoutes& routes, const AgentContext& node);
 void add_ingress_trace_routes(api::BlockingRoutes& routes, const AgentContext& node);
-void add_metrics_routes(api::BlockingRoutes& routes, const AgentContext& node);
+void add_metrics_routes(api::BlockingRoutes& routes, const AgentContext& node, FlowRecorder& flows);
 
 }  // namespace shoal::node

@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "base/codec/unicode.h"
+#include "diagnose/overview/drawn_flows.h"
 #include "diagnose/overview/measured_routes.h"
 #include "diagnose/verdict/doctor/service_checks.h"
 #include "model/container/project.h"
@@ -132,9 +133,12 @@ class Composer {
     for (Overview::Route& route : measured_routes(facts_)) {
       routes_.add(std::move(route), *out_.mutable_routes());
     }
+    for (Overview::Flow& flow : drawn_flows(facts_)) {
+      flows_.add(std::move(flow), *out_.mutable_flows());
+    }
     add_events();
     for (const Budget* each : {&nodes_, &warnings_, &networks_, &services_, &problems_, &tasks_,
-                               &endpoints_, &paths_, &routes_, &labels_}) {
+                               &endpoints_, &paths_, &routes_, &flows_, &labels_}) {
       each->report(out_);
     }
     return std::move(out_);
@@ -439,6 +443,7 @@ class Composer {
   Budget endpoints_{"endpoints", 256};
   Budget paths_{"broken paths", 128};
   Budget routes_{"routes", 96};
+  Budget flows_{"flows", 64};
   Budget labels_{"labels", 256};
   Budget events_{"events", 128};
 };

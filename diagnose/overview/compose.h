@@ -9,6 +9,7 @@
 #include "base/runtime/event_log.h"
 #include "proto/agent_paths.pb.h"
 #include "proto/control.pb.h"
+#include "proto/flows.pb.h"
 #include "proto/overview.pb.h"
 
 namespace shoal::api {
@@ -25,6 +26,7 @@ struct OverviewFacts {
   control::ListTasksResponse tasks;
   std::map<std::string, control::InspectNetworkResponse> usage;  // by network ID
   std::vector<agent::ListPathsResponse> paths;
+  diagnose::GetFlowsResponse flows;
   events::EventLog::Slice events;
 };
 

@@ -1,7 +1,9 @@
 // Serves GetOverview. It makes the calls, and compose.h combines their answers.
 #include <algorithm>
 
+#include "diagnose/flows/gather.h"
 #include "diagnose/overview/compose.h"
+#include "diagnose/overview/drawn_flows.h"
 #include "diagnose/routes.h"
 
 namespace shoal::api {
@@ -16,6 +18,7 @@ constexpr std::chrono::milliseconds kStatusTimeout{3000};
 // covers still appears as a warning of its nodes.
 constexpr size_t kMaxInspectedNetworks = 64;
 constexpr size_t kMaxPathReports = 32;
+constexpr uint32_t kMaxFlowsOfNode = 500;
 
 // Returns the networks whose address usage matters most: those with the most endpoints.
 std::vector<std::string> busiest_networks(const OverviewFacts& facts) {
@@ -80,6 +83,13 @@ void gather_details(Caller& caller, OverviewFacts& facts) {
     request.set_network(id);
     inspections.push_back(caller.start(rpc::kInspectNetwork, std::move(request), kDetailTimeout));
   }
+  // Without a policy in the cluster, only this host's own containers can have flows to show.
+  agent::ListFlowsRequest question;
+  question.set_limit(kMaxFlowsOfNode);
+  const control::ListNodesResponse no_nodes;
+  facts.flows = flows::combine_flows(
+      {}, gather_flows(caller, facts.status, uses_policy(facts) ? facts.nodes : no_nodes, question,
+                       kDetailTimeout));
   for (auto& pending : reports) {
     if (auto paths = pending.get()) facts.paths.push_back(std::move(*paths));
   }
@@ -102,6 +112,9 @@ Result<diagnose::GetOverviewResponse> get_overview(std::string hostname, Caller&
   facts.events = events::process_log().read(0, events::EventLog::kMaxBytes);
 
   diagnose::GetOverviewResponse out = compose_overview(facts);
+  if (!facts.flows.warnings().empty() && facts.flows.since() != 0) {
+    out.add_notices("Some flows are missing. `shoal flows` says which.");
+  }
   const auto is_leaderless = [](const common::HealthWarning& warning) {
     return warning.code() == "quorum-lost" || warning.code() == "no-leader";
   };

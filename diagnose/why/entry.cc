@@ -4,6 +4,7 @@
 #include <map>
 
 #include "diagnose/why/party.h"
+#include "diagnose/why/probe_window.h"
 #include "diagnose/why/targets.h"
 
 namespace shoal::api::why {
@@ -53,14 +54,19 @@ class EntryWalk {
     find_mesh_port();
     choose_witness();
 
-    auto local = connect(node_id_, flow_.address(), unexamined_.empty());
-    auto remote = connect(witness_.value_or(""), flow_.address(), witness_.has_value());
+    std::optional<ProbeWindow> window;
+    if (rules_.has_policy()) open_window(window);
+    auto local = connect(node_id_, flow_.address(), unexamined_.empty() && admits(flow_.address()));
+    auto remote =
+        connect(witness_.value_or(""), flow_.address(), witness_ && admits(witness_address()));
     Targets targets(directory_, node_id_);
     const bool forwards = !rules_.backends().empty() && !is_bound_elsewhere();
     if (forwards) examine_backends(targets);
     local_ = outcome(local);
     remote_ = outcome(remote);
+    window.reset();
 
+    if (!rules_.policy().name().empty()) add_hop(out_, at_node(rules_.policy(), node_));
     add_hop(out_, at_node(forwards ? forwarding_hop() : publication_hop(), node_));
     const bool proven = connects(remote_) && (client_.empty() || client_ == witness_address());
     for (Hop hop : rules_.hops()) {
@@ -96,6 +102,23 @@ class EntryWalk {
     if (!pending) return {};
     const Result<PortTrace> answer = pending->get();
     return answer ? answer->connect() : ProbeResult();
+  }
+
+  void open_window(std::optional<ProbeWindow>& window) const {
+    agent::IgnoreProbesRequest probes;
+    probes.add_tcp_ports(flow_.port());
+    probes.add_addresses(flow_.address());
+    if (witness_) add_node_addresses(directory_, *witness_, probes);
+    window.emplace(directory_, std::set{node_id_}, std::move(probes));
+  }
+
+  // A test connection that the policy drops would say nothing about the client's.
+  bool admits(const std::string& sender) {
+    if (!rules_.has_policy()) return true;
+    const Result<PortTrace> rules = read_rules(sender);
+    if (!rules || rules->policy().result() != Hop::FAILED) return true;
+    denied_senders_.push_back(sender);
+    return false;
   }
 
   void find_mesh_port() {
@@ -284,6 +307,10 @@ class EntryWalk {
       if (fails(remote_) && !out_.has_cause() && explain_witness()) return;
       const std::string witness = directory_.hostname(witness_.value_or(""));
       add_connection(witness, to + "from another node " + outcome_text(remote_), remote_);
+    } else if (!denied_senders_.empty()) {
+      add_hop(out_, at_node(skipped_hop("connection", "the policy allows no test connection from " +
+                                                          list_text(denied_senders_)),
+                            node_));
     } else if (!is_loopback_text(flow_.address())) {
       add_hop(out_,
               at_node(skipped_hop("connection", "no other node can test it from outside"), node_));
@@ -370,7 +397,8 @@ class EntryWalk {
   std::string unexamined_;                     // why `rules_` is empty
   const Catalog::Service* service_ = nullptr;  // It has the port in the routing mesh.
   std::string mesh_address_;
-  std::optional<std::string> witness_;  // the node that stands in for an outside client
+  std::optional<std::string> witness_;       // the node that stands in for an outside client
+  std::vector<std::string> denied_senders_;  // of test connections that were not opened
   ProbeResult local_;
   ProbeResult remote_;
   bool backends_listen_ = false;

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "diagnose/why/destination.h"
+#include "diagnose/why/probe_window.h"
 #include "diagnose/why/targets.h"
 
 namespace shoal::api::why {
@@ -113,11 +114,43 @@ class Walk {
     return !out_.has_cause();
   }
 
+  void open_window(std::optional<ProbeWindow>& window) const {
+    agent::IgnoreProbesRequest probes;
+    if (!destination_.udp) probes.add_tcp_ports(destination_.port);
+    for (const agent::WorkloadEndpoint& endpoint : source_.workload.endpoints()) {
+      probes.add_endpoint_ids(endpoint.id());
+      for (const std::string& each : endpoint.addresses())
+        probes.add_addresses(without_length(each));
+    }
+    add_node_addresses(directory_, source_.node_id, probes);
+    std::set<std::string> nodes = {source_.node_id};
+    for (const std::string& address : addresses_) {
+      if (const auto node = directory_.node_of_endpoint(address)) nodes.insert(*node);
+      if (const Catalog::Node* const node = directory_.node_at(address)) nodes.insert(node->id());
+    }
+    // The connection to the VIP may also reach a backend that is not examined.
+    if (const Catalog::Service* const service = directory_.service_with_vip(vip_)) {
+      for (const Catalog::Backend& backend : service->backends()) nodes.insert(backend.node_id());
+    }
+    window.emplace(directory_, std::move(nodes), std::move(probes));
+  }
+
+  // Returns the address that a published port's policy sees. The node masquerades what leaves it.
+  std::optional<Ip> published_client(const Leg& leg, const Catalog::Node& entry) const {
+    const Catalog::Node* const own = directory_.node(source_.node_id);
+    if (!knows_policy(directory_) || own == nullptr) return std::nullopt;
+    const Result<Ip> address =
+        Ip::parse(own == &entry ? leg.trace.source_address() : own->address());
+    return address ? std::optional(*address) : std::nullopt;
+  }
+
   Status probe(const TraceSourceResponse& state) {
     std::vector<std::string> probed = addresses_;
     // A VIP answers no ping.
     const bool connects_to_vip = !vip_.empty() && destination_.port != 0 && !destination_.udp;
     if (connects_to_vip) probed.push_back(vip_);
+    std::optional<ProbeWindow> window;
+    if (source_.workload.has_policy() || knows_policy(directory_)) open_window(window);
     Pending<TraceSourceResponse> pending = trace(probed, true);
 
     const Membership* const network = membership(addresses_.front());
@@ -129,6 +162,7 @@ class Walk {
     }
     targets.start(transport(network));
     const TraceSourceResponse probes = SHOAL_TRY(pending.get());
+    window.reset();
     if (static_cast<size_t>(probes.destinations_size()) != probed.size()) {
       return data_loss("the source's node probed too few destinations");
     }
@@ -138,6 +172,7 @@ class Walk {
     for (size_t i = 0; i < legs.size(); ++i) {
       legs[i].checksum_errors += probes.tcp_checksum_errors();
       if (legs[i].crosses_underlay) legs[i].checksum_errors += probes.host_udp_checksum_errors();
+      legs[i].policy_in_use = knows_policy(directory_);
       if (!legs[i].if_silent) legs[i].if_silent = explain_silence(legs[i], targets.workload(i));
     }
     if (total_ > legs.size()) {
@@ -191,10 +226,12 @@ class Walk {
     const std::string code = out_.cause().code();
     if (code != "connection-failed" && code != "connection-refused") return;
     const std::string& address = leg.trace.flow().address();
-    if (destination_.port != 0 && directory_.node_at(address) != nullptr) {
+    const Catalog::Node* const entry = directory_.node_at(address);
+    if (destination_.port != 0 && entry != nullptr) {
       Destination published = destination_;
       static_cast<Reference&>(published) = {.name = address, .address = *Ip::parse(address)};
-      const Result<Report> beyond = walk_from_outside(directory_, std::nullopt, published);
+      const Result<Report> beyond =
+          walk_from_outside(directory_, published_client(leg, *entry), published);
       if (!beyond || !beyond->has_cause()) return;
       out_.clear_cause();
       append_report(out_, *beyond);

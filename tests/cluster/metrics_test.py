@@ -191,6 +191,12 @@ class Cluster(ContainerdTest):
         wait_until(lambda: Scrape(self.lab, "h2").series("shoal_floating_ip_held"),
                    "h2 knows the floating IP")
 
+        self.lab.shoal("h1", "service", "create", "--detach", "--name", "audited", "--replicas=0",
+                       "--publish", "8099:80", "--label", "shoal.policy=audit", "busybox")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "audited")
+        wait_until(lambda: Scrape(self.lab, "h1").series("shoal_policy_connections_total"),
+                   "the policy has counters")
+
         # Some metrics exist only during a fault.
         exported = faulty.names.union(*(Scrape(self.lab, host).names for host in self.hosts))
         page = (SOURCE / "docs/reference/metrics.md").read_text()

@@ -3,10 +3,11 @@ import re
 
 from tree import Violation
 
-GATHERERS = r"diagnose/(doctor/|why/|overview/|routes\.h)"
+GATHERERS = r"diagnose/(doctor/|why/|flows/|overview/|routes\.h)"
 # The headers that diagnose/verdict may include. They hold values and functions without I/O.
 VERDICT_INPUTS = (r"base/(types|codec)/|model/|diagnose/verdict/|proto/(findings|\w+\.pb)\.h"
                   r"|vxlan/(model/|plan/|filter/foreign_advice\.h)|worker/dns/codec/"
+                  r"|api/view/flow_view\.h"
                   r"|worker/overlay/paths/path_(checker|status|warnings)\.h")
 
 # (files, what they may not include, why)
@@ -57,7 +58,7 @@ FORBIDDEN = [
     (r"api/(metrics|web)/", r"(?!(base|proto|api/(backend|view|http|metrics|web))/)",
      "a front door only translates: the backend decides, so that no two doors can disagree"),
     (r"diagnose/", r"(node|cli)/", "node/ wires the diagnosis, and hands it what it may read"),
-    (r"diagnose/observe/", r"diagnose/(?!observe/|verdict/(host|trace)/)",
+    (r"diagnose/observe/", r"diagnose/(?!observe/|verdict/(host|trace|flows)/)",
      "an observer reads one host, and knows nothing of who asks"),
     (r"diagnose/verdict/", rf"(?!{VERDICT_INPUTS})",
      "a verdict does no I/O: take what you need as an observation"),

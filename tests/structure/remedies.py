@@ -31,6 +31,7 @@ RISKY = re.compile("|".join([
     IMPERATIVE + r"(?:allow\b(?! more time| [\d,]{5})|admit\b|open (?=the port|these|them|\d))",
     r"-j ACCEPT", r"ufw (?:\w+ )?allow", r"firewall-cmd", r"nft (?:add|insert) rule",
     r"to insecure-registries", r"ip_forward=1", r"usermod",
+    r"if the connection should be allowed",
 ]), re.IGNORECASE)
 # Adjacent literals are one message. Comments and characters match only so that they are skipped.
 LITERAL = r'"(?:[^"\\\n]|\\.)*"'

@@ -2,6 +2,8 @@
 
 #include "base/runtime/strand.h"
 #include "diagnose/observe/agent.h"
+#include "diagnose/observe/flows/policy_hops.h"
+#include "diagnose/observe/flows/policy_view.h"
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/ingress/port_rules.h"
 #include "worker/host/local/published.h"
@@ -102,6 +104,7 @@ Result<TracePublishedPortResponse> trace_published_port(const AgentContext& node
     node.strand.call([&] {
       ObservedWorker* const part = node.parts().worker;
       if (part != nullptr) fill_catalog(part->worker(), *out.mutable_catalog());
+      out.mutable_catalog()->set_uses_policy(uses_policy(node.parts()));
     });
     return out;
   }
@@ -126,7 +129,11 @@ Result<TracePublishedPortResponse> trace_published_port(const AgentContext& node
     return unimplemented("this node's shoald is too old for the request");
   }
   SHOAL_TRY(trace_port_rules(flow, read_hostname(), out));
-  if (out.address_is_local()) node.strand.call([&] { add_publications(node.parts(), flow, out); });
+  if (!out.address_is_local()) return out;
+  node.strand.call([&] {
+    add_publications(node.parts(), flow, out);
+    add_published_policy(node.parts(), request, out);
+  });
   return out;
 }
 

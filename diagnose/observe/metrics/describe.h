@@ -9,6 +9,10 @@
 #include "diagnose/observe/metrics/traffic_meter.h"
 #include "worker/kernel/plane_stats.h"
 
+namespace shoal::node {
+struct FlowTotals;
+}
+
 namespace shoal::node::metrics {
 
 void add_manager_metrics(manager::ManagerMetrics metrics, Families& out);
@@ -19,6 +23,7 @@ void add_worker_metrics(const WorkerFacts& facts, const worker::TunnelTotals& tu
                         Families& out);
 void add_path_metrics(worker::PathSnapshot snapshot, Families& out);
 void add_site_metrics(SiteFacts facts, Families& out);
+void add_flow_metrics(FlowTotals totals, Families& out);
 void add_reconcile_metrics(const worker::PlaneStats::Reconcilers& reconcilers, Families& out);
 void add_traffic_metrics(const TrafficMeter& meter, Families& out);
 

@@ -5,6 +5,7 @@
 #include "base/ports/ports.h"
 #include "base/runtime/strand.h"
 #include "diagnose/observe/agent.h"
+#include "diagnose/observe/flows/recorder.h"
 #include "diagnose/observe/metrics/describe.h"
 #include "diagnose/observe/metrics/procfs.h"
 #include "worker/kernel/guard.h"
@@ -15,7 +16,8 @@ namespace {
 
 class Collector {
  public:
-  explicit Collector(const AgentContext& node) : node_(node), started_(node.clock.wall()) {}
+  Collector(const AgentContext& node, FlowRecorder& flows)
+      : node_(node), flows_(flows), started_(node.clock.wall()) {}
 
   diagnose::GetMetricsResponse collect() {
     const std::lock_guard lock(mutex_);
@@ -29,12 +31,14 @@ class Collector {
     if (facts.worker) add_worker_metrics(*facts.worker, planes.tunnel(), out);
     add_reconcile_metrics(planes.reconcilers(), out);
     add_traffic_metrics(meter_, out);
+    add_flow_metrics(flows_.totals(), out);
     add_process_metrics(started_, out);
     return std::move(out).finish();
   }
 
  private:
   const AgentContext node_;
+  FlowRecorder& flows_;
   const WallTime started_;
   // Scrapes run one at a time. The meter needs its samples in order, and a flood of scrapes then
   // queues only one job on the strand.
@@ -45,11 +49,12 @@ class Collector {
 }  // namespace
 }  // namespace metrics
 
-void add_metrics_routes(api::BlockingRoutes& routes, const AgentContext& node) {
-  routes.add(rpc::kGetMetrics,
-             [collector = std::make_shared<metrics::Collector>(node)](const auto&, api::Caller&) {
-               return Result<diagnose::GetMetricsResponse>(collector->collect());
-             });
+void add_metrics_routes(api::BlockingRoutes& routes, const AgentContext& node,
+                        FlowRecorder& flows) {
+  routes.add(rpc::kGetMetrics, [collector = std::make_shared<metrics::Collector>(node, flows)](
+                                   const auto&, api::Caller&) {
+    return Result<diagnose::GetMetricsResponse>(collector->collect());
+  });
 }
 
 }  // namespace shoal::node

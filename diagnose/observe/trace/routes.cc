@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/runtime/files.h"
+#include "diagnose/observe/flows/policy_hops.h"
 #include "diagnose/observe/trace/trace.h"
 #include "diagnose/observe/trace/workloads.h"
 #include "worker/dns/policy/resolv_conf.h"
@@ -88,6 +89,13 @@ Result<agent::TraceSourceResponse> serve_trace_source(const AgentContext& node,
   if (addresses.empty()) return out;
   SHOAL_TRY(
       worker::trace_destinations(workload.subject, std::move(workload.space.fd), request, out));
+  std::vector<Ip> dns_servers;
+  for (const auto& server : workload.names.own_upstreams) dns_servers.push_back(server.ip);
+  node.strand.call([&] {
+    for (agent::DestinationTrace& trace : *out.mutable_destinations()) {
+      add_outbound_policy(node.parts(), workload.subject, dns_servers, trace);
+    }
+  });
   return out;
 }
 
@@ -96,7 +104,10 @@ Result<agent::TraceTargetResponse> serve_trace_target(const AgentContext& node,
   std::vector<HostPort> addresses;
   if (const Result<Ip> source = Ip::parse(request.source_address())) addresses.push_back({*source});
   OpenedWorkload workload = SHOAL_TRY(open_workload(node, request.handle(), addresses));
-  return worker::trace_target(workload.subject, std::move(workload.space.fd), request);
+  agent::TraceTargetResponse out =
+      SHOAL_TRY(worker::trace_target(workload.subject, std::move(workload.space.fd), request));
+  node.strand.call([&] { add_inbound_policy(node.parts(), workload.subject, request, out); });
+  return out;
 }
 
 }  // namespace

@@ -125,6 +125,7 @@ Status add_endpoints(const AgentContext& node, const OpenedNamespace& space,
     out.set_ingress(network.spec.ingress);
     out.set_gateway(gateway);
     out.set_encryption(encryption_of(network.spec));
+    if (!endpoint.spec.policy.empty()) workload.set_has_policy(true);
     out.set_mac(endpoint.mac.str());
     out.set_interface(interface);
     for (const Prefix& address : endpoint.addresses) out.add_addresses(address.str());

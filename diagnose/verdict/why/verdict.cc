@@ -234,7 +234,8 @@ class Judge {
   // Any answer proves the path, but only a completed connection proves the rules for its port.
   bool is_disproved(const Hop& hop) const {
     if (hop.name() == "mtu" || hop.name() == "tcp integrity" || hop.name() == "loss") return false;
-    if ((is_firewall(hop) && hop.finding().code() != "port-blocked") || hop.name() == "listener") {
+    if ((is_firewall(hop) && hop.finding().code() != "port-blocked") || hop.name() == "listener" ||
+        hop.name() == "policy") {
       return !trace_.flow().udp() && is_answered(probe_);
     }
     // A reset can also come from a rejecting rule before the hop.
@@ -285,7 +286,11 @@ class Judge {
 
   // For UDP, the ping only stands in for the real traffic.
   bool is_inconclusive() const {
-    return trace_.flow().udp() && leg_.arrival && leg_.arrival->ignores_ping();
+    return trace_.flow().udp() &&
+           (policy_drops_ping() || (leg_.arrival && leg_.arrival->ignores_ping()));
+  }
+  bool policy_drops_ping() const {
+    return trace_.policy_drops_ping() || (leg_.arrival && leg_.arrival->policy_drops_ping());
   }
 
   Finding from_probe() const {
@@ -313,7 +318,8 @@ class Judge {
            .evidence = evidence,
            .nodes = {leg_.target_node}});
     }
-    if (tcp_) evidence.push_back("A ping " + outcome_text(trace_.ping()) + ".");
+    if (tcp_ && !policy_drops_ping())
+      evidence.push_back("A ping " + outcome_text(trace_.ping()) + ".");
     if (refused_) evidence.emplace_back("A socket listens, so a rule must reject the connection.");
     if (!answers_ && leg_.echo_arrived) {
       evidence.emplace_back("Echo requests reach the destination, but no reply returns.");
@@ -324,6 +330,9 @@ class Judge {
       if (hop.result() != Hop::SKIPPED) continue;
       evidence.push_back("Not verified: " + hop.name() + " on " + hop.node() + " (" + hop.detail() +
                          ").");
+    }
+    if (!leg_.arrival && !leg_.target_node.empty() && leg_.policy_in_use) {
+      evidence.emplace_back("The destination's shoal.allow.in, if it has one, was not examined.");
     }
     if (leg_.target_node.empty()) {
       evidence.push_back("No hop beyond " + leg_.source_node + " can be examined.");
@@ -342,9 +351,11 @@ class Judge {
 
   Hop probe_hop(const std::optional<Finding>& cause) const {
     const std::string name = tcp_ ? "connection" : "ping";
-    const std::string detail = (tcp_ ? "TCP to " + where_ : "ICMP to " + trace_.flow().address()) +
-                               " " + outcome_text(probe_) +
-                               (trace_.flow().udp() ? "; no UDP datagram was sent" : "");
+    const std::string detail =
+        (tcp_ ? "TCP to " + where_ : "ICMP to " + trace_.flow().address()) + " " +
+        outcome_text(probe_) +
+        (!tcp_ && !cause && policy_drops_ping() ? ", as the policy demands" : "") +
+        (trace_.flow().udp() ? "; no UDP datagram was sent" : "");
     Hop hop = is_answered(probe_) ? passed_hop(name, detail) : skipped_hop(name, detail);
     if (cause && !is_answered(probe_)) {
       hop.set_result(Hop::FAILED);

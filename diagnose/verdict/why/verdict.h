@@ -26,6 +26,8 @@ struct Leg {
   std::string unexamined;    // why `arrival` is absent although the target is a workload
   bool node_silent = false;  // The target's node does not answer the managers.
 
+  bool policy_in_use = false;  // Some workload in the cluster has a network policy.
+
   bool crosses_underlay = false;
   std::optional<agent::PathCheck> path;
   std::string path_unknown;  // why `path` is absent
