@@ -53,7 +53,7 @@ def large_overview():
         "clusterId": "c" * 25, "nodeId": node_id(1), "notices": [], "listsMissing": False,
         "nodes": [node(number) for number in range(1, 101)],
         "networks": [network(i, name, 255) for i, name in enumerate(("ingress", *TEAMS))],
-        "services": services, "tasks": tasks, "endpoints": [], "routes": [],
+        "services": services, "tasks": tasks, "endpoints": [], "routes": [], "flows": [],
         "paths": [{"fromId": node_id(a), "toId": node_id(b), "direction": direction,
                    "port": "4789/udp", "code": "path-broken", "detail": "probes are lost",
                    "since": now} for a, b, direction in BROKEN_PATHS],

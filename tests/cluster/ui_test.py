@@ -180,6 +180,27 @@ class Page(ContainerdTest):
         self.page.click(node("node-3") + " .head")
         self.assertIn("Behind NAT198.51.100.7", self.page.text("#details"))
 
+    def test_flows_are_listed_and_drawn(self):
+        overview = stacked_overview(12, 3, 4)
+        api, web, db = overview["services"][:3]
+
+        def flow(client, verdict, last):
+            return {"client": client["name"], "clientId": client["id"], "server": db["name"],
+                    "serverId": db["id"], "port": "5432/tcp", "direction": "in",
+                    "verdict": verdict, "count": 3, "last": last}
+        overview["flows"] = [flow(web, "denied", 2), flow(api, "denied", 1),
+                             flow({"name": MARKUP, "id": ""}, "would-deny", 1),
+                             flow(api, "allowed", 2)]
+        self.page.answer_with("*/api/overview", overview)
+        self.addCleanup(self.page.call, "Fetch.disable")
+        self.open(shows="shop")
+        self.assertEqual(self.page.each("#flows li")[2],
+                         f"{MARKUP} → {db['name']} 5432/tcpwould deny 3×")
+        self.assertEqual(self.page.each("#flow-arrows .line", "getComputedStyle(e).stroke"),
+                         [GREEN, RED])
+        self.page.click(f'[data-ref="service:{web["id"]}"]')
+        self.assertEqual(len(self.page.each("#flows li")), 1)
+
     @slow
     def test_60_services(self):
         self.check_layout(60, 8, 5)

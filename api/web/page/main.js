@@ -2,6 +2,7 @@
 import {adoptToken, get} from './api.js';
 import {renderDetails} from './details.js';
 import {element, h, input, render} from './dom.js';
+import {renderFlows} from './flows.js';
 import {renderLinks} from './links.js';
 import {moveFocus, renderMap} from './map.js';
 import {buildModel, visibleItems, withRelated} from './model.js';
@@ -22,7 +23,7 @@ let model;
 /** @type {import('./problems.js').Problem[]} */
 let problems = [];
 /** @type {import('./map.js').Scene} */
-let scene = {shown: new Set(), lit: null, selected: undefined};
+let scene = {shown: new Set(), lit: null, selected: undefined, flows: []};
 // The selection as it was last seen.
 /** @type {import('./model.js').Item | undefined} */
 let selection;
@@ -53,12 +54,18 @@ function renderScene() {
   const selected = selection && model.items.get(selection.ref);
   selection = selected || selection;
   const shown = visibleItems(model, input('filter').value, input('only-problems').checked);
-  scene = {shown, selected, lit: selected ? withRelated([selected]) : null};
+  scene = {
+    shown,
+    selected,
+    lit: selected ? withRelated([selected]) : null,
+    flows: model.overview.flows
+  };
   renderMap(scene, model.routes);
   renderDetails(selection, selected !== undefined, problems, model.routes);
   renderProblems(problems, shown);
   renderUsage(shown);
   renderRoutes(model, scene);
+  renderFlows(scene);
   renderLinks(scene);
 }
 

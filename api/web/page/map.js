@@ -7,7 +7,8 @@ import {badge, counted, fullness, icon, meter, number, roundTrip, withoutId} fro
 /**
  * `shown` passed the filter. `lit` is the selection with its related items, or null.
  * @typedef {import('./model.js').Item} Item
- * @typedef {{shown: Set<Item>, lit: Set<Item> | null, selected: Item | undefined}} Scene
+ * @typedef {{shown: Set<Item>, lit: Set<Item> | null, selected: Item | undefined,
+ *   flows: import('./types.js').Flow[]}} Scene
  */
 
 /** @typedef {Item & {kind: 'service'}} Service */

@@ -23,11 +23,14 @@
  *   detail: string, since: number}} Path
  * @typedef {{fromId: string, toId: string, transport: string, relayed: boolean, relayId: string,
  *   roundTripUs: number, lossPercent: number}} Route
+ * @typedef {{client: string, server: string, clientId: string, serverId: string, port: string,
+ *   direction: string, verdict: string, count: number, last: number}} Flow
  * @typedef {{number: number, time: number, type: string, action: string, name: string,
  *   attributes: Label[]}} Event
  * @typedef {{clusterId: string, nodeId: string, notices: string[], listsMissing: boolean,
  *   nodes: Node[], networks: Network[], services: Service[], tasks: Task[],
- *   endpoints: Endpoint[], paths: Path[], events: Event[], routes: Route[]}} Overview
+ *   endpoints: Endpoint[], paths: Path[], events: Event[], routes: Route[],
+ *   flows: Flow[]}} Overview
  *
  * @typedef {{Name: string, Node: string, Result: string, Detail: string}} Hop
  * @typedef {{Code: string, Severity: string, Summary: string, Evidence: string[],
