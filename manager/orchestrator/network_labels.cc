@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "model/node_conditions.h"
 #include "model/policy/match.h"
 #include "model/policy/networks.h"
 #include "model/quote.h"
@@ -37,6 +38,14 @@ std::string any_policy_owner(const Store& store) {
 bool has_address(const NodeAddresses& own, const Ip& address) {
   return own.data_path == address || (own.control && own.control->ip == address) ||
          (own.gossip && own.gossip->ip == address);
+}
+
+// The leader knows only the nodes' routes, so a static route to the subnet hides the warning.
+bool may_hold_floating_ip(const Node& node, const Ip& address) {
+  const auto contains = [&address](const Prefix& route) { return route.contains(address); };
+  return node.spec.availability == Availability::kActive && !is_shutting_down(node) &&
+         (node.status.state != NodeState::kDown || is_cut_off(node)) &&
+         std::ranges::any_of(node.description.host_routes, contains);
 }
 
 // A client that `in` denies can still use a published port, where it has its node's address.
@@ -155,6 +164,14 @@ std::vector<HealthWarning> network_label_warnings(const Store& store, const Serv
   for (const Ip& address : labels.floating) {
     if (const auto problem = floating_problem(store, address)) {
       out.push_back({"service-label-ignored", subject + problem->cause, problem->remedy});
+    } else if (std::ranges::none_of(store.nodes(), [&address](const Node* node) {
+                 return may_hold_floating_ip(*node, address);
+               })) {
+      out.push_back({"floating-ip-no-node",
+                     subject + "no node can take the floating IP " + address.str() +
+                         ", because no live, active node is on its subnet",
+                     "set shoal.floating to an address on the nodes' LAN, or make a node on that "
+                     "subnet available"});
     }
   }
   warn_of_open_ports(service, labels.policy, out);

@@ -109,6 +109,22 @@ TEST_F(NetworkLabelsTest, AFloatingAddressIsNotOneOfTheClusters) {
   EXPECT_THAT(check("shoal.floating", inside.str()), HasSubstr("inside network \"shop\""));
 }
 
+TEST_F(NetworkLabelsTest, AFloatingIpNeedsAnActiveNodeOnItsSubnet) {
+  web_.labels = {{"shoal.floating", "192.0.2.9"}};
+  start();
+  const auto warnings = [this] { return network_label_warnings(store_, service(), container_); };
+  EXPECT_THAT(codes(), ElementsAre("floating-ip-no-node"));
+  UpdateNode op{.id = id_of<NodeId>("h2")};
+  op.description = store_.node(op.id)->description;
+  op.description->host_routes = {*Prefix::parse("192.0.2.0/24")};
+  apply(op);
+  EXPECT_THAT(warnings(), IsEmpty());
+  op.spec = store_.node(op.id)->spec;
+  op.spec->availability = Availability::kDrain;
+  apply(op);
+  EXPECT_EQ(warnings().size(), 1U);
+}
+
 TEST_F(NetworkLabelsTest, NetworksThatCannotEnforceAreRefused) {
   web_.ports.clear();
   web_.task.networks.push_back(add_network("local", "bridge"));
