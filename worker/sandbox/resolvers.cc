@@ -35,6 +35,9 @@ NameServers name_servers_of(const std::vector<SandboxResolvers::Member>& members
   for (const auto& [endpoint, network] : members) {
     const bool is_local = endpoint->scope == Scope::kLocal && network != nullptr;
     if (!is_local || !is_default_bridge(network->spec.name)) return NameServers::kEmbedded;
+    // The policy would deny the workload's own queries to the host's servers.
+    const manager::PolicyText& policy = endpoint->record.endpoint.spec.policy;
+    if (policy.out || policy.audit) return NameServers::kEmbedded;
     for (const Prefix& address : endpoint->record.endpoint.addresses) ipv6 |= address.ip.is_v6();
   }
   return ipv6 ? NameServers::kUpstreams : NameServers::kUpstreamsV4;

@@ -101,6 +101,10 @@ void Sandboxes::set_policy(const EndpointId& id, manager::PolicyText policy) {
   if (endpoint == nullptr) return;
   endpoint->record.endpoint.spec.policy = std::move(policy);
   if (find_attached(id) != nullptr) save(*endpoint);
+  // On the default bridge, the policy decides which servers resolv.conf names.
+  if (const Status served = sync_resolver(endpoint->record.space); !served) {
+    log::warn("sandbox", "cannot update a resolver error={}", served.error().message);
+  }
 }
 
 void Sandboxes::review_names() { registrar_->review(); }
