@@ -55,6 +55,19 @@ TEST(PersistedState, KeepsTheZonesOfDnsServers) {
   EXPECT_EQ(*decoded, state);
 }
 
+TEST(PersistedState, KeepsAPolicyInAFormatThatOlderDaemonsRefuse) {
+  PersistedState state = example();
+  for (auto& [key, attachment] : state.attachments) {
+    attachment.endpoint.spec.policy = {.in = "none", .published = "10.0.0.0/8", .audit = true};
+    const Bytes file = encode_attachment(attachment);
+    const auto decoded = decode_attachment(file, "f");
+    ASSERT_TRUE(decoded.ok());
+    EXPECT_EQ(*decoded, attachment);
+    EXPECT_EQ(decode_frame(kProjectEndpointKind, file, "f").error().code,
+              ErrorClass::kUnimplemented);
+  }
+}
+
 TEST(PersistedState, RoundTrips) {
   for (const PersistedState& state : {PersistedState{}, example()}) {
     const auto decoded = decode_state(encode_state(state), "f");
