@@ -21,6 +21,7 @@ constexpr std::string_view kRepliesOnly = "replies_only", kRecorded = "recorded"
 constexpr FamilySets kPeers{"peers4", "peers6"};
 constexpr std::string_view kForwarders = "forwarders";
 constexpr std::string_view kSinglePorts = "ports", kPortBlocks = "port_blocks";
+constexpr FamilySets kNearby{"nearby4", "nearby6"};
 constexpr std::string_view kSettling = "settling";
 
 constexpr uint32_t kEverythingClass = 0;
@@ -191,6 +192,12 @@ void add_outbound(Table& table) {
   for (const Family family : kFamilies) {
     sent.push_back(refresh(Rule(), kOut, kAcceptedFlows, family).leave());
     reply.push_back(refresh(datagram(), kOut, kAcceptedFlows, family).leave());
+    const Set nearby{.name = std::string(kNearby.of(family)),
+                     .key = {kIifname, daddr(family)},
+                     .interval = true};
+    table.sets.push_back(nearby);
+    reply.push_back(datagram().in(nearby.key, nearby.name).go_to("datagram"));
+    reply.push_back(Rule().in(nearby.key, nearby.name).leave());
   }
   const Key server{kIifname, kSport};
   table.sets.push_back({.name = std::string(kSettling), .key = server, .timeout_ms = kSettlingMs});
@@ -356,20 +363,30 @@ std::vector<Ip> peer_addresses(const AllowedPeer& peer, std::span<const HeldAddr
 }
 
 std::vector<MapElement> policy_elements(std::string_view port, const EndpointPolicy& policy,
-                                        std::span<const HeldAddress> floating) {
+                                        std::span<const HeldAddress> floating,
+                                        std::span<const Prefix> nearby) {
   using namespace policy_rules;
   const Fields name = Fields().ifname(port);
   std::vector<MapElement> out = {MapElement::make(kGuarded, name)};
   if (policy.audit) out.push_back(MapElement::make(kAudit, name));
-  if (policy.replies_only) out.push_back(MapElement::make(kRepliesOnly, name));
+  if (policy.replies_only) {
+    out.push_back(MapElement::make(kRepliesOnly, name));
+    for (const Prefix& prefix : nearby) {
+      out.push_back({kNearby.of(prefix.ip.family()),
+                     Fields(name).ip(prefix.first()).bytes(),
+                     Fields(name).ip(prefix.last()).bytes(),
+                     {}});
+    }
+  }
   if (policy.restricted) {
     out.push_back(MapElement::make(kRestricted, name));
     add_rule_elements(name, policy, floating, out);
   }
   // The clients of the routing mesh would fill the records.
-  if (!policy.replies_only && std::ranges::count(out, kForwarders, &MapElement::map) == 0) {
+  const bool mesh = (policy.replies_only && nearby.empty()) ||
+                    std::ranges::count(out, kForwarders, &MapElement::map) > 0;
+  if (!mesh && (policy.restricted || policy.audit))
     out.push_back(MapElement::make(kRecorded, name));
-  }
   std::sort(out.begin(), out.end());
   return out;
 }

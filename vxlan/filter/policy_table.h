@@ -10,7 +10,7 @@
 //                clears it. A range of ports is stored as single ports and as blocks of 256, so
 //                every lookup is in a hash table.
 //     outbound   Remembers the UDP and SCTP flows that the endpoint starts. If the endpoint may
-//                only reply, it denies them and every SYN.
+//                only reply, it denies them and every SYN, except towards its overlay's subnets.
 //
 // The rules are the same for all policies, which are only set elements. The key of every element
 // starts with the name of a port. Frames that the bridge itself sends come from the daemon or from
@@ -77,9 +77,11 @@ struct HeldAddress {
 // Returns the source addresses that identify the peer.
 std::vector<Ip> peer_addresses(const AllowedPeer& peer, std::span<const HeldAddress> floating);
 
-// Returns the elements that enforce the policy at a port, sorted.
+// Returns the elements that enforce the policy at a port, sorted. An endpoint that may only reply
+// can still start flows to `nearby`, whose prefixes must not overlap.
 std::vector<MapElement> policy_elements(std::string_view port, const EndpointPolicy& policy,
-                                        std::span<const HeldAddress> floating);
+                                        std::span<const HeldAddress> floating,
+                                        std::span<const Prefix> nearby = {});
 // Whether this change of a policy's elements can forbid a flow that was allowed.
 bool can_forbid(const MapElement& element, bool added);
 

@@ -100,7 +100,10 @@ void OverlayPolicy::follow(const OverlayModel& model, const OverlayWork& work,
     if (held.network != model.devices().network) continue;
     floating.push_back({held.endpoint_mac, held.address});
   }
-  const bool addresses_changed = std::exchange(floating_, floating) != floating;
+  const std::vector<Prefix> nearby = nearby_prefixes(model.settings().network);
+  const bool addresses_changed = floating != floating_ || nearby != nearby_;
+  floating_ = std::move(floating);
+  nearby_ = nearby;
   for (const auto& [id, local] : model.locals()) {
     if (!local.desired) continue;
     const std::string name = vxlan::port_name(id);
@@ -125,7 +128,8 @@ void OverlayPolicy::set_policy(const EndpointId& id, bool has_port,
   Port& port = found->second;
   const auto before = std::exchange(port.policy, std::move(policy));
   if (before && !addresses_changed && (before == port.policy || *before == *port.policy)) return;
-  PolicyElements::Elements elements = vxlan::policy_elements(name, *port.policy, floating_);
+  PolicyElements::Elements elements =
+      vxlan::policy_elements(name, *port.policy, floating_, nearby_);
   // An earlier process may have exited between a change and its survey.
   if (added ? has_port
             : !before || !port.revoked.empty() || forbids_more(port.elements, elements)) {
@@ -225,7 +229,7 @@ Status OverlayPolicy::revoke(const OverlayModel& model, const std::string& name,
     std::ranges::move(flows_through(endpoint, model.settings().network, floating_, std::move(open)),
                       std::back_inserter(flows));
   }
-  flows = forbidden_flows(*port.policy, floating_, std::move(flows));
+  flows = forbidden_flows(*port.policy, floating_, nearby_, std::move(flows));
   std::set<vxlan::MapElement> elements;
   for (const vxlan::OpenFlow& flow : flows) {
     elements.insert(vxlan::flow_element(vxlan::kRevokedFlows, name, flow));

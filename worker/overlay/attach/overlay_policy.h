@@ -62,6 +62,7 @@ class OverlayPolicy {
   std::map<std::string, Port> ports_;
   std::set<std::string> unwritten_;  // The kernel may have other elements for these ports.
   std::vector<vxlan::HeldAddress> floating_;
+  std::vector<Prefix> nearby_;
 };
 
 }  // namespace shoal::worker

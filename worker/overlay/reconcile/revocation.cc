@@ -5,6 +5,19 @@
 
 namespace shoal::worker {
 
+std::vector<Prefix> nearby_prefixes(const OverlayNetwork& network) {
+  if (network.ingress) return {};
+  std::vector<Prefix> out = network.subnets;
+  // Linux does route IPv4's link-local addresses, among them those of cloud metadata services.
+  for (const char* const text : {"224.0.0.0/4", "255.255.255.255/32", "fe80::/10", "ff00::/8"}) {
+    const Prefix unrouted = *Prefix::parse(text);
+    std::erase_if(out, [&](const Prefix& subnet) { return unrouted.contains(subnet); });
+    const auto covers = [&](const Prefix& subnet) { return subnet.contains(unrouted); };
+    if (std::ranges::none_of(out, covers)) out.push_back(unrouted);
+  }
+  return out;
+}
+
 std::vector<vxlan::OpenFlow> flows_through(const LocalEndpoint& endpoint,
                                            const OverlayNetwork& network,
                                            std::span<const vxlan::HeldAddress> floating,
@@ -31,6 +44,7 @@ std::vector<vxlan::OpenFlow> flows_through(const LocalEndpoint& endpoint,
 
 std::vector<vxlan::OpenFlow> forbidden_flows(const vxlan::EndpointPolicy& policy,
                                              std::span<const vxlan::HeldAddress> floating,
+                                             std::span<const Prefix> nearby,
                                              std::vector<vxlan::OpenFlow> flows) {
   if (policy.audit || flows.empty()) return {};
   using Rules = std::vector<const vxlan::InboundRule*>;
@@ -45,7 +59,8 @@ std::vector<vxlan::OpenFlow> forbidden_flows(const vxlan::EndpointPolicy& policy
     }
   }
   std::erase_if(flows, [&](const vxlan::OpenFlow& flow) {
-    if (!flow.inbound) return !policy.replies_only;
+    const auto has_peer = [&](const Prefix& prefix) { return prefix.contains(flow.peer.ip); };
+    if (!flow.inbound) return !policy.replies_only || std::ranges::any_of(nearby, has_peer);
     const auto has_port = [&](const vxlan::AllowedPorts& ports) {
       return ports.protocol == flow.protocol && ports.first <= flow.local.port &&
              flow.local.port <= ports.last;

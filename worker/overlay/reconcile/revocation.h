@@ -10,6 +10,10 @@
 
 namespace shoal::worker {
 
+// Returns the destinations that no neighbour routes out of the overlay; none for the ingress
+// network.
+std::vector<Prefix> nearby_prefixes(const OverlayNetwork& network);
+
 // Returns the flows that cross the endpoint's port.
 std::vector<vxlan::OpenFlow> flows_through(const LocalEndpoint& endpoint,
                                            const OverlayNetwork& network,
@@ -19,6 +23,7 @@ std::vector<vxlan::OpenFlow> flows_through(const LocalEndpoint& endpoint,
 // Returns the flows that could not start under this policy.
 std::vector<vxlan::OpenFlow> forbidden_flows(const vxlan::EndpointPolicy& policy,
                                              std::span<const vxlan::HeldAddress> floating,
+                                             std::span<const Prefix> nearby,
                                              std::vector<vxlan::OpenFlow> flows);
 
 }  // namespace shoal::worker
