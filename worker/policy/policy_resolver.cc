@@ -270,7 +270,7 @@ PolicyResolver::Resolved PolicyResolver::resolve(const Guarded& endpoint, const 
   vxlan::EndpointPolicy out;
   out.audit = workload.rules.audit;
   out.restricted = workload.rules.in.has_value();
-  out.replies_only = ingress && workload.rules.out.has_value();
+  out.replies_only = workload.rules.out.has_value();
   // The host's namespace records what arrives through the routing mesh.
   if (!out.restricted && !out.replies_only && (ingress || !out.audit)) return nullptr;
   if (workload.rules.in) {
