@@ -71,10 +71,10 @@ class EdgeTest(ContainerdTest):
         self.addCleanup(self.lab.shoal, "h1", "rm", "-f", name, check=False)
         return self.inside("h1", name)
 
-    def service(self, name, *flags):
+    def service(self, name, *flags, grace="0s"):
         self.lab.shoal("h1", "service", "create", "-d", "--name", name, "--constraint",
-                       "node.hostname==h1", "--stop-grace-period", "0s", *flags, "box", "sleep",
-                       "1000")
+                       "node.hostname==h1", "--stop-grace-period", grace, *flags, "box",
+                       "sleep", "1000")
         self.addCleanup(self.remove_service, name)
         return self.inside("h1", name)
 
@@ -101,12 +101,12 @@ class InCluster(EdgeTest):
     def test_a_service_reaches_and_admits_only_its_lists(self):
         self.start(self.outside, "serve", 53, 80, 81)
         self.start(self.netns["h1"], "serve", 80, 81)
-        self.assertEqual(self.tables(), [])
+        wait_until(lambda: not self.tables(), "there are no tables without a policy")
         rest = f"internet:81, {FRIEND}:80/udp, [{FRIEND6}]:80"
         task = self.service(
             "web", "-p", "8080:90", "-p", "published=8081,target=90,mode=host", "--dns", PRIVATE,
             "-l", f"{OUT}{FRIEND}:80, {rest}",
-            "-l", f"{PUBLISHED}{FRIEND}, {FRIEND6}, {STRANGER}:8081")
+            "-l", f"{PUBLISHED}{FRIEND}, [{FRIEND6}], {STRANGER}:8081")
         self.start(task, "serve", 90)
         self.check(task,
                    [f"{FRIEND} 80 tcp", f"{FRIEND} 80 udp", f"{FRIEND6} 80 tcp",
@@ -126,7 +126,7 @@ class InCluster(EdgeTest):
 
         held = [self.start(task, "hold", f"{FRIEND} 80 tcp", f"{FRIEND6} 80 tcp"),
                 self.start(self.outside, "hold", f"{FRIEND}>{mesh[1]}", f"{FRIEND}>{own}")]
-        self.label("web", OUT + rest, f"{PUBLISHED}{FRIEND}:8081, 127.0.0.1, ::1")
+        self.label("web", OUT + rest, f"{PUBLISHED}{FRIEND}:8081, 127.0.0.1, [::1]")
         self.assertEqual([json.loads(each.stdout.readline()) for each in held],
                          [[f"{FRIEND6} 80 tcp"], [f"{FRIEND}>{own}"]])
         self.check(self.netns["h1"], local, [own])
@@ -138,8 +138,7 @@ class InCluster(EdgeTest):
     def test_limits_outlast_the_daemon_a_flush_and_the_service(self):
         self.start(self.outside, "serve", 80)
         task = self.service("web", "--network", self.network("net"), "-p", "8080:90",
-                            "--stop-grace-period", "6s", "-l", OUT + FRIEND,
-                            "-l", PUBLISHED + FRIEND)
+                            "-l", OUT + FRIEND, "-l", PUBLISHED + FRIEND, grace="10s")
         self.start(task, "serve", 90)
         port = f"{PUBLIC['h1']} 8080 tcp"
 
@@ -248,23 +247,25 @@ class Standalone(EdgeTest):
         self.start(self.outside, "serve", 80)
         host = self.start(self.netns["h1"], "serve", 81)
         network = self.bridge("lan", "--subnet", "172.30.0.0/24")
-        self.start(self.container("neighbour", "--network", network), "serve", 80)
+        free = self.container("neighbor", "--network", network)
+        self.start(free, "serve", 80)
         box = self.container("jailed", "--network", network, "-l", OUT + "172.30.0.1:81/udp")
-        neighbour = self.address("neighbour", network)
-        run(*box, "sh", "-ec", f"ip address add 172.30.0.99/24 dev eth0\n"
-                               f"ip address add {STRANGER}/32 dev lo")
-        run(*self.netns["h1"], "sysctl", "-qw", "net.ipv4.conf.all.rp_filter=0")
+        neighbor = self.address("neighbor", network)
+        run(*box, "ip", "address", "add", "172.30.0.99/24", "dev", "eth0")
+        run(*self.netns["h1"], "sysctl", "-qw", "net.ipv4.conf.all.rp_filter=2")
         for bridged in (0, 1):
             run(*self.netns["h1"], "sysctl", "-qew",
                 f"net.bridge.bridge-nf-call-iptables={bridged}")
-            self.check(box, [f"{neighbour} 80 tcp", "172.30.0.1 81 udp"],
+            self.check(box, [f"{neighbor} 80 tcp", "172.30.0.1 81 udp"],
                        [f"{FRIEND} 80 tcp", f"172.30.0.99>{FRIEND} 80 tcp", "172.30.0.1 81 tcp"])
-        # This datagram looks like a reply in a connection that the host has made.
-        self.check(self.outside, [f"{STRANGER}>{PUBLIC['h1']} 81 udp"], [])
-        run(*self.outside, *PEER, "note", f"{STRANGER}>{PUBLIC['h1']} 81 udp", 5000, "note 1")
-        run(*box, *PEER, "note", f"{STRANGER}>{PUBLIC['h1']} 81 udp", 5000, "note forged")
-        run(*box, *PEER, "note", "172.30.0.1 81 udp", 5001, "note 2")
-        self.assertEqual([host.stdout.readline() for _ in range(2)], ["note 1\n", "note 2\n"])
+        # These datagrams pose as part of another's connection. Only the unrestricted one arrives.
+        target = f"{STRANGER}>{PUBLIC['h1']} 81 udp"
+        run(*self.outside, *PEER, "note", target, 5000, "note genuine")
+        for place, text in ((box, "note restricted"), (free, "note unrestricted")):
+            run(*place, "ip", "address", "add", f"{STRANGER}/32", "dev", "lo")
+            run(*place, *PEER, "note", target, 5000, text)
+        self.assertEqual([host.stdout.readline() for _ in range(2)],
+                         ["note genuine\n", "note unrestricted\n"])
 
     def test_a_port_is_limited_on_every_way_to_it(self):
         network = self.bridge("lan", "--subnet", "172.30.0.0/24", "-o",
