@@ -91,6 +91,18 @@ class EdgeTest(ContainerdTest):
         listed = run(*self.netns[host], "nft", "list", "tables").stdout.splitlines()
         return sorted(line for line in listed if "edge" in line or "mesh-policy" in line)
 
+    def occupy(self, host, table):
+        """Creates a table that the daemon cannot change until the returned process ends."""
+        wait_until(lambda: not self.tables(host), "the earlier tables are gone")
+        owner = subprocess.Popen([*self.netns[host], "nft", "-i"], text=True, stdin=subprocess.PIPE,
+                                 stdout=subprocess.DEVNULL)
+        self.addCleanup(owner.wait)
+        self.addCleanup(owner.stdin.close)
+        owner.stdin.write(f"add table inet {table} {{ flags owner; }}\n")
+        owner.stdin.flush()
+        wait_until(lambda: self.tables(host), "the table is taken")
+        return owner
+
     def flows(self, name):
         shown = self.lab.json("h1", "flows", "--json", name)["Flows"]
         return {(flow["Direction"], flow["Client" if flow["Direction"] == "published" else "Server"]
@@ -228,6 +240,32 @@ class InCluster(EdgeTest):
                    [f"{STRANGER}>{floating} 8080 tcp"])
         self.check(task, ["203.0.113.12 81 tcp"], [f"{floating} 81 tcp"])
 
+    @slow
+    def test_nothing_opens_while_the_kernel_refuses_the_rules(self):
+        owners = [self.occupy("h1", "shoal-edge"), self.occupy("h2", "shoal-mesh-policy")]
+        refused = self.lab.shoal("h1", "run", "--rm", "--network", self.network("net"), "-l",
+                                 OUT + "none", "box", "true", check=False)
+        self.assertIn("cannot enforce the network policy", refused.stderr)
+        owners[0].stdin.close()
+        owners[0].wait()
+        self.start(self.service("web", "-p", "8080:90", "-l", PUBLISHED + FRIEND), "serve", 90)
+        self.start(self.service("open", "-p", "8081:90"), "serve", 90)
+        limited = [f"{client}>{PUBLIC['h2']} 8080 tcp" for client in (FRIEND, STRANGER)]
+        self.check(self.outside, [f"{PUBLIC['h2']} 8081 tcp"], limited)
+        owners[1].stdin.close()
+        self.check(self.outside, limited[:1], limited[1:])
+
+
+@slow
+class Leaving(EdgeTest):
+    HOSTS = 1
+
+    def test_leaving_the_cluster_removes_the_tables(self):
+        self.service("web", "-p", "8080:90", "-l", OUT + "none", "-l", PUBLISHED + "none")
+        wait_until(lambda: len(self.tables()) == 3, "the tables exist")
+        self.lab.shoal("h1", "leave", "--force")
+        self.assertEqual(self.tables(), [])
+
 
 @slow
 class Standalone(EdgeTest):
@@ -300,13 +338,7 @@ class Standalone(EdgeTest):
         self.check(box, [f"{FRIEND} 80 tcp"], [f"{STRANGER} 80 tcp", f"{FRIEND} 80 udp"])
 
     def test_a_container_does_not_start_without_its_rules(self):
-        # Only the process that holds this table can change it.
-        owner = subprocess.Popen([*self.netns["h1"], "nft", "-i"], text=True, stdin=subprocess.PIPE,
-                                 stdout=subprocess.DEVNULL)
-        self.addCleanup(owner.communicate)
-        owner.stdin.write("add table inet shoal-edge { flags owner; }\n")
-        owner.stdin.flush()
-        wait_until(self.tables, "the table is taken")
+        self.occupy("h1", "shoal-edge")
         refused = self.lab.shoal("h1", "run", "--rm", "-l", OUT + "none", "box", "true",
                                  check=False)
         self.assertIn("cannot enforce the network policy", refused.stderr)
