@@ -68,6 +68,18 @@ TEST_F(TaskCoreTest, AReadyTaskIsPreparedAndStartsOnlyWhenItIsTold) {
   EXPECT_EQ(told().at(0).status.message, "");
 }
 
+TEST_F(TaskCoreTest, ATaskIsPreparedWhileItWaitsForThePoliciesOfOtherNodes) {
+  AssignedTask waiting = task('a');
+  waiting.wait = true;
+  assign({waiting});
+  look();
+  core_.done(take(Kind::kFetch), {""}, at());
+  core_.done(take(Kind::kMake), {"a"}, at());
+  EXPECT_THAT(core_.take_steps(), IsEmpty());
+  assign({task('a')}, false);
+  take(Kind::kStart);
+}
+
 TEST_F(TaskCoreTest, AQuickStartIsToldOnce) {
   run('a');
   EXPECT_EQ(state(), TaskState::kRunning);
