@@ -46,6 +46,9 @@ class Flows(Why, ContainerdTest):
         return wait_until(lambda: self.lab.shoal(host, "ps", "-q", "--filter", f"name={service}")
                           .stdout.strip(), f"{service} runs")
 
+    def address(self, host):
+        return self.lab.json("h1", "node", "inspect", host)[0]["Status"]["Addr"]
+
     def connects(self, client, server, port=80, host="h1"):
         return self.lab.shoal(host, "exec", client, "busybox", "timeout", "0.5", "busybox", "nc",
                               server, str(port), "-e", "true", check=False).returncode == 0
@@ -97,15 +100,18 @@ class Flows(Why, ContainerdTest):
 
     @slow
     def test_why_and_doctor_blame_nothing_else(self):
+        h1 = self.address("h1")
         self.server("shop_dns", "--label", "shoal.allow.in=api:80, api:53/udp", "--label",
-                    "shoal.allow.out=none", "--label", "shoal.allow.published=192.0.2.0/24",
-                    "--publish", "8053:80", command=(
-                        "sh", "-c", "busybox dnsd -c /dev/null & exec httpd -f -p 80"))
-        for destination in ("shop_dns:80", "shop_dns:53/udp"):
+                    f"shoal.allow.out={h1}:7946/udp", "--label",
+                    "shoal.allow.published=192.0.2.0/24", "--publish", "8053:80")
+        for destination in ("shop_dns", "shop_dns:80"):
             report = self.why("shop_api", destination)
             self.assertEqual(self.results(report, "policy"), [("h2", "passed")])
-        for destination in ("shop_dns", "shop_dns:81", "shop_dns:54/udp"):
+        self.why("shop_api", "shop_dns:53/udp", "nothing-listening")
+        for destination in ("shop_dns:81", "shop_dns:54/udp"):
             self.why("shop_api", destination, "policy-denied")
+        self.why("blog", "shop_dns", "policy-denied")
+        self.why("shop_dns", f"{h1}:7946/udp", None, "as the policy demands")
         self.why("192.0.2.1", "shop_dns:8053")
         self.why("outside", "shop_dns:8053")
         wait_until(lambda: self.lab.json("h1", "doctor", "--json")["Findings"] == [],
@@ -116,8 +122,8 @@ class Flows(Why, ContainerdTest):
     def test_the_remedies_for_outgoing_connections_and_published_ports(self):
         web = self.server("shop_web", "--label", "shoal.allow.out=none", "--label",
                           "shoal.allow.published=none", "--publish", "8080:80")
-        h1 = self.lab.json("h1", "node", "inspect", "h1")[0]["Status"]["Addr"]
-        h2 = self.lab.json("h1", "node", "inspect", "h2")[0]["Status"]["Addr"]
+        h1 = self.address("h1")
+        h2 = self.address("h2")
         self.follow_remedy(self.why("shop_web", f"{h1}:2377", "policy-denied", "shoal.allow.out"))
         wait_until(lambda: self.connects(web, h1, 2377, host="h2"), "the remedy for out works")
         self.assertFalse(self.connects(web, h1, 7946, host="h2"))
@@ -132,7 +138,7 @@ class Flows(Why, ContainerdTest):
 
     @slow
     def test_a_container_that_exits_at_once_and_its_remedy(self):
-        h1 = self.lab.json("h1", "node", "inspect", "h1")[0]["Status"]["Addr"]
+        h1 = self.address("h1")
         job = ("busybox", "busybox", "timeout", "5", "busybox", "nc", h1, "2377", "-e", "true")
         self.lab.shoal("h2", "run", "--rm", "--name", "job", *AUDIT, *job)
         self.assertEqual(self.suggested("container:job"),
@@ -146,7 +152,8 @@ class Flows(Why, ContainerdTest):
 
     @slow
     def test_flows_outlive_tasks_and_the_daemon_and_include_older_connections(self):
-        task = self.server("shop_pool", command=("busybox", "nc", "-ll", "-p", "80", "-e", *IDLE))
+        task = self.server("shop_pool", command=("busybox", "nc", "-ll", "-p", "80", "-e",
+                                                 "busybox", "cat"))
         wait_until(lambda: self.connects("blog", "shop_pool"), "blog connects before the audit")
         self.lab.shoal("h1", "exec", "-d", self.task("h1", "shop_api"), "busybox", "nc",
                        "shop_pool", "80", "-e", *IDLE)

@@ -185,7 +185,7 @@ TEST(FlowSuggestions, AreAStackFile) {
   EXPECT_EQ(cli::suggestions_yaml(recording.ask(true)), R"(# Stack shop
 version: "3.8"
 services:
-  # Not allowed, because only a rule that opens all ports would allow it: from shop_web on icmp.
+  # Not allowed, because a rule for ICMP alone would open all ports: from shop_web on icmp.
   db:
     deploy:
       labels:
@@ -201,6 +201,7 @@ TEST(FlowSuggestions, NeverWidenAnEnforcedPolicy) {
   recording.see(Flow::IN, kApi, 5432);
   recording.see(Flow::IN, kWeb, 5432);
   recording.set_policy({.in = "api, ops_*", .out = "203.0.113.0/24:443, 192.0.2.1"});
+  recording.see(Flow::IN, kApi, 0, Flow::ALLOWED, kIcmp);
   recording.see(Flow::IN, kBackup, 22, Flow::DENIED);
   for (uint32_t i = 1; i <= 99; ++i)
     recording.see(Flow::OUT, address_end(Ip::v4(0xcb007100 + i)), 443);
@@ -300,6 +301,8 @@ TEST(PolicyHop, NamesTheLabelAndTheCommand) {
     return worker::judge_inbound_policy(db, rules, services, web, {kTcp, port});
   };
   EXPECT_EQ(inbound(80).result(), diagnose::Hop::PASSED);
+  EXPECT_EQ(worker::judge_inbound_policy(db, rules, services, web, {kIcmp, 0}).result(),
+            diagnose::Hop::PASSED);
   EXPECT_EQ(inbound(81).finding().code(), "policy-denied");
   EXPECT_EQ(inbound(81).finding().remedy(),
             "if the connection should be allowed, run `shoal service update --label-add "

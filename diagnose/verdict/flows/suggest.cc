@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/view/flow_view.h"
+#include "diagnose/verdict/trace/policy_verdict.h"
 
 namespace shoal::flows {
 namespace {
@@ -160,7 +161,7 @@ class Suggester {
     std::vector<const Flow*> out;
     std::ranges::copy_if(flows_, std::back_inserter(out), [&](const Flow* flow) {
       return flow->direction() == direction && flow->verdict() != Flow::DENIED &&
-             (enforced ? allows(*flow) : !is_control_message(*flow));
+             !is_control_message(*flow) && (!enforced || allows(*flow));
     });
     return out;
   }
@@ -178,7 +179,7 @@ class Suggester {
       } else if (sources.contains(each)) {
         note("Not allowed, because no rule can name the client", flow);
       } else if (flow.verdict() != Flow::DENIED && is_control_message(flow)) {
-        note("Not allowed, because only a rule that opens all ports would allow it", flow);
+        note("Not allowed, because a rule for ICMP alone would open all ports", flow);
       } else {
         note("Not allowed, because the enforced policy denied it", flow);
       }
@@ -189,8 +190,8 @@ class Suggester {
     const FlowPeer& client = flow.client();
     if (client.kind() != FlowPeer::SERVICE && client.kind() != FlowPeer::CONTAINER) return false;
     const ServiceId service(client.kind() == FlowPeer::SERVICE ? client.name() : "");
-    return policy::find_rule(rules, services_, owner_, {service, client.name()}, target_of(flow)) !=
-           nullptr;
+    return worker::find_inbound_rule(rules, services_, owner_, {service, client.name()},
+                                     target_of(flow)) != nullptr;
   }
 
   std::optional<PeerRule> rule_for(const FlowPeer& client) const {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "diagnose/verdict/flows/flow_book.h"
 #include "diagnose/verdict/trace/subject.h"
 
 namespace shoal::worker {
@@ -63,7 +64,7 @@ struct Ruling {
                          : "the label is \"" + current + "\""}};
     if (addition && !addition->ports) {
       text.evidence.emplace_back(
-          "only a rule that opens all ports allows pings; add :PORT to the destination to examine "
+          "the rule in the remedy opens all ports; add :PORT to the destination to get a rule for "
           "one port");
     }
     return diagnose::failed_hop(kPolicyHop,
@@ -90,6 +91,20 @@ struct Ruling {
 
 }  // namespace
 
+const PeerRule* find_inbound_rule(std::span<const PeerRule> rules,
+                                  const policy::ServiceIndex& services,
+                                  const manager::ServiceId& owner, const policy::Peer& client,
+                                  policy::Target target) {
+  if (target.protocol != flows::kIcmp && target.protocol != flows::kIcmpV6) {
+    return policy::find_rule(rules, services, owner, client, target);
+  }
+  const auto found = std::ranges::find_if(rules, [&](const PeerRule& rule) {
+    const std::array any_port = {PeerRule{rule.kind, rule.name}};
+    return policy::find_rule(any_port, services, owner, client, target) != nullptr;
+  });
+  return found == rules.end() ? nullptr : &*found;
+}
+
 Hop judge_inbound_policy(const PolicyParty& owner, const policy::Policy& policy,
                          const policy::ServiceIndex& services,
                          const std::optional<PolicyParty>& client, policy::Target target) {
@@ -103,7 +118,7 @@ Hop judge_inbound_policy(const PolicyParty& owner, const policy::Policy& policy,
                                          : services.rule_for(client->service, owner.service);
   if (addition) addition->ports = rule_ports(target);
   return ruling.hop(
-      policy::find_rule(rules, services, owner.service, {client->service, client->name}, target),
+      find_inbound_rule(rules, services, owner.service, {client->service, client->name}, target),
       addition);
 }
 

@@ -17,8 +17,14 @@ struct PolicyParty {
   std::string stack;
 };
 
-// Each function requires that `policy` has the label that it judges. In audit mode the hop passes,
-// and says what enforcement would do. The hop names no node.
+// Like policy::find_rule(), but it knows that any rule that names a client also admits its pings.
+const policy::PeerRule* find_inbound_rule(std::span<const policy::PeerRule> rules,
+                                          const policy::ServiceIndex& services,
+                                          const manager::ServiceId& owner,
+                                          const policy::Peer& client, policy::Target target);
+
+// Each of the following requires that `policy` has the label that it judges. In audit mode the hop
+// passes, and says what enforcement would do. The hop names no node.
 
 // `client` is absent if the managers know no endpoint with the sender's address.
 diagnose::Hop judge_inbound_policy(const PolicyParty& owner, const policy::Policy& policy,
