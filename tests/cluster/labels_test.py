@@ -24,7 +24,7 @@ class ServiceLabels(DockerTest):
                            input=json.dumps(stack), check=False)
 
     def tasks(self):
-        return sorted(task["ID"] for task in self.api("GET", "/tasks")
+        return sorted(task["ID"] for task in self.api("GET", "/tasks", filters={"service": ["s_web"]})
                       if task["Status"]["State"] == "running")
 
     @staticmethod
@@ -76,7 +76,6 @@ class ServiceLabels(DockerTest):
                     "--constraint=node.hostname==h2", "--stop-grace-period=1ms",
                     "-p", "published=8091,target=80,mode=host",
                     "-l", "shoal.publish.8091.ip=127.0.0.1", "busybox", "httpd", "-f", "-h", "/www")
-        self.addCleanup(wait_until, lambda: not self.tasks(), "the task has stopped")
         self.addCleanup(self.docker, "service", "rm", "direct")
 
         def answers(address):
