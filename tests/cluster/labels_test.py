@@ -99,6 +99,23 @@ class ServiceLabels(DockerTest):
         wait_until(lambda: "the page" in self.lab.on("h1", *self.requests(f"{own}:8092", 1)).stdout,
                    "the service is public")
 
+    @slow
+    def test_ten_thousand_rules_and_a_task_that_may_not_be_connected(self):
+        rules = ", ".join(f"198.18.{i // 250}.{i % 250}:{1000 + i}" for i in range(10_000))
+        stack = {"version": "3.8", "services": {"app": {
+            "image": "busybox", "command": ["sleep", "999"], "stop_grace_period": "1ms",
+            "deploy": {"labels": {"shoal.allow.out": rules},
+                       "placement": {"constraints": ["node.hostname==h2"]}}}}}
+        self.docker("stack", "deploy", "--resolve-image=never", "-c", "-", "big",
+                    input=json.dumps(stack))
+        self.addCleanup(self.docker, "stack", "rm", "big")
+        task = wait_until(lambda: self.docker("ps", "-qf", "name=big_app", host="h2").stdout,
+                          "the task runs").strip()
+        self.assertEqual(self.api("GET", "/services/big_app")["Spec"]["Labels"]["shoal.allow.out"],
+                         rules)
+        refused = self.docker("network", "connect", "bridge", task, host="h2", check=False)
+        self.assertIn("which has a network policy", refused.stderr)
+
 
 @slow
 class ContainerLabels(DockerTest):
