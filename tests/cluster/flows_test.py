@@ -8,6 +8,7 @@ import tempfile
 from containers import ContainerdTest, main, root_file_system
 from lab import slow, wait_until
 from metrics_test import Scrape, configuration
+from ui_test import Server
 from why_test import Why
 
 AUDIT = ("--label", "shoal.policy=audit")
@@ -91,6 +92,11 @@ class Flows(Why, ContainerdTest):
         self.assertGreater(Scrape(self.lab, "h2").value(
             "shoal_policy_connections_total", workload="shop_db", verdict="denied"), 0)
         self.assertEqual(self.suggested("shop_db"), labels)
+        page = Server(self.lab, "h1")
+        self.addCleanup(page.stop)
+        wait_until(lambda: ("container:blog", "shop_db", "denied") in [
+            (each["client"], each["server"], each["verdict"]) for each in page.overview()["flows"]],
+            "the page gets the denial")
 
         report = self.why("blog", "shop_db:80", "policy-denied", "shoal.allow.in")
         self.follow_remedy(report)

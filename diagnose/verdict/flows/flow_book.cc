@@ -100,10 +100,13 @@ void FlowBook::forget_gone(WallTime now) {
 }
 
 void FlowBook::ignore_probes(const agent::IgnoreProbesRequest& request, Instant now) {
-  std::erase_if(probes_, [&](const auto& each) {
-    return each.second.until <= now || each.first == request.id();
-  });
-  if (request.duration_ms() == 0 || probes_.size() == kMaxProbeSenders) return;
+  std::erase_if(probes_, [&](const auto& each) { return each.second.until <= now; });
+  if (request.duration_ms() == 0) {
+    const auto found = probes_.find(request.id());
+    if (found != probes_.end()) found->second.ended = true;
+    return;
+  }
+  if (probes_.size() == kMaxProbeSenders) return;
   const std::chrono::milliseconds duration(std::min(request.duration_ms(), kMaxProbeMs));
   probes_[request.id()] = {request, now + duration};
 }
@@ -116,7 +119,7 @@ bool FlowBook::is_probe(const Sighting& sighting, Instant now) const {
         sighting.direction == Flow::PUBLISHED
             ? std::ranges::count(probes.addresses(), sighting.peer.name) != 0
             : std::ranges::count(probes.endpoint_ids(), sighting.client_endpoint) != 0;
-    return now < each.second.until && sender &&
+    return now < each.second.until && (!each.second.ended || sighting.from_socket) && sender &&
            (icmp || (sighting.protocol == kTcp &&
                      std::ranges::count(probes.tcp_ports(), sighting.port) != 0));
   });

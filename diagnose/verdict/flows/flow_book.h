@@ -65,6 +65,7 @@ struct Sighting {
   WallTime last;
   std::string client_endpoint;  // its ID, unless the client is only an address
   bool may_be_known = false;    // The book may have counted these connections already.
+  bool from_socket = false;     // It comes from an open socket, and not from a kernel record.
 };
 
 // Turns the cumulative counters of one kernel table into increases.
@@ -146,6 +147,7 @@ class FlowBook {
   struct Probes {
     agent::IgnoreProbesRequest request;
     Instant until;
+    bool ended = false;  // Only the server's sockets may be left.
   };
 
   bool is_probe(const Sighting& sighting, Instant now) const;

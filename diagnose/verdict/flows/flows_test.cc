@@ -143,6 +143,9 @@ TEST(FlowRecords, OnlyTheProbesAreIgnored) {
   EXPECT_EQ(recording.lines(), (Lines{"shop_web 80/tcp 1", "shop_api 5432/tcp 1"}));
   probes.set_duration_ms(0);
   recording.book.ignore_probes(probes, {});
+  recording.book.add({kDb, Flow::IN, kWeb, kTcp, 5432, Flow::ALLOWED, 1, {}, kWeb.name, true, true},
+                     {});
+  EXPECT_EQ(recording.book.size(), 2U) << "the server has not closed the probe's socket yet";
   recording.see(Flow::IN, kWeb, 5432);
   EXPECT_EQ(recording.book.size(), 3U);
 }
