@@ -83,13 +83,13 @@ class FloatingIp(ShopTest):
         wait_until(lambda: set(self.holders(self.ip4)) - {holder} and self.answers(self.ip4), what)
         print(f"\n{what}: served again after {time.monotonic() - began:.1f} s", file=sys.stderr)
 
-    def test_both_families_move_when_the_link_is_lost(self):
+    def test_both_families_answer_before_and_after_a_lost_link(self):
         self.create("web", 8080, f"{self.ip4},{self.ip6}", "--mode", "global")
         wait_until(lambda: len(self.running("web")) == 3, "all tasks run")
-        first, first6 = self.holder(self.ip4), self.holder(self.ip6)
-        self.assertIn(self.client, self.answers(self.ip4))
-        wait_until(lambda: f"Floating:   {self.ip4} on {first} (web)\n"
+        wait_until(lambda: self.client in self.answers(self.ip4), "the task sees the client")
+        wait_until(lambda: f"Floating:   {self.ip4} on {self.holder(self.ip4)} (web)\n"
                    in self.lab.shoal("h2", "status").stdout, "status names the holder")
+        first, first6 = self.holder(self.ip4), self.holder(self.ip6)
         for address, holder, peer in ((self.ip4, first, self.client),
                                       (self.ip6, first6, f"{self.subnet6}:250")):
             route = self.lab.on(holder, "ip", "route", "get", peer).stdout
@@ -162,9 +162,8 @@ class FloatingIp(ShopTest):
 
     @slow
     def test_it_moves_on_drain_and_shutdown_and_goes_with_the_last_label(self):
-        self.create("web", 8080, self.ip4, "--mode", "global")
+        self.create("web", 8080, f"{self.ip4},{self.ip6}", "--mode", "global")
         self.create("api", 8081, self.ip4, "--mode", "global")
-        first = self.holder(self.ip4)
         wait_until(lambda: self.answers(self.ip4, 8081), "both services answer")
 
         def set_availability(host, availability="drain"):
@@ -176,19 +175,27 @@ class FloatingIp(ShopTest):
             self.lab.on(host, "shoald", "--stop-containers", "--containerd", self.containerd.socket,
                         "--containers-dir", directory)
 
+        # The IPv6 address moves at least once, whichever node has it.
+        first6 = self.holder(self.ip6)
+        self.addCleanup(set_availability, first6, "active")
+        set_availability(first6)
+        self.holder(self.ip6, but=first6)
+        first = self.holder(self.ip4, but=first6)
+        set_availability(first6, "active")
         self.addCleanup(set_availability, first, "active")
         self.timed_move("drain", first, set_availability)
         second = self.holder(self.ip4, but=first)
         shut_down(second)
         self.assertNotIn(second, self.holders(self.ip4))
         third = self.holder(self.ip4, but=second)
+        self.assertEqual(self.holder(self.ip6, but=second), third)
         set_availability(first, "active")
         self.remove("api")
         wait_until(lambda: self.status(third)["FloatingIPs"][0]["Services"] == ["web"],
                    "api is gone")
         self.assertEqual(self.holder(self.ip4), third)
         self.lab.shoal("h1", "service", "update", "-d", "--label-rm", "shoal.floating", "web")
-        self.wait_until_released(self.ip4)
+        self.wait_until_released(self.ip4, self.ip6)
 
     @slow
     def test_it_follows_a_local_task(self):
