@@ -186,7 +186,7 @@ class Cluster(ContainerdTest):
 
         floating = self.lab.env("h1")["ADDRESS"].rsplit(".", 1)[0] + ".245"
         self.lab.shoal("h1", "service", "create", "-d", "--name", "floats", "--replicas", "0",
-                       "-p", "8099:80", "-l", f"shoal.floating={floating}", "busybox")
+                       "-p", "8098:80", "-l", f"shoal.floating={floating}", "busybox")
         self.addCleanup(self.lab.shoal, "h1", "service", "rm", "floats")
         wait_until(lambda: Scrape(self.lab, "h2").series("shoal_floating_ip_held"),
                    "h2 knows the floating IP")
