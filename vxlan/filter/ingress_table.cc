@@ -264,8 +264,8 @@ nft::Transaction render_ingress_table(std::span<const MapElement> elements) {
   const Rule follow = Rule()
                           .masked(kCtMark, kIngressMask & ~kDetourBit, kIngressMark)
                           .set_from(kMark, with_ingress_mark(kMark));
-  // Tasks only answer on the ingress network. If the host forwarded a flow that a task starts
-  // there, other tasks would take it for one of the routing mesh.
+  // Tasks only answer on the ingress network. The policy table takes every TCP segment without SYN
+  // for an answer, so the host must not forward those that belong to no connection.
   const Rule unasked = Rule().has(kCtState, kNew).is(kIifname, kIngressLink).drop();
   table.chains.push_back({"follow", Hook{kFilter, kPrerouting, kDstnat - 1}, {follow, unasked}});
   table.chains.push_back({"follow_own", Hook{kRoute, kOutput, kDstnat - 1}, {follow}});
