@@ -51,6 +51,13 @@ TEST_F(Guarded, ProtectsTheEndpointsVipsAndProbeMacsOfItsOwnNetwork) {
   EXPECT_EQ(members(), expected);
 }
 
+TEST_F(Guarded, ProtectsAListedPeerThatGossipHasWithdrawn) {
+  const vxlan::AllowedPeer peer{mac(7), {address("10.0.0.7")}};
+  state_.policies.by_endpoint[EndpointId("0123456789ab")] =
+      std::make_shared<const vxlan::EndpointPolicy>(vxlan::EndpointPolicy{.rules = {{{peer}, {}}}});
+  EXPECT_EQ(std::ranges::count(members(), GuardMember{"", peer.mac, peer.addresses}), 1);
+}
+
 TEST_F(Guarded, GivesTheIngressEndpointNoPort) {
   state_.local[0].gate = true;
   EXPECT_EQ(std::ranges::count(members(), "", &GuardMember::port), 5);
