@@ -24,8 +24,8 @@ class ServiceLabels(DockerTest):
                            input=json.dumps(stack), check=False)
 
     def tasks(self):
-        return sorted(task["ID"] for task in self.api("GET", "/tasks", filters={"service": ["s_web"]})
-                      if task["Status"]["State"] == "running")
+        listed = self.api("GET", "/tasks", filters={"service": ["s_web"]})
+        return sorted(task["ID"] for task in listed if task["Status"]["State"] == "running")
 
     @staticmethod
     def requests(address, count):
