@@ -46,6 +46,9 @@ class Churn(ShopTest):
     def addresses_of(self, name):
         return {address for address, _ in self.results(name)}
 
+    def assert_addresses_were_reused(self):
+        self.assertTrue(self.addresses_of("api") & self.addresses_of("blog"))
+
     def update(self, name):
         self.lab.on("h1", "shoal", "service", "update", "--force", name, timeout=180)
 
@@ -74,7 +77,7 @@ class Churn(ShopTest):
             list(pool.map(self.update, ("api", "blog")))
         self.crash("h2")
         self.update("blog")
-        self.assertTrue(self.addresses_of("api") & self.addresses_of("blog"), "no address was reused")
+        self.assert_addresses_were_reused()
         self.assert_policy_held()
 
     @slow
@@ -87,7 +90,7 @@ class Churn(ShopTest):
                 wait_until(lambda: self.lab.shoal(
                     "h1", "service", "inspect", "--format", "{{.UpdateStatus.State}}",
                     name).stdout == "completed\n", f"the update of {name} completes", 180)
-        self.assertTrue(self.addresses_of("api") & self.addresses_of("blog"), "no address was reused")
+        self.assert_addresses_were_reused()
         self.assert_policy_held()
 
 

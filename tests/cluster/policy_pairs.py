@@ -3,6 +3,7 @@
 AllPairs is mixed into a test whose two hosts have the image busybox, in the lab or in deploy/vm.
 SHOAL_SEED replaces the seed.
 """
+import contextlib
 import itertools
 import json
 import os
@@ -82,12 +83,15 @@ class AllPairs:
             wanted = self.wanted()
             verdicts += wanted.values()
             policies = {owner.name: owner.policy.labels() for owner in self.owners}
-            with self.subTest(seed=seed, round=number, policies=policies):
+            try:
                 self.wait_for_policies(wanted)
                 self.check_held(held, wanted)
                 self.check_changed_addresses()
                 held, wrong = self.connect(wanted, "hold")
                 self.assertEqual(wrong, [])
+            except AssertionError as error:
+                error.add_note(f"seed {seed}, round {number}: {json.dumps(policies, indent=1)}")
+                raise
         self.assertGreater(min(verdicts.count(True), verdicts.count(False)), len(verdicts) / 10)
         self.assertEqual([each.container for each in self.endpoints],
                          [each.container for each in self.listed()], "a task was replaced")
@@ -272,11 +276,13 @@ class AllPairs:
             if server is not client and server is not victim:
                 token = f"{number}:{client}[{by_mac},{by_address}]>{server}:{port}"
                 frames[token] = (by_mac.mac, by_address.addresses[0], server.mac,
-                                 server.addresses[0], port)
+                                 server.addresses[0], (20000 + number, port))
                 if by_mac is by_address is client and model.allows_in(
                         client.owner, server.owner, self.owners, port, "udp"):
                     allowed.add(token)
         self.peers[client.host]("send_frames", client.netns, interface, frames)
         heard = set()
-        self.wait(lambda: heard.update(self.heard()) or allowed <= heard, "the frames arrive")
+        with contextlib.suppress(AssertionError):  # The comparison below says what is missing.
+            wait_until(lambda: heard.update(self.heard()) or allowed <= heard, "the frames arrive",
+                       self.PROBE_SECONDS)
         self.assertEqual((heard | self.heard()) & frames.keys(), allowed)

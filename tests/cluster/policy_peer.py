@@ -39,13 +39,13 @@ def connect(netns, source, address, port, protocol):
     return client
 
 
-def udp_frame(source_mac, source, target_mac, target, port, payload):
+def udp_frame(source_mac, source, target_mac, target, ports, payload):
     header = struct.pack("!BBHHHBBH4s4s", 0x45, 0, 28 + len(payload), 0, 0, 64, socket.IPPROTO_UDP,
                          0, socket.inet_aton(source), socket.inet_aton(target))
     checksum = -sum(struct.unpack("!10H", header)) % 0xffff
     return (bytes.fromhex((target_mac + source_mac).replace(":", "")) + b"\x08\x00" + header[:10] +
             struct.pack("!H", checksum) + header[12:] +
-            struct.pack("!4H", 9, port, 8 + len(payload), 0) + payload)
+            struct.pack("!4H", *ports, 8 + len(payload), 0) + payload)
 
 
 class Servers(threading.Thread):
@@ -58,6 +58,7 @@ class Servers(threading.Thread):
         for kind, handler in ((socket.SOCK_STREAM, self.accept), (socket.SOCK_DGRAM, self.answer)):
             server = open_socket(netns, socket.AF_INET6, kind)
             server.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_RECVPKTINFO, 1)
+            server.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             server.bind(("::", port))
             if kind == socket.SOCK_STREAM:
                 server.listen(1024)
