@@ -192,7 +192,7 @@ class Cluster(ContainerdTest):
                    "h2 knows the floating IP")
 
         self.lab.shoal("h1", "service", "create", "--detach", "--name", "audited", "--replicas=0",
-                       "--publish", "8098:80", "--label", "shoal.policy=audit", "busybox")
+                       "--publish", "8070:80", "--label", "shoal.policy=audit", "busybox")
         self.addCleanup(self.lab.shoal, "h1", "service", "rm", "audited")
         wait_until(lambda: Scrape(self.lab, "h1").series("shoal_policy_connections_total"),
                    "the policy has counters")
