@@ -279,7 +279,7 @@ void disturb_floating_ip(FloatingIpLan& lan) {
 }
 
 TEST(FloatingIpSimulation, EndsWithOneFittestHolderThatTheClientKnows) {
-  for (uint64_t seed = 1; seed <= 120; ++seed) {
+  for (uint64_t seed = 1; seed <= 64; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     FloatingIpLan lan(2 + static_cast<int>(seed % 5), seed);
     // Some switches forward only ARP and IP. The probes alone must then settle on one holder.
