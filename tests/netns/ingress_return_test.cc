@@ -121,8 +121,10 @@ TEST_F(Ingress, ATaskDoesNotReachThemBehindTagsEither) {
     });
     return sent.ok() && !ear.hear(300).empty();
   };
-  for (const int tags : {0, 1, 2, 3}) EXPECT_FALSE(is_heard(tags)) << tags;
+  // The host's own rules would drop these frames too.
   planes_.clear();
+  lab_.in("h1", "nft flush ruleset");
+  for (const int tags : {0, 1, 2, 3}) EXPECT_FALSE(is_heard(tags)) << tags;
   lab_.in_overlay(1, network_, "nft flush ruleset");
   EXPECT_TRUE(is_heard(0)) << "the test can tell";
 }
