@@ -4,7 +4,7 @@ import select
 import signal
 import subprocess
 
-from lab import SETTLE_SECONDS, SOURCE
+from lab import SETTLE_SECONDS, SOURCE, wait_until
 from runtimes import NETWORK, PAGE, RuntimesTest, main
 
 
@@ -49,6 +49,16 @@ class Mixed(RuntimesTest):
             fetched = runtime("run", "--rm", "--network", NETWORK, "box", "wget", "-qO-",
                               "http://web/")
             self.assertEqual(fetched.stdout, PAGE)
+
+    def test_a_policy_tells_the_runtimes_containers_apart(self):
+        update = ("h1", "service", "update", "-d", "web")
+        self.addCleanup(self.lab.shoal, *update, "--label-rm", "shoal.allow.in")
+        # A bare name matches only services.
+        for rules, allowed in (("container:pod:80, dock", "pod"), ("container:dock, pod", "dock")):
+            self.lab.shoal(*update, "--label-add", f"shoal.allow.in={rules}")
+            wait_until(lambda: [name for name in self.runtimes if self.inside(
+                name, "nc", "-w", "2", "web", "80", check=False).returncode == 0] == [allowed],
+                f"only {allowed} reaches the service")
 
     def test_connections_outlive_restarts_of_the_daemons(self):
         clients = {"pod to web": self.connect("pod", "h2", self.virtual_ip()),
