@@ -110,7 +110,7 @@ Result<std::string> take_rule_address(std::string_view& text) {
 
 Result<Prefix> parse_rule_prefix(const std::string& text) {
   if (const Result<Ip> ip = Ip::parse(text)) return Prefix{*ip, static_cast<uint8_t>(ip->bits())};
-  const Result<Prefix> prefix = Prefix::parse(text);
+  Result<Prefix> prefix = Prefix::parse(text);
   if (!prefix) {
     return invalid_argument(quote_input(text) +
                             " is not an IP address or a subnet in CIDR notation");
@@ -188,7 +188,7 @@ Status parse_directions(const manager::PolicyText& text, Policy& out) {
   out.audit = text.audit;
   const Status in = parse_direction(kInLabel, text.in, parse_in_rules, out.in);
   const Status outbound = parse_direction(kOutLabel, text.out, parse_out_rules, out.out);
-  const Status published =
+  Status published =
       parse_direction(kPublishedLabel, text.published, parse_published_rules, out.published);
   SHOAL_TRY(in);
   SHOAL_TRY(outbound);

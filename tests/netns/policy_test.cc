@@ -119,7 +119,7 @@ struct FrameBuilder {
   Mac from, to;
   Ip source4, target4, source6, target6;
 
-  Bytes frame(std::vector<uint16_t> types, const Bytes& payload) const {
+  Bytes frame(const std::vector<uint16_t>& types, const Bytes& payload) const {
     ByteWriter out;
     out.raw(to.bytes());
     out.raw(from.bytes());

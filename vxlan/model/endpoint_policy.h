@@ -45,8 +45,8 @@ struct EndpointPolicy {
   bool restricted = false;
   // Their order does not matter. A peer may be in several, and port ranges may overlap.
   std::vector<InboundRule> rules;
-  // The endpoint may answer, but may not start a flow. This is `shoal.allow.out` on the ingress
-  // network.
+  // The endpoint has `shoal.allow.out`. It may answer, but may not start a flow that a neighbour
+  // would route out of the overlay. On the ingress network, it may not start any flow.
   bool replies_only = false;
 
   friend bool operator==(const EndpointPolicy&, const EndpointPolicy&) = default;

@@ -126,7 +126,7 @@ bool FlowBook::is_probe(const Sighting& sighting, Instant now) const {
 }
 
 End FlowBook::folded(const List& list, Key key) const {
-  const End peer = key.peer;
+  End peer = key.peer;
   const std::optional<Prefix> address = prefix_of(peer.name);
   if (peer.kind != FlowPeer::ADDRESS || !address || list.contains(key)) return peer;
   key.peer = {};
