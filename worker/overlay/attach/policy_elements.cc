@@ -47,7 +47,7 @@ Result<PolicyElements::Elements> PolicyElements::list(std::string_view set) {
   return socket_->list(kPolicyTable.name, set, kPolicyTable.family);
 }
 
-Status PolicyElements::write(ByPort ports, const Elements& timed) {
+Status PolicyElements::write(ByPort&& ports, const Elements& timed) {
   std::vector<vxlan::ElementChange> changes;
   for (auto& [port, elements] : ports) {
     Elements& before = held_[port];
@@ -62,9 +62,9 @@ Status PolicyElements::write(ByPort ports, const Elements& timed) {
   }
   for (const vxlan::MapElement& element : timed) changes.push_back({true, element});
   if (held_.empty() ? state_ == State::kAbsent : intact() && changes.empty()) return ok_status();
-  const Status written = intact() && !held_.empty()
-                             ? socket_->change(kPolicyTable.name, changes, kPolicyTable.family)
-                             : write_table(held_, timed);
+  Status written = intact() && !held_.empty()
+                       ? socket_->change(kPolicyTable.name, changes, kPolicyTable.family)
+                       : write_table(held_, timed);
   if (!written) {
     state_ = State::kUnknown;
     held_.clear();

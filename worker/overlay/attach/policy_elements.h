@@ -33,7 +33,7 @@ class PolicyElements {
   // These need refresh() first.
   // Replaces the elements of these ports, and adds `timed` to the sets with timeouts. The table is
   // created or restored as needed, and is removed with the last port's elements.
-  Status write(ByPort ports, const Elements& timed);
+  Status write(ByPort&& ports, const Elements& timed);
   Result<Elements> list(std::string_view set);
 
   // Closes the socket, which keeps the namespace alive and may block for some milliseconds.
