@@ -99,7 +99,9 @@ class Unhealthy(ContainerdTest):
         self.run_container("h2", "looping", "--restart always", "exit 3")
         problems = self.expect(forks="task-exiting", looping="container-restarting")
         self.assertEqual(problems["looping"]["Nodes"], ["h2"])
-        self.assertIn("exit code was 3", problems["looping"]["Evidence"][0])
+        self.assertRegex(problems["looping"]["Evidence"][0], "exit code was 3|is running")
+        wait_until(lambda: "exit code was 3" in str(self.problems().get("looping")),
+                   "doctor names the exit code between two runs")
 
     @slow
     def test_slow_crash_loops_are_named_while_they_run(self):

@@ -25,9 +25,12 @@ bool is_between_exits(const ContainerFacts& container, WallTime now) {
 }
 
 std::vector<std::string> restart_evidence(const ContainerStatus& status) {
+  // As in Docker, a start resets the exit code.
+  const std::string last = status.state() == ContainerStatus::RUNNING
+                               ? "it is running at the moment"
+                               : "its last exit code was " + std::to_string(status.exit_code());
   std::vector<std::string> lines{"Its restart count is " + std::to_string(status.restarts()) +
-                                 ", and its last exit code was " +
-                                 std::to_string(status.exit_code()) + "."};
+                                 ", and " + last + "."};
   if (status.oom_killed()) lines.emplace_back("The kernel killed it for lack of memory.");
   if (!status.error().empty()) lines.push_back(as_sentence("it did not start: " + status.error()));
   return lines;
