@@ -241,7 +241,9 @@ class WithPodman(TranscriptTest):
         self.podman.add_network(name)
 
     def serve(self, name, *flags):
-        self.addCleanup(self.podman, "rm", "-f", "-t", "0", name)
+        # In a user namespace, Podman's first try sometimes finds the container's shm still mounted.
+        self.addCleanup(wait_until, lambda: self.podman("rm", "-f", "-t", "0", name),
+                        f"{name} is removed")
         self.podman("run", "-d", "--name", name, *flags, *SERVE)
 
     def wait_for_port(self, port):
