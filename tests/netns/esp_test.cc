@@ -290,6 +290,8 @@ TEST_P(EspTraffic, AConnectionOutlivesADaemonsEndAndTheLossOfAllKeys) {
 TEST_P(EspTraffic, WhatArrivesForNobodyIsNotQuotedInClear) {
   make();
   ASSERT_TRUE(connected());
+  // The answers to the other host's tunnel probes would use up the rate limit for ICMP errors.
+  lab_.in("h2", "sysctl -qw net.ipv4.icmp_ratelimit=0 net.ipv6.icmp.ratelimit=0");
   lab_.stop(2);
   lab_.in_overlay(2, network_, "ip link del vxlan0");
   EXPECT_FALSE(leaks());
