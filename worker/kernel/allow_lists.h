@@ -22,7 +22,7 @@ struct PortTranslation {
   uint16_t last = 0;
   uint16_t target = 0;
 
-  friend auto operator<=>(const PortTranslation&, const PortTranslation&) = default;
+  friend auto operator<=>(const PortTranslation&, const PortTranslation&) = default;  // NOLINT
 };
 
 struct AllowListSpec {
