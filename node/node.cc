@@ -19,6 +19,7 @@
 #include "node/bugreport.h"
 #include "node/certificate_keeper.h"
 #include "node/host_watch.h"
+#include "node/migration_route.h"
 #include "proto/resources.pb.h"
 #include "worker/runtime/containers.h"
 #include "worker/tasks/task_runner.h"
@@ -167,6 +168,7 @@ void Node::start_containers() {
         add_metrics_routes(routes, context, *flows_);
         api::add_flows_route(diagnoses);
         add_bugreport_routes(routes, paths_);
+        add_migration_route(routes, paths_, config_.dockerd_socket.value_or(""));
         api::add_doctor_route(diagnoses);
         api::add_why_route(diagnoses);
         api::add_overview_route(diagnoses, read_hostname);

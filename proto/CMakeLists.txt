@@ -7,8 +7,8 @@ shoal_proto(proto_calls
         control_rebalance events external images resources streams
   DEPS proto_objects)
 shoal_proto(proto_diagnostics SMALL
-  FILES agent_flows agent_host agent_ingress agent_paths agent_ports agent_trace bugreport doctor
-        finding flows metrics overview why
+  FILES agent_flows agent_host agent_ingress agent_migration agent_paths agent_ports agent_trace
+        bugreport doctor finding flows metrics overview why
   DEPS proto_objects)
 # What only daemons send.
 shoal_proto(proto_daemon FILES ca containerd dispatch DEPS proto_objects)

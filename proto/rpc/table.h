@@ -145,6 +145,8 @@
   SHOAL_READ_RPC(X, agent, Ingress, TracePublishedPort) \
   SHOAL_READ_RPC(X, agent, Flows, ListFlows) \
   SHOAL_READ_RPC(X, agent, Flows, IgnoreProbes) \
+  X(RunMigrationStep, "agent.Migration/RunMigrationStep", kWrite, agent, RunMigrationStepRequest, \
+    agent, RunMigrationStepResponse) \
   SHOAL_RESOURCES_RPC(X, FindNetworks, kRead, FindNetworksRequest, control, ListNetworksResponse) \
   SHOAL_RESOURCES_RPC(X, FindServices, kRead, FindServicesRequest, control, ListServicesResponse) \
   SHOAL_RESOURCES_RPC(X, FindTasks, kRead, FindTasksRequest, control, ListTasksResponse) \

@@ -8,6 +8,7 @@
 #include "proto/agent_exec.pb.h"
 #include "proto/agent_host.pb.h"
 #include "proto/agent_ingress.pb.h"
+#include "proto/agent_migration.pb.h"
 #include "proto/agent_paths.pb.h"
 #include "proto/agent_ports.pb.h"
 #include "proto/agent_trace.pb.h"
@@ -64,6 +65,7 @@ TEST(RpcTable, EachRpcHasOneRow) {
                            agent::ListenForProbesRequest::descriptor()->file(),
                            agent::ListFlowsRequest::descriptor()->file(),
                            diagnose::GetFlowsRequest::descriptor()->file(),
+                           agent::RunMigrationStepRequest::descriptor()->file(),
                            agent::ListPathsRequest::descriptor()->file(),
                            agent::DescribeWorkloadRequest::descriptor()->file(),
                            agent::TracePublishedPortRequest::descriptor()->file()}) {
