@@ -24,6 +24,7 @@ struct CreateNetwork {
   NetworkId id;
   NetworkSpec spec;
   std::vector<Prefix> avoid;  // routes of the hosts: no subnet drawn from the pools overlaps them
+  std::optional<Vni> first_vni{};  // The search for a free VNI starts here, not at next_vni.
 };
 struct RemoveNetwork {
   NetworkId id;
