@@ -26,6 +26,7 @@ from machine import ACCELERATORS, KERNEL_ARGUMENTS, Machine
 
 SOURCE = Path(__file__).parents[2]
 BASE = Path("/var/lib/shoal-vm")
+TEST_PACKAGES = Path("/var/cache/shoal-tests/packages")  # unpacked by deploy/install-packages
 MAX_MACHINES = 9       # each takes half a gigabyte, and seconds of a processor to boot
 END_SECONDS = 20       # for a killed process to be gone
 PROBE_SECONDS = 20     # for a kernel to say a word; without emulation it takes one
@@ -72,7 +73,8 @@ class Cluster:
     def shared(self):
         """What the machines see of this one: programs, libraries, /etc, the build, its tests."""
         system = [Path("/", name) for name in ("usr", "etc", "bin", "sbin", "lib", "lib64")]
-        paths = [path for path in system if path.is_dir() and not path.is_symlink()]
+        paths = [path for path in (*system, TEST_PACKAGES)
+                 if path.is_dir() and not path.is_symlink()]
         return map(str, paths + [SOURCE / "deploy", SOURCE / "tests", initramfs.KERNEL_DIR,
                                  self.bin_dir()])
 
