@@ -2,15 +2,12 @@
 
 #include <pthread.h>
 
+#include <algorithm>
+
 namespace shoal::worker {
-namespace {
 
-// A thread is kept for the next job: starting a container is many of them.
-constexpr std::chrono::seconds kIdleTime{5};
-
-}  // namespace
-
-Crew::Crew(size_t most) : most_(most), clock_([this] { keep_time(); }) {
+Crew::Crew(size_t most, Duration idle_time)
+    : most_(most), idle_time_(idle_time), clock_([this] { keep_time(); }) {
   pthread_setname_np(clock_.native_handle(), "shoal-crew-time");
 }
 
@@ -20,7 +17,7 @@ void Crew::stop() {
     stopping_ = true;
     for (auto& [when, job] : later_) begin(std::move(job));
     later_.clear();
-    wake_.notify_all();
+    for (std::condition_variable* wake : idle_) wake->notify_one();
     changed_.notify_all();
   }
   changed_.wait(lock, [this] { return threads_ == 0; });
@@ -45,22 +42,34 @@ bool Crew::after(Duration delay, std::function<void()> job) {
 
 void Crew::begin(std::function<void()> job) {
   waiting_.push_back(std::move(job));
-  if (idle_ >= waiting_.size()) return wake_.notify_one();
+  if (!idle_.empty()) {
+    idle_.back()->notify_one();
+    idle_.pop_back();
+    return;
+  }
   if (threads_ == most_) return;
   ++threads_;
   std::thread([this] { work(); }).detach();
 }
 
+// Returns false if the thread shall end.
+bool Crew::wait_for_job(std::unique_lock<std::mutex>& lock) {
+  std::condition_variable wake;
+  const auto chosen = [&] { return std::ranges::find(idle_, &wake) == idle_.end(); };
+  // A thread that has just finished a job may take the job for which this one was woken.
+  while (waiting_.empty() && !stopping_) {
+    idle_.push_back(&wake);
+    const bool woken = wake.wait_for(lock, idle_time_, [&] { return stopping_ || chosen(); });
+    std::erase(idle_, &wake);
+    if (!woken) break;
+  }
+  return !waiting_.empty();
+}
+
 void Crew::work() {
   pthread_setname_np(pthread_self(), "shoal-crew");
   std::unique_lock lock(mutex_);
-  while (true) {
-    if (waiting_.empty() && !stopping_) {
-      ++idle_;
-      wake_.wait_for(lock, kIdleTime, [this] { return stopping_ || !waiting_.empty(); });
-      --idle_;
-    }
-    if (waiting_.empty()) break;
+  while (wait_for_job(lock)) {
     {
       const std::function<void()> job = std::move(waiting_.front());
       waiting_.pop_front();

@@ -10,6 +10,7 @@
 #include <map>
 #include <mutex>
 #include <thread>
+#include <vector>
 
 #include "base/types/time.h"
 
@@ -17,8 +18,9 @@ namespace shoal::worker {
 
 class Crew {
  public:
-  // `most`: jobs at a time; the rest waits.
-  explicit Crew(size_t most);
+  // `most`: jobs at a time; the rest waits. A thread stays for `idle_time` after a job, because
+  // starting a container takes many jobs.
+  explicit Crew(size_t most, Duration idle_time = std::chrono::seconds(5));
   ~Crew() { stop(); }
   Crew(const Crew&) = delete;
   Crew& operator=(const Crew&) = delete;
@@ -35,16 +37,19 @@ class Crew {
   void keep_time();
   void work();
   void begin(std::function<void()> job);  // with mutex_ held
+  bool wait_for_job(std::unique_lock<std::mutex>& lock);
 
   const size_t most_;
+  const Duration idle_time_;
   std::mutex mutex_;  // guards all below
   std::condition_variable changed_;
   std::deque<std::function<void()>> waiting_;
   std::multimap<Moment, std::function<void()>> later_;
   size_t threads_ = 0;
-  size_t idle_ = 0;
   bool stopping_ = false;
-  std::condition_variable wake_;  // of idle threads
+  // The thread that became idle last gets the next job. If the threads took turns, a trickle of
+  // jobs would keep every thread of an earlier burst alive.
+  std::vector<std::condition_variable*> idle_;
   std::thread clock_;
 };
 

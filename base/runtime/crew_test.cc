@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <future>
 #include <latch>
 #include <thread>
 
@@ -31,6 +32,33 @@ TEST(Crew, NoMoreThanItsMostRunAtATime) {
   }
   crew.stop();
   EXPECT_LE(most, 3);
+}
+
+TEST(Crew, ATrickleOfJobsLetsTheThreadsOfABurstEnd) {
+  static std::atomic<int> alive{0};
+  struct Counted {
+    Counted() { ++alive; }
+    ~Counted() { --alive; }
+  };
+  constexpr int kBurst = 10;
+  constexpr int kEnough = 3;
+  std::latch all(kBurst + 1);
+  Crew crew(kBurst, std::chrono::milliseconds(200));
+  for (int i = 0; i < kBurst; ++i) {
+    crew.post([&] {
+      thread_local const Counted counted;
+      all.arrive_and_wait();
+    });
+  }
+  all.arrive_and_wait();
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
+  while (alive > kEnough && std::chrono::steady_clock::now() < deadline) {
+    const auto done = std::make_shared<std::promise<void>>();
+    crew.post([done] { done->set_value(); });
+    done->get_future().wait();
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
+  EXPECT_LE(alive, kEnough);
 }
 
 TEST(Crew, WhatIsForLaterComesInItsOrder) {
