@@ -121,7 +121,6 @@ struct TunnelHost {
   std::array<uint8_t, 32> key{};  // X25519, of the node's record
   NodeId node;
   Site site{};
-  bool knows_relays = false;  // Its version can use a relay.
 
   friend bool operator==(const TunnelHost&, const TunnelHost&) = default;
 };
