@@ -21,7 +21,8 @@ inline NodeId node_id(char c) { return NodeId(std::string(kIdLength, c)); }
 
 class DispatcherTest : public ::testing::Test {
  protected:
-  explicit DispatcherTest(Duration period = Cluster().heartbeat_period) {
+  explicit DispatcherTest(Duration period = Cluster().heartbeat_period, NodeId self = {})
+      : dispatcher_(store_, rng_, std::move(self)) {
     Cluster cluster;
     cluster.heartbeat_period = period;
     cluster.root_certificate = "certificate";
@@ -131,7 +132,7 @@ class DispatcherTest : public ::testing::Test {
   Store store_;
   uint64_t index_ = 0;
   Instant now_{1'000'000'000};
-  Dispatcher dispatcher_{store_, rng_};
+  Dispatcher dispatcher_;
   std::map<StreamId, std::vector<SessionMessage>> inbox_;
   std::map<StreamId, std::vector<SharedNews>> shared_;
   std::map<StreamId, Error> closed_;

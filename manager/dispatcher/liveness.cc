@@ -87,9 +87,9 @@ void Dispatcher::expire(const NodeId& node, Instant now) {
 }
 
 // A host that died was last heard kMissedHeartbeats periods before its deadline, so it never counts
-// as cut off.
+// as cut off. The leader's own host is alive, however late its worker opens or answers a session.
 void Dispatcher::check_cut_off(const NodeId& node, Health& health, Instant now) {
-  const bool gossips = health.gossiped > now - period() * (kMissedHeartbeats - 1);
+  const bool gossips = node == self_ || health.gossiped > now - period() * (kMissedHeartbeats - 1);
   if (gossips) health.cut_off_until = health.gossiped + period() * kMissedHeartbeats;
   // One round without beacons is tolerated. The tasks of a host that dies now therefore move no
   // later than those of any other.

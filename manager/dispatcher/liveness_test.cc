@@ -121,6 +121,34 @@ TEST_F(LivenessTest, ADaemonThatReturnsEndsTheKeeping) {
   EXPECT_EQ(a().status, (NodeStatus{NodeState::kReady, ""}));
 }
 
+// The dispatcher runs on node m.
+class OwnLivenessTest : public DispatcherTest {
+ protected:
+  OwnLivenessTest() : DispatcherTest(Cluster().heartbeat_period, node_id('m')) {}
+  const NodeStatus& status() { return store_.node(node_id('m'))->status; }
+
+  const NodeStatus cut_off_{NodeState::kDown, kCutOffMessage};
+};
+
+TEST_F(OwnLivenessTest, ALeaderWhoseWorkerStartsLateKeepsItsTasks) {
+  add_node('b');
+  register_node('b', 'b');
+  for (int i = 0; i < 120; ++i) {
+    dispatcher_.heard('b', now_);
+    advance(seconds(1));
+    ASSERT_EQ(status() == cut_off_, i >= 29) << i;
+  }
+  register_node('m', 'm');
+  EXPECT_EQ(status(), (NodeStatus{NodeState::kReady, ""}));
+}
+
+TEST_F(OwnLivenessTest, ALeaderWhoseOwnStreamStallsKeepsItsTasks) {
+  register_node('m', 'm');
+  advance(seconds(60));
+  EXPECT_TRUE(closed_.contains('m'));
+  EXPECT_EQ(status(), cut_off_);
+}
+
 TEST_F(LivenessTest, WarningsReachManagersWithoutRaftAndEndWithTheirNode) {
   register_node('m', 'm');
   const size_t before = proposed_;
