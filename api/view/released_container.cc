@@ -34,7 +34,10 @@ Value networks_of(const containers::Container& container) {
       }
       one.set("MacAddress", endpoint.mac());
     }
-    out.set(network.network(), std::move(one));
+    // A task's container refers to its networks by ID.
+    const auto info = container.status().networks().find(network.network());
+    const bool named = info != container.status().networks().end() && !info->second.name().empty();
+    out.set(named ? info->second.name() : network.network(), std::move(one));
   }
   return out;
 }

@@ -5,6 +5,7 @@
 #include "api/view/file_view.h"
 #include "api/view/network_view.h"
 #include "api/view/node_view.h"
+#include "api/view/released_container.h"
 #include "api/view/system_view.h"
 #include "api/view/values.h"
 #include "api/view/volume_view.h"
@@ -93,6 +94,19 @@ TEST(ReleasedShapes, NoDocumentHasTheDataOfASecret) {
   file.set_data("password");
   EXPECT_EQ(json_at(docker_file_document(file), {"Spec", "Data"}), "absent");
   EXPECT_EQ(json_at(file_document(file), {"Spec", "Data"}), "absent");
+}
+
+TEST(ReleasedShapes, AContainersNetworksAreKeyedByName) {
+  containers::InspectResponse response;
+  containers::Container& container = *response.mutable_container();
+  container.mutable_spec()->add_networks()->set_network("n1");
+  container.mutable_spec()->add_networks()->set_network("unresolved");
+  (*container.mutable_status()->mutable_networks())["n1"].set_name("shop");
+  container.mutable_status()->add_endpoints()->set_network_id("n1");
+  const Value shoal = container_document(response);
+  EXPECT_EQ(json_at(shoal, {"NetworkSettings", "Networks", "shop", "NetworkID"}), R"("n1")");
+  EXPECT_EQ(json_at(shoal, {"NetworkSettings", "Networks", "n1"}), "absent");
+  EXPECT_NE(json_at(shoal, {"NetworkSettings", "Networks", "unresolved"}), "absent");
 }
 
 TEST(ReleasedShapes, InfoHasShoalsVersionAndTheClusterIdOnAWorker) {
