@@ -35,13 +35,15 @@ class ProcessStopper {
     const Result<uint32_t> own_signal = parse_signal(spec.stop_signal());
     const std::chrono::seconds timeout =
         spec.has_stop_timeout() ? std::chrono::seconds(spec.stop_timeout()) : kDefaultStopTimeout;
+    // The wait begins first, because a running daemon deletes the task as soon as it exits.
+    PendingExit pending = begin_wait(id);
     send_signal(id, own_signal ? *own_signal : uint32_t{SIGTERM});
-    Result<int32_t> code = wait_for_exit(id, timeout);
+    Result<int32_t> code = wait_for_exit(id, pending, timeout);
     if (!code && code.error().code != ErrorClass::kNotFound) {
       log::info("containers", "killing a container after its stop timeout id={} name={} seconds={}",
                 id, spec.name(), timeout.count());
       send_signal(id, SIGKILL);
-      code = wait_for_exit(id, kKillTimeout);
+      code = wait_for_exit(id, pending, kKillTimeout);
     }
     if (code) {
       container.exit_code = *code;
@@ -53,6 +55,9 @@ class ProcessStopper {
   }
 
  private:
+  using ExitResponse = Result<containerd::WaitResponse>;
+  using PendingExit = std::future<ExitResponse>;
+
   static std::chrono::steady_clock::time_point now() { return std::chrono::steady_clock::now(); }
 
   // A signal that cannot be sent shows up later, when the process does not exit.
@@ -80,18 +85,23 @@ class ProcessStopper {
     slot_free_.notify_one();
   }
 
-  // Returns kNotFound if the container has no task.
-  Result<int32_t> wait_for_exit(const std::string& id, std::chrono::seconds timeout) {
-    using Response = Result<containerd::WaitResponse>;
+  PendingExit begin_wait(const std::string& id) {
+    const auto promise = std::make_shared<std::promise<ExitResponse>>();
+    PendingExit pending = promise->get_future();
+    client_.wait(id, "", [promise](ExitResponse end) { promise->set_value(std::move(end)); });
+    return pending;
+  }
+
+  // Returns kNotFound if the container has no task. After a timeout, `pending` is still open.
+  Result<int32_t> wait_for_exit(const std::string& id, PendingExit& pending,
+                                std::chrono::seconds timeout) {
     const auto deadline = now() + timeout;
     while (true) {
-      const auto promise = std::make_shared<std::promise<Response>>();
-      std::future<Response> answer = promise->get_future();
-      client_.wait(id, "", [promise](Response end) { promise->set_value(std::move(end)); });
-      if (answer.wait_until(deadline) != std::future_status::ready) {
+      if (!pending.valid()) pending = begin_wait(id);
+      if (pending.wait_until(deadline) != std::future_status::ready) {
         return deadline_exceeded("its process did not exit");
       }
-      const Response end = answer.get();
+      const ExitResponse end = pending.get();
       if (end) return static_cast<int32_t>(end->exit_status());
       if (end.error().code == ErrorClass::kNotFound || now() >= deadline) return end.error();
       std::this_thread::sleep_for(kRetryInterval);
