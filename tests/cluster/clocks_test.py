@@ -65,7 +65,11 @@ class SwitchedOff(ClockTest):
             self.wait_until_down(host)
         self.lab.shoal("h1", "node", "rm", "h5")
         self.let_pass(500)
-        self.wait_until_well("h2", "h3")
+        # The other managers have renewed, and their only warning repeats the leader's about h4.
+        for host in ("h2", "h3"):
+            wait_until(lambda h=host: self.warnings(h) == {
+                "other-nodes": "other nodes have warnings: h1 (node-certificate-expired): "
+                               "see `shoal node ls`"}, f"{host} has only that warning", deadline=60)
         wait_until(lambda: re.search(f"node h4 is down, and its certificate expired at {DATE}",
                                      self.lab.shoal("h2", "node", "ls").stderr),
                    "the managers warn about h4")
