@@ -145,7 +145,8 @@ TEST_F(Nft, ReloadsTheTablesOfAHost) {
   write(vxlan::render_ports_table(forwards));
   write(vxlan::render_barrier(4789, {Vni{4097}}));
   write(vxlan::render_esp_table());
-  write(vxlan::render_untracked({4789}));
+  write(vxlan::render_untracked(
+      {vxlan::untracked_port(4789, Vni{4097}), vxlan::untracked_port(4789, Vni{Vni::kMax})}));
   const nft::Table sources = vxlan::render_source_table({ip("192.0.2.1"), 4789}, {});
   write(sources);
   EXPECT_TRUE(*vxlan::has_table(space(), sources)) << "it has an anonymous set";

@@ -1,8 +1,15 @@
 #include "vxlan/filter/untracked.h"
 
 namespace shoal::vxlan {
+namespace {
 
-nft::Transaction render_untracked(const std::set<uint16_t>& ports) {
+constexpr uint32_t kTopVniBit = 1U << 23;
+
+}  // namespace
+
+UntrackedPort untracked_port(uint16_t port, Vni vni) { return {port, vni.value & kTopVniBit}; }
+
+nft::Transaction render_untracked(const std::set<UntrackedPort>& ports) {
   using namespace nft;
   const TableId id{TableFamily::kInet, kUntrackedTable};
   if (ports.empty()) return Transaction::removing(id);
@@ -10,9 +17,10 @@ nft::Transaction render_untracked(const std::set<uint16_t>& ports) {
   // its port.
   Chain input{"input", Hook{kFilter, kPrerouting, kRaw}};
   Chain output{"output", Hook{kFilter, kOutput, kRaw}};
-  for (const uint16_t port : ports) {
-    input.rules.push_back(Rule().protocol(kUdp).is(kDport, port).is(kDaddrType, kLocal).notrack());
-    output.rules.push_back(Rule().protocol(kUdp).is(kDport, port).notrack());
+  for (const auto& [port, half] : ports) {
+    const Rule ours = Rule().protocol(kUdp).is(kDport, port).masked(kVni, kTopVniBit, half);
+    input.rules.push_back(Rule(ours).is(kDaddrType, kLocal).notrack());
+    output.rules.push_back(Rule(ours).notrack());
   }
   return Transaction::replacing({.id = id, .chains = {input, output}});
 }

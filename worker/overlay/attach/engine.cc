@@ -256,11 +256,11 @@ void Engine::filter_sources(bool everywhere, PassResult& result) {
 }
 
 void Engine::keep_untracked(bool everywhere, PassResult& result) {
-  std::set<uint16_t> ports;
+  std::set<vxlan::UntrackedPort> ports;
   for (const auto& [id, model] : models_.all()) {
     if (!model.used()) continue;
     for (const vxlan::Link& link : model.devices().space.links) {
-      if (link.vxlan) ports.insert(link.vxlan->port);
+      if (link.vxlan) ports.insert(vxlan::untracked_port(link.vxlan->port, link.vxlan->vni));
     }
   }
   if (ports.empty() && !complete_) return;

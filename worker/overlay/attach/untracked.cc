@@ -19,7 +19,7 @@ Status Untracked::remove() {
   return ok_status();
 }
 
-Result<bool> Untracked::ensure(const std::set<uint16_t>& ports, bool look) {
+Result<bool> Untracked::ensure(const std::set<vxlan::UntrackedPort>& ports, bool look) {
   const bool known = ports_ == ports;
   if (known && (ports.empty() || !look || !generation_.moved(*rules_))) return false;
   if (known && SHOAL_TRY(vxlan::list_rules(host_, kTables)) == listing_) return false;

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "base/types/result.h"
+#include "vxlan/filter/untracked.h"
 #include "vxlan/netlink/generation.h"
 #include "vxlan/netlink/namespace.h"
 
@@ -20,14 +21,15 @@ class Untracked {
 
   // For these ports and no others; none: nothing of it is left. `look`: somebody may have changed
   // it. True when somebody had.
-  Result<bool> ensure(const std::set<uint16_t>& ports, bool look);
+  Result<bool> ensure(const std::set<vxlan::UntrackedPort>& ports, bool look);
 
  private:
   Status remove();
 
   const vxlan::NamespaceFd& host_;
-  std::optional<std::set<uint16_t>> ports_;  // as the kernel has them; none: not known
-  std::string listing_;                      // of the table, then
+  // as the kernel has them; none: not known
+  std::optional<std::set<vxlan::UntrackedPort>> ports_;
+  std::string listing_;  // of the table, then
   std::optional<vxlan::NetlinkMonitor> rules_;
   vxlan::RulesGeneration generation_;
 };
