@@ -1,12 +1,16 @@
 #include "worker/service/ingress/ingress_engine.h"
 
 #include <linux/rtnetlink.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
 
 #include <array>
 #include <bit>
+#include <cerrno>
 
 #include "base/runtime/files.h"
 #include "base/runtime/system_ports.h"
+#include "vxlan/netlink/errno_error.h"
 #include "worker/kernel/rule_plan.h"
 #include "worker/overlay/attach/probe.h"
 
@@ -33,7 +37,20 @@ Result<std::unique_ptr<IngressEngine>> IngressEngine::open(const IngressPlaneOpt
   SHOAL_TRY(engine->watch({RTNLGRP_IPV4_ROUTE, RTNLGRP_IPV6_ROUTE}, {table.begin(), table.end()}));
   // The kernel removes the IPv4 routes of an interface that goes down, and does not report that.
   SHOAL_TRY(engine->watch({RTNLGRP_LINK}, std::string(vxlan::kIngressLink)));
+  engine->probe_timer_ = UniqueFd(timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK));
+  if (!engine->probe_timer_.valid()) return vxlan::errno_error(errno, "create a timer");
+  engine->probe_token_ = SHOAL_TRY(engine->watches_.add(engine->probe_timer_.get()));
   return engine;
+}
+
+// The kernel does not announce a released port. When a service moves here from another program,
+// its clients are refused until the next probe.
+void IngressEngine::time_port_probes() {
+  constexpr timespec kProbeInterval{0, 250'000'000};
+  if (ports_.has_conflicts() == probing_) return;
+  probing_ = !probing_;
+  const itimerspec period = probing_ ? itimerspec{kProbeInterval, kProbeInterval} : itimerspec{};
+  timerfd_settime(probe_timer_.get(), 0, &period, nullptr);
 }
 
 Status IngressEngine::watch(const std::vector<int>& groups, std::string text) {
@@ -44,6 +61,12 @@ Status IngressEngine::watch(const std::vector<int>& groups, std::string text) {
 }
 
 bool IngressEngine::handle_event(uint64_t token) {
+  if (token == probe_token_) {
+    uint64_t ticks = 0;
+    if (read(probe_timer_.get(), &ticks, sizeof ticks) < 0) return false;
+    port_freed_ = ports_.has_freed_port(host_);
+    return port_freed_;
+  }
   const auto found = monitors_.find(token);
   if (found == monitors_.end()) return false;
   Watch& watch = found->second;
@@ -64,6 +87,7 @@ IngressPass IngressEngine::pass(Look look, bool) {
     if (!removed.ok()) result.errors.push_back(removed.error());
   }
   pass_host(everywhere, result);
+  time_port_probes();
   returns_.apply(*state_, everywhere, result);
   if (families_changed) result.ops = 0;  // following the MTU is not a repair
   result.elapsed = SystemClock().now() - start;
@@ -105,7 +129,7 @@ void IngressEngine::pass_ports(bool look, IngressPass& result) {
     open = take(passage_.ensure(
         host_, {state_->network, state_->subnets, *state_->own_gate, state_->neighbours}, look));
   }
-  take(ports_.apply(host_, open, look));
+  take(ports_.apply(host_, open, std::exchange(port_freed_, false) || look));
   result.problems = ports_.conflicts();
 }
 

@@ -36,7 +36,8 @@ class IngressEngine {
   IngressPass pass(Look look, bool repairing);
 
   WatchSet& watches() { return watches_; }
-  // Returns true if a notification concerns the mesh's interface, rules or routes on the host.
+  // Returns true if a notification concerns the mesh's interface, rules or routes on the host,
+  // or if another program has released a published port.
   bool handle_event(uint64_t token);
   // A pass is never in the way for long.
   void set_hurried(const std::function<bool()>&) {}
@@ -57,6 +58,7 @@ class IngressEngine {
   }
   // Notifications that contain `text` cause a pass.
   Status watch(const std::vector<int>& groups, std::string text);
+  void time_port_probes();
   void pass_host(bool look, IngressPass& result);
   void pass_ports(bool look, IngressPass& result);
 
@@ -70,6 +72,10 @@ class IngressEngine {
   std::map<uint64_t, Watch> monitors_;  // by token
   std::optional<IngressState> state_;
   bool first_ = true;
+  UniqueFd probe_timer_;  // It runs while another program holds a published port.
+  uint64_t probe_token_ = 0;
+  bool probing_ = false;
+  bool port_freed_ = false;  // since the last pass
   Ipv4Fallback fallback_;
   Passage passage_;
   MeshPolicy policy_;

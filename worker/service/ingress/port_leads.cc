@@ -388,6 +388,10 @@ void PortLeads::forget_flows(const vxlan::NamespaceFd& host) {
   };
   const auto flows = begun.empty() ? (*opened)->led_flows() : (*opened)->all_flows();
   if (!flows.ok()) return tell(flows.error());
+  const auto has_backend = [this](const Key& key, const Ip& ip) {
+    const auto port = ports_.find(key);
+    return port != ports_.end() && std::ranges::count(*port->second.backends, ip) != 0;
+  };
   for (const vxlan::LedFlow& flow : *flows) {
     const bool orphaned = flow.protocol == IPPROTO_UDP && left.contains(flow.answered);
     // Who waits for an answer of a lost task asks again, and is led to another. So is whoever uses
@@ -396,7 +400,9 @@ void PortLeads::forget_flows(const vxlan::NamespaceFd& host) {
     // Only its first packet could be led.
     const bool early = begun.contains({flow.protocol, flow.port});
     const bool stale = orphaned || waits || lost.contains(flow.answered);
-    if (flow.led ? stale : early) tell((*opened)->forget(flow));
+    // The port's previous owner, such as Swarm's routing mesh, may have translated the flow.
+    const bool foreign = early && !has_backend({flow.protocol, flow.port}, flow.answered);
+    if (flow.led ? stale || foreign : early) tell((*opened)->forget(flow));
   }
 }
 
@@ -416,6 +422,29 @@ Result<size_t> PortLeads::remove(const vxlan::NamespaceFd& host, bool look) {
   SHOAL_TRY(vxlan::run_rules(host, vxlan::render_ingress_removal(), {}));
   forget_flows(host);
   return 1U;
+}
+
+bool PortLeads::has_freed_port(const vxlan::NamespaceFd& host) {
+  const auto is_free = [this](const Key& key, const Ip& ip) {
+    const PortRange range{key.second, key.second};
+    const PortRequest request{static_cast<PortProtocol>(key.first), {ip}, range, range};
+    const EndpointId id("probe");
+    const bool free = reservations_.take(id, "", {&request, 1}, Reservations::Detail::kNone).ok();
+    reservations_.release(id);
+    return free;
+  };
+  bool freed = false;
+  const auto probe = [&]() -> Status {
+    auto key = taken_.begin();
+    for (size_t i = 0; i < kMaxNamedConflicts && key != taken_.end() && !freed; ++i, ++key) {
+      const auto found = ports_.find(*key);
+      if (found == ports_.end()) continue;
+      const Port& port = found->second;
+      freed = is_free(*key, port.address.value_or(port.taken4 ? Ip() : Ip::v6({})));
+    }
+    return ok_status();
+  };
+  return (vxlan::is_in_namespace(host) ? probe() : vxlan::run_in_namespace(host, probe)) && freed;
 }
 
 std::vector<Error> PortLeads::conflicts() const {

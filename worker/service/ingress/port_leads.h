@@ -5,7 +5,7 @@
 // written when nothing is known of it, or somebody else changed it. Connections stay where they
 // are, so that a task that leaves drains; flows of UDP have no end and are forgotten with their
 // task. A port that another program has on this host is not led here, and tried again in every full
-// pass.
+// pass, or when has_freed_port() says so.
 //
 // The table has an element for each backend of each port. If a service would need too many, each of
 // its ports gets a different part of the backends.
@@ -43,6 +43,9 @@ class PortLeads {
   Result<size_t> remove(const vxlan::NamespaceFd& host, bool look);
   // Ports that others have, a sentence each.
   std::vector<Error> conflicts() const;
+  bool has_conflicts() const { return !taken_.empty(); }
+  // Returns whether another program has released one of the first few ports in conflict.
+  bool has_freed_port(const vxlan::NamespaceFd& host);
 
  private:
   using Key = std::pair<uint8_t, uint16_t>;  // protocol, port
