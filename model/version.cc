@@ -8,6 +8,7 @@
 #include "model/nat.h"
 #include "model/port_limits.h"
 #include "model/rules/rules.h"
+#include "model/swarm_vnis.h"
 
 namespace shoal::manager {
 namespace {
@@ -97,7 +98,7 @@ bool needs_policy_version(const Operation& operation) {
 // and requested MAC addresses on overlays.
 // Version 10 brought addresses that pass from one task of a stable slot to the next.
 // It also brought the virtual addresses of nodes, the policies of endpoints, and long policy
-// labels.
+// labels, and VNIs outside Swarm's range.
 uint32_t version_of(const Operation& operation) {
   if (needs_policy_version(operation)) return kPolicyVersion;
   if (has_generic_resources(operation)) return kGenericResourcesVersion;
@@ -109,6 +110,7 @@ uint32_t version_of(const Operation& operation) {
   if (std::holds_alternative<MoveTasks>(operation)) return kServiceUpdatesVersion;
   if (keeps_addresses(operation)) return kStableSlotsVersion;
   const auto* network = std::get_if<CreateNetwork>(&operation);
+  if (network != nullptr && network->first_vni) return kUpperVniVersion;
   if (network != nullptr && network->spec.swarm_scope) return kServiceUpdatesVersion;
   const auto* attach = std::get_if<AttachEndpoint>(&operation);
   if (attach != nullptr && attach->spec.name.size() > kMaxShortName) return kDockerApiVersion;

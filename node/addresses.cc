@@ -10,6 +10,14 @@ bool is_global(const Ip& ip) {
   return !ip.is_unspecified() && !ip.is_loopback() && !ip.is_link_local() && !ip.is_multicast();
 }
 
+// dockerd names the bridge of a user's network after the first 12 digits of the network's ID.
+bool is_on_docker_bridge(const InterfaceAddress& item) {
+  const std::string& name = item.interface;
+  return name == "docker0" || name == "docker_gwbridge" ||
+         (name.size() == 15 && name.starts_with("br-") &&
+          name.find_first_not_of("0123456789abcdef", 3) == std::string::npos);
+}
+
 std::string list(const std::vector<InterfaceAddress>& addresses) {
   std::string out;
   for (const InterfaceAddress& item : addresses) {
@@ -59,7 +67,14 @@ Result<uint16_t> parse_port(std::string_view text) {
 
 Result<Ip> choose_address(const std::vector<InterfaceAddress>& addresses, std::string_view text,
                           std::string_view option) {
-  if (text.empty()) return only_one(addresses, "this host", option);
+  if (text.empty()) {
+    std::vector<InterfaceAddress> candidates = addresses;
+    const auto is_better = [](const InterfaceAddress& item) {
+      return is_global(item.address) && !is_on_docker_bridge(item);
+    };
+    if (std::ranges::any_of(addresses, is_better)) std::erase_if(candidates, is_on_docker_bridge);
+    return only_one(std::move(candidates), "this host", option);
+  }
   const Result<Ip> ip = Ip::parse(text);
   if (ip) {
     if (!is_global(*ip)) {
@@ -108,6 +123,13 @@ Result<HostPort> choose_listen(std::string_view text, Family family, uint16_t de
   const Result<HostPort> both = HostPort::parse(text, default_port);
   if (!both) return both.error().wrap("--listen-addr");
   return *both;
+}
+
+std::optional<uint16_t> named_port(std::string_view text) {
+  const size_t colon = text.rfind(':');
+  if (colon == std::string_view::npos || Ip::parse(text).ok()) return std::nullopt;
+  const Result<uint16_t> port = parse_port(text.substr(colon + 1));
+  return port ? std::optional(*port) : std::nullopt;
 }
 
 }  // namespace shoal::node

@@ -1,6 +1,7 @@
 // Which of a host's addresses a node uses. Pure: the list comes from the caller.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -11,7 +12,8 @@ namespace shoal::node {
 
 // An address of this host named by itself or by its interface; empty: the only global one (IPv4
 // before IPv6). kInvalidArgument listing the candidates when that is not clear. `option` is what
-// the user would say, for the message: "--advertise-addr".
+// the user would say, for the message: "--advertise-addr". Docker's bridges are candidates only if
+// the host has no other.
 Result<Ip> choose_address(const std::vector<InterfaceAddress>& addresses, std::string_view text,
                           std::string_view option);
 
@@ -22,5 +24,8 @@ Result<HostPort> choose_advertise(const std::vector<InterfaceAddress>& addresses
 
 // Where to listen: "", "ADDRESS", "ADDRESS:PORT". Default: any address of `family`, `default_port`.
 Result<HostPort> choose_listen(std::string_view text, Family family, uint16_t default_port);
+
+// Returns the port of "ADDRESS:PORT" or "INTERFACE:PORT", and nothing for any other text.
+std::optional<uint16_t> named_port(std::string_view text);
 
 }  // namespace shoal::node

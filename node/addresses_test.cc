@@ -29,6 +29,25 @@ TEST(ChooseAddress, ListsTheCandidatesWhenItIsNotClear) {
   EXPECT_FALSE(choose_address({{"lo", ip("127.0.0.1")}}, "", "--advertise-addr").ok());
 }
 
+TEST(ChooseAddress, PrefersAnyAddressToThoseOfDockersBridges) {
+  std::vector<InterfaceAddress> host = {{"docker0", ip("172.17.0.1")}};
+  EXPECT_EQ(*choose_address(host, "", "--advertise-addr"), ip("172.17.0.1"));
+  host.insert(host.end(), {{"docker_gwbridge", ip("172.18.0.1")},
+                           {"br-0123456789ab", ip("172.19.0.1")},
+                           {"br-lan", ip("192.168.90.11")}});
+  EXPECT_EQ(*choose_address(host, "", "--advertise-addr"), ip("192.168.90.11"));
+  EXPECT_EQ(*choose_address(host, "docker0", "--advertise-addr"), ip("172.17.0.1"));
+}
+
+TEST(NamedPort, IsOnlyAPortThatTheTextHas) {
+  for (const char* text : {"10.0.0.1:99", "[fd90::11]:99", "eth0:99"}) {
+    EXPECT_EQ(named_port(text), 99) << text;
+  }
+  for (const char* text : {"", "10.0.0.1", "fd90::11", "[fd90::11]", "eth0", "eth0:x"}) {
+    EXPECT_EQ(named_port(text), std::nullopt) << text;
+  }
+}
+
 TEST(ChooseAddress, ByInterface) {
   EXPECT_EQ(*choose_address(kTwo, "eth0", "--advertise-addr"), ip("192.168.90.11"));
   EXPECT_FALSE(choose_address(kTwo, "eth1", "--advertise-addr").ok()) << "two addresses";

@@ -160,8 +160,8 @@ Result<Renewed> checked_renewal(const std::string& certificate, const std::strin
 
 Result<Issued> request_certificate(const std::string& token, const std::vector<HostPort>& remotes,
                                    const manager::NodeDescription& description,
-                                   manager::Availability availability, Clock& clock,
-                                   const std::stop_token& stop) {
+                                   manager::Availability availability, bool avoid_swarm_vnis,
+                                   Clock& clock, const std::stop_token& stop) {
   const manager::JoinToken parsed = SHOAL_TRY(manager::parse_token(token));
   Issued out;
   const ManagerProbe probe = SHOAL_TRY(first_contact(remotes, clock, stop));
@@ -180,6 +180,7 @@ Result<Issued> request_certificate(const std::string& token, const std::vector<H
   request.set_token(std::string(trim_space(token)));  // Older managers do not trim it.
   *request.mutable_description() = manager::wire::to_wire(description);
   request.set_availability(manager::wire::to_wire(availability));
+  request.set_avoid_swarm_vnis(avoid_swarm_vnis);
   ca::IssueCertificateResponse response;
   std::vector<HostPort> order = remotes;
   std::ranges::rotate(order, std::ranges::find(order, probe.address));

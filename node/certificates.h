@@ -36,8 +36,8 @@ struct Issued {
 // kInvalidArgument for a bad token. `stop` ends it with kUnavailable.
 Result<Issued> request_certificate(const std::string& token, const std::vector<HostPort>& remotes,
                                    const manager::NodeDescription& description,
-                                   manager::Availability availability, Clock& clock,
-                                   const std::stop_token& stop);
+                                   manager::Availability availability, bool avoid_swarm_vnis,
+                                   Clock& clock, const std::stop_token& stop);
 
 struct Renewed {
   std::string certificate;

@@ -7,6 +7,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "base/types/check.h"
+#include "diagnose/observe/live_swarm.h"
 #include "node/config/default_bridge.h"
 #include "vxlan/netlink/ipv6_support.h"
 #include "worker/overlay/attach/host_route_watch.h"
@@ -63,6 +64,7 @@ Result<std::unique_ptr<HostPart>> HostPart::start(const Paths& paths, const Conf
   const std::vector<Prefix> routes = SHOAL_TRY(worker::HostRouteWatch::read());
   std::unique_ptr<HostPart> part(new HostPart(strand, clock, paths.resolv_conf));
   HostPart* const raw = part.get();
+  part->beside_swarm_ = has_hosted_swarm(paths.state_dir, 0);
   part->process_ = SHOAL_TRY(
       worker::dataplane::Supervisor::start({paths.run_dir, data_plane_program(), hold_of(config)}));
   strand.call([&] {
@@ -140,6 +142,7 @@ void HostPart::configure(const Config& config) {
   host_gateway_known_ = config.host_gateway_ips && !config.host_gateway_ips->empty();
   worker::LocalSettings settings;
   if (config.default_address_pools) settings.pools = *config.default_address_pools;
+  if (beside_swarm_) settings.pools = worker::pools_beside_docker(std::move(settings.pools));
   if (config.default_network_opts) settings.default_options = *config.default_network_opts;
   settings.direct_routing = config.allow_direct_routing.value_or(false);
   const auto bridge = default_bridge_of(config);

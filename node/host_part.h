@@ -76,6 +76,7 @@ class HostPart final : public ObservedHost {
   std::vector<ZonedIp> configured_upstreams_;
   worker::NameDefaults name_defaults_;
   bool host_gateway_known_ = false;
+  bool beside_swarm_ = false;                               // as of the start
   std::unique_ptr<worker::dataplane::Supervisor> process_;  // It outlives its clients below.
   std::unique_ptr<worker::NameFileStore> name_files_;
   std::unique_ptr<worker::dataplane::ResolverClient> dns_;

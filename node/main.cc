@@ -25,6 +25,7 @@
 #include "base/runtime/log_output.h"
 #include "base/types/check_output.h"
 #include "base/version/version.h"
+#include "diagnose/observe/live_swarm.h"
 #include "node/bugreport.h"
 #include "node/cleanup.h"
 #include "node/client_group.h"
@@ -37,6 +38,8 @@
 #include "node/state_main.h"
 #include "node/stop_containers.h"
 #include "node/systemd_notifier.h"
+#include "vxlan/filter/ingress_table.h"
+#include "worker/host/local/book.h"
 #include "worker/kernel/firewall_watch.h"
 #include "worker/overlay/attach/probe.h"
 
@@ -211,8 +214,12 @@ std::unique_ptr<api::libnetwork::Plugin> open_docker_plugin(const Options& optio
   const std::string socket =
       options.config.docker_plugin_socket.value_or(api::libnetwork::kDefaultPluginSocket);
   const Result<vxlan::NamespaceFd> host = vxlan::NamespaceFd::open_own();
-  const auto in_use = [firewall = host ? worker::FirewallWatch::of(*host) : nullptr,
-                       run_dir = options.paths.run_dir](bool has_network) {
+  const auto firewall = host ? worker::FirewallWatch::of(*host) : nullptr;
+  if (firewall && !socket.empty()) {
+    firewall->watch_swarm(std::bind_front(has_hosted_swarm, options.paths.state_dir),
+                          {std::string(worker::kGwbridgeName), std::string(vxlan::kIngressLink)});
+  }
+  const auto in_use = [firewall, run_dir = options.paths.run_dir](bool has_network) {
     if (firewall) firewall->set_docker(run_dir, has_network);
   };
   if (socket.empty()) {

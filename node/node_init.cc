@@ -4,11 +4,13 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "diagnose/observe/host.h"
+#include "diagnose/observe/live_swarm.h"
 #include "manager/security/data_key.h"
 #include "manager/security/token.h"
 #include "model/ipam/subnet_plan.h"
 #include "model/rules/rules.h"
 #include "model/security/x509.h"
+#include "model/swarm_vnis.h"
 #include "model/wire/common_wire.h"
 #include "node/addresses.h"
 #include "node/host_watch.h"
@@ -18,8 +20,6 @@
 namespace shoal::node {
 namespace {
 
-constexpr uint16_t kClusterPort = 2377;
-constexpr uint16_t kGossipPort = 7946;
 constexpr uint16_t kDataPathPort = 4789;
 
 Result<uint16_t> port_or(uint32_t asked, uint16_t otherwise, uint32_t lowest, const char* option) {
@@ -94,13 +94,15 @@ Status set_expiry(const control::InitRequest& request, Duration shortest, Durati
 }
 
 // As in Docker, a cluster that will never have a second node may advertise a loopback address.
-std::optional<HostPort> loopback_address(const control::InitRequest& request) {
+std::optional<HostPort> loopback_address(const control::InitRequest& request, uint16_t port) {
   const Result<Ip> bare = Ip::parse(request.advertise_addr());
-  const Result<HostPort> address = bare ? Result<HostPort>(HostPort{*bare, kClusterPort})
-                                        : HostPort::parse(request.advertise_addr(), kClusterPort);
+  const Result<HostPort> address = bare ? Result<HostPort>(HostPort{*bare, port})
+                                        : HostPort::parse(request.advertise_addr(), port);
   return address && address->ip.is_loopback() ? std::optional(*address) : std::nullopt;
 }
-std::optional<HostPort> loopback_address(const control::JoinRequest&) { return std::nullopt; }
+std::optional<HostPort> loopback_address(const control::JoinRequest&, uint16_t) {
+  return std::nullopt;
+}
 
 // Chooses the addresses of init, restore or join. `routed` is the address to advertise if neither
 // a flag nor a configuration key names one.
@@ -113,13 +115,16 @@ Result<Identity> plan_addresses(const Request& request, const std::optional<Ip>&
       request.advertise_addr().empty() ? settings.advertise : request.advertise_addr();
   const std::string& data_path =
       request.data_path_addr().empty() ? settings.data_path : request.data_path_addr();
+  const bool beside_swarm = is_swarm_running();
+  NodePorts ports = default_ports(beside_swarm);
+  if (beside_swarm) ports.cluster = named_port(request.listen_addr()).value_or(ports.cluster);
   Identity out;
-  if (const std::optional<HostPort> loopback = loopback_address(request)) {
+  if (const std::optional<HostPort> loopback = loopback_address(request, ports.cluster)) {
     out.advertise = *loopback;
   } else if (advertise.empty() && routed && !routed->is_loopback()) {
-    out.advertise = {*routed, kClusterPort};
+    out.advertise = {*routed, ports.cluster};
   } else {
-    out.advertise = SHOAL_TRY(choose_advertise(addresses, advertise, kClusterPort));
+    out.advertise = SHOAL_TRY(choose_advertise(addresses, advertise, ports.cluster));
   }
   const Result<HostPort> listen =
       choose_listen(request.listen_addr(), out.advertise.ip.family(), out.advertise.port);
@@ -131,7 +136,7 @@ Result<Identity> plan_addresses(const Request& request, const std::optional<Ip>&
   if (!data_path.empty() && data_path != out.advertise.ip.str()) {
     out.data_path = SHOAL_TRY(choose_address(addresses, data_path, "--data-path-addr"));
   }
-  out.gossip_port = SHOAL_TRY(port_or(request.gossip_port(), kGossipPort, 1, "--gossip-port"));
+  out.gossip_port = SHOAL_TRY(port_or(request.gossip_port(), ports.gossip, 1, "--gossip-port"));
   record_origins(out, advertise.empty(), settings, watch.network(out));
   return out;
 }
@@ -189,6 +194,7 @@ Result<Identity> Node::plan_init(const control::InitRequest& request,
   }
   cluster.gossip_keys.keys = {{1, draw_bytes(rng_, 32)}};
   cluster.data_path_port = out.data_path_port;
+  cluster.next_vni = manager::kFirstUpperVni;
   cluster.created_at = now;
   manager::Node& node = init.node;
   node.id = out.node;
@@ -242,6 +248,7 @@ Result<control::InitResponse> Node::do_init(const control::InitRequest& request)
   response.set_node_id(identity.node.str());
   response.set_worker_token(token);
   response.set_manager_address(identity.advertise.str());
+  response.set_port_notice(port_notice({identity.advertise.port, identity.gossip_port}));
   if (!init.cluster.unlock_key.empty()) {
     response.set_unlock_key(manager::format_unlock_key(init.cluster.unlock_key));
   }

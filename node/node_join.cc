@@ -4,6 +4,7 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "diagnose/observe/host.h"
+#include "diagnose/observe/live_swarm.h"
 #include "manager/security/token.h"
 #include "model/wire/common_wire.h"
 #include "node/certificates.h"
@@ -38,8 +39,10 @@ Result<control::JoinResponse> Node::do_join(const control::JoinRequest& request)
     join_interrupted_ = stop.stop_requested() && !stopping_.stop_requested();
     return join_interrupted_ ? conflict("the join was canceled by a forced leave") : error;
   };
-  const Result<Issued> requested =
-      request_certificate(request.token(), remotes, description_, availability, clock_, stop);
+  // Before 0.3.0, a host with Swarm could join only with --gossip-port. That keeps working.
+  const bool avoid_swarm_vnis = request.gossip_port() == 0 && is_swarm_running();
+  const Result<Issued> requested = request_certificate(
+      request.token(), remotes, description_, availability, avoid_swarm_vnis, clock_, stop);
   if (!requested) return failed(requested.error());
   const Issued& issued = *requested;
   identity.node = issued.node;
@@ -108,6 +111,7 @@ Result<control::JoinResponse> Node::do_join(const control::JoinRequest& request)
   response.set_node_id(identity.node.str());
   response.set_role(manager::wire::to_wire(identity.role));
   if (nat_address) response.set_nat_address(nat_address->str());
+  response.set_port_notice(port_notice({identity.advertise.port, identity.gossip_port}));
   return response;
 }
 

@@ -5,11 +5,13 @@
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "diagnose/observe/host.h"
+#include "diagnose/observe/live_swarm.h"
 #include "manager/backup/backup.h"
 #include "manager/recovery/salvage.h"
 #include "manager/security/data_key.h"
 #include "manager/wire/store_wire.h"
 #include "model/security/x509.h"
+#include "model/swarm_vnis.h"
 #include "model/wire/common_wire.h"
 #include "node/addresses.h"
 #include "node/host_watch.h"
@@ -19,7 +21,6 @@ namespace shoal::node {
 namespace {
 
 constexpr char kLog[] = "node";
-constexpr uint16_t kClusterPort = 2377;
 constexpr Duration kExpiryPeriod = std::chrono::minutes(10);
 
 // What belongs to a node from its init or join on.
@@ -42,8 +43,9 @@ Result<manager::Cluster> cluster_in(const std::vector<manager::Object>& objects)
 
 Result<Identity> with_advertise(Identity identity, const std::string& advertise, HostWatch& watch) {
   if (advertise.empty()) return identity;
+  const uint16_t port = default_ports(is_swarm_running()).cluster;
   const HostPort chosen =
-      SHOAL_TRY(choose_advertise(SHOAL_TRY(interface_addresses()), advertise, kClusterPort));
+      SHOAL_TRY(choose_advertise(SHOAL_TRY(interface_addresses()), advertise, port));
   set_advertise(identity, chosen, watch.network(identity));
   return identity;
 }
@@ -205,6 +207,13 @@ Status Node::refound_here(Identity identity, std::optional<manager::Restoration>
 Result<Identity> Node::plan_restore(const control::InitRequest& settings,
                                     const manager::Cluster& cluster,
                                     manager::Restoration& restoration) const {
+  if (settings.gossip_port() == 0 && is_swarm_running()) {
+    std::vector<const manager::Network*> networks;
+    for (const manager::Object& object : restoration.objects) {
+      if (const auto* network = std::get_if<manager::Network>(&object)) networks.push_back(network);
+    }
+    SHOAL_TRY(manager::check_no_swarm_vnis(cluster, networks));
+  }
   Identity out = SHOAL_TRY(plan_manager(settings, cluster.data_path_port));
   out.cluster = cluster.id;
   const WallTime now = clock_.wall();
@@ -264,6 +273,7 @@ Result<control::RestoreResponse> Node::do_restore(const control::InitRequest& se
   response.set_networks(backup.header.networks);
   response.set_endpoints(backup.header.endpoints);
   response.set_nodes(backup.header.nodes - (in_place && backup.header.nodes > 0 ? 1 : 0));
+  response.set_port_notice(port_notice({identity.advertise.port, identity.gossip_port}));
   response.set_locked(!cluster.unlock_key.empty());
   return response;
 }

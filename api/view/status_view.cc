@@ -94,12 +94,23 @@ Value status_document(const control::StatusResponse& status) {
   return document;
 }
 
+std::string init_text(const control::InitResponse& created) {
+  std::string out =
+      "Cluster initialized: this node (" + created.node_id() + ") is now a manager.\n\n";
+  if (!created.port_notice().empty()) out += created.port_notice() + "\n";
+  return out + "To add a worker, run this on another host:\n\n    shoal join --token " +
+         created.worker_token() + " " + created.manager_address() +
+         "\n\nTo add a manager, run 'shoal join-token manager' and follow the instructions.\n";
+}
+
 std::string join_text(const control::JoinResponse& joined) {
-  const std::string out = "This node (" + joined.node_id() + ") joined the cluster as a " +
-                          (joined.role() == common::ROLE_MANAGER ? "manager" : "worker") + ".\n";
-  if (joined.nat_address().empty()) return out;
-  return out + "It is behind NAT at " + joined.nat_address() +
-         ", so only encrypted overlay networks reach it from other sites.\n";
+  std::string out = "This node (" + joined.node_id() + ") joined the cluster as a " +
+                    (joined.role() == common::ROLE_MANAGER ? "manager" : "worker") + ".\n";
+  if (!joined.nat_address().empty()) {
+    out += "It is behind NAT at " + joined.nat_address() +
+           ", so only encrypted overlay networks reach it from other sites.\n";
+  }
+  return joined.port_notice().empty() ? out : out + "\n" + joined.port_notice();
 }
 
 std::string status_text(const control::StatusResponse& status) {

@@ -10,6 +10,7 @@ namespace shoal::cli {
 
 Value status_document(const control::StatusResponse& status);
 std::string status_text(const control::StatusResponse& status);
+std::string init_text(const control::InitResponse& created);
 std::string join_text(const control::JoinResponse& joined);
 // Returns one line that is safe for a terminal: the cause, the remedy and the code.
 std::string health_text(const common::HealthWarning& warning);

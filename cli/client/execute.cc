@@ -87,11 +87,7 @@ class Executor {
               response.manager_address() + ".\n\n" + kAfterRefounding;
       return ok_status();
     }
-    out_ += "Cluster initialized: this node (" + response.node_id() +
-            ") is now a manager.\n\nTo add a worker, run this on another host:\n\n    shoal join "
-            "--token " +
-            response.worker_token() + " " + response.manager_address() +
-            "\n\nTo add a manager, run 'shoal join-token manager' and follow the instructions.\n";
+    out_ += init_text(response);
     if (!response.unlock_key().empty()) out_ += "\n" + unlock_help(response.unlock_key());
     return ok_status();
   }
@@ -239,6 +235,7 @@ class Executor {
             " networks, " + std::to_string(response.endpoints()) + " endpoints, " +
             std::to_string(response.nodes()) + " other nodes.\n\n" + kAfterRefounding;
     if (response.locked()) out_ += kLockedCluster;
+    if (!response.port_notice().empty()) out_ += "\n" + response.port_notice();
     return ok_status();
   }
 

@@ -2,6 +2,7 @@
 //
 // Drawn serially from 4096 (below lie what other VXLAN users of a host pick by hand, and 802.1Q
 // ids), around after 2^24-1, so that a removed network's frames meet no successor soon.
+// The leader keeps the search in the upper half (model/swarm_vnis.h).
 #pragma once
 
 #include <map>

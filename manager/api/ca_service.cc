@@ -7,6 +7,7 @@
 #include "manager/control/commands.h"
 #include "manager/orchestrator/network_labels.h"
 #include "manager/security/token.h"
+#include "model/swarm_vnis.h"
 #include "model/wire/common_wire.h"
 
 namespace shoal::manager {
@@ -176,6 +177,9 @@ void CaService::issue(const ca::IssueCertificateRequest& request,
           "upgrade it, or join after the rotation");
     }
     SHOAL_TRY(check_node_enforces_policies(replica_.store(), node.description));
+    if (request.avoid_swarm_vnis()) {
+      SHOAL_TRY(check_no_swarm_vnis(*replica_.store().cluster(), replica_.store().networks()));
+    }
     // A node object for a request that cannot be signed would stay behind.
     SHOAL_TRY(sign(request.csr(), id, role));
     return control::create_node(replica_.store(), std::move(node),

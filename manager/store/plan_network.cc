@@ -40,7 +40,7 @@ Result<Store::Plan> Store::plan(const CreateNetwork& op, const Context& context)
     SHOAL_TRY(vnis_.check(*asked));
     made.vni = *asked;
   } else {
-    made.vni = SHOAL_TRY(vnis_.draw(cluster_->next_vni));
+    made.vni = SHOAL_TRY(vnis_.draw(op.first_vni.value_or(cluster_->next_vni)));
   }
   result.changes.push_back({made, false});
   result.answer = std::move(made);

@@ -18,6 +18,7 @@ void put(store::Command& out, const CreateNetwork& op) {
   out.mutable_create_network()->set_id(op.id.str());
   *out.mutable_create_network()->mutable_spec() = to_wire(op.spec);
   for (const Prefix& route : op.avoid) out.mutable_create_network()->add_avoid(route.str());
+  if (op.first_vni) out.mutable_create_network()->set_first_vni(op.first_vni->value);
 }
 void put(store::Command& out, const RemoveNetwork& op) {
   out.mutable_remove_network()->set_id(op.id.str());
@@ -197,6 +198,7 @@ Result<Operation> read(const store::CreateNetwork& message) {
   op.spec = SHOAL_TRY(from_wire(message.spec()));
   op.avoid = SHOAL_TRY(list<Prefix>(message.avoid(), "the routes to avoid", kMaxAvoided,
                                     [](const std::string& route) { return Prefix::parse(route); }));
+  if (message.first_vni() != 0) op.first_vni = Vni{message.first_vni()};
   return Operation(std::move(op));
 }
 

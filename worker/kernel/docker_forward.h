@@ -1,6 +1,6 @@
 // dockerd sets the policy of iptables' FORWARD chain to DROP, which cuts off Shoal's bridges and
-// the routing mesh. Once that dockerd has had a shoal network, Shoal exempts its own interfaces
-// from the policy. This is the only change that Shoal makes to another firewall.
+// the routing mesh. Once that dockerd has had a shoal network or has been in a Swarm, Shoal exempts
+// its own interfaces from the policy. This is the only change that Shoal makes to another firewall.
 //
 // The chain SHOAL-FORWARD is the target of FORWARD's last rule, so Docker's rules, DOCKER-USER and
 // the administrator's rules all decide first. "table inet shoal" still filters what reaches Shoal's

@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <sched.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <map>
 #include <utility>
@@ -86,6 +87,12 @@ void FirewallWatch::set_docker(std::string run_dir, bool has_network) {
   docker_has_network_ = has_network;
 }
 
+void FirewallWatch::watch_swarm(SwarmCheck has_swarm, std::vector<std::string> future_links) {
+  const std::lock_guard lock(mutex_);
+  has_swarm_ = std::move(has_swarm);
+  future_links_ = std::move(future_links);
+}
+
 void FirewallWatch::set_cluster(vxlan::ClusterTraffic cluster) {
   const std::lock_guard lock(mutex_);
   changed_ = changed_ || cluster != needs_.cluster;
@@ -120,11 +127,17 @@ void FirewallWatch::run(UniqueFd fd) {
     ticks = 0;
     const vxlan::FirewallNeeds needs = needs_;
     const std::string run_dir = has_links_ ? run_dir_ : "";
-    std::vector<std::string> exempt;
-    if (docker_has_network_) {
-      for (const vxlan::ForwardedLink& link : needs.links) exempt.push_back(link.name);
-    }
+    const bool has_network = docker_has_network_;
+    const SwarmCheck has_swarm = has_swarm_;
+    std::vector<std::string> exempt = future_links_;
     lock.unlock();
+    const bool swarm = has_swarm && has_swarm(needs.cluster.gossip_port);
+    if (!swarm || needs.cluster.data_path_port == 0) exempt.clear();
+    for (const vxlan::ForwardedLink& link : needs.links) {
+      if ((swarm || has_network) && std::ranges::count(exempt, link.name) == 0) {
+        exempt.push_back(link.name);
+      }
+    }
     // After a failure, the check below reports the dropped traffic with a remedy.
     const Status exempted = run_dir.empty() ? ok_status() : apply_docker_forward(run_dir, exempt);
     const std::string error = exempted ? "" : exempted.error().message;

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <condition_variable>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <thread>
@@ -19,6 +20,8 @@ namespace shoal::worker {
 
 class FirewallWatch {
  public:
+  using SwarmCheck = std::function<bool(uint16_t own_gossip_port)>;
+
   // The watch and its warning end with the last owner.
   static std::shared_ptr<FirewallWatch> of(const vxlan::NamespaceFd& host);
   ~FirewallWatch();
@@ -30,6 +33,10 @@ class FirewallWatch {
   // Says whether a dockerd has had a shoal network. The links are then exempt from Docker's FORWARD
   // policy (docker_forward.h). Until the first call, the watch leaves iptables as it is.
   void set_docker(std::string run_dir, bool has_network);
+  // The links are exempt too once `has_swarm` returns true, on the watch's thread. In a cluster,
+  // so are `future_links`, whose first packets would otherwise be lost. Call it before
+  // set_docker().
+  void watch_swarm(SwarmCheck has_swarm, std::vector<std::string> future_links);
   vxlan::FirewallNeeds needs();
 
  private:
@@ -41,6 +48,8 @@ class FirewallWatch {
   vxlan::FirewallNeeds needs_;
   std::string run_dir_;
   bool docker_has_network_ = false;
+  SwarmCheck has_swarm_;
+  std::vector<std::string> future_links_;
   bool has_links_ = false;  // set_links() was called.
   bool changed_ = false;
   bool stopping_ = false;

@@ -4,6 +4,7 @@
 #include "base/codec/unicode.h"
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/host/checks.h"
+#include "diagnose/observe/live_swarm.h"
 #include "vxlan/crypt/node_tunnel.h"
 
 namespace shoal::node::host_check {
@@ -51,7 +52,8 @@ Outcome check_address(const NodeView& view, const ManagerTarget& target, const H
                       const AgentContext& node, Moment deadline) {
   ManagerFacts facts{target.hostname.empty() ? address.ip.str() : target.hostname, address};
   facts.gossip_port_known = target.gossip_port.has_value();
-  const HostPort gossip{address.ip, target.gossip_port.value_or(kDefaultGossipPort)};
+  const NodePorts likely = default_ports(address.port == kPortsBesideSwarm.cluster);
+  const HostPort gossip{address.ip, target.gossip_port.value_or(likely.gossip)};
   auto gossip_probe = concurrently([&] { return probe_tcp(gossip, deadline); });
   auto echo_probe = concurrently([&] { return probe_path_mtu(address.ip, deadline); });
   facts.cluster = probe_tcp(address, deadline);

@@ -11,6 +11,7 @@
 #include "diagnose/observe/host.h"
 #include "diagnose/observe/host/checks.h"
 #include "diagnose/observe/host/name_check.h"
+#include "diagnose/observe/live_swarm.h"
 #include "model/security/x509.h"
 #include "proto/agent_host.pb.h"
 #include "vxlan/crypt/node_tunnel.h"
@@ -127,6 +128,11 @@ Snapshot copy_on_strand(const AgentContext& node) {
 Snapshot take_snapshot(const AgentContext& node) {
   Snapshot out = node.strand.call([&node] { return copy_on_strand(node); });
   out.view.host = read_hostname();
+  if (!out.view.member) {
+    const NodePorts ports = default_ports(is_swarm_running());
+    out.view.listen.port = ports.cluster;
+    out.view.gossip_port = ports.gossip;
+  }
   if (const Result<vxlan::NamespaceFd> own = vxlan::NamespaceFd::open_own()) {
     out.view.needs = worker::FirewallWatch::of(*own)->needs();
   }

@@ -38,6 +38,16 @@ std::vector<LocalPool> default_local_pools() {
           {{v4(192, 168), 16}, 20}};
 }
 
+std::vector<LocalPool> pools_beside_docker(std::vector<LocalPool> configured) {
+  const auto is_v4 = [](const LocalPool& pool) { return pool.base.ip.is_v4(); };
+  if (std::ranges::any_of(configured, is_v4)) return configured;
+  std::vector<LocalPool> pools = default_local_pools();
+  // 192.168.0.0/16 stays last, because many LANs are in it.
+  std::reverse(pools.begin(), pools.end() - 1);
+  configured.insert(configured.begin(), pools.begin(), pools.end());
+  return configured;
+}
+
 LocalPool random_local_pool_v6(Rng& rng) {
   std::array<uint8_t, 16> bytes{};
   bytes[0] = 0xfd;

@@ -23,6 +23,9 @@ struct LocalPool {
 // Docker's default-address-pools, 31 networks: 172.17.0.0/16 to 172.31.0.0/16, then
 // 192.168.0.0/16 in /20.
 std::vector<LocalPool> default_local_pools();
+// Adds the default pools if `configured` has none for IPv4, with Docker's first choices last. After
+// a boot, Shoal starts before dockerd has the routes that would show which subnets it uses.
+std::vector<LocalPool> pools_beside_docker(std::vector<LocalPool> configured);
 // fdXX:XXXX:XXXX::/48 with 40 random bits (RFC 4193), in /64: drawn once for a host.
 LocalPool random_local_pool_v6(Rng& rng);
 
