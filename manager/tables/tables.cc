@@ -276,7 +276,10 @@ Status Tables::write_batch(rocksdb::WriteBatch& batch, bool synced) {
   rocksdb::WriteOptions options;
   options.sync = synced;
   const rocksdb::Status status = db_->Write(options, &batch);
-  if (status.ok()) return ok_status();
+  if (status.ok()) {
+    early_flush_.after_write(*db_, std::chrono::steady_clock::now());
+    return ok_status();
+  }
   failed_ = true;
   return disk_error(path_, status);
 }

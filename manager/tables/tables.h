@@ -27,6 +27,7 @@
 #include "base/crypto/sealer.h"
 #include "base/types/result.h"
 #include "model/command.h"
+#include "raft/storage/early_flush.h"
 
 namespace shoal::manager {
 
@@ -98,6 +99,7 @@ class Tables {
   std::shared_ptr<rocksdb::DB> db_;  // none while it cannot be opened again
   bool failed_ = false;              // a write did: RocksDB takes no others
   crypto::Sealer sealer_;
+  raft::EarlyFlush early_flush_;
 };
 
 }  // namespace shoal::manager

@@ -22,6 +22,7 @@
 
 #include "base/runtime/strand.h"
 #include "raft/driver/ports.h"
+#include "raft/storage/early_flush.h"
 #include "raft/storage/format.h"
 #include "raft/storage/inbox.h"
 #include "raft/storage/witness.h"
@@ -96,6 +97,7 @@ class RocksLogStore final : public LogStore {
   const crypto::SecretKey key_;
   FileInbox inbox_;
   std::unique_ptr<rocksdb::DB> database_;  // none while it cannot be opened again; failed_ says why
+  EarlyFlush early_flush_;
 
   mutable std::mutex mutex_;  // guards queue_ and sync_us_
   std::vector<Save> queue_;

@@ -59,7 +59,9 @@ Status RocksLogStore::write_synced(rocksdb::WriteBatch& batch) {
   const auto begun = std::chrono::steady_clock::now();
   const auto written = database_->Write(synced, &batch);
   record_sync(std::chrono::steady_clock::now() - begun);
-  return written.ok() ? ok_status() : Status(rocksdb_error(written, "the raft log", directory_));
+  if (!written.ok()) return rocksdb_error(written, "the raft log", directory_);
+  early_flush_.after_write(*database_, begun);
+  return ok_status();
 }
 
 void RocksLogStore::record_sync(std::chrono::steady_clock::duration took) {
