@@ -21,6 +21,7 @@
 #include "api/libnetwork/plugin.h"
 #include "api/metrics/endpoint.h"
 #include "base/rpc/callback_threads.h"
+#include "base/runtime/allocation_cache.h"
 #include "base/runtime/files.h"
 #include "base/runtime/log_output.h"
 #include "base/types/check_output.h"
@@ -241,6 +242,7 @@ std::unique_ptr<api::libnetwork::Plugin> open_docker_plugin(const Options& optio
 // Serves until it is told to stop. The caller says the error: all threads have ended by then, and
 // it is the last line of the log.
 Status run(const Options& options) {
+  use_allocation_cache();  // The start loads the whole state.
   SystemdNotifier systemd;
   raise_descriptor_limit();
   if (geteuid() != 0) return permission_denied("shoald must be started as root");
@@ -286,6 +288,7 @@ Status run(const Options& options) {
   if (options.metrics_addr) metrics.emplace(*options.metrics_addr, node.backend());
   log::info(kLog, "listening socket={} version=\"{}\"", options.paths.socket, version_and_commit());
   systemd.ready(node.summary());
+  use_allocation_cache(false);
 
   const int signal = serve(options, signals, node, systemd);
   systemd.stopping();
@@ -304,9 +307,11 @@ Status run(const Options& options) {
 
 // Read by jemalloc, which manages this process's memory: half of the time of glibc's, and less
 // kept. Each arena keeps what it once held, so the daemon's threads share two; freed pages go back
-// to the kernel within half a second.
+// to the kernel within half a second. Only the threads that ask for a cache get one
+// (base/runtime/allocation_cache.h), and jemalloc 5.3 limits it to objects of up to 4 KiB.
 extern "C" const char* malloc_conf;
-const char* malloc_conf = "narenas:2,dirty_decay_ms:500,muzzy_decay_ms:0";
+const char* malloc_conf =
+    "narenas:2,dirty_decay_ms:500,muzzy_decay_ms:0,tcache:false,lg_tcache_max:12";
 
 int main(int argc, char** argv) {
   if (argc > 0 && std::filesystem::path(argv[0]).filename() == shoal::node::kStateProgram) {

@@ -10,6 +10,8 @@
 #include <condition_variable>
 #include <mutex>
 
+#include "base/runtime/allocation_cache.h"
+
 namespace shoal {
 namespace callback_queue {
 
@@ -114,6 +116,7 @@ CallbackThreads::~CallbackThreads() {
 
 void CallbackThreads::run() {
   is_ours = true;
+  use_allocation_cache();
   const auto stopping = [this] {
     const std::lock_guard lock(state_->mutex);
     return state_->stopping;

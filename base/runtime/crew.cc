@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "base/runtime/allocation_cache.h"
+
 namespace shoal::worker {
 
 Crew::Crew(size_t most, Duration idle_time)
@@ -68,6 +70,7 @@ bool Crew::wait_for_job(std::unique_lock<std::mutex>& lock) {
 
 void Crew::work() {
   pthread_setname_np(pthread_self(), "shoal-crew");
+  use_allocation_cache();
   std::unique_lock lock(mutex_);
   while (wait_for_job(lock)) {
     {

@@ -9,6 +9,7 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 
+#include "base/runtime/allocation_cache.h"
 #include "base/runtime/real_time.h"
 #include "base/types/check.h"
 
@@ -58,6 +59,7 @@ Strand::~Strand() { stop(); }
 void Strand::start(const std::string& name, Turn turn) {
   SHOAL_CHECK(!thread_.joinable(), "strand started twice");
   thread_ = std::thread([this, turn] {
+    use_allocation_cache();
     if (turn == Turn::kFair || !RealTime::take()) {
       context_->run();
       return;

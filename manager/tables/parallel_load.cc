@@ -10,6 +10,8 @@
 #include <system_error>
 #include <thread>
 
+#include "base/runtime/allocation_cache.h"
+
 namespace shoal::manager {
 namespace {
 
@@ -20,6 +22,7 @@ void run_on_threads(size_t threads, const std::function<void()>& work) {
     try {
       others.emplace_back([&work] {
         pthread_setname_np(pthread_self(), "load");
+        use_allocation_cache();
         work();
       });
     } catch (const std::system_error&) {

@@ -30,6 +30,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/runtime/allocation_cache.h"
 #include "base/runtime/log.h"
 #include "base/runtime/system_ports.h"
 #include "base/runtime/unique_fd.h"
@@ -121,6 +122,7 @@ class PlaneLoop {
   }
 
   void loop() {
+    use_allocation_cache();
     next_full_ = clock_.now();
     engine_->set_hurried([this] { return interruptions_ < kMostInterruptions && has_news(); });
     while (!stopping_) {

@@ -15,11 +15,8 @@
 #include "api/docker/http/exchange_state.h"
 #include "api/docker/http/serve.h"
 #include "base/rpc/listener.h"
+#include "base/runtime/allocation_cache.h"
 #include "base/runtime/files.h"
-
-// jemalloc's control function. It is null in a program that uses another allocator.
-extern "C" __attribute__((weak)) int mallctl(const char* name, void* old_value, size_t* old_size,
-                                             void* new_value, size_t new_size);
 
 namespace shoal::api::docker {
 namespace {
@@ -33,12 +30,6 @@ constexpr size_t kConnectionStackBytes = 1U << 20;
 constexpr size_t kSpareDescriptors = ConnectionBudget::kSparesPerConnection;
 // A thread's allocation cache makes long lists faster, but it is most of a waiting thread's memory.
 constexpr size_t kMaxThreadsWithCache = 32;
-
-void disable_allocation_cache() {
-  bool enabled = false;
-  if (mallctl != nullptr)
-    mallctl("thread.tcache.enabled", nullptr, nullptr, &enabled, sizeof enabled);
-}
 
 }  // namespace
 
@@ -123,7 +114,7 @@ class Server::Impl {
   static void* run_thread(void* argument) {
     const std::unique_ptr<Job> job(static_cast<Job*>(argument));
     pthread_setname_np(pthread_self(), "shoal-docker");
-    if (job->server->is_crowded()) disable_allocation_cache();
+    use_allocation_cache(!job->server->is_crowded());
     serve_connection(job->server->context_, job->server->router_, std::move(job->socket));
     job->server->end_thread();
     return nullptr;
