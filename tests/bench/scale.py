@@ -5,7 +5,7 @@ Every run begins with three managers, all workers joining concurrently, and a cl
 bare namespace on every host. The chosen scenarios follow, and the overlay is removed last.
 
   names      the time until a new name resolves on all hosts, against a lab of 25 hosts
-  service    a global service of real containers on the clear overlay
+  service    a global service of real containers on the clear overlay, without and with a port
   encrypted  an encrypted overlay on all hosts
   leader     the leader is killed and restarted
   loss       a tenth of the hosts is lost without a sign, and returns
@@ -40,6 +40,7 @@ import containers  # noqa: E402
 SCENARIOS = ("names", "service", "encrypted", "leader", "loss", "single", "storm")
 HOSTS, SMALL_HOSTS, MANAGERS = 200, 25, 3
 NAMES, NAMES_TARGET = 9, 3
+PORT_TARGET = 1.5  # a service's start with a published port, against the start without one
 FEW_PEERS = 8  # for each endpoint, where traffic only shows that the overlay still works
 IDLE_SECONDS = 10  # two heartbeat periods
 # A new leader gives the nodes six heartbeat periods to register, so a verdict can take this long.
@@ -47,10 +48,11 @@ GRACE_SECONDS = 32
 
 
 class Bench:
-    def __init__(self, lab, containerd, peers, publish=False):
-        self.lab, self.containerd, self.peers, self.publish = lab, containerd, peers, publish
+    def __init__(self, lab, containerd, peers):
+        self.lab, self.containerd, self.peers = lab, containerd, peers
         self.watch, self.overlay = DownWatch(lab), None
         self.rows, self.idle_rows, self.failures, self.name_ms = [], [], [], []
+        self.comparisons = []
 
     @contextlib.contextmanager
     def step(self, what):
@@ -159,11 +161,18 @@ class Bench:
             overlay.remove()
 
     def service(self):
-        lab, manager, count = self.lab, self.lab.managers[0], len(self.lab.hosts)
-        ports = ["--publish", "8080:80"] if self.publish else []
         archive = self.containerd.directory / "root.tar"
         containers.root_file_system(archive)
-        each(lambda host: host.shoal("import", archive, "box"), lab.hosts, width=2)
+        each(lambda host: host.shoal("import", archive, "box"), self.lab.hosts, width=2)
+        plain = self.run_service("without a port")
+        ratio = self.run_service("with a published port", "--publish", "8080:80") / plain
+        self.comparisons.append(
+            f"With a published port, the global service takes {ratio:.2f} times as long to start; "
+            f"the target of {PORT_TARGET} is {'met' if ratio <= PORT_TARGET else 'MISSED'}.")
+
+    def run_service(self, kind, *ports):
+        """Returns the seconds until the service answered on every host, and removes it."""
+        lab, manager, count = self.lab, self.lab.managers[0], len(self.lab.hosts)
 
         def replicas():
             shown = manager.shoal("service", "ls", "--format", "{{.Replicas}}").strip()
@@ -180,7 +189,7 @@ class Bench:
             except OSError as error:
                 return f"{address}: {error}"
 
-        with self.step(f"start a global service of {count} containers") as notes:
+        with self.step(f"start a global service of {count} containers {kind}") as notes:
             begun = time.monotonic()
             manager.shoal("service", "create", "--detach", "--name", "web", "--mode", "global",
                           "--network", self.overlay.name, *ports, "--init",
@@ -194,8 +203,9 @@ class Bench:
                           lambda endpoint: fetch(endpoint, (vip.split("/")[0], 80)))
             converge_each("the published port answers", self.overlay.endpoints if ports else [],
                           lambda endpoint: fetch(endpoint, (endpoint.host.env["ADDRESS"], 8080)))
-        self.idle("one overlay and the service")
-        with self.step("remove the service"):
+            seconds = time.monotonic() - begun
+        self.idle(f"one overlay and the service {kind}")
+        with self.step(f"remove the service {kind}"):
             manager.shoal("service", "rm", "web")
             tasks = self.containerd.directory / "state/io.containerd.runtime.v2.task"
             converge("containerd runs no task", lambda: len(list(tasks.glob("*/*"))), seconds=300)
@@ -204,6 +214,7 @@ class Bench:
             if ports:
                 converge("the ingress network is removed",
                          lambda: manager.shoal("network", "rm", "ingress") and None)
+        return seconds
 
     def kill_leader(self, what):
         lab, leader = self.lab, self.lab.leader()
@@ -280,7 +291,7 @@ class Bench:
             "| Idle with | Node | % of a core | Sent kB/s | MB | Descriptors | Threads |",
             "|---|---|---|---|---|---|---|", *self.idle_rows, "",
             f"Gossip logged {self.watch.suspicions} suspicions, including those of killed hosts.",
-            ""])
+            *self.comparisons, ""])
 
 
 def names_in_small_lab():
@@ -295,7 +306,7 @@ def names_in_small_lab():
         return statistics.median(bench.name_ms)
 
 
-def in_large_lab(hosts, scenarios, peers, logs, publish):
+def in_large_lab(hosts, scenarios, peers, logs):
     """Returns the tables and the failures."""
     small_ms = names_in_small_lab() if "names" in scenarios and hosts > SMALL_HOSTS else None
     with contextlib.ExitStack() as stack:
@@ -305,7 +316,7 @@ def in_large_lab(hosts, scenarios, peers, logs, publish):
             # It does the work of every host's containerd, so it needs the CPU time of many hosts.
             run(REPO / "deploy/prioritize", containerd.process.pid, -20)
         lab = stack.enter_context(ScaleLab(containerd and containerd.socket, logs).up(hosts))
-        bench = Bench(lab, containerd, peers, publish)
+        bench = Bench(lab, containerd, peers)
         try:
             bench.run(scenarios)
         except (RuntimeError, OSError, subprocess.TimeoutExpired) as error:
@@ -320,8 +331,7 @@ def in_large_lab(hosts, scenarios, peers, logs, publish):
     return text, bench.failures
 
 
-def measure(_options=None, hosts=HOSTS, scenarios=SCENARIOS, peers=HOSTS, logs=None,
-            publish=False):
+def measure(_options=None, hosts=HOSTS, scenarios=SCENARIOS, peers=HOSTS, logs=None):
     """Returns the tables. After a failure it prints them, and exits with the reasons."""
     if "service" in scenarios and containers.missing():
         raise SystemExit(f"the service scenario needs {', '.join(containers.missing())}")
@@ -331,7 +341,7 @@ def measure(_options=None, hosts=HOSTS, scenarios=SCENARIOS, peers=HOSTS, logs=N
     text, failures = "", []
     if set(scenarios) != {"storm"}:
         chosen = [name for name in SCENARIOS if name in scenarios and name != "storm"]
-        text, failures = in_large_lab(hosts, chosen, peers, logs, publish)
+        text, failures = in_large_lab(hosts, chosen, peers, logs)
     if "storm" in scenarios:
         try:
             text += scale_storm.measure(MANAGERS, GRACE_SECONDS, logs)
@@ -351,14 +361,11 @@ def main():
     parser.add_argument("--peers", type=int, default=HOSTS,
                         help="endpoints to which each endpoint sends (default: all)")
     parser.add_argument("--logs", type=pathlib.Path, help="keep the daemons' logs there")
-    parser.add_argument("--publish", action="store_true",
-                        help="the service also publishes a port through the routing mesh")
     options = parser.parse_args()
     if not MANAGERS < options.hosts <= HOSTS:
         parser.error(f"--hosts must be from {MANAGERS + 1} to {HOSTS}, not {options.hosts}")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))  # This removes the lab.
-    print(measure(None, options.hosts, options.scenarios, options.peers, options.logs,
-                  options.publish))
+    print(measure(None, options.hosts, options.scenarios, options.peers, options.logs))
 
 
 if __name__ == "__main__":
