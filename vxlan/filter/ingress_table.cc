@@ -1,7 +1,8 @@
 #include "vxlan/filter/ingress_table.h"
 
 #include <algorithm>
-#include <map>
+#include <bit>
+#include <set>
 
 #include "vxlan/filter/client_lots.h"
 #include "vxlan/filter/ports_table.h"
@@ -17,18 +18,9 @@ using nft::Rule;
 
 constexpr TableId kHostIngress{TableFamily::kInet, kIngressTable};
 
-size_t lots_for(size_t backends) {
-  if (backends <= kMostEvenLots) return backends;
-  return backends <= kManyBackends ? kManyLots : kMostLots;
-}
-
-// As lots_for() makes them.
-std::vector<size_t> sizes() {
-  std::vector<size_t> out;
-  for (size_t size = 1; size <= kMostEvenLots; ++size) out.push_back(size);
-  out.push_back(kManyLots);
-  out.push_back(kMostLots);
-  return out;
+// Returns the range of the random number for a port with this many backends.
+size_t random_range(size_t backends) {
+  return backends <= kMostEvenLots ? backends : std::bit_ceil(backends);
 }
 
 uint32_t mark_of(size_t lots) { return kIngressMark | static_cast<uint32_t>(lots); }
@@ -44,9 +36,21 @@ Chain draw_chain(std::string name, std::vector<Rule> rules) {
   return {std::move(name), {}, std::move(rules)};
 }
 
+Rule pick_at_random(size_t range) {
+  return Rule().set_from(nft::kPriority, nft::Random{static_cast<uint32_t>(range), kIngressMark});
+}
+
 Chain draw_by_chance(size_t lots) {
-  const nft::Random lot{static_cast<uint32_t>(lots), kIngressMark};
-  return draw_chain("of" + std::to_string(lots), {Rule().set_from(nft::kPriority, lot)});
+  return draw_chain("of" + std::to_string(lots), {pick_at_random(lots)});
+}
+
+// This is rejection sampling, for a port that fills more than half of the range. The last pick is
+// from the lower half, which is full. It skews a backend's share by less than 2^-kTries.
+Chain draw_with_retries(size_t range) {
+  constexpr size_t kTries = 6;
+  std::vector<Rule> rules(kTries, pick_at_random(range).jump("lead"));
+  rules.push_back(pick_at_random(range / 2));
+  return draw_chain("upto" + std::to_string(range), std::move(rules));
 }
 
 // With a seed, or each node would have its own.
@@ -98,8 +102,11 @@ void add_draw_chains(std::vector<Chain>& out) {
         Rule().dnat_with_port(Family::kV4, {lot, "lot4"}),
         Rule().dnat_with_port(Family::kV6, {lot, "lot6"})}});
   std::vector<std::pair<uint32_t, std::string>> by_mark;
-  for (const size_t size : sizes()) {
+  for (size_t size = 1; size <= kMostEvenLots; ++size) {
     by_mark.emplace_back(mark_of(size), out.emplace_back(draw_by_chance(size)).name);
+  }
+  for (size_t range = 2 * kMostEvenLots; range <= kMostLots; range *= 2) {
+    by_mark.emplace_back(mark_of(range), out.emplace_back(draw_with_retries(range)).name);
   }
   for (const size_t size : kClientSizes) {
     by_mark.emplace_back(mark_of(size) | kByClient, out.emplace_back(draw_by_client(size)).name);
@@ -128,44 +135,19 @@ Chain refusing_chain() {
 }  // namespace
 
 std::vector<Ip> spread_lots(const std::vector<Ip>& before, std::span<const Ip> backends) {
-  if (backends.empty()) return {};
   backends = backends.first(std::min(backends.size(), kMostLots));
-  std::vector<Ip> out(lots_for(backends.size()));
-  struct Claim {
-    size_t due = 0;     // lots that it must still get
-    size_t extras = 0;  // and may, of those that do not divide
-  };
-  std::map<Ip, Claim> claims;
-  for (const Ip& backend : backends) {
-    Claim& claim = claims[backend];
-    claim.due += out.size() / backends.size();
-    ++claim.extras;
-  }
-  size_t extras = out.size() % backends.size();
-  const auto grant = [&](Claim& claim) {
-    if (claim.due > 0) {
-      --claim.due;
-      return true;
-    }
-    if (extras == 0 || claim.extras == 0) return false;
-    --extras;
-    --claim.extras;
-    return true;
-  };
+  std::multiset<Ip> unplaced(backends.begin(), backends.end());
+  std::vector<Ip> out(backends.size());
   std::vector<size_t> vacant;
   for (size_t i = 0; i < out.size(); ++i) {
-    const auto holder = i < before.size() ? claims.find(before[i]) : claims.end();
-    if (holder != claims.end() && grant(holder->second)) {
+    if (i < before.size() && !unplaced.extract(before[i]).empty()) {
       out[i] = before[i];
     } else {
       vacant.push_back(i);
     }
   }
-  auto next = claims.begin();
-  for (const size_t i : vacant) {
-    while (!grant(next->second)) ++next;
-    out[i] = next->first;
-  }
+  auto next = unplaced.begin();
+  for (const size_t i : vacant) out[i] = *next++;
   return out;
 }
 
@@ -180,9 +162,11 @@ std::vector<MapElement> elements_of(const IngressLead& lead) {
   if (lead.lots.empty()) return out;
   const bool v4 = lead.lots.front().is_v4();
   out.reserve(lead.lots.size() + 1);
-  out.push_back(MapElement::make(
-      v4 ? "size4" : "size6", Fields().protocol(lead.protocol).port(lead.port),
-      Fields().mark(mark_of(lead.lots.size()) | (lead.by_client ? kByClient : 0))));
+  const uint32_t size = lead.by_client ? mark_of(lead.lots.size()) | kByClient
+                                       : mark_of(random_range(lead.lots.size()));
+  out.push_back(MapElement::make(v4 ? "size4" : "size6",
+                                 Fields().protocol(lead.protocol).port(lead.port),
+                                 Fields().mark(size)));
   for (size_t i = 0; i < lead.lots.size(); ++i) {
     out.push_back(MapElement::make(
         v4 ? "lot4" : "lot6", Fields().protocol(lead.protocol).port(lead.port).mark(mark_of(i)),

@@ -10,7 +10,7 @@
 //
 //     map       key                      leads to         elements
 //     size4,6   protocol . port          number           one a port that has backends
-//     lot4,6    protocol . port . lot    address . port   one a backend; more, where they are many
+//     lot4,6    protocol . port . lot    address . port   one a backend; more with client affinity
 //     held      protocol . port          (a set)          one a published port
 //     bound4,6  protocol . port          (a set)          ports that are not at all addresses
 //     at4,6     address . protocol . port                 where these are
@@ -60,22 +60,22 @@ inline constexpr uint32_t kIngressMask = 0xff000000;
 // Whether nftables has the netdev egress hook (Linux 5.16, CONFIG_NETFILTER_EGRESS).
 enum class EgressHook : uint8_t { kAvailable, kMissing };
 
-// So many backends have a lot each; with more, some have one more than others, of so many that it
-// does not show.
+// Each number of backends up to this one has its own chain. A larger number uses the chain of the
+// next power of two, which picks again if it finds no backend.
 inline constexpr size_t kMostEvenLots = 64;
-inline constexpr size_t kManyLots = 4096;
-inline constexpr size_t kManyBackends = 512;
 inline constexpr size_t kMostLots = 32768;  // and backends of a port; more get nothing
 
-// Which backend has which lot. Those of `before` keep theirs as far as the number of lots and an
-// even spread allow. `backends`: of one family; one that is there twice counts as two.
+// Returns the backends in the order of their map elements, and moves as few of `before` as
+// possible. `backends` have one family, and one that is listed twice gets two elements.
 std::vector<Ip> spread_lots(const std::vector<Ip>& before, std::span<const Ip> backends);
 
 // Of a service whose clients each have one backend: so many lots, which leave a few percent of
-// unevenness, for so many backends; with more, kManyLots and kMostLots as above. Most clients move
+// unevenness, for so many backends; with more, kManyLots, and then kMostLots. Most clients move
 // when a service grows beyond such a number.
 inline constexpr size_t kClientLots = 1024;
 inline constexpr size_t kClientBackends = 128;
+inline constexpr size_t kManyLots = 4096;
+inline constexpr size_t kManyBackends = 512;
 std::vector<Ip> spread_clients(std::span<const Ip> backends);
 
 // A published port in one family.

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 
 #include "vxlan/filter/client_lots.h"
@@ -32,13 +33,7 @@ TEST(IngressLots, AreAsManyForEachBackend) {
     std::map<Ip, size_t> lots;
     for (const Ip& ip : spread_lots({}, backends(1, count))) ++lots[ip];
     ASSERT_EQ(lots.size(), count);
-    size_t least = SIZE_MAX;
-    size_t most = 0;
-    for (const auto& [ip, number] : lots) {
-      least = std::min(least, number);
-      most = std::max(most, number);
-    }
-    EXPECT_LE(most - least, count <= kMostEvenLots ? 0U : 1U) << count;
+    for (const auto& [ip, number] : lots) ASSERT_EQ(number, 1U) << count;
   }
   EXPECT_TRUE(spread_lots(backends(1, 3), {}).empty());
 }
@@ -49,7 +44,24 @@ TEST(IngressLots, ABackendMoreOrLessMovesNoOthers) {
   // The last takes the place of the first.
   EXPECT_EQ(differences(ten, spread_lots(ten, backends(2, 9))), 2U);
   const std::vector<Ip> hundred = spread_lots({}, backends(1, 100));
-  EXPECT_LE(differences(hundred, spread_lots(hundred, backends(1, 101))), 60U);
+  EXPECT_EQ(differences(hundred, spread_lots(hundred, backends(1, 101))), 1U);
+}
+
+TEST(IngressLots, AGlobalServiceCostsAboutOneElementChangePerNode) {
+  constexpr uint32_t kNodes = 200;
+  IngressLead lead{6, 8080, 80, {}};
+  std::vector<MapElement> before;
+  std::vector<MapElement> changes;
+  for (uint32_t count = 1; count <= kNodes; ++count) {
+    lead.lots = spread_lots(lead.lots, backends(1, count));
+    std::vector<MapElement> after = elements_of(lead);
+    std::sort(after.begin(), after.end());
+    std::set_symmetric_difference(before.begin(), before.end(), after.begin(), after.end(),
+                                  std::back_inserter(changes));
+    before = std::move(after);
+  }
+  // The size is replaced for each of the first 64 backends, and then at each power of two.
+  EXPECT_LE(changes.size(), kNodes + 2 * (kMostEvenLots + 2));
 }
 
 TEST(IngressLots, ABackendHasLotsForEachOfItsShares) {

@@ -38,10 +38,7 @@ constexpr size_t kMaxNamedConflicts = 16;
 std::vector<Ip> backends_of_port(std::vector<Ip> backends, uint16_t port, size_t ports) {
   // This bounds the elements of a service in one family to about 20 MB of memory on each node.
   constexpr size_t kMaxServiceLots = 131'072;
-  const size_t budget = std::max<size_t>(kMaxServiceLots / ports, 2);
-  const size_t limit = budget >= vxlan::kMostLots   ? vxlan::kMostLots
-                       : budget >= vxlan::kManyLots ? vxlan::kManyBackends
-                                                    : std::min(budget, vxlan::kMostEvenLots);
+  const size_t limit = std::clamp<size_t>(kMaxServiceLots / ports, 2, vxlan::kMostLots);
   if (backends.size() <= limit) return backends;
   std::vector<Ip> out;
   out.reserve(limit);
@@ -324,7 +321,10 @@ Status PortLeads::change(const vxlan::NamespaceFd& host,
                          const std::vector<ElementChange>& changes) {
   if (!known_) return replace(host);
   const Status changed = SHOAL_TRY(socket(host))->change(vxlan::kIngressTable, changes);
-  if (changed.ok()) return changed;
+  if (changed.ok()) {
+    generation_.count_own_change();
+    return changed;
+  }
   log::info(kComponent, "incremental update failed, rewriting nftables table table={} error={}",
             vxlan::kIngressTable, changed.error().message);
   return replace(host);
