@@ -74,6 +74,8 @@ class OverlayWalk {
   }
 
   std::optional<Mac> find_neighbor() {
+    // The ingress network has no neighbor entries in its namespace.
+    if (from_.ingress && owner_ != nullptr) return owner_->mac;
     const auto entry = std::ranges::find(overlay_.neighs, address_, &vxlan::Neigh::ip);
     if (entry == overlay_.neighs.end() && owner_ == nullptr) {
       out_.hops.push_back(diagnose::failed_hop(

@@ -119,7 +119,9 @@ OverlayPlacement place(const RemoteEndpoint& remote, const OverlaySettings& sett
       if (!ip.is_link_local()) refuse("another endpoint has the address " + ip.str());
       continue;
     }
-    entries.neighs.push_back({answering, ip, remote.mac});
+    // Nothing sends ARP or ND on the ingress network: the host has its own entries for the tasks,
+    // and they reply to the MAC that a connection came from.
+    if (!network.ingress) entries.neighs.push_back({answering, ip, remote.mac});
   }
   // Multicast to ff02::/16 comes from the sender's link-local address, and replies go there.
   if (replicates(network) && ipv6 && std::ranges::any_of(remote.ips, &Ip::is_v6)) {
@@ -148,7 +150,8 @@ vxlan::DesiredEndpoint desired_endpoint(const LocalEndpoint& endpoint,
   if (!settings.no_ipv6.empty()) {
     std::erase_if(desired.addresses, [](const Prefix& address) { return address.ip.is_v6(); });
   }
-  desired.subnets = settings.network.subnets;
+  // A task only replies on the ingress network, so a route would just hide these addresses from it.
+  if (!settings.network.ingress) desired.subnets = settings.network.subnets;
   desired.sysctls = endpoint.sysctls;
   share_routes(endpoint.siblings, desired);
   return desired;

@@ -277,6 +277,16 @@ TEST(Reconcile, SeveralMayHaveTheSameLinkLocalAddress) {
                 {"vxlan0", v4(8), mac(8)}, {"vxlan0", v4(9), mac(9)}, {"vxlan0", other, mac(8)}}));
 }
 
+TEST(Reconcile, TheIngressNetworkNeedsNoNeighborEntriesOrRoutes) {
+  WorkerState state = state_with({local(kFirst, 1)});
+  state.networks[0].ingress = true;
+  state.remote = {{kNetwork, {v4(8)}, mac(8), vtep(2)}};
+  const vxlan::DesiredOverlay overlay = reconcile(state, 1500).overlays.at(0);
+  EXPECT_EQ(overlay.space.fdb, (std::vector<vxlan::Fdb>{{"vxlan0", mac(8), vtep(2)}}));
+  EXPECT_TRUE(overlay.space.neighs.empty());
+  EXPECT_TRUE(overlay.endpoints.at(0).subnets.empty());
+}
+
 TEST(Reconcile, OneSharedNetworkCarriesThePeersProbes) {
   const NodeId peer("p111111111111111111111111");
   WorkerState state = state_with({local(kFirst, 1), local(kSecond, 2)});

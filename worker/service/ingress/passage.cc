@@ -4,6 +4,7 @@
 #include <net/if.h>
 //
 #include <linux/if_link.h>
+#include <linux/neighbour.h>
 #include <linux/rtnetlink.h>
 
 #include <algorithm>
@@ -85,6 +86,24 @@ bool is_sized(const Link& link, const OwnGate& gate, uint32_t mtu) {
   return link.mtu == mtu && (!gate.tunnel || link.gso_max_size == tunnel_gso_size(mtu));
 }
 
+// A dump would walk the entries of all namespaces of the machine.
+Result<bool> has_permanent_neighbour(NetlinkSocket& socket, int link, const Ip& ip,
+                                     const Mac& mac) {
+  ndmsg header{};
+  header.ndm_family = ip.is_v4() ? AF_INET : AF_INET6;
+  header.ndm_ifindex = link;
+  Message request(RTM_GETNEIGH, 0, header);
+  request.put_ip(NDA_DST, ip);
+  bool found = false;
+  const Status read = socket.get(request, "look up a neighbor", [&](const nlmsghdr* answer) {
+    const auto* const entry = static_cast<const ndmsg*>(nlmsg_data(answer));
+    found = (entry->ndm_state & NUD_PERMANENT) != 0 &&
+            vxlan::Attributes::of<ndmsg>(answer).mac(NDA_LLADDR) == mac;
+  });
+  if (!read.ok() && read.error().code != ErrorClass::kNotFound) return read.error();
+  return found;
+}
+
 }  // namespace
 
 Result<NetlinkSocket*> Passage::socket(const vxlan::NamespaceFd& host) {
@@ -151,6 +170,17 @@ Status Passage::add_neighbours(const Neighbours& wanted) {
   return ok_status();
 }
 
+Result<size_t> Passage::restore_neighbours(int link) {
+  constexpr size_t kChecksPerPass = 64;
+  for (size_t left = std::min(kChecksPerPass, neighbours_.size()); left > 0; --left) {
+    const auto& [ip, mac] = neighbours_[next_checked_++ % neighbours_.size()];
+    if (SHOAL_TRY(has_permanent_neighbour(*socket_, link, ip, mac))) continue;
+    SHOAL_TRY(add_neighbours(std::exchange(neighbours_, {})));
+    return 1U;
+  }
+  return 0U;
+}
+
 Result<vxlan::RuleChanges> Passage::keep_rules(const std::vector<Prefix>& subnets) {
   const PolicyRules present = SHOAL_TRY(vxlan::dump_rules(*socket_));
   health_.set(subnets.empty() ? std::vector<HealthWarning>() : find_capturing_rules(present));
@@ -166,18 +196,23 @@ Result<size_t> Passage::restore_routing(const Wanted& wanted, int link) {
   return ops;
 }
 
+Result<size_t> Passage::update(const Wanted& wanted, bool routing_changed) {
+  if (neighbours_ != wanted.neighbours) SHOAL_TRY(add_neighbours(wanted.neighbours));
+  if (!routing_changed) return 0U;
+  const std::optional<Link> link = SHOAL_TRY(find(*socket_));
+  if (!link || !is_complete(*link, wanted)) return not_found(kLink + " was changed or removed");
+  const size_t ops = SHOAL_TRY(restore_routing(wanted, link->index));
+  // An interface that was down for a moment has lost its neighbor entries with its routes.
+  return ops == 0 ? ops : ops + SHOAL_TRY(restore_neighbours(link->index));
+}
+
 Result<size_t> Passage::ensure(const vxlan::NamespaceFd& host, const Wanted& wanted, bool look) {
   const bool routing_changed = std::exchange(routing_changed_, false);
-  const bool believed = !look && applied_ == wanted;
-  if (believed && !routing_changed) return 0U;
-  NetlinkSocket& outside = *SHOAL_TRY(socket(host));
-  if (believed) {
-    const std::optional<Link> link = SHOAL_TRY(find(outside));
-    if (link && is_complete(*link, wanted)) {
-      Result<size_t> restored = restore_routing(wanted, link->index);
-      if (restored.ok()) return restored;
-    }
+  if (!look && applied_ && applied_->network == wanted.network &&
+      applied_->subnets == wanted.subnets && applied_->gate == wanted.gate) {
+    if (Result<size_t> updated = update(wanted, routing_changed); updated.ok()) return updated;
   }
+  NetlinkSocket& outside = *SHOAL_TRY(socket(host));
   applied_.reset();
   Overlay overlay = SHOAL_TRY(open(wanted.network));
   size_t ops = 0;
@@ -199,11 +234,12 @@ Result<size_t> Passage::ensure(const vxlan::NamespaceFd& host, const Wanted& wan
     SHOAL_TRY(raise(outside, link->index, wanted, overlay.bridge.mtu));
   }
   SHOAL_TRY(add_neighbours(wanted.neighbours));
+  if (look) ops += SHOAL_TRY(restore_neighbours(link->index));
   SHOAL_TRY(keep_rules(wanted.subnets));
   for (const Prefix& subnet : wanted.subnets) {
     SHOAL_TRY(vxlan::put_route(outside, kIngressTableNumber, subnet, {}, link->index));
   }
-  applied_ = wanted;
+  applied_ = Wanted{wanted.network, wanted.subnets, wanted.gate, {}};
   return ops;
 }
 

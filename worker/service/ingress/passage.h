@@ -36,8 +36,6 @@ class Passage {
     std::vector<Prefix> subnets;
     OwnGate gate;
     Neighbours neighbours;
-
-    friend bool operator==(const Wanted&, const Wanted&) = default;
   };
 
   // `run_dir`: as DataPlaneOptions'.
@@ -66,16 +64,21 @@ class Passage {
   Result<size_t> stand_table(const Overlay& overlay);
   Status take_away(const vxlan::Link& link);
   Status add_neighbours(const Neighbours& wanted);
+  // Checks the next slice of the entries. If one is wrong, all are added again.
+  Result<size_t> restore_neighbours(int link);
+  // Applies `wanted` to an interface that is believed to be in place.
+  Result<size_t> update(const Wanted& wanted, bool routing_changed);
   Result<vxlan::RuleChanges> keep_rules(const std::vector<Prefix>& subnets);
   Result<size_t> restore_routing(const Wanted& wanted, int link);
 
   const std::string run_dir_;
   const vxlan::EgressHook hook_;
   std::optional<vxlan::NetlinkSocket> socket_;  // of the host
-  std::optional<Wanted> applied_;               // what the kernel is believed to hold
+  std::optional<Wanted> applied_;               // what the kernel holds, without neighbours
   std::string listing_;                         // of the table at the bridge
   // As wanted last, and there. Others stay until somebody else has the address.
   Neighbours neighbours_;
+  size_t next_checked_ = 0;  // an index into neighbours_
   bool routing_changed_ = false;
   health::Source health_;
 };
