@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <array>
-#include <bit>
 #include <iterator>
 #include <set>
 
 #include "base/crypto/crypto.h"
 #include "manager/control/encryption.h"
 #include "manager/control/gossip_keys.h"
+#include "manager/control/ingress_subnets.h"
 #include "manager/control/network_spec.h"
 #include "manager/control/queries.h"
 #include "manager/orchestrator/network_labels.h"
@@ -127,30 +127,6 @@ std::vector<HostRoute> local_ranges(const Store& store, const Cluster& cluster, 
   return out;
 }
 
-// Every node has an address on the ingress network, and so has every task that publishes a port. A
-// /24 would not hold a global service on 127 nodes. This chooses a larger subnet where the cluster
-// needs one and a pool has room. The command names it, so managers of any version apply it alike.
-void size_ingress_subnet(const Store& store, const Cluster& cluster, CreateNetwork& op) {
-  // These are the node's own, and those of a few global services while they are being updated.
-  constexpr size_t kAddressesPerNode = 8;
-  if (!op.spec.ingress || !op.spec.subnets.empty()) return;
-  const auto host_bits = std::bit_width(store.nodes().size() * kAddressesPerNode);
-  SubnetIndex taken;
-  for (const Network* network : store.networks()) {
-    for (const Subnet& subnet : network->subnets) taken.add(subnet.prefix, network->spec.name);
-  }
-  for (auto length = static_cast<uint8_t>(32 - host_bits);
-       length < std::min(cluster.mask_length_v4, kDefaultMaskLengthV4); ++length) {
-    for (const Prefix& pool : cluster.address_pools) {
-      if (!pool.ip.is_v4() || pool.length >= length) continue;
-      if (const auto subnet = taken.first_free(pool, length, op.avoid)) {
-        op.spec.subnets.emplace_back().subnet = subnet;
-        return;
-      }
-    }
-  }
-}
-
 }  // namespace
 
 Result<Command> propose(const Store& store, Operation operation, Draw draw) {
@@ -197,7 +173,9 @@ Result<Command> create_network(const Store& store, NetworkSpec spec,
       std::vector<HostRoute> taken = local_ranges(store, *cluster, pools);
       taken.insert(taken.end(), host_routes.begin(), host_routes.end());
       tried.avoid = SHOAL_TRY(routes_to_avoid(taken, cluster->address_pools));
-      size_ingress_subnet(store, *cluster, tried);
+      if (op.spec.ingress && op.spec.subnets.empty() && !op.spec.no_ipv4) {
+        tried.spec.subnets = choose_ingress_subnets(store, tried.avoid);
+      }
     }
     SHOAL_TRY(wait_for_retired(store, tried.spec));
     Command command = SHOAL_TRY(propose(store, tried, draw));

@@ -44,25 +44,51 @@ TEST_F(ControlTest, InitFillsWhatIsEmpty) {
   EXPECT_EQ(init_cluster(store_, {}, node, draw()).error().code, ErrorClass::kAlreadyExists);
 }
 
-TEST_F(ControlTest, TheIngressSubnetGrowsWithTheCluster) {
-  accept(create_network(store_, spec("first"), {}, draw()));
-  NetworkSpec ingress;
-  ingress.name = "ingress";
-  ingress.ingress = ingress.ipv6 = true;
-  const auto chosen = [&](std::span<const HostRoute> routes) {
-    const Result<Command> command = create_network(store_, ingress, routes, draw());
-    return std::get<CreateNetwork>(command->operation).spec.subnets;
-  };
-  EXPECT_TRUE(chosen({}).empty()) << "a small cluster gets the pool's usual size";
-  while (store_.nodes().size() < 200) {
-    const std::string name = "n" + std::to_string(store_.nodes().size()) + "x";
-    ASSERT_TRUE(accept(create_node(store_, test_node(name, Role::kWorker), draw())).answer.ok());
+class IngressSubnetsTest : public ControlTest {
+ protected:
+  // Creates a cluster and its ingress network, and returns that network's IPv4 subnets.
+  std::string created(const std::vector<Prefix>& pools, const std::vector<HostRoute>& routes = {},
+                      size_t nodes = 1, uint8_t mask_length = 24) {
+    store_ = Store();
+    Cluster cluster = test_cluster();
+    cluster.address_pools = pools;
+    cluster.mask_length_v4 = mask_length;
+    accept(init_cluster(store_, cluster, test_node("h1", Role::kManager), draw()));
+    while (store_.nodes().size() < nodes) {
+      const std::string name = "n" + std::to_string(store_.nodes().size()) + "x";
+      if (!accept(create_node(store_, test_node(name, Role::kWorker), draw())).answer) return name;
+    }
+    accept(create_network(store_, {.name = "ingress", .ingress = true}, routes, draw()));
+    std::string out;
+    for (const Subnet& subnet : store_.ingress()->subnets) {
+      out += (out.empty() ? "" : " ") + subnet.prefix.str();
+    }
+    return out;
   }
-  const std::vector<HostRoute> routes{{prefix("10.0.9.0/24"), "h1"}};
-  EXPECT_EQ(chosen(routes).at(0).subnet, prefix("10.0.16.0/21"));
-  ASSERT_TRUE(accept(create_network(store_, ingress, {}, draw())).answer.ok());
-  ASSERT_EQ(store_.ingress()->subnets.size(), 2U);
-  EXPECT_EQ(store_.ingress()->subnets[0].prefix.str(), "10.0.8.0/21");
+};
+
+TEST_F(IngressSubnetsTest, TheFirstSubnetsAreDockersAndALargeOneFollows) {
+  EXPECT_EQ(created({}), "10.0.0.0/24 10.255.192.0/18");
+  accept(create_network(store_, spec("first"), {}, draw()));
+  EXPECT_EQ((*store_.find_network("first"))->subnets.at(0).prefix.str(), "10.0.1.0/24");
+}
+
+TEST_F(IngressSubnetsTest, TheLargeSubnetAvoidsRoutesAndTheZonesOfTheFirst) {
+  EXPECT_EQ(created({}, {{prefix("10.255.255.254/32"), "h1"}}), "10.0.0.0/24 10.255.128.0/18");
+  EXPECT_EQ(created({}, {{prefix("10.0.0.0/17"), "h1"}, {prefix("10.0.128.0/18"), "h1"}}),
+            "10.0.192.0/24 10.255.128.0/18");
+}
+
+TEST_F(IngressSubnetsTest, ASmallPoolKeepsMostOfItsRoom) {
+  EXPECT_EQ(created({prefix("172.20.0.0/16")}), "172.20.0.0/24 172.20.224.0/19");
+  EXPECT_EQ(created({prefix("172.20.0.0/20")}), "172.20.0.0/24 172.20.14.0/23");
+  EXPECT_EQ(created({prefix("172.20.0.0/21")}), "172.20.0.0/24");
+  EXPECT_EQ(created({prefix("172.20.0.0/24")}), "172.20.0.0/24");
+  EXPECT_EQ(created({prefix("172.20.0.0/24"), prefix("172.24.0.0/14")}),
+            "172.20.0.0/24 172.27.192.0/18");
+  EXPECT_EQ(created({}, {}, 1, 16), "10.0.0.0/16");
+  EXPECT_EQ(created({prefix("172.20.0.0/20")}, {}, 200), "172.20.0.0/24 172.20.8.0/21")
+      << "the nodes that have joined need more";
 }
 
 TEST_F(ControlTest, InitKeepsWhatIsGiven) {

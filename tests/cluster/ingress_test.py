@@ -22,6 +22,40 @@ class Ingress(ShopTest):
                        "ingress")
         self.assertEqual(self.frames_in_clear(), 0)
 
+    @slow
+    def test_the_remedy_for_a_full_network(self):
+        def remove():
+            wait_until(lambda: "in use" not in self.lab.shoal("h1", "network", "rm", "ingress",
+                                                              check=False).stderr, "it is unused")
+
+        remove()
+        self.lab.shoal("h1", "network", "create", "--ingress", "--subnet=10.77.0.0/29", "ingress")
+        self.who("web", "-d", "-p", "8080:80", "--mode", "global", "--stop-grace-period", "1s")
+        wait_until(lambda: "shoal network create --ingress --ipv6 ingress" in " ".join(
+            self.lab.shoal("h1", "doctor", check=False).stdout.split()), "doctor gives the remedy")
+        self.update("web", "--publish-rm", "80")
+        remove()
+        self.lab.shoal("h1", "network", "create", "--ingress", "--ipv6", "ingress")
+        self.update("web", "--publish-add", "8080:80")
+        self.answers_at(*self.hosts)
+        self.assertEqual(self.running("web"), list(self.hosts))
+
+    @slow
+    def test_nodes_and_tasks_work_across_its_subnets(self):
+        """A large cluster has them in both of the default subnets."""
+        wait_until(lambda: "in use" not in self.lab.shoal("h1", "network", "rm", "ingress",
+                                                          check=False).stderr, "it is unused")
+        self.lab.shoal("h1", "network", "create", "--ingress", "--ipv6", "--subnet", "10.77.0.0/30",
+                       "--subnet", "10.255.192.0/18", "ingress")
+        self.who("web", "-p", "8080:80", "--mode", "global")
+        for host in self.hosts:
+            answered = set()
+            wait_until(lambda h=host, a=answered: a.add(self.asked(h)) or len(a) == len(self.hosts),
+                       f"every task answers through {host}")
+            task = self.lab.shoal(host, "ps", "-q", "-f", "name=web").stdout.strip()
+            routes = self.lab.shoal(host, "exec", task, "ip", "route").stdout
+            self.assertEqual(("10.77.0.0/30" in routes) + ("10.255.192.0/18" in routes), 1, routes)
+
     def test_a_client_has_one_task_and_a_node_prefers_its_own(self):
         """As it is told; and to tell it otherwise is no reason for new tasks."""
         self.who("web", "-p", "8080:80", "--replicas", "4", "--constraint", "node.role==worker",

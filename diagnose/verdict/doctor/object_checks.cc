@@ -56,6 +56,19 @@ AddressUse use_of_subnet(const control::InspectNetworkResponse& network,
   return {{usage.subnet()}, std::min<uint64_t>(usage.size(), UINT32_MAX), usage.used()};
 }
 
+std::string full_subnet_remedy(const common::Network& network) {
+  const std::string reference = reference_to(network.spec().name(), network.id());
+  if (!network.spec().ingress()) {
+    return "Remove endpoints that are not needed (`shoal network inspect " + reference +
+           "` lists them), or recreate the network with a larger --subnet";
+  }
+  return "Recreate the network, which closes the routing mesh meanwhile: take the ports off all "
+         "services with `shoal service update --publish-rm`, run `shoal network rm " +
+         reference +
+         "` and `shoal network create --ingress --ipv6 ingress` with its old --opt flags, and "
+         "publish the ports again. In a small address pool, also pass a larger --subnet";
+}
+
 }  // namespace
 
 Findings judge_subnets(const control::InspectNetworkResponse& network) {
@@ -79,9 +92,7 @@ Findings judge_subnets(const control::InspectNetworkResponse& network) {
         as_sentences({"Network \"" + name + "\" has " +
                           (full ? "no free " + kind + " address"
                                 : "used " + use.text() + " " + kind + " addresses"),
-                      "Remove endpoints that are not needed (`shoal network inspect " +
-                          reference_to(name, network.network().id()) +
-                          "` lists them), or recreate the network with a larger --subnet",
+                      full_subnet_remedy(network.network()),
                       {use.text() + " addresses in " + listed(use.subnets) + " are in use"}});
     findings.push_back(full ? diagnose::error_finding("subnet-full", std::move(text))
                             : diagnose::warning_finding("subnet-full", std::move(text)));
