@@ -66,11 +66,14 @@ foreach(suite IN ITEMS quorum teardown local libnetwork systemd docker_runtime d
   set_tests_properties(cluster_${suite} PROPERTIES COST 100)
 endforeach()
 # The full-length runs of the long tier. Each has its own label.
-foreach(part IN ITEMS calm soak chaos load)
+foreach(part IN ITEMS calm churn soak chaos load)
   add_test(NAME long_${part} COMMAND ${Python3_EXECUTABLE} -B -u ${CMAKE_CURRENT_SOURCE_DIR}/${part}.py)
   set_tests_properties(long_${part} PROPERTIES LABELS ${part} TIMEOUT 2400 RUN_SERIAL TRUE SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
+set_tests_properties(long_churn PROPERTIES TIMEOUT 4500)
+add_test(NAME churn_verdict COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/growth_test.py)
+set_tests_properties(churn_verdict PROPERTIES LABELS unit TIMEOUT 60)
 add_test(NAME long_density COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/density_test.py -v)
 set_tests_properties(long_density PROPERTIES LABELS density TIMEOUT 2400 RUN_SERIAL TRUE SKIP_RETURN_CODE 77
   ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")

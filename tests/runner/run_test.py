@@ -11,8 +11,8 @@ from pathlib import Path
 SOURCE = Path(__file__).resolve().parents[2]
 DEFAULT = {"style", "unit", "netns", "package", "cluster", "vm-short", "lint"}
 LONG = {"slow", "mutants", "containerd", "vm", "upgrade", "systemd", "debian13", "install-packages",
-        "clients", "lan", "data", "density", "arm64", "faults", "calm", "soak", "chaos", "load",
-        "swarm", "tsan-daemon"}
+        "clients", "lan", "data", "density", "arm64", "faults", "calm", "churn", "soak", "chaos",
+        "load", "swarm", "tsan-daemon"}
 PROJECT = """cmake_minimum_required(VERSION 3.25)
 project(sample NONE)
 enable_testing()
