@@ -461,6 +461,7 @@ std::vector<std::string> fixed_differences(const Config& running, const Config& 
     out.emplace_back("bridge-accept-fwmark");
   }
   if (running.encryption_rekey != wanted.encryption_rekey) out.emplace_back("encryption-rekey");
+  if (running.data_plane_hold != wanted.data_plane_hold) out.emplace_back("data-plane-hold");
   if (running.detection_time != wanted.detection_time) out.emplace_back("detection-time");
   if (running.overlay_fast_path != wanted.overlay_fast_path) out.emplace_back("overlay-fast-path");
   if (running.bridge != wanted.bridge) out.emplace_back("bridge");
@@ -469,9 +470,8 @@ std::vector<std::string> fixed_differences(const Config& running, const Config& 
   if (running.fixed_cidr != wanted.fixed_cidr) out.emplace_back("fixed-cidr");
   if (running.fixed_cidr_v6 != wanted.fixed_cidr_v6) out.emplace_back("fixed-cidr-v6");
   if (running.default_gateway != wanted.default_gateway) out.emplace_back("default-gateway");
-  if (running.default_gateway_v6 != wanted.default_gateway_v6) {
+  if (running.default_gateway_v6 != wanted.default_gateway_v6)
     out.emplace_back("default-gateway-v6");
-  }
   if (running.mtu != wanted.mtu) out.emplace_back("mtu");
   if (running.icc != wanted.icc) out.emplace_back("icc");
   if (running.ip_masq != wanted.ip_masq) out.emplace_back("ip-masq");

@@ -277,9 +277,10 @@ TEST(Config, WhatNeedsARestartIsNamed) {
   const Config running = *toml("state-dir = '/a'\nlog-level = 'info'");
   const Config wanted = *toml(
       "state-dir = '/b'\nlog-level = 'warn'\nip-forward = true\nencryption-rekey = 60\n"
-      "detection-time = 2");
+      "detection-time = 2\ndata-plane-hold = 60");
   EXPECT_THAT(fixed_differences(running, wanted),
-              ElementsAre("state-dir", "ip-forward", "encryption-rekey", "detection-time"));
+              ElementsAre("state-dir", "ip-forward", "encryption-rekey", "data-plane-hold",
+                          "detection-time"));
 }
 
 TEST(Config, TheFastPathIsOptionalAndNeedsARestart) {
