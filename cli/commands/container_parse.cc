@@ -127,7 +127,7 @@ class Builder {
     logs->add_flag("-f,--follow", command->follow, "Follow log output until the container exits");
     logs->add_flag("-t,--timestamps", command->timestamps, "Show timestamps");
     logs->add_flag("--details", command->details,
-                   "Show the tag that was set with --log-opt tag=TEMPLATE");
+                   "Show the tag, labels and variables that --log-opt selects");
     logs->add_option("-n,--tail", command->tail,
                      "Number of lines to show from the end of the logs, or all")
         ->capture_default_str();

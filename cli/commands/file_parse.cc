@@ -49,7 +49,7 @@ void add_kind(CLI::App& app, bool config, Output& output,
 
   auto [list, listed] = leaf<FileListCommand>(all, config, take, "ls", "List " + noun + "s");
   add_repeatable(list, "-f,--filter", listed->filters,
-                 "Filter by KEY=VALUE (keys: id, label, name); repeatable");
+                 "Filter by KEY=VALUE (keys: id, label, name, names); repeatable");
   list->add_option("--format", output.format,
                    "Output format: 'json', 'table TEMPLATE' or a Go template such as '{{.Name}}'");
   list->add_flag("--json", output.json, "Print the list as one JSON array");

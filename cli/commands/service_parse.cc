@@ -117,7 +117,7 @@ class Builder {
                    "Follow log output, including that of new tasks");
     logs->add_flag("-t,--timestamps", command->timestamps, "Show timestamps");
     logs->add_flag("--details", command->details,
-                   "Show the tag that was set with --log-opt tag=TEMPLATE");
+                   "Show the tag, labels and variables that --log-opt selects");
     logs->add_option("-n,--tail", command->tail,
                      "Number of lines to show from the end of each task's logs, or all")
         ->capture_default_str();
@@ -185,7 +185,8 @@ class Builder {
 
   static void add_task_filters(CLI::App* app, std::vector<std::string>& filters) {
     add_repeatable(app, "-f,--filter", filters,
-                   "Filter by KEY=VALUE (keys: desired-state, id, name, node); repeatable");
+                   "Filter by KEY=VALUE (keys: desired-state, id, label, name, node, service); "
+                   "repeatable");
   }
 
   void add_list_output(CLI::App* app) {
