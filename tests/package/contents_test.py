@@ -255,6 +255,37 @@ class FakeBuild(Case):
         return attempt(self.scratch / "deploy/package", "--build-dir", self.build, *arguments)
 
 
+class Relations(FakeBuild):
+    """apt's own resolver, on a package database that has only the package and containerd."""
+
+    def removed_with(self, package):
+        done = self.package()
+        self.assertEqual(done.returncode, 0, done.stdout)
+        [deb] = self.scratch.glob("build/package/shoal_*.deb")
+        installed = "Status: install ok installed"
+        entries = [f"{run('dpkg-deb', '--field', deb)}{installed}\n"]
+        for name in re.findall(r"(?:^|, )([^ ,]+)", run("dpkg-deb", "--field", deb, "Depends")):
+            if name != "containerd":
+                entries.append(f"Package: {name}\nVersion: 9:9\nArchitecture: all\n{installed}\n")
+        entries.append(f"Package: containerd\nVersion: 1.6.20\nArchitecture: all\n{installed}\n")
+        (self.scratch / "status").write_text("\n".join(entries))
+        settings = {"State::status": self.scratch / "status", "State::lists": self.scratch,
+                    "State::extended_states": os.devnull, "Etc::sourcelist": os.devnull,
+                    "Etc::sourceparts": os.devnull, "Cache::pkgcache": "", "Cache::srcpkgcache": ""}
+        plan = run("apt-get", *(f"-oDir::{key}={value}" for key, value in settings.items()),
+                   "--simulate", "remove", package)
+        return re.findall(r"^Remv (\S+)", plan, re.M)
+
+    def test_dockers_instructions_remove_containerd_but_not_the_package(self):
+        self.assertEqual(self.removed_with("containerd"), ["containerd"])
+
+    def test_the_tarball_names_containerd(self):
+        self.assertEqual(self.package().returncode, 0)
+        [tarball] = self.scratch.glob("build/package/shoal_*.tar.gz")
+        self.assertIn("  - containerd (>= 1.6) | containerd.io (>= 1.6)\n  - passwd\n",
+                      run("tar", "-xOf", tarball, "--wildcards", "*/INSTALL.txt"))
+
+
 class DockerPackage(FakeBuild):
     def setUp(self):
         super().setUp()

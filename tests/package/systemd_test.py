@@ -142,8 +142,8 @@ class MachinesTest(InstalledTest):
         if host == "h1":
             self.on(host, "env", "-C", "/srv", "DEBIAN_FRONTEND=noninteractive", "sh", "-c",
                     "echo y | " + readme_command("apt"), timeout=SLOW_SECONDS)
-        else:  # The package must also work without its recommended packages.
-            self.apt(host, "install", "--no-install-recommends", self.old)
+        else:  # Of the recommended packages, containers need only containerd.
+            self.apt(host, "install", "--no-install-recommends", "containerd", self.old)
         self.assertEqual(self.unit(host, "ActiveState"), "active")
         self.assertEqual(self.unit(host, "Type"), "notify")
 
@@ -174,7 +174,7 @@ class Reboot(MachinesTest, RebootSteps):
     def step_install(self):
         self.boot("h1")
         self.apt("h1", "update")
-        self.apt("h1", "install", "--no-install-recommends", self.old)
+        self.apt("h1", "install", "--no-install-recommends", "containerd", self.old)
         self.assertEqual(self.on("h1", "systemctl", "is-active", UNIT).stdout, "active\n")
         self.run_first_container()
 
