@@ -23,6 +23,8 @@
 #include "cli/client/session.h"
 #include "cli/render/render.h"
 #include "model/settings/container_values.h"
+#include "model/spec/log_config.h"
+#include "proto/streams.pb.h"
 
 namespace shoal::cli {
 namespace {
@@ -52,6 +54,12 @@ int code_of(const Error& error) {
 // The daemon opens what this process has open, wherever it lies and whatever it is.
 std::string path_of(int file) {
   return "/proc/" + std::to_string(getpid()) + "/fd/" + std::to_string(file);
+}
+
+// `spec` is that of a created container, so it includes the host's default driver and options.
+bool has_no_readable_log(const containers::ContainerSpec& spec) {
+  Result<LogOptions> options = decode_log_options(spec.log_driver(), log_options_of(spec));
+  return spec.log_driver() == "none" || (options && (*options)["cache-disabled"] == "1");
 }
 
 class Executor {
@@ -322,13 +330,22 @@ class Executor {
     const containers::Container& container = created.container();
     containers::StartRequest start;
     start.set_container(container.id());
-    start.set_attached(!command.detach && !spec.interactive());
     if (command.detach) {
       SHOAL_TRY(client_.call(kStartContainer, start));
       out_ += container.id() + "\n";
       return ok_status();
     }
-    if (spec.interactive()) return run_here(created, start);
+    if (spec.interactive()) {
+      return run_here({created.stdin(), created.stdout(), created.stderr(), container.spec().tty()},
+                      start);
+    }
+    if (has_no_readable_log(container.spec())) {
+      streams::OpenAttachRequest attach;
+      attach.set_container(container.id());
+      const auto opened = SHOAL_TRY(client_.call(kOpenAttach, attach));
+      return run_here({"", opened.pipes().stdout(), opened.pipes().stderr(), false}, start);
+    }
+    start.set_attached(true);
     SHOAL_TRY(client_.call(kStartContainer, start));
     containers::LogsRequest request;
     request.set_container(container.id());
@@ -338,14 +355,11 @@ class Executor {
     return ok_status();
   }
 
-  Status run_here(const containers::CreateResponse& created,
-                  const containers::StartRequest& start) {
-    const containers::Container& container = created.container();
-    Session session = SHOAL_TRY(Session::open(
-        {created.stdin(), created.stdout(), created.stderr(), container.spec().tty()}));
+  Status run_here(const Session::Pipes& pipes, const containers::StartRequest& start) {
+    Session session = SHOAL_TRY(Session::open(pipes));
     SHOAL_TRY(client_.call(kStartContainer, start));
-    if (!session.run(calls(container.id(), ""))) return ok_status();
-    exit_code_ = SHOAL_TRY(wait(container.id(), ""));
+    if (!session.run(calls(start.container(), ""))) return ok_status();
+    exit_code_ = SHOAL_TRY(wait(start.container(), ""));
     return ok_status();
   }
 

@@ -263,6 +263,16 @@ class LogDrivers(DockerTest):
         self.assertRegex(lines, r"(?m)^<4>\S+ warning .*userland-proxy")
         self.assertRegex(lines, r"(?m)^<6>\S+ info .*name=default")
 
+    def test_foreground_output_needs_no_readable_log(self):
+        _, address = self.server(socket.SOCK_DGRAM)
+        uncached = ("--log-driver=syslog", f"--log-opt=syslog-address=udp://{address}",
+                    "--log-opt=cache-disabled=true")
+        for flags in (("--log-driver=none",), uncached):
+            with self.subTest(flags):
+                done = self.lab.shoal("h1", "run", "--rm", "--network=none", *flags, "busybox",
+                                      "sh", "-c", f"{BOTH_STREAMS}; exit 3", check=False)
+                self.assertEqual((done.returncode, done.stdout, done.stderr), (3, "out\n", "err\n"))
+
     def test_foreground_output_keeps_bytes_that_are_not_utf8(self):
         command = self.lab.command("h1", "shoal", "run", "--rm", "--network=none", "busybox",
                                    "printf", r"\377a\n\303")
