@@ -6,8 +6,8 @@ from transcripts import TranscriptTest
 
 # The manager admits only the ports that the guide names.
 FIREWALL = """table inet edge { chain in { type filter hook input priority 0;
-    iifname != eth0 accept; ct state established,related accept; meta l4proto esp accept;
-    tcp dport { 2377, 7946 } accept; udp dport { 4789, 7946, 7947 } accept; drop; }; }"""
+    iifname != eth0 accept; ct state established,related accept;
+    tcp dport 2377 accept; udp dport { 7946, 7947 } accept; drop; }; }"""
 
 
 class Guide(ContainerdTest, TranscriptTest):
