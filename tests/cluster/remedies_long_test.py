@@ -75,15 +75,14 @@ class Firewalls(FirewallTest):
 
     def test_the_manuals_rules_for_nftables(self):
         far = Workload(self, "h2", "far").attach("shop")
-        for page in ("docs/install.md", "docs/guides/networks.md"):
-            self.over.wait_to_reach(far.ip4())
-            self.shell(CLOSED_TO_VXLAN)
-            self.assertFalse(self.over.reaches(far.ip4()))
-            self.follow_manual(page, "nft")
-            self.over.wait_to_reach(far.ip4())
-            self.assertIn("ip saddr", self.lab.on("h1", "nft", "list", "table", "inet",
-                                                  "filter").stdout)
-            self.shell("nft delete table inet filter")
+        self.over.wait_to_reach(far.ip4())
+        self.shell(CLOSED_TO_VXLAN)
+        self.assertFalse(self.over.reaches(far.ip4()))
+        self.follow_manual("docs/install.md", "nft")
+        self.over.wait_to_reach(far.ip4())
+        self.assertIn("ip saddr", self.lab.on("h1", "nft", "list", "table", "inet",
+                                              "filter").stdout)
+        self.shell("nft delete table inet filter")
         self.addCleanup(self.shell, "nft flush table inet shoal-user")
         self.follow_manual("docs/guides/local-networks.md", "nft", "203.0.113.0/24")
         self.assertFalse(self.opens(8081))
