@@ -1,10 +1,13 @@
 # Clusters of virtual machines in deploy/vm. They need root, and they run alone because emulation uses every CPU.
-# The long tier runs all cases as one test, so that they share the machines. The default tier runs one case.
+# The long tier runs most cases as one test, so that they share the machines. The default tier runs one case.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME vm COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/all.py)
 set_tests_properties(vm PROPERTIES LABELS vm TIMEOUT 2400)
 add_test(NAME vm_short COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/overlay_test.py
   Overlay.test_names_and_traffic_in_both_families)
 set_tests_properties(vm_short PROPERTIES LABELS vm-short TIMEOUT 900)
-set_tests_properties(vm vm_short PROPERTIES RUN_SERIAL TRUE SKIP_RETURN_CODE 77
+# This case needs machines that are in no cluster, so it boots its own.
+add_test(NAME vm_migration COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/migration_test.py)
+set_tests_properties(vm_migration PROPERTIES LABELS vm TIMEOUT 2400)
+set_tests_properties(vm vm_short vm_migration PROPERTIES RUN_SERIAL TRUE SKIP_RETURN_CODE 77
   ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
