@@ -21,13 +21,14 @@ class MigrationSteps {
 
   Result<agent::RunMigrationStepResponse> start(const std::string& input,
                                                 const std::stop_token& stopping) {
+    const std::string dockerd = SHOAL_TRY(find_dockerd());
     ProgramOptions options{.name = "shoal migrate step"};
     std::error_code error;
     const std::vector<std::string> command = {
         std::filesystem::read_symlink("/proc/self/exe", error).parent_path() / "shoal",
         "migrate",
         "step",
-        SHOAL_TRY(find_dockerd()),
+        dockerd,
         paths_.docker_socket(),
         paths_.state_dir + "/migration",
         options.add_input(input)};

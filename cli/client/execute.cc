@@ -17,7 +17,6 @@
 #include "cli/client/container_commands.h"
 #include "cli/client/container_control.h"
 #include "cli/client/docker_client.h"
-#include "cli/client/endpoint_spec.h"
 #include "cli/client/file_commands.h"
 #include "cli/client/filters.h"
 #include "cli/client/network_commands.h"
@@ -29,6 +28,7 @@
 #include "cli/client/system_commands.h"
 #include "cli/client/volume_commands.h"
 #include "cli/diagnose/commands.h"
+#include "cli/migrate/command.h"
 #include "cli/render/render.h"
 
 namespace shoal::cli {
@@ -329,34 +329,7 @@ class Executor {
   }
 
   Status operator()(const AttachCommand& command) {
-    control::AttachRequest request;
-    request.set_network(command.network);
-    request.set_netns(command.netns);
-    request.set_pid(command.pid);
-    request.set_ifname(command.flags.ifname);
-    auto* spec = request.mutable_spec();
-    *spec = endpoint_spec(command.flags);
-    put_names(command.names, *spec->mutable_names());
-    spec->set_name(command.name);
-    for (const auto& port : command.ports) spec->add_ports(port);
-    for (const auto& port : command.exposed) spec->add_ports(port);
-    const auto response = SHOAL_TRY(client_.call(kAttach, request));
-    const auto& endpoint = response.endpoint();
-    if (output_.quiet) {
-      out_ += endpoint.id() + "\n";
-    } else if (output_.json) {
-      Value document = endpoint_document(endpoint, common::Network());
-      document.set("Ifname", response.ifname());
-      document.set("MTU", response.mtu());
-      out_ += document.json(4) + "\n";
-    } else {
-      std::string addresses;
-      for (const auto& address : endpoint.addresses()) addresses += " " + address;
-      out_ += endpoint.spec().name() + ":" + addresses + " on " + response.ifname() + ", MTU " +
-              std::to_string(response.mtu()) + "\n";
-      for (const auto& port : endpoint.ports()) out_ += "published " + port + "\n";
-    }
-    return ok_status();
+    return attach_namespace(client_, output_, command, out_);
   }
 
   Status operator()(const DetachCommand& command) {
@@ -411,6 +384,9 @@ class Executor {
     return std::visit(
         [this](const auto& one) { return run_diagnosis(client_, output_, one, out_, code_); },
         command);
+  }
+  Status operator()(const MigrateCommand& command) {
+    return migrate::execute_migration(client_, output_, command, out_, code_);
   }
   Status operator()(const SystemCommand& command) {
     return execute_system_command(client_, output_, command, out_);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/view/endpoint_view.h"
 #include "cli/client/endpoint_spec.h"
 #include "cli/client/filters.h"
 #include "cli/client/network_spec.h"
@@ -72,6 +73,38 @@ Status connect_network(Client& client, const NetworkConnectCommand& command) {
         {"com.docker.network.endpoint.ifname", command.flags.ifname});
   }
   SHOAL_TRY(client.call(kAttach, request));
+  return ok_status();
+}
+
+Status attach_namespace(Client& client, const Output& output, const AttachCommand& command,
+                        std::string& out) {
+  control::AttachRequest request;
+  request.set_network(command.network);
+  request.set_netns(command.netns);
+  request.set_pid(command.pid);
+  request.set_ifname(command.flags.ifname);
+  auto* spec = request.mutable_spec();
+  *spec = endpoint_spec(command.flags);
+  put_names(command.names, *spec->mutable_names());
+  spec->set_name(command.name);
+  for (const auto& port : command.ports) spec->add_ports(port);
+  for (const auto& port : command.exposed) spec->add_ports(port);
+  const auto response = SHOAL_TRY(client.call(kAttach, request));
+  const auto& endpoint = response.endpoint();
+  if (output.quiet) {
+    out += endpoint.id() + "\n";
+  } else if (output.json) {
+    Value document = endpoint_document(endpoint, common::Network());
+    document.set("Ifname", response.ifname());
+    document.set("MTU", response.mtu());
+    out += document.json(4) + "\n";
+  } else {
+    std::string addresses;
+    for (const auto& address : endpoint.addresses()) addresses += " " + address;
+    out += endpoint.spec().name() + ":" + addresses + " on " + response.ifname() + ", MTU " +
+           std::to_string(response.mtu()) + "\n";
+    for (const auto& port : endpoint.ports()) out += "published " + port + "\n";
+  }
   return ok_status();
 }
 

@@ -18,5 +18,8 @@ Status remove_networks(Client& client, const NetworkRemoveCommand& command, std:
 Status prune_networks(Client& client, const NetworkPruneCommand& command, std::string& out);
 // Puts the namespace of an endpoint of this host on another network.
 Status connect_network(Client& client, const NetworkConnectCommand& command);
+// `shoal attach`: puts a network namespace on a network.
+Status attach_namespace(Client& client, const Output& output, const AttachCommand& command,
+                        std::string& out);
 
 }  // namespace shoal::cli

@@ -16,6 +16,7 @@
 #include "cli/commands/docker_parse.h"
 #include "cli/commands/endpoint_kinds.h"
 #include "cli/commands/file_commands.h"
+#include "cli/commands/migrate_parse.h"
 #include "cli/commands/registry_commands.h"
 #include "cli/commands/service_commands.h"
 #include "cli/commands/storage_commands.h"
@@ -178,7 +179,7 @@ using Command =
                  EndpointListCommand, EndpointInspectCommand, RaftStatusCommand, RaftYieldCommand,
                  BackupCommand, RestoreCommand, DockerCommand, ContainerCommand, VolumeCommand,
                  ServiceCommand, ContainerControlCommand, FileCommand, RegistryCommand,
-                 StorageCommand, SystemCommand, CaCommand, DiagnoseCommand>;
+                 StorageCommand, SystemCommand, CaCommand, DiagnoseCommand, MigrateCommand>;
 
 struct Invocation {
   std::string socket;

@@ -119,6 +119,7 @@ class Parser {
     add_storage_commands(app_, invocation_);
     add_container_update(*app_.get_subcommand("container"), invocation_);
     add_diagnose_commands(app_, invocation_);
+    add_migrate_commands(app_, invocation_);
     add_spellings(app_);
   }
 

@@ -1,0 +1,31 @@
+// Declares `shoal migrate`.
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace CLI {
+class App;
+}
+
+namespace shoal::cli {
+
+struct Invocation;
+
+struct MigrateCommand {
+  enum class Action { kCheck, kRun, kRollback, kFinish, kStep };
+  Action action = Action::kCheck;
+  std::vector<std::string> names;  // stacks, or services outside any stack; empty for all
+  bool yes = false;
+  bool with_registry_auth = false;
+
+  // The arguments of `step`, which only the daemon runs.
+  std::string dockerd_socket;
+  std::string shoal_socket;
+  std::string directory;
+  std::string input;
+};
+
+void add_migrate_commands(CLI::App& root, Invocation& invocation);
+
+}  // namespace shoal::cli

@@ -1,0 +1,86 @@
+#include "cli/migrate/plan/placement.h"
+
+#include <algorithm>
+#include <map>
+
+#include "cli/migrate/plan/service.h"
+#include "model/rules/service_rules.h"
+
+namespace shoal::cli::migrate {
+namespace {
+
+// Constraints have no "or", so several nodes are allowed by excluding all others.
+Value confined_spec(Value spec, size_t replicas, const std::set<std::string>& allowed,
+                    const std::set<std::string>& all) {
+  put(spec, kReplicasPath, uint64_t{replicas});
+  drop_entry(spec, kPlacementPath, "Preferences");
+  add_constraint(spec, kPlacingConstraint);
+  if (allowed.size() == 1) {
+    add_constraint(spec, "node.id==" + *allowed.begin());
+    return spec;
+  }
+  for (const std::string& node : all) {
+    if (!allowed.contains(node)) add_constraint(spec, "node.id!=" + node);
+  }
+  return spec;
+}
+
+Result<std::vector<Value>> slot_by_slot(const Value& spec, const std::vector<std::string>& nodes,
+                                        const std::set<std::string>& all) {
+  std::vector<Value> steps;
+  std::set<std::string> allowed;
+  std::map<std::string, size_t> tasks;
+  for (const std::string& node : nodes) {
+    allowed.insert(node);
+    for (const std::string& other : allowed) {
+      if (other == node || tasks[other] > tasks[node]) continue;
+      return unimplemented("replica " + std::to_string(steps.size() + 1) +
+                           " has data of its own and shares its node with an earlier replica, so "
+                           "it might start on another node");
+    }
+    ++tasks[node];
+    steps.push_back(confined_spec(spec, steps.size() + 1, allowed, all));
+  }
+  return steps;
+}
+
+}  // namespace
+
+bool keeps_local_data(const Value& spec) {
+  return std::ranges::any_of(items_at(spec, kMountsPath), [](const Value& mount) {
+    const std::string type = text_at(mount, "Type");
+    const std::string source = text_at(mount, "Source");
+    if (source.empty() || source.ends_with(".sock")) return false;
+    return type == "volume" || (type == "bind" && !flag_at(mount, "ReadOnly"));
+  });
+}
+
+bool depends_on_slots(const Value& spec) {
+  const std::string text = at(spec, "TaskTemplate.ContainerSpec").json();
+  return keeps_local_data(spec) && text.find(".Task.Slot") != std::string::npos;
+}
+
+Result<std::vector<Value>> placing_steps(const Value& spec, std::vector<std::string> nodes,
+                                         const std::set<std::string>& all) {
+  const uint64_t replicas = number_at(spec, kReplicasPath);
+  if (nodes.size() > replicas) nodes.resize(replicas);
+  const std::set<std::string> allowed(nodes.begin(), nodes.end());
+  const bool by_slot = allowed.size() > 1 && depends_on_slots(spec);
+  if (allowed.empty() || (allowed == all && !by_slot)) return std::vector<Value>();
+  std::vector<Value> steps;
+  if (by_slot) {
+    steps = SHOAL_TRY(slot_by_slot(spec, nodes, all));
+  } else {
+    steps.push_back(confined_spec(spec, nodes.size(), allowed, all));
+  }
+  const bool fits = std::ranges::all_of(steps, [](const Value& step) {
+    return items_at(step, kConstraintsPath).size() <= manager::kMostConstraints;
+  });
+  if (fits) return steps;
+  if (!keeps_local_data(spec)) return std::vector<Value>();
+  return unimplemented(
+      "its replicas have data on several nodes, and the cluster has too many other "
+      "nodes to exclude them with constraints");
+}
+
+}  // namespace shoal::cli::migrate

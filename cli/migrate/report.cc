@@ -1,0 +1,55 @@
+#include "cli/migrate/report.h"
+
+#include <cstdio>
+
+#include "base/codec/unicode.h"
+#include "cli/render/render.h"
+
+namespace shoal::cli::migrate {
+
+void say(const std::string& line) {
+  std::puts(escape_line(line).c_str());
+  std::fflush(stdout);
+}
+
+Value review_document(const Review& review) {
+  Value::Array objects;
+  for (const Verdict& each : review.objects) {
+    objects.push_back(Value::object({{"Kind", each.kind},
+                                     {"Name", each.name},
+                                     {"Result", each.result},
+                                     {"Differences", array_of(each.remarks.differences)},
+                                     {"Refusals", array_of(each.remarks.refusals)}}));
+  }
+  return Value::object({{"Movable", !review.has_refusals()},
+                        {"Objects", std::move(objects)},
+                        {"Unseen", array_of(review.unseen)}});
+}
+
+Result<std::string> review_text(const Review& review) {
+  const std::vector<Column> columns = {
+      {"KIND", "{{.Kind}}"}, {"NAME", "{{.Name}}"}, {"RESULT", "{{.Result}}"}};
+  const Value document = review_document(review);
+  const std::string table = SHOAL_TRY(render_table(columns, items_at(document, "Objects")));
+  return table + "\n" + review_remarks(review);
+}
+
+std::string review_remarks(const Review& review) {
+  std::vector<std::string> differences, refusals;
+  for (const Verdict& each : review.objects) {
+    const std::string object = each.kind + " " + each.name + ": ";
+    for (const std::string& text : each.remarks.differences) differences.push_back(object + text);
+    for (const std::string& text : each.remarks.refusals) refusals.push_back(object + text);
+  }
+  return section("Differences", differences) + section("Not seen", review.unseen) +
+         section("Cannot move", refusals);
+}
+
+std::string section(const std::string& heading, const std::vector<std::string>& lines) {
+  if (lines.empty()) return "";
+  std::string text = heading + ":\n";
+  for (const std::string& line : lines) text += "  " + escape_line(line) + "\n";
+  return text + "\n";
+}
+
+}  // namespace shoal::cli::migrate
