@@ -21,6 +21,41 @@ Result<Value::Array> list_of(Engine& engine, const std::string& path) {
   return items_at(list, "");
 }
 
+Status change_spec(Engine& engine, const std::string& path, const SpecChange& change) {
+  Value document = SHOAL_TRY(engine.get(path));
+  for (int attempt = 1;; ++attempt) {
+    const uint64_t version = number_at(document, "Version.Index");
+    const Value spec = SHOAL_TRY(change(document));
+    const auto updated = engine.post(path + "/update?version=" + std::to_string(version), spec);
+    if (updated) return ok_status();
+    document = SHOAL_TRY(engine.get(path));
+    if (attempt == kUpdateAttempts || number_at(document, "Version.Index") == version) {
+      const std::string name = text_at(spec, "Name");
+      return updated.error().wrap("cannot update " + (name.empty() ? path : name));
+    }
+  }
+}
+
+// The label tells a later command that the pause is the migration's own.
+bool end_own_pause(Value& spec) {
+  if (entry_at(spec, "Labels", kTemporaryLabel).empty()) return false;
+  drop_entry(spec, "Labels", kTemporaryLabel);
+  if (text_at(spec, "Availability") == "pause") put(spec, "Availability", "active");
+  return true;
+}
+
+Status set_paused(Engine& engine, const std::string& node, bool paused) {
+  return change_spec(engine, "/nodes/" + node, [paused](const Value& document) -> Result<Value> {
+    Value spec = at(document, "Spec");
+    end_own_pause(spec);
+    if (paused && text_at(spec, "Availability") == "active") {
+      put(spec, "Availability", "pause");
+      put_entry(spec, "Labels", kTemporaryLabel, "true");
+    }
+    return spec;
+  });
+}
+
 // Services name `host` and `bridge` by IDs that the list of networks lacks.
 Status add_unlisted_networks(Engine& engine, Cluster& cluster) {
   for (const Service& service : cluster.services) {
@@ -93,22 +128,29 @@ Result<Started> place_service(Engine& engine, const Start& start,
     }
     placed = number_at(spec, kReplicasPath);
   }
-  std::vector<Value> steps = SHOAL_TRY(placing_steps(start.placing_spec, start.nodes, all));
+  std::vector<PlacingStep> steps = SHOAL_TRY(placing_steps(start.placing_spec, start.nodes, all));
   started.confined = !steps.empty();
-  if (steps.empty()) steps.push_back(start.spec);
-  for (const Value& step : steps) {
-    const uint64_t replicas = number_at(step, kReplicasPath);
+  if (steps.empty()) steps.push_back({start.spec, {}});
+  for (const PlacingStep& step : steps) {
+    const uint64_t replicas = number_at(step.spec, kReplicasPath);
     if (started.confined && replicas < placed) continue;
-    if (started.id.empty()) {
-      const Value created = SHOAL_TRY(engine.post("/services/create", step, start.registry_auth));
-      started.id = text_at(created, "ID");
-    } else {
-      SHOAL_TRY(apply_placement(engine, started.id, step));
-    }
-    if (&step == &steps.back()) break;
-    SHOAL_TRY(wait_for_tasks(engine, started.id, [replicas](const Service& now) {
-      return now.nodes.size() >= replicas;
-    }));
+    const auto apply = [&]() -> Status {
+      for (const std::string& node : step.paused) SHOAL_TRY(set_paused(engine, node, true));
+      if (started.id.empty()) {
+        const Value created =
+            SHOAL_TRY(engine.post("/services/create", step.spec, start.registry_auth));
+        started.id = text_at(created, "ID");
+      } else {
+        SHOAL_TRY(apply_placement(engine, started.id, step.spec));
+      }
+      if (steps.size() == 1) return ok_status();
+      return wait_for_tasks(engine, started.id, [replicas](const Service& now) {
+        return now.nodes.size() >= replicas;
+      });
+    };
+    const Status applied = apply();
+    for (const std::string& node : step.paused) SHOAL_TRY(set_paused(engine, node, false));
+    SHOAL_TRY(applied);
   }
   return started;
 }
@@ -120,6 +162,11 @@ Result<Cluster> read_cluster(Engine& engine) {
   cluster.swarm = SHOAL_TRY(engine.get("/swarm"));
   drop_entry(cluster.swarm, "", "JoinTokens");
   cluster.nodes = SHOAL_TRY(list_of(engine, "/nodes"));
+  for (Value& node : cluster.nodes) {
+    Value spec = at(node, "Spec");
+    if (end_own_pause(spec)) cluster.paused_nodes.push_back(text_at(node, "ID"));
+    put(node, "Spec", std::move(spec));
+  }
   cluster.networks = SHOAL_TRY(list_of(engine, "/networks"));
   cluster.secrets = SHOAL_TRY(list_of(engine, "/secrets"));
   cluster.configs = SHOAL_TRY(list_of(engine, "/configs"));
@@ -144,20 +191,13 @@ Result<Cluster> read_cluster(Engine& engine) {
   return cluster;
 }
 
-Status change_service(Engine& engine, const std::string& id,
-                      const std::function<Result<Value>(const Value& document)>& change) {
-  const std::string path = "/services/" + id;
-  Value document = SHOAL_TRY(engine.get(path));
-  for (int attempt = 1;; ++attempt) {
-    const uint64_t version = number_at(document, "Version.Index");
-    const Value spec = SHOAL_TRY(change(document));
-    const auto updated = engine.post(path + "/update?version=" + std::to_string(version), spec);
-    if (updated) return ok_status();
-    document = SHOAL_TRY(engine.get(path));
-    if (attempt == kUpdateAttempts || number_at(document, "Version.Index") == version) {
-      return updated.error().wrap("cannot update service " + text_at(spec, "Name"));
-    }
-  }
+Status resume_paused_nodes(Engine& engine, const Cluster& cluster) {
+  for (const std::string& node : cluster.paused_nodes) SHOAL_TRY(set_paused(engine, node, false));
+  return ok_status();
+}
+
+Status change_service(Engine& engine, const std::string& id, const SpecChange& change) {
+  return change_spec(engine, "/services/" + id, change);
 }
 
 Result<Value::Array> tasks_of(Engine& engine, const std::string& service_id) {

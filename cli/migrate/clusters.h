@@ -13,10 +13,13 @@ namespace shoal::cli::migrate {
 // Leaves out the migration's own temporary services.
 Result<Cluster> read_cluster(Engine& engine);
 
-// Replaces the spec with what `change` makes of the present one, and repeats that if the service
-// has changed meanwhile.
-Status change_service(Engine& engine, const std::string& id,
-                      const std::function<Result<Value>(const Value& document)>& change);
+// Ends the pauses that a killed command has left.
+Status resume_paused_nodes(Engine& engine, const Cluster& cluster);
+
+// Replaces the spec with what `change` makes of the present document, and repeats that if the
+// service has changed meanwhile.
+using SpecChange = std::function<Result<Value>(const Value& document)>;
+Status change_service(Engine& engine, const std::string& id, const SpecChange& change);
 Result<Value::Array> tasks_of(Engine& engine, const std::string& service_id);
 // Returns the service with exactly that name, or nothing.
 Result<std::optional<Value>> find_service(Engine& engine, const std::string& name);

@@ -19,9 +19,17 @@ constexpr uint64_t kStopSeconds = 120;
 constexpr uint64_t kNanosecondsPerSecond = 1'000'000'000;
 
 // With one of these, a service that has moved would not start or not be reachable.
-bool blocks_tasks(const std::string& warning_code) {
-  return warning_code == "firewall-drops-traffic" || warning_code == "forwarding-disabled" ||
-         warning_code == "containerd-unreachable" || warning_code == "disk-full";
+std::vector<std::string> problems_of(const common::Node& node) {
+  static const std::set<std::string> kCodes = {"containerd-unreachable", "disk-full",
+                                               "firewall-drops-traffic", "forwarding-disabled",
+                                               "overlay-network"};
+  std::vector<std::string> problems;
+  for (const common::HealthWarning& warning : node.health()) {
+    if (!kCodes.contains(warning.code())) continue;
+    problems.push_back("Shoal reports " + warning.code() + ". Run `shoal status` on " +
+                       node.description().hostname() + " for the remedy.");
+  }
+  return problems;
 }
 
 Result<agent::RunMigrationStepResponse> call_for_step(Client& client, const Host& host,
@@ -70,6 +78,10 @@ Status Migration::open() {
   if (!in_cluster && command_.action != MigrateCommand::Action::kCheck) {
     return in_cluster.error().wrap("run this command on a manager of Shoal");
   }
+  if (command_.action != MigrateCommand::Action::kCheck) {
+    SHOAL_TRY(resume_paused_nodes(*swarm_, situation_.swarm));
+    SHOAL_TRY(resume_paused_nodes(*shoal_, target()));
+  }
   if (in_cluster) SHOAL_TRY(survey_hosts());
   if (situation_.hosts.empty() && command_.action == MigrateCommand::Action::kCheck) {
     situation_.shoal.reset();
@@ -106,11 +118,7 @@ Status Migration::survey_hosts() {
     Host& host = candidates.emplace_back();
     host.name = node.description().hostname();
     host.shoal_node = node.id();
-    for (const common::HealthWarning& warning : node.health()) {
-      if (!blocks_tasks(warning.code())) continue;
-      host.problems.push_back("It has the warning " + warning.code() + ". Run `shoal status` on " +
-                              host.name + " for the remedy.");
-    }
+    host.problems = problems_of(node);
   }
   std::ranges::sort(candidates, {}, &Host::name);
   Steps steps;
@@ -199,6 +207,17 @@ Status Migration::wait_until_stopped(const Group& services, bool in_shoal) {
                           {"InShoal", in_shoal},
                           {"Seconds", grace / kNanosecondsPerSecond + kStopSeconds}});
   SHOAL_TRY(run_steps(on_every_host(step)));
+  return ok_status();
+}
+
+Status Migration::check_health() {
+  const auto nodes = SHOAL_TRY(client_.call(kListNodes, control::ListNodesRequest()));
+  for (const common::Node& node : nodes.nodes()) {
+    const std::vector<std::string> problems = problems_of(node);
+    if (problems.empty() || situation_.host_in_shoal(node.id()) == nullptr) continue;
+    return conflict("services in Shoal may be unreachable. " + problems.front() +
+                    " Then run this command again, or run `shoal migrate rollback` now");
+  }
   return ok_status();
 }
 

@@ -37,6 +37,9 @@ class Migration {
 
   // Waits until no container of the services runs in Swarm, or exists in Shoal.
   Status wait_until_stopped(const Group& services, bool in_shoal);
+  // Some warnings appear only after a node's first task has started. Returns kConflict for one that
+  // keeps tasks from working.
+  Status check_health();
   // Returns kInternal, so that the exit code is 1, unless the user agrees or has passed --yes.
   Status confirm(const std::string& warning) const;
 

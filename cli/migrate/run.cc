@@ -1,5 +1,6 @@
 // `shoal migrate run`.
 #include <algorithm>
+#include <thread>
 
 #include "cli/migrate/plan/placement.h"
 #include "cli/migrate/prepare.h"
@@ -8,6 +9,9 @@
 
 namespace shoal::cli::migrate {
 namespace {
+
+// A node looks for new warnings every two seconds.
+constexpr std::chrono::seconds kWarningDelay(3);
 
 bool runs_in_swarm(const Service& service) {
   return !service.finished &&
@@ -104,6 +108,7 @@ Status run_migration(Migration& migration) {
   for (const Group& whole : migration.scope().groups) {
     const Group group = not_yet_moved(situation, whole);
     if (group.empty()) continue;
+    SHOAL_TRY(migration.check_health());
     const Status moved = move_group(migration, group, volumes, prepared);
     if (moved) continue;
     std::string units;
@@ -112,7 +117,12 @@ Status run_migration(Migration& migration) {
                  moved.error().message + ". Services may be stopped: run this command again to " +
                      "continue, or `shoal migrate rollback" + units + "` to return to Swarm");
   }
-  if (services.empty()) say("No service is left to move.");
+  if (services.empty()) {
+    say("No service is left to move.");
+  } else {
+    std::this_thread::sleep_for(kWarningDelay);
+    SHOAL_TRY(migration.check_health());
+  }
   say("Run `shoal migrate rollback` to return to Swarm, or `shoal migrate finish` to stay.");
   return ok_status();
 }

@@ -5,6 +5,7 @@
 
 #include <cstring>
 #include <filesystem>
+#include <set>
 
 #include "base/runtime/files.h"
 #include "base/runtime/program.h"
@@ -188,6 +189,10 @@ Result<VolumeMover::Sides> VolumeMover::inspect(const std::string& name) {
   const Result<std::string> state = read_file(directory_ + "/" + name + kStateSuffix);
   if (!state && state.error().code != ErrorClass::kNotFound) return state.error();
   if (state) sides.state = *state;
+  if (!std::set<std::string>{"", kCopying, kCopied, kMovedState, kReturned}.contains(sides.state)) {
+    return data_loss("the state of volume " + name + " in " + directory_ +
+                     " is damaged, or a newer version of Shoal wrote it");
+  }
   if (sides.state == kCopied) {
     sides.state = sides.shoal && !may_exist(incoming_of(*sides.shoal)) ? kMovedState : kCopying;
   }

@@ -25,21 +25,19 @@ Value confined_spec(Value spec, size_t replicas, const std::set<std::string>& al
   return spec;
 }
 
-Result<std::vector<Value>> slot_by_slot(const Value& spec, const std::vector<std::string>& nodes,
-                                        const std::set<std::string>& all) {
-  std::vector<Value> steps;
+std::vector<PlacingStep> slot_by_slot(const Value& spec, const std::vector<std::string>& nodes,
+                                      const std::set<std::string>& all) {
+  std::vector<PlacingStep> steps;
   std::set<std::string> allowed;
   std::map<std::string, size_t> tasks;
   for (const std::string& node : nodes) {
     allowed.insert(node);
+    PlacingStep step{confined_spec(spec, steps.size() + 1, allowed, all), {}};
     for (const std::string& other : allowed) {
-      if (other == node || tasks[other] > tasks[node]) continue;
-      return unimplemented("replica " + std::to_string(steps.size() + 1) +
-                           " has data of its own and shares its node with an earlier replica, so "
-                           "it might start on another node");
+      if (other != node && tasks[other] <= tasks[node]) step.paused.insert(other);
     }
     ++tasks[node];
-    steps.push_back(confined_spec(spec, steps.size() + 1, allowed, all));
+    steps.push_back(std::move(step));
   }
   return steps;
 }
@@ -60,24 +58,24 @@ bool depends_on_slots(const Value& spec) {
   return keeps_local_data(spec) && text.find(".Task.Slot") != std::string::npos;
 }
 
-Result<std::vector<Value>> placing_steps(const Value& spec, std::vector<std::string> nodes,
-                                         const std::set<std::string>& all) {
+Result<std::vector<PlacingStep>> placing_steps(const Value& spec, std::vector<std::string> nodes,
+                                               const std::set<std::string>& all) {
   const uint64_t replicas = number_at(spec, kReplicasPath);
   if (nodes.size() > replicas) nodes.resize(replicas);
   const std::set<std::string> allowed(nodes.begin(), nodes.end());
   const bool by_slot = allowed.size() > 1 && depends_on_slots(spec);
-  if (allowed.empty() || (allowed == all && !by_slot)) return std::vector<Value>();
-  std::vector<Value> steps;
+  if (allowed.empty() || (allowed == all && !by_slot)) return std::vector<PlacingStep>();
+  std::vector<PlacingStep> steps;
   if (by_slot) {
-    steps = SHOAL_TRY(slot_by_slot(spec, nodes, all));
+    steps = slot_by_slot(spec, nodes, all);
   } else {
-    steps.push_back(confined_spec(spec, nodes.size(), allowed, all));
+    steps.push_back({confined_spec(spec, nodes.size(), allowed, all), {}});
   }
-  const bool fits = std::ranges::all_of(steps, [](const Value& step) {
-    return items_at(step, kConstraintsPath).size() <= manager::kMostConstraints;
+  const bool fits = std::ranges::all_of(steps, [](const PlacingStep& step) {
+    return items_at(step.spec, kConstraintsPath).size() <= manager::kMostConstraints;
   });
   if (fits) return steps;
-  if (!keeps_local_data(spec)) return std::vector<Value>();
+  if (!keeps_local_data(spec)) return std::vector<PlacingStep>();
   return unimplemented(
       "its replicas have data on several nodes, and the cluster has too many other "
       "nodes to exclude them with constraints");

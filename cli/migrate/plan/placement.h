@@ -3,7 +3,7 @@
 // Neither cluster can be told the node of a slot. But both put a new task on the allowed node with
 // the fewest tasks of its service, and neither replaces a task when only the placement changes. The
 // service therefore starts with temporary constraints. If it matters which slot is where, it grows
-// by one replica and one allowed node at a time.
+// by one replica at a time, and the other nodes that might get that replica are paused meanwhile.
 #pragma once
 
 #include <set>
@@ -22,10 +22,15 @@ bool keeps_local_data(const Value& spec);
 // Returns whether its replicas are not interchangeable, and have local data.
 bool depends_on_slots(const Value& spec);
 
-// Returns the specs to apply in order before `spec` itself, which may be none. `nodes` has the node
+struct PlacingStep {
+  Value spec;
+  std::set<std::string> paused;  // until the step's tasks have their nodes
+};
+
+// Returns the steps to take in order before `spec` itself, which may be none. `nodes` has the node
 // of each slot, and `all` has every node of the cluster. Returns kUnimplemented if the service
 // keeps local data and the steps cannot return each replica to it.
-Result<std::vector<Value>> placing_steps(const Value& spec, std::vector<std::string> nodes,
-                                         const std::set<std::string>& all);
+Result<std::vector<PlacingStep>> placing_steps(const Value& spec, std::vector<std::string> nodes,
+                                               const std::set<std::string>& all);
 
 }  // namespace shoal::cli::migrate

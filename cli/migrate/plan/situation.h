@@ -18,6 +18,8 @@ struct Cluster {
   Value::Array secrets;
   Value::Array configs;
   std::vector<Service> services;
+  // The nodes that a killed command has left paused (placement.h). `nodes` shows them as active.
+  std::vector<std::string> paused_nodes;
 
   std::string id() const { return text_at(swarm, "ID"); }
   const Service* service(std::string_view name) const;
