@@ -13,8 +13,9 @@ import time
 
 import dockerd
 import postgres
-from lab import SKIPPED, run, wait_until
+from lab import SKIPPED, wait_until
 from live_swarm import LiveSwarm
+from registry import Registry
 from swarm_shop import PAGE, PLACES, START_SECONDS, Downtime, Shop
 
 MIGRATE_SECONDS = 600
@@ -129,6 +130,10 @@ class Migration(LiveSwarm):
         found = cluster.execute(f"{stack}_app", "sh", "-c", f"{script}; cat /data/starts")
         return {slot: text.split() for slot, text in found.items()}
 
+    def restart_in_shoal(self, service):
+        self.lab.on("h1", "shoal", "service", "update", "--quiet", "--force", service,
+                    timeout=START_SECONDS)
+
     def prepare_short_case(self):
         """The shop must not notice what happens to other stacks."""
         self.create_cluster()
@@ -142,7 +147,7 @@ class Migration(LiveSwarm):
         self.assertEqual((self.swarm.specs(), self.swarm.task_ids(), self.shoal.specs()), before)
         return output
 
-    def test_1_check_needs_no_cluster_and_changes_nothing(self):
+    def test_0_check_needs_no_cluster_and_changes_nothing(self):
         before = self.swarm.inventory()
         self.lab("stop", "h1")
         self.addCleanup(self.lab, "start", "h1")
@@ -152,14 +157,35 @@ class Migration(LiveSwarm):
                      "shop_nginx", "shop_key", "db-password", "shop_data", *self.hosts):
             self.assertIn(name, text)
             self.assertIn(name, report)
-        self.assertIn("shpo", self.migrate("check", "shpo", code=1))
+        self.assertIn("shpo", self.migrate("check", "shpo", code=3))
+        self.assertIn("stack", self.migrate("check", "shop_db", code=2))
         self.assertEqual(self.swarm.inventory(), before)
 
-    def test_2_init_and_join_do_not_disturb_the_swarm(self):
+    def test_1_init_and_join_do_not_disturb_the_swarm(self):
         errors = self.shop.witness.errors()
         self.prepare_short_case()
         self.shop.wait_for_new_rows()
         self.assertEqual((self.shop.witness.errors(), self.shop.page()), (errors, PAGE))
+
+    def test_2_a_pinned_image_moves_although_its_registry_is_gone(self):
+        self.prepare_short_case()
+        registry = Registry(self.lab, "h1", self.addCleanup, self.addresses["h1"], port=5001)
+        image = f"{registry.address}/lost:1"
+        self.swarm.docker("tag", "box", image)
+        self.swarm.docker("push", image)
+        digest = registry.digest("lost:1")
+        places = set(self.deploy("lost", {**box(placement=ON_H2), "image": f"{image}@{digest}"}))
+        registry.stop()
+
+        self.migrate("run", "lost", "--yes")
+        self.assertEqual(set(self.shoal.tasks()), places)
+        self.restart_in_shoal("lost_app")
+        self.assertEqual(set(self.shoal.tasks()), places)
+        # An operator's script that still scales the service in Swarm must start no second copy.
+        self.swarm.docker("service", "scale", "--detach", "lost_app=1")
+        wait_until(lambda: "no suitable node" in self.swarm.docker(
+            "service", "ps", "--no-trunc", "lost_app").stdout, "Swarm's task is pending")
+        self.assertEqual(self.swarm.containers("lost_"), [])
 
     def test_3_a_network_that_is_shared_with_a_stack_that_stays_is_a_warning(self):
         self.prepare_short_case()
@@ -200,10 +226,13 @@ class Migration(LiveSwarm):
         directory = self.shoal.volume("h2", "taken_data")
         (directory / "starts").write_text("Shoal's own\n")
 
-        self.assertRegex(self.assert_stops_nothing("run", "taken", "--yes"),
-                         "taken_data.*h2|h2.*taken_data")
+        refusal = " ".join(self.assert_stops_nothing("run", "taken", "--yes").split())
         self.assertEqual([(file.name, file.read_text()) for file in directory.iterdir()],
                          [("starts", "Shoal's own\n")])
+        command, host = re.search(r"run `(shoal volume rm \S+)` on (\w+)", refusal).groups()
+        self.lab.on(host, *command.split())
+        self.migrate("run", "taken", "--yes")
+        self.assertEqual(self.starts(self.shoal, "taken"), {1: ["1", "1"]})
 
     def test_6_each_replica_keeps_the_volume_of_its_slot(self):
         self.prepare_short_case()
@@ -339,20 +368,21 @@ class Migration(LiveSwarm):
         self.assert_redeploy_replaces_no_task()
 
         self.assertIn("[y/N]", self.assert_stops_nothing("finish", answer="n\n"))
-        self.migrate("finish", "--yes")
+        self.assertIn("`docker swarm leave --force` on each node", self.migrate("finish", "--yes"))
         for kind in ("services", "secrets", "configs"):
             self.assertEqual(self.swarm.api("GET", f"/{kind}"), [])
         self.assertTrue((self.swarm.volume("h3", "shop_data") / "PG_VERSION").exists())
         self.assert_secret_is_on_no_disk()
 
         tasks = self.shoal.task_ids()
+        for host in self.hosts:
+            self.swarm.docker("swarm", "leave", "--force", host=host)
         self.remove_docker()
         self.assert_shop_runs_in(self.shoal)
         self.assertEqual(self.shoal.task_ids(), tasks)
         self.lab("restart", "all")
         for service in sorted({name for name, *_ in PLACES}):
-            run(*self.lab.command("h1", "shoal", "service", "update", "--quiet", "--force",
-                                  service), timeout=START_SECONDS, env=self.lab.environment)
+            self.restart_in_shoal(service)
         self.assertFalse(set(self.shoal.task_ids().values()) & set(tasks.values()))
         self.assert_shop_runs_in(self.shoal)
         self.assertEqual((self.shoal.volume("h2", "archive") / "orders").read_text(),
