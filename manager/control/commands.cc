@@ -15,6 +15,7 @@
 #include "model/nat.h"
 #include "model/policy/networks.h"
 #include "model/rules/rules.h"
+#include "model/swarm_vnis.h"
 #include "model/weight.h"
 
 namespace shoal::manager::control {
@@ -165,6 +166,11 @@ Result<Command> create_network(const Store& store, NetworkSpec spec,
   // Its subnets and options concern only the nodes.
   if (op.spec.swarm_scope) return propose(store, op, draw);
   choose_back_end(op.spec, store.nodes());
+  // The cluster is older than 0.3.0, or its VNIs have wrapped around.
+  if (cluster != nullptr && cluster->next_vni < kFirstUpperVni &&
+      store.check_version(kUpperVniVersion)) {
+    op.first_vni = kFirstUpperVni;
+  }
   std::ranges::set_difference(sent, op.spec.options,
                               std::inserter(op.spec.sent_options, op.spec.sent_options.end()));
   const auto attempt = [&](LocalPools pools) -> Result<Command> {
