@@ -13,6 +13,7 @@
 #include "base/runtime/log.h"
 #include "base/types/backoff.h"
 #include "vxlan/filter/foreign_check.h"
+#include "vxlan/filter/ingress_table.h"
 #include "vxlan/netlink/errno_error.h"
 #include "vxlan/netlink/socket.h"
 #include "worker/kernel/docker_forward.h"
@@ -44,6 +45,13 @@ bool foreign_rules_changed(vxlan::NetlinkMonitor& rules) {
     changed = changed || !(table.empty() || table == "shoal" || table.starts_with("shoal-"));
   });
   return changed || !whole;
+}
+
+// The warning about a firewall must come before a service is stopped in Swarm to move here.
+void expect_routing_mesh(vxlan::FirewallNeeds& needs) {
+  const vxlan::ForwardedLink mesh{
+      std::string(vxlan::kIngressLink), vxlan::ForwardedLink::Kind::kIngress, {}};
+  if (std::ranges::count(needs.links, mesh) == 0) needs.links.push_back(mesh);
 }
 
 }  // namespace
@@ -125,14 +133,18 @@ void FirewallWatch::run(UniqueFd fd) {
                      (ticks % kLegacyCheckTicks == 0 && vxlan::has_legacy_firewall());
     if (!std::exchange(changed_, false) && !moved && !due) continue;
     ticks = 0;
-    const vxlan::FirewallNeeds needs = needs_;
+    vxlan::FirewallNeeds needs = needs_;
     const std::string run_dir = has_links_ ? run_dir_ : "";
     const bool has_network = docker_has_network_;
     const SwarmCheck has_swarm = has_swarm_;
     std::vector<std::string> exempt = future_links_;
     lock.unlock();
     const bool swarm = has_swarm && has_swarm(needs.cluster.gossip_port);
-    if (!swarm || needs.cluster.data_path_port == 0) exempt.clear();
+    if (swarm && needs.cluster.data_path_port != 0 && !run_dir.empty()) {
+      expect_routing_mesh(needs);
+    } else {
+      exempt.clear();
+    }
     for (const vxlan::ForwardedLink& link : needs.links) {
       if ((swarm || has_network) && std::ranges::count(exempt, link.name) == 0) {
         exempt.push_back(link.name);
