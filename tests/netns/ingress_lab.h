@@ -209,11 +209,11 @@ class Ingress : public ::testing::Test {
                                   {"10.0.0." + last + "/24", "fd00:1::" + last + "/64"}, "eth0");
   }
 
-  void start(int host) {
+  void start(int host, std::chrono::milliseconds full_pass = std::chrono::milliseconds(500)) {
     worker::IngressPlaneOptions options;
     options.run_dir = lab_.run_dir(host);
     options.host_namespace = lab_.path(lab_.host_name(host));
-    options.full_pass_interval = std::chrono::milliseconds(500);
+    options.full_pass_interval = full_pass;
     auto plane = IngressPlane::start(std::move(options));
     ASSERT_TRUE(plane.ok()) << plane.error().message;
     planes_[host] = std::move(*plane);

@@ -239,6 +239,28 @@ TEST_F(Ingress, APortInUseStaysWhereItIs) {
   }));
 }
 
+// Swarm's routing mesh holds a port with a socket, and translates its flows to another namespace.
+TEST_F(Ingress, AReleasedPortAndItsDatagramFlowsAreTakenOverWithoutAFullPass) {
+  const Task four(lab_.space("e4"), "four");
+  const Ip host = ip(host_address(1, Family::kV4));
+  const auto hear = [&] { return Client(outside(), host, SOCK_DGRAM, 5140).hear(); };
+  ASSERT_TRUE(set(1, {}).failures().empty());
+  planes_.erase(1);
+  start(1, std::chrono::hours(1));
+  vxlan::UniqueFd other = open_socket(lab_.space("h1"), host, SOCK_DGRAM, 0);
+  SocketAddress address = to_sockaddr(Ip(), kPublished);
+  ASSERT_EQ(bind(other.get(), address.get(), address.size), 0);
+  lab_.in("h1",
+          "nft 'table ip x {chain y {type nat hook prerouting priority -100; "
+          "udp dport 8080 redirect to :9;};}'");
+  EXPECT_EQ(hear(), strerror(ECONNREFUSED));
+  publish({4});
+  ASSERT_EQ(set(1, state_of(1)).failures().size(), 1U);
+  lab_.in("h1", "nft flush chain ip x y");
+  other = vxlan::UniqueFd();
+  EXPECT_TRUE(eventually([&] { return hear() == std::string("four ") + kClient4 + "\n"; }));
+}
+
 TEST_F(Ingress, ARestartAndDamageAreNoLoss) {
   publish({4});
   apply();
