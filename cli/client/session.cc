@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/file.h>
 #include <sys/ioctl.h>
 #include <termios.h>
 #include <unistd.h>
@@ -80,6 +81,7 @@ bool write_all(int to, std::string_view data) {
 Session Session::relayed(UniqueFd input, UniqueFd end, bool tty) {
   Session out;
   out.tty_ = tty;
+  out.relayed_ = true;
   out.in_ = std::move(input);
   out.out_ = std::move(end);
   return out;
@@ -92,6 +94,8 @@ Result<Session> Session::open(const Pipes& pipes) {
   out.in_ = SHOAL_TRY(open_pipe(pipes.stdin, O_RDWR));
   out.out_ = SHOAL_TRY(open_pipe(pipes.stdout, O_RDONLY));
   out.err_ = SHOAL_TRY(open_pipe(pipes.stderr, O_RDONLY));
+  // The lock shows the daemon how long an exec has a client, however this process ends.
+  if (out.out_.valid()) flock(out.out_.get(), LOCK_SH | LOCK_NB);
   return out;
 }
 
@@ -132,6 +136,10 @@ bool Session::run(const Calls& calls) {
     action.sa_handler = [](int) { resized = 1; };
     sigaction(SIGWINCH, &action, nullptr);
   }
+  // close_input() only closes the shim's end of the input pipe. This process is then the last
+  // writer, so the input also ends if it is killed. As in Docker, a terminal stays open.
+  const bool last_writer = in_.valid() && !tty_ && !relayed_;
+  if (last_writer) calls.close_input();
   std::array<pollfd, 3> ends{
       {{out_.get(), POLLIN, 0}, {err_.get(), POLLIN, 0}, {in_.valid() ? 0 : -1, POLLIN, 0}}};
   while (ends[0].fd >= 0 || ends[1].fd >= 0) {
@@ -152,7 +160,7 @@ bool Session::run(const Calls& calls) {
     }
     if (input == Input::kEnded) {
       ends[2].fd = -1;
-      calls.close_input();
+      if (!last_writer) calls.close_input();
       in_ = UniqueFd();
     }
   }

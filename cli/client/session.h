@@ -48,6 +48,7 @@ class Session {
   UniqueFd err_;
   std::string unsent_;  // input for which the pipe has had no room yet
   bool tty_ = false;
+  bool relayed_ = false;
   bool held_back_ = false;  // Ctrl-P was typed last
 };
 

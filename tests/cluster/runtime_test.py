@@ -2,6 +2,7 @@
 import os
 import re
 import signal
+import subprocess
 from pathlib import Path
 
 from containers import main
@@ -138,6 +139,33 @@ class Restarts(OneHostTest):
         self.assertIn("sleep 888", processes())
         self.shoal("exec", "busy", "sh", "-c", "kill $(ps | awk '/[s]leep 888/ {print $1}')")
         wait_until(lambda: not pipes() & old, "both execs are deleted", 10)
+
+
+class KilledClients(OneHostTest):
+    JOIN = False
+
+    def kill_after_first_line(self, *arguments):
+        with subprocess.Popen(self.lab.command("h1", "shoal", *arguments), stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, env=self.lab.environment) as client:
+            line = client.stdout.readline()
+            client.kill()
+            client.wait()  # The client must not see the end of its input.
+        self.assertEqual(line, b"1\n")
+
+    def test_an_exec_finishes_and_is_deleted(self):
+        container = self.start("box", *NO_NETWORK)
+        self.kill_after_first_line("exec", "-i", "box", "sh", "-c", "echo 1; cat; touch /tmp/read")
+        self.kill_after_first_line("exec", "box", "sh", "-c", "seq 200000 && touch /tmp/written")
+        wait_until(lambda: self.shoal("exec", "box", "ls", "/tmp").stdout == "read\nwritten\n",
+                   "both commands have finished")
+        wait_until(lambda: not list((self.directory / container / "io").glob("x*")),
+                   "their pipes are deleted")
+
+    def test_the_input_of_run_ends(self):
+        self.addCleanup(self.shoal, "rm", "-f", "reader")
+        self.kill_after_first_line("run", "-i", "--name", "reader", *NO_NETWORK, "box", "sh", "-c",
+                                   "echo 1; cat; exit 7")
+        wait_until(lambda: self.inspect("reader")["State"]["ExitCode"] == 7, "it has exited")
 
 
 class Failures(OneHostTest):

@@ -1,11 +1,13 @@
 #include "worker/runtime/exec/exec_processes.h"
 
 #include <fcntl.h>
+#include <sys/file.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <cerrno>
 #include <filesystem>
 #include <set>
 #include <utility>
@@ -25,6 +27,7 @@ namespace {
 
 constexpr Duration kMinDiscardDelay = std::chrono::milliseconds(10);
 constexpr Duration kMaxDiscardDelay = std::chrono::seconds(1);
+constexpr Duration kExecClientCheckPeriod = std::chrono::seconds(1);
 constexpr int kExitedExecPipeBytes = 1 << 20;  // the most that needs no privilege
 constexpr size_t kMostExecs = 1000;            // of one container, at a time
 constexpr char kDiscard[] = "/dev/null";
@@ -47,6 +50,26 @@ bool discard_pending(const std::string& pipe_path) {
 
 bool has_reader(const std::string& pipe) {
   return UniqueFd(open(pipe.c_str(), O_WRONLY | O_NONBLOCK | O_CLOEXEC)).valid();
+}
+
+// `shoal exec` reads the pipes without the daemon, and locks the output pipe while it lives.
+// has_reader() cannot tell, because the shim is also a reader until the process exits.
+bool is_locked_by_client(const UniqueFd& pipe) {
+  return flock(pipe.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+}
+
+// Does what a client that was killed leaves undone: reads the output and waits for the exit.
+void take_over_from_lost_client(ExecProcesses& processes, Crew& crew, const ContainerPtr& of,
+                                const std::string& exec, const std::string& output) {
+  crew.after(kExecClientCheckPeriod, [&processes, &crew, of, exec, output] {
+    const UniqueFd pipe = open_named_pipe(output, O_RDONLY);
+    if (!pipe.valid()) return;  // The exec was deleted.
+    if (is_locked_by_client(pipe)) {
+      return take_over_from_lost_client(processes, crew, of, exec, output);
+    }
+    processes.discard_output(of, exec);
+    processes.wait(of, exec, [](const Result<int32_t>&) {});
+  });
 }
 
 }  // namespace
@@ -141,6 +164,8 @@ Status ExecProcesses::start(const ContainerPtr& of, const std::string& exec) {
   containerd::StartRequest start;
   start.set_container_id(of->id());
   start.set_exec_id(exec);
+  const std::string output = table_.io_of(of) + exec + ".out";
+  const bool has_client = is_locked_by_client(open_named_pipe(output, O_RDONLY));
   // If `runc exec` is frozen halfway, the shim stops answering, and cannot even unpause.
   const auto started = [&]() -> Result<containerd::StartResponse> {
     const std::shared_lock freezer(of->freezer_lock);
@@ -164,6 +189,7 @@ Status ExecProcesses::start(const ContainerPtr& of, const std::string& exec) {
     }
   }
   watch(of, exec);
+  if (has_client) take_over_from_lost_client(*this, crew_, of, exec, output);
   return ok_status();
 }
 
