@@ -166,6 +166,7 @@ Result<Manager::Copy> ManagerImpl::make_backup(std::string notice) const {
   header.endpoints = static_cast<uint32_t>(store().endpoint_count());
   header.nodes = static_cast<uint32_t>(store().nodes().size());
   const std::string state = wire::encode_snapshot(store().objects());
+  static_assert(kMaxBackupBytes > raft::kMaxSnapshotBytes, "every backup must be restorable");
   if (state.size() > raft::kMaxSnapshotBytes) {
     return resource_exhausted("the cluster state exceeds the maximum backup size");
   }

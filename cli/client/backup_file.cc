@@ -11,7 +11,7 @@
 namespace shoal::cli {
 namespace {
 
-constexpr size_t kMaxFileBytes = 300U << 20;  // more than the daemon takes
+constexpr size_t kMaxFileBytes = size_t{2100} << 20;  // more than the daemon takes
 constexpr mode_t kSecret = 0600;
 
 Error refusal(const std::string& path, const char* what) {
@@ -91,6 +91,8 @@ Result<std::string> read_backup_file(const std::string& path) {
     if (got < 0) return refusal(path, "cannot read");
     if (got == 0) return out;
     out.append(buffer, 0, static_cast<size_t>(got));
+    // The daemon can refuse any other file by its beginning.
+    if (out.size() >= buffer.size() && !out.starts_with("SHOALBAK")) return out;
     if (out.size() > kMaxFileBytes) {
       return invalid_argument(path + " is too large to be a Shoal backup");
     }

@@ -25,7 +25,7 @@
 namespace shoal::manager {
 
 // A snapshot's bound (raft::kMaxSnapshotBytes) and what is around it.
-inline constexpr size_t kMaxBackupBytes = (256U << 20) + (64U << 10);
+inline constexpr size_t kMaxBackupBytes = (size_t{2} << 30) + (64U << 10);
 
 struct BackupHeader {
   ClusterId cluster;

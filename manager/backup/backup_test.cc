@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "base/codec/bytes.h"
+
 namespace shoal::manager {
 namespace {
 
@@ -22,6 +24,15 @@ TEST(Backup, ComesBackAsItWas) {
   ASSERT_TRUE(back.ok()) << back.error().message;
   EXPECT_EQ(back->header, header());
   EXPECT_EQ(back->state, "the state");
+}
+
+TEST(Backup, OneAsLargeAsASnapshotIsNotRefusedForItsSize) {
+  constexpr size_t kStateSizeOffset = 16;
+  ByteWriter size;
+  size.u64(uint64_t{2} << 30);
+  std::string file = encode_backup(header(), "the state", std::nullopt);
+  file.replace(kStateSizeOffset, size.view().size(), as_text(size.view()));
+  EXPECT_NE(decode_backup(file, "").error().message.find("truncated"), std::string::npos);
 }
 
 TEST(Backup, LockedItOpensWithItsKeyAlone) {
