@@ -12,7 +12,7 @@ namespace shoal::cli::migrate {
 struct Verdict {
   std::string kind;
   std::string name;
-  std::string result;  // "moves", "differs", "cannot move", "stays" or "moved"
+  std::string result;  // "moves", "differs", "cannot move", "stays", "moved" or "not seen"
   Remarks remarks;
 };
 

@@ -25,6 +25,8 @@ TEST_F(MigrationReview, AnOrdinaryStackMovesWithAndWithoutAShoalCluster) {
     for (const char* name : {"db", "back", "data on h1", "h2"}) EXPECT_EQ(verdict(name), "moves: ");
     situation_.shoal.reset();
   }
+  situation_.hosts.clear();
+  EXPECT_EQ(verdict("data on h1"), "not seen: ");
 }
 
 TEST_F(MigrationReview, WhatTheManagersWouldRefuseIsRefusedBeforehand) {

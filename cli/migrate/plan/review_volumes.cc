@@ -69,9 +69,24 @@ void review_volume(const std::string& name, const Host& host, const Group& users
   review.add("volume", name + " on " + host.name, std::move(remarks), moved ? "moved" : nullptr);
 }
 
+// A task shows that its node has the volume, even if the node cannot be asked.
+void list_unseen_volumes(const Situation& situation, const Scope& scope, Review& review) {
+  std::set<std::string> volumes;
+  for (const Service* service : scope.services) {
+    for (const std::string& node : service->nodes) {
+      if (situation.host_in_swarm(node) != nullptr) continue;
+      for (const std::string& name : situation.volumes_on(*service, node)) {
+        volumes.insert(name + " on " + hostname_of(situation.swarm, node));
+      }
+    }
+  }
+  for (const std::string& volume : volumes) review.add("volume", volume, {}, "not seen");
+}
+
 }  // namespace
 
 void review_volumes(const Situation& situation, const Scope& scope, Review& review) {
+  list_unseen_volumes(situation, scope, review);
   for (const Host& host : situation.hosts) {
     std::map<std::string, Group> users;
     for (const Service* service : scope.services) {
