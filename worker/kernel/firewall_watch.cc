@@ -140,7 +140,7 @@ void FirewallWatch::run(UniqueFd fd) {
     std::vector<std::string> exempt = future_links_;
     lock.unlock();
     const bool swarm = has_swarm && has_swarm(needs.cluster.gossip_port);
-    if (swarm && needs.cluster.data_path_port != 0 && !run_dir.empty()) {
+    if (swarm && needs.cluster.gossip_port != 0 && !run_dir.empty()) {
       expect_routing_mesh(needs);
     } else {
       exempt.clear();
