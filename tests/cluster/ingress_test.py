@@ -42,10 +42,10 @@ class Ingress(ShopTest):
 
     @slow
     def test_nodes_and_tasks_work_across_its_subnets(self):
-        """A large cluster has them in both of the default subnets."""
+        """The first subnet has five addresses for three nodes, three tasks and a virtual IP."""
         wait_until(lambda: "in use" not in self.lab.shoal("h1", "network", "rm", "ingress",
                                                           check=False).stderr, "it is unused")
-        self.lab.shoal("h1", "network", "create", "--ingress", "--ipv6", "--subnet", "10.77.0.0/30",
+        self.lab.shoal("h1", "network", "create", "--ingress", "--ipv6", "--subnet", "10.77.0.0/29",
                        "--subnet", "10.255.192.0/18", "ingress")
         self.who("web", "-p", "8080:80", "--mode", "global")
         for host in self.hosts:
@@ -54,7 +54,7 @@ class Ingress(ShopTest):
                        f"every task answers through {host}")
             task = self.lab.shoal(host, "ps", "-q", "-f", "name=web").stdout.strip()
             routes = self.lab.shoal(host, "exec", task, "ip", "route").stdout
-            self.assertEqual(("10.77.0.0/30" in routes) + ("10.255.192.0/18" in routes), 1, routes)
+            self.assertEqual(("10.77.0.0/29" in routes) + ("10.255.192.0/18" in routes), 1, routes)
 
     def test_a_client_has_one_task_and_a_node_prefers_its_own(self):
         """As it is told; and to tell it otherwise is no reason for new tasks."""
