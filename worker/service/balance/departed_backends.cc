@@ -1,14 +1,29 @@
 #include "worker/service/balance/departed_backends.h"
 
-namespace shoal::worker {
+#include <span>
 
-void DepartedBackends::collect(const ServicePtr& service, Addresses& out) {
+namespace shoal::worker {
+namespace {
+
+// Adds the addresses of the backends that `other` does not have. Both services may be null.
+// Backends are sorted by task, and an update of a large service changes few of them.
+void collect_backends_not_in(const ServicePtr& other, const ServicePtr& service, auto& out) {
   if (!service) return;
+  std::span<const ServiceView::Backend> rest;
+  if (other) rest = other->backends;
   for (const ServiceView::Backend& task : service->backends) {
+    while (!rest.empty() && rest.front().task < task.task) rest = rest.subspan(1);
+    if (!rest.empty() && rest.front() == task) continue;
     for (const auto& [network, ips] : task.addresses) {
       for (const Ip& ip : ips) out.insert_or_assign({network, ip}, task.node);
     }
   }
+}
+
+}  // namespace
+
+void DepartedBackends::collect(const ServicePtr& service, Addresses& out) {
+  collect_backends_not_in(nullptr, service, out);
 }
 
 void DepartedBackends::follow(const std::map<ServiceId, ServicePtr>& services) {
@@ -24,8 +39,9 @@ void DepartedBackends::follow(const std::map<ServiceId, ServicePtr>& services) {
       known = services_.emplace_hint(known, id, nullptr);
     }
     if (known->second != service) {
-      collect(std::exchange(known->second, service), departed_);
-      collect(service, serving);
+      collect_backends_not_in(service, known->second, departed_);
+      collect_backends_not_in(known->second, service, serving);
+      known->second = service;
     }
     ++known;
   }

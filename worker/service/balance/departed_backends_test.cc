@@ -15,7 +15,8 @@ class DepartedBackendsTest : public ::testing::Test {
     ServiceView view;
     view.id = ServiceId(service);
     for (const uint32_t task : tasks) {
-      view.backends.push_back({{}, node(task), {{network_, {address(task)}}}});
+      const manager::TaskId id(std::to_string(task));
+      view.backends.push_back({id, node(task), {{network_, {address(task)}}}});
     }
     services_[ServiceId(service)] = std::make_shared<const ServiceView>(std::move(view));
     departed_.follow(services_);
