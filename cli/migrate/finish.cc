@@ -3,6 +3,7 @@
 
 #include "cli/migrate/clusters.h"
 #include "cli/migrate/node/secret_reader.h"
+#include "cli/migrate/plan/translation.h"
 #include "cli/migrate/report.h"
 #include "cli/migrate/volume_copies.h"
 
@@ -87,9 +88,12 @@ Status copy_remaining_images(Migration& migration, Leftovers& left) {
 
 // An object goes only if Shoal has its copy, and Swarm refuses to remove one that is in use.
 void remove_copied(Migration& migration, const std::string& what, const std::string& route,
-                   const std::string& id, const Value* own, const char* labels, Leftovers& left) {
-  if (own == nullptr) return left.push_back(what);
-  if (entry_at(*own, labels, kOriginLabel) != id) return;
+                   const std::string& id, const Value& labels, const Value* own_labels,
+                   Leftovers& left) {
+  if (own_labels == nullptr) return left.push_back(what);
+  if (!is_copy_of(id, labels, *own_labels)) {
+    return left.push_back(what + ", because Shoal has another of that name");
+  }
   if (migration.swarm().remove(route + "/" + id)) say("Removed " + what + " from Swarm");
 }
 
@@ -97,15 +101,17 @@ void remove_copied_objects(Migration& migration, Leftovers& left) {
   for (const FileKind& kind : {kConfigKind, kSecretKind}) {
     for (const Value* file : migration.scope().files(migration.situation().swarm, kind)) {
       const std::string name = text_at(*file, "Spec.Name");
+      const Value* const own = find_item(migration.target().*kind.list, "Spec.Name", name);
       remove_copied(migration, kind.noun + (" " + name), kind.route, text_at(*file, "ID"),
-                    find_item(migration.target().*kind.list, "Spec.Name", name), "Spec.Labels",
+                    at(*file, "Spec.Labels"), own == nullptr ? nullptr : &at(*own, "Spec.Labels"),
                     left);
     }
   }
   for (const Value* network : migration.scope().networks) {
     const std::string name = text_at(*network, "Name");
+    const Value* const own = migration.target().network_named(name);
     remove_copied(migration, "network " + name, "/networks", text_at(*network, "Id"),
-                  migration.target().network_named(name), "Labels", left);
+                  at(*network, "Labels"), own == nullptr ? nullptr : &at(*own, "Labels"), left);
   }
 }
 

@@ -6,6 +6,7 @@
 #include "cli/migrate/plan/translation.h"
 #include "cli/migrate/prepare.h"
 #include "cli/migrate/report.h"
+#include "model/registry.h"
 
 namespace shoal::cli::migrate {
 namespace {
@@ -45,7 +46,6 @@ Status pull_on(Migration& migration, const std::string& name, const Image& image
 Status bring_image(Migration& migration, const std::string& name, Image& image) {
   say("Copying image " + name);
   image.name = name;
-  image.registry_auth = SHOAL_TRY(registry_auth_for(migration, name));
   Status pulled;
   if (name.find('@') != std::string::npos) {
     pulled = pull_on(migration, name, image, image.hosts);
@@ -94,7 +94,13 @@ Result<std::map<std::string, Start>> prepare_services(Migration& migration, cons
     for (const std::string& node : service->nodes)
       image.hosts.insert(situation.host_in_swarm(node));
   }
-  for (auto& [name, image] : images) SHOAL_TRY(bring_image(migration, name, image));
+  std::map<std::string, std::string> logins;  // by registry
+  for (auto& [name, image] : images) {
+    const auto [login, is_new] = logins.try_emplace(manager::image_registry(name));
+    if (is_new) login->second = SHOAL_TRY(registry_auth_for(migration, name));
+    image.registry_auth = login->second;
+    SHOAL_TRY(bring_image(migration, name, image));
+  }
   SHOAL_TRY(remove_temporary_service(migration.shoal(), kTrialService));
   std::map<std::string, Start> starts;
   for (const Service* service : services) {

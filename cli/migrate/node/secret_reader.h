@@ -15,7 +15,7 @@ namespace shoal::cli::migrate {
 inline constexpr char kReaderService[] = "shoal-migrate-secrets";
 // Marks the temporary services and the image, so that a later run can remove what a killed one
 // left.
-inline constexpr char kTemporaryLabel[] = "shoal.migration.temporary";
+inline constexpr char kTemporaryLabel[] = "temporary-for-shoal-migrate";
 
 // Returns the spec of the service. It mounts each secret under its ID.
 Value reader_spec(const std::string& image, const std::string& node,

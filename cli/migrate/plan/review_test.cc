@@ -78,6 +78,16 @@ TEST_F(MigrationReview, WhatShoalWouldMisreadIsTranslated) {
   EXPECT_EQ(text_at(own, "Availability"), "drain");
 }
 
+TEST(MigrationCopies, ACopyIsKnownByItsOriginOrAfterADeploymentByItsStack) {
+  const Value in_shop = Value::object({{kStackLabel, "shop"}});
+  EXPECT_TRUE(is_copy_of("id", {}, Value::object({{kOriginLabel, "id"}})));
+  EXPECT_TRUE(is_copy_of("id", in_shop, in_shop));
+  EXPECT_FALSE(is_copy_of("id", {}, {}));
+  EXPECT_FALSE(is_copy_of("id", in_shop, Value::object({{kStackLabel, "blog"}})));
+  EXPECT_FALSE(
+      is_copy_of("id", in_shop, Value::object({{kStackLabel, "shop"}, {kOriginLabel, "old"}})));
+}
+
 TEST(MigrationImages, AnUnpinnedImageGetsATagOfItsOwn) {
   const std::string digest = "sha256:0123456789abcdef";
   EXPECT_EQ(unpinned_image("r:5000/a/b:1@" + digest).name, "r:5000/a/b:migrated-0123456789ab");

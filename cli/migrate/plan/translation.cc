@@ -173,6 +173,13 @@ Value translate_file(const Value& file) {
   return spec;
 }
 
+bool is_copy_of(const std::string& id, const Value& labels, const Value& own_labels) {
+  const std::string origin = entry_at(own_labels, "", kOriginLabel);
+  const std::string stack = entry_at(labels, "", kStackLabel);
+  if (!origin.empty()) return origin == id;
+  return !stack.empty() && stack == entry_at(own_labels, "", kStackLabel);
+}
+
 Value translate_node(const Value& node, const Value& own, const Situation& situation,
                      Remarks& remarks) {
   Value spec = at(own, "Spec");
