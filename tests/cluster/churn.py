@@ -55,7 +55,7 @@ class Churn(DockerTest):
     HOSTS = 3
     MANAGERS = 2
     seconds = 3600
-    round_seconds = 10
+    round_seconds = 12
     seed = 1
 
     def setUp(self):
