@@ -14,7 +14,7 @@
 namespace shoal::testing {
 namespace {
 
-class IngressScale : public Ingress {
+class MeshScale : public Ingress {
  protected:
   // The service gets this many dual-stack backends, which h1 sends to the MAC of e4.
   IngressState with_backends(int count) {
@@ -62,7 +62,7 @@ class IngressScale : public Ingress {
   }
 };
 
-TEST_F(IngressScale, OneMoreBackendIsOneElementAndOneNeighborEntry) {
+TEST_F(MeshScale, OneMoreBackendIsOneElementAndOneNeighborEntry) {
   restart_without_periodic_passes();
   ASSERT_TRUE(set(1, with_backends(100)).failures().empty());
   const vxlan::NamespaceFd& host = lab_.space("h1");
@@ -89,14 +89,21 @@ TEST_F(IngressScale, OneMoreBackendIsOneElementAndOneNeighborEntry) {
 }
 
 // Almost half of the random numbers below 128 have no backend here.
-TEST_F(IngressScale, ManyBackendsGetEvenShares) {
+TEST_F(MeshScale, ManyBackendsGetEvenShares) {
   constexpr int kBackends = 65;
   constexpr int kFlowsEach = 40;
   ASSERT_TRUE(set(1, with_backends(kBackends)).failures().empty());
-  for (int i = 0; i < kBackends * kFlowsEach; ++i) {
-    const Client client(outside(), ip(host_address(1, Family::kV4)), SOCK_DGRAM,
-                        static_cast<uint16_t>(20000 + i));
-  }
+  SocketAddress to = to_sockaddr(ip(host_address(1, Family::kV4)), kPublished);
+  const Status sent = vxlan::run_in_namespace(outside(), [&] {
+    for (int i = 0; i < kBackends * kFlowsEach; ++i) {
+      const vxlan::UniqueFd fd(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+      SocketAddress from = to_sockaddr(Ip(), static_cast<uint16_t>(20000 + i));
+      EXPECT_EQ(bind(fd.get(), from.get(), from.size), 0);
+      EXPECT_EQ(sendto(fd.get(), "x", 1, 0, to.get(), to.size), 1);
+    }
+    return ok_status();
+  });
+  ASSERT_TRUE(sent.ok());
   auto socket = vxlan::NetfilterSocket::open(lab_.space("h1"));
   ASSERT_TRUE(socket.ok());
   std::map<Ip, int> flows;
@@ -110,7 +117,7 @@ TEST_F(IngressScale, ManyBackendsGetEvenShares) {
   for (const auto& [backend, count] : flows) EXPECT_LT(count, 3 * kFlowsEach) << backend.str();
 }
 
-TEST_F(IngressScale, FlushedNeighborEntriesAreRestored) {
+TEST_F(MeshScale, FlushedNeighborEntriesAreRestored) {
   ASSERT_TRUE(set(1, with_backends(100)).failures().empty());
   const auto entries = [&] {
     return std::ranges::count(lab_.in("h1", "ip neigh show dev shoal_ingress nud permanent"), '\n');
