@@ -6,6 +6,7 @@ cluster, and the last removes Docker. Each case can also run alone.
 """
 import json
 import re
+import signal
 import subprocess
 import sys
 import tempfile
@@ -55,10 +56,10 @@ class Migration(LiveSwarm):
         self.assertEqual(done.returncode, code, done.stdout)
         return done.stdout
 
-    def kill_when(self, condition, *words):
+    def kill_when(self, condition, *words, code=0):
         """Sends the command SIGKILL once `condition(stdout)` is true, and returns that value.
 
-        Returns None if the command succeeds before that.
+        Returns None if the command exits with `code` before that.
         """
         with tempfile.NamedTemporaryFile("r") as output, open(output.name, "ab") as writing:
             process = subprocess.Popen(
@@ -70,32 +71,30 @@ class Migration(LiveSwarm):
                 printed += output.read()
                 found = condition(printed)
             process.kill()
-            code = process.wait()
-            self.record(words, printed + output.read() + ("(killed)\n" if code < 0 else ""))
-        if found and code < 0:
+            killed = process.wait() == -signal.SIGKILL
+            self.record(words, printed + output.read() + ("(killed)\n" if killed else ""))
+        if found and killed:
             return found
-        self.assertEqual(code, 0)
+        self.assertEqual(process.returncode, code)
         return None
 
-    def kill_at_each_step(self, *words, last=None):
-        """Repeats the command until it succeeds, or until it was killed at a step named `last`.
+    def kill_at_each_step(self, reached, *words, code=0):
+        """Repeats the command until it exits with `code`.
 
-        Each attempt is killed at the first step that no earlier one reached. Returns those steps.
+        Each attempt is killed at its first progress line that is not in the dictionary `reached`,
+        which maps such lines to their kind of step.
         """
-        reached = {}
-
         def new_step(printed):
             for step in STEP.finditer(printed):
                 # A line may include a size or a time, but digits also end names such as h2.
-                line = re.sub(r"\b[\d.]+", "", step[0])
+                line = re.sub(r"\b[\d.]+\w*", "", step[0])
                 if line not in reached:
                     reached[line] = step[1]
-                    return step[1]
-            return None
+                    return True
+            return False
 
-        while self.kill_when(new_step, *words) not in (None, last):
+        while self.kill_when(new_step, *words, code=code):
             pass
-        return set(reached.values())
 
     def deploy(self, name, service, tasks=1, **sections):
         """Deploys a stack with the service `app` in Swarm, for this case. Returns its tasks."""
@@ -305,12 +304,25 @@ class Migration(LiveSwarm):
                                               self.containerd.directory), [self.shop.key.file])
 
     def move_with_kills(self):
+        words, reached = ("run", "--with-registry-auth"), {}
+        before = self.swarm.specs(), self.swarm.task_ids()
+        # The end of the input answers the question, so these attempts must stop nothing.
+        self.kill_at_each_step(reached, *words, code=1)
+        self.assertIn("[y/N]", self.assert_stops_nothing(*words, answer="n\n"))
+        self.assertEqual((self.swarm.specs(), self.swarm.task_ids()), before)
+
+        words += ("--yes",)
         pid_file = self.swarm.volume("h3", "shop_data") / "postmaster.pid"
-        words = ("run", "--yes", "--with-registry-auth")
-        steps = self.kill_at_each_step(*words, last="Stopping")
+        self.assertTrue(self.kill_when(lambda printed: "Stopping" in printed, *words))
         self.assertTrue(self.kill_when(lambda _: "stopping" in pid_file.read_text(), *words))
-        steps |= self.kill_at_each_step(*words)
-        self.assertLessEqual({"Copying", "Stopping", "Copying volume", "Starting"}, steps)
+        self.kill_at_each_step(reached, *words)
+        self.assertLessEqual({"Copying", "Copying volume", "Starting"}, set(reached.values()))
+
+    def roll_back_with_kills(self):
+        self.assertIn("[y/N]", self.assert_stops_nothing("rollback", answer="n\n"))
+        reached = {}
+        self.kill_at_each_step(reached, "rollback", "--yes")
+        self.assertEqual(set(reached.values()), {"Removing", "Copying volume", "Starting"})
 
     def move_and_print_the_downtime(self):
         acknowledged = self.shop.witness.directory / "acknowledged"
@@ -345,8 +357,6 @@ class Migration(LiveSwarm):
         self.swarm.docker("volume", "create", "archive", host="h2")
         (self.swarm.volume("h2", "archive") / "orders").write_text("of last year")
         specs = self.swarm.specs()
-        for answer in ("n\n", ""):
-            self.assertIn("[y/N]", self.assert_stops_nothing("run", answer=answer))
 
         self.shop.set_stop_seconds(SLOW_STOP_SECONDS)
         self.move_with_kills()
@@ -356,9 +366,9 @@ class Migration(LiveSwarm):
         self.assertEqual(set(self.swarm.specs()), set(specs))
         self.assert_secret_is_on_no_disk()
 
-        self.assertIn("[y/N]", self.assert_stops_nothing("rollback", answer="n\n"))
-        self.assertLessEqual({"Removing", "Copying volume", "Starting"},
-                             self.kill_at_each_step("rollback", "--yes"))
+        # A deployment replaces the labels of the stack's services, configs and secrets.
+        self.assert_redeploy_replaces_no_task()
+        self.roll_back_with_kills()
         self.shop.set_stop_seconds(0)
         self.assert_shop_runs_in(self.swarm)
         self.assertEqual((self.swarm.specs(), self.shoal.specs()), (specs, {}))
