@@ -10,7 +10,6 @@
 #include "model/ipam/subnet_plan.h"
 #include "model/rules/rules.h"
 #include "model/security/x509.h"
-#include "model/swarm_vnis.h"
 #include "model/wire/common_wire.h"
 #include "node/addresses.h"
 #include "node/host_watch.h"
@@ -194,7 +193,6 @@ Result<Identity> Node::plan_init(const control::InitRequest& request,
   }
   cluster.gossip_keys.keys = {{1, draw_bytes(rng_, 32)}};
   cluster.data_path_port = out.data_path_port;
-  cluster.next_vni = manager::kFirstUpperVni;
   cluster.created_at = now;
   manager::Node& node = init.node;
   node.id = out.node;

@@ -149,6 +149,7 @@ Result<Command> init_cluster(const Store& store, Cluster cluster, Node node, Dra
   }
   if (cluster.mask_length_v4 == 0) cluster.mask_length_v4 = kDefaultMaskLengthV4;
   if (cluster.mask_length_v6 == 0) cluster.mask_length_v6 = kDefaultMaskLengthV6;
+  cluster.next_vni = kFirstUpperVni;
   auto& pools = cluster.address_pools;
   if (!has_family(pools, Family::kV4)) pools.push_back(default_pool_v4());
   if (!has_family(pools, Family::kV6)) pools.push_back(random_ula_pool(draw.rng));

@@ -102,6 +102,7 @@ TEST_F(ControlTest, InitKeepsWhatIsGiven) {
             (std::vector{prefix("fd77::/48"), prefix("10.0.0.0/8")}));
   accept(create_network(store_, spec("shop"), {}, draw()));
   EXPECT_EQ((*store_.find_network("shop"))->subnets[0].prefix.str(), "10.0.0.0/26");
+  EXPECT_EQ((*store_.find_network("shop"))->vni.value, 8388608U);
 }
 
 TEST_F(ControlTest, OverlaysAreEncryptedByDefaultWhereTheClusterSaysSo) {
