@@ -16,6 +16,7 @@ from containers import ContainerdTest
 from lab import ClusterTest, main, run, wait_until
 from part import ECHO_PORT, wait_for
 from scenario import OVERLAYS, SECRET, SERVICE_PORT, Scenario, address
+from shop import WHO, ShopTest
 from workload import Workload, finish
 
 REQUEST_INTERVAL_SECONDS = 0.1
@@ -170,6 +171,44 @@ class StoredInvalidTemplate(ReleasedLab, ContainerdTest):
         service("rm", "removed")
         self.assertIn("Nope", service("update", "-d", "--force", "corrected", check=False).stderr)
         service("update", "-d", "--env-add", "A={{.Task.Slot}}", "corrected")
+
+
+@for_each_release
+class IngressSubnets(ReleasedLab, ShopTest):
+    """An upgraded leader chooses the subnets, and the old h3 applies the same command."""
+    MANAGERS = 3
+
+    def is_leader(self, host):
+        rows = self.lab.shoal(host, "node", "ls", "--format", "{{.Hostname}}={{.ManagerStatus}}")
+        return f"{host}=Leader" in rows.stdout.split()
+
+    def test_an_old_node_uses_both_subnets(self):
+        for host in ("h1", "h2"):
+            self.upgrade_manager(host)
+        wait_until(lambda: not self.is_leader("h3") or self.replace_daemon("h3", self.released),
+                   "an upgraded manager is the leader")
+        self.lab.shoal("h1", "network", "create", "--ingress", "--ipv6", "ingress")
+        (created,) = self.lab.json("h1", "network", "inspect", "ingress")
+        self.assertEqual([each["Subnet"] for each in created["IPAM"]["Config"][:2]],
+                         ["10.0.0.0/24", "10.255.192.0/18"])
+        for host in ("h1", "h2"):
+            wait_until(lambda h=host: self.lab.shoal("h3", "node", "demote", h), f"{host} demoted")
+            wait_until(lambda h=host: self.lab.shoal(h, "node", "ls", check=False).returncode,
+                       f"{host} is a worker")
+        wait_until(lambda: self.is_leader("h3"), "h3 is the leader")
+        self.assertEqual(self.lab.json("h3", "network", "inspect", "ingress")[0]["IPAM"]["Config"],
+                         created["IPAM"]["Config"])
+
+        self.lab.shoal("h3", "network", "rm", "ingress")
+        self.lab.shoal("h3", "network", "create", "--ingress", "--subnet", "10.0.0.0/29",
+                       "--subnet", "10.255.192.0/18", "ingress")
+        self.lab.shoal("h3", "service", "create", "-d", "--name", "web", "--mode", "global", "-p",
+                       "8080:80", "--hostname", "{{.Node.Hostname}}", "--entrypoint", "sh", "shop",
+                       "-c", WHO)
+        for host in self.hosts:
+            seen = set()
+            wait_until(lambda h=host, s=seen: s.add(self.asked(h)[1]) or s == set(self.hosts),
+                       f"every task answers through {host}")
 
 
 if __name__ == "__main__":
