@@ -67,27 +67,20 @@ class IngressSubnetsTest : public ControlTest {
   }
 };
 
-TEST_F(IngressSubnetsTest, TheFirstSubnetsAreDockersAndALargeOneFollows) {
-  EXPECT_EQ(created({}), "10.0.0.0/24 10.255.192.0/18");
-  accept(create_network(store_, spec("first"), {}, draw()));
-  EXPECT_EQ((*store_.find_network("first"))->subnets.at(0).prefix.str(), "10.0.1.0/24");
-}
-
-TEST_F(IngressSubnetsTest, TheLargeSubnetAvoidsRoutesAndTheZonesOfTheFirst) {
-  EXPECT_EQ(created({}, {{prefix("10.255.255.254/32"), "h1"}}), "10.0.0.0/24 10.255.128.0/18");
-  EXPECT_EQ(created({}, {{prefix("10.0.0.0/17"), "h1"}, {prefix("10.0.128.0/18"), "h1"}}),
-            "10.0.192.0/24 10.255.128.0/18");
+TEST_F(IngressSubnetsTest, OneLargeSubnetComesFromTheEndOfThePoolAndAvoidsRoutes) {
+  EXPECT_EQ(created({}), "10.255.192.0/18");
+  EXPECT_EQ(created({}, {{prefix("10.255.255.254/32"), "h1"}}), "10.255.128.0/18");
 }
 
 TEST_F(IngressSubnetsTest, ASmallPoolKeepsMostOfItsRoom) {
-  EXPECT_EQ(created({prefix("172.20.0.0/16")}), "172.20.0.0/24 172.20.224.0/19");
-  EXPECT_EQ(created({prefix("172.20.0.0/20")}), "172.20.0.0/24 172.20.14.0/23");
+  EXPECT_EQ(created({prefix("172.20.0.0/16")}), "172.20.224.0/19");
+  EXPECT_EQ(created({prefix("172.20.0.0/20")}), "172.20.14.0/23");
   EXPECT_EQ(created({prefix("172.20.0.0/21")}), "172.20.0.0/24");
   EXPECT_EQ(created({prefix("172.20.0.0/24")}), "172.20.0.0/24");
-  EXPECT_EQ(created({prefix("172.20.0.0/24"), prefix("172.24.0.0/14")}),
-            "172.20.0.0/24 172.27.192.0/18");
+  EXPECT_EQ(created({prefix("172.20.0.0/24"), prefix("172.24.0.0/14")}), "172.27.192.0/18");
   EXPECT_EQ(created({}, {}, 1, 16), "10.0.0.0/16");
-  EXPECT_EQ(created({prefix("172.20.0.0/20")}, {}, 200), "172.20.0.0/24 172.20.8.0/21")
+  EXPECT_EQ(created({}, {}, 1, 26), "10.0.0.0/26");
+  EXPECT_EQ(created({prefix("172.20.0.0/20")}, {}, 200), "172.20.8.0/21")
       << "the nodes that have joined need more";
 }
 

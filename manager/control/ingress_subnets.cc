@@ -11,26 +11,17 @@ namespace {
 
 // A /18 has 16 addresses for each of 1,000 nodes.
 constexpr int kLargeIngressLength = 18;
-// The large subnet takes an eighth of a pool at most, unless the current nodes need more.
+// The subnet takes an eighth of a pool at most, unless the current nodes need more.
 constexpr int kIngressPoolShareBits = 3;
 // These are the node's own, and those of a few global services while they are being updated.
 constexpr size_t kIngressAddressesPerNode = 8;
 
-// A node's conntrack zone in the tasks is the last 16 bits of its address, and must be unique
-// (vxlan/filter/ingress_return.h).
-bool share_ingress_zones(const Prefix& a, const Prefix& b) {
-  const auto zone = [](const Ip& ip) { return static_cast<uint16_t>(ip.number()); };
-  return zone(a.first()) <= zone(b.last()) && zone(b.first()) <= zone(a.last());
-}
-
 std::optional<Prefix> last_free_ingress_subnet(const Prefix& pool, uint8_t length,
-                                               const IntervalSet& taken, const Prefix& first) {
+                                               const IntervalSet& taken) {
   const IntervalSet::Number size = Prefix{pool.ip, length}.size();
   for (auto end = pool.last().number() + 1; end > pool.first().number(); end -= size) {
     const Prefix subnet{Ip::from_number(Family::kV4, end - size), length};
-    if (!taken.overlapping(end - size, end - 1) && !share_ingress_zones(subnet, first)) {
-      return subnet;
-    }
+    if (!taken.overlapping(end - size, end - 1)) return subnet;
   }
   return std::nullopt;
 }
@@ -39,35 +30,28 @@ std::optional<Prefix> last_free_ingress_subnet(const Prefix& pool, uint8_t lengt
 
 std::vector<SubnetSpec> choose_ingress_subnets(const Store& store, std::span<const Prefix> avoid) {
   const Cluster& cluster = *store.cluster();
-  SubnetIndex index;
   IntervalSet taken;
   const auto take = [&taken](const Prefix& prefix) {
     if (prefix.ip.is_v4()) taken.insert(prefix.first().number(), prefix.last().number());
   };
   std::ranges::for_each(avoid, take);
   for (const Network* network : store.networks()) {
-    for (const Subnet& subnet : network->subnets) {
-      index.add(subnet.prefix, network->spec.name);
-      take(subnet.prefix);
-    }
+    for (const Subnet& subnet : network->subnets) take(subnet.prefix);
   }
-  const Pools pools{cluster.address_pools, cluster.mask_length_v4, cluster.mask_length_v6};
-  const Result<std::vector<Subnet>> usual = plan_subnets({}, pools, index, avoid);
-  if (!usual) return {};
-
   const int needed =
       32 - static_cast<int>(std::bit_width(store.nodes().size() * kIngressAddressesPerNode));
   const int usual_length = std::min(cluster.mask_length_v4, kDefaultMaskLengthV4);
-  for (int length = kLargeIngressLength; length < usual_length; ++length) {
+  // Whoever has chosen a size for the subnets gets it, as long as it is enough.
+  const bool has_default_size = cluster.mask_length_v4 == kDefaultMaskLengthV4;
+  for (int length = has_default_size ? kLargeIngressLength : needed; length < usual_length;
+       ++length) {
     for (const Prefix& pool : cluster.address_pools) {
       if (!pool.ip.is_v4() || length <= pool.length) continue;
       if (length < std::min(pool.length + kIngressPoolShareBits, needed)) continue;
-      const auto large = last_free_ingress_subnet(pool, static_cast<uint8_t>(length), taken,
-                                                  usual->front().prefix);
+      const auto large = last_free_ingress_subnet(pool, static_cast<uint8_t>(length), taken);
       if (!large) continue;
-      // The store allocates the first subnet, as a concurrent command may take the one found here.
-      std::vector<SubnetSpec> subnets(2);
-      subnets.back().subnet = large;
+      std::vector<SubnetSpec> subnets(1);
+      subnets.front().subnet = large;
       return subnets;
     }
   }

@@ -189,8 +189,7 @@ class IngressSubnets(ReleasedLab, ShopTest):
                    "an upgraded manager is the leader")
         self.lab.shoal("h1", "network", "create", "--ingress", "--ipv6", "ingress")
         (created,) = self.lab.json("h1", "network", "inspect", "ingress")
-        self.assertEqual([each["Subnet"] for each in created["IPAM"]["Config"][:2]],
-                         ["10.0.0.0/24", "10.255.192.0/18"])
+        self.assertEqual(created["IPAM"]["Config"][0]["Subnet"], "10.255.192.0/18")
         for host in ("h1", "h2"):
             wait_until(lambda h=host: self.lab.shoal("h3", "node", "demote", h), f"{host} demoted")
             wait_until(lambda h=host: self.lab.shoal(h, "node", "ls", check=False).returncode,
