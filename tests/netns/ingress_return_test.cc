@@ -1,7 +1,7 @@
 // What a task's namespace has for ports that services publish: whom it lets in, and which way out
 // it is for whom.
+#include <linux/if_packet.h>
 #include <net/if.h>
-#include <netpacket/packet.h>
 
 #include "tests/netns/ingress_lab.h"
 #include "tests/netns/intruder.h"

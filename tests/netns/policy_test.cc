@@ -1,7 +1,7 @@
 // The verdicts of "table bridge shoal-policy" on real packets.
 #include <gmock/gmock.h>
+#include <linux/if_packet.h>
 #include <net/if.h>
-#include <netpacket/packet.h>
 
 #include "tests/netns/policy_lab.h"
 
