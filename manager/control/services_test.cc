@@ -158,7 +158,7 @@ TEST_F(ServicesTest, TheIngressNetworkGoesWhenNothingIsPublishedByIt) {
   accept(create_ingress(store_, draw()));
   const Network& ingress = *store_.ingress();
   EXPECT_EQ(ingress.spec.name, "ingress");
-  EXPECT_EQ(ingress.subnets.size(), 3U) << "two of IPv4, and one of IPv6";
+  EXPECT_EQ(ingress.subnets.size(), 2U) << "IPv4 and IPv6";
   ServiceSpec web = spec("web");
   web.ports = {port(8080)};
   const Service made = create(web);

@@ -35,7 +35,7 @@ TEST_F(MigrationReview, WhatTheManagersWouldRefuseIsRefusedBeforehand) {
   add_service(service_document("inside", "", {{kMountsPath, R"([{"Type":"bind","Target":"/d",
       "Source":"/var/lib/docker/volumes/d/_data"}])"}}));
   add_network("weave", R"({"Driver":"weaveworks/net-plugin:2"})");
-  EXPECT_THAT(verdict("logs"), has_result("cannot move", "loki"));
+  EXPECT_THAT(verdict("logs"), has_result("cannot move", "log driver plugins"));
   EXPECT_THAT(verdict("ids"), has_result("cannot move", "contains an ID"));
   EXPECT_THAT(verdict("inside"), has_result("cannot move", "would go with Docker"));
   EXPECT_THAT(verdict("weave"), has_result("stays", "driver"));
