@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <optional>
 #include <sstream>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -37,6 +38,15 @@ std::optional<bool> is_on(const UniqueFd& sysctl) {
   std::array<char, kSysctlSize> value{};
   if (pread(sysctl.get(), value.data(), value.size(), 0) < 0) return std::nullopt;
   return value.front() != '0';
+}
+
+// The kernel reports a write when the last copy of its descriptor is closed. A program that another
+// thread starts at that moment holds a copy until its exec, so the report can be late.
+void discard_own_write(ForwardingClaim& claim) {
+  constexpr int kAttempts = 200;
+  for (int i = 0; i < kAttempts && !claim.take(); ++i) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(5));
+  }
 }
 
 std::string accept_ra_of(const std::string& interface) {
@@ -185,7 +195,7 @@ Status Forwarding::turn_on(const vxlan::NamespaceFd& host) {
     if (family_ == Family::kV6) SHOAL_TRY(keep_routers(marker_));
     return vxlan::write_sysctl(key_, "1", true);
   }));
-  claim_.take();  // That write was Shoal's own.
+  discard_own_write(claim_);
   log::info("host_plane", "enabled IP forwarding for bridge networks family={}",
             family_ == Family::kV4 ? "IPv4" : "IPv6");
   on_ = true;
