@@ -19,6 +19,7 @@ class MeshScale : public Ingress {
   // The service gets this many dual-stack backends, which h1 sends to the MAC of e4.
   IngressState with_backends(int count) {
     std::vector<int> tasks;
+    tasks.reserve(count);
     for (int i = 0; i < count; ++i) tasks.push_back(10 + i);
     publish(tasks);
     IngressState state = state_of(1);

@@ -70,9 +70,10 @@ void translate_docker_socket(const Situation& situation, Value& spec, Remarks& r
     const std::string source = text_at(mount, "Source");
     if (source != "/var/run/docker.sock" && source != "/run/docker.sock") continue;
     put(mount, "Source", socket);
-    remarks.differences.push_back("It binds " + socket + " in place of " + source +
-                                  ", and so sees Shoal's services only. Make the same change in "
-                                  "the stack file while dockerd runs.");
+    remarks.differences.push_back(
+        "It binds " + socket +
+        " in place of Docker's socket, and so sees Shoal's services "
+        "only. Make the same change in the stack file while dockerd runs.");
   }
   if (!mounts.empty()) put(spec, kMountsPath, std::move(mounts));
 }
