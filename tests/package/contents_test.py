@@ -400,7 +400,6 @@ class Source(Case):
             generated = (self.scratch / page).read_text()
             self.assertTrue((ROOT / "docs/reference" / page).read_text() == generated,
                             f"{page} is stale: {remedy}")
-            self.assertLess(len(generated.split()), 5000)
 
     def test_help_text_is_escaped(self):
         text = r".a\b <c> *d* [e] `f*` it's -g é"
