@@ -114,7 +114,7 @@ class Run(unittest.TestCase):
         self.assertEqual(self.ran(), (DEFAULT | LONG) - {"vm-short"})
         self.assertEqual(self.built(), {"release/programs", "release/mutants", "release/benchmarks",
                                         "asan/programs", "tsan/programs", "tsan/shoald"})
-        self.assertEqual(self.last_line, "30 passed, 0 failed")  # unit and netns run three times
+        self.assertEqual(self.last_line, "31 passed, 0 failed")  # unit and netns run three times
         slowest = output.split("Slowest tests")[1].split("\n\n")[0].splitlines()[1:]
         self.assertEqual([line.split()[2] for line in slowest], [r[3] for r in self.times()[:10]])
 
