@@ -173,12 +173,11 @@ Result<std::string> VolumeMover::give_back(const std::string& name) {
     }
   }
   // The services must start in Swarm even if, say, a stopped container still holds the volume.
-  if (const Status removed = sides.shoal ? shoal_.remove("/volumes/" + name) : ok_status();
-      !removed) {
-    return note + " An outdated copy stays in Shoal (" + removed.error().message + ").";
-  }
+  // It can then get new data, so the migration gives up its claim to it.
+  const Status removed = sides.shoal ? shoal_.remove("/volumes/" + name) : ok_status();
   SHOAL_TRY(set_state(name, ""));
-  return note;
+  if (removed) return note;
+  return note + " An outdated copy stays in Shoal (" + removed.error().message + ").";
 }
 
 Result<VolumeMover::Sides> VolumeMover::inspect(const std::string& name) {

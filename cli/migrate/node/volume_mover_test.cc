@@ -33,6 +33,7 @@ class FakeVolumes final : public Engine {
     if (request.path == "/containers/json?all=1") return containers;
     if (request.path == "/volumes/create") fs::create_directories(files());
     if (request.method == "DELETE") {
+      if (held) return conflict("a stopped container has the volume");
       fs::remove_all(root_ / "data");
       return std::string();
     }
@@ -42,6 +43,7 @@ class FakeVolumes final : public Engine {
   }
 
   std::string containers = "[]";
+  bool held = false;
 
  private:
   const fs::path root_;
@@ -128,6 +130,17 @@ TEST_F(MigrationVolumes, SomebodyElsesVolumeIsNeverWrittenOrRemoved) {
   ASSERT_TRUE(mover_.give_back("data"));
   EXPECT_EQ(shoal_.rows(), "theirs");
   EXPECT_EQ(docker_.rows(), "docker");
+}
+
+TEST_F(MigrationVolumes, ACopyThatOutlivesItsRollbackIsNotRemovedLater) {
+  docker_.write("old");
+  ASSERT_TRUE(mover_.take("data"));
+  shoal_.held = true;
+  ASSERT_TRUE(mover_.give_back("data"));
+  shoal_.held = false;
+  shoal_.write("written after the rollback");
+  ASSERT_TRUE(mover_.give_back("data"));
+  EXPECT_EQ(shoal_.rows(), "written after the rollback");
 }
 
 TEST_F(MigrationVolumes, NothingIsCopiedWhileAContainerHasTheVolume) {
