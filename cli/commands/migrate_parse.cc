@@ -37,7 +37,8 @@ void add_migrate_commands(CLI::App& root, Invocation& invocation) {
                  "Send registry authentication details to the nodes")
       ->check(boolean_value());
   add(Action::kRollback, "rollback", "Return moved services to Swarm with their present data");
-  add(Action::kFinish, "finish", "Remove moved services from Swarm, which ends the way back");
+  add(Action::kFinish, "finish",
+      "Remove moved services from Swarm; no rollback is possible afterwards");
 
   CLI::App* const step = add(Action::kStep, "step", "Do one node's part; shoald runs this");
   step->add_option("DOCKERD", command->dockerd_socket, "dockerd's socket")->required();

@@ -96,7 +96,7 @@ Status wait_for_tasks(Engine& engine, const std::string& id,
   }
 }
 
-// Somebody may have updated a service between two runs, so only what the migration owns is set.
+// A user may have updated a service between two runs, so only what the migration owns is set.
 Status apply_placement(Engine& engine, const std::string& id, const Value& wanted) {
   return change_service(engine, id, [&wanted](const Value& document) -> Result<Value> {
     Value spec = at(document, "Spec");

@@ -41,7 +41,7 @@ std::vector<SubnetSpec> choose_ingress_subnets(const Store& store, std::span<con
   const int needed =
       32 - static_cast<int>(std::bit_width(store.nodes().size() * kIngressAddressesPerNode));
   const int usual_length = std::min(cluster.mask_length_v4, kDefaultMaskLengthV4);
-  // Whoever has chosen a size for the subnets gets it, as long as it is enough.
+  // A subnet size that the user has chosen applies as long as it is large enough.
   const bool has_default_size = cluster.mask_length_v4 == kDefaultMaskLengthV4;
   for (int length = has_default_size ? kLargeIngressLength : needed; length < usual_length;
        ++length) {

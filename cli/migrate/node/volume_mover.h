@@ -4,7 +4,7 @@
 // into a volume that has files, and Docker's files are never deleted. One small file for each
 // volume says which side has the newest data, so an interrupted copy can be repeated or undone:
 //
-//     (no file)   Docker has the data, and a volume of that name in Shoal is somebody else's.
+//     (no file)   Docker has the data, and a volume of that name in Shoal is unrelated.
 //     copying     Docker has the data. Shoal's volume is empty.
 //     copied      The copy is complete. It counts as `moved` once it has been renamed.
 //     moved       Shoal has the data.

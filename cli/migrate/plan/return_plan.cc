@@ -111,7 +111,7 @@ Return plan_return(const Situation& situation, const Scope& scope, const Group& 
       group, [](const Service* service) { return service->phase != Phase::kUntouched; });
   for (const Service* service : group) {
     const Service* const own = situation.shoal->service(service->name);
-    // Without such a proof, a service of the same name is somebody else's.
+    // Without such a proof, a service of the same name is unrelated.
     const bool is_copy =
         service->phase != Phase::kUntouched ||
         (service->finished && (own == nullptr || has_begun ||

@@ -52,7 +52,7 @@ struct Service {
   bool finished = false;
   bool busy = false;       // An update or a job is in progress.
   bool paused = false;     // An update is paused, so some tasks have an older spec.
-  bool restarted = false;  // Somebody has started it although the migration had stopped it.
+  bool restarted = false;  // A user has started it although the migration had stopped it.
 
   // The stack, or the service's own name outside a stack.
   const std::string& unit() const { return stack.empty() ? name : stack; }
