@@ -130,16 +130,16 @@ void Store::erase_unused_retired(std::vector<Change>& changes) {
 }
 
 Error Store::in_use(const NetworkState& state) const {
+  if (!state.services.empty()) {
+    const Service* user = service(*state.services.begin());
+    return conflict("network \"" + state.network.spec.name + "\" is in use by service \"" +
+                    user->spec.name + "\": remove the service first");
+  }
   std::string names;
   size_t named = 0;
   for (const auto& [name, endpoint] : state.endpoints) {
     if (named++ == kNamedInRefusal) break;
     names += (names.empty() ? "" : ", ") + name + " (" + place_of(*endpoint) + ")";
-  }
-  if (state.endpoints.empty()) {
-    const Service* user = service(*state.services.begin());
-    return conflict("network \"" + state.network.spec.name + "\" is in use by service \"" +
-                    user->spec.name + "\": remove the service first");
   }
   if (state.endpoints.size() > kNamedInRefusal) {
     names += " and " + std::to_string(state.endpoints.size() - kNamedInRefusal) + " more";

@@ -190,6 +190,14 @@ TEST_F(ServiceTest, ATaskHasItsAddressesWithItsPlace) {
   EXPECT_EQ(store_.endpoints_of_task(id_of<TaskId>("b")).size(), 2U);
 }
 
+// A task's endpoint cannot be detached, so that would be no remedy.
+TEST_F(ServiceTest, ANetworkWithRunningTasksNamesTheirService) {
+  create(spec("web", {"shop"}));
+  place("web", {"a", "b"});
+  EXPECT_EQ(refusal(RemoveNetwork{id_of<NetworkId>("shop")}),
+            "conflict: network \"shop\" is in use by service \"web\": remove the service first");
+}
+
 TEST_F(ServiceTest, ATaskWithoutAnAddressWaitsAndSaysWhy) {
   CreateNetwork small = network_op("small");
   small.spec.subnets.push_back({prefix("172.30.0.0/29"), {}, {}, {}, {}});
