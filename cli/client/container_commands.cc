@@ -199,9 +199,8 @@ class Executor {
   Status operator()(const ImageListCommand& command) {
     std::vector<std::string> filters = command.filters;
     if (!command.reference.empty()) filters.push_back("reference=" + command.reference);
-    const auto response = SHOAL_TRY(list_filtered(client_, kListImages, kFindImages, {}, filters));
     Value::Array rows;
-    for (const containers::Image& image : response.images()) {
+    for (const containers::Image& image : SHOAL_TRY(find_images(client_, filters))) {
       rows.push_back(image_row(image, wall_now(), output_.no_trunc));
     }
     std::vector<Column> columns = kImageColumns;

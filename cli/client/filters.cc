@@ -1,5 +1,6 @@
 #include "cli/client/filters.h"
 
+#include <algorithm>
 #include <iostream>
 
 #include "base/runtime/until.h"
@@ -21,6 +22,27 @@ Result<Filters> parse_filters(const std::vector<std::string>& texts) {
     filter.set_value(to_rfc3339(SHOAL_TRY(parse_until(filter.value(), wall_now()))));
   }
   return out;
+}
+
+Result<std::vector<containers::Image>> find_images(Client& client,
+                                                   const std::vector<std::string>& filters) {
+  // Two keys select single names. The others select whole images, which takes a second call.
+  std::vector<std::string> of_names;
+  std::vector<std::string> of_images;
+  for (const std::string& text : filters) {
+    const bool of_name = text.starts_with("dangling=") || text.starts_with("reference=");
+    (of_name ? of_names : of_images).push_back(text);
+  }
+  const auto listed = SHOAL_TRY(list_filtered(client, kListImages, kFindImages, {}, of_names));
+  std::vector<containers::Image> found(listed.images().begin(), listed.images().end());
+  if (of_images.empty()) return found;
+  images::ListImageSummariesRequest request;
+  *request.mutable_filters() = SHOAL_TRY(parse_filters(of_images));
+  const auto matching = SHOAL_TRY(client.call(kListImageSummaries, request));
+  std::erase_if(found, [&matching](const containers::Image& image) {
+    return std::ranges::count(matching.images(), image.id(), &images::ImageSummary::id) == 0;
+  });
+  return found;
 }
 
 bool confirmed(const char* warning) {

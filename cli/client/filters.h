@@ -28,6 +28,10 @@ Result<Response> list_filtered(Client& client, const Method<Request, Response>& 
   return client.call(find, filtered);
 }
 
+// Lists one image for each name that matches `filters`.
+Result<std::vector<containers::Image>> find_images(Client& client,
+                                                   const std::vector<std::string>& filters);
+
 // Prints `warning` and asks on standard input whether to continue.
 bool confirmed(const char* warning);
 

@@ -145,7 +145,8 @@ class Builder {
         ->description("Show all images (always on: there are no intermediate images)");
     list->add_flag("--digests", list_command->digests, "Show digests");
     add_repeatable(list, "-f,--filter", list_command->filters,
-                   "Filter by KEY=VALUE (keys: dangling, reference); repeatable");
+                   "Filter by KEY=VALUE (keys: before, dangling, label, reference, since, until); "
+                   "repeatable");
     add_list_output(list);
     auto [load, load_command] = leaf<LoadCommand>("load", "Load images from a tar archive");
     load->add_option("-i,--input", load_command->input,

@@ -99,6 +99,21 @@ class DockerImages(DockerTest):
             self.assert_fails(400, text, "POST", "/images/app:1/tag", repo=name)
         self.assert_fails(501, "skopeo", "GET", "/images/search", term="app")
 
+    def test_shoal_images_filters_and_dates_images_as_docker_does(self):
+        old = self.load("app:old", "old", created="2020-01-02T03:04:05Z", Labels={"tier": "web"})
+        new = self.load("app:new", "new", created="2021-01-02T03:04:05Z")
+        for filters, expected in ((["label=tier=web"], old), (["before=app:new"], old),
+                                  (["since=app:old", "reference=app"], new)):
+            words = ["images", "-q", "--no-trunc", *(f"--filter={each}" for each in filters)]
+            self.assertEqual(self.docker(*words).stdout, expected + "\n", filters)
+            self.assertEqual(self.shoal(*words).stdout, expected + "\n", filters)
+        listed = self.shoal("images", "--format", "{{.CreatedAt}}", "app:old").stdout
+        inspected = self.shoal("image", "inspect", "-f", "{{.Created}}", "app:old").stdout
+        self.assertEqual([listed[:19], inspected[:19]], ["2020-01-02T03:04:05"] * 2)
+        refused = self.shoal("images", "--filter", "size=1", check=False)
+        self.assertEqual(refused.returncode, 2)
+        self.assertIn("before, dangling, label, reference, since, until", refused.stderr)
+
     def test_an_image_survives_its_tag_until_it_is_pruned(self):
         start = time.time()
         old = self.load("app:1", "old", Labels={"keep": "no"})

@@ -35,11 +35,13 @@ def tar_of(members):
     return out.getvalue()
 
 
-def docker_archive(path, name, layers, architecture="amd64", **settings):
+def docker_archive(path, name, layers, architecture="amd64", created=None, **settings):
     """Writes what `docker save` would. Each layer is a tar's bytes, and settings are as in Env=."""
     diff_ids = [digest_of(layer) for layer in layers]
     config = {"architecture": architecture, "os": "linux", "config": {"Cmd": ["sh"], **settings},
               "rootfs": {"type": "layers", "diff_ids": diff_ids}}
+    if created:
+        config["created"] = created
     names = [f"{number}/layer.tar" for number in range(len(layers))]
     manifest = [{"Config": "config.json", "RepoTags": [name], "Layers": names}]
     Path(path).write_bytes(tar_of([("config.json", json.dumps(config).encode()),

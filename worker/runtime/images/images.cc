@@ -4,6 +4,7 @@
 
 #include "base/runtime/events.h"
 #include "base/runtime/log.h"
+#include "base/runtime/until.h"
 #include "model/container/image_name.h"
 #include "worker/runtime/images/archive_images.h"
 #include "worker/runtime/images/image_platform.h"
@@ -33,6 +34,11 @@ containers::Image image_of(const containerd::Image& from) {
   out.set_bytes(strtoull(record_label(from, image_label::kBytes).c_str(), nullptr, 10));
   set_platform(out, record_label(from, image_label::kPlatform));
   return out;
+}
+
+// An image that does not say when it was built keeps the time at which it got its name.
+void set_build_time(containers::Image& image, const ImageConfig& config) {
+  if (const auto built = parse_until(config.created, {})) image.set_created_at(built->nanoseconds);
 }
 
 Status unpack_archived(const ArchivedImage& image, ImageWriter& writer) {
@@ -279,12 +285,16 @@ Result<Images::Found> Images::find(const std::string& reference) {
   }
   out.config = SHOAL_TRY(config_of(out.image.id()));
   set_platform(out.image, platform_text(out.config->platform));
+  set_build_time(out.image, *out.config);
   return out;
 }
 
 Result<std::vector<containers::Image>> Images::list() {
   std::vector<containers::Image> out;
-  for (const containerd::Image& image : SHOAL_TRY(names_.list())) out.push_back(image_of(image));
+  for (const containerd::Image& record : SHOAL_TRY(names_.list())) {
+    containers::Image& image = out.emplace_back(image_of(record));
+    if (const auto config = config_of(image.id())) set_build_time(image, **config);
+  }
   return out;
 }
 
