@@ -7,8 +7,9 @@ import tempfile
 import time
 
 import boxes
+import docker_programs
 from containers import root_file_system
-from docker_api import DOCKER, Api
+from docker_api import Api
 from dockerd import ADDRESS, Dockerd
 from measure import Series, resident_mb, run, say, verdict_row, wait_until
 
@@ -21,7 +22,7 @@ class Engine:
         self.socket, self.api = socket, Api(socket, version="1.41")
 
     def docker(self, *arguments):
-        return run(DOCKER, "-H", f"unix://{self.socket}", *arguments)
+        return run(docker_programs.client(), "-H", f"unix://{self.socket}", *arguments)
 
     def timed(self, *arguments):
         begun = time.monotonic()
@@ -68,7 +69,7 @@ def measure(options):
         host = boxes.environment(1)
         idle = resident_mb(host["PID"])
         files = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        dockerd = Dockerd()
+        dockerd = Dockerd(docker_programs.directory())
         stack.callback(dockerd.stop)
         dockerd.wait()
         engines = Engine(host["DOCKER_SOCKET"]), Engine(dockerd.socket)

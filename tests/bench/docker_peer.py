@@ -1,4 +1,4 @@
-"""The peer: Debian's Docker (package docker.io), a two-node swarm, a network namespace per host."""
+"""The peer: Docker, as single daemons or a two-node swarm, with a network namespace per host."""
 
 import contextlib
 import os
@@ -8,18 +8,22 @@ import signal
 import subprocess
 import time
 
+import docker_programs
 from measure import Place, favour, run, wait_until
 
 # Of this run's lab, as two may run at a time.
 DIRECTORY = pathlib.Path("/tmp") / "-".join(
     filter(None, ["shoalb-docker", os.environ.get("SHOAL_LAB")])
 )
-DOCKER, DOCKERD = "/usr/bin/docker", "/usr/sbin/dockerd"
 IMAGE = "shoalb:latest"
 
 
+def client(host):
+    return [docker_programs.client(), "-H", f"unix://{DIRECTORY}/h{host}/docker.sock"]
+
+
 def docker(host, *arguments, **options):
-    return run(DOCKER, "-H", f"unix://{DIRECTORY}/h{host}/docker.sock", *arguments, **options)
+    return run(*client(host), *arguments, **options)
 
 
 def image():
@@ -63,15 +67,19 @@ def launch(host, namespace, *flags):
     """A daemon in a network namespace that is there."""
     home = DIRECTORY / f"h{host}"
     home.mkdir()
+    # dockerd runs modprobe, which must not change this machine's kernel.
+    (home / "modprobe").symlink_to(shutil.which("true"))
+    path = f"{home}:{docker_programs.directory()}:{os.environ['PATH']}"
     script = (
         f"mount --make-rprivate /; mount -t tmpfs tmpfs /run; mkdir -p /run/netns /run/docker; "
-        f"exec {DOCKERD} --data-root {home}/lib --exec-root {home}/exec -p {home}/pid "
+        f"exec dockerd --data-root {home}/lib --exec-root {home}/exec -p {home}/pid "
         f"-H unix://{home}/docker.sock --storage-driver overlay2 {' '.join(flags)}"
     )
     with open(home / "log", "w", encoding="utf-8") as log:
         # nsenter rather than `ip netns exec`, which hides the cgroups from dockerd.
         daemon = subprocess.Popen(
             ["nsenter", f"--net={namespace}", "unshare", "-m", "bash", "-c", script],
+            env={**os.environ, "PATH": path},
             stdin=subprocess.DEVNULL,
             stdout=log,
             stderr=log,

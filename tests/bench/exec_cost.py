@@ -14,8 +14,8 @@ import tempfile
 import time
 
 import boxes
+import docker_programs
 from containers import root_file_system
-from docker_api import DOCKER
 from dockerd import Dockerd
 from measure import Series, program, ratio, run, say, verdict_row, wait_until
 
@@ -91,8 +91,9 @@ def other_clients(socket, container, pid):
     words = pathlib.Path(f"/proc/{parent(pid)}/cmdline").read_text().split("\0")
     namespace = words[words.index("-namespace") + 1]
     return {
-        "docker exec": (DOCKER, "-H", f"unix://{boxes.environment(1)['DOCKER_SOCKET']}", "exec",
-                        container, "true"),
+        "docker exec": (docker_programs.client(), "-H",
+                        f"unix://{boxes.environment(1)['DOCKER_SOCKET']}", "exec", container,
+                        "true"),
         "ctr task exec": ("ctr", "-a", socket, "-n", namespace, "task", "exec",
                           "--exec-id", "floor", container, "true"),
         "runc exec": ("runc", "--root", f"/run/containerd/runc/{namespace}", "exec",
@@ -156,11 +157,11 @@ def both_engines():
     with contextlib.ExitStack() as stack:
         socket = stack.enter_context(boxes.lab(1))
         host = boxes.environment(1)
-        dockerd = Dockerd()
+        dockerd = Dockerd(docker_programs.directory())
         stack.callback(dockerd.stop)
         dockerd.wait()
         files = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        docker = (DOCKER, "--config", files, "-H", f"unix://{dockerd.socket}")
+        docker = (docker_programs.client(), "--config", files, "-H", f"unix://{dockerd.socket}")
         root_file_system(files / "root.tar")
         run(*docker, "import", files / "root.tar", "box")
         engines = {

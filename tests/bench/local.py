@@ -60,7 +60,7 @@ class Docker:
         self.attach, self.detach = Series("ms"), Series("ms")
 
     def turn(self):
-        base = [docker_peer.DOCKER, "-H", f"unix://{docker_peer.DIRECTORY}/h1/docker.sock"]
+        base = docker_peer.client(1)
         timed(self.attach, *base, "network", "connect", "front", "one")
         timed(self.detach, *base, "network", "disconnect", "front", "one")
 

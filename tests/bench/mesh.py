@@ -13,6 +13,7 @@ import subprocess
 import tarfile
 import tempfile
 
+import docker_programs
 from measure import REPO, Place, Series, ratio, run, say, wait_until
 
 VM = REPO / "deploy" / "vm"
@@ -24,7 +25,9 @@ LOAD_MS = 3000
 REMEMBERED = 1 << 19
 SECONDS = 600  # for what takes Docker half a minute on a quiet machine
 CONTAINERD = "exec setsid containerd >/var/log/containerd.log 2>&1 </dev/null &"
-DOCKERD = ("GOGC=400 exec setsid dockerd --containerd /run/containerd/containerd.sock "
+PROGRAMS = "/var/lib/docker-programs"  # in a machine
+DOCKERD = (f"PATH={PROGRAMS}:$PATH GOGC=400 exec setsid dockerd "
+           "--containerd /run/containerd/containerd.sock "
            "--host tcp://0.0.0.0:2375 --tls=false --userland-proxy=false "
            ">/var/log/dockerd.log 2>&1 </dev/null &")
 
@@ -57,7 +60,7 @@ class Fabric(Place):
     def docker(self, number, *command):
         """The command outside, its daemon in the machine: to start a program of Go's there takes
         half a second."""
-        return self.run("/usr/bin/docker", "-H", f"tcp://{address(number)}:2375", *command,
+        return self.run(docker_programs.client(), "-H", f"tcp://{address(number)}:2375", *command,
                         timeout=SECONDS)
 
     def processor_seconds(self, number):
@@ -89,9 +92,18 @@ def begin_ours(archive):
           "--constraint", f"node.hostname==h{worker}", "server", "serve", SERVER_PORT)
 
 
+def copy_dockerd(number):
+    """The machines do not mount the directory into which dockerd was unpacked."""
+    for name in ("dockerd", "docker-proxy"):
+        with open(docker_programs.directory() / name, "rb") as file:
+            subprocess.run([VM, "exec", f"h{number}", "--", "install", "-D", "/dev/stdin",
+                            f"{PROGRAMS}/{name}"], stdin=file, check=True, timeout=SECONDS)
+
+
 def begin_theirs(fabric, archive):
     manager, worker = THEIRS
     for number in THEIRS:
+        copy_dockerd(number)
         inside(number, "sh", "-c", DOCKERD)
     for number in THEIRS:
         fabric.run("curl", "-sf", "--retry", SECONDS, "--retry-delay", 1, "--retry-connrefused",

@@ -31,8 +31,7 @@ class Docker:
 
     def __init__(self, peer):
         self.peer = peer
-        self.base = [docker_peer.DOCKER, "-H", f"unix://{docker_peer.DIRECTORY}/h{DOCKER}"]
-        self.base[-1] += "/docker.sock"
+        self.base = docker_peer.client(DOCKER)
         docker_peer.docker(DOCKER, "network", "create", "-d", "bridge", "front")
         peer.container(DOCKER, "one", "front", ("-p", "8080:80"))
         self.attach, self.detach, self.whole = Series("ms"), Series("ms"), Series("ms")
