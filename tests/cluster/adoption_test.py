@@ -1,4 +1,5 @@
 """A daemon that starts while a container's shim does not answer leaves that container running."""
+import contextlib
 import json
 import os
 import signal
@@ -6,6 +7,21 @@ from pathlib import Path
 
 from containers import ContainerdTest, main, root_file_system
 from lab import run, wait_until
+
+
+def parent_of(pid):
+    return int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1])
+
+
+def pause_runc_exec(shim):
+    """Returns the pid of a `runc exec` of the shim that was caught and paused, or None."""
+    for pid in map(int, run("pgrep", "-P", shim, "-x", "runc", check=False).stdout.split()):
+        with contextlib.suppress(OSError):
+            os.kill(pid, signal.SIGSTOP)
+            if b"\0exec\0" in Path(f"/proc/{pid}/cmdline").read_bytes():
+                return pid
+            os.kill(pid, signal.SIGCONT)
+    return None
 
 
 class SlowShim(ContainerdTest):
@@ -18,8 +34,8 @@ class SlowShim(ContainerdTest):
         root_file_system(cls.files / "root.tar")
         cls.lab.shoal("h1", "import", cls.files / "root.tar", "box")
 
-    def create(self):
-        made = self.lab.shoal("h1", "create", "--network", "none", "box", "sleep", "1000")
+    def create(self, *flags):
+        made = self.lab.shoal("h1", "create", "--network", "none", *flags, "box", "sleep", "1000")
         self.addCleanup(self.lab.shoal, "h1", "rm", "-f", made.stdout.strip())
         return made.stdout.strip()
 
@@ -35,7 +51,7 @@ class SlowShim(ContainerdTest):
         """Returns the pid of the container's process."""
         pid, = (int(line.split()[1]) for line in self.ctr("task", "ls").splitlines()
                 if line.startswith(container))
-        shim = int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1])
+        shim = parent_of(pid)
         self.assertIn(container, Path(f"/proc/{shim}/cmdline").read_text())
         os.kill(shim, signal.SIGSTOP)
         try:
@@ -71,6 +87,21 @@ class SlowShim(ContainerdTest):
         self.lab("stop", "h1")
         self.start_daemon_with_paused_shim(container, lambda pid: os.kill(pid, signal.SIGKILL))
         self.assertEqual(self.lab.shoal("h1", "wait", container).stdout, "137\n")
+
+    def test_a_health_check_that_was_starting_does_not_block_the_shim(self):
+        container = self.create("--health-cmd", "true", "--health-interval", "1ms")
+        self.lab.shoal("h1", "start", container)
+        pid = self.state(container)["Pid"]
+        runc = wait_until(lambda: pause_runc_exec(parent_of(pid)), "a health check starts")
+        try:
+            self.lab("kill", "--daemon-only", "h1")
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(runc, signal.SIGCONT)
+        # The shim now waits for somebody to open the check's pipes.
+        self.lab("start", "h1")
+        self.assert_runs_on(container, pid)
+        self.assertNotIn(f"shim to answer id={container}", self.lab.log("h1", lines=200))
 
 
 if __name__ == "__main__":

@@ -49,9 +49,15 @@ Status ContainerAdopter::adopt() {
                              [&](containerd::ListContainerMessage& message) {
                                records.push_back(std::move(*message.mutable_container()));
                              }));
+  std::vector<std::vector<UniqueFd>> exec_pipes;
+  exec_pipes.reserve(records.size());
+  for (const containerd::Container& stored : records) {
+    exec_pipes.push_back(processes_.open_output_pipes(stored.id()));
+  }
   // There is no streaming call for tasks, and each slow shim delays the list by two seconds. If the
   // list is too large or too late, all states are unknown, and each task is asked for by itself.
   const auto tasks = containerd_.call(kListTasks, containerd::ListTasksRequest());
+  exec_pipes.clear();
   if (!tasks && tasks.error().code == ErrorClass::kUnavailable) return tasks.error();
   const containerd::Process unknown;
   std::map<std::string_view, const containerd::Process*> listed;

@@ -38,6 +38,10 @@ std::string new_exec_id(char kind) {
   return kind + std::to_string(wall_now()) + "-" + std::to_string(++number);
 }
 
+bool is_exec_file(const std::string& name) {
+  return name.starts_with(kUserExec) || name.starts_with(kHealthExec);
+}
+
 // Returns whether there was any output.
 bool discard_pending(const std::string& pipe_path) {
   constexpr int kMaxReads = 64;  // Endless output must not hold a thread.
@@ -297,6 +301,20 @@ void ExecProcesses::discard_output(const ContainerPtr& of, const std::string& ex
   crew_.after(delay, [this, of, exec, delay] { discard_output(of, exec, delay); });
 }
 
+std::vector<UniqueFd> ExecProcesses::open_output_pipes(const std::string& container_id) const {
+  std::vector<UniqueFd> pipes;
+  const std::string directory = table_.directory() + "/" + container_id + "/io";
+  std::error_code error;
+  for (std::filesystem::directory_iterator it(directory, error), end; !error && it != end;
+       it.increment(error)) {
+    const std::string name = it->path().filename();
+    if (is_exec_file(name) && (name.ends_with(".out") || name.ends_with(".err"))) {
+      pipes.push_back(open_named_pipe(it->path(), O_RDONLY));
+    }
+  }
+  return pipes;
+}
+
 // containerd cannot list execs, but each has pipes in io/ that are named after it.
 void ExecProcesses::adopt(const ContainerPtr& of) {
   std::set<std::string> execs;
@@ -304,8 +322,7 @@ void ExecProcesses::adopt(const ContainerPtr& of) {
   for (std::filesystem::directory_iterator it(table_.io_of(of), error), end; !error && it != end;
        it.increment(error)) {
     const std::string name = it->path().filename();
-    if (!name.starts_with(kUserExec) && !name.starts_with(kHealthExec)) continue;
-    execs.insert(name.substr(0, name.find('.')));
+    if (is_exec_file(name)) execs.insert(name.substr(0, name.find('.')));
   }
   for (const std::string& exec : execs) crew_.post([this, of, exec] { reap(of, exec); });
 }

@@ -8,8 +8,10 @@
 
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "base/runtime/crew.h"
+#include "base/runtime/unique_fd.h"
 #include "worker/runtime/container_table.h"
 #include "worker/runtime/containerd/containerd.h"
 #include "worker/runtime/exec/exec_table.h"
@@ -40,6 +42,9 @@ class ExecProcesses {
   // Deletes the process and its pipes.
   void forget(const ContainerPtr& of, const std::string& exec);
 
+  // A shim that starts an exec waits up to 30 s for a reader of its pipes, and meanwhile answers no
+  // call about the container. If the reader was a daemon that died, the returned ones release it.
+  std::vector<UniqueFd> open_output_pipes(const std::string& container_id) const;
   // During adoption. Cleans up after the processes that an earlier daemon started.
   void adopt(const ContainerPtr& of);
   // When the daemon stops. Answers all waiters with `error`.
