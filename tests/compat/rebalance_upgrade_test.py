@@ -21,8 +21,10 @@ class RebalanceUpgrade(ReleasedLab, ContainerdTest):
         wait_until(lambda: text in self.new_shoal("service", "rebalance", check=False).stderr, text)
 
     def nodes(self):
-        return sorted(self.new_shoal("service", "ps", "web", "--filter", "desired-state=running",
-                                     "--format", "{{.Node}}").stdout.split())
+        """The daemon of 0.1.0 has no filters."""
+        rows = self.new_shoal("service", "ps", "web", "--format", "{{.DesiredState}} {{.Node}}")
+        return sorted(row.split()[1] for row in rows.stdout.splitlines()
+                      if row.startswith("Running "))
 
     def test_a_task_returns_to_an_old_worker(self):
         root_file_system(self.files / "root.tar")
