@@ -37,7 +37,7 @@ list(APPEND suites ${docker_suites})
 set(suites_slow certificates chaos dead_node distance failover gossip_keys join_retry load nat real_shop runtimes scale slow_runc
     policy_paths sites_long snapshot soak source transfer)
 # These suites run alone, because they load the machine or say how soon something must have happened.
-set(suites_alone transfer partition failover scale rounds gossip quickstart soak load)
+set(suites_alone transfer partition failover scale rounds gossip quickstart soak load source)
 
 function(shoal_cluster_suite label suite)
   add_test(NAME ${label}_${suite} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py -v)
