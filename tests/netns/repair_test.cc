@@ -165,6 +165,26 @@ TEST(AdoptionTest, NothingIsRemovedBeforeACompleteState) {
   EXPECT_FALSE(std::filesystem::exists(pair.lab.overlay_path(1, pair.network)));
 }
 
+// Otherwise the VXLAN device answers ARP for the address before its new owner can.
+TEST(AdoptionTest, TheEntryOfAnAddressThatBecameLocalGoesBeforeACompleteState) {
+  Pair pair;
+  pair.lab.stop(1);
+  worker::DataPlane& fresh = pair.lab.start(1);
+  const auto set_incomplete_state = [&] {
+    worker::WorkerState state = pair.topology.state_of(1);
+    state.complete = false;
+    return set_state(fresh, state);
+  };
+  pair.topology.remove(pair.e2);
+  EXPECT_EQ(set_incomplete_state().ops, 0U);
+  pair.topology.add_endpoint(4, 1, pair.network, {"10.0.1.2/24"});
+  set_incomplete_state();
+  const std::string entries = pair.lab.in_overlay(1, pair.network, "ip neigh show dev vxlan0");
+  EXPECT_EQ(entries.find("10.0.1.2 "), std::string::npos) << entries;
+  EXPECT_NE(entries.find("fd01::2 "), std::string::npos) << entries;
+  EXPECT_TRUE(ping(pair.lab.space("e3"), ip("10.0.1.2"), 84, kQuick));
+}
+
 TEST(AdoptionTest, AHalfMadeEndpointIsCompleted) {
   Pair pair;
   pair.lab.stop(1);

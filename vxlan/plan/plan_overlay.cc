@@ -166,8 +166,14 @@ class OverlayPlanner {
       if (found == seen.end() || *found->second != neigh) add(PutNeigh{neigh});
       if (found != seen.end()) seen.erase(found);
     }
-    if (!prune_) return;
+    // An entry for a local endpoint's address is stale even if the state is not complete, and it
+    // would answer ARP in place of that endpoint.
+    std::set<Ip> local;
+    for (const DesiredEndpoint& endpoint : desired_.endpoints) {
+      for (const Prefix& address : endpoint.addresses) local.insert(address.ip);
+    }
     for (const auto& [key, neigh] : seen) {
+      if (!prune_ && !local.contains(neigh->ip)) continue;
       const Link* const link = observed_.find(neigh->link);
       if (link == nullptr || !carries_mark(*link)) continue;
       forget.push_back(overlay_op(DeleteNeigh{*neigh}));

@@ -251,7 +251,9 @@ Status Engine::pass_devices(const Visit& visit, const OverlayModel::Changes& cha
   const OverlayModel& model = visit.model;
   OverlayHandle& overlay = visit.overlay;
   const bool tunnel = transport_of(model.settings().network) == PathTransport::kTunnel;
-  bool scan = overlay.applied != model.devices();
+  // Until the state is complete, the kernel has entries that the model lacks. Only a dump shows
+  // whether one of them has the address of a new endpoint.
+  bool scan = overlay.applied != model.devices() || (!complete_ && !changes.endpoints.empty());
   if (!scan && visit.look != Look::kBelieve) {
     scan = visit.work.rescan || (!visit.work.links.empty() && SHOAL_TRY(check_links(visit)));
   }
