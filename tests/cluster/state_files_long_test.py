@@ -70,8 +70,10 @@ class StateFiles(ContainerdTest):
     def test_1_any_one_file_is_repaired_without_a_restart_of_containers(self):
         before = self.processes()
         self.lab("restart", "h2")
+        # A file is named NAME.new only while the daemon writes it.
         files = [path for pattern in ("*", "*endpoints*/*") for path in self.state.glob(pattern)
-                 if path.is_file()] + list(self.volumes.glob("orders/volume*"))
+                 if path.is_file() and path.suffix != ".new"]
+        files += self.volumes.glob("orders/volume*")
         self.assertLessEqual({"node.state", "attachments", "cluster.cache", "local_networks"},
                              {path.name for path in files})
         for path in files:
