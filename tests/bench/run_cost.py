@@ -56,7 +56,9 @@ def megabytes(pids, field):
 
 
 def memory_rows(engines):
-    """Neither side counts its containerd."""
+    """Neither side counts its containerd. shoal-dataplane runs only while a network is in use."""
+    for engine in engines.values():
+        engine.start("target", "--network", "overlay")
     daemons = {"shoal": [engines["shoal"].daemon, boxes.environment(1)["DATA_PLANE"]],
                "docker": [engines["docker"].daemon]}
     rows = []
