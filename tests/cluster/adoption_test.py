@@ -98,7 +98,7 @@ class SlowShim(ContainerdTest):
         finally:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(runc, signal.SIGCONT)
-        # The shim now waits for somebody to open the check's pipes.
+        # The shim now waits for a reader of the health check's pipes.
         self.lab("start", "h1")
         self.assert_runs_on(container, pid)
         self.assertNotIn(f"shim to answer id={container}", self.lab.log("h1", lines=200))
