@@ -9,7 +9,7 @@ from pathlib import Path
 from unittest import mock
 
 from encryption_test import ECHO, Capture
-from lab import SOURCE, ClusterTest, main, run, slow, wait_until
+from lab import SOURCE, ClusterTest, has_exited, main, run, slow, wait_until
 from workload import Workload, finish
 
 BIN = Path(os.environ.get("SHOAL_BIN_DIR", SOURCE / "build/release/bin"))
@@ -18,13 +18,6 @@ OUTAGE_SECONDS = 300
 SHORT_HOLD_SECONDS = 5
 LINES = 20  # of a stream, to see that it goes on
 LINE_BYTES = 82
-
-
-def has_exited(pid):
-    try:
-        return "State:\tZ" in Path(f"/proc/{pid}/status").read_text()
-    except (FileNotFoundError, ProcessLookupError):
-        return True
 
 
 class DataPlaneTest(ClusterTest):

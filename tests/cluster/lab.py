@@ -32,6 +32,13 @@ def run(*command, check=True, timeout=COMMAND_SECONDS, stdin=subprocess.DEVNULL,
     return done
 
 
+def has_exited(pid):
+    try:
+        return "State:\tZ" in Path(f"/proc/{pid}/status").read_text()
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+
+
 def wait_until(condition, what, deadline=SETTLE_SECONDS):
     """Returns the first true value of condition(); past the deadline, fails with the last one."""
     end = time.monotonic() + deadline

@@ -6,12 +6,13 @@ import re
 import select
 import shlex
 import shutil
+import signal
 import subprocess
 import tempfile
 import unittest
 from pathlib import Path
 
-from lab import COMMAND_SECONDS, SOURCE, Lab, main, run, slow
+from lab import COMMAND_SECONDS, SOURCE, Lab, has_exited, main, run, slow, wait_until
 from transcripts import readme_command
 
 STEP = re.compile(r"^== (.+)\n((?:.*\n)*?)   done in \d+\.\d{3} s$", re.MULTILINE)
@@ -75,6 +76,37 @@ class Quickstart(unittest.TestCase):
         first, second = self.check_run(1), self.check_run(2)
         self.assertEqual(list(first), list(second))
         self.assertIn("already in a cluster", second["h2: shoal join"])
+
+
+class PrivateContainerd(unittest.TestCase):
+    def test_down_stops_shims_and_containers(self):
+        script = SOURCE / "deploy/containerd"
+        self.addCleanup(run, script, "down")
+        socket = run(script, "up").stdout.strip()
+        if socket.startswith("/run/"):
+            self.skipTest("the system's containerd is running")
+        root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copy(shutil.which("busybox"), root / "sleep")
+        ctr = ("ctr", "-a", socket, "-n", f"down{os.getpid()}")
+        for name in ("running", "forgotten"):
+            run(*ctr, "run", "-d", "--null-io", "--rootfs", root, name, "/sleep", "300")
+        pids = [int(line.split()[1]) for line in run(*ctr, "tasks", "ls").stdout.splitlines()[1:]]
+        pids += map(int, run("pgrep", "-f", f"shim.* -address {socket}$").stdout.split())
+        self.assertEqual(len(pids), 4)
+        # containerd loses a shim if its client dies in the middle of a call. A shim whose bundle
+        # is gone when containerd starts is in the same state.
+        run(*ctr, "tasks", "kill", "-s", "KILL", "forgotten")
+        directory = Path(socket).parent
+        daemon = int((directory / "pid").read_text())
+        os.kill(daemon, signal.SIGKILL)
+        wait_until(lambda: has_exited(daemon), "containerd has exited")
+        run("runc", "--root", f"/run/containerd/runc/{ctr[-1]}", "delete", "--force", "forgotten")
+        shutil.rmtree(next(directory.glob("state/*.v2.task/*/forgotten")))
+        run(script, "up")
+
+        run(script, "down")
+        self.assertEqual([pid for pid in pids if not has_exited(pid)], [])
+        self.assertFalse(directory.exists())
 
 
 class Build(unittest.TestCase):
