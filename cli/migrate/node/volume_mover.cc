@@ -84,6 +84,26 @@ uint64_t disk_usage(const std::string& directory) {
   return bytes;
 }
 
+// Compares the times of the last inode changes, which no program can set. Errors count as changes.
+bool changed_after(const std::string& directory, const std::string& reference) {
+  const auto change_time = [](const fs::path& path) -> std::optional<std::pair<time_t, int64_t>> {
+    struct stat found {};
+    if (lstat(path.c_str(), &found) != 0) return {};
+    return std::pair(found.st_ctim.tv_sec, found.st_ctim.tv_nsec);
+  };
+  const auto limit = change_time(reference);
+  const auto changed = [&](const fs::path& path) {
+    const auto time = change_time(path);
+    return !time || !limit || *time > *limit;
+  };
+  std::error_code error;
+  for (fs::recursive_directory_iterator entry(directory, error), end; !error && entry != end;
+       entry.increment(error)) {
+    if (changed(entry->path())) return true;
+  }
+  return error || changed(directory);
+}
+
 Result<uint64_t> space_for_volumes(Engine& engine) {
   const Value info = SHOAL_TRY(engine.get("/info"));
   fs::path path = fs::path(text_at(info, "DockerRootDir")) / "volumes";
@@ -166,7 +186,12 @@ Result<std::string> VolumeMover::give_back(const std::string& name) {
   std::string note;
   if (sides.needs_return()) {
     note = SHOAL_TRY(copy_back(name, *sides.shoal));
-  } else if (sides.shoal && sides.state != kReturned) {
+  } else if (sides.shoal && sides.state == kReturned) {
+    if (changed_after(files_of(*sides.shoal), state_path(name))) {
+      SHOAL_TRY(set_state(name, ""));
+      return "Shoal's volume " + name + " changed after it was copied back, so it stays in Shoal.";
+    }
+  } else if (sides.shoal) {
     std::error_code error;
     if (sides.state != kCopying || !fs::is_empty(files_of(*sides.shoal), error)) {
       return "Shoal's volume " + name + " is no copy of Docker's, so it stays in Shoal.";
@@ -185,7 +210,7 @@ Result<VolumeMover::Sides> VolumeMover::inspect(const std::string& name) {
   Sides sides;
   sides.docker = SHOAL_TRY(docker_.find("/volumes/" + name));
   sides.shoal = SHOAL_TRY(shoal_.find("/volumes/" + name));
-  const Result<std::string> state = read_file(directory_ + "/" + name + kStateSuffix);
+  const Result<std::string> state = read_file(state_path(name));
   if (!state && state.error().code != ErrorClass::kNotFound) return state.error();
   if (state) sides.state = *state;
   if (!std::set<std::string>{"", kCopying, kCopied, kMovedState, kReturned}.contains(sides.state)) {
@@ -198,8 +223,12 @@ Result<VolumeMover::Sides> VolumeMover::inspect(const std::string& name) {
   return sides;
 }
 
+std::string VolumeMover::state_path(const std::string& name) const {
+  return directory_ + "/" + name + kStateSuffix;
+}
+
 Status VolumeMover::set_state(const std::string& name, std::string_view state) {
-  const std::string path = directory_ + "/" + name + kStateSuffix;
+  const std::string path = state_path(name);
   if (!state.empty()) return write_file_atomic(path, state);
   SHOAL_TRY(remove_file(path));
   return sync_directory_of(path);

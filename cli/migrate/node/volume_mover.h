@@ -8,7 +8,7 @@
 //     copying     Docker has the data. Shoal's volume is empty.
 //     copied      The copy is complete. It counts as `moved` once it has been renamed.
 //     moved       Shoal has the data.
-//     returned    Docker has the data again, and Shoal's volume is to be removed.
+//     returned    Docker has the data again, and Shoal's volume is to be removed if unchanged.
 //
 // Only one process may use a directory at a time.
 #pragma once
@@ -51,6 +51,7 @@ class VolumeMover {
   };
 
   Result<Sides> inspect(const std::string& name);
+  std::string state_path(const std::string& name) const;
   Status set_state(const std::string& name, std::string_view state);
   // Returns the path of the copy, which is beside the files of the volume `to`.
   Result<std::string> copy_beside(const Value& from, const Value& to);

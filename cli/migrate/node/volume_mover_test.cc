@@ -143,6 +143,26 @@ TEST_F(MigrationVolumes, ACopyThatOutlivesItsRollbackIsNotRemovedLater) {
   EXPECT_EQ(shoal_.rows(), "written after the rollback");
 }
 
+TEST_F(MigrationVolumes, AKilledRollbackRemovesTheCopyOnlyIfItIsUnchanged) {
+  const fs::path record = root_ / "data.state";
+  docker_.write("returned");
+  shoal_.write("returned");
+  ASSERT_TRUE(write_file_atomic(record, "returned"));
+  EXPECT_EQ(mover_.give_back("data").value(), "");
+  EXPECT_FALSE(fs::exists(shoal_.files()));
+
+  shoal_.write("returned");
+  ASSERT_TRUE(write_file_atomic(record, "returned"));
+  do {
+    shoal_.write("written after the kill");
+  } while (fs::last_write_time(shoal_.files() / "rows") <= fs::last_write_time(record));
+  EXPECT_EQ(mover_.give_back("data").value(),
+            "Shoal's volume data changed after it was copied back, so it stays in Shoal.");
+  EXPECT_EQ(shoal_.rows(), "written after the kill");
+  EXPECT_EQ(docker_.rows(), "returned");
+  EXPECT_EQ(state(), "");
+}
+
 TEST_F(MigrationVolumes, NothingIsCopiedWhileAContainerHasTheVolume) {
   docker_.write("old");
   docker_.containers = R"([{"Names":["/dump"],"State":"paused","Mounts":[{"Name":"data"}]}])";
