@@ -2,6 +2,7 @@
 // PATH defines, so that ctest can give each file of a large program a process of its own.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 
 #include <cstdio>
 #include <string>
@@ -32,6 +33,11 @@ bool keep_only(std::string_view source) {
 }  // namespace
 
 int main(int argc, char** argv) {
+  // shoald does the same. sudo sets a soft limit of 1,024, whatever the caller's limit is.
+  if (rlimit files{}; getrlimit(RLIMIT_NOFILE, &files) == 0) {
+    files.rlim_cur = files.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &files);
+  }
   testing::InitGoogleMock(&argc, argv);
   constexpr std::string_view kSource = "--source=";
   for (int i = 1; i < argc; ++i) {

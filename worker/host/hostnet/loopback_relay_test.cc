@@ -83,8 +83,9 @@ class LoopbackRelayTest : public testing::Test {
     return {};
   }
   UniqueFd accept_one() {
-    EXPECT_TRUE(readable(server_));
-    return UniqueFd(accept4(server_.get(), nullptr, nullptr, SOCK_CLOEXEC));
+    const bool waiting = readable(server_);
+    EXPECT_TRUE(waiting);
+    return UniqueFd(waiting ? accept4(server_.get(), nullptr, nullptr, SOCK_CLOEXEC) : -1);
   }
 
   Reservations reservations_;
@@ -137,6 +138,7 @@ TEST_F(LoopbackRelayTest, ManyAtOnceAreKeptApart) {
     clients.push_back(connect_soon());
     ASSERT_TRUE(clients.back().valid());
     peers.push_back(accept_one());
+    ASSERT_TRUE(peers.back().valid());
   }
   for (size_t i = 0; i < clients.size(); ++i) {
     const std::string text = "number " + std::to_string(i);
