@@ -10,8 +10,11 @@
 namespace shoal::node {
 
 bool is_swarm_running() {
-  return worker::find_port_owner(PortProtocol::kUdp, Ip(), kStandardPorts.gossip)
-      .starts_with("dockerd");
+  const auto has_port = [](const Ip& any) {
+    return worker::find_port_owner(PortProtocol::kUdp, any, kStandardPorts.gossip)
+        .starts_with("dockerd");
+  };
+  return has_port(Ip()) || has_port(Ip::v6({}));
 }
 
 bool has_hosted_swarm(const std::string& state_dir, uint16_t own_gossip_port) {

@@ -124,8 +124,12 @@ class PortSurvey {
     const auto ours = [this](const auto& entry) { return own_.contains(entry.second); };
     if (first == last || std::any_of(first, last, ours)) return;
     if (check_port_free(address, tcp, !tcp, "").ok()) return;
-    const std::string holder =
-        worker::find_port_owner(tcp ? PortProtocol::kTcp : PortProtocol::kUdp, Ip(), address.port);
+    const PortProtocol protocol = tcp ? PortProtocol::kTcp : PortProtocol::kUdp;
+    std::string holder = worker::find_port_owner(protocol, address.ip, address.port);
+    // A listener on [::] needs the IPv4 addresses too.
+    if (holder.empty() && address.ip == Ip::v6({})) {
+      holder = worker::find_port_owner(protocol, Ip(), address.port);
+    }
     if (holder.empty() || holder.ends_with("(pid " + std::to_string(getpid()) + ")")) return;
     if (!tcp && address.port == vxlan::kTunnelPort && holder.starts_with("shoal-dataplane (")) {
       return;

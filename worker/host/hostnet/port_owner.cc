@@ -2,6 +2,8 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
+#include <bit>
 #include <charconv>
 #include <filesystem>
 #include <fstream>
@@ -29,9 +31,33 @@ std::optional<uint16_t> port_of(const std::string& local) {
   return code == std::errc() && stop == end ? std::optional(number) : std::nullopt;
 }
 
+// The kernel prints an address as 32-bit words, each as a number in the host's byte order.
+std::optional<Ip> address_of(const std::string& local) {
+  constexpr size_t kDigits = 8;
+  std::vector<uint8_t> bytes;
+  for (size_t at = 0; at + kDigits <= std::min(local.find(':'), local.size()); at += kDigits) {
+    uint32_t word = 0;
+    std::from_chars(&local[at], &local[at + kDigits], word, 16);
+    std::ranges::copy(std::bit_cast<std::array<uint8_t, 4>>(word), std::back_inserter(bytes));
+  }
+  const Result<Ip> ip = Ip::from_bytes(bytes);
+  return ip ? std::optional(*ip) : std::nullopt;
+}
+
+// /proc does not say whether a socket on [::] also has the IPv4 addresses.
+bool may_conflict(const Ip& bound, const Ip& wanted) {
+  if (bound.family() == wanted.family()) {
+    return bound == wanted || bound.is_unspecified() || wanted.is_unspecified();
+  }
+  constexpr uint32_t kMappedPrefix = 0xffff;
+  const bool is_mapped = bound.number() >> 32 == kMappedPrefix;
+  return bound.is_unspecified() ||
+         (is_mapped && may_conflict(Ip::v4(static_cast<uint32_t>(bound.number())), wanted));
+}
+
 // Inodes of the sockets that have the port, by /proc/net/tcp and its like: sl, local, remote,
 // state, queues, timer, retransmits, uid, timeout, inode.
-void add_inodes(const std::string& file, uint16_t port, std::set<std::string>& out) {
+void add_inodes(const std::string& file, const Ip& ip, uint16_t port, std::set<std::string>& out) {
   std::ifstream in(file);
   std::string line;
   std::getline(in, line);  // the titles
@@ -42,7 +68,9 @@ void add_inodes(const std::string& file, uint16_t port, std::set<std::string>& o
     for (int i = 0; i < 10 && fields >> field; ++i) {
       if (i == 1) local = field;
     }
-    if (field != "0" && port_of(local) == port) out.insert("socket:[" + field + "]");
+    if (field == "0" || port_of(local) != port) continue;
+    const std::optional<Ip> bound = address_of(local);
+    if (!bound || may_conflict(*bound, ip)) out.insert("socket:[" + field + "]");
   }
 }
 
@@ -131,8 +159,8 @@ std::string find_port_owner(PortProtocol protocol, const Ip& ip, uint16_t port) 
   if (protocol == PortProtocol::kSctp) return {};
   const std::string base = "/proc/thread-self/net/" + std::string(to_string(protocol));
   std::set<std::string> sockets;
-  if (ip.is_v4()) add_inodes(base, port, sockets);
-  add_inodes(base + "6", port, sockets);
+  if (ip.is_v4()) add_inodes(base, ip, port, sockets);
+  add_inodes(base + "6", ip, port, sockets);
   if (sockets.empty()) return {};
   std::error_code error;
   for (fs::directory_iterator at("/proc", error), end; !error && at != end; at.increment(error)) {

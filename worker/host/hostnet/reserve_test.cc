@@ -1,5 +1,6 @@
 #include "worker/host/hostnet/reserve.h"
 
+#include <arpa/inet.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <netinet/in.h>
@@ -91,6 +92,32 @@ TEST(ReservationsTest, APortInUseIsRefusedNamingItsOwner) {
       id(2), "web",
       {{PortRequest{PortProtocol::kTcp, {ip("127.0.0.1")}, PortRange{port, port}, {80, 80}}}});
   EXPECT_FALSE(none.ok());
+}
+
+TEST(PortOwner, OnlyASocketThatCanHaveTheAddressIsItsOwner) {
+  struct Case {
+    const char* bound;
+    std::set<std::string> taken;
+  };
+  for (const Case& each :
+       {Case{"::ffff:127.0.0.2", {"0.0.0.0", "127.0.0.2", "::"}}, Case{"::1", {"::", "::1"}},
+        Case{"::", {"0.0.0.0", "127.0.0.2", "127.0.0.3", "::", "::1"}}}) {
+    const UniqueFd fd(socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    sockaddr_in6 address{.sin6_family = AF_INET6};
+    ASSERT_EQ(inet_pton(AF_INET6, each.bound, &address.sin6_addr), 1);
+    socklen_t size = sizeof address;
+    auto* const raw = reinterpret_cast<sockaddr*>(&address);
+    ASSERT_EQ(bind(fd.get(), raw, size), 0);
+    ASSERT_EQ(listen(fd.get(), 1), 0);
+    ASSERT_EQ(getsockname(fd.get(), raw, &size), 0);
+    std::set<std::string> taken;
+    for (const char* asked : {"0.0.0.0", "127.0.0.2", "127.0.0.3", "::", "::1"}) {
+      const std::string owner =
+          find_port_owner(PortProtocol::kTcp, ip(asked), ntohs(address.sin6_port));
+      if (owner.ends_with("(pid " + std::to_string(getpid()) + ")")) taken.insert(asked);
+    }
+    EXPECT_EQ(taken, each.taken) << each.bound;
+  }
 }
 
 TEST(ReservationsTest, AnEndpointOfOursIsNamed) {
