@@ -13,6 +13,17 @@ namespace {
 
 constexpr char kLog[] = "worker";
 
+// Gossip reports only failures of nodes that it has known, so it never reports these.
+std::set<NodeId> unknown_backend_nodes(const Catalogue& catalogue,
+                                       const std::vector<gossip::MemberInfo>& members) {
+  std::set<NodeId> nodes;
+  for (const auto& [id, service] : catalogue.services()) {
+    for (const auto& backend : service->backends) nodes.insert(backend.node);
+  }
+  for (const gossip::MemberInfo& member : members) nodes.erase(member.id);
+  return nodes;
+}
+
 gossip::KeyRing gossip_keys(const manager::GossipKeyRing& ring) {
   gossip::KeyRing out;
   for (const manager::GossipKey& key : ring.keys) {
@@ -97,25 +108,32 @@ void Worker::start(OverlayRecords state, std::optional<ClusterInfo> cluster,
 
 // A host that hears nobody cannot tell which peers are gone, so it keeps what it found.
 void Worker::adopt_later() {
-  adopt_timer_->wake_at(ports_.clock.now() + kAdoptGrace, guarded([this] {
-                          // Nor can it while it does not know the cluster (a lost cache).
-                          bool hears = cluster_ && catalogue_.nodes().size() == 1;
-                          if (gossip_) {
-                            for (const gossip::MemberInfo& member : gossip_->members()) {
-                              hears = hears || member.state == gossip::MemberState::kAlive;
-                            }
-                          }
-                          // A kept node can announce its endpoints only when its daemon is back.
-                          for (const auto& [node, until] : kept_) {
-                            hears = hears && peers_.hides_endpoints_of(node);
-                          }
-                          if (!hears) {
-                            adopt_later();
-                            return;
-                          }
-                          adopted_ = true;
-                          kernel_dirty();
-                        }));
+  const auto adopt = [this] {
+    // Nor can it while it does not know the cluster (a lost cache).
+    bool hears = cluster_ && catalogue_.nodes().size() == 1;
+    if (gossip_) {
+      const std::vector<gossip::MemberInfo> members = gossip_->members();
+      for (const gossip::MemberInfo& member : members) {
+        hears = hears || member.state == gossip::MemberState::kAlive;
+      }
+      for (const NodeId& node : unknown_backend_nodes(catalogue_, members)) {
+        if (node == config_.self || kept_.contains(node) || missing().contains(node)) continue;
+        log::info(kLog, "leaving out the tasks of a node that gossip has not found node={}",
+                  node.str());
+        services_.set_missing(node, true);
+        if (ports_.on_change) ports_.on_change();
+      }
+    }
+    // A kept node can announce its endpoints only when its daemon is back.
+    for (const auto& [node, until] : kept_) hears = hears && peers_.hides_endpoints_of(node);
+    if (!hears) {
+      adopt_later();
+      return;
+    }
+    adopted_ = true;
+    kernel_dirty();
+  };
+  adopt_timer_->wake_at(ports_.clock.now() + kAdoptGrace, guarded(adopt));
 }
 
 void Worker::stop() {

@@ -428,6 +428,7 @@ struct GossipState {
   bool left = false;
   std::vector<HostPort> seeds;
   std::vector<HostPort> live;  // what is to be remembered
+  std::vector<gossip::MemberInfo> members;
   std::map<NodeId, Instant> heard;
   std::vector<NodeId> pinged;
   std::optional<gossip::SecondNetwork> second_network;
@@ -470,7 +471,7 @@ class FakeGossip final : public gossip::Gossip {
     loop_.post(std::move(done));
   }
   void stop() override { state_.observer = nullptr; }
-  std::vector<gossip::MemberInfo> members() const override { return {}; }
+  std::vector<gossip::MemberInfo> members() const override { return state_.members; }
   std::vector<HostPort> remembered() const override { return state_.live; }
   gossip::Counters counters() const override { return {}; }
   HostPort bound() const override { return {}; }

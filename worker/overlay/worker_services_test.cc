@@ -97,6 +97,24 @@ TEST_F(ServicesOfAWorker, ATaskHasAPlaceForEachShareAndOneAddressInNames) {
   EXPECT_EQ(led(), (std::vector{kHere, kThere, kHere}));
 }
 
+TEST_F(ServicesOfAWorker, ANodeThatIsNeverHeardAfterAStartLosesItsBackends) {
+  ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
+  const NodeId kept(id_text("kept"));
+  const Ip on_third = Ip::v4(0x0a000107), on_kept = Ip::v4(0x0a000108);
+  ServiceView service = web();
+  service.backends.push_back({manager::TaskId(id_text("t3")), kThird, {{kFront, {on_third}}}});
+  service.backends.push_back({manager::TaskId(id_text("t4")), kept, {{kFront, {on_kept}}}});
+  say({service}, 1);
+  host_.gossip.members = {{kThird, {}, gossip::MemberState::kAlive}};
+  host_.worker->set_kept(kept, WallTime{1});
+  host_.loop.advance(Worker::kAdoptGrace / 2);
+  EXPECT_EQ(led().size(), 4U);
+  host_.loop.advance(Worker::kAdoptGrace);
+  EXPECT_EQ(led(), (std::vector{kHere, on_kept, on_third}));
+  member(kOther, gossip::MemberState::kAlive);
+  EXPECT_EQ(led().size(), 4U);
+}
+
 TEST_F(ServicesOfAWorker, AKeptNodeKeepsItsNamesAndBackends) {
   ASSERT_TRUE(host_.attach("front", "/ns/a", "client").ok());
   ServiceView service = web();
