@@ -102,7 +102,7 @@ void Worker::start(OverlayRecords state, std::optional<ClusterInfo> cluster,
     on_cluster(std::move(*cluster));
   }
   adopted_ = locals().empty();
-  if (!adopted_) adopt_later();
+  adopt_later();
   kernel_dirty();
 }
 
@@ -124,6 +124,7 @@ void Worker::adopt_later() {
         if (ports_.on_change) ports_.on_change();
       }
     }
+    if (adopted_) return;
     // A kept node can announce its endpoints only when its daemon is back.
     for (const auto& [node, until] : kept_) hears = hears && peers_.hides_endpoints_of(node);
     if (!hears) {
