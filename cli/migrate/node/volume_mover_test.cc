@@ -153,9 +153,14 @@ TEST_F(MigrationVolumes, AKilledRollbackRemovesTheCopyOnlyIfItIsUnchanged) {
 
   shoal_.write("returned");
   ASSERT_TRUE(write_file_atomic(record, "returned"));
-  do {
+  const auto write = [this] {
     shoal_.write("written after the kill");
-  } while (fs::last_write_time(shoal_.files() / "rows") <= fs::last_write_time(record));
+    return fs::last_write_time(shoal_.files() / "rows");
+  };
+  // File times are coarse, so the first write may have the same time as the record's rename.
+  const auto first = write();
+  while (write() <= first) {
+  }
   EXPECT_EQ(mover_.give_back("data").value(),
             "Shoal's volume data changed after it was copied back, so it stays in Shoal.");
   EXPECT_EQ(shoal_.rows(), "written after the kill");
