@@ -198,7 +198,7 @@ JOBS = [
                 when=IS_JOB | {"previous slots": r'{"new v\S+ complete": 1}', "slots": "{}"})]),
     Entry("A new run of a job can start before the previous run's task has been stopped.",
           "The new task starts after the previous task of its slot has exited.",
-          "Two versions of a migration do not run together.",
+          "A job with one task, such as a migration, does not overlap its previous run.",
           [Rule(r"order\[updates stop-first, .*", when=IS_JOB,
                 shoal=r'\["old task exited, then new task started"\]')],
           racy=True),
