@@ -80,9 +80,13 @@ class Vips : public ::testing::Test {
     return out;
   }
 
-  std::optional<Reached> connect_tcp(int from, const Ip& vip) {
+  std::optional<Reached> connect_tcp(int from, const Ip& vip, uint16_t source_port = 0) {
     Reached out;
     out.from = open_socket(space(from), vip, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    if (source_port != 0) {
+      SocketAddress source = to_sockaddr(address(from, vip.family()), source_port);
+      EXPECT_EQ(bind(out.from.get(), source.get(), source.size), 0) << strerror(errno);
+    }
     SocketAddress to = to_sockaddr(vip, kPort);
     connect(out.from.get(), to.get(), to.size);
     if (!ready(out.from, POLLOUT, kProbeTimeout)) return std::nullopt;
@@ -347,6 +351,35 @@ TEST_F(Vips, ConnectionsDrainAndDatagramsGoElsewhere) {
       ASSERT_TRUE(reached);
       ASSERT_NE(reached->task, flow->task) << "it gets no new connection";
     }
+  }
+}
+
+// A busy client can reuse a port between the listing of the stale entries and their deletion.
+TEST_F(Vips, DeletingAStaleEntrySparesANewConnectionFromTheSamePort) {
+  constexpr uint16_t kSourcePort = 40000;
+  auto conntrack = vxlan::NetfilterSocket::open(space(1));
+  ASSERT_TRUE(conntrack.ok());
+  for (const Ip& vip : {vip4_, vip6_}) {
+    tasks_.clear();
+    const std::vector<Ip> tasks = run_tasks(vip.family());
+    serve(vip, {tasks[0]});
+    {
+      const auto old = connect_tcp(1, vip, kSourcePort);
+      ASSERT_TRUE(old && carries(*old));
+      const linger abort{1, 0};  // frees the port without TIME_WAIT
+      ASSERT_EQ(setsockopt(old->from.get(), SOL_SOCKET, SO_LINGER, &abort, sizeof abort), 0);
+    }
+    const auto listed = conntrack->led_flows();
+    ASSERT_TRUE(listed.ok());
+    const auto stale = std::ranges::find(*listed, tasks[0], &vxlan::LedFlow::answered);
+    ASSERT_NE(stale, listed->end());
+
+    serve(vip, {tasks[1]});
+    const auto fresh = connect_tcp(1, vip, kSourcePort);
+    ASSERT_TRUE(fresh && carries(*fresh));
+    serve(vip, {tasks[2]});  // Without its entry, the connection would go here.
+    EXPECT_TRUE(conntrack->forget(*stale).ok());
+    EXPECT_TRUE(carries(*fresh)) << vip.str();
   }
 }
 

@@ -71,9 +71,9 @@ std::optional<LedFlow> parse_flow(ByteView message) {
   uint32_t status = 0;
   for_each_attribute(message.subspan(kHeaders), [&](int type, ByteView value) {
     if (type == CTA_TUPLE_ORIG) {
-      out.key.assign(value.begin(), value.end());
       read_tuple(value, CTA_IP_V4_DST, CTA_IP_V6_DST, out.asked, &out);
     } else if (type == CTA_TUPLE_REPLY) {
+      out.key.assign(value.begin(), value.end());
       read_tuple(value, CTA_IP_V4_SRC, CTA_IP_V6_SRC, out.answered, nullptr);
     } else if (type == CTA_STATUS && value.size() == sizeof status) {
       std::memcpy(&status, value.data(), sizeof status);
@@ -86,11 +86,13 @@ std::optional<LedFlow> parse_flow(ByteView message) {
   return out;
 }
 
+// The reply tuple names the backend. The original tuple does not, so it would also match a new
+// connection that the client has opened from the same port since the listing.
 Bytes encode_forget_flow(const LedFlow& flow, uint32_t sequence) {
   NetfilterWriter out;
   const uint8_t protocol = flow.asked.is_v4() ? AF_INET : AF_INET6;
   begin(out, IPCTNL_MSG_CT_DELETE, NLM_F_ACK, protocol, sequence);
-  out.put(CTA_TUPLE_ORIG | NLA_F_NESTED, flow.key.data(), flow.key.size());
+  out.put(CTA_TUPLE_REPLY | NLA_F_NESTED, flow.key.data(), flow.key.size());
   return out.take();
 }
 
