@@ -17,6 +17,11 @@ static uint64_t allocations = 0;
   if (memory == nullptr) throw std::bad_alloc();
   return memory;
 }
+// A sanitizer's version of this form would return memory that free() must not get.
+[[gnu::noinline]] void* operator new(size_t size, const std::nothrow_t&) noexcept {
+  ++allocations;
+  return std::malloc(size);
+}
 [[gnu::noinline]] void operator delete(void* memory) noexcept { std::free(memory); }
 [[gnu::noinline]] void operator delete(void* memory, size_t) noexcept { std::free(memory); }
 

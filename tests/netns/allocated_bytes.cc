@@ -14,6 +14,11 @@ std::atomic<uint64_t> requested_bytes = 0;
   if (memory == nullptr) throw std::bad_alloc();
   return memory;
 }
+// A sanitizer's version of this form would return memory that free() must not get.
+[[gnu::noinline]] void* operator new(size_t size, const std::nothrow_t&) noexcept {
+  requested_bytes.fetch_add(size, std::memory_order_relaxed);
+  return std::malloc(size);
+}
 [[gnu::noinline]] void operator delete(void* memory) noexcept { std::free(memory); }
 [[gnu::noinline]] void operator delete(void* memory, size_t) noexcept { std::free(memory); }
 
