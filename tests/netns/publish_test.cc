@@ -319,6 +319,9 @@ TEST_F(Published, OneMoreBesideAThousandCostsTheSame) {
   const auto cost = [&](int number, uint16_t first) {
     uint64_t best = UINT64_MAX;  // A periodic full pass can add to any one round.
     for (uint16_t i = 0; i < 20; ++i) {
+      // The cost grows with the endpoint's own ports, so every round starts without any.
+      endpoints_.at(number).ports.clear();
+      apply();
       publish_everywhere(number, static_cast<uint16_t>(first + i), 80);
       const uint64_t start = allocated_bytes();
       apply();
@@ -333,7 +336,6 @@ TEST_F(Published, OneMoreBesideAThousandCostsTheSame) {
   // Each endpoint has its own: what is told of one is that one's.
   for (uint16_t port = 1000; port < 2000; ++port) publish_everywhere(2, port, 80);
   apply();
-  endpoints_.at(4).ports.clear();
   const uint64_t many = cost(4, 30000);
   EXPECT_GT(few, 0U);
   EXPECT_LE(many, few + few / 2);
