@@ -37,10 +37,12 @@ class Containerd {
     const std::vector<std::string> words = {
         "containerd", "--config",           config,      "--root", directory + "/root",
         "--state",    directory + "/state", "--address", socket,   "--log-level=error"};
-    std::vector<char*> arguments;
-    for (const std::string& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
+    // If this program crashes, a surviving containerd holds its output open, and ctest waits.
+    std::vector<const char*> arguments = {"setpriv", "--pdeathsig=TERM"};
+    for (const std::string& word : words) arguments.push_back(word.c_str());
     arguments.push_back(nullptr);
-    EXPECT_EQ(posix_spawnp(&pid_, "containerd", nullptr, nullptr, arguments.data(), environ), 0);
+    const auto* const argv = const_cast<char* const*>(arguments.data());
+    EXPECT_EQ(posix_spawnp(&pid_, argv[0], nullptr, nullptr, argv, environ), 0);
     while (!std::filesystem::exists(socket) && waitpid(pid_, nullptr, WNOHANG) == 0) usleep(10'000);
   }
   ~Containerd() {
