@@ -92,7 +92,7 @@ endfunction()
 
 if(SHOAL_TESTS)
   add_library(test_main OBJECT ${CMAKE_SOURCE_DIR}/tests/test_main.cc)
-  target_link_libraries(test_main PUBLIC GTest::gmock)
+  target_link_libraries(test_main PUBLIC GTest::gmock PRIVATE OpenSSL::Crypto)
   shoal_precompiled_headers(test_main test)
 endif()
 

@@ -2,6 +2,7 @@
 // PATH defines, so that ctest can give each file of a large program a process of its own.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <openssl/crypto.h>
 #include <sys/resource.h>
 
 #include <cstdio>
@@ -38,6 +39,9 @@ int main(int argc, char** argv) {
     files.rlim_cur = files.rlim_max;
     setrlimit(RLIMIT_NOFILE, &files);
   }
+  // gRPC's threads can outlive main(). If OpenSSL has cleaned up by then, their thread-local state
+  // is never freed, and LeakSanitizer reports it.
+  OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
   testing::InitGoogleMock(&argc, argv);
   constexpr std::string_view kSource = "--source=";
   for (int i = 1; i < argc; ++i) {
