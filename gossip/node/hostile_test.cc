@@ -11,7 +11,7 @@
 #include "gossip/wire/guard.h"
 #include "gossip/wire/hash.h"
 
-static uint64_t allocations = 0;
+static thread_local uint64_t allocations = 0;
 [[gnu::noinline]] void* operator new(size_t size) {
   ++allocations;
   void* memory = std::malloc(size);

@@ -10,7 +10,7 @@
 #include "gossip/wire/codec.h"
 
 // Counted for one test; all that this program allocates goes through here.
-static uint64_t allocations = 0;
+static thread_local uint64_t allocations = 0;
 [[gnu::noinline]] void* operator new(size_t size) {
   ++allocations;
   void* memory = std::malloc(size);
