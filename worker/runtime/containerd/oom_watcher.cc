@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "worker/runtime/containerd/task_calls.h"
+#include "worker/runtime/containerd/timestamps.h"
 
 namespace shoal::worker {
 
@@ -23,7 +24,7 @@ void OomWatcher::follow_events(Duration waited) {
 void OomWatcher::on_oom(const containerd::Envelope& envelope) {
   containerd::TaskOom event;
   if (!event.ParseFromString(envelope.event().value())) return;
-  const int64_t at = envelope.timestamp().seconds() * 1'000'000'000 + envelope.timestamp().nanos();
+  const int64_t at = nanoseconds_of(envelope.timestamp());
   const std::lock_guard lock(table_.mutex());
   const auto found = table_.all().find(event.container_id());
   if (found == table_.all().end()) return;

@@ -11,6 +11,7 @@
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/host_shutdown.h"
 #include "worker/runtime/containerd/task_calls.h"
+#include "worker/runtime/containerd/timestamps.h"
 #include "worker/runtime/lifecycle/rules.h"
 #include "worker/runtime/logs/log_pipes.h"
 
@@ -25,7 +26,7 @@ lifecycle::Task lifecycle_task_of(const containerd::Process& process) {
   if (status == containerd::PAUSED || status == containerd::PAUSING) task.status = kPaused;
   if (status == containerd::STOPPED) task.status = kStopped;
   if (task.is_live()) task.started_at = {start_of_process(task.pid)};
-  task.exited_at = {process.exited_at().seconds() * 1'000'000'000 + process.exited_at().nanos()};
+  task.exited_at = {nanoseconds_of(process.exited_at())};
   return task;
 }
 

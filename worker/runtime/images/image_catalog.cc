@@ -6,6 +6,7 @@
 #include "base/runtime/events.h"
 #include "base/runtime/until.h"
 #include "model/container/image_name.h"
+#include "worker/runtime/containerd/timestamps.h"
 
 namespace shoal::worker {
 namespace {
@@ -17,8 +18,7 @@ void add_new_name(google::protobuf::RepeatedPtrField<std::string>& names,
 }
 
 void add_record_names(const containerd::Image& record, images::ImageSummary& image) {
-  const int64_t updated =
-      record.updated_at().seconds() * 1'000'000'000 + record.updated_at().nanos();
+  const int64_t updated = nanoseconds_of(record.updated_at());
   if (is_dangling_name(record.name())) return;
   image.set_tagged_at(std::max(image.tagged_at(), updated));
   add_new_name(*image.mutable_tags(), record_tag_name(record));
