@@ -52,6 +52,16 @@ class Demotion(ContainerdTest):
         self.addCleanup(client.kill)
         return client
 
+    def leader_that_stays(self):
+        """Returns a leader other than h3, which stops serving when it is demoted."""
+        def another():
+            if (leader := leader_of(self.lab)) != "h3":
+                return leader
+            self.lab("restart", "h3")
+            return None
+
+        return wait_until(another, "h1 or h2 is the leader", deadline=120)
+
     def certificate(self, host, method, request, metadata):
         """Returns the subject of the certificate in the response, or else the status."""
         *responses, status = self.open(host, method, metadata).communicate(request.hex())[0].split()
@@ -96,11 +106,12 @@ class Demotion(ContainerdTest):
         self.addCleanup(self.lab.shoal, "h1", "service", "rm", "talk")
         for name in ("root.crt", "node.crt", "node.key"):
             shutil.copy(Path(self.lab.env("h3")["STATE_DIR"]) / name, self.files)
-        logs = self.open(leader_of(self.lab), CLUSTER + "ServiceLogs")
+        leader = self.leader_that_stays()
+        logs = self.open(leader, CLUSTER + "ServiceLogs")
         print((field(1, b"talk") + b"\x10\x01").hex(), file=logs.stdin)
         logs.stdin.close()
         self.assertRegex(logs.stdout.readline(), "^[0-9a-f]+$")
-        calls = self.open(leader_of(self.lab), CLUSTER + "Calls")
+        calls = self.open(leader, CLUSTER + "Calls")
 
         def ask(number):
             print(field(1, field(number, b"")).hex(), file=calls.stdin)
