@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/runtime/log.h"
+#include "base/runtime/system_ports.h"
 #include "diagnose/observe/host.h"
 #include "model/nat.h"
 #include "vxlan/netlink/dump.h"
@@ -85,27 +86,33 @@ Result<std::unique_ptr<HostWatch>> HostWatch::open() {
   return watch;
 }
 
-bool HostWatch::read_notifications() {
+bool HostWatch::read_notifications(std::set<int>& shrunk) {
   bool relevant = false;
   const bool complete = monitor_.read_each([&](const nlmsghdr* message) {
     if (message->nlmsg_type == RTM_NEWLINK || message->nlmsg_type == RTM_DELLINK) {
       relevant |= links_.contains(static_cast<const ifinfomsg*>(nlmsg_data(message))->ifi_index);
     } else {
       const auto& address = *static_cast<const ifaddrmsg*>(nlmsg_data(message));
-      relevant |= address.ifa_family != AF_INET6 || address.ifa_scope != RT_SCOPE_LINK;
+      if (address.ifa_family == AF_INET6 && address.ifa_scope == RT_SCOPE_LINK) return;
+      relevant = true;
+      if (message->nlmsg_type == RTM_DELADDR) shrunk.insert(static_cast<int>(address.ifa_index));
     }
   });
   return relevant || !complete;
 }
 
 const HostNetwork& HostWatch::network(const Identity& identity) {
-  if (read_notifications() || stale_) {
+  if (std::set<int> shrunk; read_notifications(shrunk) || stale_) {
     auto addresses = dump_assigned(socket_, links_);
     const bool was_stale = std::exchange(stale_, !addresses.ok());
     if (addresses) {
       network_.addresses = *std::move(addresses);
     } else if (!was_stale) {
       log::warn("node", "cannot read the host's addresses error={}", addresses.error().message);
+    }
+    // An interface that is still in use has given up an address, such as a floating IP.
+    if (std::ranges::any_of(shrunk, [this](int link) { return links_.contains(link); })) {
+      worker::note_lost_address(SystemClock().now());
     }
   }
   network_.sources.clear();

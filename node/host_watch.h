@@ -37,8 +37,9 @@ class HostWatch {
   HostWatch(vxlan::NetlinkSocket socket, vxlan::NetlinkMonitor monitor)
       : socket_(std::move(socket)), monitor_(std::move(monitor)) {}
 
-  // Returns whether the waiting notifications may have changed the addresses.
-  bool read_notifications();
+  // Returns whether the waiting notifications may have changed the addresses. Adds the indexes of
+  // the links that lost an address to `shrunk`.
+  bool read_notifications(std::set<int>& shrunk);
 
   vxlan::NetlinkSocket socket_;
   vxlan::NetlinkMonitor monitor_;

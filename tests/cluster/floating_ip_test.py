@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """The label shoal.floating: one node holds a LAN address for published ports."""
+import json
 import os
 import signal
 import sys
@@ -9,7 +10,7 @@ from pathlib import Path
 from unittest import mock
 
 from containers import main
-from lab import slow, wait_until
+from lab import Refused, slow, wait_until
 from metrics_test import PORT, Scrape
 from shop import WHO, ShopTest
 
@@ -196,6 +197,22 @@ class FloatingIp(ShopTest):
         self.assertEqual(self.holder(self.ip4), third)
         self.lab.shoal("h1", "service", "update", "-d", "--label-rm", "shoal.floating", "web")
         self.wait_until_released(self.ip4, self.ip6)
+
+    @slow
+    def test_packets_for_a_released_address_are_not_reported_as_routed_traffic(self):
+        self.create("web", 8080, self.ip4)
+        holder = self.holder(self.ip4)
+        # The client keeps its neighbor entry, as it does when no other node announces the address.
+        link = json.loads(self.lab.on(holder, "ip", "-j", "link", "show", "eth0").stdout)[0]
+        entry = (self.ip4, "lladdr", link["address"], "dev", "fabric")
+        self.outside("ip", "neighbor", "replace", *entry)
+        self.addCleanup(self.outside, "ip", "neighbor", "del", *entry)
+        self.lab.shoal("h1", "service", "update", "-d", "--label-rm", "shoal.floating", "web")
+        self.wait_until_released(self.ip4)
+        end = time.monotonic() + 12
+        while time.monotonic() < end:
+            self.assertRaises(Refused, self.answers, self.ip4)
+            self.assertNotIn("forwarding-restricted", self.codes(holder))
 
     @slow
     def test_it_follows_a_local_task(self):
