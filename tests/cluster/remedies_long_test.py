@@ -53,8 +53,12 @@ class Firewalls(FirewallTest):
     def test_the_advice_for_ufw_beside_docker(self):
         self.beside_old_docker()
         self.enable_ufw()
-        wait_until(lambda: "after.init" in (warning(self.lab, "h1", DROPS) or {}).get("Remedy", ""),
-                   "the advice knows ufw")
+
+        # ufw loads its IPv6 rules after its IPv4 rules, and the daemon may look in between.
+        def knows_ufw():
+            found = warning(self.lab, "h1", DROPS)
+            return found and "after.init" in found["Remedy"] and "ip6 filter" in found["Cause"]
+        wait_until(knows_ufw, "the advice knows ufw's rules for both families")
         self.assert_only_the_policy_is_lifted(DROPS)
 
     def test_the_advice_for_one_flow_with_ufw(self):
