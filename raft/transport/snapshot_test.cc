@@ -80,16 +80,28 @@ TEST(Transport, ASnapshotGoesOnWhenTheReceiversServerCameBack) {
   EXPECT_EQ(b.inbox.bytes, text.size()) << "no byte was taken in twice";
 }
 
-TEST(Transport, MessagesDoNotWaitForASnapshotAndItKeepsItsRate) {
+TEST(Transport, MessagesDoNotWaitForASnapshot) {
   Node a(1);
   Node b(2);
   a.meet({{2, b.address(), false}});
-  const auto begun = std::chrono::steady_clock::now();
-  const std::string text = random_text(40 * kSnapshotChunkBytes);
-  a.send(snapshot_of(text));
+  b.inbox.paused = true;
+  a.send(snapshot_of(random_text(40 * kSnapshotChunkBytes)));
   for (Term term = 1; term <= 50; ++term) a.send(heartbeat(1, 2, term));
+  EXPECT_TRUE(b.wait([&] { return b.received.size() == 50; }));
+  b.inbox.paused = false;
+  b.inbox.paused.notify_all();
   ASSERT_TRUE(b.wait([&] { return b.received.size() == 51; }));
   EXPECT_EQ(b.received.back().type, MessageType::kSnapshot);
+}
+
+TEST(Transport, ASnapshotKeepsItsRate) {
+  Node a(1);
+  Node b(2);
+  a.meet({{2, b.address(), false}});
+  const std::string text = random_text(40 * kSnapshotChunkBytes);
+  const auto begun = std::chrono::steady_clock::now();
+  a.send(snapshot_of(text));
+  ASSERT_TRUE(b.wait([&] { return b.received.size() == 1; }));
   const double least =
       static_cast<double>(text.size() - kSnapshotBurstBytes - kSnapshotChunkBytes) /
       static_cast<double>(kSnapshotBytesPerSecond);

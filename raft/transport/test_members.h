@@ -44,6 +44,7 @@ class CountingInbox final : public SnapshotInbox {
     return inbox_.begin(meta, size, digest);
   }
   Status add(uint64_t offset, std::string_view piece) override {
+    paused.wait(true);
     if (++pieces == breaks_at) return unavailable("the connection breaks here");
     bytes += piece.size();
     return inbox_.add(offset, piece);
@@ -53,6 +54,7 @@ class CountingInbox final : public SnapshotInbox {
   std::atomic<uint64_t> offers = 0;
   std::atomic<uint64_t> pieces = 0;
   std::atomic<uint64_t> bytes = 0;
+  std::atomic<bool> paused = false;  // add() waits while this is set.
   uint64_t breaks_at = 0;
 
  private:
