@@ -32,6 +32,15 @@ ip rule
 bridge fdb | grep -E 'static|dst '
 nft -s list ruleset
 """
+# A killed dockerd can lose track of a veth that it created for docker_gwbridge. No link of
+# Shoal's has such a name, and Shoal must not remove one.
+DOCKERS_VETH = re.compile(r"h3 /proc/self/ns/net: veth[0-9a-f]{7}( |$)")
+
+
+def without_dockers_leaks(before, after):
+    known = set(before.splitlines())
+    return "\n".join(line for line in after.splitlines()
+                     if line in known or not DOCKERS_VETH.match(line))
 
 
 class Churn(RuntimesTest):
@@ -101,8 +110,8 @@ class Churn(RuntimesTest):
         kills = killer.result()
         print(f"{STARTS} starts each, {failed} failed starts, {len(kills)} kills")
         self.assertEqual(set(kills), {"h1", "h2", "h3", "dockerd"})
-        wait_until(lambda: alike(before, self.picture(), "the hosts"), "nothing is left",
-                   SETTLE_SECONDS)
+        wait_until(lambda: alike(before, without_dockers_leaks(before, self.picture()),
+                                 "the hosts"), "nothing is left", SETTLE_SECONDS)
         self.wait_until_all_reach_each_other()
 
 
