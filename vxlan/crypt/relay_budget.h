@@ -1,10 +1,14 @@
 // RelayBudget limits what one lane of a relay spends on other nodes' records, and shares it fairly.
 //
-// In each period the lane may use half of a CPU. A sender is served while it has used less than
-// four times what is left of that (the dynamic threshold of Choudhury and Hahne). One sender alone
-// thus gets four fifths of the budget, several get equal parts, and some is always left for a quiet
-// one. While the host's link is congested, only quiet senders are served, so that relayed traffic
-// cannot fill the queue in which raft's packets wait.
+// The lane may use half of a CPU, averaged over about one period. A sender is served while it has
+// used less than four times what is left of that (the dynamic threshold of Choudhury and Hahne).
+// One sender alone thus gets four fifths of the budget, several get equal parts, and some is always
+// left for a quiet one. The CPU time that a sender has used fades in small steps. If it were
+// forgotten all at once, the sender would lose every packet until then, and its TCP connections
+// would time out.
+//
+// While the host's link is congested, only quiet senders are served, so that relayed traffic cannot
+// fill the queue in which raft's packets wait.
 //
 // Pure; one owner.
 #pragma once
@@ -24,11 +28,8 @@ class RelayBudget {
   static constexpr size_t kQuietBytes = 8 << 10;
 
   bool admits(const HostPort& sender, bool congested, Instant now) {
-    if (now >= period_end_) {
-      period_end_ = now + kPeriod;
-      left_ = kCpuTime;
-      used_.clear();
-    }
+    if (now >= faded_at_ + kFadeStep) fade(now);
+    if (now >= period_end_) start_period(now);
     const Use& use = used_[sender];
     return use.time < kThreshold * left_ && (!congested || use.bytes < kQuietBytes);
   }
@@ -41,14 +42,31 @@ class RelayBudget {
 
  private:
   static constexpr int kThreshold = 4;
+  static constexpr Duration kFadeStep = std::chrono::microseconds(500);
   struct Use {
-    size_t bytes = 0;
+    size_t bytes = 0;  // in this period
     Duration time{};
   };
 
+  void fade(Instant now) {
+    const Duration kept = now >= faded_at_ + kPeriod ? Duration{} : kPeriod - (now - faded_at_);
+    faded_at_ = now;
+    left_ = kCpuTime;
+    for (auto& [sender, use] : used_) {
+      use.time = use.time * kept.count() / kPeriod.count();
+      left_ -= use.time;
+    }
+  }
+  void start_period(Instant now) {
+    period_end_ = now + kPeriod;
+    std::erase_if(used_, [](const auto& entry) { return entry.second.time == Duration{}; });
+    for (auto& [sender, use] : used_) use.bytes = 0;
+  }
+
+  Instant faded_at_{INT64_MIN};
   Instant period_end_{INT64_MIN};
   Duration left_{};
-  std::map<HostPort, Use> used_;  // in this period
+  std::map<HostPort, Use> used_;
 };
 
 }  // namespace shoal::vxlan

@@ -164,6 +164,31 @@ TEST(RelayBudget, SendersShareHalfOfACpuAndAQuietOneIsServed) {
   }
 }
 
+// If all packets of a TCP connection are dropped for a while, it pauses for at least 200 ms.
+TEST(RelayBudget, ASenderAboveItsShareIsSlowedButNotCutOff) {
+  constexpr Duration kCost = microseconds(20);
+  constexpr Duration kRun = seconds(2);
+  for (const uint8_t senders : {1, 2, 4}) {
+    RelayBudget budget;
+    std::vector<Instant> served(senders);
+    std::vector<Duration> used(senders);
+    Duration longest_gap{};
+    uint8_t sender = 0;
+    for (Instant now; now < Instant{} + kRun; now = now + kCost) {
+      sender = (sender + 1) % senders;
+      longest_gap = std::max(longest_gap, now - served[sender]);
+      if (!budget.admits(RelayMember::address_of(sender), false, now)) continue;
+      budget.charge(RelayMember::address_of(sender), 60'000, kCost);
+      served[sender] = now;
+      used[sender] += kCost;
+    }
+    EXPECT_LT(longest_gap, milliseconds(2)) << +senders;
+    const auto [least, most] = std::ranges::minmax(used);
+    EXPECT_LE(most * senders, kRun / 2) << +senders;
+    EXPECT_GE(least * senders, kRun * 2 / 5) << +senders;
+  }
+}
+
 TEST(RelayBudget, ACongestedLinkIsLeftToQuietSenders) {
   RelayBudget budget;
   const HostPort bulk = RelayMember::address_of(1);
