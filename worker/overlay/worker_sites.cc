@@ -73,10 +73,7 @@ Ip Worker::vtep_on(const NetworkId& id) const {
 }
 
 bool Worker::keeps_tunnel() const {
-  if (site_.virtual_address) return true;
-  return site_.relay && std::ranges::any_of(catalogue_.networks(), [](const auto& item) {
-           return manager::is_encrypted(item.second->spec);
-         });
+  return site_.virtual_address || (site_.relay && catalogue_.has_encrypted_network());
 }
 
 void Worker::check_address(const NodeId& node, const HostPort& address) {

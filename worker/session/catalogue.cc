@@ -42,6 +42,7 @@ std::vector<T> values(const std::map<Id, T>& table) {
 void Catalogue::apply(const Assignments& assignments) {
   if (assignments.complete) {
     networks_.clear();
+    encrypted_networks_.clear();
     endpoints_.clear();
     nodes_.clear();
     tasks_.clear();
@@ -49,6 +50,11 @@ void Catalogue::apply(const Assignments& assignments) {
     files_.clear();
   }
   merge(networks_, assignments.networks, assignments.removed_networks);
+  for (const NetworkId& id : assignments.removed_networks) encrypted_networks_.erase(id);
+  for (const manager::Network& network : assignments.networks) {
+    encrypted_networks_.erase(network.id);
+    if (manager::is_encrypted(network.spec)) encrypted_networks_.insert(network.id);
+  }
   merge(endpoints_, assignments.endpoints, assignments.removed_endpoints);
   merge(nodes_, assignments.nodes, assignments.removed_nodes);
   merge(tasks_, assignments.tasks, assignments.removed_tasks);

@@ -4,6 +4,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -28,6 +29,7 @@ class Catalogue {
   void apply(const Assignments& assignments);
 
   const std::map<NetworkId, NetworkPtr>& networks() const { return networks_; }
+  bool has_encrypted_network() const { return !encrypted_networks_.empty(); }
   const std::map<EndpointId, manager::Endpoint>& endpoints() const { return endpoints_; }
   const std::map<NodeId, manager::Node>& nodes() const { return nodes_; }
   const std::map<TaskId, AssignedTask>& tasks() const { return tasks_; }
@@ -57,6 +59,7 @@ class Catalogue {
 
  private:
   std::map<NetworkId, NetworkPtr> networks_;
+  std::set<NetworkId> encrypted_networks_;
   std::map<EndpointId, manager::Endpoint> endpoints_;
   std::map<NodeId, manager::Node> nodes_;
   std::map<TaskId, AssignedTask> tasks_;

@@ -452,6 +452,30 @@ TEST(Catalogue, AddsReplacesAndRemoves) {
   EXPECT_TRUE(catalogue.networks().empty());
 }
 
+TEST(Catalogue, KnowsWhetherAnyNetworkIsEncrypted) {
+  const manager::Network clear = network('1', "one");
+  manager::Network sealed = network('2', "two");
+  sealed.spec.options["encrypted"] = "";
+  Catalogue catalogue;
+  const auto after = [&](bool complete, std::vector<manager::Network> networks,
+                         std::vector<NetworkId> removed = {}) {
+    Assignments update;
+    update.complete = complete;
+    update.networks = std::move(networks);
+    update.removed_networks = std::move(removed);
+    catalogue.apply(update);
+    return catalogue.has_encrypted_network();
+  };
+  EXPECT_FALSE(after(true, {clear}));
+  EXPECT_TRUE(after(false, {sealed}));
+  EXPECT_TRUE(after(false, {}, {clear.id}));
+  EXPECT_FALSE(after(false, {}, {sealed.id}));
+  EXPECT_TRUE(after(true, {clear, sealed}));
+  EXPECT_FALSE(after(false, {network('2', "two")}));
+  EXPECT_TRUE(after(false, {sealed}));
+  EXPECT_FALSE(after(true, {clear}));
+}
+
 TEST(Catalogue, FindsByNameIdAndUniquePrefix) {
   Catalogue catalogue;
   Assignments all;
