@@ -4,7 +4,7 @@ Shoal against serf.
 25 lab hosts, both systems up on each, what is measured in turn. An event of Shoal is an attachment,
 known on a host when the resolver of an attached namespace there answers for its name; of serf a
 user event, known when the agent's log says so. Both are counted from the start of the command on
-their owner's host. A host's death is a SIGKILL of its daemon: known when its endpoint's name is
+their owner's host. A host's death is a SIGKILL of its daemons: known when its endpoint's name is
 gone, or the agent's log says that it failed. Bytes are those that all hosts send from the systems'
 ports.
 """
@@ -114,10 +114,12 @@ class Shoal:
         return [at - begun for at in seen.values()]
 
     def death(self, number):
-        pid = int(lab_env(number)["PID"])
+        environment = lab_env(number)
         others = [other for other in self.sockets if other != number]
         begun = time.monotonic()
-        os.kill(pid, signal.SIGKILL)
+        # Without its daemon, shoal-dataplane would keep the host's names alive.
+        for process in ("PID", "DATA_PLANE"):
+            os.kill(int(environment[process]), signal.SIGKILL)
         seen = self.until(f"w{number}", False, others, DEATH_SECONDS)
         return [at - begun for at in seen.values()]
 
