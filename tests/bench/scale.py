@@ -221,8 +221,8 @@ class Bench:
         others = [host for host in lab.managers if host is not leader]
         self.watch.read_events()
         with self.step(what) as notes:
+            begun = time.monotonic()  # The workers can have new sessions before `kill` returns.
             lab("kill", leader)
-            begun = time.monotonic()
             if not others:
                 lab.start([leader])
             lab.wait_ready(lab.workers, (others or [leader])[0])

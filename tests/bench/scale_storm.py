@@ -45,8 +45,8 @@ def measure(managers, grace_seconds, logs):
                         f"{leader.cpu_seconds() - cpu:.1f} s of CPU and "
                         f"{1000 * (leader.private_mb() - before_mb) / WORKERS:.0f} kB for each.")
                 say(f"[{time.monotonic():.1f}] {text}")
-                lab("kill", leader)
                 begun = time.monotonic()
+                lab("kill", leader)
                 converge("another manager leads", no_leader)
                 elected = time.monotonic() - begun
                 converge("the simulated workers are ready again", not_ready)
