@@ -23,6 +23,7 @@ enum class ErrorReason : uint16_t {
   kWrongUnlockKey = 12,  // The key is well formed, but does not open this manager.
   kOlderNodes = 13,      // A root CA rotation must wait until all nodes are upgraded.
   kNoSuchService = 14,
+  kNodeRemoved = 15,  // The subject is the generation of the cluster that removed the caller.
 
   // Networks, and the names of objects.
   kAmbiguousPrefix = 20,  // Several IDs start with the given text.
