@@ -11,6 +11,7 @@ option(SHOAL_TESTS "Build the tests, which need GoogleTest and ldns" OFF)
 option(SHOAL_WERROR "Treat compiler warnings as errors" OFF)
 
 include(ShoalToolchain)
+include(ShoalHardening)
 include(ShoalDependencies)
 include(ShoalTargets)
 include(ShoalProto)

@@ -4,7 +4,7 @@ shoal_library(cli SHELL FOLDERS . EXCEPT main.cc ALONE migrate/http_engine.cc
 shoal_executable(shoal SOURCES main.cc DEPS cli)
 # Half of what is left of its start would be the dynamic linker's.
 if(NOT SHOAL_SANITIZE)
-  target_link_options(shoal PRIVATE -static)
+  target_link_options(shoal PRIVATE -static-pie)
 endif()
 
 shoal_test(cli_test FOLDERS . DEPS cli)

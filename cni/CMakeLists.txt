@@ -7,13 +7,13 @@ add_custom_command(OUTPUT ${lite}/proto/external.pb.cc ${lite}/proto/external.pb
   WORKING_DIRECTORY ${CMAKE_SOURCE_DIR} DEPENDS ${CMAKE_SOURCE_DIR}/proto/external.proto VERBATIM)
 add_library(cni_messages STATIC ${lite}/proto/external.pb.cc ${lite}/proto/external.pb.h)
 target_include_directories(cni_messages SYSTEM PUBLIC ${lite})
-target_compile_options(cni_messages PRIVATE -w)
+target_compile_options(cni_messages PRIVATE -w ${SHOAL_FORTIFY})
 target_link_libraries(cni_messages PUBLIC shoal_protobuf)
 
 shoal_library(cni_plugin SHELL FOLDERS . EXCEPT main.cc DEPS cni_messages proto_local_call)
 shoal_executable(shoal-cni SOURCES main.cc DEPS cni_plugin base_process)
 # Runtimes copy plugins to other directories and hosts, so this one needs no library.
 if(NOT SHOAL_SANITIZE)
-  target_link_options(shoal-cni PRIVATE -static -Wl,--gc-sections)
+  target_link_options(shoal-cni PRIVATE -static-pie -Wl,--gc-sections)
 endif()
 shoal_test(cni_test FOLDERS . DEPS cni_plugin)

@@ -56,7 +56,7 @@ shoal_library(worker_runtime SHELL FOLDERS runtime tasks EXCEPT runtime/logs/log
 # What every container has beside it: small, and soon there.
 shoal_executable(shoal-log SOURCES runtime/logs/log_main.cc DEPS worker_log_files)
 if(NOT SHOAL_SANITIZE)
-  target_link_options(shoal-log PRIVATE -static -Wl,--gc-sections)
+  target_link_options(shoal-log PRIVATE -static-pie -Wl,--gc-sections)
 endif()
 
 if(NOT SHOAL_TESTS)
