@@ -3,8 +3,11 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <filesystem>
 
+#include "base/runtime/files.h"
 #include "model/spec/mount_rules.h"
 #include "worker/runtime/containerd/docker_directory.h"
 
@@ -13,6 +16,8 @@ namespace {
 
 // A tree with more empty directories than this is in use.
 constexpr int kMaxEmptyDirectories = 1000;
+constexpr char kBoundInShoal[] = "/.bound-in-shoal";
+constexpr char kBoundInDocker[] = "/.bound-in-docker";
 
 // Returns true in doubt. Empty directories outside a volume are no data, because `-v` in earlier
 // releases left them. Neither are the name files of Swarm's load balancers, which dockerd writes
@@ -46,11 +51,52 @@ std::string equivalent_of(const std::string& source, const BindRoots& roots) {
   return roots.own + (in_layout ? "" : "/binds") + rest;
 }
 
+bool is_on_host(const std::string& path) { return check_bind_source(path).ok(); }
+
+// Returns "/volumes/NAME" if the source lies there and Shoal has that volume, and otherwise "".
+std::string volume_at(const std::string& source, const BindRoots& roots) {
+  constexpr std::string_view kVolumes = "/volumes/";
+  const std::string rest = source.substr(roots.docker.size());
+  if (!rest.starts_with(kVolumes)) return "";
+  const std::string volume = rest.substr(0, rest.find('/', kVolumes.size()));
+  return is_on_host(roots.own + volume + "/_data") ? volume : "";
+}
+
+// Returns true if Shoal's equivalent has files that containers have reached through this source.
+bool has_bound_files(const std::string& source, const BindRoots& roots) {
+  const std::string rest = source.substr(roots.docker.size());
+  // Each daemon has its own files in these directories.
+  if (rest.empty() || rest == "/volumes" || rest == "/containers" ||
+      is_path_within(rest, "/image")) {
+    return false;
+  }
+  const std::string volume = volume_at(source, roots);
+  if (!volume.empty() && !is_on_host(roots.own + volume + kBoundInShoal)) return false;
+  return holds_docker_data(equivalent_of(source, roots), roots.own);
+}
+
 Status choose_substitute(const BindRoots& roots, containers::Mount& mount) {
   const std::string source = clean_path(mount.source());
-  if (holds_docker_data(source, roots.docker)) return ok_status();
-  SHOAL_TRY(make_docker_directories(roots.own));
   const std::string substitute = equivalent_of(source, roots);
+  const bool substitute_in_use = has_bound_files(source, roots);
+  if (holds_docker_data(source, roots.docker)) {
+    if (!substitute_in_use) return ok_status();
+    return invalid_argument(
+        "cannot bind " + source + ": it has files, but earlier containers kept its files in " +
+        substitute + ": move all files into one of the two, or bind " + substitute + " instead");
+  }
+  const std::string volume = volume_at(source, roots);
+  const std::string marker = roots.own + volume + kBoundInDocker;
+  if (!volume.empty() && !substitute_in_use && is_on_host(marker)) {
+    if (is_on_host(source)) return ok_status();
+    if (holds_docker_data(substitute, roots.own)) {
+      return invalid_argument("cannot bind " + source + ": it no longer exists, and " + substitute +
+                              " lacks what earlier containers wrote there: restore the path, or "
+                              "delete " +
+                              marker + " to use Shoal's copy");
+    }
+  }
+  SHOAL_TRY(make_docker_directories(roots.own));
   if (!check_bind_source(substitute)) {
     // An empty directory for which Shoal has no equivalent is the user's own.
     Status found = check_bind_source(mount.source());
@@ -98,7 +144,7 @@ Status prepare_bind_source(const BindRoots& roots, const containers::Mount& moun
   const std::string& source = bind_source_of(mount);
   if (mount.substitute_source().empty() && binds_docker_directory(mount, roots.docker)) {
     Status found = check_bind_source(source);
-    if (found) return found;
+    if (found) return mark_bound_volume(roots, mount);
     return invalid_argument(found.error().message + ": Shoal creates nothing under " +
                             roots.docker + ", so restore that path, or create a new container");
   }
@@ -106,7 +152,20 @@ Status prepare_bind_source(const BindRoots& roots, const containers::Mount& moun
   if (mount.make_source() && std::filesystem::create_directories(source, error)) {
     chmod(source.c_str(), 0755);  // The container may run as any user.
   }
-  return check_bind_source(source);
+  SHOAL_TRY(check_bind_source(source));
+  return mark_bound_volume(roots, mount);
+}
+
+Status mark_bound_volume(const BindRoots& roots, const containers::Mount& mount) {
+  if (!binds_docker_directory(mount, roots.docker)) return ok_status();
+  const bool in_docker = mount.substitute_source().empty();
+  const std::string volume = volume_at(clean_path(mount.source()), roots);
+  // A reader, such as a backup job, follows a migrated volume when Docker's copy is removed.
+  if (volume.empty() || (in_docker && mount.read_only())) return ok_status();
+  const std::string marker = roots.own + volume + (in_docker ? kBoundInDocker : kBoundInShoal);
+  if (mknod(marker.c_str(), S_IFREG | 0600, 0) == 0) return sync_directory_of(marker);
+  if (errno == EEXIST) return ok_status();
+  return internal_error("cannot create " + marker + ": " + std::strerror(errno));
 }
 
 Status check_bind_source(const std::string& source) {

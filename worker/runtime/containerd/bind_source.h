@@ -5,6 +5,10 @@
 // changes the container's files. Shoal creates nothing under /var/lib/docker. A volume's device is
 // not a bind mount, and is never replaced.
 //
+// A new container is refused if it would not see the files that earlier containers saw at the same
+// source. After a migration, both directories have a volume of the same name, so a marker beside
+// the _data of Shoal's volume records which of the two the binds have used.
+//
 // Thread rule: any thread. The calls block, and look at the calling thread's mount namespace.
 #pragma once
 
@@ -30,7 +34,7 @@ bool is_path_within(const std::string& path, const std::string& directory);
 bool binds_docker_directory(const containers::Mount& mount, const std::string& root = kDockerRoot);
 
 // Sets the mount's substitute_source and default_propagation. It fails if the source is under
-// Docker's directory, exists in neither place, and may not be created.
+// Docker's directory, exists in neither place, and may not be created, or if it is ambiguous.
 Status resolve_bind(const BindRoots& roots, containers::Mount& mount);
 
 // Returns the path that is mounted.
@@ -40,6 +44,9 @@ std::string bind_propagation_of(const containers::Mount& mount);
 // Creates the source if the mount asks for that, and fails if the source is missing.
 Status prepare_bind_source(const BindRoots& roots, const containers::Mount& mount);
 Status check_bind_source(const std::string& source);
+
+// Writes the marker if the mount's source lies in a volume under Docker's directory.
+Status mark_bound_volume(const BindRoots& roots, const containers::Mount& mount);
 
 // A container that binds a path at the same path expects the paths from the Docker API, such as
 // LogPath, to be valid for it. So this also mounts each such substitute at its own path.

@@ -92,6 +92,39 @@ TEST_F(BindSourceTest, DockersDataIsNeverHidden) {
   EXPECT_EQ(source_for("/containers/id/id-json.log"), docker_ + "/containers/id/id-json.log");
 }
 
+TEST_F(BindSourceTest, ASourceWithFilesInBothPlacesIsRefused) {
+  for (const char* path :
+       {"/app", "/volumes/a", "/volumes/b/_data", "/volumes/c/_data/sub", "/containers/app"}) {
+    const containers::Mount first = resolved(bind_of(docker_ + path, true));
+    ASSERT_TRUE(prepare_bind_source(roots_, first).ok());
+    const std::string& substitute = bind_source_of(first);
+    put(substitute + "/rows");
+    put(docker_ + path + "/app.conf");
+    containers::Mount second = bind_of(docker_ + path, true);
+    EXPECT_FALSE(resolve_bind(roots_, second).ok()) << path;
+    EXPECT_TRUE(prepare_bind_source(roots_, first).ok()) << path;
+    // The remedy works in both directions.
+    std::filesystem::rename(docker_ + path + "/app.conf", substitute + "/app.conf");
+    EXPECT_EQ(source_for(path), substitute);
+    std::filesystem::rename(substitute, docker_ + path);
+    EXPECT_EQ(source_for(path), docker_ + path);
+  }
+}
+
+TEST_F(BindSourceTest, AWriterOfDockersVolumeNeverGetsShoalsOlderCopy) {
+  const std::string path = "/volumes/db/_data";
+  put(own_ + path + "/old");
+  put(docker_ + path + "/new");
+  containers::Mount mount = resolved(bind_of(docker_ + path, true));
+  ASSERT_TRUE(prepare_bind_source(roots_, mount).ok());
+  std::filesystem::remove(docker_ + path + "/new");
+  EXPECT_EQ(source_for(path), docker_ + path);
+  std::filesystem::remove_all(docker_);
+  EXPECT_FALSE(resolve_bind(roots_, mount).ok());
+  std::filesystem::remove(own_ + "/volumes/db/.bound-in-docker");
+  EXPECT_EQ(source_for(path), own_ + path);
+}
+
 TEST_F(BindSourceTest, AnEmptyDirectoryWithoutEquivalentStaysAndIsNeverCreatedAgain) {
   std::filesystem::create_directories(docker_ + "/mine");
   const containers::Mount mount = resolved(bind_of(docker_ + "/mine", true));

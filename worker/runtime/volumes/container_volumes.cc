@@ -7,6 +7,7 @@
 #include "base/runtime/log.h"
 #include "model/quote.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/containerd/bind_source.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/volumes/volume_drivers.h"
@@ -216,8 +217,8 @@ void ContainerVolumes::dispose(const ContainerPtr& of) {
     std::unique_lock lock(volumes_turn_);
     // recover() may clear the marker while the adoption removes an exited container.
     if (!of->spec().auto_remove() && !volumes_.is_disposable(name)) continue;
-    const bool shared =
-        std::ranges::any_of(users_of(name), [&](const std::string& id) { return id != of->id(); });
+    const bool shared = std::ranges::any_of(users_of(name, find_bound_volumes(table_, volumes_)),
+                                            [&](const std::string& id) { return id != of->id(); });
     if (!shared && plugin.empty()) {
       warn_of_volume(volumes_.remove(name), name, of->id());
       continue;
@@ -233,6 +234,7 @@ void ContainerVolumes::recover() {
   std::set<std::string> referenced;
   std::set<std::string> active;
   std::set<std::string> starting;  // A restart policy may already have pinned these mounts.
+  std::vector<containers::Mount> substituted;
   const std::lock_guard turn(volumes_turn_);
   {
     const std::lock_guard lock(table_.mutex());
@@ -241,6 +243,7 @@ void ContainerVolumes::recover() {
       if (is_active) active.insert(id);
       for (const containers::Mount& mount : of->spec().mounts()) {
         if (mount.type() == kVolume) referenced.insert(mount.source());
+        if (!mount.substitute_source().empty()) substituted.push_back(mount);
         if (is_active) starting.insert(mount.mount_id());
       }
     }
@@ -250,6 +253,10 @@ void ContainerVolumes::recover() {
     if (starting.contains(at->path().filename())) continue;
     warn_of_volume(unpin_volume_path(socket_, at->path()), at->path().filename(), "-");
   }
+  for (const containers::Mount& mount : substituted) {  // Version 0.3.0 wrote no markers.
+    warn_of_volume(mark_bound_volume({table_.directory()}, mount), mount.source(), "-");
+  }
+  for (const auto& each : find_bound_volumes(table_, volumes_)) referenced.insert(each.first);
   volumes_.recover(referenced, active);
   drivers_->mounts().recover(active);
 }
@@ -290,7 +297,9 @@ Result<containers::CreateVolumeResponse> ContainerVolumes::create(
   return response;
 }
 
-std::vector<std::string> ContainerVolumes::users_of(const std::string& volume) {
+std::vector<std::string> ContainerVolumes::users_of(const std::string& volume,
+                                                    const BoundVolumes& bound) {
+  const auto binders = bound.find(volume);
   std::vector<std::string> out;
   const std::lock_guard lock(table_.mutex());
   for (const auto& [id, of] : table_.all()) {
@@ -298,7 +307,7 @@ std::vector<std::string> ContainerVolumes::users_of(const std::string& volume) {
     const bool uses = std::any_of(mounts.begin(), mounts.end(), [&](const auto& mount) {
       return mount.type() == kVolume && mount.source() == volume;
     });
-    if (uses) out.push_back(id);
+    if (uses || (binders != bound.end() && binders->second.contains(id))) out.push_back(id);
   }
   for (const auto& [id, oci_spec] : unreadable_) {
     if (oci_spec.find(volumes_.path_of(volume)) != std::string::npos) out.push_back(id);
@@ -322,8 +331,9 @@ Result<containers::ListVolumesResponse> ContainerVolumes::list(
       if (volume.plugin().empty()) *response.add_volumes() = std::move(volume);
     }
   }
+  const BoundVolumes bound = find_bound_volumes(table_, volumes_);
   for (containers::Volume& volume : *response.mutable_volumes()) {
-    for (const std::string& id : users_of(volume.name())) volume.add_containers(id);
+    for (const std::string& id : users_of(volume.name(), bound)) volume.add_containers(id);
   }
   return response;
 }
@@ -335,7 +345,7 @@ Result<containers::Volume> ContainerVolumes::find_local(const std::string& name)
 }
 
 Status ContainerVolumes::check_unused(const std::string& name) {
-  const std::vector<std::string> users = users_of(name);
+  const std::vector<std::string> users = users_of(name, find_bound_volumes(table_, volumes_));
   if (users.empty()) return ok_status();
   return conflict("remove " + name + ": volume is in use by container " +
                   users.front().substr(0, kShortContainerId) +

@@ -1,6 +1,7 @@
 // ContainerVolumes ties the volumes of this host (volumes.h) to the containers that mount them, and
-// serves the volume calls. A volume that a container names is never removed. A plugin is asked to
-// remove a volume only by `volume rm`, or by `rm -v` or `--rm` of a container that is no task.
+// serves the volume calls. A volume that a container names or binds is never removed. A plugin is
+// asked to remove a volume only by `volume rm`, or by `rm -v` or `--rm` of a container that is no
+// task.
 //
 // Thread rule: any thread. The calls block. A lock for each name serializes the creation and the
 // removal of that volume, and is the only lock of this class that is held while a plugin works. It
@@ -18,6 +19,7 @@
 #include "worker/runtime/container_table.h"
 #include "worker/runtime/images/image_config.h"
 #include "worker/runtime/places.h"
+#include "worker/runtime/volumes/bound_volumes.h"
 #include "worker/runtime/volumes/volumes.h"
 
 namespace shoal::worker {
@@ -69,7 +71,7 @@ class ContainerVolumes {
   Volumes& store() { return volumes_; }
 
  private:
-  std::vector<std::string> users_of(const std::string& volume);
+  std::vector<std::string> users_of(const std::string& volume, const BoundVolumes& bound);
   Result<containers::Volume> make(const std::string& name, const std::string& plugin,
                                   const std::map<std::string, std::string>& labels,
                                   const VolumeOptions& options, bool disposable);
