@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -14,6 +13,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/runtime/spawn.h"
 #include "base/runtime/unique_fd.h"
 
 namespace shoal {
@@ -69,46 +69,25 @@ bool ends_at_fatal_line(std::string& complaint, size_t& seen, const ProgramOptio
   return false;
 }
 
-// The descriptor is `lowest` or higher, so that placing one input does not overwrite another.
-Result<UniqueFd> memory_file(const std::string& content, int lowest) {
-  const UniqueFd file(memfd_create("input", MFD_CLOEXEC));
-  UniqueFd moved(file.valid() ? fcntl(file.get(), F_DUPFD_CLOEXEC, lowest) : -1);
-  if (moved.valid() &&
-      pwrite(moved.get(), content.data(), content.size(), 0) == std::ssize(content)) {
-    return moved;
+Result<UniqueFd> memory_file(const std::string& content) {
+  UniqueFd file(memfd_create("input", MFD_CLOEXEC));
+  if (file.valid() &&
+      pwrite(file.get(), content.data(), content.size(), 0) == std::ssize(content)) {
+    return file;
   }
   return internal_error(std::string("cannot create an in-memory file: ") + std::strerror(errno));
 }
 
 Result<pid_t> start(const std::vector<std::string>& arguments, int out, int err,
                     const std::vector<std::string>& contents) {
+  SpawnOptions options{arguments, {SpawnOptions::kDevNull, out, err}};
   std::vector<UniqueFd> inputs;
   for (const std::string& content : contents) {
-    inputs.push_back(
-        SHOAL_TRY(memory_file(content, kFirstInput + static_cast<int>(contents.size()))));
+    inputs.push_back(SHOAL_TRY(memory_file(content)));
+    options.descriptors.push_back(inputs.back().get());
   }
-  std::vector<char*> argv;
-  for (const std::string& each : arguments) argv.push_back(const_cast<char*>(each.c_str()));
-  argv.push_back(nullptr);
-  posix_spawn_file_actions_t files;
-  posix_spawn_file_actions_init(&files);
-  posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_adddup2(&files, out, 1);
-  posix_spawn_file_actions_adddup2(&files, err, 2);
-  for (size_t i = 0; i < inputs.size(); ++i) {
-    posix_spawn_file_actions_adddup2(&files, inputs[i].get(), kFirstInput + static_cast<int>(i));
-  }
-  // The daemon's threads take no signals; a program should.
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  sigset_t none;
-  sigemptyset(&none);
-  posix_spawnattr_setsigmask(&attributes, &none);
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
   pid_t pid = 0;
-  const int error = posix_spawnp(&pid, argv[0], &files, &attributes, argv.data(), environ);
-  posix_spawn_file_actions_destroy(&files);
-  posix_spawnattr_destroy(&attributes);
+  const int error = spawn_process(std::move(options), pid);
   if (error == 0) return pid;
   if (error == ENOENT) {
     return not_found(arguments[0] + " is not installed: `apt-get install " + arguments[0] + "`");

@@ -1,7 +1,6 @@
 #include "cli/client/credential_helper.h"
 
 #include <fcntl.h>
-#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -10,6 +9,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "base/runtime/spawn.h"
 #include "base/runtime/unique_fd.h"
 #include "model/quote.h"
 
@@ -53,15 +53,8 @@ Result<std::string> run_credential_helper(const std::string& name, const std::st
     return cannot_run(errno);
   }
   UniqueFd reader(ends[0]);
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_adddup2(&actions, in.get(), STDIN_FILENO);
-  posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-  std::string argument = action;
-  const std::array<char*, 3> argv = {program.data(), argument.data(), nullptr};
   pid_t pid = 0;
-  const int error = posix_spawnp(&pid, program.c_str(), &actions, nullptr, argv.data(), environ);
-  posix_spawn_file_actions_destroy(&actions);
+  const int error = spawn_process({{program, action}, {in.get(), ends[1], STDERR_FILENO}}, pid);
   close(ends[1]);
   if (error != 0) return cannot_run(error);
 

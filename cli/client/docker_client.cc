@@ -1,7 +1,5 @@
 #include "cli/client/docker_client.h"
 
-#include <fcntl.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -10,6 +8,8 @@
 #include <cstring>
 #include <filesystem>
 #include <vector>
+
+#include "base/runtime/spawn.h"
 
 namespace shoal::cli {
 namespace {
@@ -24,15 +24,8 @@ std::vector<char*> argv_of(std::vector<std::string>& words) {
 
 // The client searches several directories for its plugins, so only it can tell.
 bool has_compose_plugin() {
-  std::vector<std::string> words = {"docker", "compose", "version"};
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
-    posix_spawn_file_actions_addopen(&actions, fd, "/dev/null", O_RDWR, 0);
-  }
   pid_t pid = 0;
-  const int error = posix_spawnp(&pid, "docker", &actions, nullptr, argv_of(words).data(), environ);
-  posix_spawn_file_actions_destroy(&actions);
+  const int error = spawn_process({{"docker", "compose", "version"}}, pid);
   int status = 0;
   return error == 0 && waitpid(pid, &status, 0) == pid && status == 0;
 }
@@ -55,6 +48,7 @@ Error run_docker_client(const DockerCommand& command, const std::string& socket)
   std::vector<std::string> words = {"docker", command.name};
   if (compose && !has_compose_plugin()) words = {"docker-compose"};
   words.insert(words.end(), command.arguments.begin(), command.arguments.end());
+  // The client keeps the descriptors from the user's shell, which `-f <(command)` needs.
   execvp(words[0].c_str(), argv_of(words).data());
   if (errno != ENOENT) {
     return internal_error("cannot run " + words[0] + ": " + std::strerror(errno));

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <spawn.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -13,6 +12,7 @@
 #include <vector>
 
 #include "base/runtime/log_output.h"
+#include "base/runtime/spawn.h"
 #include "vxlan/netlink/errno_error.h"
 #include "worker/dataplane/wire/frame.h"
 
@@ -81,30 +81,18 @@ Result<Child> Child::start(int program, const std::string& name, const std::stri
   std::vector<std::string> words = {name, "--run-dir", run_dir};
   if (net_admin) words.emplace_back("--net-admin");
   if (log::uses_json()) words.emplace_back("--json-logs");
-  std::vector<char*> arguments;
-  arguments.reserve(words.size() + 1);
-  for (std::string& word : words) arguments.push_back(word.data());
-  arguments.push_back(nullptr);
-
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_adddup2(&actions, socket, kFirstConnection);
-  for (int fd = 0; fd <= (can_share_stderr() ? STDOUT_FILENO : STDERR_FILENO); ++fd) {
-    posix_spawn_file_actions_addopen(&actions, fd, "/dev/null", O_RDWR, 0);
-  }
-  posix_spawnattr_t attributes;
-  posix_spawnattr_init(&attributes);
-  sigset_t signals;
-  sigemptyset(&signals);
-  posix_spawnattr_setsigmask(&attributes, &signals);
-  // In a session of its own, the process does not get the signals of the daemon's terminal.
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
+  constexpr int kNull = SpawnOptions::kDevNull;
+  static_assert(kFirstConnection == 3);
+  const std::vector<char*> environment = child_environment();
+  const SpawnOptions options{
+      .arguments = std::move(words),
+      .descriptors = {kNull, kNull, can_share_stderr() ? STDERR_FILENO : kNull, socket, program},
+      .path = "/proc/self/fd/4",  // The process closes this descriptor when it starts.
+      .environment = environment.data(),
+      // In a session of its own, the process does not get the signals of the daemon's terminal.
+      .new_session = true};
   pid_t pid = 0;
-  const std::string path = "/proc/self/fd/" + std::to_string(program);
-  const int failure = posix_spawn(&pid, path.c_str(), &actions, &attributes, arguments.data(),
-                                  child_environment().data());
-  posix_spawnattr_destroy(&attributes);
-  posix_spawn_file_actions_destroy(&actions);
+  const int failure = spawn_process(options, pid);
   if (failure != 0) return vxlan::errno_error(failure, "start " + name);
   return open(pid);
 }

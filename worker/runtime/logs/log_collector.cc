@@ -17,6 +17,7 @@
 
 #include "base/codec/option_text.h"
 #include "base/runtime/program.h"
+#include "base/runtime/spawn.h"
 #include "base/types/ip.h"
 
 namespace shoal::worker {
@@ -181,16 +182,10 @@ Status LogCollector::connect_tls() {
     if (pipe2(errors.data(), O_CLOEXEC) != 0) return socket_error();
     tls_errors_ = UniqueFd(errors[0]);
     const UniqueFd their_errors(errors[1]);
-    std::vector<std::string> words = tls_command(config_);
-    std::vector<char*> arguments(words.size() + 1);
-    std::ranges::transform(words, arguments.begin(), [](std::string& word) { return word.data(); });
-    tls_client_ = fork();
-    if (tls_client_ < 0) return socket_error();
-    if (tls_client_ == 0) {
-      for (const int file : {0, 1, 2}) dup2(file == 2 ? errors[1] : data[1], file);
-      execvp(arguments[0], arguments.data());
-      std::perror("TLS needs the program openssl");
-      _exit(1);
+    const int error =
+        spawn_process({tls_command(config_), {data[1], data[1], errors[1]}}, tls_client_);
+    if (error != 0) {
+      return unavailable(std::string("TLS needs the program openssl: ") + std::strerror(error));
     }
   }
   SHOAL_TRY(await_text(tls_errors_.get(), "CONNECTION ESTABLISHED", kConnectMs));

@@ -28,7 +28,6 @@ constexpr uint64_t kBacklogFreeBytes = 256U << 10;
 constexpr unsigned kLingerSeconds = 10;
 constexpr int64_t kMinRetryMs = 10;
 constexpr int64_t kMaxRetryMs = 4000;
-constexpr int kMaxInheritedFile = 64;
 
 volatile std::sig_atomic_t logger_has_exited = 0;
 
@@ -178,7 +177,9 @@ void LogForwarder::start() {
   const bool joined = std::ranges::all_of(
       namespaces_, [](const UniqueFd& each) { return setns(each.get(), 0) == 0; });
   // Others learn from the container's pipes and the control pipe that shoal-log has exited.
-  for (int file = 3; file < kMaxInheritedFile; ++file) {
+  const int last_kept = std::max(backlog_.get(), woken.get());
+  closefrom(last_kept + 1);
+  for (int file = 3; file < last_kept; ++file) {
     if (file != backlog_.get() && file != woken.get()) close(file);
   }
   std::signal(SIGUSR1, start_lingering);
