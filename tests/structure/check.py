@@ -10,6 +10,7 @@ import sys
 import time
 from pathlib import Path
 
+import child_processes
 import error_text
 import health_codes
 import layering
@@ -26,7 +27,7 @@ def violations(root, cache=None):
     ratchet = json.loads(ratchet_file.read_text()) if ratchet_file.exists() else {}
     return [*layering.check(tree), *text_rules.check(tree, ratchet, cache),
             *named_tests.check(tree), *links.check(tree), *health_codes.check(tree),
-            *remedies.check(tree), *error_text.check(tree)]
+            *remedies.check(tree), *error_text.check(tree), *child_processes.check(tree)]
 
 
 def main():

@@ -73,6 +73,11 @@ class Planted(unittest.TestCase):
         found = error_text.check(source_tree.load(self.root))
         self.assertEqual([violation.line for violation in found], [10])
 
+    def test_a_child_that_inherits_descriptors(self):
+        for call in ("fork()", "posix_spawnp(pid)", "std::system(command)"):
+            self.plant("raft/storage/store.cc", f"int start() {{ return {call}; }}\n")
+            self.expect("raft/storage/store.cc", "inherits descriptors")
+
     def test_a_finding_without_an_entry(self):
         self.plant("docs/troubleshooting.md", "# Troubleshooting\n")
         self.plant("gossip/wire.h", '#pragma once\n\nauto found = note_finding("no-space", {});\n')

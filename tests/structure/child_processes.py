@@ -1,0 +1,28 @@
+"""Checks that product code starts children with spawn_process(), which closes other descriptors.
+
+A child that runs no other program may come from fork(), and must then close them itself.
+"""
+import re
+
+from error_text import COMMENT, NOT_PRODUCT
+from tree import Violation
+
+EXEMPT = {
+    "base/runtime/spawn.cc": "it is that function",
+    "worker/dns/server/test_net.cc": "only tests link it",
+    "worker/runtime/logs/log_main.cc": "the parent exits, and the child takes its place",
+}
+START = re.compile(r"(?<![\w.>])(posix_spawnp?|popen|system|v?fork|forkpty)\(")
+CLOSE = re.compile(r"\b(?:closefrom|close_range)\(")
+
+
+def check(tree):
+    for path in tree.cpp():
+        if NOT_PRODUCT.match(path) or path in EXEMPT or not START.search(tree.text(path)):
+            continue
+        code = COMMENT.sub("", tree.text(path))
+        for call in START.finditer(code):
+            if call[1] != "fork" or not CLOSE.search(code):
+                yield Violation(path, code.count("\n", 0, call.start()) + 1,
+                                "starts a child that inherits descriptors",
+                                "the child keeps ports bound: use base/runtime/spawn.h")
