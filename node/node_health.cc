@@ -80,7 +80,10 @@ void Node::add_cluster_warnings(std::vector<HealthWarning>& out) const {
   if (const auto warning = guard.warning()) out.push_back(*warning);
   if (worker_view_->refused()) {
     out.push_back({"node-rejected", "the managers reject this node (" + error.message + ")",
-                   "it was probably removed; use `shoal leave --force`, then join again"});
+                   worker_view_->removed() ? "it stops its tasks and keeps their volumes; use "
+                                             "`shoal leave --force`, then join again"
+                                           : "it was probably removed, but its tasks keep running; "
+                                             "use `shoal leave --force`, then join again"});
   } else if (!error.message.empty() && !guard.refused() && (!status || !status->cut_off)) {
     out.push_back({"no-manager", "no manager is reachable (" + error.message + ")",
                    "check that the managers run, and that this host can connect to their cluster "

@@ -391,9 +391,16 @@ void WorkerPart::relocate(const Identity& identity, const Underlay& underlay,
 }
 
 void WorkerPart::on_session(bool active, const HostPort& manager, const Error& error) {
+  // A later attempt may reach only a follower, whose answer does not undo the removal.
+  if (removed_ && !active) return worker_->on_session(false);
   const bool known = refused();
   session_error_ = active ? Error{} : error;
-  if (refused() && !known) {
+  removed_ = session_->fence().confirms_removal(session_error_);
+  if (removed_) {
+    log::warn("session", "this node was removed from the cluster; stopping its tasks manager={}",
+              manager.str());
+    if (tasks_) tasks_->evict();
+  } else if (refused() && !known) {
     log::error("session",
                "the managers reject this node; containers and networks keep working error={}",
                error.message);

@@ -68,6 +68,8 @@ class WorkerPart final : public worker::SessionObserver, public ObservedWorker {
   const Error& session_error() const { return session_error_; }
   // The managers said that this node is not theirs (any more).
   bool refused() const;
+  // Whether a leader has confirmed the removal of this node, which then runs no tasks.
+  bool removed() const { return removed_; }
 
   // Blocks, not on the strand: no task is started, stopped or told of any more.
   void end_tasks();
@@ -118,6 +120,7 @@ class WorkerPart final : public worker::SessionObserver, public ObservedWorker {
   gossip::Location gossip_location_;
   Ip source_;  // Underlay::source
   std::string generation_path_;
+  bool removed_ = false;
   Error session_error_;
   std::mutex mutex_;  // guards registered_ and the members after it
   std::condition_variable_any registered_changed_;

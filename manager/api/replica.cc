@@ -2,6 +2,8 @@
 
 #include <array>
 
+#include "model/node_removal.h"
+
 namespace shoal::manager {
 
 void change(Replica& replica, std::function<Result<Command>()> build, AnswerDone done) {
@@ -45,11 +47,7 @@ Status admit(const Store& store, const Caller& caller, Method method) {
     return permission_denied("the certificate of node " + caller.node.str() +
                              " belongs to another cluster");
   }
-  if (store.was_removed(caller.node)) {
-    return permission_denied("node " + caller.node.str() +
-                             " was removed from the cluster: run `shoal leave --force` on it, and "
-                             "join it again");
-  }
+  if (store.was_removed(caller.node)) return node_removed_error(caller.node, *cluster);
   const bool needs_manager = method == Method::kRaft || method == Method::kCluster;
   const Node* node = store.node(caller.node);
   if (needs_manager && node != nullptr && node->spec.role != Role::kManager) {

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/types/error_reason.h"
 #include "manager/control/commands.h"
 
 namespace shoal::manager {
@@ -96,6 +97,11 @@ TEST_F(ReplicaTest, CertificatesOutliveNeitherRemovalNorDemotionNorTheirCluster)
   EXPECT_EQ(refusal(other, Method::kCluster), ErrorClass::kPermissionDenied);
   apply(Command{{1}, 1, RemoveNode{node_id('w'), true}});
   EXPECT_EQ(refusal(caller('w', Role::kWorker), Method::kDispatch), ErrorClass::kPermissionDenied);
+  const auto reason = [this](const Caller& of) {
+    return admit(replica_.store(), of, Method::kDispatch).error().reason;
+  };
+  EXPECT_EQ(reason(caller('w', Role::kWorker)), ErrorReason::kNodeRemoved);
+  EXPECT_EQ(reason(other), ErrorReason::kNone);
 }
 
 TEST_F(ReplicaTest, OnlyACurrentManagerMayActForAnotherNode) {

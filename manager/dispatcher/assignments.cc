@@ -4,6 +4,7 @@
 
 #include "manager/dispatcher/dispatcher.h"
 #include "model/nat.h"
+#include "model/node_removal.h"
 #include "model/task_conditions.h"
 
 namespace shoal::manager {
@@ -124,10 +125,11 @@ void Dispatcher::note_node(const Node& node, bool removed, Instant now) {
   board_.note_changed();
   nat_.node_changed(node.id);
   if (removed) {
+    const Error error = node_removed_error(node.id, *store_.cluster());
     board_.report(node.id, {});
     for (const auto& [stream, claim] : std::map(claims_)) {
       if (sessions_.at(stream).node != node.id) continue;
-      close(stream, permission_denied("node " + node.id.str() + " was removed from the cluster"));
+      close(stream, error);
     }
     if (const auto it = health_.find(node.id); it != health_.end()) {
       if (!it->second.expired) deadlines_.erase({it->second.deadline, node.id});
@@ -136,8 +138,7 @@ void Dispatcher::note_node(const Node& node, bool removed, Instant now) {
     wishes_.erase(node.id);
     gate_.give_up(node.id);
     if (const auto session = by_node_.find(node.id); session != by_node_.end()) {
-      close(session->second,
-            permission_denied("node " + node.id.str() + " was removed from the cluster"));
+      close(session->second, error);
     }
     if (known == public_.end()) return;
     public_.erase(known);

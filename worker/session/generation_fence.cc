@@ -4,6 +4,7 @@
 
 #include "base/codec/bytes.h"
 #include "base/codec/crc32c.h"
+#include "base/types/error_reason.h"
 
 namespace shoal::worker {
 namespace {
@@ -39,6 +40,17 @@ bool GenerationFence::tick(Instant now) {
   if (now < next_deadline()) return false;
   expired_ = true;
   return true;
+}
+
+bool GenerationFence::confirms_removal(const Error& error) const {
+  if (error.reason != ErrorReason::kNodeRemoved) return false;
+  const std::string& text = error.subject;
+  uint64_t generation = 0;
+  if (std::from_chars(text.data(), text.data() + text.size(), generation).ec != std::errc()) {
+    return false;
+  }
+  const uint64_t own = record_.generation.value_or(generation);
+  return generation == own || (generation > own && may_advance());
 }
 
 Instant GenerationFence::next_deadline() const {

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/types/error.h"
 #include "base/types/ip.h"
 #include "base/types/time.h"
 
@@ -41,6 +42,10 @@ class GenerationFence {
   // Returns true once after each loss of a session, when the patience has run out.
   bool tick(Instant now);
   Instant next_deadline() const;
+
+  // Returns true if a leader that the node would follow has ended a session with `error` because
+  // the node was removed. Each side of a split may remove the nodes that work for the other side.
+  bool confirms_removal(const Error& error) const;
 
   bool may_advance() const { return expired_; }
   const Record& record() const { return record_; }

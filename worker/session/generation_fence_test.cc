@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "model/node_removal.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -24,6 +26,22 @@ TEST(GenerationFence, ANodeAdvancesOnlyAfterItHasWaitedForItsOwnManagers) {
   fence.on_registered(7, former_managers());
   EXPECT_FALSE(fence.may_advance());
   EXPECT_EQ(fence.record(), (GenerationFence::Record{7, former_managers()}));
+}
+
+TEST(GenerationFence, OnlyALeaderThatTheNodeWouldFollowCanRemoveIt) {
+  const auto removal_in = [](uint64_t generation) {
+    manager::Cluster cluster;
+    cluster.generation = generation;
+    return manager::node_removed_error(NodeId(), cluster);
+  };
+  GenerationFence fence({7, {}}, Instant{});
+  EXPECT_TRUE(fence.confirms_removal(removal_in(7)));
+  EXPECT_FALSE(fence.confirms_removal(permission_denied(removal_in(7).message)));
+  EXPECT_FALSE(fence.confirms_removal(removal_in(8)));
+  fence.tick(Instant{} + GenerationFence::kPatience);
+  EXPECT_TRUE(fence.confirms_removal(removal_in(8)));
+  EXPECT_FALSE(fence.confirms_removal(removal_in(6)));
+  EXPECT_TRUE(GenerationFence({}, Instant{}).confirms_removal(removal_in(6)));
 }
 
 TEST(GenerationFence, ANodeNeverGoesBack) {

@@ -45,6 +45,7 @@ bool is_known(const TaskStatus& status, const TaskStatus& by_managers) {
 }  // namespace
 
 void TaskCore::assign(const Assignments& news, Moment at) {
+  evicted_ = false;
   std::vector<TaskId> touched = news.removed_tasks;
   if (news.complete) {
     for (const auto& [id, held] : held_) touched.push_back(id);
@@ -64,6 +65,17 @@ void TaskCore::assign(const Assignments& news, Moment at) {
   assigned_ = assigned_ || news.complete;
   if (assigned_ && !looked_ && (news.complete || !news.tasks.empty())) look();
   for (const TaskId& id : touched) advance(id, at);
+}
+
+void TaskCore::evict(Moment at) {
+  assigned_ = evicted_ = true;
+  std::vector<TaskId> all;
+  for (auto& [id, held] : held_) {
+    held.assigned = false;
+    all.push_back(id);
+  }
+  if (!looked_) look();
+  for (const TaskId& id : all) advance(id, at);
 }
 
 void TaskCore::take(const AssignedTask& task, bool complete, Moment at) {
@@ -312,7 +324,9 @@ void TaskCore::advance(const TaskId& id, Moment at) {
   if (!looked_ || retries_.contains(id)) return;
   const bool runs = held.has(State::kRuns);
   if (!held.assigned) {
-    if (runs && held.disposal == Kind::kKeepVolumes) held.disposal = Kind::kKeepContainer;
+    if (runs && !evicted_ && held.disposal == Kind::kKeepVolumes) {
+      held.disposal = Kind::kKeepContainer;
+    }
     return step(id, held, runs ? Kind::kStop : held.disposal);
   }
   if (is_over(held.status)) {

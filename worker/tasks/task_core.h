@@ -106,6 +106,9 @@ class TaskCore {
   static constexpr size_t kMostMessage = 500;  // of a report, bytes; the managers take twice that
 
   void assign(const Assignments& news, Moment at);
+  // The node was removed from the cluster. Stops all tasks and removes their containers, but keeps
+  // their volumes. It needs no earlier assignments.
+  void evict(Moment at);
   // Answers kLook.
   void looked(const Result<Found>& found, Moment at);
   // A container of a task is not what it was.
@@ -180,6 +183,7 @@ class TaskCore {
   PullBackoff backoff_;
   Backoff look_backoff_{kTryAgain, kMaxTryAgain};
   bool assigned_ = false;
+  bool evicted_ = false;  // until the next assignments
   bool host_stopping_ = false;
   bool looking_ = false;
   bool looked_ = false;

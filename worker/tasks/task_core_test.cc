@@ -348,6 +348,22 @@ TEST_F(TaskCoreTest, AfterAStartThingsAreAsTheyAre) {
   EXPECT_THAT(core_.take_steps(), IsEmpty());
 }
 
+TEST_F(TaskCoreTest, ARemovedNodeStopsItsTasksAndKeepsTheirVolumes) {
+  run('a');
+  core_.evict(at());
+  const TaskStep stop = take(Kind::kStop);
+  change('a', State::kEnded);
+  core_.done(stop, {""}, at());
+  core_.done(take(Kind::kKeepVolumes), {""}, at());
+  EXPECT_EQ(core_.next_deadline(), Instant::max());
+}
+
+TEST_F(TaskCoreTest, ADaemonThatStartsOnARemovedNodeStopsTheTasksThatItFinds) {
+  core_.evict(at());
+  look({{id_of('a'), {"a", State::kRuns, Health::kUnchecked, 0, 0}}});
+  take(Kind::kStop);
+}
+
 TEST_F(TaskCoreTest, AnEndedTaskThatIsOnlyOmittedKeepsItsVolumes) {
   run('a');
   change('a', State::kEnded);

@@ -85,6 +85,11 @@ void TaskRunner::on_assignments(const Assignments& news) {
   turn_soon();
 }
 
+void TaskRunner::evict() {
+  core_.evict(now());
+  turn_soon();
+}
+
 void TaskRunner::set_host_stopping(bool stopping) {
   if (core_.is_host_stopping() == stopping) return;
   core_.set_host_stopping(stopping, now());

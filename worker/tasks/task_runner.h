@@ -30,6 +30,8 @@ class TaskRunner {
 
   // After the catalogue has them.
   void on_assignments(const Assignments& news);
+  // For a node that was removed from the cluster; see TaskCore.
+  void evict();
   // Applies to the templates of tasks that are created from now on.
   void set_hostname(const std::string& hostname) { place_.hostname = hostname; }
   // For a shutdown of the host; see TaskCore.
