@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/runtime/events.h"
+#include "model/network_protections.h"
 #include "model/wire/common_wire.h"
 #include "proto/control.pb.h"
 #include "worker/host/drivers/network_options.h"
@@ -58,6 +59,12 @@ bool create(LocalNetworks& local, const std::shared_ptr<ClusterCall>& call) {
     return true;
   }
   if (spec->swarm_scope) return check_for_managers(*spec, *call);
+  const auto same = local.book().find_network(spec->name);
+  const bool exists = same && (*same)->spec.name == spec->name;
+  if (const Status valid = manager::check_protections(*spec); !valid && !exists) {
+    call->done(valid);
+    return true;
+  }
   local.create(std::move(*spec), [call](const Result<manager::Network>& made) {
     if (!made) return call->done(made.error());
     events::emit("network", "create", made->id.str(), network_attributes(made->spec));

@@ -13,6 +13,7 @@
 #include "manager/control/queries.h"
 #include "manager/orchestrator/network_labels.h"
 #include "model/nat.h"
+#include "model/network_protections.h"
 #include "model/policy/networks.h"
 #include "model/rules/rules.h"
 #include "model/swarm_vnis.h"
@@ -164,6 +165,9 @@ Result<Command> create_network(const Store& store, NetworkSpec spec,
   const auto sent = spec.options;
   op.spec =
       SHOAL_TRY(normalise(std::move(spec), cluster != nullptr && cluster->encrypt_by_default));
+  // A script that repeats the creation of a stored network expects to hear that it exists.
+  const auto same = store.find_network(op.spec.name);
+  if (!same || (*same)->spec.name != op.spec.name) SHOAL_TRY(check_protections(op.spec));
   // Its subnets and options concern only the nodes.
   if (op.spec.swarm_scope) return propose(store, op, draw);
   choose_back_end(op.spec, store.nodes());

@@ -7,6 +7,7 @@
 #include "manager/orchestrator/network_labels.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_homes.h"
+#include "model/policy/label_text.h"
 #include "model/policy/networks.h"
 #include "model/settings/service_labels.h"
 
@@ -47,6 +48,22 @@ ServiceLabels added_since(const ServiceLabels& old, ServiceLabels now) {
   return now;
 }
 
+// A policy must not end when an older manager becomes the leader.
+Status check_managers_parse(const Store& store, const ServiceSpec& spec, const Service* before) {
+  for (const auto& label : spec.labels) {
+    if (!policy::needs_newer_parser(label.first, label.second)) continue;
+    if (before != nullptr && std::ranges::count(before->spec.labels, label) != 0) continue;
+    for (const Node* node : store.nodes()) {
+      if (node->spec.role != Role::kManager) continue;
+      if (node->description.state_version > kPolicyVersion) continue;
+      return unimplemented("cannot use this value of label " + label.first + ", because manager " +
+                           store.node_name(node->id) +
+                           " runs an older shoald: write it on one line and in lower case");
+    }
+  }
+  return ok_status();
+}
+
 }  // namespace
 
 Status check_network_labels(const Store& store, const ServiceSpec& spec, const Service* before,
@@ -81,6 +98,7 @@ Status check_service_labels(const Store& store, const ServiceSpec& spec, const S
     if (!problem.refused || std::ranges::count(known, problem) != 0) continue;
     return invalid_argument(problem.cause + ": " + problem.remedy);
   }
+  SHOAL_TRY(check_managers_parse(store, spec, before));
   SHOAL_TRY(check_network_labels(store, spec, before, summarize));
   const ServiceLabels labels = parse_slot_labels(spec);
   const bool was_stable = before != nullptr && parse_slot_labels(before->spec).stable;

@@ -5,7 +5,8 @@
 #include <optional>
 #include <string_view>
 
-#include "base/codec/nearest.h"
+#include "model/near_miss.h"
+#include "model/policy/label_text.h"
 #include "model/policy/networks.h"
 #include "model/policy/rules.h"
 #include "model/quote.h"
@@ -13,6 +14,8 @@
 
 namespace shoal::manager {
 namespace {
+
+using policy::is_like_policy_key;
 
 constexpr std::string_view kLabelPrefix = "shoal.";
 constexpr char kUpdateLabel[] = "shoal.update";
@@ -26,16 +29,24 @@ constexpr std::string_view kBindSuffix = ".ip";
 // Each address is probed, renewed and announced separately.
 constexpr size_t kMaxFloatingAddresses = 16;
 
+// A YAML block scalar has line breaks around the items of a list.
+std::string_view trimmed_item(std::string_view item) {
+  constexpr std::string_view kSpace = " \t\r\n";
+  item.remove_prefix(std::min(item.find_first_not_of(kSpace), item.size()));
+  return item.substr(0, item.find_last_not_of(kSpace) + 1);
+}
+
 std::optional<std::vector<std::string>> parse_task_prefixes(std::string_view text) {
   std::vector<std::string> out;
   while (true) {
-    const std::string_view item = text.substr(0, text.find(','));
+    const size_t comma = text.find(',');
+    const std::string_view item = trimmed_item(text.substr(0, comma));
     const bool plain =
         item.find_first_not_of("0123456789abcdefghijklmnopqrstuvwxyz") == std::string_view::npos;
     if (!plain || item.size() < kShortTaskId || item.size() > kIdLength) return std::nullopt;
     out.emplace_back(item);
-    if (item.size() == text.size()) return out;
-    text.remove_prefix(item.size() + 1);
+    if (comma == std::string_view::npos) return out;
+    text.remove_prefix(comma + 1);
   }
 }
 
@@ -75,9 +86,14 @@ Status read_release(const Label& label, const ServiceSpec&, ServiceLabels& out) 
 
 template <auto kParse, auto kDirection>
 Status read_rules(const Label& label, const ServiceSpec&, ServiceLabels& out) {
-  SHOAL_TRY(kParse(label.second));
-  out.policy.*kDirection = label.second;
+  std::string text = policy::with_lowercase_protocols(label.second);
+  SHOAL_TRY(kParse(text));
+  out.policy.*kDirection = std::move(text);
   return ok_status();
+}
+
+std::optional<LabelProblem> check_rules(const Label& label, const ServiceSpec&) {
+  return policy::find_misread_rules(label.first, label.second);
 }
 
 Status read_policy_mode(const Label& label, const ServiceSpec&, ServiceLabels& out) {
@@ -97,8 +113,7 @@ Status read_floating(const Label& label, const ServiceSpec& spec, ServiceLabels&
   const std::string& text = label.second;
   for (size_t start = 0; start <= text.size();) {
     const size_t end = std::min(text.find(',', start), text.size());
-    std::string item = text.substr(start, end - start);
-    item.erase(item.find_last_not_of(' ') + 1).erase(0, item.find_first_not_of(' '));
+    const std::string_view item = trimmed_item(std::string_view(text).substr(start, end - start));
     const Result<Ip> address = Ip::parse(item);
     if (!address || !is_floating_candidate(*address)) {
       return invalid_argument(quote_input(item) + " is not a unicast address for a LAN");
@@ -191,11 +206,11 @@ constexpr LabelRow kLabelRows[] = {
     {kStableLabel, "true or false", read_stable, check_stable},
     {kReleaseLabel, "task IDs of at least 12 characters, separated by commas", read_release},
     {policy::kInLabel, "a list such as \"api:5432, self, container:backup\", or none",
-     read_rules<policy::parse_in_rules, &PolicyText::in>},
+     read_rules<policy::parse_in_rules, &PolicyText::in>, check_rules},
     {policy::kOutLabel, "a list such as \"192.0.2.0/24:53/udp, internet:443\", or none",
-     read_rules<policy::parse_out_rules, &PolicyText::out>},
+     read_rules<policy::parse_out_rules, &PolicyText::out>, check_rules},
     {policy::kPublishedLabel, "a list such as \"192.0.2.0/24:8080, [2001:db8::/32]\", or none",
-     read_rules<policy::parse_published_rules, &PolicyText::published>},
+     read_rules<policy::parse_published_rules, &PolicyText::published>, check_rules},
     {policy::kModeLabel, "audit or enforce", read_policy_mode},
     {kFloatingLabel, "at most 16 IP addresses without a prefix length, separated by commas",
      read_floating, check_floating},
@@ -213,18 +228,18 @@ const LabelRow* find_label_row(std::string_view key) {
   return nullptr;
 }
 
-// Returns whether the key is that of a policy label, or a likely typo of one.
-bool is_like_policy_key(const std::string& key) {
-  const std::string lower = folded(key);
-  if (!lower.starts_with("shoal")) return false;
-  const auto is_close = [&lower](const char* known) { return resembles(lower, known); };
-  return lower.starts_with("shoal.allow") || lower.starts_with("shoal.policy") ||
-         is_close(policy::kInLabel) || is_close(policy::kOutLabel) ||
-         is_close(policy::kPublishedLabel) || is_close(policy::kModeLabel);
+// These labels keep a workload closed, or with its data.
+bool is_like_protective_key(const std::string& key) {
+  const std::string name = words_after_shoal(key);
+  if (name.empty()) return false;
+  const std::string before_port = name.substr(0, name.find_first_of("0123456789"));
+  return is_like_policy_key(key) || name.starts_with("stable") || is_typo_of(name, "stable") ||
+         is_typo_of(name, "datanodes") || is_typo_of(before_port, "publish") ||
+         (name.starts_with("publish") && (name != before_port || name.ends_with("ip")));
 }
 
 bool is_shoal_key(const std::string& key) {
-  return key.starts_with(kLabelPrefix) || is_like_policy_key(key);
+  return key.starts_with(kLabelPrefix) || is_like_protective_key(key);
 }
 
 // A workload must not look protected when it is open, so some typos are refused.
@@ -241,7 +256,7 @@ LabelProblem unknown_label(const std::string& key) {
   std::string valid;
   for (const LabelRow& row : kLabelRows) valid.append(valid.empty() ? "" : ", ").append(row.key);
   LabelProblem out = unknown_label(key, valid);
-  out.refused = out.refused || key.starts_with(kBindPrefix);
+  out.refused = is_like_protective_key(key) || key.starts_with(kBindPrefix);
   return out;
 }
 
@@ -350,8 +365,9 @@ std::vector<LabelProblem> find_container_label_problems(const Labels& labels) {
     } else if (auto problem = label_problem(label, {})) {
       out.push_back(*std::move(problem));
     } else if (key == policy::kInLabel &&
-               std::ranges::count(*policy::parse_in_rules(label.second), policy::PeerKind::kSelf,
-                                  &policy::PeerRule::kind) != 0) {
+               std::ranges::count(
+                   *policy::parse_in_rules(policy::with_lowercase_protocols(label.second)),
+                   policy::PeerKind::kSelf, &policy::PeerRule::kind) != 0) {
       out.push_back({"the rule self in label " + key + " applies only to a service",
                      "name the other containers with container:NAME"});
     }

@@ -5,6 +5,7 @@
 
 #include "base/types/error_reason.h"
 #include "model/container/name_rules.h"
+#include "model/network_protections.h"
 #include "model/rules/rules.h"
 #include "node/config/address_pools.h"
 #include "node/config/value_errors.h"
@@ -170,7 +171,11 @@ void drop_unknown_bridge_options(Table& options, Config& out) {
     const auto parsed = worker::parse_bridge_options({{option.first, ""}});
     const bool unknown = !parsed && (parsed.error().code == ErrorClass::kUnimplemented ||
                                      parsed.error().reason == ErrorReason::kUnknownBridgeOption);
-    if (unknown) {
+    const auto missed =
+        manager::find_missed_protections({.driver = "bridge", .options = {{option.first, ""}}});
+    if (unknown && !missed.empty()) {
+      note_unapplied("default-network-opts: " + missed[0].cause + "; " + missed[0].remedy, out);
+    } else if (unknown) {
       out.notes.push_back("unsupported bridge option " + told(option.first) +
                           " in default-network-opts is ignored");
     }

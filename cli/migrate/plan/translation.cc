@@ -5,6 +5,7 @@
 #include "base/codec/text.h"
 #include "base/types/ip.h"
 #include "model/network_options.h"
+#include "model/network_protections.h"
 #include "model/rules/rules.h"
 
 namespace shoal::cli::migrate {
@@ -92,12 +93,28 @@ std::string owner_of_subnet(const Situation& situation, const std::string& subne
   return "";
 }
 
+// Swarm ignores these options, and Shoal would refuse the network.
+void drop_missed_protections(Value& request, Remarks& remarks) {
+  manager::NetworkSpec spec{.driver = "overlay", .internal = flag_at(request, "Internal")};
+  for (const auto& [key, value] : members_at(request, "Options")) {
+    spec.options[key] = entry_at(request, "Options", key);
+  }
+  for (const manager::MissedProtection& missed : manager::find_missed_protections(spec)) {
+    if (!missed.refused) continue;
+    drop_entry(request, "Options", missed.key);
+    remarks.differences.push_back("As in Swarm, " + missed.cause +
+                                  ". The option is left out. In the stack file, " + missed.remedy +
+                                  ".");
+  }
+}
+
 void translate_overlay(const Value& network, const Situation& situation, Value& request,
                        Remarks& remarks) {
   put(request, "Options", members_at(network, "Options"));
   drop_entry(request, "Options", manager::kVniOption);
   // Swarm encrypts whatever the value is, but in Shoal "false" turns encryption off.
   if (at(request, "Options").find("encrypted") != nullptr) put(request, "Options.encrypted", "");
+  drop_missed_protections(request, remarks);
   if (flag_at(network, "Ingress")) return;
   for (const Value& range : items_at(network, "IPAM.Config")) {
     const std::string subnet = text_at(range, "Subnet");
