@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 
 #include "manager/orchestrator/handover_fixture.h"
+#include "manager/orchestrator/service_warnings.h"
 
 namespace shoal::manager {
 namespace {
@@ -189,6 +190,16 @@ TEST_F(NodeOffers, AnUpdateKeepsASummaryWithASemicolon) {
   offer("h1", {"gpu=a"});
   pass(2);
   EXPECT_EQ(status().message, "first; second");
+}
+
+TEST(UnreservedResources, TheRemedyAsksForEachKindByNumber) {
+  Service service;
+  service.spec.name = "web";
+  const HealthWarning named =
+      unreserved_warning(service, {{"gpu", 1, ""}, {"ssd", 0, "a"}, {"ssd", 0, "b"}});
+  EXPECT_THAT(named.cause, HasSubstr("cannot ask for a unit by name"));
+  EXPECT_THAT(named.remedy, HasSubstr("-add gpu=1 --generic-resource-add ssd=2 web`"));
+  EXPECT_THAT(unreserved_warning(service, {{"", 1, ""}}).remedy, HasSubstr("a corrected list"));
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #include "manager/orchestrator/service_warnings.h"
 
+#include <algorithm>
 #include <string>
 
 #include "manager/orchestrator/network_labels.h"
@@ -72,7 +73,7 @@ HealthWarning waiting_drain_warning(const Store& store, const Service& service, 
 HealthWarning unapplied_log_warning(const Service& service, const std::string& setting) {
   return {"setting-ignored",
           "service \"" + service.spec.name + "\": its " + setting +
-              " is not applied, because an older shoald stored it",
+              " is not applied, because an option is invalid or an older shoald stored it",
           "run `docker service update --force " + service.spec.name +
               "`, which replaces the tasks; if the warning stays, correct the log options"};
 }
@@ -80,17 +81,26 @@ HealthWarning unapplied_log_warning(const Service& service, const std::string& s
 HealthWarning unreserved_warning(const Service& service, const GenericResources& ignored) {
   const std::string& name = service.spec.name;
   std::string list;
-  for (const GenericResource& one : ignored)
+  GenericResources counted;
+  for (const GenericResource& one : ignored) {
     list += (list.empty() ? "" : ", ") + resource_text(one);
-  // Any change of the list makes the managers reserve all of it.
-  const std::string& kind = ignored.front().kind;
-  const std::string first = resource_text({kind, units_of(ignored, kind), {}});
-  return {"setting-ignored",
-          "service \"" + name + "\": its generic resources (" + printable(list) +
-              ") are not reserved, because an older shoald stored them",
-          "add them to node-generic-resources on a node and run `shoal service update "
-          "--generic-resource-add " +
-              printable(first) + " " + name + "`, or deploy the service without them"};
+    if (std::ranges::count(counted, one.kind, &GenericResource::kind) != 0) continue;
+    counted.push_back({one.kind, units_of(ignored, one.kind), {}});
+  }
+  const Status valid = check_requested(ignored);
+  const std::string cause =
+      "service \"" + name + "\": its generic resources (" + printable(list) + ") are not reserved" +
+      (valid ? ", because an older shoald stored them" : ": " + valid.error().message);
+  if (!check_requested(counted)) {
+    return {"setting-ignored", cause, "deploy the service with a corrected list, or without one"};
+  }
+  std::string command = "shoal service update ";
+  for (const GenericResource& one : counted) {
+    command += "--generic-resource-add " + resource_text(one) + " ";
+  }
+  return {"setting-ignored", cause,
+          "add them to node-generic-resources on a node and run `" + command + name +
+              "`, or deploy the service without them"};
 }
 
 const Node* node_without_stable_slots(const Store& store) {

@@ -17,7 +17,6 @@ using manager::GenericResources;
 constexpr std::array<std::string_view, 4> kGenericPath = {"TaskTemplate", "Resources",
                                                           "Reservations", "GenericResources"};
 
-// The managers check the values, so that a list that 0.2.0 stored can always be sent again.
 GenericResources resources_in(const JsonInput& list) {
   GenericResources out;
   for (const JsonInput& item : list.items()) {
@@ -31,7 +30,7 @@ GenericResources resources_in(const JsonInput& list) {
   return out;
 }
 
-// Only 0.2.0 stored the list in place of JSON that was not generated.
+// Only an unreserved list is stored in place of JSON that was not generated.
 GenericResources resources_in(const services::DockerForm::Override& change) {
   const auto steps = static_cast<size_t>(change.path_size());
   if (change.generated_hash() != 0 || steps > kGenericPath.size() ||
@@ -46,8 +45,13 @@ GenericResources resources_in(const services::DockerForm::Override& change) {
 }
 
 Status read_generic_resources(const Reading& reading) {
+  const GenericResources list = resources_in(reading.in);
+  if (const Status valid = manager::check_requested(list); !valid) {
+    warn_of_ignored(reading.in, valid.error().message, reading.warnings);
+    return ok_status();
+  }
   *service_in(reading.message).mutable_task()->mutable_generic_resources() =
-      manager::wire::to_wire(resources_in(reading.in));
+      manager::wire::to_wire(list);
   return ok_status();
 }
 

@@ -2,7 +2,8 @@
 //
 // Release 0.2.0 accepted a service's generic resources and reserved nothing. It kept them only in
 // the spec's DockerForm. No node of such a cluster need offer them, so they stay unreserved until a
-// client changes the list.
+// client changes the list. A new list that cannot be reserved, such as one that names a unit, is
+// kept in the same way.
 #pragma once
 
 #include "model/objects.h"
@@ -16,7 +17,7 @@ extern const Codec kGenericResources;
 
 Value generic_resources_value(const manager::wire::WireResources& resources);
 
-// Returns the generic resources that 0.2.0 stored for a service with this ServiceSpec.docker_form.
+// Returns the generic resources that a service has only in this ServiceSpec.docker_form.
 manager::GenericResources unreserved_resources(const std::string& docker_form);
 
 }  // namespace shoal::settings

@@ -161,7 +161,13 @@ std::string unapplied_log_setting(const manager::ServiceSpec& spec) {
   for (const auto& [key, text] : driver["Options"].members()) {
     if (!stored.log_options().contains(key)) options[key] = text.string();
   }
-  return log_setting_since_0_3(driver["Name"].string(), options);
+  const std::string name = driver["Name"].string();
+  std::string setting = log_setting_since_0_3(name, options);
+  // The form omits the name json-file if the generated JSON has it too.
+  if (setting.empty() && !decode_log_options(name.empty() ? "json-file" : name, options)) {
+    return "log configuration";
+  }
+  return setting;
 }
 
 manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {

@@ -122,6 +122,33 @@ class OneNode(TaskFeatures, DockerTest):
         self.assertEqual(self.inside(self.new_task("later"), "echo $DOCKER_RESOURCE_SSD"), "3\n")
         self.assertEqual(self.api("GET", "/info")["Labels"], ["disk=ssd", "zone=b"])
 
+    def test_a_named_resource_and_an_invalid_log_option_only_raise_warnings(self):
+        def ignored():
+            return [each for each in self.lab.json("h1", "status", "--json")["Health"]
+                    if each["Code"] == "setting-ignored" and '"named"' in each["Cause"]]
+
+        resources = {"Reservations": {"GenericResources": [
+            {"DiscreteResourceSpec": {"Kind": "fpga", "Value": 1}},
+            {"NamedResourceSpec": {"Kind": "disk", "Value": "a"}}]}}
+        created = self.api("POST", "/services/create", {"Name": "named", "TaskTemplate": {
+            "ContainerSpec": {"Image": "busybox", "Args": ["sleep", "600"], "StopSignal": "KILL"},
+            "Resources": resources, "LogDriver": {"Name": "local", "Options": {"a": "b"}}}})
+        self.addCleanup(self.shoal, "service", "rm", "named")
+        self.assertEqual(len(created["Warnings"]), 2)
+        self.new_task("named")
+        wait_until(lambda: len(ignored()) == 2, "both settings are reported")
+        stored = self.api("GET", "/services/named")
+        task = stored["Spec"]["TaskTemplate"]
+        self.assertEqual(task["Resources"], resources)
+
+        task["LogDriver"]["Options"] = {}
+        self.api("POST", "/services/named/update", stored["Spec"],
+                 version=stored["Version"]["Index"])
+        wait_until(lambda: len(ignored()) == 1, "the log's warning ends")
+        self.lab.on("h1", *ignored()[0]["Remedy"].split("`")[1].split(), "--detach")
+        wait_until(lambda: not ignored() and self.tasks("named", "pending"),
+                   "the service waits for its resources")
+
     def test_a_service_sets_the_oom_score(self):
         self.create("flag", "--oom-score-adj", "100")
         spec = self.api("GET", "/services/flag")["Spec"]

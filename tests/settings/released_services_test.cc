@@ -16,7 +16,10 @@
 #include "base/codec/text.h"
 #include "cli/client/service_spec.h"
 #include "cli/commands/test_flags.h"
+#include "model/generic_resources.h"
 #include "model/settings/generic_resource_codec.h"
+#include "model/settings/ignored_settings.h"
+#include "model/settings/invalid_log_settings.h"
 #include "model/settings/service_table.h"
 #include "model/settings/spec_schema.h"
 #include "model/spec/task_spec.h"
@@ -27,6 +30,7 @@ namespace {
 struct ReleasedService {
   Value record;
   control::InspectServiceResponse stored;
+  bool from_0_2 = false;
 
   const Value& operator[](const char* key) const { return *record.find(key); }
   bool has(const char* key) const { return record.find(key) != nullptr; }
@@ -40,6 +44,7 @@ std::vector<ReleasedService> released_services() {
     std::ifstream file(release.path() / "service_specs.jsonl");
     for (std::string line; std::getline(file, line);) {
       ReleasedService& service = out.emplace_back();
+      service.from_0_2 = release.path().filename() == "f571269";
       service.record = JsonInput::parse(line)->value();
       const Bytes bytes = *from_hex(service["stored"].text());
       EXPECT_TRUE(service.stored.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())));
@@ -98,14 +103,12 @@ TEST(ReleasedServices, TheSameBodyIsStoredAsTheSameBytes) {
     services::DockerForm form;
     const Value sent = received_spec(service["sent"], form);
     TranslatedSpec translated = translate_spec(sent);
-    // 0.2.0 kept generic resources only in the form, with a warning. They need command version 10.
-    EXPECT_EQ(*manager::wire::from_wire(translated.spec.task().generic_resources()),
-              unreserved_resources(service.spec().docker_form()));
-    translated.spec.mutable_task()->clear_generic_resources();
     ASSERT_TRUE(translated.status.ok()) << translated.status.error().message;
-    // 0.2.0 ignored log drivers and most of their options, and did not store them.
-    if (translated.container.log_driver() != "none") translated.container.clear_log_driver();
-    translated.container.clear_log_options();
+    if (service.from_0_2) {
+      // 0.2.0 ignored log drivers and most of their options, and did not store them.
+      if (translated.container.log_driver() != "none") translated.container.clear_log_driver();
+      translated.container.clear_log_options();
+    }
     services::ServiceSpec spec = api::docker::spec_to_create(translated);
     EXPECT_TRUE(cli::remember_spec(sent, form, spec));
     EXPECT_EQ(spec.DebugString(), service.spec().DebugString());
@@ -114,10 +117,78 @@ TEST(ReleasedServices, TheSameBodyIsStoredAsTheSameBytes) {
       for (const Value& item : *items) warnings.push_back(item.text());
     }
     std::erase_if(warnings, [](const std::string& text) {
-      return text.starts_with("log driver syslog") || text.starts_with("Shoal supports the log") ||
-             text.starts_with("TaskTemplate.Resources.Reservations.GenericResources is ignored");
+      return text.starts_with("log driver syslog") || text.starts_with("Shoal supports the log");
     });
+    for (std::string& text : warnings) {
+      const size_t reason = text.find("nodes advertise no generic resources");
+      if (reason == std::string::npos) continue;
+      text.resize(reason);
+      text += manager::check_requested(unreserved_resources(spec.docker_form())).error().message;
+    }
     EXPECT_THAT(translated.warnings, testing::UnorderedElementsAreArray(warnings));
+  }
+}
+
+// Stores a body as POST /services/create does, and expects the managers to accept the result.
+manager::ServiceSpec accepted_spec(const Value& body, Warnings& warnings) {
+  services::DockerForm form;
+  const Value sent = received_spec(body, form);
+  TranslatedSpec translated = translate_spec(sent);
+  EXPECT_TRUE(translated.status.ok());
+  warnings = translated.warnings;
+  ignore_invalid_log_settings(translated.container, warnings);
+  EXPECT_TRUE(has_valid_log_settings(translated.container));
+  services::ServiceSpec spec = api::docker::spec_to_create(translated);
+  EXPECT_TRUE(cli::remember_spec(sent, form, spec));
+  EXPECT_EQ(cli::restore_spec(spec).json(), sent.json());
+  EXPECT_EQ(api::docker::spec_to_update(spec, translate_spec(sent))->task().DebugString(),
+            spec.task().DebugString());
+  manager::ServiceSpec out;
+  out.docker_form = spec.docker_form();
+  out.task.container = spec.task().container();
+  out.task.reserved.generic = *manager::wire::from_wire(spec.task().generic_resources());
+  EXPECT_TRUE(manager::check_requested(out.task.reserved.generic).ok());
+  return out;
+}
+
+Value body_with(std::string_view path, const std::string& json) {
+  Value body;
+  put_at(body, "TaskTemplate.ContainerSpec.Image", "web:1");
+  put_at(body, path, JsonInput::parse(json)->value());
+  return body;
+}
+
+TEST(ReleasedServices, GenericResourcesThatCannotBeReservedAreAcceptedAndReported) {
+  const auto units = [](const std::string& kind, int count) {
+    return R"({"DiscreteResourceSpec":{"Kind":")" + kind + R"(","Value":)" + std::to_string(count) +
+           "}}";
+  };
+  std::string many = units("k0", 1);
+  for (int i = 1; i <= 16; ++i) many += "," + units("k" + std::to_string(i), 1);
+  for (const std::string& list :
+       {std::string(R"({"NamedResourceSpec":{"Kind":"gpu","Value":"a"}})"), units("gpu", -1),
+        units("gpu", 1) + "," + units("gpu", 2), units("", 1), units("a=b", 1), many}) {
+    SCOPED_TRACE(list);
+    Warnings warnings;
+    const manager::ServiceSpec spec = accepted_spec(
+        body_with("TaskTemplate.Resources.Reservations.GenericResources", "[" + list + "]"),
+        warnings);
+    EXPECT_THAT(warnings, testing::ElementsAre(testing::HasSubstr("GenericResources is ignored")));
+    EXPECT_FALSE(unreserved_resources(spec.docker_form).empty());
+  }
+}
+
+TEST(ReleasedServices, InvalidLogOptionsAreAcceptedAndReported) {
+  for (const char* driver :
+       {R"({"Name":"syslog","Options":{"a":"b"}})", R"({"Name":"gelf"})",
+        R"({"Options":{"a":"b"}})", R"({"Name":"local","Options":{"mode":"other"}})",
+        R"({"Name":"json-file","Options":{"max-size":"1m","max-buffer-size":"1m"}})"}) {
+    SCOPED_TRACE(driver);
+    Warnings warnings;
+    const manager::ServiceSpec spec =
+        accepted_spec(body_with("TaskTemplate.LogDriver", driver), warnings);
+    EXPECT_THAT(warnings, testing::ElementsAre(testing::HasSubstr("LogDriver is ignored")));
+    EXPECT_NE(unapplied_log_setting(spec), "");
   }
 }
 
@@ -145,7 +216,8 @@ TEST(ReleasedServices, OnlyAnIgnoredLogDriverIsReported) {
     spec.docker_form = service.spec().docker_form();
     spec.task.container = service.spec().task().container();
     const bool has_syslog = service["docker"].json().find("syslog") != std::string::npos;
-    EXPECT_EQ(unapplied_log_setting(spec), has_syslog ? "log driver syslog" : "");
+    EXPECT_EQ(unapplied_log_setting(spec),
+              has_syslog && service.from_0_2 ? "log driver syslog" : "");
   }
 }
 
