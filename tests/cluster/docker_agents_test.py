@@ -70,6 +70,21 @@ class Agents(DockerTest):
         (self.dockers / "volumes/notes/_data").mkdir(parents=True)
         (self.dockers / "volumes/notes/_data/file").write_text("docker\n")
 
+    def test_bound_files_are_neither_pruned_nor_hidden(self):
+        bind = ("-v", f"{ROOT}/volumes/bound/_data:/v")
+        self.idle("writer", *bind)
+        self.inside("writer", "echo 42 >/v/rows")
+        self.lab.shoal("h1", "volume", "prune", "-f", "--filter", "name=bound")
+        self.assertEqual(self.inside("writer", "cat /v/rows"), "42\n")
+        added = self.dockers / "volumes/bound/_data/app.conf"
+        added.parent.mkdir(parents=True)
+        added.touch()
+        self.refused("move all files into one of the two", *bind)
+        shutil.move(added, self.own / "volumes/bound/_data")
+        self.assertEqual(self.output(*bind, "busybox", "ls", "/v"), "app.conf\nrows\n")
+        self.docker("rm", "-f", "writer")
+        self.docker("volume", "rm", "bound")
+
     def test_a_task_finds_the_volumes_and_nothing_is_created_for_docker(self):
         task = self.task("portainer", "--mount", f"type=bind,src={ROOT}/volumes,dst=/volumes",
                          "--mount", f"type=bind,readonly,src={ROOT}/,dst={ROOT}/")
