@@ -3,6 +3,7 @@
 #include <filesystem>
 
 #include "base/runtime/files.h"
+#include "base/runtime/standard_streams.h"
 #include "base/runtime/system_ports.h"
 #include "manager/manager.h"
 #include "manager/recovery/salvage.h"
@@ -36,7 +37,9 @@ Result<std::string> back_up_superseded(const std::string& directory, const std::
     return not_found("there is no manager state in " + directory +
                      ": name a directory that contains the file data_key");
   }
-  if (std::filesystem::exists(file, error)) {
+  if (file == "-") {
+    SHOAL_TRY(check_output_is_redirected("a backup"));
+  } else if (std::filesystem::exists(file, error)) {
     return conflict("the file " + file + " already exists: choose another name");
   }
   std::string unlock_key;
@@ -44,8 +47,12 @@ Result<std::string> back_up_superseded(const std::string& directory, const std::
     unlock_key = SHOAL_TRY(manager::parse_unlock_key(SHOAL_TRY(ask())));
   }
   SystemRng rng;
-  SHOAL_TRY(
-      write_file_atomic(file, SHOAL_TRY(manager::salvage_backup(directory, unlock_key, rng))));
+  const std::string backup = SHOAL_TRY(manager::salvage_backup(directory, unlock_key, rng));
+  if (file == "-") {
+    SHOAL_TRY(write_secret_output(backup));
+    return std::string();
+  }
+  SHOAL_TRY(write_file_atomic(file, backup));
   return "Wrote the cluster's state to " + file + ". It contains all keys and secrets.\n";
 }
 

@@ -149,6 +149,10 @@ std::optional<Options> parse_options(int argc, char** argv, int& exit_code) {
                                    "cannot be combined with " + other->get_name());
       }
     }
+    if (options.paths.resolv_conf == "-") {
+      throw CLI::ValidationError("--resolv-conf",
+                                 "cannot watch standard input for changes: name a file");
+    }
   } catch (const CLI::ParseError& error) {
     if (error.get_exit_code() == 0) {  // --help, --version
       exit_code = app.exit(error);

@@ -70,7 +70,7 @@ int shoal::node::state_main(int argc, char** argv) {
   CLI::App* backup = app.add_subcommand(
       "backup", "Write a backup file for `shoal restore` from superseded manager state");
   backup->add_option("DIR", directory, "A directory in /var/lib/shoal/superseded")->required();
-  backup->add_option("FILE", backup_file, "Backup file to create; it must not exist")->required();
+  backup->add_option("FILE", backup_file, "New backup file, or - for standard output")->required();
   backup->add_option("--unlock-key-file", key_file,
                      "File with the unlock key of locked state (default: prompt for the key, or "
                      "read it from standard input)");

@@ -9,6 +9,8 @@
 #include <fstream>
 #include <iostream>
 
+#include "base/runtime/standard_streams.h"
+
 namespace shoal {
 namespace {
 
@@ -34,31 +36,37 @@ class Hidden {
   bool set_ = false;
 };
 
+// Stops after the first byte beyond the limit.
+std::string bounded_line(std::istream& in) {
+  std::string line;
+  for (char c = 0; line.size() <= kMaxSecret && in.get(c) && c != '\n';) line += c;
+  return line;
+}
+
 Result<std::string> first_line(const std::string& path) {
   std::ifstream in(path);
-  std::string line;
   if (!in) {
     const std::string message = "cannot read " + path + ": " + std::strerror(errno);
     if (errno == ENOENT) return not_found(message);
     return permission_denied(message);
   }
-  std::getline(in, line);
-  return line;
+  return bounded_line(in);
 }
 
 }  // namespace
 
 Result<std::string> read_secret(const std::string& prompt, const std::string& file) {
   std::string line;
-  if (!file.empty()) {
+  if (file == "-") SHOAL_TRY(claim_standard_input());
+  if (!file.empty() && file != "-") {
     line = SHOAL_TRY(first_line(file));
   } else if (isatty(STDIN_FILENO) == 1) {
     std::fprintf(stderr, "%s", prompt.c_str());
     const Hidden hidden;
-    std::getline(std::cin, line);
+    line = bounded_line(std::cin);
     std::fprintf(stderr, "\n");
   } else {
-    std::getline(std::cin, line);
+    line = bounded_line(std::cin);
   }
   if (line.size() > kMaxSecret) {
     return invalid_argument("the input is too long to be a key or password");

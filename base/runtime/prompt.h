@@ -7,9 +7,9 @@
 
 namespace shoal {
 
-// One line, without its end. `file` names where it is; empty: standard input, and on a terminal
-// `prompt` is shown and what is typed is not. kInvalidArgument when there is none; kNotFound,
-// kPermissionDenied for the file.
+// One line, without its end. `file` names where it is; empty or "-": standard input, and on a
+// terminal `prompt` is shown and what is typed is not. kInvalidArgument when there is none;
+// kNotFound, kPermissionDenied for the file.
 Result<std::string> read_secret(const std::string& prompt, const std::string& file = "");
 
 }  // namespace shoal

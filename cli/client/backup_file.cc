@@ -8,6 +8,8 @@
 #include <cstdio>
 #include <cstring>
 
+#include "base/runtime/standard_streams.h"
+
 namespace shoal::cli {
 namespace {
 
@@ -81,7 +83,14 @@ Status write_secret_file(const std::string& path, std::string_view content) {
 }
 
 Result<std::string> read_backup_file(const std::string& path) {
-  const Descriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (path == "-") {
+    if (isatty(STDIN_FILENO) == 1) {
+      return invalid_argument("no backup to read: specify a file, or redirect standard input");
+    }
+    SHOAL_TRY(claim_standard_input());
+  }
+  const Descriptor file(path == "-" ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
+                                    : open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (file.get() < 0) return refusal(path, "cannot read");
   std::string out;
   std::string buffer(1U << 20, '\0');

@@ -220,7 +220,7 @@ class Executor {
   }
 
   Status operator()(const ImportCommand& command) {
-    const UniqueFd file = SHOAL_TRY(open_input(command.file == "-" ? "" : command.file));
+    const UniqueFd file = SHOAL_TRY(open_input(command.file));
     containers::ImportImageRequest request;
     request.set_path(path_of(file.get()));
     request.set_name(command.image);
@@ -268,9 +268,10 @@ class Executor {
   }
 
   static Result<UniqueFd> open_input(const std::string& path) {
-    UniqueFd file(path.empty() ? dup(0) : ::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+    const bool piped = path.empty() || path == "-";
+    UniqueFd file(piped ? dup(0) : ::open(path.c_str(), O_RDONLY | O_CLOEXEC));
     if (!file.valid()) return not_found("cannot open " + path + ": " + std::strerror(errno));
-    if (path.empty() && isatty(0)) {
+    if (piped && isatty(0)) {
       return invalid_argument("no archive to read: specify a file, or redirect standard input");
     }
     return file;
@@ -293,13 +294,18 @@ class Executor {
     return spec;
   }
 
+  static std::string id_path_of(const containers::ContainerSpec& spec) {
+    const auto found = spec.client_settings().find("ContainerIDFile");
+    return found == spec.client_settings().end() ? "" : found->second;
+  }
+
   Result<containers::CreateResponse> create(const containers::ContainerSpec& spec,
                                             const std::string& pull_when) {
     containers::CreateRequest request;
     *request.mutable_spec() = spec;
     IdFile id_file;
-    const auto id_path = spec.client_settings().find("ContainerIDFile");
-    if (id_path != spec.client_settings().end()) SHOAL_TRY(id_file.open(id_path->second));
+    const std::string id_path = id_path_of(spec);
+    if (!id_path.empty() && id_path != "-") SHOAL_TRY(id_file.open(id_path));
     const auto fetch = [&] {
       return pull(spec.image(), false, PullOutput::kStderr, spec.platform());
     };
@@ -334,6 +340,8 @@ class Executor {
       out_ += container.id() + "\n";
       return ok_status();
     }
+    // `create` and `run --detach` print the ID anyway.
+    if (id_path_of(spec) == "-") std::cout << container.id() << '\n' << std::flush;
     if (spec.interactive()) {
       return run_here({created.stdin(), created.stdout(), created.stderr(), container.spec().tty()},
                       start);

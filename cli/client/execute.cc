@@ -10,6 +10,7 @@
 #include "api/view/status_view.h"
 #include "base/codec/unicode.h"
 #include "base/runtime/prompt.h"
+#include "base/runtime/standard_streams.h"
 #include "base/types/time.h"
 #include "cli/client/backup_file.h"
 #include "cli/client/ca_command.h"
@@ -217,8 +218,14 @@ class Executor {
   }
 
   Status operator()(const BackupCommand& command) {
-    SHOAL_TRY(check_new_file(command.file));
+    const bool piped = command.file == "-";
+    SHOAL_TRY(piped ? check_output_is_redirected("a backup") : check_new_file(command.file));
     const auto backup = SHOAL_TRY(client_.backup());
+    if (piped) {
+      SHOAL_TRY(write_secret_output(backup.file));
+      std::cerr << (backup.locked ? kLockedBackup : kOpenBackup);
+      return ok_status();
+    }
     SHOAL_TRY(write_secret_file(command.file, backup.file));
     out_ += "Wrote the cluster's state to " + command.file + " (" +
             std::to_string(backup.file.size()) + " bytes).\n" +
@@ -416,10 +423,15 @@ class Executor {
     const auto settings = first_manager(command.addresses);
     std::string key;
     if (!command.unlock_key_file.empty()) {
-      key = SHOAL_TRY(read_secret("", command.unlock_key_file));
+      key = SHOAL_TRY(read_secret("Please enter unlock key: ", command.unlock_key_file));
     }
     auto response = client_.restore(settings, file, key);
     if (response || response.error().code != ErrorClass::kUnauthenticated) return response;
+    if (command.file == "-") {
+      return unauthenticated(
+          "the backup on standard input is locked: name the file with its unlock key in "
+          "--unlock-key-file");
+    }
     const auto typed = read_secret("This backup is locked. Please enter its unlock key: ");
     if (!typed) return response;  // which says what is missing
     return client_.restore(settings, file, *typed);

@@ -193,7 +193,9 @@ class StorageExecutor {
   }
 
   Status operator()(const SaveCommand& command) {
-    if (!command.output.empty()) return save_images_to_file(client_, command);
+    if (!command.output.empty() && command.output != "-") {
+      return save_images_to_file(client_, command);
+    }
     return receive_image_archive(client_, command, STDOUT_FILENO, "the standard output");
   }
 

@@ -256,12 +256,14 @@ class Parser {
 
     auto [backup, backup_command] = leaf<BackupCommand>(
         &app_, "backup", "Back up the cluster state, including its keys and secrets, to a file");
-    backup->add_option("FILE", backup_command->file, "Backup file to create; it must not exist")
+    backup->add_option("FILE", backup_command->file, "New backup file, or - for standard output")
         ->required();
 
     auto [restore, restore_command] = leaf<RestoreCommand>(
         &app_, "restore", "Restore a cluster from a backup, with this host as its only manager");
-    restore->add_option("FILE", restore_command->file, "Backup file created by `shoal backup`")
+    restore
+        ->add_option("FILE", restore_command->file,
+                     "Backup file created by `shoal backup`, or - for standard input")
         ->required();
     restore->add_option("--unlock-key-file", restore_command->unlock_key_file,
                         "Read the unlock key of an encrypted backup from a file (default: the "

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/codec/json.h"
+#include "base/runtime/standard_streams.h"
 #include "model/settings/option_values.h"
 #include "model/spec/security_options.h"
 
@@ -34,10 +35,14 @@ Result<std::string> inline_seccomp_profile(const std::string& option) {
   if (path == "unconfined" || path == "builtin") return option;
   const std::string context = "cannot read the seccomp profile \"" + path + "\": ";
   std::string text(kMaxSeccompProfile + 1, '\0');
-  std::ifstream file(path, std::ios::binary);
-  if (file) file.read(text.data(), static_cast<std::streamsize>(text.size()));
-  if (!file.is_open() || file.bad()) return invalid_argument(context + std::strerror(errno));
-  text.resize(static_cast<size_t>(file.gcount()));
+  if (path == "-") {
+    text = SHOAL_TRY(read_standard_input(kMaxSeccompProfile));
+  } else {
+    std::ifstream file(path, std::ios::binary);
+    if (file) file.read(text.data(), static_cast<std::streamsize>(text.size()));
+    if (!file.is_open() || file.bad()) return invalid_argument(context + std::strerror(errno));
+    text.resize(static_cast<size_t>(file.gcount()));
+  }
   if (text.size() > kMaxSeccompProfile) {
     return invalid_argument(context + "it is larger than " + std::to_string(kMaxSeccompProfile) +
                             " bytes");

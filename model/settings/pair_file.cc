@@ -6,6 +6,7 @@
 #include <fstream>
 
 #include "base/codec/unicode.h"
+#include "base/runtime/standard_streams.h"
 #include "model/quote.h"
 #include "model/settings/option_values.h"
 
@@ -42,6 +43,11 @@ Result<std::vector<std::string>> parse_pair_file(std::string_view bytes) {
 }
 
 Result<std::vector<std::string>> read_pair_file(const std::string& kind, const std::string& path) {
+  if (path == "-") {
+    auto pairs = parse_pair_file(SHOAL_TRY(read_standard_input(kMaxPairFileBytes)));
+    if (!pairs) return pairs.error().wrap("invalid " + kind + " on standard input");
+    return pairs;
+  }
   const std::string file_name = kind + " " + path;
   std::ifstream file(path, std::ios::binary);
   if (!file) return not_found("cannot read the " + file_name + ": " + std::strerror(errno));

@@ -1,6 +1,8 @@
 #include "node/config/load.h"
 
+#include "base/codec/unicode.h"
 #include "base/runtime/files.h"
+#include "base/runtime/standard_streams.h"
 #include "model/rules/rules.h"
 #include "model/spec/log_config.h"
 #include "node/config/syntax.h"
@@ -24,10 +26,13 @@ Status check_log_defaults(const Config& config) {
 }  // namespace
 
 Result<Config> load_config(const std::string& path) {
-  const bool is_json = manager::folded(path).ends_with(".json");
-  const Dialect dialect = is_json ? Dialect::kDocker : Dialect::kShoal;
-  const Result<std::string> text = read_file(path, kMaxConfigBytes);
+  const Result<std::string> text =
+      path == "-" ? read_standard_input(kMaxConfigBytes) : read_file(path, kMaxConfigBytes);
   if (!text) return text.error().wrap("configuration file");
+  // No TOML document starts with a brace.
+  const bool is_json =
+      path == "-" ? skip_space(*text).starts_with('{') : manager::folded(path).ends_with(".json");
+  const Dialect dialect = is_json ? Dialect::kDocker : Dialect::kShoal;
   const auto root = dialect == Dialect::kDocker ? parse_json(*text) : parse_toml(*text);
   if (!root) return root.error().wrap(path);
   auto config = interpret(*root, dialect);
