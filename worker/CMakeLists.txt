@@ -40,6 +40,7 @@ shoal_library(worker_runtime_core PURE
           runtime/container_names.cc runtime/containerd/accounts.cc runtime/containerd/oci_spec.cc
           runtime/containerd/seccomp.cc runtime/containerd/seccomp_file.cc
           runtime/containerd/systemd_slice.cc runtime/images/image_config.cc
+          runtime/images/image_limits.cc
           runtime/images/image_platform.cc runtime/images/image_removal.cc runtime/link_variables.cc
           tasks/pull_backoff.cc tasks/task_core.cc
   FOLDERS runtime/lifecycle

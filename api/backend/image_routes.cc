@@ -168,9 +168,11 @@ Status prune_unused_images(worker::Containers& runtime, const Filters& filters, 
   const auto filter = SHOAL_TRY(ImageFilter::for_prune(filters, WallTime{worker::wall_now()}));
   ErrorList errors;
   uint64_t reclaimed = 0;
+  const bool spares_by_label = has_filter(filters, "label!");
   for (images::ImageSummary& image : SHOAL_TRY(catalog_with_users(runtime))) {
     if (stream.is_gone()) break;
     if (image.containers() != 0 || !filter.apply(image)) continue;
+    if (spares_by_label && worker::is_unreadable(image)) continue;
     const auto removed = remove_unused_image(runtime, image.id(), filter.only_dangling());
     if (removed) {
       reclaimed += removed->bytes();

@@ -277,9 +277,10 @@ Status Containerd::each(const char* method, const google::protobuf::MessageLite&
 }
 
 Result<std::string> Containerd::read_blob(const Blob& blob) {
-  if (blob.size > kMaxSmallBlob) {
-    return invalid_argument("the image's manifest or configuration is too large");
-  }
+  const Error too_large = invalid_argument(
+      "the image's manifest or configuration is too large to read (the limit is 8 MiB): create a "
+      "smaller image");
+  if (blob.size > kMaxSmallBlob) return too_large;
   Stream stream(*this, kReadContent, "");
   containerd::ReadContentRequest request;
   request.set_digest(blob.digest);
@@ -287,7 +288,9 @@ Result<std::string> Containerd::read_blob(const Blob& blob) {
   stream.end();
   std::string out;
   containerd::ReadContentResponse piece;
-  while (out.size() <= static_cast<size_t>(kMaxSmallBlob) && stream.receive(piece)) {
+  while (stream.receive(piece)) {
+    // finish() would wait until the rest has been read. The destructor cancels the call.
+    if (std::ssize(out) > kMaxSmallBlob) return too_large;
     out += piece.data();
   }
   const grpc::Status status = stream.finish();

@@ -1,6 +1,7 @@
 #include "worker/runtime/images/image_catalog.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <map>
 
 #include "base/runtime/events.h"
@@ -44,6 +45,20 @@ Result<images::ImageSummary> summary_without_names(Images& store, const containe
   return image;
 }
 
+// Describes an image whose documents cannot be read, so that a user can find and remove it.
+images::ImageSummary summary_of_record(const containerd::Image& record) {
+  images::ImageSummary image;
+  image.set_id(record_id(record));
+  image.set_created_at(nanoseconds_of(record.updated_at()));
+  image.set_bytes(std::max(
+      1ULL, std::strtoull(record_label(record, image_label::kBytes).c_str(), nullptr, 10)));
+  return image;
+}
+
+bool concerns_all_images(const Error& error) {
+  return error.code == ErrorClass::kUnavailable || error.code == ErrorClass::kDeadlineExceeded;
+}
+
 // An image may list one blob several times.
 std::map<std::string, uint64_t> blob_sizes(const images::ImageSummary& image) {
   std::map<std::string, uint64_t> sizes;
@@ -84,7 +99,8 @@ Result<ImageCatalog> read_catalog(Images& store, const std::vector<ImageUser>& u
       auto image = summary_without_names(store, record);
       // Another client has removed the image since it was listed.
       if (!image && image.error().code == ErrorClass::kNotFound) continue;
-      by_id[id] = SHOAL_TRY(std::move(image));
+      if (!image && concerns_all_images(image.error())) return image.error();
+      by_id[id] = image ? std::move(*image) : summary_of_record(record);
     }
     add_record_names(record, by_id[id]);
   }
@@ -105,6 +121,11 @@ Result<ImageCatalog> read_catalog(Images& store, const std::vector<ImageUser>& u
   }
   std::ranges::stable_sort(catalog, std::greater(), &images::ImageSummary::created_at);
   return catalog;
+}
+
+// The size of every other image is the sum of its layers.
+bool is_unreadable(const images::ImageSummary& image) {
+  return image.layers().empty() && image.bytes() != 0;
 }
 
 uint64_t layer_bytes(const ImageCatalog& catalog) {

@@ -14,6 +14,8 @@ using ImageCatalog = std::vector<images::ImageSummary>;
 
 // Returns the newest image first. `users` are counted as each image's containers.
 Result<ImageCatalog> read_catalog(Images& store, const std::vector<ImageUser>& users);
+// Returns whether the image's documents cannot be read. Its labels and build time are then unknown.
+bool is_unreadable(const images::ImageSummary& image);
 // Returns the size of all layers. A layer that several images share counts once.
 uint64_t layer_bytes(const ImageCatalog& catalog);
 

@@ -11,6 +11,7 @@
 #include "base/codec/text.h"
 #include "base/crypto/crypto.h"
 #include "worker/runtime/builds/dockerfile.h"
+#include "worker/runtime/images/image_limits.h"
 #include "worker/runtime/images/image_platform.h"
 
 namespace shoal::worker {
@@ -51,9 +52,9 @@ std::vector<std::string> keys_of(const json::object& object, std::string_view na
 Error not_a(const char* what) { return invalid_argument(std::string("invalid OCI image ") + what); }
 
 Result<json::object> document(std::string_view text, const char* what) {
-  const auto value = parse_json(text);
+  auto value = parse_json(text);
   if (!value || !value->is_object()) return not_a(what);
-  return value->get_object();
+  return std::move(value->get_object());
 }
 
 Result<Blob> blob_of(const json::value* value, const char* what) {
@@ -114,14 +115,22 @@ std::vector<std::string> words_of(std::string_view text) {
 
 std::string variable_name(const std::string& entry) { return entry.substr(0, entry.find('=')); }
 
-void set_variable(std::vector<std::string>& env, const std::string& entry) {
-  const auto found = std::ranges::find(env, variable_name(entry), variable_name);
-  (found == env.end() ? env.emplace_back() : *found) = entry;
+// A variable that exists keeps its position.
+void set_variables(std::vector<std::string>& env, const std::vector<std::string>& entries) {
+  std::map<std::string, const std::string*> pending;
+  for (const std::string& entry : entries) pending[variable_name(entry)] = &entry;
+  for (std::string& entry : env) {
+    if (const auto found = pending.extract(variable_name(entry))) entry = *found.mapped();
+  }
+  for (const std::string& entry : entries) {
+    if (const auto found = pending.extract(variable_name(entry))) env.push_back(*found.mapped());
+  }
 }
 
 // Splits the value of a change, in which the image's environment is expanded.
 Result<std::vector<std::string>> change_words(const ImageConfig& config, std::string_view text) {
   BuildVariables variables;
+  if (text.find('$') == text.npos) return dockerfile_words(text, variables);
   for (const std::string& entry : config.env) {
     const size_t equals = entry.find('=');
     if (equals != entry.npos) variables[entry.substr(0, equals)] = entry.substr(equals + 1);
@@ -130,9 +139,11 @@ Result<std::vector<std::string>> change_words(const ImageConfig& config, std::st
 }
 
 // Text that is not a list of KEY=VALUE is one pair, whose value is taken as it is.
-std::vector<std::string> change_pairs(const ImageConfig& config, std::string_view text,
-                                      const std::string& as_one_pair) {
+Result<std::vector<std::string>> change_pairs(const ImageConfig& config, std::string_view text,
+                                              const std::string& as_one_pair) {
   const auto words = change_words(config, text);
+  // If the text is valid without variables, their values have exceeded a limit.
+  if (!words && change_words({}, text)) return words.error();
   const auto is_pair = [](const std::string& word) { return word.find('=') != word.npos; };
   return words && std::ranges::all_of(*words, is_pair) ? *words : std::vector{as_one_pair};
 }
@@ -158,7 +169,7 @@ void merge_config(const json::object& from, json::object& to) {
     }
   }
   std::vector<std::string> env = texts_of(to, "Env");
-  for (const std::string& entry : texts_of(from, "Env")) set_variable(env, entry);
+  set_variables(env, texts_of(from, "Env"));
   to["Env"] = array_of(env);
 }
 
@@ -284,13 +295,13 @@ Status apply_change(ImageConfig& config, std::string_view line) {
   } else if (word == "ENTRYPOINT") {
     config.entrypoint = words_of(rest);
   } else if (word == "ENV") {
-    for (const std::string& pair : change_pairs(config, rest, text)) set_variable(config.env, pair);
+    set_variables(config.env, SHOAL_TRY(change_pairs(config, rest, text)));
   } else if (word == "EXPOSE") {
     for (const std::string& port : SHOAL_TRY(change_words(config, text))) {
       config.exposed.push_back(port.find('/') == port.npos ? port + "/tcp" : port);
     }
   } else if (word == "LABEL") {
-    for (const std::string& pair : change_pairs(config, rest, text)) {
+    for (const std::string& pair : SHOAL_TRY(change_pairs(config, rest, text))) {
       config.labels[variable_name(pair)] = pair.substr(pair.find('=') + 1);
     }
   } else if (word == "STOPSIGNAL") {
@@ -355,7 +366,7 @@ Result<std::string> render_committed_config(std::string_view base, const ImageCo
   ImageConfig changed = SHOAL_TRY(parse_image_config(json::serialize(whole)));
   const ImageConfig before = changed;
   changed.command.clear();
-  for (const std::string& change : commit.changes) SHOAL_TRY(apply_change(changed, change));
+  SHOAL_TRY(apply_changes(changed, commit.changes));
   // As in a Dockerfile, a new entrypoint does not inherit the old command.
   if (changed.command.empty() &&
       (changed.entrypoint == before.entrypoint || changed.entrypoint.empty())) {
@@ -381,7 +392,9 @@ Result<std::string> render_committed_config(std::string_view base, const ImageCo
   array_at(object_at(whole["rootfs"])["diff_ids"]).emplace_back(commit.diff_id);
   // These describe how the base image was made.
   for (const char* key : {"comment", "container", "container_config", "parent"}) whole.erase(key);
-  return json::serialize(whole);
+  std::string text = json::serialize(whole);
+  SHOAL_TRY(check_config_size(text.size()));
+  return text;
 }
 
 std::string render_image_manifest(const ImageManifest& manifest) {

@@ -7,6 +7,7 @@
 #include "base/runtime/until.h"
 #include "model/container/image_name.h"
 #include "worker/runtime/images/archive_images.h"
+#include "worker/runtime/images/image_limits.h"
 #include "worker/runtime/images/image_platform.h"
 #include "worker/runtime/images/image_policy.h"
 #include "worker/runtime/images/registry_reader.h"
@@ -17,6 +18,7 @@ namespace {
 // A task that could start waits while the registry is asked about its tag.
 constexpr std::chrono::seconds kRefreshTimeout{10};
 constexpr size_t kMaxCachedDocuments = 1024;
+constexpr size_t kMaxCachedDocumentBytes = 64U << 10;  // A usual document has 1 to 10 kB.
 constexpr std::string_view kIdPrefix = "sha256:";
 constexpr size_t kShortDigestDigits = 12;
 
@@ -101,7 +103,7 @@ Result<std::vector<containers::Image>> Images::load(const containers::LoadImages
 Result<containers::Image> Images::import(const containers::ImportImageRequest& request) {
   ImageConfig config;
   config.env = {"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"};
-  for (const std::string& change : request.changes()) SHOAL_TRY(apply_change(config, change));
+  SHOAL_TRY(apply_changes(config, {request.changes().begin(), request.changes().end()}));
   if (!request.platform().empty()) config.platform = SHOAL_TRY(parse_platform(request.platform()));
   std::string name;
   if (!request.name().empty()) name = SHOAL_TRY(new_image_name(request.name()));
@@ -114,6 +116,7 @@ Result<containers::Image> Images::import(const containers::ImportImageRequest& r
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   config.created = to_rfc3339({std::chrono::duration_cast<Duration>(now).count()});
   const std::string config_text = render_image_config(config, request.comment());
+  SHOAL_TRY(check_config_size(config_text.size()));
   ImageManifest manifest;
   manifest.config = {kConfigType, digest_of(config_text), std::ssize(config_text)};
   manifest.layers = {layer.blob};
@@ -136,6 +139,7 @@ Result<ImageManifest> Images::hold_layers(const std::string& id, ImageWriter& wr
 Result<std::string> Images::create(ImageWriter& writer, const std::string& config_text,
                                    const std::vector<BlobFile>& layers,
                                    const std::vector<std::string>& names) {
+  SHOAL_TRY(check_config_size(config_text.size()));
   ImageManifest manifest{{kConfigType, digest_of(config_text), std::ssize(config_text)}, {}};
   for (const BlobFile& layer : layers) {
     Blob& blob = manifest.layers.emplace_back(layer.blob);
@@ -239,6 +243,7 @@ Result<std::shared_ptr<const Document>> Images::read_cached(
   }
   const std::string text = SHOAL_TRY(containerd_.read_blob({"", digest, 0}));
   auto document = std::make_shared<const Document>(SHOAL_TRY(parse(text)));
+  if (text.size() > kMaxCachedDocumentBytes) return document;
   const std::lock_guard lock(mutex_);
   if (cache.size() >= kMaxCachedDocuments) cache.clear();
   cache[digest] = document;
