@@ -1,8 +1,12 @@
 #include "worker/runtime/images/registry.h"
 
+#include <sys/resource.h>
+
+#include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
+#include <thread>
 
 #include "base/codec/json.h"
 #include "base/codec/text.h"
@@ -10,14 +14,21 @@
 #include "base/runtime/program.h"
 #include "base/types/error_reason.h"
 #include "model/container/image_name.h"
+#include "model/quote.h"
+#include "worker/runtime/images/image_limits.h"
 #include "worker/runtime/images/image_policy.h"
 #include "worker/runtime/images/registry_errors.h"
+#include "worker/runtime/images/registry_http.h"
 
 namespace shoal::worker {
 namespace {
 
 // A request for this repository shows whether a registry answers. It need not exist.
 constexpr char kProbeRepository[] = "/shoal/login-check";
+
+constexpr std::chrono::seconds kMaxPingTime{10};
+// Go's runtime prints this prefix when an allocation fails.
+constexpr std::string_view kGoCrash = "fatal error: ";
 
 // Returns a file in the format of containers-auth.json(5).
 std::string auth_file(const std::string& host, const containers::RegistryAuth& auth) {
@@ -42,6 +53,30 @@ RegistryAccess remaining_access(RegistryAccess access,
   return access;
 }
 
+// skopeo reads the body of an error without a limit. The stacks of its threads count too, and their
+// number grows with the CPUs.
+std::string memory_limit_flag() {
+  const rlim_t wanted = (1024 + rlim_t{16} * std::thread::hardware_concurrency()) << 20U;
+  rlimit own{RLIM_INFINITY, RLIM_INFINITY};
+  getrlimit(RLIMIT_DATA, &own);
+  return "--data=" + std::to_string(std::min(wanted, own.rlim_cur));
+}
+
+// skopeo follows a redirect of /v2/, and sends the login wherever the last host's challenge says.
+Status check_login_stays(const RegistrySettings& settings, const std::string& host,
+                         const RegistryAccess& access) {
+  const bool has_login = has_credentials(credentials_for(host, access)) || host_has_login(host);
+  // A host that uses mirrors or blocks the registry may be unable or forbidden to reach it.
+  if (!has_login || host == kDockerHub || host_configures_registry(host)) return ok_status();
+  RegistryHttp http(settings, SHOAL_TRY(parse_image_reference(host + kProbeRepository)), access);
+  const std::string other =
+      http.foreign_challenger(std::min<Duration>(access.timeout, kMaxPingTime), access.stop);
+  if (other.empty()) return ok_status();
+  return permission_denied("registry " + host + " redirects to " + quote_input(other) +
+                           ", which asks for a login, but a login is sent only to its own "
+                           "registry: if you trust that host, use its name instead");
+}
+
 }  // namespace
 
 containers::RegistryAuth credentials_for(const std::string& host, const RegistryAccess& access) {
@@ -56,9 +91,12 @@ bool has_credentials(const containers::RegistryAuth& auth) {
 Result<std::string> Registries::skopeo(const std::string& host, std::vector<std::string> arguments,
                                        const RegistryAccess& access,
                                        const std::function<bool()>& keep_going) const {
+  const auto start = std::chrono::steady_clock::now();
+  SHOAL_TRY(check_login_stays(settings_, host, access));
   ProgramOptions options{.inputs = {}, .keep_going = keep_going};
   // setpriv makes the kernel end skopeo if the daemon is killed.
-  std::vector<std::string> command = {"setpriv", "--pdeathsig", "KILL", "skopeo"};
+  std::vector<std::string> command = {"setpriv", "--pdeathsig",       "KILL",
+                                      "prlimit", memory_limit_flag(), "skopeo"};
   const bool copy = arguments.front() == "copy";
   // The policy judges where images come from, and a pushed image is already on this host.
   const bool push = copy && arguments.back().starts_with("docker://");
@@ -66,8 +104,12 @@ Result<std::string> Registries::skopeo(const std::string& host, std::vector<std:
   if (!push) {
     // skopeo retries status 429 for half a minute, and says so only in its debug log.
     command.emplace_back("--debug");
-    options.is_fatal = [&host](std::string_view line) { return logs_rate_limit(line, host); };
   }
+  bool exhausted = false;
+  options.is_fatal = [&](std::string_view line) {
+    exhausted = line.starts_with(kGoCrash) && line.find(" memory") != line.npos;
+    return exhausted || (!push && logs_rate_limit(line, host));
+  };
   if (access.platform) {
     command.push_back("--override-arch=" + access.platform->architecture);
     const std::string& variant = access.platform->variant;
@@ -86,8 +128,12 @@ Result<std::string> Registries::skopeo(const std::string& host, std::vector<std:
     command.push_back(std::string(side) + "tls-verify=false");
   }
   command.insert(command.end(), arguments.begin() + 1, arguments.end());
-  auto output = run_program(command, access.timeout, access.stop, options);
+  auto output = run_program(command, remaining_access(access, start).timeout, access.stop, options);
   if (output) return output;
+  if (exhausted) {
+    return resource_exhausted("skopeo ran out of memory, probably because an answer of registry " +
+                              host + " is too large");
+  }
   const Error& error = output.error();
   if (error.code == ErrorClass::kDeadlineExceeded) {
     return unavailable("registry " + host + " is unreachable (it did not answer in time)");
@@ -180,6 +226,9 @@ Result<std::vector<std::string>> Registries::tags(const std::string& reference,
   const ImageReference image = SHOAL_TRY(parse_image_reference(reference));
   const std::string text =
       SHOAL_TRY(skopeo(image.registry, {"list-tags", "docker://" + image.repository}, access));
+  if (text.size() >= kMaxImageDocumentBytes) {
+    return resource_exhausted("the list of tags is too large (the limit is 4 MiB): name one tag");
+  }
   const auto list = parse_json(text);
   const boost::json::value* const found =
       list && list->is_object() ? find_json(list->get_object(), "Tags") : nullptr;

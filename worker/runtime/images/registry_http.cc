@@ -10,6 +10,7 @@
 #include "base/codec/json.h"
 #include "base/codec/text.h"
 #include "base/runtime/program.h"
+#include "worker/runtime/images/image_limits.h"
 #include "worker/runtime/images/registry_errors.h"
 
 namespace shoal::worker {
@@ -19,6 +20,8 @@ constexpr int kHttpOk = 200;
 constexpr int kHttpUnauthorized = 401;
 constexpr int kHttpTooManyRequests = 429;
 constexpr int kMaxRegistryRedirects = 10;  // as in Go
+constexpr size_t kMaxHeaderBytes = 64U << 10;
+constexpr size_t kMaxTokenBytes = 64U << 10;
 constexpr char kAcceptManifests[] =
     "Accept: application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, "
     "application/vnd.docker.distribution.manifest.list.v2+json, "
@@ -44,6 +47,13 @@ std::string url_origin(const std::string& url) {
   return url.substr(0, url.find_first_of("/?#", url.find("://") + 3));
 }
 
+// Returns HOST[:PORT] in lower case, without the scheme's default port.
+std::string url_host(const std::string& url) {
+  std::string host = ascii_lower(url_origin(url).substr(url.find("://") + 3));
+  if (host.ends_with(url.starts_with("https://") ? ":443" : ":80")) host.erase(host.rfind(':'));
+  return host;
+}
+
 std::string challenge_parameter(const std::string& challenge, const std::string& name) {
   const size_t at = ascii_lower(challenge).find(name + "=\"");
   if (at == challenge.npos) return "";
@@ -59,11 +69,19 @@ std::string string_in_body(const RegistryAnswer& answer, std::string_view pointe
   return value != nullptr && value->is_string() ? std::string(value->get_string()) : "";
 }
 
+Error oversized_answer() {
+  return resource_exhausted(
+      "the registry's answer is too large: the limits are 64 KiB for the headers or a token, and 4 "
+      "MiB for a manifest or a configuration");
+}
+
 }  // namespace
 
 Result<RegistryAnswer> parse_registry_answer(const std::string& text) {
   const size_t end = text.find("\r\n\r\n");
   if (!text.starts_with("HTTP/") || end == text.npos) return unavailable("the answer is not HTTP");
+  if (end > kMaxHeaderBytes || text.size() - end - 4 > kMaxImageDocumentBytes)
+    return oversized_answer();
   RegistryAnswer answer;
   answer.body = text.substr(end + 4);
   std::istringstream lines(text.substr(0, end + 2));
@@ -87,15 +105,24 @@ class RegistryHttp::Call {
        const std::stop_token& stop)
       : endpoint_(endpoint), deadline_(deadline), stop_(stop) {}
 
-  Result<RegistryAnswer> run(const RegistryRequest& request) {
+  // Does not answer a challenge.
+  Result<RegistryAnswer> send(const RegistryRequest& request) {
     const bool first = endpoint_.scheme.empty();
     if (first) endpoint_.scheme = "https://";
     auto answer = follow(request);
-    if (!answer && first && endpoint_.insecure) {
+    if (!answer && first && endpoint_.insecure &&
+        answer.error().code != ErrorClass::kResourceExhausted) {
       endpoint_.scheme = "http://";
       answer = follow(request);
     }
-    if (!answer || answer->status != kHttpUnauthorized) return answer;
+    return answer;
+  }
+
+  Result<RegistryAnswer> run(const RegistryRequest& request) {
+    auto answer = send(request);
+    if (!answer || answer->status != kHttpUnauthorized || !answer->other_host.empty()) {
+      return answer;
+    }
     // This also renews a token that has expired.
     const std::string challenge = answer->headers["www-authenticate"];
     if (ascii_lower(challenge).find("bearer ") == challenge.npos) {
@@ -105,9 +132,10 @@ class RegistryHttp::Call {
     }
     answer = request_token(challenge);
     if (!answer || answer->status != kHttpOk) return answer;
-    const std::string token = string_in_body(*answer, "/token");
-    endpoint_.authorization =
-        "Bearer " + (token.empty() ? string_in_body(*answer, "/access_token") : token);
+    std::string token = string_in_body(*answer, "/token");
+    if (token.empty()) token = string_in_body(*answer, "/access_token");
+    if (token.size() > kMaxTokenBytes) return oversized_answer();
+    endpoint_.authorization = "Bearer " + token;
     return follow(request);
   }
 
@@ -140,13 +168,16 @@ class RegistryHttp::Call {
   Result<RegistryAnswer> follow(const RegistryRequest& request) const {
     const std::string origin =
         endpoint_.scheme + (endpoint_.host == kDockerHub ? "registry-1.docker.io" : endpoint_.host);
-    std::string url = origin + "/v2/" + endpoint_.repository + "/" + request.path;
+    std::string url = origin + "/v2/";
+    if (!request.path.empty()) url += endpoint_.repository + "/" + request.path;
     for (int redirects = 0;; ++redirects) {
       std::string config = curl_option("header", kAcceptManifests);
-      if (url_origin(url) == origin && !endpoint_.authorization.empty()) {
+      const bool is_own = url.starts_with(endpoint_.scheme) && url_host(url) == url_host(origin);
+      if (is_own && !endpoint_.authorization.empty()) {
         config += curl_option("header", "Authorization: " + endpoint_.authorization);
       }
       RegistryAnswer answer = SHOAL_TRY(curl(url, config, request));
+      if (!is_own) answer.other_host = url_host(url);
       if (answer.status / 100 != 3 || redirects == kMaxRegistryRedirects) return answer;
       const std::string& location = answer.headers["location"];
       url = location.starts_with('/') ? url_origin(url).append(location) : location;
@@ -168,13 +199,20 @@ class RegistryHttp::Call {
       config += "max-time = 20\n";
     } else {
       config += curl_option("output", request.file);
-      options.keep_going = [&request] {
-        std::error_code absent;
-        const uintmax_t size = std::filesystem::file_size(request.file, absent);
-        // The file may also hold the body of a redirect or of an error.
-        return absent || size <= static_cast<uintmax_t>(request.file_bytes) + (1U << 20);
-      };
     }
+    std::string printed;
+    const auto fits = [&printed] {
+      return printed.size() <= kMaxHeaderBytes + kMaxImageDocumentBytes;
+    };
+    // curl writes to standard error only when it fails.
+    options.on_output = [&printed](std::string_view chunk) { printed += chunk; };
+    options.keep_going = [&request, &fits] {
+      if (!fits()) return false;
+      std::error_code absent;
+      const uintmax_t size = std::filesystem::file_size(request.file, absent);
+      // The file may also hold the body of a redirect or of an error.
+      return absent || size <= static_cast<uintmax_t>(request.file_bytes) + (1U << 20);
+    };
     if (endpoint_.insecure) config += "insecure\n";
     const RegistryCertificates& certificates = endpoint_.certificates;
     if (!certificates.authorities.empty()) {
@@ -189,9 +227,12 @@ class RegistryHttp::Call {
       config += curl_option("cert", path) + curl_option("key", certificates.client_key_path);
     }
     const std::string file = options.add_input(std::move(config));
-    return parse_registry_answer(SHOAL_TRY(
+    const auto ran =
         run_program({"setpriv", "--pdeathsig", "KILL", "curl", "--disable", "--config", file},
-                    deadline_ - std::chrono::steady_clock::now(), stop_, options)));
+                    deadline_ - std::chrono::steady_clock::now(), stop_, options);
+    if (!fits()) return oversized_answer();
+    if (!ran) return ran.error();
+    return parse_registry_answer(printed);
   }
 
   Endpoint& endpoint_;
@@ -217,6 +258,15 @@ RegistryHttp::RegistryHttp(const RegistrySettings& settings, const ImageReferenc
         endpoint.insecure || access.insecure || is_insecure_registry(settings, endpoint.host);
     endpoint.certificates = host_certificates(endpoint.host);
   }
+}
+
+std::string RegistryHttp::foreign_challenger(Duration timeout, const std::stop_token& stop) {
+  Endpoint endpoint = endpoints_.back();
+  endpoint.authorization.clear();
+  const auto answer = Call(endpoint, std::chrono::steady_clock::now() + timeout, stop).send({});
+  if (!answer || !answer->headers.contains("www-authenticate")) return "";
+  const std::string domain = "." + url_host(endpoint.scheme + endpoint.host);
+  return ("." + answer->other_host).ends_with(domain) ? "" : answer->other_host;
 }
 
 Result<RegistryAnswer> RegistryHttp::fetch(const RegistryRequest& request, Duration timeout,

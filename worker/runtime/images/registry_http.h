@@ -4,7 +4,8 @@
 //
 // It tries the mirrors and then the registry, and stays with the first that serves a request.
 // Credentials reach curl in an in-memory file. They go only to the registry and its token service,
-// and over plain HTTP only if the registry is insecure.
+// and over plain HTTP only if the registry is insecure. Only the registry can name that service:
+// the challenge of a host to which it redirects is not answered.
 //
 // Thread rule: one thread that may block. A copy is independent, and keeps the token.
 #pragma once
@@ -20,7 +21,7 @@
 namespace shoal::worker {
 
 struct RegistryRequest {
-  std::string path;  // below the repository, such as "manifests/latest"
+  std::string path;  // below the repository, such as "manifests/latest"; empty for /v2/
   bool head = false;
   // If set, the body goes into this file, and the request ends if the file exceeds `file_bytes`.
   std::string file{};
@@ -31,9 +32,12 @@ struct RegistryAnswer {
   int status = 0;
   std::map<std::string, std::string> headers;  // by lower-case name
   std::string body;                            // at most 4 MiB
+  // After a redirect to another origin, this is the HOST[:PORT] that answered.
+  std::string other_host{};
 };
 
-// Splits what `curl --dump-header -` prints. Fails with kUnavailable.
+// Splits what `curl --dump-header -` prints. Fails with kUnavailable, or with kResourceExhausted
+// if the answer exceeds a limit.
 Result<RegistryAnswer> parse_registry_answer(const std::string& text);
 
 class RegistryHttp {
@@ -42,9 +46,14 @@ class RegistryHttp {
                const RegistryAccess& access);
 
   // Returns an answer with status 200. The registry's status 429 has the reason
-  // kRegistryRateLimited. Other errors only say that this way has failed: skopeo finds their cause.
+  // kRegistryRateLimited, and too large an answer is kResourceExhausted. Other errors only say that
+  // this way has failed: skopeo finds their cause.
   Result<RegistryAnswer> fetch(const RegistryRequest& request, Duration timeout,
                                const std::stop_token& stop);
+
+  // Requests /v2/ without credentials. Returns the HOST[:PORT] outside the registry's domain that
+  // asks for them after a redirect, or else an empty string.
+  std::string foreign_challenger(Duration timeout, const std::stop_token& stop);
 
  private:
   struct Endpoint {

@@ -8,6 +8,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "worker/runtime/images/image_limits.h"
 #include "worker/runtime/images/image_platform.h"
 #include "worker/runtime/images/image_policy.h"
 #include "worker/runtime/images/registry_errors.h"
@@ -105,6 +106,7 @@ Result<std::optional<RegistryAnswer>> RegistryReader::try_http(const RegistryReq
   if (!http_) return std::optional<RegistryAnswer>();
   auto answer = http_->fetch(request, limited(access_.timeout).timeout, access_.stop);
   if (answer) return std::optional(std::move(*answer));
+  if (answer.error().code == ErrorClass::kResourceExhausted) return answer.error();
   // The host's login has a quota of its own.
   if (is_rate_limit(answer.error()) && !uses_hosts_login_) return answer.error();
   log::debug("images", "using skopeo after a failed request repository={} error={}",
@@ -139,6 +141,7 @@ Result<std::string> RegistryReader::fetch_manifest(const std::string& digest) {
   } else {
     text = SHOAL_TRY(registries_->manifest(name_with(digest), limited(access_.timeout)));
   }
+  SHOAL_TRY(check_index_size(text));
   registries_->documents().add(text);
   return text;
 }

@@ -3,7 +3,7 @@
 // fetched at most once.
 //
 // It uses RegistryHttp. skopeo takes over where the host's rules need it (registry_rules.h), and
-// after any failure except status 429, so errors are those of Registries.
+// after any failure except status 429 or too large an answer, so errors are those of Registries.
 //
 // Thread rule: one thread that may block.
 #pragma once
