@@ -83,7 +83,17 @@ Status attach_to_container(Exchange& exchange) {
       return send_to_client(client, out);
     }
   }
-  if (!streams_output || !connected) return ok_status();
+  if (!streams_output) return ok_status();
+  // Clients inspect the container as soon as its stream ends.
+  options.after_output = [&exchange, closing = guard.request]() mutable {
+    closing.set_await_exit(true);
+    const auto deadline = std::chrono::system_clock::now() + std::chrono::minutes(1);
+    (void)exchange.call(rpc::kCloseAttach, closing, deadline);  // The container may be gone.
+  };
+  if (!connected) {
+    options.after_output();
+    return ok_status();
+  }
   if (pipes.tty()) {
     options.detach.emplace(keys);
   } else if (opened->stdin_once()) {

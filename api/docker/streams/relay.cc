@@ -70,6 +70,7 @@ Relay::End Relay::run(const Hijacked& client, Options options) {
   const bool was_cut_off = *end == End::kClientLeft && input_.valid();
   input_ = UniqueFd();
   if (was_cut_off && options_.end_input) options_.end_input(input_content_);
+  if (*end == End::kOutputEnded && options_.after_output) options_.after_output();
   shut_down_cleanly(client.socket, chunk_);
   return *end;
 }

@@ -38,6 +38,8 @@ class Relay {
     // `content` lives. Without this function, the end of the input detaches the client.
     std::function<void(std::shared_ptr<const void> content)> end_input;
     int exited = -1;  // If it is set, the relay also waits until this descriptor is readable.
+    // If it is set, it runs after the last output and before the client sees the end. It may block.
+    std::function<void()> after_output;
   };
   enum class End : uint8_t { kOutputEnded, kClientLeft, kDetachKeys, kDaemonStops };
 

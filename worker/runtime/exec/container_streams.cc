@@ -17,6 +17,21 @@
 #include "worker/runtime/paused.h"
 
 namespace shoal::worker {
+namespace {
+
+// The output ends before the exit is published. The lifecycle removes a run's pipes and publishes
+// its end in one turn, so a pipe that still exists belongs to the current run.
+void await_published_exit(ContainerTable& table, const ContainerPtr& of, const std::string& pipe) {
+  // The process may run on, for example if shoal-log was killed.
+  constexpr std::chrono::seconds kExitReportTime{30};
+  std::unique_lock turn(of->turn);
+  if (!pipe_exists(pipe)) return;
+  const uint64_t run = of->run;
+  turn.unlock();
+  table.wait_for_end(of, run, kExitReportTime);
+}
+
+}  // namespace
 
 Status ContainerStreams::connect(const ContainerPtr& of, containerd::CreateTaskRequest& request) {
   const containers::ContainerSpec& spec = of->spec();
@@ -124,6 +139,7 @@ Result<streams::CloseAttachResponse> ContainerStreams::close_attach(
     const streams::CloseAttachRequest& request) {
   const ContainerPtr of = SHOAL_TRY(table_.find(request.container()));
   if (!request.exec().empty()) processes_.discard_output(of, request.exec());
+  if (request.await_exit()) await_published_exit(table_, of, request.pipes().stdout());
   const std::string own = table_.io_of(of) + kAttachedDirectory + "/";
   for (const std::string& pipe : {request.pipes().stdout(), request.pipes().stderr()}) {
     if (pipe.starts_with(own) && pipe.find('/', own.size()) == pipe.npos) unlink(pipe.c_str());
