@@ -28,6 +28,9 @@ constexpr size_t kShortIdSize = 12;  // as `node ls` prints an ID
 
 // Limits the memory of one regular expression, because a request may hold kMaxFilters of them.
 constexpr int64_t kMaxPatternMemoryBytes = int64_t{128} * 1024;
+// RE2's parser is not bound by that limit, and takes up to 5 kB for three bytes such as \pL.
+constexpr size_t kMaxPatternBytes = 16U << 10;
+constexpr size_t kMaxBytesOfAllPatterns = 64U << 10;
 
 // How several values of one key combine. With kOne, different values are an error.
 enum class Combine : uint8_t { kAny, kAll, kOne };
@@ -140,6 +143,9 @@ Status parse_ports(Term& term) {
 }
 
 Status parse_pattern(Term& term) {
+  if (term.text.size() > kMaxPatternBytes) {
+    return invalid_term(term, "a regular expression of at most 16 KiB");
+  }
   RE2::Options options;
   options.set_log_errors(false);
   options.set_max_mem(kMaxPatternMemoryBytes);
@@ -344,6 +350,7 @@ Result<Predicate<T>> compile(std::span<const Key<T>> keys, const Filters& filter
     return invalid_argument("too many filters: the limit is " + std::to_string(kMaxFilters));
   }
   std::vector<std::vector<Term>> terms(keys.size());  // in the order of `keys`
+  size_t pattern_bytes = 0;
   for (const resources::Filter& filter : filters) {
     const auto key = std::ranges::find(keys, filter.key(), &Key<T>::name);
     if (key == keys.end()) {
@@ -353,6 +360,10 @@ Result<Predicate<T>> compile(std::span<const Key<T>> keys, const Filters& filter
     }
     Term term{key->name, filter.value(), now};
     if (key->parse != nullptr) SHOAL_TRY(key->parse(term));
+    if (term.pattern != nullptr) pattern_bytes += term.text.size();
+    if (pattern_bytes > kMaxBytesOfAllPatterns) {
+      return invalid_term(term, "at most 64 KiB in all regular expressions");
+    }
     std::vector<Term>& values = terms[static_cast<size_t>(key - keys.begin())];
     if (key->combine == Combine::kOne && !values.empty() && values.front().text != term.text) {
       return invalid_term(term, "only one value for this key");

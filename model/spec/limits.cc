@@ -73,6 +73,10 @@ Status check_container_limits(const containers::ContainerSpec& spec) {
   SHOAL_TRY(check_text_sizes("entrypoint argument", spec.entrypoint()));
   SHOAL_TRY(check_label_limits(spec.labels()));
   SHOAL_TRY(check_other_lists(spec));
+  for (const auto& [key, value] : spec.log_options()) {
+    SHOAL_TRY(check_limit("bytes in the log option " + quote_input(key), value.size(),
+                          kMaxLogOptionBytes));
+  }
   for (const containers::Attachment& attachment : spec.networks()) {
     const size_t published = SHOAL_TRY(count_ports(attachment.spec().ports()));
     SHOAL_TRY(check_limit("published ports", published, kMaxContainerPorts));

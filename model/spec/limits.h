@@ -24,6 +24,8 @@ inline constexpr size_t kMaxContainerPorts = 32'768;
 inline constexpr size_t kMaxExposedPorts = 131'072;  // all TCP and all UDP ports
 // This applies to mounts, sysctls, networks and every other list of a container.
 inline constexpr size_t kMaxListEntries = 1024;
+// An option may be a regular expression, whose parser takes 2 kB of memory for each byte.
+inline constexpr size_t kMaxLogOptionBytes = 16U << 10;
 
 // Each function returns kInvalidArgument with the size that it found and the limit.
 Status check_container_limits(const containers::ContainerSpec& spec);

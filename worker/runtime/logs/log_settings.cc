@@ -3,16 +3,24 @@
 #include <re2/re2.h>
 #include <unistd.h>
 
+#include <memory>
+
 #include "base/codec/option_text.h"
 #include "base/runtime/files.h"
+#include "base/runtime/log.h"
 #include "model/container/log_tag.h"
 #include "model/quote.h"
+#include "model/spec/limits.h"
 #include "model/spec/log_config.h"
+#include "worker/runtime/container.h"
 #include "worker/runtime/containerd/docker_directory.h"
 #include "worker/runtime/logs/logger_config.h"
 
 namespace shoal::worker {
 namespace {
+
+// RE2 may run each instruction of its program for each byte of a name. This takes about a second.
+constexpr size_t kMaxMatchSteps = size_t{1} << 27;
 
 // A container of an older release keeps its behavior, and may have options that are not valid.
 LoggerConfig applied_log_options(const containers::Container& record) {
@@ -38,29 +46,52 @@ std::string expanded_tag(const containers::Container& record, const std::string&
 }
 
 // `option` is "labels" or "env".
-void select_attributes(const LoggerConfig& config, const std::string& option,
-                       const LogAttributes& all, LogAttributes& out) {
-  for (const std::string& name : split_at(config[option], ',')) {
-    if (all.contains(name)) out[name] = all.at(name);
-  }
-  if (config[option + "-regex"].empty()) return;
-  const RE2 pattern(config[option + "-regex"], RE2::Quiet);
-  for (const auto& [name, value] : all) {
-    if (RE2::PartialMatch(name, pattern)) out[name] = value;
-  }
-}
-
-LogAttributes selected_attributes(const LoggerConfig& config,
-                                  const containers::ContainerSpec& spec) {
+LogAttributes candidates_for(const std::string& option, const containers::ContainerSpec& spec) {
+  if (option == "labels") return {spec.labels().begin(), spec.labels().end()};
   LogAttributes variables;
   for (const std::string& variable : spec.env()) {
     const size_t equals = variable.find('=');
     if (equals != variable.npos)
       variables[variable.substr(0, equals)] = variable.substr(equals + 1);
   }
+  return variables;
+}
+
+// Compiles the option `key`, if matching it against the names in `all` stays within the limits.
+Result<std::unique_ptr<RE2>> compile_pattern(const LoggerConfig& config, const std::string& key,
+                                             const LogAttributes& all) {
+  const auto invalid = [&](const char* expected) {
+    return invalid_argument("invalid log opt " + key + "=" + quote_input(config[key]) +
+                            ": expected " + expected);
+  };
+  if (config[key].size() > kMaxLogOptionBytes) return invalid("at most 16 KiB");
+  auto pattern = std::make_unique<RE2>(config[key], RE2::Quiet);
+  if (!pattern->ok()) return invalid("a regular expression");
+  size_t bytes = 0;
+  for (const auto& [name, value] : all) bytes += name.size();
+  if (bytes * static_cast<size_t>(pattern->ProgramSize()) <= kMaxMatchSteps) return pattern;
+  return invalid("a simpler regular expression, or fewer and shorter names to match");
+}
+
+LogAttributes selected_attributes(const LoggerConfig& config,
+                                  const containers::ContainerSpec& spec) {
   LogAttributes out;
-  select_attributes(config, "labels", {spec.labels().begin(), spec.labels().end()}, out);
-  select_attributes(config, "env", variables, out);
+  for (const std::string option : {"labels", "env"}) {
+    const LogAttributes all = candidates_for(option, spec);
+    for (const std::string& name : split_at(config[option], ',')) {
+      if (all.contains(name)) out[name] = all.at(name);
+    }
+    if (config[option + "-regex"].empty()) continue;
+    const auto pattern = compile_pattern(config, option + "-regex", all);
+    if (!pattern) {
+      log::warn("containers", "ignored a log option that exceeds a limit name={} error={}",
+                spec.name(), pattern.error().message);
+      continue;
+    }
+    for (const auto& [name, value] : all) {
+      if (RE2::PartialMatch(name, **pattern)) out[name] = value;
+    }
+  }
   return out;
 }
 
@@ -80,10 +111,12 @@ Status complete_log_settings(const ContainerDefaults& defaults, containers::Cont
     (*spec.mutable_log_options())[key] = text;
   }
   const LoggerConfig config{SHOAL_TRY(decode_log_options(driver, log_options_of(spec))), {}};
-  for (const std::string key : {"labels-regex", "env-regex"}) {
-    if (config[key].empty() || RE2(config[key], RE2::Quiet).ok()) continue;
-    return invalid_argument("invalid log opt " + key + "=" + quote_input(config[key]) +
-                            ": expected a regular expression");
+  for (const std::string option : {"labels", "env"}) {
+    const std::string key = option + "-regex";
+    // Only a service of 0.3.0 can have so long an option, and its tasks must still start.
+    const bool was_stored = is_task_spec(spec) && config[key].size() > kMaxLogOptionBytes;
+    if (config[key].empty() || was_stored) continue;
+    SHOAL_TRY(compile_pattern(config, key, candidates_for(option, spec)));
   }
   return check_log_tag(spec.log_tag());
 }
