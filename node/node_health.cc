@@ -1,6 +1,7 @@
 // Collects the health warnings of this node; see node.h.
 #include "base/runtime/health.h"
 #include "manager/security/data_key.h"
+#include "model/network_protections.h"
 #include "node/node.h"
 #include "worker/runtime/logs/collector_warnings.h"
 
@@ -31,6 +32,11 @@ void add_manager_warnings(std::vector<HealthWarning>& out, const manager::Manage
   }
 }
 
+void add_protection_warnings(std::vector<HealthWarning>& out,
+                             const std::vector<const manager::Network*>& networks) {
+  for (HealthWarning& each : manager::protection_warnings(networks)) out.push_back(std::move(each));
+}
+
 }  // namespace
 
 std::vector<HealthWarning> Node::health_warnings() const {
@@ -46,6 +52,9 @@ std::vector<HealthWarning> Node::health_warnings() const {
   }
   if (local_view_ != nullptr) {
     add_each(out, "local-network", local_view_->problems(), kAutomaticRetry);
+    auto own = local_view_->book().networks();
+    std::erase_if(own, [](const manager::Network* each) { return each->spec.swarm_scope; });
+    add_protection_warnings(out, own);
   }
   if (worker_view_ != nullptr) add_cluster_warnings(out);
   return out;
@@ -70,6 +79,11 @@ void Node::add_cluster_warnings(std::vector<HealthWarning>& out) const {
     return out.push_back({"manager-state-lost", "this node is the only manager, and has no state",
                           "run `shoal init --force-new-cluster` to recover the state from the "
                           "damaged files, or restore a backup on this node"});
+  }
+  if (status && status->raft_id != 0 && status->raft_id == status->leader_raft_id) {
+    std::vector<const manager::Network*> networks;
+    for (const auto& [id, each] : worker.catalogue().networks()) networks.push_back(each.get());
+    add_protection_warnings(out, networks);
   }
   if (!role_error_.empty()) {
     out.push_back({"role-change-failed", "this node cannot change its role (" + role_error_ + ")",

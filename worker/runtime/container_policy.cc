@@ -5,6 +5,7 @@
 #include "model/settings/service_labels.h"
 #include "model/wire/common_wire.h"
 #include "worker/runtime/container.h"
+#include "worker/runtime/container_table.h"
 
 namespace shoal::worker {
 namespace {
@@ -12,6 +13,22 @@ namespace {
 manager::Labels standalone_labels(const containers::ContainerSpec& spec) {
   if (is_task_spec(spec)) return {};
   return {spec.labels().begin(), spec.labels().end()};
+}
+
+// Only the containers of 0.3.0 and later had their labels checked.
+bool is_stored_problem(const manager::LabelProblem& problem, const containers::ContainerSpec& spec,
+                       const ContainerTable& table) {
+  const auto workload = [](manager::Labels labels) {
+    return std::pair(labels["com.docker.compose.project"], labels["com.docker.compose.service"]);
+  };
+  const auto own = workload(standalone_labels(spec));
+  if (own.second.empty()) return false;
+  const std::lock_guard lock(table.mutex());
+  return std::ranges::any_of(table.all(), [&](const auto& each) {
+    const manager::Labels labels = standalone_labels(each.second->spec());
+    return each.second->record.has_log_drivers() && workload(labels) == own &&
+           std::ranges::count(manager::find_container_label_problems(labels), problem) != 0;
+  });
 }
 
 }  // namespace
@@ -22,11 +39,14 @@ void store_policy(const containers::ContainerSpec& spec, containers::Container& 
 }
 
 Result<std::vector<std::string>> check_container_labels(const containers::ContainerSpec& spec,
-                                                        const NetworkCalls& networks) {
+                                                        const NetworkCalls& networks,
+                                                        const ContainerTable& table) {
   const manager::Labels labels = standalone_labels(spec);
   std::vector<std::string> warnings;
   for (const manager::LabelProblem& problem : manager::find_container_label_problems(labels)) {
-    if (problem.refused) SHOAL_TRY(policy::refuse(problem));
+    if (problem.refused && !is_stored_problem(problem, spec, table)) {
+      SHOAL_TRY(policy::refuse(problem));
+    }
     warnings.push_back(problem.cause + ": " + problem.remedy);
   }
   const manager::PolicyText text = manager::parse_container_policy(labels);
@@ -66,6 +86,15 @@ std::string ignored_policy_label(const containers::Container& record) {
   if (!own.has_out() && labels.contains(policy::kOutLabel)) return policy::kOutLabel;
   const bool published = !own.has_published() && labels.contains(policy::kPublishedLabel);
   return published ? policy::kPublishedLabel : "";
+}
+
+std::string stored_label_mistake(const containers::ContainerSpec& spec) {
+  for (const manager::LabelProblem& problem :
+       manager::find_container_label_problems(standalone_labels(spec))) {
+    if (problem.refused)
+      return "a label as written (" + problem.cause + ": " + problem.remedy + ")";
+  }
+  return {};
 }
 
 }  // namespace shoal::worker

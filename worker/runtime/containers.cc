@@ -49,7 +49,7 @@ void Containers::stop() {
 Result<containers::CreateResponse> Containers::create(const containers::CreateRequest& request) {
   SHOAL_TRY(table_.ready());
   SHOAL_TRY(check_container_spec(request.spec()));
-  const auto label_warnings = SHOAL_TRY(check_container_labels(request.spec(), networks_));
+  const auto label_warnings = SHOAL_TRY(check_container_labels(request.spec(), networks_, table_));
   const Took took;
   const Images::Found image = SHOAL_TRY(images_.find(request.spec().image()));
   containers::ContainerSpec spec = SHOAL_TRY(host_.complete_spec(request.spec(), *image.config));
@@ -239,8 +239,10 @@ Status Containers::wait_for(const streams::WaitForRequest& request, Done<int32_t
 // Null for what is no container with networks of its own; those of a task are its service's.
 ContainerPtr Containers::connectable(const std::string& reference) {
   const std::lock_guard lock(table_.mutex());
+  const bool named = std::ranges::any_of(
+      table_.all(), [&](const auto& each) { return each.second->spec().name() == reference; });
   for (const auto& [id, of] : table_.all()) {
-    const bool by_id = reference.size() >= kShortestId && id.starts_with(reference);
+    const bool by_id = !named && reference.size() >= kShortestId && id.starts_with(reference);
     if (!by_id && of->spec().name() != reference) continue;
     const bool is_task =
         std::any_of(of->spec().labels().begin(), of->spec().labels().end(),
