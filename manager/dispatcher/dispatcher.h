@@ -138,11 +138,12 @@ class Dispatcher {
   };
 
   // `self` is the node that this dispatcher runs on.
-  Dispatcher(const Store& store, Rng& rng, NodeId self = {})
+  Dispatcher(const Store& store, Rng& rng, NodeId self = {},
+             ServiceViews::DisablesIpv6 disables_ipv6 = nullptr)
       : store_(store),
         rng_(rng),
         self_(std::move(self)),
-        views_(store),
+        views_(store, disables_ipv6),
         identities_(store, views_),
         start_gate_(identities_),
         reports_(store),

@@ -8,6 +8,7 @@
 #include "manager/dispatcher/peer_address.h"
 #include "manager/dispatcher/wire.h"
 #include "model/security/credentials.h"
+#include "model/spec/ipv6_sysctls.h"
 #include "model/wire/common_wire.h"
 #include "model/wire/health_wire.h"
 #include "model/wire/service_messages.h"
@@ -47,7 +48,7 @@ DispatcherServer::DispatcherServer(Strand& strand, Clock& clock, Replica& replic
       clock_(clock),
       replica_(replica),
       life_signs_(life_signs),
-      core_(replica.store(), replica.rng(), replica.self()),
+      core_(replica.store(), replica.rng(), replica.self(), task_disables_ipv6),
       logs_(strand, clock, replica,
             [this](const NodeId& node, ReadLogs read) {
               const bool told = core_.read_logs(node, std::move(read));

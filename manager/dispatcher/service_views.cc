@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "model/container/ipv6_option.h"
 #include "model/container/project.h"
 #include "model/node_conditions.h"
 #include "model/policy/match.h"
@@ -148,7 +149,7 @@ bool ServiceViews::renew_service(const Service& service, Told& told, News& news)
     ServiceView::Network network{use.network, use.aliases, {}};
     if (!project.empty()) network.aliases.push_back(project_tag(project));
     for (const Endpoint* vip : vips) {
-      if (vip->network_id == use.network) network.vips = ips_of(*vip);
+      if (vip->network_id == use.network) network.vips = usable_ips(*vip, &service.spec.task);
     }
     after.networks.push_back(std::move(network));
   }
@@ -171,8 +172,9 @@ bool ServiceViews::renew_backend(const TaskId& id, Told& told, News& news) const
     return true;
   }
   ServiceView::Backend after{id, task->node_id, {}, weight_on(store_.node(task->node_id))};
+  const TaskSpec* const spec = store_.service(told.view.id)->task_of(task->revision);
   for (const Endpoint* endpoint : store_.endpoints_of_task(id)) {
-    after.addresses[endpoint->network_id] = ips_of(*endpoint);
+    after.addresses[endpoint->network_id] = usable_ips(*endpoint, spec);
   }
   if (was && *place == after) return false;
   if (was) {
@@ -181,6 +183,17 @@ bool ServiceViews::renew_backend(const TaskId& id, Told& told, News& news) const
     backends.insert(place, std::move(after));
   }
   return true;
+}
+
+std::vector<Ip> ServiceViews::usable_ips(const Endpoint& endpoint, const TaskSpec* spec) const {
+  std::vector<Ip> out = ips_of(endpoint);
+  if (spec == nullptr || std::ranges::none_of(out, &Ip::is_v6)) return out;
+  const auto use = std::ranges::find(spec->networks, endpoint.network_id, &NetworkUse::network);
+  if ((use != spec->networks.end() && options_disable_ipv6(use->driver_options)) ||
+      (disables_ipv6_ != nullptr && disables_ipv6_(*spec))) {
+    std::erase_if(out, [](const Ip& ip) { return ip.is_v6(); });
+  }
+  return out;
 }
 
 Instant ServiceViews::due(const ServiceId& id) const {

@@ -24,7 +24,11 @@ inline constexpr size_t kSmallView = 200;  // backends
 
 class ServiceViews {
  public:
-  explicit ServiceViews(const Store& store) : store_(store) {}
+  // Reads a task's container spec, which pure code cannot parse.
+  using DisablesIpv6 = bool (*)(const TaskSpec&);
+
+  explicit ServiceViews(const Store& store, DisablesIpv6 disables_ipv6 = nullptr)
+      : store_(store), disables_ipv6_(disables_ipv6) {}
 
   // As the store has them now; nobody is told but by a greeting.
   void begin(Instant now);
@@ -72,8 +76,11 @@ class ServiceViews {
   bool renew_service(const Service& service, Told& told, News& news) const;
   bool renew_backend(const TaskId& id, Told& told, News& news) const;
   Instant due(const ServiceId& id) const;
+  // Omits the IPv6 address if tasks of `spec`, which may be null, have none on that network.
+  std::vector<Ip> usable_ips(const Endpoint& endpoint, const TaskSpec* spec) const;
 
   const Store& store_;
+  DisablesIpv6 disables_ipv6_;
   std::map<ServiceId, Told> told_;
   std::map<ServiceId, Changed> changed_;
   Instant held_until_;

@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
+#include "model/container/ipv6_option.h"
 #include "model/quote.h"
 
 namespace shoal::manager {
 namespace {
 
-constexpr std::string_view kSysctls = "com.docker.network.endpoint.sysctls";
 // What Docker's users write where the interface's name belongs: they do not know it yet.
 constexpr std::string_view kPlaceholder = "IFNAME";
 // Docker's client turns the value of --network into lower case.
@@ -63,7 +63,7 @@ Result<DriverOptions> parse_driver_options(const std::map<std::string, std::stri
     if (key == kIfnameOption) {
       if (value.empty()) return invalid_argument("option " + key + " needs an interface name");
       out.ifname = value;  // what an interface can be called is checked with its namespace
-    } else if (key == kSysctls) {
+    } else if (key == kEndpointSysctlsOption) {
       for (std::string_view rest = value; !rest.empty();) {
         if (out.sysctls.size() == kMaxSysctls) {
           return invalid_argument("an endpoint can have at most " + std::to_string(kMaxSysctls) +

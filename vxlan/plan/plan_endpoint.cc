@@ -55,7 +55,7 @@ class EndpointPlanner {
     if (mute_) {
       return invalid_argument(
           "the endpoint has an IPv6 address, but the sysctl disable_ipv6 disables IPv6 on its "
-          "interface: use a network without IPv6, or remove the sysctl");
+          "interface: remove the address or the sysctl");
     }
     if (!desired_.lent.empty()) {
       SHOAL_TRY(pick_lent());
@@ -220,6 +220,11 @@ class EndpointPlanner {
     SetLink first{.name = change.name, .index = change.index};
     first.inet6 = inside_.inet6;
     first.sysctls = desired_.sysctls;
+    // `inet6` has this one, and also suits an interface whose MTU leaves it without IPv6 sysctls.
+    std::erase_if(first.sysctls, [this](const LinkSysctl& each) {
+      return each.family == "ipv6" && each.table == "conf" && each.name == "disable_ipv6" &&
+             inside_inet6(desired_, true).disabled;
+    });
     add(Place::kEndpoint, std::move(first));
     change.inet6.reset();
   }
@@ -227,6 +232,16 @@ class EndpointPlanner {
   uint32_t previous_mtu() const {
     if (applied_mtu_ != 0) return applied_mtu_;
     return old_port_ == nullptr ? desired_.mtu : old_port_->mtu;
+  }
+
+  // VPN clients write net.ipv6.conf.all.disable_ipv6, which reaches the loopback too. For a
+  // handed-over endpoint, dockerd may have written it.
+  bool workload_disabled_ipv6() const {
+    const auto is_off = [](const Link* link) {
+      return link != nullptr && link->inet6 && link->inet6->disabled;
+    };
+    return !handed_over_ && old_inside_->up && is_off(old_inside_) &&
+           is_off(observed_.inside.find(kLoopbackName));
   }
 
   // Returns the change to an interface that exists. The change leaves the workload's settings
@@ -245,7 +260,7 @@ class EndpointPlanner {
       port_lowered_ = true;
     }
     const uint32_t resulting = inside_.mtu != 0 ? inside_.mtu : old.mtu;
-    if (resulting < kMinLinkMtuV6) {
+    if (resulting < kMinLinkMtuV6 || workload_disabled_ipv6()) {
       std::erase_if(addresses_, [](const Prefix& address) { return address.ip.is_v6(); });
     }
     SetLink change = link_change(inside_, old);
@@ -377,7 +392,8 @@ class EndpointPlanner {
       if (!contains(wanted, route)) add(Place::kEndpoint, DeleteRoute{route});
     }
     for (const Route& route : wanted) {
-      const bool no_ipv6 = route.destination.ip.is_v6() && addresses_ != desired_.addresses;
+      const bool no_ipv6 = route.destination.ip.is_v6() && (addresses_ != desired_.addresses ||
+                                                            inside_inet6(desired_, true).disabled);
       if (contains(seen, route) || no_ipv6 || is_replaced(route)) continue;
       add(Place::kEndpoint, PutRoute{route, handed_over_});
     }

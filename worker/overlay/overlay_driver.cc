@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/runtime/log.h"
+#include "model/container/ipv6_option.h"
 #include "model/rules/rules.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/publish/publish.h"
@@ -88,6 +89,7 @@ Result<NetworkId> Worker::validate(AttachRequest& request) const {
   // The managers may know a network that has not reached the assignment cache yet.
   const Result<manager::Network> known = catalogue_.find_network(request.network);
   if (!known) return NetworkId();
+  SHOAL_TRY(manager::check_has_family(request.spec.driver_options, known->spec));
   const PublishGround ground{known->spec.name, known->spec.internal, Ip(), true, true};
   SHOAL_TRY(plan_ports(request.spec.ports, ground));
   return known->id;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/runtime/log.h"
+#include "model/container/ipv6_option.h"
 #include "worker/sandbox/admission.h"
 #include "worker/sandbox/sandboxes.h"
 
@@ -172,6 +173,8 @@ class Sandboxes::Attach : public std::enable_shared_from_this<Attach> {
     Attachment record = endpoint().record;
     const bool leaving = endpoint().leaving;
     record.endpoint = *allocated;
+    // The managers and plugins lease an address of each family regardless.
+    manager::drop_disabled_ipv6(request_.spec.driver_options, record.endpoint.addresses);
     record.network_name = driver_.network(allocated->network_id)->spec.name;
     owner_.table_.erase(id_);
     SandboxEndpoint& added = owner_.table_.insert(scope_, record);

@@ -4,6 +4,7 @@
 
 #include "base/types/check.h"
 #include "base/types/error_reason.h"
+#include "model/container/ipv6_option.h"
 #include "model/container/long_names.h"
 #include "model/ipam/ipam_driver.h"
 #include "model/ipam/subnet_plan.h"
@@ -242,6 +243,7 @@ Result<manager::Endpoint> Book::lease(const NetworkId& network, const EndpointId
   SHOAL_TRY(manager::check_endpoint_spec(spec));
   SHOAL_TRY(check_attachable(entry.network.spec));
   SHOAL_TRY(check_joining(entry.network.spec, spec));
+  SHOAL_TRY(manager::check_has_family(spec.driver_options, entry.network.spec));
   if (has_name(entry, spec.name)) {
     return already_exists("network " + told(entry.network.spec.name) +
                           " already has an endpoint named " + told(spec.name) +
@@ -262,6 +264,7 @@ Result<manager::Endpoint> Book::lease(const NetworkId& network, const EndpointId
   endpoint.network_id = network;
   endpoint.spec = spec;
   endpoint.addresses = choice.addresses;
+  manager::drop_disabled_ipv6(spec.driver_options, endpoint.addresses);
   if (entry.driver->gives_addresses() && entry.driver->has_macs(entry.network)) endpoint.mac = mac;
   endpoint.created_at = now;
   hold(entry, endpoint);

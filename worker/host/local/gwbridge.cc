@@ -4,6 +4,7 @@
 #include <array>
 
 #include "base/runtime/log.h"
+#include "model/container/ipv6_option.h"
 #include "model/ipam/subnet_index.h"
 #include "worker/host/local/published.h"
 #include "worker/sandbox/sandboxes.h"
@@ -248,6 +249,12 @@ void Gwbridge::put_leg(const std::string& key, Space& space) {
   manager::EndpointSpec spec;
   spec.name = "gateway_" + id.str().substr(0, kShortId);
   spec.gateway_priority = space.priority;
+  const EndpointTable::List served = ports_.sandboxes.table().in_namespace(key);
+  if (!served.empty() && std::ranges::all_of(served, [](const SandboxEndpoint* each) {
+        return manager::options_disable_ipv6(each->record.endpoint.spec.driver_options);
+      })) {
+    manager::append_disable_ipv6(spec.driver_options[manager::kEndpointSysctlsOption]);
+  }
   const Result<manager::Endpoint> lease = home_.book().lease(
       network_, id, spec, Mac::from_random(ports_.rng.next()), ports_.clock.wall());
   if (!lease) {

@@ -1,5 +1,7 @@
 // This file holds LocalNetworks' side of NetworkDriver. See local_networks.h.
 #include "base/runtime/log.h"
+#include "model/container/ipv6_option.h"
+#include "model/quote.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/local/local_networks.h"
 #include "worker/host/local/published.h"
@@ -57,7 +59,16 @@ Result<manager::Endpoint> LocalNetworks::find_endpoint(const std::string& networ
   NetworkId only;
   if (!network.empty()) only = SHOAL_TRY(resolve(network));
   const EndpointTable& table = ports_.sandboxes.table();
-  return SHOAL_TRY(table.lookup(Scope::kLocal, only, network, endpoint))->record.endpoint;
+  const manager::Endpoint& found =
+      SHOAL_TRY(table.lookup(Scope::kLocal, only, network, endpoint))->record.endpoint;
+  const EndpointTable::List named = table.named(endpoint);
+  const auto on_overlay = [](const SandboxEndpoint* each) { return each->scope != Scope::kLocal; };
+  // The name of an overlay's endpoint wins over the prefix of an ID.
+  if (network.empty() && found.id.view() != endpoint && !named.empty() &&
+      std::ranges::all_of(named, on_overlay)) {
+    return not_found("no local network has an endpoint named " + quote_input(endpoint));
+  }
+  return found;
 }
 
 Result<NetworkId> LocalNetworks::validate(AttachRequest& request) const {
@@ -92,6 +103,7 @@ void LocalNetworks::allocate(AllocateRequest request, Done<manager::Endpoint> do
     if (leased.ok() && is_of_plugin(*leased)) {
       // An IPAM plugin also chooses the prefix length, such as /32.
       if (!addresses->empty()) leased->addresses = *addresses;
+      manager::drop_disabled_ipv6(spec.driver_options, leased->addresses);
       return plugins_->create_endpoint(*book_->network(network), *leased, finish);
     }
     if (!leased || spec.ports.empty()) return finish(leased);
@@ -158,7 +170,9 @@ void LocalNetworks::join(const Attachment& record, const Done<void>& done) {
         if (!joined || answer == nullptr || !answer->link.empty()) return done(joined);
         const manager::EndpointSpec& spec = record.endpoint.spec;
         const auto options = parse_endpoint_options(spec.driver_options);
-        const bool has_sysctls = options.ok() && !options->sysctls.empty();
+        // A container that disables IPv6 gives that sysctl to each of its endpoints.
+        const size_t implied = manager::options_disable_ipv6(spec.driver_options) ? 1 : 0;
+        const bool has_sysctls = options.ok() && options->sysctls.size() > implied;
         if (record.ifname.empty() && spec.link_local.empty() && !has_sysctls) return done(joined);
         done(invalid_argument("the plugin of network \"" + record.network_name +
                               "\" gave no interface to configure: remove the interface name, "

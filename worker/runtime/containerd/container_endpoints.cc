@@ -8,7 +8,9 @@
 
 #include "base/runtime/log.h"
 #include "base/types/error_reason.h"
+#include "model/container/ipv6_option.h"
 #include "model/container/name_rules.h"
+#include "model/spec/ipv6_sysctls.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_policy.h"
 #include "worker/runtime/containerd/container_spec.h"
@@ -82,6 +84,10 @@ control::AttachRequest request_of(const containers::Container& record, const Att
   request.mutable_spec()->mutable_names()->set_hostname(spec.hostname());
   request.mutable_spec()->clear_policy();
   if (record.has_policy()) *request.mutable_spec()->mutable_policy() = record.policy();
+  if (container_disables_ipv6(spec)) {
+    auto& options = *request.mutable_spec()->mutable_driver_options();
+    manager::append_disable_ipv6(options[manager::kEndpointSysctlsOption]);
+  }
   return request;
 }
 

@@ -11,6 +11,7 @@
 #include "model/port.h"
 #include "model/quote.h"
 #include "model/settings/container_table.h"
+#include "model/spec/ipv6_sysctls.h"
 #include "model/spec/mount_rules.h"
 #include "model/spec/security_options.h"
 #include "worker/runtime/containerd/accounts.h"
@@ -145,10 +146,7 @@ Result<SpaceNames> first_names_of(const containers::ContainerSpec& spec, NameDef
   SpaceNames out;
   out.hostname = spec.hostname();
   if (is_host_name(spec.domainname())) out.domainname = spec.domainname();
-  for (const char* key : {"net.ipv6.conf.all.disable_ipv6", "net.ipv6.conf.lo.disable_ipv6"}) {
-    const auto disabled = spec.sysctls().find(key);
-    if (disabled != spec.sysctls().end() && disabled->second != "0") out.ipv6 = false;
-  }
+  if (container_disables_ipv6(spec)) out.ipv6 = false;
   if (!keeps_first_names(spec)) return out;
   manager::Endpoint endpoint;
   const bool has_mode = !spec.network_mode().empty();

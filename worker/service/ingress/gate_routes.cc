@@ -78,7 +78,7 @@ Status put_gate_routes(const vxlan::NamespaceFd& netns, const vxlan::ReturnTable
   const int link = seen.index;
   for (const GateRoute& route : gate_routes(task, gates)) {
     // A task that lowers its MTU below 1280 has no IPv6 on the interface.
-    if (route.next_hop.is_v6() && !seen.inet6) continue;
+    if (route.next_hop.is_v6() && (!seen.inet6 || seen.inet6->disabled)) continue;
     const Prefix everything{route.next_hop.is_v4() ? Ip() : Ip::v6({}), 0};
     SHOAL_TRY(vxlan::put_neighbour(socket, link, route.next_hop, route.mac));
     SHOAL_TRY(vxlan::put_route(socket, route.table, everything, route.next_hop, link));

@@ -74,7 +74,7 @@ Status put_routes(const vxlan::NamespaceFd& space, const vxlan::ReturnTables& ta
   SHOAL_TRY(put_rules(socket, tables, own_rules));
   for (const std::optional<Ip>& address : {tables.v4, tables.v6}) {
     // A task that lowers its MTU below 1280 has no IPv6 on the interface.
-    if (!address || (address->is_v6() && !seen.inet6)) continue;
+    if (!address || (address->is_v6() && (!seen.inet6 || seen.inet6->disabled))) continue;
     const Family family = address->family();
     const Ip& via = vxlan::return_via(family);
     const Prefix all{family == Family::kV4 ? Ip() : Ip::v6({}), 0};
