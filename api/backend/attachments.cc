@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "api/backend/name_precedence.h"
 #include "base/types/error_reason.h"
 #include "manager/security/data_key.h"
 #include "model/policy/networks.h"
@@ -301,8 +302,13 @@ bool Attachments::host_known(const std::string& network) const {
 }
 
 void Attachments::detach(control::DetachRequest request, Done<control::DetachResponse> done) {
-  strand_.post([this, request = std::move(request), done = std::move(done)] {
+  const auto detach_here = [this, request, done = std::move(done)](const Result<bool>& elsewhere) {
     if (const Status running = parts_.require_running(); !running) return done(running.error());
+    if (!elsewhere) return done(elsewhere.error());
+    if (*elsewhere) {
+      return done(not_found("this host has no endpoint " + quote_input(request.endpoint()) +
+                            ": see `shoal endpoint ls`"));
+    }
     const auto answer = [done](const Status& detached) {
       if (!detached) return done(detached.error());
       done(control::DetachResponse());
@@ -315,6 +321,9 @@ void Attachments::detach(control::DetachRequest request, Done<control::DetachRes
     if (local) return parts_.local->detach(request.network(), request.endpoint(), answer);
     if (const Status possible = require_cluster(); !possible) return done(possible.error());
     parts_.worker->detach(request.network(), request.endpoint(), request.force(), answer);
+  };
+  strand_.post([this, request = std::move(request), detach_here] {
+    find_endpoint_name(strand_, parts_, request.network(), request.endpoint(), detach_here);
   });
 }
 

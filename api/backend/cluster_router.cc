@@ -4,6 +4,7 @@
 
 #include "api/backend/default_driver.h"
 #include "api/backend/local_router.h"
+#include "api/backend/name_precedence.h"
 #include "manager/control/encryption.h"
 #include "manager/security/data_key.h"
 #include "model/wire/common_wire.h"
@@ -196,6 +197,34 @@ void create_with_default_driver(rpc::Handler& router, ClusterRole role,
               });
 }
 
+void route_call(Strand& strand, const Parts& parts, const std::shared_ptr<ClusterCall>& call,
+                bool named_in_cluster) {
+  if (const Status running = parts.require_running(); !running) return call->done(running);
+  if (parts.local != nullptr) {
+    if (!named_in_cluster && answer_locally(*parts.local, call)) return;
+    add_local(*parts.local, *call);
+  }
+  if (parts.manager != nullptr) {
+    if (parts.worker != nullptr) {
+      add_own_details(*parts.worker, *call);
+      add_floating_notes(*parts.worker, *call);
+    }
+    if (const Status usable = check_service_networks(parts, *call); !usable) {
+      return call->done(usable);
+    }
+    answer_when_name_resolves(strand, parts, call);
+    parts.manager->handle(call);
+  } else if (parts.locked) {
+    call->done(manager::locked_error());
+  } else if (parts.worker != nullptr) {
+    call->done(answer_as_worker(*parts.worker, *call));
+  } else if (parts.local != nullptr && is_list(*call)) {
+    call->done(ok_status());
+  } else {
+    call->done(no_cluster());
+  }
+}
+
 }  // namespace
 
 void ClusterRouter::handle(std::shared_ptr<ClusterCall> call) {
@@ -205,25 +234,10 @@ void ClusterRouter::handle(std::shared_ptr<ClusterCall> call) {
         request_of<control::CreateNetworkRequest>(*call).spec().driver().empty()) {
       return create_with_default_driver(*this, role_of(parts_), call);
     }
-    if (parts_.local != nullptr) {
-      if (answer_locally(*parts_.local, call)) return;
-      add_local(*parts_.local, *call);
-    }
-    if (parts_.manager != nullptr) {
-      if (parts_.worker != nullptr) {
-        add_own_details(*parts_.worker, *call);
-        add_floating_notes(*parts_.worker, *call);
-      }
-      parts_.manager->handle(call);
-    } else if (parts_.locked) {
-      call->done(manager::locked_error());
-    } else if (parts_.worker != nullptr) {
-      call->done(answer_as_worker(*parts_.worker, *call));
-    } else if (parts_.local != nullptr && is_list(*call)) {
-      call->done(ok_status());
-    } else {
-      call->done(no_cluster());
-    }
+    find_name_of_call(strand_, parts_, *call, [this, call](const Result<bool>& named) {
+      if (!named) return call->done(named.error());
+      route_call(strand_, parts_, call, *named);
+    });
   });
 }
 

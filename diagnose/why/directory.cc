@@ -82,10 +82,12 @@ const Catalog::Node* Directory::node(const std::string& node_id) const {
 Result<std::string> Directory::find_node(const std::string& reference) const {
   // A shorter prefix could be the name of a workload.
   constexpr size_t kMinPrefix = 6;
+  const bool named = std::ranges::any_of(
+      catalog_.nodes(), [&](const auto& each) { return each.hostname() == reference; });
   std::vector<std::string> ids;
   for (const Catalog::Node& each : catalog_.nodes()) {
-    if (each.hostname() == reference ||
-        (reference.size() >= kMinPrefix && each.id().starts_with(reference))) {
+    if (each.hostname() == reference || each.id() == reference ||
+        (!named && reference.size() >= kMinPrefix && each.id().starts_with(reference))) {
       ids.push_back(each.id());
     }
   }
