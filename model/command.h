@@ -12,6 +12,7 @@
 
 #include "base/types/result.h"
 #include "model/services.h"
+#include "model/slot_record.h"
 
 namespace shoal::manager {
 
@@ -86,6 +87,7 @@ struct CreateService {
   // A service with a port on the routing mesh also gets a virtual IP on the ingress network.
   // It needs kServiceUpdatesVersion.
   bool ingress_vip = false;
+  std::vector<SlotRecord> slots{};  // They replace the stored records, whatever their versions.
 };
 struct UpdateService {
   ServiceId id;
@@ -98,6 +100,8 @@ struct UpdateService {
   bool new_revision = false;     // The task spec gets an unused number, even if it is unchanged.
   bool automatic = false;        // The rollback follows a failure, and drops the failed spec.
   std::string rollback_message;  // of the update status; empty: a general one
+
+  std::vector<SlotRecord> slots{};  // as in CreateService
 };
 // Its tasks are told to go; they are there until their nodes say that they are over.
 struct RemoveService {
@@ -136,6 +140,8 @@ struct ChangeTasks {
   std::optional<UpdateStatus> update;
   std::vector<TaskId> start;  // from the desired state kReady to kRunning
   std::vector<TaskId> adopt;  // become tasks of `revision`, which differs only in its placement
+
+  std::vector<SlotRecord> slots{};  // as in RecordSlots
 };
 
 struct TaskReport {
@@ -230,13 +236,18 @@ struct MoveTasks {
   std::vector<TaskMove> moves;
 };
 
+// Replaces slot records. The command is refused if any of them has changed since it was read.
+struct RecordSlots {
+  std::vector<SlotRecord> slots;
+};
+
 using Operation =
     std::variant<InitCluster, CreateNetwork, RemoveNetwork, AttachEndpoint, DetachEndpoint,
                  CreateNode, UpdateNode, RemoveNode, RotateJoinToken, RotateGossipKey, SetUnlockKey,
                  CreateService, UpdateService, RemoveService, ChangeTasks, ReportTasks, CreateFile,
                  RemoveFile, SetHeartbeat, StartCaRotation, FinishCaRotation, SetCertificateGrace,
                  RetireNetwork, RenameEndpoint, SetFileLabels, SetClusterSettings, MoveTasks,
-                 SetFileData>;
+                 SetFileData, RecordSlots>;
 
 // An operation is of the version that brought it; one whose effect changes is a new operation.
 // Nothing is proposed that a manager cannot apply.
@@ -261,7 +272,7 @@ struct Command {
 };
 
 using Object = std::variant<Cluster, Network, Endpoint, Node, Quarantined, AddressCursor,
-                            HandledRequest, Service, Task, TaskFile>;
+                            HandledRequest, Service, Task, TaskFile, SlotRecord>;
 
 // One record written or removed. For a removal `object` is the record as it was.
 struct Change {

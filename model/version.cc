@@ -81,6 +81,13 @@ bool needs_policy_version(const Operation& operation) {
   return attach != nullptr && !attach->spec.policy.empty();
 }
 
+bool records_slots(const Operation& operation) {
+  if (const auto* create = std::get_if<CreateService>(&operation)) return !create->slots.empty();
+  if (const auto* update = std::get_if<UpdateService>(&operation)) return !update->slots.empty();
+  if (const auto* change = std::get_if<ChangeTasks>(&operation)) return !change->slots.empty();
+  return std::holds_alternative<RecordSlots>(operation);
+}
+
 }  // namespace
 
 // Version 2 brought encrypted networks: a manager that knows none would let nodes onto them that
@@ -99,7 +106,9 @@ bool needs_policy_version(const Operation& operation) {
 // Version 10 brought addresses that pass from one task of a stable slot to the next.
 // It also brought the virtual addresses of nodes, the policies of endpoints, and long policy
 // labels, and VNIs outside Swarm's range.
+// Version 11 brought slot records.
 uint32_t version_of(const Operation& operation) {
+  if (records_slots(operation)) return kSlotRecordsVersion;
   if (needs_policy_version(operation)) return kPolicyVersion;
   if (has_generic_resources(operation)) return kGenericResourcesVersion;
   const auto* file = std::get_if<CreateFile>(&operation);
@@ -138,6 +147,6 @@ uint32_t version_of(const Operation& operation) {
   return is_by_esp(network->spec) ? 3 : 2;
 }
 
-uint32_t state_version() { return kStableSlotsVersion; }
+uint32_t state_version() { return kSlotRecordsVersion; }
 
 }  // namespace shoal::manager

@@ -149,6 +149,9 @@ struct CommandText {
            " to place, " + std::to_string(op.stop.size() + op.remove.size()) + " to stop, " +
            std::to_string(op.forget.size()) + " to delete";
   }
+  std::string operator()(const manager::RecordSlots& op) const {
+    return "record the nodes of " + std::to_string(op.slots.size()) + " slots";
+  }
   std::string operator()(const manager::MoveTasks& op) const {
     return "move " + std::to_string(op.moves.size()) + " tasks";
   }
@@ -227,6 +230,11 @@ struct ObjectName {
     return {"tasks", task.id.str() + " of service " + task.service_id.str() + ", " +
                          std::string(manager::name_of(task.status.state)) +
                          (task.node_id.empty() ? "" : " on node " + task.node_id.str())};
+  }
+  std::pair<std::string, std::string> operator()(const manager::SlotRecord& record) const {
+    std::string text = record.service + "." + std::to_string(record.slot);
+    for (const manager::RecordedHome& home : record.homes) text += ", node " + home.node.str();
+    return {"slots", text};
   }
   std::pair<std::string, std::string> operator()(const manager::TaskFile& file) const {
     return {std::string(manager::noun_of(file.kind)) + "s",

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <stop_token>
 
 #include "base/types/error_reason.h"
@@ -16,6 +17,7 @@ class Handler;
 }
 namespace shoal::worker {
 class LocalNetworks;
+class ServiceVolumes;
 class Worker;
 }  // namespace shoal::worker
 
@@ -31,8 +33,10 @@ struct Parts {
   // A pointer is null while its part does not run.
   rpc::Handler* manager = nullptr;
   worker::Worker* worker = nullptr;
+  std::shared_ptr<worker::ServiceVolumes> service_volumes;
   worker::LocalNetworks* local = nullptr;
-  bool locked = false;  // the manager waits for its unlock key
+  bool locked = false;      // the manager waits for its unlock key
+  bool in_cluster = false;  // It stays true while the worker restarts.
 
   // Manager::registry_credentials(). It may be called only while `manager` is set.
   std::function<std::optional<manager::RegistryCredentials>(const manager::ServiceId&,

@@ -297,6 +297,10 @@ Status Store::check_loaded(const Object& object) const {
                   : Status(does_not_fit("service " + service.id.str() +
                                         " conflicts with another service"));
     }
+    Status operator()(const SlotRecord& record) const {
+      if (!store.slot_records_.contains({record.service, record.slot})) return ok_status();
+      return does_not_fit("a slot of service " + printable(record.service) + " is stored twice");
+    }
     Status operator()(const TaskFile& file) const {
       const bool fits = file.superseded
                             ? !store.superseded_files_.contains({file.id, file.data_version})

@@ -198,6 +198,7 @@ Result<Store::Plan> Store::plan(const CreateService& op, const Context& context)
   made.version = made.spec_version = context.index;
   Plan result;
   SHOAL_TRY(plan_vips(op.ingress_vip ? with_ingress(made, ingress_) : made, context, result));
+  plan_slots(op.slots, context, result);
   result.changes.push_back({made, false});
   result.answer = std::move(made);
   return result;
@@ -257,6 +258,7 @@ Result<Store::Plan> Store::plan(const UpdateService& op, const Context& context)
   after.update = first_status(op, after, outdated, context.now);
   Plan result;
   SHOAL_TRY(plan_vips(op.ingress_vip ? with_ingress(after, ingress_) : after, context, result));
+  plan_slots(op.slots, context, result);
   result.changes.push_back({after, false});
   result.answer = std::move(after);
   return result;

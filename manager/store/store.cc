@@ -27,6 +27,7 @@ Outcome Store::apply(uint64_t index, const Command& command) {
     carry_out(*data, context, outcome.changes);
   }
   erase_unpinned_files(outcome.changes);
+  erase_surplus_slots(outcome.changes);
   note_removals(outcome.changes);
   erase_unused_retired(outcome.changes);
   for (Change& change : plan_expiry(command.proposed_at)) {
@@ -110,6 +111,7 @@ void Store::for_each(const std::function<void(const Object&)>& visit) const {
   for (const auto& [id, task] : tasks_) visit(task);
   for (const auto& [id, file] : files_) visit(file);
   for (const auto& [key, file] : superseded_files_) visit(file);
+  for (const auto& [key, record] : slot_records_) visit(record);
 }
 
 std::vector<Object> Store::objects() const {

@@ -92,7 +92,8 @@ class Store {
   // Of all kinds, about.
   size_t object_count() const {
     return services_.size() + tasks_.size() + endpoints_.size() + nodes_.size() + networks_.size() +
-           resting_.size() + handled_.size() + files_.size() + superseded_files_.size() + 1;
+           resting_.size() + handled_.size() + files_.size() + superseded_files_.size() +
+           slot_records_.size() + 1;
   }
 
   const Service* service(const ServiceId& id) const;
@@ -112,6 +113,10 @@ class Store {
   std::vector<const Task*> tasks_of_node(const NodeId& id) const;
   size_t task_count() const { return tasks_.size(); }
   std::vector<const Endpoint*> endpoints_of_task(const TaskId& id) const;
+  using SlotRecords = std::map<std::pair<std::string, uint32_t>, SlotRecord>;
+  const SlotRecords& slot_records() const { return slot_records_; }  // by service name and slot
+  std::vector<const SlotRecord*> slot_records_of(const std::string& service) const;
+  const Service* service_named(const std::string& name) const;
   // The network by which published ports lead to tasks; null: there is none.
   const Network* ingress() const { return network(ingress_); }
 
@@ -229,6 +234,12 @@ class Store {
   void place_task(const Service& service, const PlacedTask& placed, Rng& rng,
                   const Context& context, std::vector<Change>& changes) const;
 
+  // slot_records.cc
+  Result<Plan> plan(const RecordSlots& op, const Context& context) const;
+  void plan_slots(const std::vector<SlotRecord>& slots, const Context& context, Plan& plan) const;
+  // Enforces kMaxSlotRecords after a command that wrote a record or removed a service.
+  void erase_surplus_slots(std::vector<Change>& changes);
+
   // plan_file.cc
   Result<Plan> plan(const CreateFile& op, const Context& context) const;
   Result<Plan> plan(const RemoveFile& op, const Context& context) const;
@@ -273,6 +284,7 @@ class Store {
   void put(const Service& service);
   void put(const Task& task);
   void put(const TaskFile& file);
+  void put(const SlotRecord& record);
   // These take the object that the store holds, and are fastest if it sorts after all others.
   void index_owners(const Endpoint& endpoint);
   void index_owners(const Task& task);
@@ -288,6 +300,7 @@ class Store {
   void erase(const Service& service);
   void erase(const Task& task);
   void erase(const TaskFile& file);
+  void erase(const SlotRecord& record);
 
   static Error does_not_fit(const std::string& what);
   Status check_loaded(const Object& object) const;
@@ -304,6 +317,7 @@ class Store {
   std::map<ServiceId, Service> removed_services_;
   std::map<NodeId, Node> former_nodes_;
   std::map<TaskId, Task> tasks_;
+  SlotRecords slot_records_;
   std::map<TaskFileId, TaskFile> files_;
   std::map<std::pair<TaskFileId, uint64_t>, TaskFile> superseded_files_;  // by ID and data version
   // Endpoints and tasks are most of a state. They wait in the map nodes in which they will stay.

@@ -8,13 +8,14 @@
 
 namespace shoal::manager {
 
-Result<Store::Plan> Store::plan(const ChangeTasks& op, const Context& /*context*/) const {
+Result<Store::Plan> Store::plan(const ChangeTasks& op, const Context& context) const {
+  Plan result = SHOAL_TRY(plan(RecordSlots{op.slots}, context));
   const Service* found = service(op.service);
-  if (op.create.empty() && op.start.empty() && op.adopt.empty() && !op.update) return Plan{};
+  if (op.create.empty() && op.start.empty() && op.adopt.empty() && !op.update) return result;
   if (found == nullptr)
     return not_found("no such service: " + printable(op.service.str()))
         .because(ErrorReason::kNoSuchService);
-  if (found->revision == op.revision) return Plan{};
+  if (found->revision == op.revision) return result;
   return conflict("service \"" + found->spec.name + "\" is now at revision " +
                   std::to_string(found->revision) + " of its task spec, not " +
                   std::to_string(op.revision));

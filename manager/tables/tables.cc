@@ -43,6 +43,9 @@ std::string name_of(const Object& object) {
         if constexpr (std::is_same_v<T, HandledRequest>) return "request/" + value.id;
         if constexpr (std::is_same_v<T, Service>) return "service/" + value.id.str();
         if constexpr (std::is_same_v<T, Task>) return "task/" + value.id.str();
+        if constexpr (std::is_same_v<T, SlotRecord>) {
+          return "slot/" + value.service + '/' + std::to_string(value.slot);
+        }
         if constexpr (std::is_same_v<T, TaskFile>) {
           const std::string key = "file/" + value.id.str();
           return value.superseded ? key + '/' + std::to_string(value.data_version) : key;

@@ -95,6 +95,7 @@ void put(store::Command& out, const CreateService& op) {
   *out.mutable_create_service()->mutable_spec() = to_wire(op.spec);
   put_credentials(op.registry_credentials, *out.mutable_create_service());
   out.mutable_create_service()->set_ingress_vip(op.ingress_vip);
+  *out.mutable_create_service()->mutable_slots() = to_wire(op.slots);
 }
 void put(store::Command& out, const UpdateService& op) {
   auto* message = out.mutable_update_service();
@@ -107,6 +108,7 @@ void put(store::Command& out, const UpdateService& op) {
   message->set_new_revision(op.new_revision);
   message->set_automatic(op.automatic);
   message->set_rollback_message(op.rollback_message);
+  *message->mutable_slots() = to_wire(op.slots);
 }
 void put(store::Command& out, const RemoveService& op) {
   out.mutable_remove_service()->set_id(op.id.str());
@@ -132,7 +134,11 @@ void put(store::Command& out, const ChangeTasks& op) {
   for (const TaskId& id : op.forget) message->add_forget(id.str());
   for (const TaskId& id : op.start) message->add_start(id.str());
   for (const TaskId& id : op.adopt) message->add_adopt(id.str());
+  *message->mutable_slots() = to_wire(op.slots);
   if (op.update) *message->mutable_update() = to_wire(*op.update);
+}
+void put(store::Command& out, const RecordSlots& op) {
+  *out.mutable_record_slots()->mutable_slots() = to_wire(op.slots);
 }
 void put(store::Command& out, const MoveTasks& op) {
   auto* message = out.mutable_move_tasks();
@@ -319,6 +325,7 @@ Result<Operation> read(const store::CreateService& message) {
   op.registry_credentials = SHOAL_TRY(credentials_in(message));
   op.spec = SHOAL_TRY(from_wire(message.spec()));
   op.ingress_vip = message.ingress_vip();
+  op.slots = SHOAL_TRY(from_wire(message.slots()));
   return Operation(std::move(op));
 }
 
@@ -332,6 +339,7 @@ Result<Operation> read(const store::UpdateService& message) {
   op.ingress_vip = message.ingress_vip();
   op.new_revision = message.new_revision();
   op.automatic = message.automatic();
+  op.slots = SHOAL_TRY(from_wire(message.slots()));
   op.rollback_message =
       SHOAL_TRY(text(message.rollback_message(), "the rollback's message", kMaxText));
   return Operation(std::move(op));
@@ -364,6 +372,7 @@ Result<Operation> read(const store::ChangeTasks& message) {
   op.forget = SHOAL_TRY(task_ids(message.forget()));
   op.start = SHOAL_TRY(task_ids(message.start()));
   op.adopt = SHOAL_TRY(task_ids(message.adopt()));
+  op.slots = SHOAL_TRY(from_wire(message.slots()));
   if (message.has_update()) op.update = SHOAL_TRY(from_wire(message.update()));
   return Operation(std::move(op));
 }
@@ -443,6 +452,8 @@ Result<Operation> operation_from_wire(const store::Command& message) {
       return Operation(RemoveService{SHOAL_TRY(ServiceId::parse(message.remove_service().id()))});
     case store::Command::kChangeTasks:
       return read(message.change_tasks());
+    case store::Command::kRecordSlots:
+      return Operation(RecordSlots{SHOAL_TRY(from_wire(message.record_slots().slots()))});
     case store::Command::kMoveTasks:
       return read(message.move_tasks());
     case store::Command::kReportTasks:

@@ -208,6 +208,7 @@ store::Object to_wire(const Object& object) {
         if constexpr (std::is_same_v<T, Service>) *out.mutable_service() = to_stored_wire(value);
         if constexpr (std::is_same_v<T, Task>) *out.mutable_task() = wire::to_wire(value);
         if constexpr (std::is_same_v<T, TaskFile>) *out.mutable_file() = wire::to_wire(value);
+        if constexpr (std::is_same_v<T, SlotRecord>) *out.mutable_slot_record() = to_wire(value);
       },
       object);
   return out;
@@ -235,6 +236,8 @@ Result<Object> from_wire(const store::Object& object) {
       return Object(SHOAL_TRY(wire::from_wire(object.task())));
     case store::Object::kFile:
       return Object(SHOAL_TRY(wire::from_wire(object.file())));
+    case store::Object::kSlotRecord:
+      return Object(SHOAL_TRY(from_wire(object.slot_record())));
     case store::Object::OBJECT_NOT_SET:
       break;
   }

@@ -15,6 +15,7 @@ namespace shoal::manager {
 
 inline constexpr char kStableLabel[] = "shoal.stable";
 inline constexpr char kReleaseLabel[] = "shoal.release";
+inline constexpr char kDataNodesLabel[] = "shoal.data-nodes";
 inline constexpr char kFloatingLabel[] = "shoal.floating";
 // `service ps` prints this many characters of a task's ID.
 inline constexpr size_t kShortTaskId = 12;
@@ -25,6 +26,8 @@ struct ServiceLabels {
   // Prefixes of task IDs. The slot of such a task gives up that task's node and the data on it.
   // A task ID never recurs, so a label that stays releases nothing later.
   std::vector<std::string> released;
+  // The node that has each slot's data. Only the request that sets or changes the label reads it.
+  std::map<uint32_t, NodeId> data_nodes;
   // The policy has only the lists that can be parsed.
   PolicyText policy;
   // One live node holds each of these addresses. They are sorted, and do not repeat.

@@ -7,7 +7,7 @@
 namespace shoal::manager {
 
 uint32_t version_of(const Operation& operation) {
-  if (std::holds_alternative<RotateJoinToken>(operation)) return kStableSlotsVersion + 1;
+  if (std::holds_alternative<RotateJoinToken>(operation)) return kSlotRecordsVersion + 1;
   if (operation.index() > Operation(SetCertificateGrace()).index()) return kDockerApiVersion;
   if (operation.index() >= Operation(StartCaRotation()).index()) return kCaRotationVersion;
   if (operation.index() >= Operation(CreateFile()).index()) return kFilesVersion;
@@ -18,7 +18,7 @@ uint32_t version_of(const Operation& operation) {
   return is_by_esp(network->spec) ? 3 : 2;
 }
 
-uint32_t state_version() { return kStableSlotsVersion + 1; }
+uint32_t state_version() { return kSlotRecordsVersion + 1; }
 
 }  // namespace shoal::manager
 

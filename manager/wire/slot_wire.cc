@@ -1,0 +1,71 @@
+// Translates slot records; see store_messages.h.
+#include "manager/wire/store_messages.h"
+#include "manager/wire/store_wire.h"
+#include "model/wire/checks.h"
+#include "model/wire/common_wire.h"
+
+namespace shoal::manager::wire {
+namespace {
+
+Result<RecordedHome> read_home(const store::SlotRecord::Home& home) {
+  RecordedHome out;
+  out.node = SHOAL_TRY(NodeId::parse(home.node_id()));
+  out.hostname = SHOAL_TRY(text(home.hostname(), "a hostname", kMaxText));
+  out.service = SHOAL_TRY(ServiceId::parse(home.service_id()));
+  out.task = SHOAL_TRY(TaskId::parse(home.task_id()));
+  out.since = {home.since()};
+  out.volumes.insert(home.volumes().begin(), home.volumes().end());
+  out.released = home.released();
+  out.declared = home.declared();
+  return out;
+}
+
+}  // namespace
+
+store::SlotRecord to_wire(const SlotRecord& record) {
+  store::SlotRecord out;
+  out.set_service(record.service);
+  out.set_slot(record.slot);
+  for (const RecordedHome& home : record.homes) {
+    store::SlotRecord::Home& added = *out.add_homes();
+    added.set_node_id(home.node.str());
+    added.set_hostname(home.hostname);
+    added.set_service_id(home.service.str());
+    added.set_task_id(home.task.str());
+    added.set_since(home.since.nanoseconds);
+    added.mutable_volumes()->insert(home.volumes.begin(), home.volumes.end());
+    added.set_released(home.released);
+    added.set_declared(home.declared);
+  }
+  for (const TaskId& id : record.counted) out.add_counted(id.str());
+  out.set_counted_before(record.counted_before.nanoseconds);
+  out.set_version(record.version);
+  put_unknown(record.unknown, out);
+  return out;
+}
+
+Result<SlotRecord> from_wire(const store::SlotRecord& record) {
+  SlotRecord out;
+  out.service = SHOAL_TRY(text(record.service(), "a service's name", kMaxText));
+  out.slot = record.slot();
+  out.homes = SHOAL_TRY(list<RecordedHome>(record.homes(), "a slot's nodes", kMaxList, read_home));
+  out.counted = SHOAL_TRY(list<TaskId>(record.counted(), "a slot's tasks", kMaxList,
+                                       [](const std::string& id) { return TaskId::parse(id); }));
+  out.counted_before = {record.counted_before()};
+  out.version = record.version();
+  out.unknown = SHOAL_TRY(unknown_of(record));
+  return out;
+}
+
+SlotMessages to_wire(const std::vector<SlotRecord>& records) {
+  SlotMessages out;
+  for (const SlotRecord& record : records) *out.Add() = to_wire(record);
+  return out;
+}
+
+Result<std::vector<SlotRecord>> from_wire(const SlotMessages& records) {
+  return list<SlotRecord>(records, "slots", kMaxTasks,
+                          [](const store::SlotRecord& record) { return from_wire(record); });
+}
+
+}  // namespace shoal::manager::wire

@@ -1,0 +1,57 @@
+// SlotRecord: the replicated record of the nodes that hold the data of one slot of a replicated
+// service. It is stored under the service's name, so it outlives the service, its tasks and the
+// nodes. The leader computes each record (manager/orchestrator/slot_homes.h), and commands carry it
+// whole.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "model/services.h"
+
+namespace shoal::manager {
+
+// The version of the commands that carry slot records.
+inline constexpr uint32_t kSlotRecordsVersion = 11;
+// A slot that moves to a further node forgets its oldest home.
+inline constexpr size_t kMaxHomesOfSlot = 16;
+// The default task history is five tasks. See SlotRecord::counted_before.
+inline constexpr size_t kMaxCountedTasks = 32;
+// Above this number, the store forgets records of removed services. A record takes about 1 KiB.
+inline constexpr size_t kMaxSlotRecords = 65536;
+
+struct RecordedHome {
+  NodeId node;
+  std::string hostname;  // It names the node after its removal.
+  ServiceId service;     // A service that is created again has another ID.
+  TaskId task;           // The last task there, or a generated ID. shoal.release names it.
+  WallTime since;        // The task was created then.
+  // Maps each local volume's name in the spec, which may be a template, to its name on the node.
+  std::map<std::string, std::string> volumes;
+  bool released = false;
+  bool declared = false;  // The label shoal.data-nodes named the node.
+
+  friend bool operator==(const RecordedHome&, const RecordedHome&) = default;
+};
+
+struct SlotRecord {
+  std::string service;
+  uint32_t slot = 0;
+  // Newest first. A node recurs if the slot has used different volumes there.
+  std::vector<RecordedHome> homes;
+  // `homes` accounts for these tasks, and for all that were created before `counted_before`. Such a
+  // task therefore cannot bring back a home that has ended.
+  std::vector<TaskId> counted;
+  WallTime counted_before;
+  // In a command, this is the version of the record that it replaces, or 0 if there is none.
+  uint64_t version = 0;
+  Unknown unknown;
+
+  // The store erases an empty record.
+  bool empty() const { return homes.empty() && counted.empty(); }
+
+  friend bool operator==(const SlotRecord&, const SlotRecord&) = default;
+};
+
+}  // namespace shoal::manager
