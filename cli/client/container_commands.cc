@@ -158,15 +158,19 @@ class Executor {
 
   // Its input goes on when this one ends: others may come.
   Status operator()(const ContainerAttachCommand& command) {
+    // After an automatic removal, only the ID still finds the exit code.
+    containers::InspectRequest lookup;
+    lookup.set_container(command.container);
+    const std::string id = SHOAL_TRY(client_.call(kInspectContainer, lookup)).container().id();
     containers::AttachRequest request;
     request.set_container(command.container);
     auto pipes = SHOAL_TRY(client_.call(kAttachContainer, request));
     if (command.no_stdin) pipes.clear_stdin();
     Session session =
         SHOAL_TRY(Session::open({pipes.stdin(), pipes.stdout(), pipes.stderr(), pipes.tty()}));
-    Session::Calls told = calls(command.container, "");
+    Session::Calls told = calls(id, "");
     told.close_input = [] {};
-    if (session.run(told)) exit_code_ = SHOAL_TRY(wait(command.container, ""));
+    if (session.run(told)) exit_code_ = SHOAL_TRY(wait(id, ""));
     return ok_status();
   }
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from containers import main
 from docker_api import DockerTest
-from lab import COMMAND_SECONDS, wait_until
+from lab import COMMAND_SECONDS, slow, wait_until
 
 STREAM_BYTES = int(os.environ.get("SHOAL_STREAM_BYTES", 128 << 20))
 # This output fits into no client's buffers, and the process exits while most of it is unread.
@@ -278,6 +278,53 @@ class Streams(DockerTest):
         session.send(b"\x10\x11")
         self.assertEqual(session.file.read(), b"")
         self.assertTrue(self.inspect_exec(exec_id)["Running"])
+
+    def outcome(self, container):
+        state = self.api("GET", f"/containers/{container}/json")["State"]
+        return state["Status"], state["ExitCode"]
+
+    def test_the_exit_code_is_known_when_an_attach_ends(self):
+        for script in ("echo out; exit 3", "exec <&- >&- 2>&-; sleep 0.5; exit 3"):
+            for config in ({}, {"Tty": True}, {"OpenStdin": True}):
+                with self.subTest(script=script, **config):
+                    container = self.create(script, **config)
+                    stream = self.attach(container)
+                    stream.send(b"", end=True)
+                    self.start(container)
+                    stream.file.read()
+                    self.assertEqual(self.outcome(container), ("exited", 3))
+
+    @slow
+    def test_the_exit_code_is_known_when_other_calls_end(self):
+        for client in (self.docker, lambda *words, **more: self.lab.shoal("h1", *words, **more)):
+            for *words, code in (("logs", "-f", 3), ("wait", 3), ("attach", 3), ("kill", 137),
+                                 ("stop", "-t", "0", 137)):
+                container = self.start(self.create(f"sleep {2 if code == 3 else 600}; exit 3"))
+                client(*words, container, check=False)
+                self.assertEqual(self.outcome(container), ("exited", code), words)
+        container = self.create("exit 3")
+        with self.api.open("GET", "/events",
+                           filters={"container": [container], "event": ["die"]}) as events:
+            self.start(container)
+            events.readline()
+            self.assertEqual(self.outcome(container), ("exited", 3))
+        exec_id = self.create_exec(self.start(self.create("sleep 600")),
+                                   "exec >&- 2>&-; sleep 0.5; exit 3")
+        self.start_exec(exec_id).output()
+        self.assertEqual(self.inspect_exec(exec_id)["ExitCode"], 3)
+
+    def test_shoal_attach_returns_the_exit_code_of_a_removed_container(self):
+        container = self.container("brief", "--rm", "-i", "--network=none", "busybox", "sh", "-c",
+                                   "read line; seq 20000; exit 42")
+        # The client's output blocks until the container is gone.
+        with subprocess.Popen(self.lab.command("h1", "shoal", "attach", "brief"), bufsize=0,
+                              env=self.lab.environment, stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE) as client:
+            removal = self.begin_wait(container, "removed")
+            client.stdin.write(b"go\n")
+            removal.read()
+            client.stdout.read()
+            self.assertEqual(client.wait(COMMAND_SECONDS), 42)
 
     def test_wait_conditions(self):
         container = self.create("exit 3")
