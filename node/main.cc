@@ -43,6 +43,7 @@
 #include "worker/host/local/book.h"
 #include "worker/kernel/firewall_watch.h"
 #include "worker/overlay/attach/probe.h"
+#include "worker/runtime/builds/build_runtime.h"
 
 namespace shoal::node {
 namespace {
@@ -314,6 +315,10 @@ const char* malloc_conf =
     "narenas:2,dirty_decay_ms:500,muzzy_decay_ms:0,tcache:false,lg_tcache_max:12";
 
 int main(int argc, char** argv) {
+  if (argc > 0 &&
+      std::filesystem::path(argv[0]).filename() == shoal::worker::kBuildRuntimeProgram) {
+    return shoal::worker::build_runtime_main(argc, argv);
+  }
   if (argc > 0 && std::filesystem::path(argv[0]).filename() == shoal::node::kStateProgram) {
     return shoal::node::state_main(argc, argv);
   }

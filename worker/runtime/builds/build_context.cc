@@ -9,6 +9,8 @@
 #include <cerrno>
 #include <vector>
 
+#include "base/codec/text.h"
+#include "base/crypto/crypto.h"
 #include "base/runtime/files.h"
 #include "base/tar/confined.h"
 #include "base/tar/decompress.h"
@@ -98,7 +100,46 @@ class ContextReader {
   uint64_t files_ = 0;
 };
 
+// `file` is open with O_PATH. extract_context() has bounded the tree.
+Result<std::string> digest_tree(int file, const std::string& name, const std::stop_token& stop) {
+  struct stat found {};
+  if (file < 0 || fstat(file, &found) != 0) return tar::file_error("mount", name);
+  crypto::Sha256Hasher hasher;
+  hasher.add(as_bytes(name + '\0' + std::to_string(found.st_mode) + '\0'));
+  if (S_ISLNK(found.st_mode)) hasher.add(as_bytes(SHOAL_TRY(tar::read_link(file, name))));
+  if (S_ISREG(found.st_mode)) {
+    const UniqueFd input(open(tar::descriptor_path(file).c_str(), O_RDONLY | O_CLOEXEC));
+    std::vector<uint8_t> chunk(64U << 10);
+    while (const ssize_t size = read(input.get(), chunk.data(), chunk.size())) {
+      if (size < 0) return tar::file_error("read", name);
+      if (stop.stop_requested()) break;
+      hasher.add({chunk.data(), static_cast<size_t>(size)});
+    }
+  }
+  if (S_ISDIR(found.st_mode)) {
+    std::vector<std::string> entries;
+    SHOAL_TRY(tar::for_each_name(file, name, [&](const std::string& each) -> Status {
+      const UniqueFd entry(openat(file, each.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
+      entries.push_back(SHOAL_TRY(digest_tree(entry.get(), each, stop)));
+      return ok_status();
+    }));
+    std::ranges::sort(entries);
+    for (const std::string& entry : entries) hasher.add(as_bytes(entry));
+  }
+  if (stop.stop_requested()) return unavailable("the build was cancelled");
+  return to_hex(hasher.finish());
+}
+
 }  // namespace
+
+Result<std::string> digest_context_files(const std::string& directory, const std::string& path,
+                                         const std::stop_token& stop) {
+  const UniqueFd root(open(directory.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  const UniqueFd top = tar::open_confined(root.get(), "./" + path, O_PATH, tar::Links::kInRoot);
+  if (top.valid()) return digest_tree(top.get(), path, stop);
+  return invalid_argument("cannot mount " + tar::quote_path(path) +
+                          ": the build context has no such file, or .dockerignore excludes it");
+}
 
 Status extract_context(const std::string& path, const std::string& directory,
                        const ContextLimits& limits, const std::stop_token& stop) {

@@ -28,4 +28,9 @@ Status extract_context(const std::string& path, const std::string& directory,
 // kInvalidArgument.
 Result<std::string> read_context_file(const std::string& directory, const std::string& name);
 
+// Returns a digest of the names, modes and contents of the files at `path`. As in Docker, their
+// times do not count. No link leads out of the context.
+Result<std::string> digest_context_files(const std::string& directory, const std::string& path,
+                                         const std::stop_token& stop);
+
 }  // namespace shoal::worker

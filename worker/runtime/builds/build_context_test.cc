@@ -92,5 +92,29 @@ TEST_F(BuildContext, ALinkCannotLeadOutOfTheContext) {
   EXPECT_EQ(read_context_file(context, "file").error().code, ErrorClass::kInvalidArgument);
 }
 
+TEST_F(BuildContext, ADigestCoversNamesModesAndContentsButNoTimes) {
+  namespace fs = std::filesystem;
+  std::string last;
+  const auto has_changed = [&] {
+    const std::string digest = *digest_context_files(top, "link", {});
+    return std::exchange(last, digest) != digest;
+  };
+  fs::create_directory(top + "/source");
+  fs::create_symlink("/source", top + "/link");
+  for (const char* const text : {"one", "two"}) {
+    std::ofstream(top + "/source/file") << text;
+    EXPECT_TRUE(has_changed());
+  }
+  fs::last_write_time(top + "/source/file",
+                      fs::file_time_type::clock::now() - std::chrono::hours(1));
+  std::ofstream(top + "/other") << "text";
+  EXPECT_FALSE(has_changed());
+  fs::permissions(top + "/source/file", fs::perms::owner_all);
+  EXPECT_TRUE(has_changed());
+  fs::rename(top + "/source/file", top + "/source/renamed");
+  EXPECT_TRUE(has_changed());
+  EXPECT_FALSE(digest_context_files(top + "/source", "../other", {}).ok());
+}
+
 }  // namespace
 }  // namespace shoal::worker

@@ -77,6 +77,7 @@ Result<std::string> Buildah::run(const std::vector<std::string>& arguments,
 }
 
 std::vector<std::string> Buildah::build_arguments(const images::BuildImageRequest& request,
+                                                  const std::string& runtime,
                                                   const Call& call) const {
   // The OCI format has no HEALTHCHECK and no SHELL. The capabilities complete Docker's defaults.
   std::vector<std::string> out = {"bud",
@@ -86,7 +87,7 @@ std::vector<std::string> Buildah::build_arguments(const images::BuildImageReques
                                   "--pull-never",
                                   "--http-proxy=false",
                                   "--cap-add=AUDIT_WRITE,MKNOD,NET_RAW,SYS_CHROOT",
-                                  "--runtime=runc",
+                                  "--runtime=" + runtime,
                                   "--runtime-flag=root=" + directory_ + "/runc",
                                   "--file=" + call.work + "/Dockerfile",
                                   "--ignorefile=" + call.work + "/ignore",
@@ -97,12 +98,8 @@ std::vector<std::string> Buildah::build_arguments(const images::BuildImageReques
   const auto add_number = [&add](const std::string& flag, int64_t value) {
     if (value != 0) add(flag, std::to_string(value));
   };
-  // The order of the labels is a part of the cache's key.
-  for (const auto& [flag, pairs] :
-       {std::pair("build-arg", &request.arguments()), {"label", &request.labels()}}) {
-    for (const auto& [key, value] : std::map(pairs->begin(), pairs->end())) {
-      add(flag, std::string(key).append("=").append(value));
-    }
+  for (const auto& [key, value] : request.arguments()) {
+    add("build-arg", std::string(key).append("=").append(value));
   }
   if (request.no_cache()) out.emplace_back("--no-cache");
   add("target", request.target());

@@ -2,6 +2,7 @@
 // cache, and may be deleted whenever no build runs.
 //
 //     DIRECTORY/store/   buildah's images and layers
+//     DIRECTORY/store/shoal/   see build_cache.h
 //     DIRECTORY/runc/    the state of the RUN steps in progress
 //     DIRECTORY/used     changes when a build ends
 //     DIRECTORY/trash/   a store that is being deleted
@@ -45,9 +46,12 @@ class Buildah {
   // `arguments` start with the subcommand.
   Result<std::string> run(const std::vector<std::string>& arguments, const Call& call) const;
   // Returns the arguments that build `request` from the context `work`/context, with the files
-  // `work`/Dockerfile and `work`/ignore, and write the image's ID to `work`/id.
+  // `work`/Dockerfile and `work`/ignore, and write the image's ID to `work`/id. They leave out the
+  // labels.
   std::vector<std::string> build_arguments(const images::BuildImageRequest& request,
-                                           const Call& call) const;
+                                           const std::string& runtime, const Call& call) const;
+  // Returns a directory that is measured and pruned with the store.
+  std::string cache_directory() const { return directory_ + "/store/shoal"; }
 
   // Removes the working containers and control groups that a killed daemon left.
   void remove_leftovers();

@@ -20,6 +20,8 @@ constexpr size_t kMaxWordBytes = 128U << 10;
 // An argument is only used in the names of images here, and no valid name is longer.
 constexpr size_t kMaxArgumentBytes = 512;
 constexpr int kMaxNesting = 16;
+// The search for the end of each one may read the whole file.
+constexpr size_t kMaxHereDocuments = 256;
 
 std::string_view take_prefix(std::string_view& text, size_t size) {
   const std::string_view prefix = text.substr(0, size);
@@ -31,11 +33,6 @@ std::string_view take_line(std::string_view& text) {
   const std::string_view line = take_prefix(text, text.find('\n'));
   take_prefix(text, 1);
   return line;
-}
-
-std::string_view take_field(std::string_view& text) {
-  take_prefix(text, text.find_first_not_of(kBlanks));
-  return take_prefix(text, text.find_first_of(kBlanks));
 }
 
 Result<std::string> take_word(std::string_view& text, const BuildVariables& variables, int depth);
@@ -83,17 +80,6 @@ Result<std::string> take_word(std::string_view& text, const BuildVariables& vari
   return word;
 }
 
-// The directives are the comments at the very start.
-char escape_character(std::string_view dockerfile) {
-  while (dockerfile.starts_with('#')) {
-    std::string line = to_lowercase(take_line(dockerfile));
-    std::erase_if(line, [](char c) { return kBlanks.find(c) != kBlanks.npos; });
-    if (line == "#escape=`") return '`';
-    if (line.find('=') == line.npos) break;
-  }
-  return '\\';
-}
-
 // Joins continued lines, and leaves out comments.
 std::string take_instruction(std::string_view& text, char escape) {
   std::string joined;
@@ -108,17 +94,27 @@ std::string take_instruction(std::string_view& text, char escape) {
 }
 
 // Takes the here-documents of an instruction, whose lines may look like instructions.
-std::string_view take_here_documents(std::string_view instruction, std::string_view& text) {
+Result<std::string_view> take_here_documents(const std::string& keyword,
+                                             std::string_view instruction, std::string_view& text,
+                                             size_t& searches) {
+  if (keyword != "run" && keyword != "copy" && keyword != "add" && keyword != "onbuild") {
+    return std::string_view();
+  }
   std::string_view rest = text;
   while (!instruction.empty()) {
-    std::string word(take_field(instruction));
+    std::string word(take_dockerfile_field(instruction));
     if (!word.starts_with("<<")) continue;
     word.erase(0, word.find_first_not_of("<-"));
     std::erase_if(word, [](char c) { return c == '"' || c == '\''; });
     if (word.empty() || word.find_first_not_of("0123456789") == word.npos || word.ends_with(')')) {
       continue;  // This is a shift in the shell's arithmetic.
     }
-    while (!rest.empty() && trim_space(take_line(rest)) != word) {
+    if (++searches > kMaxHereDocuments) {
+      return invalid_argument("the Dockerfile has more than 256 here-documents");
+    }
+    // Without its last line, it is only text that looks like one.
+    for (std::string_view ahead = rest; !ahead.empty();) {
+      if (trim_space(take_line(ahead)) == word) rest = std::exchange(ahead, {});
     }
   }
   return take_prefix(text, text.size() - rest.size());
@@ -139,7 +135,7 @@ class ImagePinner {
     std::string flags;
     bool changed = false;
     while ((keyword == "copy" || keyword == "run") && skip_space(rest).starts_with("--")) {
-      std::string flag(take_field(rest));
+      std::string flag(take_dockerfile_field(rest));
       const size_t key = std::min({flag.find("-from="), flag.find("=from="), flag.find(",from=")});
       if (key != flag.npos) {
         const size_t at = flag.find('=', key + 1) + 1;
@@ -171,23 +167,30 @@ class ImagePinner {
       } else if (name != word) {
         globals_[name] = word.substr(name.size() + 1, kMaxArgumentBytes);
       }
+      if (globals_.size() > kMaxBuildVariables || name.size() > kMaxArgumentBytes) {
+        return invalid_argument(
+            "expected at most 4096 global arguments, with names of at most 512 bytes");
+      }
     }
     return ok_status();
   }
 
   Result<std::string> rewrite_from(std::string_view rest) {
     constexpr std::string_view kPlatformFlag = "--platform=";
-    std::string_view image = take_field(rest);
+    std::string_view image = take_dockerfile_field(rest);
     std::string platform;
     if (image.starts_with(kPlatformFlag)) {
       platform = SHOAL_TRY(expand(image.substr(kPlatformFlag.size())));
-      image = take_field(rest);
+      if (platform.size() > kMaxArgumentBytes) {
+        return invalid_argument("the platform is longer than 512 bytes");
+      }
+      image = take_dockerfile_field(rest);
     }
     std::string text = platform.empty() ? " " : " --platform=" + platform + " ";
     text += SHOAL_TRY(pin(image, platform));
     text += rest;
-    take_field(rest);  // AS
-    stages_.insert(to_lowercase(take_field(rest)));
+    take_dockerfile_field(rest);  // AS
+    stages_.insert(to_lowercase(take_dockerfile_field(rest)));
     return text;
   }
 
@@ -199,11 +202,52 @@ class ImagePinner {
 
 }  // namespace
 
+std::string_view take_dockerfile_field(std::string_view& text) {
+  take_prefix(text, text.find_first_not_of(kBlanks));
+  return take_prefix(text, text.find_first_of(kBlanks));
+}
+
+// The directives are the comments at the very start.
+char dockerfile_escape(std::string_view dockerfile) {
+  while (dockerfile.starts_with('#')) {
+    std::string line = to_lowercase(take_line(dockerfile));
+    std::erase_if(line, [](char c) { return kBlanks.find(c) != kBlanks.npos; });
+    if (line == "#escape=`") return '`';
+    if (line.find('=') == line.npos) break;
+  }
+  return '\\';
+}
+
+Status for_each_instruction(std::string_view dockerfile,
+                            const std::function<Status(const DockerfileInstruction&)>& visit) {
+  const char escape = dockerfile_escape(dockerfile);
+  size_t searches = 0;
+  while (!dockerfile.empty()) {
+    std::string_view ahead = dockerfile;
+    if (const auto line = skip_space(take_line(ahead)); line.empty() || line.starts_with('#')) {
+      dockerfile = ahead;
+      continue;
+    }
+    const std::string_view before = dockerfile;
+    const std::string joined = take_instruction(dockerfile, escape);
+    std::string_view rest = skip_space(joined);
+    DockerfileInstruction each;
+    each.spelling = take_dockerfile_field(rest);
+    each.keyword = to_lowercase(each.spelling);
+    each.rest = rest;
+    each.documents = SHOAL_TRY(take_here_documents(each.keyword, rest, dockerfile, searches));
+    each.source = before.substr(0, before.size() - dockerfile.size());
+    if (!each.source.ends_with('\n')) each.source += '\n';
+    const Status visited = visit(each);
+    if (!visited) return visited.error().wrap(quoted_for_error(trim_space(joined)));
+  }
+  return ok_status();
+}
+
 Result<std::vector<std::string>> dockerfile_words(std::string_view text,
                                                   const BuildVariables& variables) {
-  constexpr size_t kMaxExpandedBytes = 1U << 20;
   std::vector<std::string> words;
-  for (size_t bytes = 0; bytes <= kMaxExpandedBytes; bytes += words.back().size()) {
+  for (size_t bytes = 0; bytes <= kMaxInstructionBytes; bytes += words.back().size()) {
     take_prefix(text, text.find_first_not_of(kBlanks));
     if (text.empty()) return words;
     words.push_back(SHOAL_TRY(take_word(text, variables, 0)));
@@ -215,15 +259,16 @@ Result<std::string> pin_base_images(std::string_view dockerfile, BuildVariables 
                                     const BuildVariables& arguments, const std::string& target,
                                     const PinImage& pin) {
   if (dockerfile.starts_with("\xEF\xBB\xBF")) dockerfile.remove_prefix(3);
-  const char escape = escape_character(dockerfile);
+  const char escape = dockerfile_escape(dockerfile);
   ImagePinner pinner(std::move(predefined), arguments, pin);
   std::string out;
+  size_t searches = 0;
   while (!dockerfile.empty()) {
     const std::string_view before = dockerfile;
     const std::string instruction = take_instruction(dockerfile, escape);
     const std::string_view source = before.substr(0, before.size() - dockerfile.size());
     std::string_view rest = instruction;
-    const std::string spelling(take_field(rest));
+    const std::string spelling(take_dockerfile_field(rest));
     const std::string keyword = to_lowercase(spelling);
     if (keyword == "from" && !target.empty() && pinner.has_stage(target)) break;
     const auto rewritten = pinner.rewrite(keyword, rest);
@@ -237,9 +282,7 @@ Result<std::string> pin_base_images(std::string_view dockerfile, BuildVariables 
     } else {
       out += source;
     }
-    if (keyword == "run" || keyword == "copy" || keyword == "add") {
-      out += take_here_documents(rest, dockerfile);
-    }
+    out += SHOAL_TRY(take_here_documents(keyword, rest, dockerfile, searches));
   }
   return out;
 }

@@ -14,6 +14,25 @@ namespace shoal::worker {
 
 using BuildVariables = std::map<std::string, std::string>;
 
+inline constexpr size_t kMaxInstructionBytes = 1U << 20;  // with its variables expanded
+inline constexpr size_t kMaxBuildVariables = 4096;        // of one stage
+
+struct DockerfileInstruction {
+  std::string spelling;   // the keyword as it is written
+  std::string keyword;    // in lower case
+  std::string rest;       // the text after the keyword, on one line
+  std::string documents;  // the lines of its here-documents
+  std::string source;     // all of its lines as they are written
+};
+
+// Stops at the first error, and adds the instruction to its message.
+Status for_each_instruction(std::string_view dockerfile,
+                            const std::function<Status(const DockerfileInstruction&)>& visit);
+// Returns the character that continues a line.
+char dockerfile_escape(std::string_view dockerfile);
+// Removes the first field from `text`. Fields are separated by white space, even inside quotes.
+std::string_view take_dockerfile_field(std::string_view& text);
+
 // Splits `text` at white space, removes quotes and backslashes, and expands $NAME, ${NAME},
 // ${NAME:-WORD} and ${NAME:+WORD}. Fails with kInvalidArgument.
 Result<std::vector<std::string>> dockerfile_words(std::string_view text,

@@ -16,13 +16,61 @@
 #include "base/runtime/unique_fd.h"
 #include "base/types/error_reason.h"
 #include "model/container/image_name.h"
+#include "worker/runtime/builds/build_cache.h"
 #include "worker/runtime/builds/build_context.h"
-#include "worker/runtime/builds/dockerfile.h"
+#include "worker/runtime/builds/build_runtime.h"
+#include "worker/runtime/builds/cache_from.h"
+#include "worker/runtime/container_table.h"
 #include "worker/runtime/images/archive_writer.h"
 #include "worker/runtime/images/image_platform.h"
 
 namespace shoal::worker {
 namespace {
+
+constexpr size_t kMaxBaseImages = 256;
+constexpr size_t kMaxBaseSettingsBytes = 16U << 20;
+// buildah compiles a regular expression for each one.
+constexpr ptrdiff_t kMaxIgnoreLines = 10'000;
+
+// Most of the request becomes buildah's command line.
+Status check_build_request(const images::BuildImageRequest& request) {
+  constexpr size_t kMaxRequestBytes = 1U << 20;
+  constexpr size_t kMaxArgumentBytes = 120U << 10;
+  constexpr int kMaxEntries = 4096;
+  if (request.ByteSizeLong() > kMaxRequestBytes ||
+      std::max({request.arguments_size(), request.labels_size(), request.names_size(),
+                request.extra_hosts_size(), request.ulimits_size(), request.cache_from_size()}) >
+          kMaxEntries) {
+    return invalid_argument(
+        "the build's options exceed a limit: expected at most 1 MiB, and at "
+        "most 4096 each of arguments, labels, tags, hosts, ulimits and cache images");
+  }
+  size_t bytes = 0;
+  for (const auto& [name, value] : request.arguments()) {
+    bytes += name.size() + value.size();
+    if (name.find('=') == name.npos && (name + value).find('\0') == name.npos) continue;
+    return invalid_argument("invalid build argument " + quoted_for_error(name) +
+                            ": it has a null byte, or \"=\" in its name");
+  }
+  if (bytes > kMaxArgumentBytes) return invalid_argument("the build arguments exceed 120 KiB");
+  for (const std::string& name : request.names()) SHOAL_TRY(new_tag_name(name));
+  return ok_status();
+}
+
+// Moves the ONBUILD triggers of an image's configuration to `triggers`.
+Result<std::string> without_triggers(const std::string& config,
+                                     std::vector<std::string>& triggers) {
+  boost::json::value whole = SHOAL_TRY(parse_json(config));
+  boost::json::error_code error;
+  boost::json::value* const list = whole.find_pointer("/config/OnBuild", error);
+  if (list == nullptr || !list->is_array() || list->get_array().empty()) return config;
+  for (const boost::json::value& each : std::exchange(list->get_array(), {})) {
+    if (each.is_string()) triggers.emplace_back(each.get_string());
+  }
+  // Images that differ only in their triggers keep different IDs.
+  whole.get_object()["container"] = build_key_of(config);
+  return boost::json::serialize(whole);
+}
 
 std::string digits_of(const std::string& digest) { return digest.substr(digest.find(':') + 1); }
 
@@ -52,6 +100,30 @@ Result<std::string> with_complete_history(const std::string& config, size_t laye
   return whole == original.get_object() ? config : boost::json::serialize(whole);
 }
 
+// Returns a key for what a step on an image depends on, without the last `omitted` layers.
+Result<std::string> image_state(const std::string& config, size_t omitted) {
+  // buildah adds this to an image that has no PATH.
+  constexpr char kDefaultPath[] =
+      "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+  ImageConfig image = SHOAL_TRY(parse_image_config(config));
+  const boost::json::value whole = SHOAL_TRY(parse_json(config));
+  boost::json::error_code error;
+  const boost::json::value* const history = whole.find_pointer("/history", error);
+  const boost::json::value* const shell = whole.find_pointer("/config/Shell", error);
+  const size_t steps = history != nullptr && history->is_array() ? history->get_array().size() : 0;
+  if (std::min(steps, image.diff_ids.size()) < omitted) return std::string();
+  image.diff_ids.resize(image.diff_ids.size() - omitted);
+  std::erase(image.env, kDefaultPath);
+  std::ranges::sort(image.env);
+  boost::json::array state = {steps - omitted, image.user, image.working_dir,
+                              platform_text(image.platform)};
+  if (shell != nullptr && shell->is_array()) state.push_back(*shell);
+  for (const auto* list : {&image.env, &image.volumes, &image.diff_ids}) {
+    for (const std::string& each : *list) state.emplace_back(each);
+  }
+  return build_key_of(boost::json::serialize(state));
+}
+
 Status send_stored_blob(Containerd& containerd, const Blob& blob, const ByteSink& sink) {
   constexpr StreamMethod<containerd::ReadContentRequest, containerd::ReadContentResponse> kRead{
       kReadContent};
@@ -79,10 +151,6 @@ class ImageBuild {
   Result<std::string> run(const NetworkCalls& networks) {
     SHOAL_TRY(extract_context(request_.path(), call_.work + "/context", {}, call_.stop));
     SHOAL_TRY(prepare_files());
-    for (const std::string& name : request_.cache_from()) {
-      // As in Docker, a cache image is not pulled, and a missing one is no error.
-      if (const auto image = store_.find(name)) SHOAL_TRY(copy_in(image->image.id()));
-    }
     SHOAL_TRY(run_steps(networks));
     return copy_out(digits_of(SHOAL_TRY(read_file(call_.work + "/id"))));
   }
@@ -99,24 +167,73 @@ class ImageBuild {
     if (!text) return text.error();
     const auto ignore = read_context_file(context, ".dockerignore");
     if (!ignore && ignore.error().code != ErrorClass::kNotFound) return ignore.error();
+    if (ignore && std::ranges::count(*ignore, '\n') > kMaxIgnoreLines) {
+      return invalid_argument(".dockerignore has more than 10000 lines: use wildcards");
+    }
     SHOAL_TRY(
         write_file_atomic(call_.work + "/ignore", ignore ? *ignore : "", 0600, Outlives::kProcess));
-    BuildVariables predefined;
+    inputs_.arguments = {request_.arguments().begin(), request_.arguments().end()};
+    BuildVariables& predefined = inputs_.predefined;
     add_platform_arguments("BUILD", host_platform(), predefined);
     const std::string& platform = request_.platform();
     add_platform_arguments("TARGET",
                            platform.empty() ? host_platform() : SHOAL_TRY(parse_platform(platform)),
                            predefined);
-    const std::string pinned = SHOAL_TRY(pin_base_images(
-        *text, predefined, {request_.arguments().begin(), request_.arguments().end()},
-        request_.target(), std::bind_front(&ImageBuild::pin, this)));
-    return write_file_atomic(call_.work + "/Dockerfile", pinned, 0600, Outlives::kProcess);
+    const std::string pinned =
+        SHOAL_TRY(pin_base_images(*text, predefined, inputs_.arguments, request_.target(),
+                                  std::bind_front(&ImageBuild::pin, this)));
+    for (const std::string& each : request_.cache_from()) SHOAL_TRY(add_cache_image(each));
+    return write_plan(pinned);
+  }
+
+  // buildah needs an image for each cached step, so only a stage's first step can come from one.
+  Status add_cache_image(const std::string& name) {
+    // As in Docker, a cache image is not pulled, and a missing one is no error.
+    const auto found = store_.find(name);
+    if (!found) return ok_status();
+    const ImageManifest manifest = SHOAL_TRY(store_.hold_layers(found->image.id(), writer_));
+    const std::string config = SHOAL_TRY(store_.containerd().read_blob(manifest.config));
+    const auto [first, last] = base_states_.equal_range(SHOAL_TRY(image_state(config, 1)));
+    if (first == last) {
+      output_("[Warning] The cache does not use " + name +
+              ", because it is not a base image of this build plus one RUN, COPY or ADD.\n");
+      return ok_status();
+    }
+    for (auto it = first; it != last; ++it) cached_bases_.insert(it->second);
+    BuildBase unused;
+    SHOAL_TRY(copy_in(found->image.id(), unused, nullptr));
+    return ok_status();
+  }
+
+  Status write_plan(const std::string& dockerfile) {
+    inputs_.generation = std::bind_front(&BuildCacheUse::generation, &cache_);
+    inputs_.context_digest = [this](const std::string& path) -> Result<std::string> {
+      std::string& known = context_digests_[path];
+      if (known.empty()) {
+        known = SHOAL_TRY(digest_context_files(call_.work + "/context", path, call_.stop));
+      }
+      return known;
+    };
+    const BuildPlan plan = SHOAL_TRY(plan_build(dockerfile, inputs_, cached_bases_));
+    if (!plan.warnings.empty()) output_(plan.warnings);
+    if (!plan.mounts.empty()) {
+      SHOAL_TRY(cache_.provide_mounts(plan.mounts, inputs_, call_.work));
+      runtime_ = call_.work + "/" + kBuildRuntimeProgram;
+      std::error_code error;
+      const auto programs = std::filesystem::read_symlink("/proc/self/exe", error).parent_path();
+      if (!error) std::filesystem::create_symlink(programs / "shoald", runtime_, error);
+      if (error) return internal_error("cannot create " + runtime_ + ": " + error.message());
+    }
+    return write_file_atomic(call_.work + "/Dockerfile", plan.dockerfile, 0600, Outlives::kProcess);
   }
 
   Result<std::string> pin(const std::string& name, const std::string& stage_platform) {
     const std::string& platform = stage_platform.empty() ? request_.platform() : stage_platform;
     std::string& digits = pinned_[name + " " + platform];
     if (!digits.empty()) return digits;
+    if (pinned_.size() > kMaxBaseImages) {
+      return invalid_argument("the Dockerfile uses more than 256 images");
+    }
     const auto local = store_.find(name);
     if (!local && local.error().code != ErrorClass::kNotFound) return local.error();
     const bool suits =
@@ -125,7 +242,17 @@ class ImageBuild {
     const std::string id =
         suits && !request_.pull() ? local->image.id() : SHOAL_TRY(pull(name, platform));
     output_("Using " + name + " (" + id + ")\n");
-    digits = SHOAL_TRY(copy_in(id));
+    BuildBase base;
+    std::string state;
+    digits = SHOAL_TRY(copy_in(id, base, &state));
+    base_states_.emplace(state, digits);
+    for (const auto* list : {&base.env, &base.triggers}) {
+      for (const std::string& each : *list) base_bytes_ += sizeof(std::string) + each.size();
+    }
+    if (base_bytes_ > kMaxBaseSettingsBytes) {
+      return invalid_argument("the variables and triggers of the base images exceed 16 MiB");
+    }
+    inputs_.images[digits] = std::move(base);
     return digits;
   }
 
@@ -141,15 +268,18 @@ class ImageBuild {
     return SHOAL_TRY(store_.pull(pull, {}, call_.stop)).id();
   }
 
-  // Returns the image's ID in buildah's store.
-  Result<std::string> copy_in(const std::string& id) {
+  // Returns the image's ID in buildah's store. `state` receives its image_state().
+  Result<std::string> copy_in(const std::string& id, BuildBase& base, std::string* state) {
     ExportedImage image;
     image.manifest = SHOAL_TRY(store_.hold_layers(id, writer_));
     const std::vector<Blob>& layers = image.manifest.layers;
     const std::string stored = SHOAL_TRY(store_.containerd().read_blob(image.manifest.config));
-    const std::vector<std::string> diff_ids = SHOAL_TRY(parse_image_config(stored)).diff_ids;
-    for (size_t i = 0; i < layers.size(); ++i) base_layers_[diff_ids[i]] = layers[i];
-    const std::string config = SHOAL_TRY(with_complete_history(stored, layers.size()));
+    const ImageConfig settings = SHOAL_TRY(parse_image_config(stored));
+    base.env = settings.env;
+    for (size_t i = 0; i < layers.size(); ++i) base_layers_[settings.diff_ids[i]] = layers[i];
+    const std::string plain = SHOAL_TRY(without_triggers(stored, base.triggers));
+    const std::string config = SHOAL_TRY(with_complete_history(plain, layers.size()));
+    if (state != nullptr) *state = SHOAL_TRY(image_state(config, 0));
     image.manifest.config = {kConfigType, digest_of(config), std::ssize(config)};
     const std::string digits = digits_of(image.id());
     if (buildah_.run({"inspect", "--type=image", digits}, call_)) return digits;
@@ -200,7 +330,7 @@ class ImageBuild {
       detach.set_network(network);
       detach.set_endpoint(attached->endpoint().id());
     }
-    const auto built = buildah_.run(buildah_.build_arguments(request_, call), call);
+    const auto built = buildah_.run(buildah_.build_arguments(request_, runtime_, call), call);
     // If this fails, the endpoint goes away with its namespace.
     if (netns.valid()) (void)networks.detach_one(detach);
     return built ? ok_status() : Status(built.error());
@@ -213,7 +343,9 @@ class ImageBuild {
         buildah_.run({"push", "--quiet", "--disable-compression", digits, "dir:" + out}, call_));
     const ImageManifest manifest =
         SHOAL_TRY(parse_image_manifest(SHOAL_TRY(read_file(out + "/manifest.json"))));
-    const std::string config = SHOAL_TRY(read_file(out + "/" + digits_of(manifest.config.digest)));
+    const std::string built = SHOAL_TRY(read_file(out + "/" + digits_of(manifest.config.digest)));
+    const std::string config =
+        SHOAL_TRY(finish_config(built, {request_.labels().begin(), request_.labels().end()}));
     const std::vector<std::string> diff_ids = SHOAL_TRY(parse_image_config(config)).diff_ids;
     std::vector<BlobFile> layers;
     for (size_t i = 0; i < std::min(manifest.layers.size(), diff_ids.size()); ++i) {
@@ -234,8 +366,15 @@ class ImageBuild {
   const images::BuildImageRequest& request_;
   const BuildOutput& output_;
   const Buildah::Call call_;
-  std::map<std::string, std::string> pinned_;  // by name and platform
-  std::map<std::string, Blob> base_layers_;    // by diff ID
+  BuildInputs inputs_{.nonce = new_id()};
+  BuildCacheUse cache_{buildah_.cache_directory(), request_.no_cache() ? inputs_.nonce : ""};
+  std::string runtime_ = "runc";
+  size_t base_bytes_ = 0;
+  std::set<std::string> cached_bases_;
+  std::multimap<std::string, std::string> base_states_;  // IDs in buildah's store, by image_state()
+  std::map<std::string, std::string> context_digests_;   // by path
+  std::map<std::string, std::string> pinned_;            // by name and platform
+  std::map<std::string, Blob> base_layers_;              // by diff ID
 };
 
 }  // namespace
@@ -243,7 +382,7 @@ class ImageBuild {
 Result<std::string> build_image(Images& store, Buildah& buildah, const NetworkCalls& networks,
                                 const images::BuildImageRequest& request, const BuildOutput& output,
                                 const std::stop_token& stop) {
-  for (const std::string& name : request.names()) SHOAL_TRY(new_tag_name(name));
+  SHOAL_TRY(check_build_request(request));
   return buildah.with_store([&]() -> Result<std::string> {
     const auto writer = SHOAL_TRY(store.new_writer());
     return ImageBuild(store, buildah, *writer, request, output, stop).run(networks);

@@ -1,0 +1,163 @@
+#!/usr/bin/env python3
+"""The build cache follows every input, and `RUN --mount` means what it does in Docker."""
+import json
+import resource
+from pathlib import Path
+
+from containers import main
+from docker_builds_test import MIB, SLEEP, BuildTest, is_sleeping
+from lab import slow, wait_until
+from registry import tar_of
+
+STAMP = "cat /proc/sys/kernel/random/uuid >/stamp"
+
+
+def context_of(lines, files=()):
+    return tar_of([("Dockerfile", "\n".join(lines).encode()), *files])
+
+
+class BuildInputs(BuildTest):
+    def attempt(self, *lines, files=(), t="app", **query):
+        return self.api.request("POST", "/build", context_of(lines, files), t=t,
+                                networkmode="none", **query).body.decode()
+
+    def make(self, *lines, **options):
+        self.assertIn("Successfully built", self.attempt(*lines, **options))
+
+    def inside(self, script):
+        return self.output_of("app", "sh", "-c", script).split()
+
+    @slow
+    def test_arguments_defaults_and_labels(self):
+        stamps = set()
+        for value, default, query in (
+                ("1", 1, {"labels": '{"stage":"test"}'}), ("2", 2, {}),
+                ("3", 2, {"buildargs": '{"V":"3"}'})):
+            self.make("FROM busybox", f"RUN {STAMP}", f"ARG V={default}", "COPY a /file$V/",
+                      "ENV A=$V", files=[("a", b"")], **query)
+            stamp, *rest = self.inside("cat /stamp; echo $A /file*")
+            stamps.add(stamp)
+            self.assertEqual(rest, [value, f"/file{value}"])
+            self.assertEqual("stage" in self.inspect("app")["Config"]["Labels"], value == "1")
+        self.assertEqual(len(stamps), 1)
+        shown = [self.inspect("app"), self.api("GET", "/images/app/history")]
+        self.assertNotIn("cache-key", json.dumps(shown))
+
+    @slow
+    def test_triggers_follow_arguments(self):
+        self.make("FROM busybox", "ONBUILD ARG V", "ONBUILD ENV A=$A$V", t="parent")
+        for value in "12":
+            self.make("FROM parent", buildargs=json.dumps({"V": value}))
+            config = self.inspect("app")["Config"]
+            self.assertIn(f"A={value}", config["Env"])
+            self.assertFalse(config.get("OnBuild"))
+
+    @slow
+    def test_another_platform(self):
+        for name in ("amd64", "arm64"):
+            self.make("FROM scratch", "COPY Dockerfile /", platform=f"linux/{name}")
+            self.assertEqual(self.inspect("app")["Architecture"], name)
+
+    @slow
+    def test_the_cache_has_the_result_of_a_build_without_it(self):
+        images = []
+        for nocache in (0, 1, 0):
+            self.make("FROM busybox", f"RUN {STAMP}", nocache=nocache)
+            images.append(self.inspect("app")["Id"])
+        self.assertNotEqual(images[0], images[1])
+        self.assertEqual(images[1], images[2])
+
+    @slow
+    def test_a_cache_image_gives_its_step_but_not_its_labels(self):
+        lines = ["FROM busybox", f"RUN {STAMP}"]
+        self.make(*lines, labels='{"stage":"test"}')
+        stamp = self.inside("cat /stamp")
+        self.api("POST", "/build/prune")
+        self.make(*lines, cachefrom='["app"]')
+        self.assertEqual(self.inside("cat /stamp"), stamp)
+        self.assertNotIn("stage", self.inspect("app")["Config"]["Labels"])
+        self.assertIn("does not use busybox", self.attempt(*lines, cachefrom='["busybox"]'))
+
+    @slow
+    def test_mounted_files_are_an_input(self):
+        stamps = []
+        for word, other in (("one", b"1"), ("two", b"1"), ("two", b"2")):
+            self.make("FROM busybox AS first", "COPY a /a", "RUN cp /a /b", "FROM busybox",
+                      f"RUN --mount=source=a,target=/m cp /m /x; {STAMP}",
+                      "RUN --mount=from=first,target=/m cp /m/b /y",
+                      files=[("a", word.encode() + b"\n"), ("other", other)])
+            stamp, *words = self.inside("cat /stamp /x /y")
+            self.assertEqual(words, [word, word])
+            stamps.append(stamp)
+        self.assertEqual(stamps[1], stamps[2])
+
+    @slow
+    def test_a_mount_changes_neither_its_target_nor_its_source(self):
+        self.make("FROM busybox",
+                  "RUN mkdir /c /t /w; for d in c t w; do echo $d >/$d/own; done",
+                  "RUN --mount=type=bind,target=/w,rw --mount=type=cache,target=/c "
+                  "--mount=type=tmpfs,target=/t test ! -e /t/own && echo new | tee /w/a /c/a /t/a",
+                  "COPY a /a", files=[("a", b"old")])
+        self.assertEqual(self.inside("cat /c/* /t/* /w/* /a; true"), ["c", "t", "w", "old"])
+
+    @slow
+    def test_sources_targets_and_options(self):
+        self.make("FROM busybox", "WORKDIR /app",
+                  "RUN --mount=type=tmpfs,target=t,size=1m --mount=src=link,dst=new/f,rw=false "
+                  "--mount=type=secret,id=none --mount=from=busybox,src=bin,dst=b "
+                  "df -k t | grep -w 1024 && ! touch new/f && test -e b/busybox && cp new/f kept",
+                  files=[("a", b"text"), ("link", "/a")])
+        self.assertEqual(self.inside("ls -A; cat kept"), ["kept", "text"])
+        for options, error in (("target=.", "invalid mount target"),
+                               ("src=none,dst=/m", "no such file"),
+                               ("from=busybox,src=none,dst=/m", "cannot mount"),
+                               ("type=secret,id=a,required", "needs BuildKit")):
+            output = self.attempt("FROM busybox", f"RUN --mount={options} true")
+            self.assertIn(error, output)
+            self.assertNotIn("Successfully built", output)
+        self.assert_nothing_is_left()
+
+    @slow
+    def test_a_cache_mount_outlasts_its_build(self):
+        step = "FROM busybox\nUSER 7\nRUN --mount=type=cache,target=/c,uid=7,sharing=locked "
+
+        def add(name, expected, **query):
+            self.make(step + f'cd /c; touch {name}; test "$(echo *)" = "{expected}"', **query)
+
+        add("a", "a")
+        add("b", "a b")
+        with self.api.open("POST", "/build", context_of([step + SLEEP])):
+            wait_until(is_sleeping, "the step runs")
+            add("c", "c")
+        self.assert_nothing_is_left()
+        add("d", "d", nocache=1)
+        self.api("POST", "/build/prune")
+        add("e", "e")
+
+    @slow
+    def test_a_cache_mount_starts_with_a_copy_of_its_source(self):
+        step = "RUN --mount=type=cache,from=first,source=/s,target=/c "
+        self.make("FROM scratch AS first", "COPY a /s/", "FROM busybox", step + "mv /c/a /c/b",
+                  step + "cp /c/b /b", "COPY --from=first /s/a /a", files=[("a", b"x")])
+        self.assertEqual(self.inside("cat /a /b"), ["xx"])
+
+    def test_oversized_input_is_refused_under_a_memory_cap(self):
+        pid = int(self.lab.env("h1")["PID"])
+        used = int(Path(f"/proc/{pid}/status").read_text().split("VmData:")[1].split()[0]) << 10
+        before = resource.prlimit(pid, resource.RLIMIT_DATA, (used + 256 * MIB, -1))
+        self.addCleanup(resource.prlimit, pid, resource.RLIMIT_DATA, before)
+        head = ["FROM scratch", "ENV A=x"]
+        for error, lines, options in (
+                ("65535 bytes", [*head, "LABEL a=" + "x" * 70000, "USER 7"], {}),
+                ("128 KiB", ["ARG A=x", *["ARG A=$A$A"] * 40, *head], {}),
+                ("16 MiB", head + ["ENV A=$A$A"] * 16 + ["LABEL a=$A$A"] * 4000, {}),
+                ("4096 instructions", head * 40000, {}),
+                ("4096 global", [f"ARG A{i}=x" for i in range(5000)], {}),
+                ("10000 lines", head, {"files": [(".dockerignore", b"*a\n" * 300000)]}),
+                ("null byte", head, {"buildargs": json.dumps({"A": "a\0b"})})):
+            self.assertIn(error, self.attempt(*lines, **options))
+        self.assert_nothing_is_left()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,360 @@
+#include "worker/runtime/builds/build_plan.h"
+
+#include <algorithm>
+#include <boost/json/serialize.hpp>
+#include <set>
+
+#include "base/codec/json.h"
+#include "base/codec/option_text.h"
+#include "base/codec/unicode.h"
+#include "model/container/image_name.h"
+#include "worker/runtime/builds/build_scope.h"
+#include "worker/runtime/builds/cache_from.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr char kKeyLabel[] = "shoal.cache-key";
+constexpr std::string_view kMountFlag = "--mount=";
+constexpr size_t kMaxInstructions = 4096;
+constexpr size_t kMaxRunMounts = 1024;
+constexpr size_t kMaxPlanBytes = 16U << 20;
+// This is Docker's limit. buildah 1.28 takes a longer line for the end of the file.
+constexpr size_t kMaxLineBytes = 65535;
+
+struct PlannedStep {
+  std::string text;
+  std::string key;                 // the inputs that buildah misses
+  std::vector<std::string> paths;  // of the context; their files belong to the key too
+};
+
+struct PlannedStage {
+  BuildScope scope;
+  std::string name;
+  std::string from;      // the instruction
+  std::string base_key;  // covers the base image and the platform
+  // Covers the base and the text up to the first RUN. Builds that share a RUN's result share it.
+  std::string identity;
+  std::vector<PlannedStep> steps;
+  std::vector<std::string> triggers;
+  std::vector<RunMount> mounts;
+  std::set<size_t> needs;
+  Status mounts_are_valid;
+  bool has_cached_step = false;
+  bool has_run = false;
+  bool is_mounted = false;
+};
+
+std::string key_step(const std::string& inputs) {
+  return std::string("LABEL ") + kKeyLabel + "=" + build_key_of(inputs) + "\n";
+}
+
+bool expands_variables(const std::string& keyword) {
+  static const std::set<std::string> kKeywords = {"add",  "copy",   "env",     "expose",    "label",
+                                                  "user", "volume", "workdir", "stopsignal"};
+  return kKeywords.contains(keyword);
+}
+
+// Takes a flag, and removes its quotes and backslashes as Docker's parser does.
+std::string take_step_flag(std::string_view& text) {
+  text = skip_space(text);
+  std::string flag;
+  for (char quote = 0; !text.empty(); text.remove_prefix(1)) {
+    const char c = text.front();
+    if (quote == 0 && (c == ' ' || c == '\t')) break;
+    if (quote == 0 ? c == '"' || c == '\'' : c == quote) {
+      quote = quote == 0 ? c : '\0';
+      continue;
+    }
+    if (c == '\\' && text.size() > 1) text.remove_prefix(1);
+    flag += text.front();
+  }
+  return flag;
+}
+
+class BuildPlanner {
+ public:
+  BuildPlanner(const BuildInputs& inputs, const std::set<std::string>& cached_bases)
+      : inputs_(inputs),
+        cached_bases_(cached_bases),
+        global_(inputs.arguments, inputs.predefined) {}
+
+  Result<BuildPlan> plan(std::string_view dockerfile) {
+    if (dockerfile_escape(dockerfile) == '`') plan_.dockerfile = "# escape=`\n";
+    SHOAL_TRY(for_each_instruction(dockerfile, [this](const DockerfileInstruction& each) {
+      if (each.keyword == "from") ++stage_count_;
+      return ok_status();
+    }));
+    SHOAL_TRY(for_each_instruction(dockerfile, std::bind_front(&BuildPlanner::add, this)));
+    std::set<size_t> needed = {stages_.size() - 1};
+    for (size_t i = stages_.size(); i-- > 0;) {
+      if (needed.contains(i)) needed.merge(stages_[i].needs);
+    }
+    for (size_t i = 0; i < stages_.size(); ++i) {
+      plan_.dockerfile += stages_[i].from;
+      if (needed.contains(i)) SHOAL_TRY(write_steps(stages_[i]));
+    }
+    for (std::string_view rest = plan_.dockerfile; !rest.empty();) {
+      const std::string_view line = rest.substr(0, rest.find('\n'));
+      if (line.size() > kMaxLineBytes) {
+        return invalid_argument("the line " + quoted_for_error(line) +
+                                " is longer than 65535 bytes: move its content into a file");
+      }
+      rest.remove_prefix(std::min(rest.size(), line.size() + 1));
+    }
+    return std::move(plan_);
+  }
+
+ private:
+  Status charge(size_t bytes) {
+    bytes_ += bytes;
+    if (bytes_ <= kMaxPlanBytes) return ok_status();
+    return invalid_argument("the Dockerfile and its variables expand to more than 16 MiB");
+  }
+
+  Status add(const DockerfileInstruction& instruction) {
+    if (++instructions_ > kMaxInstructions) {
+      return invalid_argument("the Dockerfile has more than 4096 instructions");
+    }
+    const std::string& keyword = instruction.keyword;
+    BuildScope& scope = stages_.empty() ? global_ : stages_.back().scope;
+    const bool expands = keyword == "arg" || expands_variables(keyword);
+    const size_t bytes = expands ? scope.expanded_bytes(instruction.rest) : 0;
+    if (bytes > kMaxInstructionBytes) {
+      return invalid_argument("the instruction expands to more than 1 MiB");
+    }
+    SHOAL_TRY(charge(std::max(bytes, instruction.source.size())));
+    if (keyword == "from") return begin_stage(instruction);
+    if (stages_.empty()) {
+      plan_.dockerfile += instruction.source;
+    } else {
+      SHOAL_TRY(add_step(stages_.back(), instruction));
+    }
+    if (keyword != "arg" && keyword != "env") return ok_status();
+    const size_t before = scope.bytes();
+    SHOAL_TRY(keyword == "arg" ? scope.declare(instruction.rest, global_)
+                               : scope.set_env(instruction.rest));
+    return charge(std::max(before, scope.bytes()) - before);
+  }
+
+  // Finds one of the stages before the current one, and notes that the current one needs it.
+  PlannedStage* use_stage(const std::string& name) {
+    const std::string wanted = to_lowercase(name);
+    for (size_t i = stages_.size() - 1; i-- > 0;) {
+      if (to_lowercase(stages_[i].name) != wanted && std::to_string(i) != wanted) continue;
+      stages_.back().needs.insert(i);
+      return &stages_[i];
+    }
+    return nullptr;
+  }
+
+  Status begin_stage(const DockerfileInstruction& instruction) {
+    std::string_view rest = instruction.rest;
+    std::string head = "FROM ";
+    while (skip_space(rest).starts_with("--")) head.append(take_dockerfile_field(rest)).append(" ");
+    const std::string base = SHOAL_TRY(global_.expand(take_step_flag(rest)));
+    stages_.push_back({.scope = BuildScope(inputs_.arguments, {})});
+    PlannedStage& stage = stages_.back();
+    const PlannedStage* const parent = use_stage(base);
+    stage.from = head + (parent != nullptr ? parent->name : base) + std::string(rest) + "\n";
+    for (const auto& [name, value] : inputs_.predefined) head.append(value).append(" ");
+    stage.base_key = build_key_of(head + (parent != nullptr ? parent->base_key : base));
+    stage.identity = parent != nullptr ? parent->identity : stage.base_key;
+    take_dockerfile_field(rest);  // AS
+    stage.name = take_dockerfile_field(rest);
+    if (stage.name.empty()) stage.name = std::to_string(stages_.size() - 1);
+    std::vector<std::string> triggers;
+    if (parent != nullptr) {
+      stage.scope = parent->scope;
+      triggers = parent->triggers;
+    } else if (const auto image = inputs_.images.find(base); image != inputs_.images.end()) {
+      for (const std::string& each : image->second.env) SHOAL_TRY(stage.scope.inherit_env(each));
+      triggers = image->second.triggers;
+      stage.has_cached_step = cached_bases_.contains(base);
+    }
+    SHOAL_TRY(charge(stage.scope.bytes() + stage.from.size()));
+    for (const std::string& trigger : triggers) {
+      SHOAL_TRY(for_each_instruction(trigger, [this](const DockerfileInstruction& each) -> Status {
+        if (each.keyword != "from" && each.keyword != "onbuild") return add(each);
+        return invalid_argument("this instruction is not allowed as an ONBUILD trigger");
+      }));
+    }
+    return ok_status();
+  }
+
+  Status add_step(PlannedStage& stage, const DockerfileInstruction& instruction) {
+    const std::string& keyword = instruction.keyword;
+    if (keyword == "onbuild" && stages_.size() < stage_count_) {
+      stage.triggers.push_back(instruction.rest + "\n" + instruction.documents);
+      return ok_status();
+    }
+    if (!stage.has_run) stage.identity = build_key_of(stage.identity + keyword + instruction.rest);
+    PlannedStep step{.text = instruction.source};
+    if (expands_variables(keyword)) {
+      step.key = stage.scope.fingerprint(instruction.rest + " " + instruction.documents);
+    }
+    if (keyword == "run") {
+      stage.has_run = true;
+      step.key = stage.scope.take_declared();
+    }
+    if (keyword == "run" || keyword == "copy" || keyword == "add") {
+      SHOAL_TRY(rewrite_flags(stage, instruction, step));
+    }
+    if (keyword != "run") step.key += instruction.documents;
+    SHOAL_TRY(charge(step.key.size()));
+    stage.steps.push_back(std::move(step));
+    return ok_status();
+  }
+
+  Status rewrite_flags(PlannedStage& stage, const DockerfileInstruction& instruction,
+                       PlannedStep& step) {
+    constexpr std::string_view kFromFlag = "--from=";
+    const bool is_run = instruction.keyword == "run";
+    std::string_view rest = instruction.rest;
+    std::string flags;
+    while (skip_space(rest).starts_with("--")) {
+      const std::string_view before = rest;
+      const std::string flag = take_step_flag(rest);
+      SHOAL_TRY(charge(stage.scope.expanded_bytes(flag)));
+      if (is_run && flag.starts_with(kMountFlag)) {
+        if (++mounts_ > kMaxRunMounts) {
+          return invalid_argument("the Dockerfile has more than 1024 mounts");
+        }
+        const auto placeholder = add_mount(stage, flag.substr(kMountFlag.size()), step);
+        if (placeholder) flags += *placeholder;
+        if (!placeholder && stage.mounts_are_valid) {
+          stage.mounts_are_valid = placeholder.error().wrap(quoted_for_error("RUN " + flag));
+        }
+      } else if (flag.starts_with(kFromFlag)) {
+        const std::string written = flag.substr(kFromFlag.size());
+        std::string from = SHOAL_TRY(stage.scope.expand(written));
+        if (use_stage(from) == nullptr) from = SHOAL_TRY(global_.expand(written));
+        flags.append(" ").append(kFromFlag).append(SHOAL_TRY(source_name(from)));
+      } else if (is_run && flag.find('$') != flag.npos) {
+        return invalid_argument("only --mount may have variables: write the other flags out");
+      } else {
+        flags += before.substr(0, before.size() - rest.size());
+        step.key += flag;
+      }
+    }
+    if (flags.append(rest) == instruction.rest) return ok_status();
+    step.text = instruction.spelling + flags + "\n" + instruction.documents;
+    return ok_status();
+  }
+
+  // Returns the name under which buildah finds a stage or an image.
+  Result<std::string> source_name(const std::string& from) {
+    if (const PlannedStage* const stage = use_stage(from)) return stage->name;
+    if (from == "scratch" || inputs_.images.contains(from)) return from;
+    return invalid_argument("cannot find the stage " + quoted_for_error(from) +
+                            ": define it earlier, with FROM IMAGE AS NAME");
+  }
+
+  // Returns the flag that buildah gets instead.
+  Result<std::string> add_mount(PlannedStage& stage, const std::string& options,
+                                PlannedStep& step) {
+    const RunMount mount =
+        SHOAL_TRY(parse_run_mount(options, std::bind_front(&BuildScope::expand, &stage.scope)));
+    stage.mounts.push_back(mount);
+    if (mount.type == "secret" || mount.type == "ssh") return std::string();
+    const std::string flag = std::string(" --mount=target=") + kMountPlaceholder + mount.name();
+    if (mount.from.empty()) {
+      if (mount.type == "bind") step.paths.push_back(mount.source);
+      return flag + ",type=tmpfs";
+    }
+    if (PlannedStage* const source = use_stage(mount.from)) {
+      source->is_mounted = true;
+      step.key += inputs_.nonce;
+    }
+    return flag + ",type=bind,from=" + SHOAL_TRY(source_name(mount.from));
+  }
+
+  Status write_steps(const PlannedStage& stage) {
+    SHOAL_TRY(stage.mounts_are_valid);
+    for (const RunMount& mount : stage.mounts) {
+      if (mount.type != "secret" && mount.type != "ssh") {
+        plan_.mounts.push_back(mount);
+      } else {
+        plan_.warnings =
+            "[Warning] This build gets no secrets and no SSH agent, so their optional "
+            "mounts are absent.\n";
+      }
+    }
+    if (stage.steps.empty()) return ok_status();
+    std::string key = SHOAL_TRY(inputs_.generation(stage.identity));
+    std::string base_key = stage.base_key;
+    for (const PlannedStep& step : stage.steps) {
+      key += step.key;
+      for (const std::string& path : step.paths) key += SHOAL_TRY(inputs_.context_digest(path));
+      if (!key.empty() || !stage.has_cached_step) key += std::exchange(base_key, {});
+      if (!key.empty()) plan_.dockerfile += key_step(key);
+      plan_.dockerfile += step.text;
+      key = std::exchange(base_key, {});
+    }
+    // buildah mounts a stage without its last step if that step came from the cache.
+    if (stage.is_mounted || !key.empty()) plan_.dockerfile += key_step(key);
+    return ok_status();
+  }
+
+  const BuildInputs& inputs_;
+  const std::set<std::string>& cached_bases_;
+  BuildScope global_;
+  std::vector<PlannedStage> stages_;
+  BuildPlan plan_;
+  size_t stage_count_ = 0;
+  size_t instructions_ = 0;
+  size_t mounts_ = 0;
+  size_t bytes_ = 0;
+};
+
+boost::json::object& object_member(boost::json::object& object, std::string_view name) {
+  boost::json::value& member = object[name];
+  return member.is_object() ? member.get_object() : member.emplace_object();
+}
+
+void clean_history(boost::json::array& history) {
+  const std::string key = std::string("/bin/sh -c #(nop) LABEL ") + kKeyLabel + "=";
+  const std::string mount = std::string("--mount=target=") + kMountPlaceholder;
+  for (boost::json::value& entry : std::exchange(history, {})) {
+    auto* const command =
+        entry.is_object() ? entry.get_object().if_contains("created_by") : nullptr;
+    if (command != nullptr && command->is_string()) {
+      std::string text(command->get_string());
+      const boost::json::value* const empty = find_json(entry.get_object(), "empty_layer");
+      if (text.starts_with(key) && empty != nullptr && *empty == true) continue;
+      for (size_t at = text.find(mount); at != text.npos; at = text.find(mount, at)) {
+        // The step must not pass for one without mounts in --cache-from.
+        text.replace(at, text.find(' ', at) - at, "--mount");
+      }
+      *command = text;
+    }
+    history.push_back(std::move(entry));
+  }
+}
+
+}  // namespace
+
+Result<BuildPlan> plan_build(std::string_view dockerfile, const BuildInputs& inputs) {
+  return plan_build(dockerfile, inputs, {});
+}
+
+Result<BuildPlan> plan_build(std::string_view dockerfile, const BuildInputs& inputs,
+                             const std::set<std::string>& cached_bases) {
+  return BuildPlanner(inputs, cached_bases).plan(dockerfile);
+}
+
+Result<std::string> finish_config(const std::string& config, const BuildVariables& labels) {
+  if (labels.empty() && config.find(kKeyLabel) == config.npos) return config;
+  boost::json::value parsed = SHOAL_TRY(parse_json(config));
+  if (!parsed.is_object()) return internal_error("buildah wrote an invalid image configuration");
+  boost::json::object& whole = parsed.get_object();
+  for (const char* const part : {"config", "container_config"}) {
+    object_member(object_member(whole, part), "Labels").erase(kKeyLabel);
+  }
+  boost::json::object& own = object_member(object_member(whole, "config"), "Labels");
+  for (const auto& [name, value] : labels) own[name] = value;
+  if (boost::json::array* const history = whole["history"].if_array()) clean_history(*history);
+  return boost::json::serialize(parsed);
+}
+
+}  // namespace shoal::worker

@@ -1,0 +1,54 @@
+// Rewrites a Dockerfile so that buildah builds what Docker would. No I/O.
+//
+// buildah reuses a step if the history before it and its unexpanded text are the same. That misses
+// the platform, the base image's settings, arguments, the flags of COPY and ADD, and the files of a
+// mount. The plan therefore puts a key step, LABEL shoal.cache-key=DIGEST, before each step with
+// such an input. If the input cannot be known in advance, the digest is random, which skips the
+// cache from there on. finish_config() removes the key steps from the image.
+//
+// ONBUILD triggers become ordinary steps, and each mount becomes a placeholder (run_mount.h).
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "worker/runtime/builds/dockerfile.h"
+#include "worker/runtime/builds/run_mount.h"
+
+namespace shoal::worker {
+
+struct BuildBase {
+  std::vector<std::string> env;
+  std::vector<std::string> triggers;  // buildah's copy of the image must not have them.
+};
+
+struct BuildInputs {
+  BuildVariables predefined;
+  BuildVariables arguments;
+  std::map<std::string, BuildBase> images;  // by their names in the Dockerfile
+  std::string nonce;                        // differs for each build
+  // Returns a digest of the files at a path of the context.
+  std::function<Result<std::string>(const std::string& path)> context_digest;
+  // Returns a text that changes with each --no-cache build that asks for the same key. buildah
+  // would otherwise go back to the oldest result after such a build.
+  std::function<Result<std::string>(const std::string& key)> generation;
+};
+
+struct BuildPlan {
+  std::string dockerfile;
+  std::vector<RunMount> mounts;
+  std::string warnings;  // lines for the build's output
+};
+
+// `dockerfile` comes from pin_base_images(). Fails with kInvalidArgument if it exceeds a limit, or
+// if a stage that the last one needs has a mount that is refused.
+Result<BuildPlan> plan_build(std::string_view dockerfile, const BuildInputs& inputs);
+
+// Returns the configuration of the built image without the plan's traces, and with `labels`.
+// buildah's --label would stay in the cached steps.
+Result<std::string> finish_config(const std::string& config, const BuildVariables& labels);
+
+}  // namespace shoal::worker

@@ -1,0 +1,32 @@
+// The OCI runtime that buildah calls in a build with `RUN --mount`. It puts the real mounts in the
+// place of their placeholders, and then executes runc.
+//
+// buildah's own mounts differ from Docker's. Version 1.28 deletes the image's files at each target,
+// keeps what a step writes to a bind mount, and follows a source's links on the host.
+//
+// The runtime is shoald under another name. It finds the build's files next to that name:
+//
+//     WORK/shoal-build-runtime   a link to shoald
+//     WORK/context/
+//     WORK/mounts/NAME           RunMount::text
+//     WORK/mounts/NAME.cache     a link to the directory in which data/ is the cache
+//     WORK/step/                 the current step's writable copies and new mount points
+#pragma once
+
+#include <string>
+
+#include "base/types/result.h"
+
+namespace shoal::worker {
+
+inline constexpr char kBuildRuntimeProgram[] = "shoal-build-runtime";
+
+// Returns the OCI runtime configuration `spec` with the real mounts, whose sources it prepares.
+Result<std::string> prepare_step_mounts(const std::string& work, const std::string& spec);
+// Removes the copies, and the empty mount points that the image did not have before the step.
+Status clean_up_step_mounts(const std::string& work);
+
+// Takes runc's arguments, and only returns after a failure.
+int build_runtime_main(int argc, char** argv);
+
+}  // namespace shoal::worker

@@ -1,0 +1,114 @@
+#include "worker/runtime/builds/run_mount.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "base/tar/confined.h"
+#include "model/container/image_name.h"
+#include "model/settings/option_values.h"
+#include "worker/runtime/images/image_config.h"
+
+namespace shoal::worker {
+namespace {
+
+constexpr size_t kMaxMountBytes = 16U << 10;
+
+Result<std::string> options_of_mount_type(const std::string& type) {
+  static const std::map<std::string, std::string> kOptions = {
+      {"bind", "target, source, from, ro, rw"},
+      {"cache", "target, id, sharing, from, source, mode, uid, gid, ro, rw"},
+      {"tmpfs", "target, size, ro, rw"},
+      {"secret", "id, source, target, env, required, mode, uid, gid, ro, rw"},
+      {"ssh", "id, target, required, mode, uid, gid, ro, rw"}};
+  if (kOptions.contains(type)) return kOptions.at(type);
+  return invalid_argument("unsupported mount type " + quoted_for_error(type) +
+                          ": expected bind, cache, tmpfs, secret or ssh");
+}
+
+std::string usual_mount_key(const std::string& key) {
+  if (key == "dst" || key == "destination") return "target";
+  if (key == "src") return "source";
+  if (key == "readonly") return "ro";
+  return key == "readwrite" ? "rw" : key;
+}
+
+Status set_mount_option(RunMount& mount, const std::string& key, const std::string& value) {
+  if (key == "from") mount.from = value;
+  if (key == "source") mount.source = value;
+  if (key == "target") mount.target = value;
+  if (key == "id") mount.id = value;
+  if (key == "ro") mount.read_only = SHOAL_TRY(parse_bool(key, value));
+  if (key == "rw") mount.read_only = !SHOAL_TRY(parse_bool(key, value));
+  if (key == "size") mount.size = SHOAL_TRY(parse_bytes(value));
+  if (key == "mode") mount.mode = SHOAL_TRY(parse_unsigned(key, value, 8));
+  if (key == "uid") mount.uid = SHOAL_TRY(parse_unsigned(key, value));
+  if (key == "gid") mount.gid = SHOAL_TRY(parse_unsigned(key, value));
+  if (key == "from" && value.empty()) {
+    return invalid_argument("the mount option \"from\" is empty: name a stage or an image");
+  }
+  if (key == "required" && SHOAL_TRY(parse_bool(key, value))) {
+    return invalid_argument("a required " + mount.type +
+                            " mount needs BuildKit: build with a builder from `docker buildx "
+                            "create`");
+  }
+  if (key != "sharing") return ok_status();
+  const std::string sharing = to_lowercase(value);
+  mount.exclusive = sharing == "locked" || sharing == "private";
+  if (mount.exclusive || sharing == "shared") return ok_status();
+  return invalid_argument("unsupported sharing " + quoted_for_error(value) +
+                          ": expected shared, private or locked");
+}
+
+}  // namespace
+
+std::string build_key_of(std::string_view text) {
+  const std::string digest = digest_of(text);
+  return digest.substr(digest.size() - 32);
+}
+
+std::string RunMount::name() const { return build_key_of(text); }
+
+Result<RunMount> parse_run_mount(std::string_view options, const ExpandValue& expand) {
+  RunMount mount;
+  std::vector<std::pair<std::string, std::string>> fields;
+  const auto take = [&](const std::string& key, const std::string& written) -> Result<bool> {
+    const std::string value = expand ? SHOAL_TRY(expand(written)) : written;
+    mount.text.append("\"").append(key).append("=");
+    for (const char c : value) mount.text.append(c == '"' ? 2 : 1, c);
+    mount.text += "\",";
+    if (mount.text.size() > kMaxMountBytes) {
+      return invalid_argument("the options of a mount are longer than 16 KiB");
+    }
+    if (key == "type") {
+      mount.type = to_lowercase(value);
+    } else {
+      fields.emplace_back(usual_mount_key(key), value);
+    }
+    return true;
+  };
+  SHOAL_TRY(for_each_field(options, "expected KEY=VALUE", take,
+                           {"ro", "readonly", "rw", "readwrite", "required"}));
+  const std::string valid = SHOAL_TRY(options_of_mount_type(mount.type));
+  const std::vector<std::string> keys = split_at(" " + valid, ',');
+  mount.read_only = mount.type == "bind";
+  for (const auto& [key, value] : fields) {
+    // Docker takes an ID for any type.
+    if (key != "id" && std::ranges::count(keys, " " + key) == 0) {
+      return invalid_argument("a " + mount.type + " mount has no option " + quoted_for_error(key) +
+                              "; valid options: " + valid);
+    }
+    SHOAL_TRY(set_mount_option(mount, key, value));
+  }
+  if (mount.type == "secret" || mount.type == "ssh") return mount;
+  if (mount.target.empty()) return invalid_argument("a mount has no target: add target=PATH");
+  if (mount.type == "cache" && mount.from.empty() && !tar::split_path(mount.source).empty()) {
+    return invalid_argument(
+        "a cache mount with a source needs from=STAGE: add that, or remove the source");
+  }
+  if (mount.id.empty()) mount.id = tar::CopyPath::parse(mount.target).clean;
+  return mount;
+}
+
+}  // namespace shoal::worker
