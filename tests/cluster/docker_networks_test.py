@@ -176,6 +176,12 @@ class Networks(DockerTest):
                                 GATEWAY, "busybox", "cat", "/etc/hosts").stdout
             self.assertIn(f"{gateway}\thost.docker.internal", hosts)
 
+    def test_near_misses_of_protective_options_are_refused(self):
+        for meant, *flags in (('"encrypted"', "overlay", "-o", "encrypt=true"),
+                              ("bridge.enable_icc", "bridge", "-o", "icc=false"),
+                              ("--internal", "bridge", "--scope", "swarm", "-o", "internal=true")):
+            self.assertIn(meant, self.refusal("network", "create", "-d", *flags, "typo"))
+
     @slow
     def test_bad_swarm_scoped_networks_are_refused(self):
         create = ("network", "create", "--scope", "swarm", "-d")
