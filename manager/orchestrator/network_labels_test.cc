@@ -71,6 +71,43 @@ TEST_F(NetworkLabelsTest, ValidLabelsBecomeSettings) {
   EXPECT_TRUE(parse_service_labels(with({{"shoal.policy", "enforce"}})).policy.empty());
 }
 
+TEST_F(NetworkLabelsTest, ListsMayHaveLineBreaksAndUpperCaseProtocols) {
+  const ServiceSpec spec =
+      with({{"shoal.floating", "192.0.2.8,\n192.0.2.9\n"}, {"shoal.allow.in", "Api:53/UDP"}});
+  EXPECT_EQ(check(spec), "");
+  EXPECT_EQ(parse_service_labels(spec).floating.size(), 2U);
+  EXPECT_EQ(parse_service_labels(spec).policy.in, "Api:53/udp") << "0.3.0 parses only this form";
+  EXPECT_THAT(find_container_label_problems({{"shoal.allow.in", "api:53/UDP"}}), IsEmpty());
+  set_version("h1", kPolicyVersion);
+  EXPECT_THAT(check(spec), HasSubstr("manager h1 runs an older shoald"));
+}
+
+TEST_F(NetworkLabelsTest, MisreadRulesAreRefusedUnlessTheyAreStored) {
+  for (const char* value :
+       {"api:80,443", "api:80,90-99", "Self", "NONE", "api:53/tcp,udp", "internet:443"}) {
+    EXPECT_THAT(check("shoal.allow.in", value), HasSubstr("names a service, not")) << value;
+  }
+  EXPECT_THAT(check("shoal.allow.published", "0.0.0.0:8080"), HasSubstr("0.0.0.0/0"));
+  EXPECT_EQ(check("shoal.allow.in", "api:80, api:443, 443*, 3scale"), "");
+  const Service stored{.spec = with({{"shoal.allow.in", "api:80,443"}})};
+  EXPECT_EQ(parse_service_labels(stored.spec).policy.in, "api:80,443");
+  EXPECT_EQ(find_label_problems(stored.spec, {}).size(), 1U);
+  EXPECT_EQ(check(stored.spec, &stored), "");
+  EXPECT_NE(check(with({{"shoal.allow.in", "api:80,443,8443"}}), &stored), "");
+}
+
+TEST_F(NetworkLabelsTest, NearMissesOfProtectiveKeysAreRefused) {
+  for (const char* key :
+       {"shaol.allow.in", "io.shoal.allow.out", "SHOAL_ALLOW_IN", "shoal.deny.in", "Shoal.stable",
+        "shoal.stabel", "shoal.data_nodes", "shoal.pubilsh.8080.ip", "shoal.published.8080.ip"}) {
+    EXPECT_THAT(check(key, "true"), HasSubstr("unknown label")) << key;
+  }
+  for (const char* key :
+       {"shop.policy", "shoal.stage", "shoal.publisher", "traefik.shoal.policy"}) {
+    EXPECT_EQ(check(key, "true"), "") << key;
+  }
+}
+
 TEST_F(NetworkLabelsTest, MalformedValuesAndTyposAreRefused) {
   EXPECT_THAT(check("shoal.allow.in", "api:http"),
               HasSubstr("invalid label shoal.allow.in: rule \"api:http\": the port"));

@@ -300,7 +300,7 @@ TEST_F(SlotHomesTest, InvalidLabelsAreRefusedButStoredOnesOnlyWarn) {
   EXPECT_THAT(check(with(kStableLabel, "yes")), HasSubstr("use true or false"));
   EXPECT_THAT(check(with(kReleaseLabel, "abc,")), HasSubstr("at least 12 characters"));
   EXPECT_THAT(check(with("shoal.allow.inn", "api")), HasSubstr("unknown label"));
-  EXPECT_EQ(check(with("shoal.stabel", "true")), "");
+  EXPECT_THAT(check(with("shoal.stabel", "true")), HasSubstr("unknown label"));
   ServiceSpec bad = with(kStableLabel, "true");
   EXPECT_EQ(check(bad), "");
   EXPECT_THAT(find_label_problems(bad, bad.labels), IsEmpty());

@@ -135,6 +135,15 @@ TEST_F(OwnSettings, Ipv6SysctlsStayUnlessTheyBlockALease) {
   EXPECT_THAT(explained(plan()), IsEmpty());
 }
 
+TEST_F(OwnSettings, Ipv6StaysOffIfTheWorkloadDisablesItEverywhere) {
+  kernel_.add(Place::kEndpoint, {.name = "lo", .inet6 = Inet6Config{true, true}});
+  eth0().inet6->disabled = true;
+  kernel_.inside.addresses.pop_back();
+  EXPECT_THAT(explained(plan()), IsEmpty());
+  eth0().inet6->disabled = false;
+  EXPECT_THAT(explained(plan()), ElementsAre("add the address fd01::7/64 to eth0"));
+}
+
 TEST_F(OwnSettings, AnInterfaceInTheWorkloadsBridgeNeedsNoAddress) {
   eth0().port = PortConfig{"vms"};
   kernel_.inside.addresses.clear();

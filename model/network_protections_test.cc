@@ -1,0 +1,66 @@
+#include "model/network_protections.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace shoal::manager {
+namespace {
+
+using testing::HasSubstr;
+
+std::string option_error(const std::string& driver, const std::string& key,
+                         const std::string& value = "true") {
+  const Status status = check_protections({.driver = driver, .options = {{key, value}}});
+  return status ? "" : status.error().message;
+}
+
+TEST(NetworkProtections, NearMissesAreRefused) {
+  for (const char* key : {"encrypt", "encryped", "encrypetd", "Encrypted", "encrypted ", "secure",
+                          "encrypted=true", "--opt encrypted", "shoal.encrypted", "enrcypt",
+                          "com.docker.network.driver.overlay.encrypted"}) {
+    EXPECT_THAT(option_error("overlay", key), HasSubstr("write \"encrypted\"")) << key;
+  }
+  for (const char* key : {"icc", "enable_icc", "com.docker.network.bridge.enable-icc",
+                          "com.docker.network.bridge.enable_ic", "com.dokcer.network.enable_icc"}) {
+    EXPECT_THAT(option_error("bridge", key, "false"), HasSubstr("bridge.enable_icc\"")) << key;
+  }
+  EXPECT_THAT(option_error("bridge", "host_binding_ip"), HasSubstr("host_binding_ipv4"));
+  EXPECT_THAT(option_error("bridge", "gateway_mode"), HasSubstr("gateway_mode_ipv4"));
+  EXPECT_THAT(option_error("bridge", "internal"), HasSubstr("--internal"));
+  EXPECT_THAT(option_error("overlay", "shoal.spoof-check"), HasSubstr("shoal.spoof_check"));
+  EXPECT_THAT(option_error("macvlan", "macvlan-mode"), HasSubstr("macvlan_mode"));
+  EXPECT_THAT(option_error("macvlan", "encrypted"), HasSubstr("use the driver overlay"));
+  EXPECT_FALSE(check_protections({.driver = "overlay", .labels = {{"shoal.allow.in", "api"}}}));
+}
+
+TEST(NetworkProtections, ValidAndUnrelatedOptionsAreAccepted) {
+  for (const char* driver : {"overlay", "bridge", "macvlan", "ipvlan"}) {
+    for (const char* key :
+         {"", "com.example.encrypted", "external", "parent", "ipvlan_mode", "ipvlan_flag",
+          "macvlan_mode", "shoal.multicast", "shoal.multicast_rate", "shoal.host_shim",
+          "com.docker.network.enable_ipv6", "com.docker.network.host_ipv4",
+          "com.docker.network.bridge.enable_icc", "com.docker.network.bridge.gateway_mode_ipv6"}) {
+      EXPECT_EQ(option_error(driver, key), "") << driver << " " << key;
+    }
+  }
+  EXPECT_EQ(option_error("bridge", "encrypted"), "");
+  EXPECT_EQ(option_error("weave", "encrypt"), "");
+  EXPECT_TRUE(
+      check_protections({.driver = "overlay", .options = {{"encrypted", ""}, {"secure", ""}}}));
+}
+
+TEST(NetworkProtections, StoredNetworksRaiseABoundedNumberOfWarnings) {
+  const Network typo{.spec = {.name = "typo", .driver = "overlay", .options = {{"encrypt", ""}}}};
+  const Network open{.spec = {.driver = "overlay",
+                              .options = {{"com.docker.network.bridge.enable_icc", "false"}}}};
+  const Network plain{.spec = {.driver = "overlay"}};
+  const auto warnings = protection_warnings(std::vector{&plain, &typo, &open, &typo, &typo});
+  ASSERT_EQ(warnings.size(), 3U);
+  EXPECT_EQ(warnings[0].code, "setting-ignored");
+  EXPECT_THAT(warnings[0].cause, HasSubstr("not encrypted"));
+  EXPECT_THAT(warnings[1].cause, HasSubstr("with the driver overlay"));
+  EXPECT_THAT(warnings[2].cause, HasSubstr("4 networks"));
+}
+
+}  // namespace
+}  // namespace shoal::manager
