@@ -22,6 +22,7 @@
 #include "node/migration_route.h"
 #include "proto/resources.pb.h"
 #include "worker/runtime/containers.h"
+#include "worker/tasks/service_volumes.h"
 #include "worker/tasks/task_runner.h"
 
 namespace shoal::node {
@@ -324,7 +325,7 @@ Status Node::require_inactive() const {
 
 void Node::set_identity(std::optional<Identity> identity) {
   identity_ = identity;
-  strand_.call([&] { view_ = identity; });
+  strand_.call([&] { parts_.in_cluster = (view_ = identity).has_value(); });
 }
 
 Status Node::start_worker(const Identity& identity) {
@@ -341,6 +342,8 @@ Status Node::start_worker(const Identity& identity) {
     worker_view_ = worker_part_.get();
     worker_part_->session().serve_calls(*backend_);
     parts_.worker = &worker_part_->worker();
+    parts_.service_volumes = std::make_shared<worker::ServiceVolumes>(
+        *containers_, worker_part_->session(), strand_, clock_);
     life_signs_.set_worker(&worker_part_->worker());
     flows_->watch(worker_part_->worker());
     if (removal_pending_) on_manager_removed();
@@ -353,6 +356,7 @@ void Node::stop_worker() {
   strand_.call([this] {
     worker_view_ = nullptr;
     parts_.worker = nullptr;
+    parts_.service_volumes.reset();
     life_signs_.set_worker(nullptr);
   });
   worker_part_.reset();

@@ -21,6 +21,7 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
   add_container_control_routes(routes_, runtime);
   add_detach_route(routes_, runtime, cluster);
   add_external_routes(routes_, external);
+  add_service_volume_routes(routes_, runtime, external);
   add_stream_routes(routes_, runtime);
   add_task_exec_routes(routes_, cluster, runtime);
   add_image_routes(routes_, runtime);

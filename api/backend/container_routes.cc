@@ -157,8 +157,6 @@ void add_container_routes(Routes& routes, Containers& runtime) {
   calls.add(rpc::kImportImage, import_image);
   calls.add(rpc::kPullImage, pull_image);
   calls.add(rpc::kCreateVolume, create_volume);
-  calls.add(rpc::kListVolumes, runtime.volumes(), &worker::ContainerVolumes::list);
-  calls.add(rpc::kRemoveVolume, runtime.volumes(), &worker::ContainerVolumes::remove);
 
   routes.add(rpc::kWaitContainer, [&runtime](const auto& request, const auto& reply) {
     const auto job = [&runtime, &request, reply] { runtime.wait(request, reply); };

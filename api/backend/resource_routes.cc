@@ -221,6 +221,7 @@ void prune_volumes(rpc::Handler& backend, const Filters& filters, const StreamPt
         request.set_measure(true);
       }));
   resources::FindVolumesRequest request;
+  request.mutable_list()->set_for_prune(true);
   *request.mutable_filters() = filters;
   backend.call(
       rpc::kFindVolumes, std::move(request), rpc::kNoDeadline,

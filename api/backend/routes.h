@@ -89,6 +89,8 @@ void add_container_routes(Routes& routes, worker::Containers& runtime);
 void add_container_set_routes(Routes& routes, worker::Containers& runtime);
 void add_container_control_routes(Routes& routes, worker::Containers& runtime);
 void add_external_routes(Routes& routes, const ExternalContext& context);
+void add_service_volume_routes(Routes& routes, worker::Containers& runtime,
+                               const ExternalContext& context);
 void add_detach_route(Routes& routes, worker::Containers& runtime, rpc::Handler& cluster);
 void add_stream_routes(Routes& routes, worker::Containers& runtime);
 void add_image_routes(Routes& routes, worker::Containers& runtime);

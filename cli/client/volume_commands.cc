@@ -90,7 +90,9 @@ class Executor {
     std::string names;
     for (const auto& [name, created_at] : current) {
       if (!listed.contains(name) || listed.at(name) != created_at) continue;
-      const Status removed = remove(name);
+      containers::RemoveVolumeRequest request;
+      request.set_measure(true);  // The daemon recognizes a prune by this field.
+      const Status removed = remove(name, request);
       if (removed) {
         names += name + "\n";
       } else if (removed.error().code != ErrorClass::kNotFound) {
@@ -121,7 +123,7 @@ class Executor {
     return out;
   }
 
-  Status remove(const std::string& name, containers::RemoveVolumeRequest request = {}) {
+  Status remove(const std::string& name, containers::RemoveVolumeRequest request) {
     request.set_name(name);
     SHOAL_TRY(client_.call(kRemoveVolume, request));
     return ok_status();
@@ -131,6 +133,7 @@ class Executor {
                                                    bool with_plugins) {
     containers::ListVolumesRequest request;
     request.set_with_plugins(with_plugins);
+    request.set_for_prune(!with_plugins);
     return list_filtered(client_, kListVolumes, kFindVolumes, request, filters);
   }
 

@@ -7,6 +7,7 @@
 #include "manager/control/files.h"
 #include "manager/control/service_slots.h"
 #include "manager/control/services.h"
+#include "manager/control/slot_volumes.h"
 #include "model/settings/service_table.h"
 #include "model/spec/limits.h"
 #include "model/spec/task_spec.h"
@@ -152,6 +153,7 @@ void ClusterApi::create_service(const CallPtr& call, const LeaderCalls::Call& no
     SHOAL_TRY(check_runnable(replica_.store(), proposed));
     SHOAL_TRY(
         control::check_service_labels(replica_.store(), proposed, nullptr, summarize_container));
+    SHOAL_TRY(control::declare_data_nodes(replica_.store(), summarize_container, command));
     return command;
   };
   const auto answer = [call, done](const Result<Answer>& made) {
@@ -187,6 +189,7 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
     if (wanted.spec) {
       SHOAL_TRY(check_runnable_update(store, *stored, *wanted.spec));
       SHOAL_TRY(control::check_service_labels(store, *wanted.spec, stored, summarize_container));
+      SHOAL_TRY(control::declare_data_nodes(store, summarize_container, command));
     }
     return command;
   };

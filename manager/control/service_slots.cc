@@ -21,9 +21,7 @@ Status check_releases(const Store& store, const ServiceLabels& labels, const Ser
   if (labels.released.empty() || labels.released == known) return ok_status();
   const SlotHomes homes(store, before, summarize);
   for (const std::string& prefix : labels.released) {
-    const auto is_named = [&](const Home& home) {
-      return home.task->id.view().starts_with(prefix);
-    };
+    const auto is_named = [&](const Home& home) { return home.task.view().starts_with(prefix); };
     const auto has_it = [&](const auto& slot) {
       return std::ranges::any_of(slot.second, is_named);
     };
@@ -124,7 +122,7 @@ void note_left_data(const Store& store, const SummarizeContainer& summarize,
         by_service.try_emplace(service->id, store, *service, summarize).first->second;
     std::vector<Home> left = homes.left_behind(task.slot);
     // During a start-first update, the old task is still with its data.
-    std::erase_if(left, [&](const Home& home) { return home.task->node_id == task.node_id; });
+    std::erase_if(left, [&](const Home& home) { return home.node == task.node_id; });
     if (left.empty()) continue;
     std::string& message = task.status.message;
     for (const Home& home : left) message += (message.empty() ? "" : "; ") + homes.describe(home);

@@ -34,7 +34,8 @@ using DispatchService = dispatch::Dispatcher::WithRawCallbackMethod_Session<
         dispatch::Dispatcher::WithCallbackMethod_DetachEndpoint<
             dispatch::Dispatcher::WithCallbackMethod_RenameEndpoint<
                 dispatch::Dispatcher::WithCallbackMethod_SendLogs<
-                    dispatch::Dispatcher::Service>>>>>;
+                    dispatch::Dispatcher::WithCallbackMethod_SyncVolumes<
+                        dispatch::Dispatcher::Service>>>>>>;
 
 class DispatcherServer final : public DispatchService {
  public:
@@ -71,6 +72,9 @@ class DispatcherServer final : public DispatchService {
   grpc::ServerUnaryReactor* SendLogs(grpc::CallbackServerContext* context,
                                      const dispatch::SendLogsRequest* request,
                                      dispatch::SendLogsResponse* response) override;
+  grpc::ServerUnaryReactor* SyncVolumes(grpc::CallbackServerContext* context,
+                                        const dispatch::SyncVolumesRequest* request,
+                                        dispatch::SyncVolumesResponse* response) override;
 
  private:
   struct Unary {
@@ -95,6 +99,8 @@ class DispatcherServer final : public DispatchService {
               dispatch::AttachEndpointResponse* response);
   void detach(const Unary& call, const dispatch::DetachEndpointRequest& request);
   void rename(const Unary& call, const dispatch::RenameEndpointRequest& request);
+  void sync_volumes(const Unary& call, const dispatch::SyncVolumesRequest& request,
+                    dispatch::SyncVolumesResponse* response);
   // Answers an attach or a rename once the nodes that enforce a policy know the endpoint.
   void finish_when_known(const Unary& call, const Endpoint& endpoint);
   void finish_held(const EndpointId& id, const Status& status);

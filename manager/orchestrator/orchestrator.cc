@@ -6,6 +6,7 @@
 
 #include "manager/orchestrator/placer.h"
 #include "manager/orchestrator/service_warnings.h"
+#include "manager/orchestrator/slot_history.h"
 #include "manager/scheduler/constraint.h"
 #include "manager/scheduler/platform.h"
 #include "manager/store/file_versions.h"
@@ -19,7 +20,7 @@ namespace {
 // What decides about tasks of a node, beside its labels and description.
 bool is_same_ground(const Node& a, const Node& b) {
   return a.status == b.status && a.spec == b.spec && a.description == b.description &&
-         a.addresses == b.addresses;
+         a.addresses == b.addresses && a.raft_id == b.raft_id;
 }
 
 std::vector<Constraint> constraints_of(const TaskSpec& spec) {
@@ -151,6 +152,8 @@ void Orchestrator::applied(const std::vector<Change>& changes, WallTime now) {
       note_task(*task, change.removed, now);
     } else if (const auto* node = std::get_if<Node>(&change.object)) {
       note_node(*node, change.removed);
+    } else if (const auto* record = std::get_if<SlotRecord>(&change.object)) {
+      if (const Service* owner = store_.service_named(record->service)) dirty_.insert(owner->id);
     } else if (const auto* file = std::get_if<TaskFile>(&change.object)) {
       if (change.removed || file->superseded) continue;
       for (const Service* user : users_of_other_data(store_, *file)) dirty_.insert(user->id);
@@ -308,6 +311,13 @@ ReportTasks Orchestrator::orphans(const ServiceId& id, WallTime now) {
 ChangeTasks Orchestrator::forget_left_over(const ServiceId& id) const {
   ChangeTasks change;
   change.service = id;
+  // A task may have started just before its service was removed.
+  const auto removed = store_.removed_services().find(id);
+  if (removed != store_.removed_services().end() &&
+      store_.service_named(removed->second.spec.name) == nullptr) {
+    const SlotHomes homes(store_, removed->second, summarize_);
+    change.slots = records_that_fit(homes.changed_records());
+  }
   for (const Task* task : store_.tasks_of(id)) {
     const bool gone = task->is_over() || store_.node(task->node_id) == nullptr;
     if (gone && change.forget.size() < kMaxTasksAtOnce) change.forget.push_back(task->id);
@@ -316,8 +326,12 @@ ChangeTasks Orchestrator::forget_left_over(const ServiceId& id) const {
 }
 
 void Orchestrator::remember_homes(const Service& service, const SlotHomes& homes) {
+  if (!store_.slot_records_of(service.spec.name).empty()) {
+    last_homes_.erase(service.spec.name);
+  }
+  if (store_.check_version(kSlotRecordsVersion)) return;
   for (const auto& [slot, own] : homes.all()) {
-    last_homes_[service.spec.name][slot] = own.front().task->node_id;
+    last_homes_[service.spec.name][slot] = own.front().node;
   }
   if (last_homes_.size() <= services_.size() + kMaxRememberedServices) return;
   std::erase_if(last_homes_, [this](const auto& item) { return !store_.find_service(item.first); });
@@ -366,7 +380,7 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   warnings_.erase(id);
   if (service == nullptr) {
     ChangeTasks change = forget_left_over(id);
-    if (change.forget.empty()) return std::nullopt;
+    if (change.forget.empty() && change.slots.empty()) return std::nullopt;
     return Operation(std::move(change));
   }
   if (const std::optional<WallTime> due = files_due_at(store_, *service)) {
@@ -415,13 +429,14 @@ std::optional<Operation> Orchestrator::carry_out(const Service& service, const S
       change.forget.push_back(task->id);
   }
   change.update = std::move(plan.update);
+  change.slots = records_that_fit(homes.changed_records());
   for (const TaskId& task : change.start) loads_.set_desired(task, TaskState::kRunning);
   for (const TaskId& task : change.stop) loads_.set_desired(task, TaskState::kShutdown);
   for (const TaskId& task : change.remove) loads_.set_desired(task, TaskState::kRemove);
   place(service, homes, plan.create, now, change);
   const bool nothing = change.create.empty() && change.stop.empty() && change.remove.empty() &&
                        change.forget.empty() && change.start.empty() && change.adopt.empty() &&
-                       !change.update;
+                       !change.update && change.slots.empty();
   if (!nothing) return Operation(std::move(change));
   const Endpoint* unused = homes.unused_endpoint();
   if (unused == nullptr) return std::nullopt;

@@ -111,8 +111,8 @@ class Orchestrator {
   std::unordered_map<ServiceId, WallTime> later_by_service_;
   std::map<ServiceId, std::vector<HealthWarning>> warnings_;
   UnknownPolicyNames unknown_names_;
-  // The newest home of each slot, by the service's name. It outlasts the service, but not this
-  // process.
+  // The newest home of each slot, by the service's name. It stands in for the slot records while a
+  // manager is too old for them.
   std::map<std::string, std::map<uint32_t, NodeId>> last_homes_;
 };
 

@@ -31,8 +31,8 @@ void Placer::choose_home(const Earlier& earlier, PlacedTask& task) {
   const std::span<const Home> own = homes.of(task.slot);
   for (const Home& home : own) {
     if (home.released && !homes.stable()) continue;
-    if (take(home.task->node_id, task)) return;
-    const std::string reason = obstacle_on(home.task->node_id);
+    if (take(home.node, task)) return;
+    const std::string reason = obstacle_on(home.node);
     if (homes.stable() && !home.released) {
       const HealthWarning warning = waiting_slot_warning(context_.store, homes, home, reason);
       task.message = warning.text();
@@ -41,7 +41,7 @@ void Placer::choose_home(const Earlier& earlier, PlacedTask& task) {
       warnings_.push_back({warning.code, "task " + name + ": " + warning.cause, warning.remedy});
       return;
     }
-    const auto is_free = [&] { return obstacle_on(home.task->node_id).empty(); };
+    const auto is_free = [&] { return obstacle_on(home.node).empty(); };
     if (!task.ready && !homes.stable() && context_.loads.without(earlier.alive, is_free)) {
       task.message = "waiting for the previous task to stop, because the slot's data is on node " +
                      homes.node_name(home) + " (" + reason + ")";

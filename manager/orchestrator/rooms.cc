@@ -50,7 +50,7 @@ Room Rooms::for_successor(const Task& old, const Task* ready) {
   if (service_.is_global() || here.kind == Room::Kind::kFree) return here;
   // A short interruption is better than a task that leaves its volumes behind.
   const bool at_home = std::ranges::any_of(homes_.of(old.slot), [&](const Home& home) {
-    return !home.released && home.task->node_id == old.node_id;
+    return !home.released && home.node == old.node_id;
   });
   const bool stays = at_home && (here.kind == Room::Kind::kAfterStop || homes_.stable());
   return stays || !has_room() ? here : Room();
@@ -70,7 +70,7 @@ bool Rooms::lacks_node(const Task& pending) {
   if (service_.is_global()) return !obstacle_on(pending.node_id).empty();
   const std::span<const Home> own = homes_.of(pending.slot);
   if (homes_.stable() && !own.empty() && !own.front().released) {
-    return !obstacle_on(own.front().task->node_id).empty();
+    return !obstacle_on(own.front().node).empty();
   }
   return !has_room();
 }

@@ -54,7 +54,7 @@ HealthWarning waiting_slot_warning(const Store& store, const SlotHomes& homes, c
   if (namesake != nullptr && namesake->status.state == NodeState::kReady &&
       namesake->spec.availability == Availability::kActive) {
     remedy = "a new node has that hostname; if it has the data, start the slot there with ";
-  } else if (store.node(home.task->node_id) != nullptr) {
+  } else if (store.node(home.node) != nullptr) {
     remedy.insert(0, "bring the node back, or ");
   }
   return {"slot-waiting", "slot waits for node " + homes.node_name(home) + " (" + reason + ")",

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "manager/orchestrator/slot_history.h"
 #include "manager/store/stable_addresses.h"
 #include "model/rules/rules.h"
 
@@ -11,45 +12,21 @@ namespace {
 // A task's message and a warning's remedy have at most 1,024 bytes.
 constexpr size_t kMaxReleasesInCommand = 40;
 
-// A task that its node has not reported yet may be running. A stable slot does not take that risk.
-bool may_have_run(const Task& task, bool stable) {
-  const TaskStatus& status = task.status;
-  if (task.node_id.empty() || status.state == TaskState::kPending) return false;
-  if (!task.is_over()) return stable || status.state >= TaskState::kStarting;
-  return status.running_at != WallTime() ||
-         (status.state != TaskState::kRejected && !status.container.empty());
-}
-
-// Returns, for each revision that has one, a local volume that the current revision uses too.
-std::map<uint64_t, std::string> volumes_by_revision(const Service& service,
-                                                    const SummarizeContainer& summarize) {
-  const std::set<std::string> wanted = summarize(service.spec.task).local_volumes;
-  if (wanted.empty()) return {};
-  std::map<uint64_t, std::string> out{{service.revision, *wanted.begin()}};
-  for (const auto& [revision, spec] : service.former) {
-    const std::set<std::string> had = summarize(spec).local_volumes;
-    const auto shared = std::ranges::find_first_of(had, wanted);
-    if (shared != had.end()) out.emplace(revision, *shared);
-  }
-  return out;
-}
-
 }  // namespace
 
 SlotHomes::SlotHomes(const Store& store, const Service& service,
                      const SummarizeContainer& summarize)
-    : store_(store), service_(service) {
-  const ServiceLabels labels = parse_slot_labels(service.spec);
+    : store_(store),
+      service_(service),
+      stores_records_(store.check_version(kSlotRecordsVersion).ok()) {
   const bool replicated = service.spec.mode == ServiceMode::kReplicated;
-  std::map<uint64_t, std::string> volumes;
-  if (replicated) volumes = volumes_by_revision(service, summarize);
-  stable_ = labels.stable;
-  has_volumes_ = !volumes.empty();
-  if (!stable_ && !has_volumes_) return;
+  if (replicated) container_ = summarize(service.spec.task);
+  stable_ = parse_slot_labels(service.spec).stable;
+  if (!stable_ && !has_volumes() && store.slot_records_of(service.spec.name).empty()) return;
   std::vector<const Task*> tasks = store.tasks_of(service.id);
   std::ranges::sort(tasks, [](const Task* a, const Task* b) { return is_older(*b, *a); });
   if (has_stable_addresses(store, service.id)) find_address_holders(tasks);
-  if (replicated) find_homes(tasks, labels, volumes);
+  if (replicated) find_homes(tasks, summarize);
 }
 
 void SlotHomes::find_address_holders(std::span<const Task* const> newest_first) {
@@ -59,41 +36,70 @@ void SlotHomes::find_address_holders(std::span<const Task* const> newest_first) 
   }
 }
 
-void SlotHomes::find_homes(std::span<const Task* const> newest_first, const ServiceLabels& labels,
-                           const std::map<uint64_t, std::string>& volumes) {
-  std::set<SlotKey> dropped;  // slots and their released nodes
-  std::set<SlotKey> proven;   // slots and the nodes on which a newer task has certainly run
+void SlotHomes::find_homes(std::span<const Task* const> newest_first,
+                           const SummarizeContainer& summarize) {
+  std::map<uint32_t, std::vector<const Task*>> slots;
+  for (const SlotRecord* record : store_.slot_records_of(service_.spec.name)) slots[record->slot];
   for (const Task* task : newest_first) {
-    const bool ran = may_have_run(*task, stable_);
-    const bool placed = !task->is_over() && task->status.state != TaskState::kPending;
-    if ((ran || placed) && task->desired != TaskState::kRemove) {
+    const bool placed = !task->is_over() && !is_pending(*task);
+    if ((placed || may_have_run(*task, stable_)) && task->desired != TaskState::kRemove) {
       current_nodes_.try_emplace(task->slot, task->node_id);
     }
-    if (!ran) continue;
-    const auto volume = volumes.find(task->revision);
-    const bool is_newest = !homes_.contains(task->slot);
-    // Without volumes, only the newest node of a stable slot is a home.
-    const bool counts = stable_ && (is_newest || of(task->slot)[0].task->node_id == task->node_id);
-    if (volume == volumes.end() && !counts) continue;
-    std::vector<Home>& homes = homes_[task->slot];
-    const auto is_there = [task](const Home& home) { return home.task->node_id == task->node_id; };
-    const SlotKey place(task->slot, task->node_id);
-    if (!dropped.contains(place) && std::ranges::none_of(homes, is_there)) {
-      const bool released = labels.releases(task->id);
-      if (released && !is_newest && task->is_over() && !retains(*task)) {
-        dropped.insert(place);
-      } else {
-        homes.push_back({task, volume == volumes.end() ? "" : volume->second, released});
-        retained_.insert(task);
-      }
+    if (stable_ || has_volumes() || slots.contains(task->slot)) slots[task->slot].push_back(task);
+  }
+  SlotHistory history(store_, service_, summarize);
+  for (const auto& [slot, tasks] : slots) {
+    SlotHistory::Update update = history.update(slot, tasks);
+    const std::set<NodeId> abandoned = abandoned_nodes(update.record);
+    const auto has_ended = [&abandoned](const RecordedHome& home) {
+      return home.released && abandoned.contains(home.node);
+    };
+    std::erase_if(update.record.homes, has_ended);
+    std::erase_if(update.presumed, has_ended);
+    // An uncertain task can still end without having run, and these tasks then count again.
+    select_homes(update.record.homes);
+    std::vector<Home> homes = select_homes(update.presumed);
+    if (!homes.empty()) homes_[slot] = std::move(homes);
+    if (stores_records_) {
+      if (update.record == history.stored(slot)) continue;
+      changed_records_.push_back(std::move(update.record));
+      continue;
     }
-    if (dropped.contains(place)) {
-      if (task->is_over() && !retains(*task)) released_tasks_.push_back(task->id);
-    } else if (task->is_over() || task->status.running_at != WallTime()) {
-      // A newer task can still end without having run, and this one is then the record again.
-      if (proven.insert(place).second) retained_.insert(task);
+    for (const Task* task : tasks) {
+      const bool spare = task->is_over() && may_have_run(*task, stable_) && !retains(*task);
+      if (spare && abandoned.contains(task->node_id)) released_tasks_.push_back(task->id);
     }
   }
+}
+
+std::set<NodeId> SlotHomes::abandoned_nodes(const SlotRecord& record) const {
+  std::set<NodeId> out;
+  for (const RecordedHome& home : record.homes) {
+    if (!home.released || home.node == record.homes.front().node) continue;
+    const Task* task = stores_records_ ? nullptr : store_.task(home.task);
+    if (task == nullptr || (task->is_over() && !retains(*task))) out.insert(home.node);
+  }
+  return out;
+}
+
+std::vector<Home> SlotHomes::select_homes(const std::vector<RecordedHome>& recorded) {
+  std::vector<Home> out;
+  // Without volumes, only the newest node is a home, and only of a stable or declared slot.
+  for (const RecordedHome& home : recorded) {
+    const auto volume = std::ranges::find_if(home.volumes, [this](const auto& names) {
+      return container_.local_volumes.contains(names.first);
+    });
+    const bool has_volume = volume != home.volumes.end();
+    const bool ties = &home == recorded.data() && (stable_ || home.declared) &&
+                      (home.service == service_.id || container_.has_bind_mounts);
+    if ((!has_volume && !ties) || std::ranges::count(out, home.node, &Home::node) != 0) continue;
+    const Node* node = store_.node(home.node);
+    out.push_back({home.node, home.task,
+                   node == nullptr ? home.hostname : node->description.hostname, home.since,
+                   has_volume ? volume->second : "", home.released});
+    if (const Task* task = store_.task(home.task)) retained_.insert(task);
+  }
+  return out;
 }
 
 std::span<const Home> SlotHomes::of(uint32_t slot) const {
@@ -106,32 +112,25 @@ std::vector<Home> SlotHomes::left_behind(uint32_t slot) const {
   const auto current = current_nodes_.find(slot);
   if (current == current_nodes_.end()) return out;
   for (const Home& home : of(slot)) {
-    if (home.task->node_id == current->second || home.released || home.volume.empty()) continue;
+    if (home.node == current->second || home.released || home.volume.empty()) continue;
     const Node* same_host = rejoined(home);
     if (same_host == nullptr || same_host->id != current->second) out.push_back(home);
   }
   return out;
 }
 
-const Node* SlotHomes::node_of(const Home& home) const {
-  const auto former = store_.former_nodes().find(home.task->node_id);
-  return former == store_.former_nodes().end() ? store_.node(home.task->node_id) : &former->second;
-}
-
 std::string SlotHomes::node_name(const Home& home) const {
-  const Node* node = node_of(home);
-  const bool named = node != nullptr && !node->description.hostname.empty();
-  return named ? printable(node->description.hostname) : store_.node_name(home.task->node_id);
+  return home.hostname.empty() ? store_.node_name(home.node) : printable(home.hostname);
 }
 
 const Node* SlotHomes::rejoined(const Home& home) const {
-  const Node* own = node_of(home);
-  if (own == nullptr) return nullptr;
-  if (store_.node(own->id) != nullptr && own->status.state != NodeState::kDown) return nullptr;
+  const Node* own = store_.node(home.node);
+  if (own != nullptr && own->status.state != NodeState::kDown) return nullptr;
+  if (home.hostname.empty()) return nullptr;
   const Node* found = nullptr;
   for (const Node* node : store_.nodes()) {
-    const WallTime since = found == nullptr ? home.task->created_at : found->created_at;
-    const bool namesake = node != own && node->description.hostname == own->description.hostname;
+    const WallTime since = found == nullptr ? home.since : found->created_at;
+    const bool namesake = node != own && node->description.hostname == home.hostname;
     if (namesake && node->created_at > since) found = node;
   }
   return found;
@@ -147,7 +146,7 @@ std::string SlotHomes::release_command(std::span<const Home> homes) const {
   size_t count = 0;
   const auto add = [&](const Home& home) {
     if (++count > kMaxReleasesInCommand) return;
-    ids += (ids.empty() ? "" : ",") + home.task->id.str().substr(0, kShortTaskId);
+    ids += (ids.empty() ? "" : ",") + home.task.str().substr(0, kShortTaskId);
   };
   for (const Home& home : homes) add(home);
   for (const auto& [slot, others] : homes_) {

@@ -2,9 +2,10 @@
 // addresses of its stable slots.
 //
 // A home is a node on which a slot has run with a named local volume. For a stable slot, the last
-// node is a home even without volumes. The record of a home is the slot's newest task on that node.
-// The orchestrator retains these tasks whatever the history limit, and also when their replica is
-// removed, so a new leader finds the same homes. Only replicated services have homes.
+// node is a home even without volumes. The homes come from the stored slot records and from the
+// tasks (slot_history.h). While a manager is too old for slot records, the tasks are the only
+// record, so the orchestrator retains each home's task whatever the history limit. Only replicated
+// services have homes.
 //
 // Pure. An object is valid until the store changes.
 #pragma once
@@ -23,7 +24,10 @@
 namespace shoal::manager {
 
 struct Home {
-  const Task* task = nullptr;
+  NodeId node;
+  TaskId task;  // These three are as in RecordedHome. The task may no longer exist.
+  std::string hostname;
+  WallTime since;
   std::string volume;     // one of the volumes there; empty: the task had none
   bool released = false;  // by the label shoal.release
 };
@@ -33,7 +37,7 @@ class SlotHomes {
   SlotHomes(const Store& store, const Service& service, const SummarizeContainer& summarize);
 
   bool stable() const { return stable_; }
-  bool has_volumes() const { return has_volumes_; }
+  bool has_volumes() const { return !container_.local_volumes.empty(); }
   // By slot, and newest first.
   const std::map<uint32_t, std::vector<Home>>& all() const { return homes_; }
   std::span<const Home> of(uint32_t slot) const;
@@ -56,24 +60,30 @@ class SlotHomes {
 
   // Returns true if the task must not be forgotten.
   bool retains(const Task& task) const { return retained_.contains(&task); }
-  // Ended tasks on released homes. Forgetting them makes the release outlast its label.
+  // The records that differ from the stored ones. It is empty while a manager cannot store them.
+  const std::vector<SlotRecord>& changed_records() const { return changed_records_; }
+  // Without records, forgetting these ended tasks makes a release outlast its label.
   const std::vector<TaskId>& released_tasks() const { return released_tasks_; }
 
  private:
-  const Node* node_of(const Home& home) const;
   void find_address_holders(std::span<const Task* const> newest_first);
-  void find_homes(std::span<const Task* const> newest_first, const ServiceLabels& labels,
-                  const std::map<uint64_t, std::string>& volumes);
+  void find_homes(std::span<const Task* const> newest_first, const SummarizeContainer& summarize);
+  // Returns the recorded homes that matter to the service's present spec, and retains their tasks.
+  std::vector<Home> select_homes(const std::vector<RecordedHome>& recorded);
+  // Returns the released nodes that the slot has left.
+  std::set<NodeId> abandoned_nodes(const SlotRecord& record) const;
 
   const Store& store_;
   const Service& service_;
+  const bool stores_records_;
+  ContainerSummary container_;  // empty unless the service is replicated
   bool stable_ = false;
-  bool has_volumes_ = false;
   std::map<uint32_t, std::vector<Home>> homes_;
   std::map<uint32_t, NodeId> current_nodes_;  // of the slots that the service has now
   std::map<SlotKey, const Task*> address_holders_;
   std::set<const Task*> retained_;
   std::vector<TaskId> released_tasks_;
+  std::vector<SlotRecord> changed_records_;
 };
 
 }  // namespace shoal::manager

@@ -11,6 +11,7 @@
 #include "model/policy/rules.h"
 #include "model/quote.h"
 #include "model/rules/rules.h"
+#include "model/rules/service_rules.h"
 
 namespace shoal::manager {
 namespace {
@@ -82,6 +83,28 @@ std::optional<LabelProblem> check_stable(const Label& label, const ServiceSpec& 
 Status read_release(const Label& label, const ServiceSpec&, ServiceLabels& out) {
   out.released = parse_task_prefixes(label.second).value_or(std::vector<std::string>());
   return valid_if(!out.released.empty());
+}
+
+Status read_data_nodes(const Label& label, const ServiceSpec& spec, ServiceLabels& out) {
+  std::map<uint32_t, NodeId> nodes;
+  const std::string_view text = label.second;
+  for (size_t start = 0; start <= text.size();) {
+    const std::string_view item = text.substr(start, text.find(',', start) - start);
+    uint32_t slot = 0;
+    const std::string_view rest(std::from_chars(item.begin(), item.end(), slot).ptr, item.end());
+    SHOAL_TRY(valid_if(slot != 0 && slot <= kMostReplicas && rest.starts_with('=')));
+    const Result<NodeId> node = NodeId::parse(std::string(rest.substr(1)));
+    SHOAL_TRY(valid_if(node && nodes.emplace(slot, *node).second));
+    start += item.size() + 1;
+  }
+  if (spec.mode == ServiceMode::kReplicated) out.data_nodes = std::move(nodes);
+  return ok_status();
+}
+
+std::optional<LabelProblem> check_data_nodes(const Label&, const ServiceSpec& spec) {
+  if (spec.mode == ServiceMode::kReplicated) return std::nullopt;
+  return LabelProblem{"label shoal.data-nodes applies only to a replicated service",
+                      "remove the label"};
 }
 
 template <auto kParse, auto kDirection>
@@ -205,6 +228,8 @@ struct LabelRow {
 constexpr LabelRow kLabelRows[] = {
     {kStableLabel, "true or false", read_stable, check_stable},
     {kReleaseLabel, "task IDs of at least 12 characters, separated by commas", read_release},
+    {kDataNodesLabel, "SLOT=NODE with a full node ID, once for each slot, separated by commas",
+     read_data_nodes, check_data_nodes},
     {policy::kInLabel, "a list such as \"api:5432, self, container:backup\", or none",
      read_rules<policy::parse_in_rules, &PolicyText::in>, check_rules},
     {policy::kOutLabel, "a list such as \"192.0.2.0/24:53/udp, internet:443\", or none",

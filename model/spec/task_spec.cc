@@ -7,6 +7,7 @@
 #include "model/settings/setting.h"
 #include "model/spec/container_rules.h"
 #include "model/spec/log_config.h"
+#include "model/spec/mount_rules.h"
 #include "proto/services.pb.h"
 
 namespace shoal {
@@ -77,6 +78,21 @@ bool is_lasting_local_volume(const containers::Mount& mount) {
   const auto device = mount.volume_options().find("device");
   if (device != mount.volume_options().end() && !device->second.starts_with("/dev/")) return false;
   return name.find(".Task.ID") == std::string::npos && name.find(".Task.Name") == std::string::npos;
+}
+
+// Returns the template itself if it is invalid, because no task can then create the volume.
+std::string expand_volume(const std::string& volume, const manager::Service& service, uint32_t slot,
+                          const manager::Node& node) {
+  if (volume.find("{{") == std::string::npos) return volume;
+  const manager::Task task{.service_id = service.id, .slot = slot};
+  const manager::NodeDescription& host = node.description;
+  const TaskContext context{task,          service.spec.name, service.spec.labels, node.id,
+                            host.hostname, host.os,           host.architecture};
+  containers::ContainerSpec spec;
+  spec.add_mounts()->set_source(volume);
+  const bool valid = expand_templates(spec, template_data(context, "")).ok() &&
+                     check_volume_name(spec.mounts(0).source()).ok();
+  return valid ? spec.mounts(0).source() : volume;
 }
 
 Status check_task_networks(const manager::ServiceSpec& spec, const std::string& mode) {
@@ -181,7 +197,9 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
   out.has_log_options = !log_setting_since_0_3("", log_options_of(spec)).empty();
   for (const containers::Mount& mount : spec.mounts()) {
     if (is_lasting_local_volume(mount)) out.local_volumes.insert(mount.source());
+    if (mount.type() == "bind") out.has_bind_mounts = true;
   }
+  out.expand_volume = expand_volume;
   return out;
 }
 

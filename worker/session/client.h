@@ -123,6 +123,9 @@ class SessionClient final : public ManagerCalls {
   // that lasts; kNotFound: nobody reads them any more. It is not tried again.
   void send_logs(dispatch::SendLogsRequest request, std::function<void(Status)> done);
 
+  void sync_volumes(dispatch::SyncVolumesRequest request, Instant deadline,
+                    std::function<void(Result<dispatch::SyncVolumesResponse>)> done);
+
   void attach(const EndpointId& id, const std::string& network, const manager::EndpointSpec& spec,
               Instant deadline, std::function<void(Result<Lease>)> done) override;
   void detach(const EndpointId& id, std::function<void(Status)> done) override;

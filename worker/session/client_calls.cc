@@ -212,6 +212,13 @@ void SessionClient::rename(const EndpointId& id, const std::string& name, Instan
       deadline);
 }
 
+void SessionClient::sync_volumes(dispatch::SyncVolumesRequest request, Instant deadline,
+                                 std::function<void(Result<dispatch::SyncVolumesResponse>)> done) {
+  impl_->call<dispatch::SyncVolumesRequest, dispatch::SyncVolumesResponse>(
+      std::move(request), &dispatch::Dispatcher::Stub::async::SyncVolumes, std::move(done),
+      deadline);
+}
+
 void SessionClient::detach(const EndpointId& id, std::function<void(Status)> done) {
   dispatch::DetachEndpointRequest request;
   request.set_endpoint_id(id.str());

@@ -4,12 +4,14 @@
 #include <filesystem>
 #include <set>
 
+#include "base/runtime/files.h"
 #include "base/runtime/log.h"
 #include "model/quote.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/containerd/bind_source.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/host_files.h"
+#include "worker/runtime/volumes/service_marker.h"
 #include "worker/runtime/volumes/volume_drivers.h"
 #include "worker/runtime/volumes/volume_files.h"
 #include "worker/runtime/volumes/volume_size.h"
@@ -113,6 +115,10 @@ Status ContainerVolumes::make_volumes(const containers::ContainerSpec& spec,
     const auto made =
         make(mount.source(), mount.volume_plugin(), labels, options, mount.anonymous());
     if (!made) return mount_error(made.error());
+    if (spec.labels().contains(kTaskLabel) && !mount.anonymous() &&
+        made->labels().contains(Volumes::kAnonymousLabel)) {
+      SHOAL_TRY(write_file_atomic(service_marker(volumes_, mount.source()), ""));
+    }
     if (!mount.no_copy() && !mount.inherited()) SHOAL_TRY(fill(mount, rootfs));
   }
   return ok_status();

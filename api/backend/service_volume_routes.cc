@@ -1,0 +1,116 @@
+// The routes that list and remove volumes. A prune spares the volumes that services need, and the
+// managers learn of each removal. `volume rm` sets `with_plugins`, and a prune sets `measure`.
+// Older clients send neither, both for `volume rm` and for a prune that they run themselves. Such a
+// request is refused only if the leader answers that a service needs the volume.
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "api/backend/parts.h"
+#include "api/backend/routes.h"
+#include "worker/runtime/containers.h"
+#include "worker/runtime/volumes/service_marker.h"
+#include "worker/tasks/service_volumes.h"
+
+namespace shoal::api {
+namespace {
+
+using NeededVolumes = worker::ServiceVolumes::Answer;
+
+// Callbacks hold copies of this object.
+class ServiceVolumeRoutes {
+ public:
+  ServiceVolumeRoutes(worker::Containers& runtime, const ExternalContext& context)
+      : runtime_(runtime), strand_(context.strand), parts_(context.parts) {}
+
+  // Runs (this->*serve)(request, needed, reply) on the runtime's thread pool. `needed` is empty
+  // unless the request belongs to a prune.
+  template <typename Serve, typename Request, typename Response>
+  void run(Serve serve, bool prunes, const Request& request, const Reply<Response>& reply) const {
+    const auto then = [*this, serve, &request, reply](const NeededVolumes& needed) {
+      const auto job = [*this, serve, &request, needed, reply] {
+        (this->*serve)(request, needed, reply);
+      };
+      if (!runtime_.crew().post(job)) reply(stopping_error());
+    };
+    if (!prunes) return then(dispatch::SyncVolumesResponse());
+    strand_.post([&parts = parts_, then, reply] {
+      if (!parts.require_running()) return reply(stopping_error());
+      if (parts.service_volumes) return parts.service_volumes->find_needed(then);
+      if (parts.in_cluster) return then(unavailable("this node is not connected to the leader"));
+      then(dispatch::SyncVolumesResponse());
+    });
+  }
+
+  void list(const containers::ListVolumesRequest& request, const NeededVolumes& needed,
+            const Reply<containers::ListVolumesResponse>& reply) const {
+    Result<containers::ListVolumesResponse> listed = runtime_.volumes().list(request);
+    if (!listed) return reply(listed.error());
+    auto& volumes = *listed->mutable_volumes();
+    if (needed) {
+      const auto is_needed = [&](const auto& each) {
+        return needed->needed().contains(each.name());
+      };
+      volumes.erase(std::remove_if(volumes.begin(), volumes.end(), is_needed), volumes.end());
+    } else {
+      // The prune ends at the first volume that it cannot judge.
+      std::stable_partition(volumes.begin(), volumes.end(),
+                            [this](const auto& each) { return !may_be_needed(each.name()); });
+    }
+    reply(std::move(listed));
+  }
+
+  void remove(const containers::RemoveVolumeRequest& request, const NeededVolumes& needed,
+              const Reply<containers::RemoveVolumeResponse>& reply) const {
+    const std::string& name = request.name();
+    const bool named = may_be_needed(name);
+    const std::string remedy = "delete its data with `shoal volume rm " + name + "`";
+    if (needed && needed->needed().contains(name)) {
+      return reply(conflict("volume " + name + " is kept, because service \"" +
+                            needed->needed().at(name) + "\" needs it: remove the service, or " +
+                            remedy));
+    }
+    if (!needed && named && request.measure()) {
+      const bool older = needed.error().code == ErrorClass::kUnimplemented;
+      return reply(
+          unavailable("cannot ask the managers whether a service needs volume " + name + " (" +
+                      (older ? "the leader runs an older shoald" : needed.error().message) +
+                      "), so named volumes are kept: prune again later, or " + remedy));
+    }
+    const auto removed = runtime_.volumes().remove(request);
+    if (!removed || !named) return reply(removed);
+    strand_.post([&parts = parts_, name, removed, reply] {
+      if (!parts.service_volumes) return reply(removed);
+      parts.service_volumes->report_removal(name, [removed, reply] { reply(removed); });
+    });
+  }
+
+ private:
+  bool may_be_needed(const std::string& name) const {
+    const worker::Volumes& volumes = runtime_.volumes().store();
+    const Result<containers::Volume> volume = volumes.find(name);
+    if (!volume)
+      return volume.error().code != ErrorClass::kNotFound && check_volume_name(name).ok();
+    return !volume->labels().contains(worker::Volumes::kAnonymousLabel) ||
+           access(worker::service_marker(volumes, name).c_str(), F_OK) == 0;
+  }
+
+  worker::Containers& runtime_;
+  Strand& strand_;
+  const Parts& parts_;
+};
+
+}  // namespace
+
+void add_service_volume_routes(Routes& routes, worker::Containers& runtime,
+                               const ExternalContext& context) {
+  const ServiceVolumeRoutes volumes(runtime, context);
+  routes.add(rpc::kListVolumes, [volumes](const auto& request, const auto& reply) {
+    volumes.run(&ServiceVolumeRoutes::list, request.for_prune(), request, reply);
+  });
+  routes.add(rpc::kRemoveVolume, [volumes](const auto& request, const auto& reply) {
+    volumes.run(&ServiceVolumeRoutes::remove, !request.with_plugins(), request, reply);
+  });
+}
+
+}  // namespace shoal::api

@@ -1,0 +1,115 @@
+#include "manager/control/slot_volumes.h"
+
+#include <algorithm>
+#include <array>
+
+#include "manager/orchestrator/slot_history.h"
+#include "manager/orchestrator/slot_homes.h"
+
+namespace shoal::manager::control {
+namespace {
+
+// Bounds the templates that the leader expands for the slots that have never run.
+constexpr uint32_t kMaxSlotsWithoutHome = 1024;
+
+Result<std::vector<SlotRecord>> declared_records(const Store& store, const ServiceId& id,
+                                                 const ServiceSpec& spec, const Command& command,
+                                                 const SummarizeContainer& summarize) {
+  std::vector<SlotRecord> out;
+  if (!spec.labels.contains(kDataNodesLabel)) return out;
+  const std::map<uint32_t, NodeId> nodes = parse_service_labels(spec).data_nodes;
+  const Service* before = store.service(id);
+  if (before != nullptr && parse_service_labels(before->spec).data_nodes == nodes) return out;
+  const Service service{.id = id, .spec = spec};
+  SlotHistory history(store, service, summarize);
+  SeededRng rng(~command.seed);  // The seed itself generates the IDs of the service's VIPs.
+  for (const auto& [slot, node] : nodes) {
+    SHOAL_TRY(store.check_version(kSlotRecordsVersion));
+    if (store.node(node) == nullptr) {
+      return invalid_argument("label shoal.data-nodes names the unknown node " + node.str() +
+                              ": use an ID from `shoal node ls`, or remove the label");
+    }
+    std::array<uint8_t, 16> random{};
+    rng.fill(random);
+    out.push_back(history.declare(slot, node, TaskId::from_random(random), command.proposed_at));
+  }
+  return out;
+}
+
+// A slot without a home may start on any node, with a volume that an operator has prepared there.
+std::vector<uint32_t> slots_needing(const Node& node, const Service& service,
+                                    const SlotHomes& homes) {
+  if (service.is_global()) return {0};
+  const auto is_here = [&](const Home& home) {
+    return home.node == node.id ? !home.released : homes.rejoined(home) == &node;
+  };
+  std::vector<uint32_t> out;
+  for (const auto& [slot, own] : homes.all()) {
+    // A released stable slot still returns to its node, if it can.
+    const bool returns =
+        homes.stable() && own.front().node == node.id && slot <= service.spec.replicas;
+    if (returns || std::ranges::any_of(own, is_here)) out.push_back(slot);
+  }
+  if (!homes.all().empty() && homes.all().size() >= service.spec.replicas) return out;
+  const uint32_t last = std::clamp(service.spec.replicas, uint32_t{1}, kMaxSlotsWithoutHome);
+  for (uint32_t slot = 1; slot <= last; ++slot) {
+    if (homes.of(slot).empty()) out.push_back(slot);
+  }
+  return out;
+}
+
+}  // namespace
+
+Status declare_data_nodes(const Store& store, const SummarizeContainer& summarize,
+                          Command& command) {
+  if (auto* create = std::get_if<CreateService>(&command.operation)) {
+    create->slots =
+        SHOAL_TRY(declared_records(store, create->id, create->spec, command, summarize));
+  }
+  auto* update = std::get_if<UpdateService>(&command.operation);
+  if (update != nullptr && !update->rollback) {
+    update->slots =
+        SHOAL_TRY(declared_records(store, update->id, update->spec, command, summarize));
+  }
+  return ok_status();
+}
+
+std::map<std::string, std::string> needed_volumes(const Store& store, const Node& node,
+                                                  const SummarizeContainer& summarize) {
+  std::map<std::string, std::string> out;
+  for (const Service* service : store.services()) {
+    const ContainerSummary container = summarize(service->spec.task);
+    if (container.local_volumes.empty()) continue;
+    const SlotHomes homes(store, *service, summarize);
+    for (const uint32_t slot : slots_needing(node, *service, homes)) {
+      for (const auto& volume : volumes_on_node(container, *service, slot, node)) {
+        out.emplace(volume.second, service->spec.name);
+      }
+    }
+  }
+  return out;
+}
+
+RecordSlots forget_volumes(const Store& store, const NodeId& node,
+                           const std::set<std::string>& removed) {
+  std::vector<SlotRecord> changed;
+  const auto is_removed = [&](const auto& volume) { return removed.contains(volume.second); };
+  for (const auto& [key, stored] : store.slot_records()) {
+    if (std::ranges::count(stored.homes, node, &RecordedHome::node) == 0) continue;
+    SlotRecord record = stored;
+    record.homes.clear();
+    for (RecordedHome home : stored.homes) {
+      // A task that runs has created the volume again since the node sent its report.
+      const Task* task = store.task(home.task);
+      const bool runs = task != nullptr && is_wanted(*task) && !task->is_over();
+      const bool lost = home.node == node && !runs && std::erase_if(home.volumes, is_removed) != 0;
+      if (!lost || !home.volumes.empty()) record.homes.push_back(std::move(home));
+    }
+    if (record == stored) continue;
+    std::erase_if(record.counted, [&](const TaskId& id) { return store.task(id) == nullptr; });
+    changed.push_back(std::move(record));
+  }
+  return {records_that_fit(changed)};
+}
+
+}  // namespace shoal::manager::control

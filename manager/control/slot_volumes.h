@@ -1,0 +1,28 @@
+// The requests that read or change where the slots' data is: the label shoal.data-nodes, a node's
+// prune, and the removal of a volume. Pure.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+
+#include "manager/store/store.h"
+#include "model/container_summary.h"
+
+namespace shoal::manager::control {
+
+// Adds slot records to a CreateService or UpdateService that sets or changes shoal.data-nodes. A
+// rollback adds none, because the previous spec's label is older than the records.
+Status declare_data_nodes(const Store& store, const SummarizeContainer& summarize,
+                          Command& command);
+
+// Maps each local volume that an existing service needs on the node to that service's name.
+std::map<std::string, std::string> needed_volumes(const Store& store, const Node& node,
+                                                  const SummarizeContainer& summarize);
+
+// Returns the records that change because the node has removed these volumes, as many as one
+// command can carry. A home ends with its last volume.
+RecordSlots forget_volumes(const Store& store, const NodeId& node,
+                           const std::set<std::string>& removed);
+
+}  // namespace shoal::manager::control

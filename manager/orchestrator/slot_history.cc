@@ -1,0 +1,184 @@
+#include "manager/orchestrator/slot_history.h"
+
+#include <algorithm>
+
+#include "manager/orchestrator/slots.h"
+
+namespace shoal::manager {
+namespace {
+
+// With these limits, the records take less than 512 KiB of a raft entry.
+constexpr size_t kMaxVolumeBytesOfHome = size_t{16} << 10;
+constexpr size_t kRecordBytesOfCommand = size_t{128} << 10;
+constexpr size_t kBytesOfEntry = 32;  // an ID, or the framing of a volume
+
+bool has_certainly_run(const Task* task) {
+  return task->is_over() || task->status.running_at != WallTime();
+}
+
+bool is_counted(const SlotRecord& record, const Task& task) {
+  // A task that still runs is no history, even if its leader's clock was behind.
+  return std::ranges::count(record.counted, task.id) != 0 ||
+         (task.is_over() && task.created_at < record.counted_before);
+}
+
+void set_counted(std::span<const Task* const> newest_first, SlotRecord& record) {
+  record.counted.clear();
+  record.counted_before = {};
+  for (const Task* task : newest_first) {
+    if (record.counted.size() == kMaxCountedTasks) {
+      record.counted_before = {task->created_at.nanoseconds + 1};
+      break;
+    }
+    record.counted.push_back(task->id);
+  }
+}
+
+void add_newest_home(RecordedHome newest, std::vector<RecordedHome>& homes) {
+  for (RecordedHome& home : homes) {
+    if (home.node != newest.node) continue;
+    for (const auto& volume : newest.volumes) home.volumes.erase(volume.first);
+  }
+  std::erase_if(homes, [](const RecordedHome& home) { return home.volumes.empty(); });
+  homes.insert(homes.begin(), std::move(newest));
+  if (homes.size() > kMaxHomesOfSlot) homes.pop_back();
+}
+
+// A node that was down can report a task after its successor has run.
+void add_earlier_home(RecordedHome earlier, std::vector<RecordedHome>& homes) {
+  const bool known = std::ranges::count(homes, earlier.node, &RecordedHome::node) != 0;
+  if (known || earlier.volumes.empty() || homes.size() >= kMaxHomesOfSlot) return;
+  homes.push_back(std::move(earlier));
+}
+
+}  // namespace
+
+bool may_have_run(const Task& task, bool stable) {
+  const TaskStatus& status = task.status;
+  if (task.node_id.empty() || status.state == TaskState::kPending) return false;
+  if (!task.is_over()) return stable || status.state >= TaskState::kStarting;
+  return status.running_at != WallTime() ||
+         (status.state != TaskState::kRejected && !status.container.empty());
+}
+
+std::map<std::string, std::string> volumes_on_node(const ContainerSummary& container,
+                                                   const Service& service, uint32_t slot,
+                                                   const Node& node) {
+  std::map<std::string, std::string> out;
+  for (const std::string& volume : container.local_volumes) {
+    const bool plain = container.expand_volume == nullptr;
+    out[volume] = plain ? volume : container.expand_volume(volume, service, slot, node);
+  }
+  return out;
+}
+
+std::vector<SlotRecord> records_that_fit(std::span<const SlotRecord> records) {
+  std::vector<SlotRecord> out;
+  size_t bytes = 0;
+  for (const SlotRecord& record : records) {
+    if (bytes >= kRecordBytesOfCommand) break;
+    out.push_back(record);
+    bytes += record.service.size() + (1 + record.counted.size()) * kBytesOfEntry;
+    for (const RecordedHome& home : record.homes) {
+      bytes += home.hostname.size() + 4 * kBytesOfEntry;
+      for (const auto& [key, name] : home.volumes) {
+        bytes += key.size() + name.size() + kBytesOfEntry;
+      }
+    }
+  }
+  return out;
+}
+
+SlotHistory::SlotHistory(const Store& store, const Service& service,
+                         const SummarizeContainer& summarize)
+    : store_(store),
+      service_(service),
+      summarize_(summarize),
+      labels_(parse_slot_labels(service.spec)) {}
+
+SlotRecord SlotHistory::stored(uint32_t slot) const {
+  const auto found = store_.slot_records().find({service_.spec.name, slot});
+  if (found != store_.slot_records().end()) return found->second;
+  return {.service = service_.spec.name, .slot = slot};
+}
+
+RecordedHome SlotHistory::home_of(const Task& task) {
+  const auto [container, fresh] = containers_.try_emplace(task.revision);
+  const TaskSpec* spec = service_.task_of(task.revision);
+  if (fresh && spec != nullptr) container->second = summarize_(*spec);
+  const Node unknown{.id = task.node_id};
+  const Node* node = store_.node(task.node_id);
+  if (node == nullptr) {
+    const auto former = store_.former_nodes().find(task.node_id);
+    node = former == store_.former_nodes().end() ? &unknown : &former->second;
+  }
+  RecordedHome out{task.node_id, node->description.hostname, service_.id, task.id, task.created_at};
+  out.released = labels_.releases(task.id);
+  size_t bytes = 0;
+  for (const auto& [key, name] : volumes_on_node(container->second, service_, task.slot, *node)) {
+    bytes += key.size() + name.size() + kBytesOfEntry;
+    if (bytes <= kMaxVolumeBytesOfHome) out.volumes.emplace(key, name);
+  }
+  return out;
+}
+
+SlotHistory::Update SlotHistory::update(uint32_t slot, std::span<const Task* const> newest_first) {
+  Update out{stored(slot), {}};
+  SlotRecord& record = out.record;
+  // A removed service can keep a task on a down node for longer than its successor exists.
+  const auto is_of_successor = [this](const RecordedHome& home) {
+    return home.service != service_.id && home.since > service_.created_at;
+  };
+  if (store_.service(service_.id) == nullptr &&
+      std::ranges::any_of(record.homes, is_of_successor)) {
+    return out;
+  }
+  for (RecordedHome& home : record.homes) {
+    // Removing the label undoes a release that has had no effect yet. Removing the service does
+    // not.
+    home.released = labels_.releases(home.task) || (home.released && home.service != service_.id);
+  }
+  std::vector<const Task*> uncertain;
+  std::vector<const Task*> counted;
+  std::vector<std::pair<const Task*, bool>> fresh;  // with whether a successor was counted before
+  bool succeeded = false;
+  for (const Task* task : newest_first) {
+    if (is_counted(record, *task)) {
+      succeeded = true;
+      counted.push_back(task);
+    } else if (!may_have_run(*task, labels_.stable)) {
+      continue;
+    } else if (counted.empty() && !has_certainly_run(task)) {
+      uncertain.push_back(task);
+    } else {
+      fresh.emplace_back(task, succeeded && (task->is_over() || !is_wanted(*task)));
+      counted.push_back(task);
+    }
+  }
+  for (auto it = fresh.rbegin(); it != fresh.rend(); ++it) {
+    (it->second ? add_earlier_home : add_newest_home)(home_of(*it->first), record.homes);
+  }
+  // Forgetting a task is no reason to write a record that has homes.
+  if (!fresh.empty() || record.homes.empty()) set_counted(counted, record);
+  out.presumed = record.homes;
+  for (auto it = uncertain.rbegin(); it != uncertain.rend(); ++it) {
+    add_newest_home(home_of(**it), out.presumed);
+  }
+  return out;
+}
+
+SlotRecord SlotHistory::declare(uint32_t slot, const NodeId& node, const TaskId& id, WallTime now) {
+  Task nominal{.id = id, .revision = service_.revision, .slot = slot, .node_id = node};
+  nominal.created_at = now;
+  SlotRecord record = stored(slot);
+  record.homes = {home_of(nominal)};
+  record.homes.front().declared = true;
+  std::vector<const Task*> tasks = store_.tasks_of(service_.id);
+  std::erase_if(tasks,
+                [slot](const Task* task) { return task->slot != slot || is_pending(*task); });
+  std::ranges::sort(tasks, [](const Task* a, const Task* b) { return is_older(*b, *a); });
+  set_counted(tasks, record);
+  return record;
+}
+
+}  // namespace shoal::manager
