@@ -67,7 +67,7 @@ class ServiceVolumeRoutes {
     const std::string remedy = "delete its data with `shoal volume rm " + name + "`";
     if (needed && needed->needed().contains(name)) {
       return reply(conflict("volume " + name + " is kept, because service \"" +
-                            needed->needed().at(name) + "\" needs it: remove the service, or " +
+                            needed->needed().at(name) + "\" needs it: to discard it anyway, " +
                             remedy));
     }
     if (!needed && named && request.measure()) {

@@ -27,6 +27,9 @@ class SlotsTest(DockerTest):
 
     def database(self, *flags, linger=2):
         """Starts the service db on h2, and returns its task's address."""
+        for host in self.hosts:  # The slot would return to the data of an earlier test.
+            if "data" in self.volumes(host):
+                wait_until(lambda: self.lab.shoal(host, "volume", "rm", "data"), "data is removed")
         self.shared = Path(tempfile.mkdtemp(dir=self.files))
         self.shoal("network", "create", "-d", "overlay", "--attachable", "back")
         self.addCleanup(wait_until, lambda: self.shoal("network", "rm", "back"), "back is removed")
@@ -41,6 +44,23 @@ class SlotsTest(DockerTest):
         self.wait_for_journal("h2-opens")
         self.availability("h1", "active")
         return self.address()
+
+    def volumes(self, host):
+        return self.lab.shoal(host, "volume", "ls", "-q").stdout.split()
+
+    def prune(self, flag=""):
+        """Runs `volume prune` on h2, and confirms its question."""
+        return self.lab.on("h2", "sh", "-c", f"echo y | shoal volume prune {flag}", check=False)
+
+    def idle_database(self, source="data"):
+        """Creates the stable service db without a running task, or scales it to zero."""
+        if "db" not in self.shoal("service", "ls", "--format", "{{.Name}}").split():
+            self.shoal("service", "create", "-d", "--no-resolve-image", "--name", "db",
+                       "--replicas", "0", "--label", "shoal.stable=true",
+                       "--stop-grace-period", "1s", "--mount", f"src={source},dst=/data",
+                       "busybox", "sleep", "999")
+        self.shoal("service", "scale", "-d", "db=0")
+        wait_until(lambda: not self.lab.shoal("h2", "ps", "-aq").stdout, "h2 has no container")
 
     def journal(self):
         path = self.shared / "journal"

@@ -40,6 +40,43 @@ class Failures(SlotsTest):
         self.wait_for_no_warning()
 
 
+class Prune(SlotsTest):
+    def test_a_needed_volume_stays_until_it_is_removed_by_name(self):
+        def on_h2(*arguments):
+            return self.lab.shoal("h2", "volume", *arguments)
+
+        def anonymous():
+            return on_h2("create", "--label", "com.docker.volume.anonymous=").stdout.strip()
+        node = self.shoal("node", "inspect", "-f", "{{.ID}}", "h2").strip()
+        adopted = anonymous()
+        needed = ["h2-1", adopted]
+        self.idle_database("{{.Node.Hostname}}-{{.Task.Slot}}")
+        self.shoal("service", "update", "-q", "--label-add", f"shoal.data-nodes=1={node}",
+                   "--mount-add", f"src={adopted},dst=/adopted", "--replicas", "1", "db")
+        self.idle_database()
+        self.availability("h2", "drain")
+        self.shoal("service", "scale", "-d", "db=1")
+        self.warning("slot-waiting")
+        for flag in ("-f", ""):
+            on_h2("create", "junk")
+            self.assertEqual(self.prune(flag).returncode, 0)
+            self.assertEqual(self.volumes("h2"), needed)
+
+        self.lab("kill", "h1")
+        self.lab("restart", "h2")
+        anonymous()
+        refused = self.prune("-f")
+        self.assertIn("`shoal volume rm h2-1`", refused.stderr)
+        self.lab.shoal("h2", "system", "prune", "-f", "--volumes",
+                       "--filter", "label=com.docker.volume.anonymous", check=False)
+        self.assertEqual(self.volumes("h2"), needed)
+        on_h2("rm", *needed)
+        self.lab("restart", "h2")
+        self.lab("start", "h1")
+        wait_until(lambda: "h1-1" in self.volumes("h1"), "the slot starts on h1", deadline=60)
+        self.wait_for_no_warning()
+
+
 class Restore(SlotsTest):
     def test_a_replacement_waits_for_a_task_that_the_backup_lacks(self):
         address = self.database(*STABLE, linger=4)
