@@ -79,13 +79,14 @@ Result<UniqueFd> memory_file(const std::string& content) {
 }
 
 Result<pid_t> start(const std::vector<std::string>& arguments, int out, int err,
-                    const std::vector<std::string>& contents) {
+                    const ProgramOptions& wanted) {
   SpawnOptions options{arguments, {SpawnOptions::kDevNull, out, err}};
   std::vector<UniqueFd> inputs;
-  for (const std::string& content : contents) {
+  for (const std::string& content : wanted.inputs) {
     inputs.push_back(SHOAL_TRY(memory_file(content)));
     options.descriptors.push_back(inputs.back().get());
   }
+  for (const int descriptor : wanted.inherited) options.descriptors.push_back(descriptor);
   pid_t pid = 0;
   const int error = spawn_process(std::move(options), pid);
   if (error == 0) return pid;
@@ -106,7 +107,7 @@ Result<std::string> run_program(const std::vector<std::string>& arguments, Durat
                                 const std::stop_token& stop, const ProgramOptions& options) {
   Pipe out = SHOAL_TRY(Pipe::make());
   Pipe err = SHOAL_TRY(Pipe::make());
-  const pid_t pid = SHOAL_TRY(start(arguments, out.write.get(), err.write.get(), options.inputs));
+  const pid_t pid = SHOAL_TRY(start(arguments, out.write.get(), err.write.get(), options));
   out.write = UniqueFd();
   err.write = UniqueFd();
   std::string printed;

@@ -24,6 +24,8 @@ struct ProgramOptions {
   // Called with each line of the program's standard error. Returning true kills the program, which
   // then counts as having failed with that line.
   std::function<bool(std::string_view)> is_fatal{};
+  // Descriptors that the program keeps open even if it outlives this process, such as a lock.
+  std::vector<int> inherited{};
 
   // Returns the path at which the program can read `content`.
   std::string add_input(std::string content);
