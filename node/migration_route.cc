@@ -105,7 +105,8 @@ class MigrationSteps {
   Result<std::string> find_dockerd() const {
     if (!dockerd_socket_.empty()) return dockerd_socket_;
     const std::vector<int> running = api::libnetwork::running_dockerds();
-    if (running.empty()) return not_found("dockerd is not running");
+    // The step can still report Shoal's volumes.
+    if (running.empty()) return std::string("none");
     return SHOAL_TRY(api::libnetwork::locate_dockerd(running.front(), "")).address;
   }
 

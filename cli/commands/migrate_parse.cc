@@ -21,6 +21,14 @@ void add_migrate_commands(CLI::App& root, Invocation& invocation) {
     if (action == Action::kStep) return app;
     app->add_option("STACK", command->names,
                     "Stack, or service outside any stack (default: the whole Swarm)");
+    add_repeatable(app, "--give-up", command->give_up,
+                   "Go on without this node and its data; repeatable");
+    add_repeatable(app, "--use-docker", command->use_docker,
+                   "Choose Docker's copy of VOLUME@HOST, secret:NAME or config:NAME; repeatable");
+    add_repeatable(app, "--use-shoal", command->use_shoal,
+                   "Choose Shoal's copy of VOLUME@HOST, secret:NAME or config:NAME; repeatable");
+    add_repeatable(app, "--discard-anonymous", command->discard_anonymous,
+                   "Let this service's anonymous volumes be deleted; repeatable");
     if (action == Action::kCheck) return app;
     app->add_flag("-y,--yes", command->yes, "Do not prompt for confirmation")
         ->check(boolean_value());

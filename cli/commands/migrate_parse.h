@@ -18,6 +18,11 @@ struct MigrateCommand {
   std::vector<std::string> names;  // stacks, or services outside any stack; empty for all
   bool yes = false;
   bool with_registry_auth = false;
+  // The operator's answers to refusals (cli/migrate/plan/situation.h).
+  std::vector<std::string> give_up;
+  std::vector<std::string> use_docker;
+  std::vector<std::string> use_shoal;
+  std::vector<std::string> discard_anonymous;
 
   // The arguments of `step`, which only the daemon runs.
   std::string dockerd_socket;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <thread>
 
 #include "cli/migrate/node/secret_reader.h"
 #include "cli/migrate/plan/placement.h"
@@ -13,7 +12,6 @@ namespace {
 
 // A task may have to pull its image and pass a slow health check. Running again waits again.
 constexpr std::chrono::minutes kStartTime(5);
-constexpr std::chrono::milliseconds kStartPause(100);
 constexpr int kUpdateAttempts = 10;
 
 Result<Value::Array> list_of(Engine& engine, const std::string& path) {
@@ -88,11 +86,10 @@ Status wait_for_tasks(Engine& engine, const std::string& id,
         say("  " + service.name + ": " + error);
       }
     }
-    if (std::chrono::steady_clock::now() > deadline) {
+    if (!engine.pause_before(deadline)) {
       return deadline_exceeded("the tasks of " + service.name + " have not started in " +
                                std::to_string(kStartTime.count()) + " minutes");
     }
-    std::this_thread::sleep_for(kStartPause);
   }
 }
 

@@ -14,7 +14,8 @@ Status execute_migration(Client& client, const Output& output, const MigrateComm
     out += SHOAL_TRY(run_step(command));
     return ok_status();
   }
-  Migration migration(client, command);
+  const std::unique_ptr<Fleet> fleet = live_fleet(client);
+  Migration migration(*fleet, command);
   SHOAL_TRY(migration.open());
   if (command.action == Action::kRun) return run_migration(migration);
   if (command.action == Action::kRollback) return roll_back_migration(migration);

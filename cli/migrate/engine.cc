@@ -2,10 +2,17 @@
 
 #include <cctype>
 #include <sstream>
+#include <thread>
 
 #include "base/codec/text.h"
 
 namespace shoal::cli::migrate {
+
+bool Engine::pause_before(std::chrono::steady_clock::time_point deadline) {
+  if (std::chrono::steady_clock::now() > deadline) return false;
+  std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  return true;
+}
 
 Result<Value> Engine::get(const std::string& path) {
   return parse_document(SHOAL_TRY(send({"GET", path})));

@@ -1,6 +1,7 @@
 // A client of the Docker API, which both dockerd and shoald serve.
 #pragma once
 
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -25,6 +26,9 @@ class Engine {
   virtual ~Engine() = default;
   // Returns the body. A failed request gives the daemon's message, and kNotFound for a 404.
   virtual Result<std::string> send(const Request& request) = 0;
+
+  // Waits a moment between two polls. Returns false if the deadline has passed.
+  virtual bool pause_before(std::chrono::steady_clock::time_point deadline);
 
   Result<Value> get(const std::string& path);
   // Returns nothing for a 404.

@@ -1,118 +1,135 @@
 // `shoal migrate finish`.
 #include <algorithm>
 
+#include "api/view/container_view.h"
 #include "cli/migrate/clusters.h"
+#include "cli/migrate/file_contents.h"
 #include "cli/migrate/node/secret_reader.h"
-#include "cli/migrate/plan/translation.h"
+#include "cli/migrate/plan/finish_plan.h"
+#include "cli/migrate/plan/safeguards.h"
 #include "cli/migrate/report.h"
 #include "cli/migrate/volume_copies.h"
 
 namespace shoal::cli::migrate {
 namespace {
 
-constexpr size_t kImagesNamed = 5;
+// The second round copies the volumes that the first has set aside.
+constexpr int kCopyRounds = 2;
 
-// Sentences about what removing Docker would lose.
-using Leftovers = std::vector<std::string>;
-
-Status check_all_moved(const Situation& situation, const Scope& scope) {
+Result<FinishPlan> checked_finish(const Migration& migration) {
+  const Situation& situation = migration.situation();
   std::vector<std::string> unmoved;
-  for (const Service* service : scope.services) {
-    const bool elsewhere = !service->finished && service->target != situation.shoal->id();
+  for (const Service* service : migration.scope().services) {
+    const bool elsewhere = !service->finished && service->target != migration.target().id();
     if (!situation.has_moved(*service) || service->restarted || elsewhere) {
       unmoved.push_back(service->name);
     }
   }
-  if (unmoved.empty()) return ok_status();
-  return conflict("these services have not moved to this cluster: " + listed(unmoved) +
-                  ". Run `shoal migrate run` first");
-}
-
-VolumesByHost idle_volumes(const Situation& situation, Leftovers& left) {
-  VolumesByHost idle;
-  for (const Host& host : situation.hosts) {
-    for (const Value& volume : items_at(host.docker, "Volumes")) {
-      const std::string name = text_at(volume, "Name");
-      const std::string state = entry_at(host.volume_states, "", name);
-      const Value* const own = find_item(items_at(host.shoal, "Volumes"), "Name", name);
-      if (state == "moved" || (own != nullptr && !is_plain_volume(volume))) continue;
-      const bool in_use =
-          std::ranges::any_of(items_at(host.docker, "Containers"), [&](const Value& container) {
-            return flag_at(container, "Running") &&
-                   find_item(items_at(container, "Volumes"), "", name) != nullptr;
-          });
-      const char* obstacle = nullptr;
-      if (own != nullptr && state != "copying") obstacle = "Shoal has another of that name";
-      if (text_at(volume, "Driver") != "local") obstacle = "it belongs to a plugin";
-      if (in_use) obstacle = "a container uses it";
-      if (obstacle == nullptr) {
-        idle[&host].insert(name);
-      } else {
-        left.push_back("volume " + name + " on " + host.name + ", because " + obstacle);
-      }
-    }
+  if (!unmoved.empty()) {
+    return conflict("these services have not moved to this cluster: " + listed(unmoved) +
+                    ". Run `shoal migrate run` first");
   }
-  return idle;
+  FinishPlan plan = plan_finish(situation, migration.scope());
+  const std::vector<std::string> space = check_space(situation, plan.volumes, false);
+  if (plan.refusals.empty() && space.empty()) return plan;
+  print_now(section("Only Docker has", plan.only_in_docker) +
+            section("Not seen", situation.unseen));
+  return refuse("Cannot finish", plan.refusals, space).error();
 }
 
-void note_containers(const Situation& situation, Leftovers& left) {
-  for (const Host& host : situation.hosts) {
-    for (const Value& container : items_at(host.docker, "Containers")) {
-      if (!text_at(container, "Service").empty()) continue;
-      left.push_back("container " + text_at(container, "Name") + " on " + host.name);
-    }
-    if (const uint64_t count = number_at(host.docker, "AnonymousVolumes"); count != 0) {
-      left.push_back("anonymous volumes on " + host.name + ": " + std::to_string(count));
-    }
-  }
-}
-
-Status copy_remaining_images(Migration& migration, Leftovers& left) {
+Status copy_remaining_images(Migration& migration) {
   const Outputs outputs =
       SHOAL_TRY(migration.run_steps(migration.on_every_host(step_named("copy-local-images"))));
   for (const auto& [host, output] : outputs) {
     for (const std::string& name : texts_at(output, "Copied")) {
       say("Copied image " + name + " on " + host->name);
     }
-    std::vector<std::string> names = texts_at(output, "Left");
-    if (names.size() > kImagesNamed) {
-      const size_t more = names.size() - kImagesNamed;
-      names.resize(kImagesNamed);
-      names.push_back("and " + std::to_string(more) + " more");
-    }
-    if (names.empty()) continue;
-    left.push_back("images on " + host->name + " that a registry may have: " + listed(names));
   }
   return ok_status();
 }
 
-// An object goes only if Shoal has its copy, and Swarm refuses to remove one that is in use.
-void remove_copied(Migration& migration, const std::string& what, const std::string& route,
-                   const std::string& id, const Value& labels, const Value* own_labels,
-                   Leftovers& left) {
-  if (own_labels == nullptr) return left.push_back(what);
-  if (!is_copy_of(id, labels, *own_labels)) {
-    return left.push_back(what + ", because Shoal has another of that name");
+// Ends with a look at the hosts that has found nothing more to copy.
+Status copy_remaining_volumes(Migration& migration) {
+  for (int round = 0;; ++round) {
+    SHOAL_TRY(migration.look(migration.command().names));
+    const FinishPlan plan = SHOAL_TRY(checked_finish(migration));
+    if (plan.volumes.empty()) return ok_status();
+    if (round == kCopyRounds) {
+      return conflict("these volumes keep changing in Docker: " +
+                      listed(describe_copies(migration.situation(), plan.volumes, false)) +
+                      ". Stop the programs that write to them");
+    }
+    SHOAL_TRY(declare_volumes(migration, plan.volumes, false));
+    SHOAL_TRY(copy_volumes(migration, plan.volumes, false));
   }
-  if (migration.swarm().remove(route + "/" + id)) say("Removed " + what + " from Swarm");
 }
 
-void remove_copied_objects(Migration& migration, Leftovers& left) {
+// Returns the files that Shoal has, or has replaced by a later version. Swarm's never change.
+Files dispensable_files(Migration& migration, const FileKind& kind) {
+  const Situation& situation = migration.situation();
+  Files proven, doubtful;
+  for (const Value* file : migration.scope().files(situation.swarm, kind)) {
+    const Value* const own = migration.target().namesake(kind, *file);
+    if (own == nullptr) continue;
+    if (entry_at(*own, "Spec.Labels", kOriginLabel) == text_at(*file, "ID") ||
+        situation.choices.use_shoal.contains(choice_name(kind, *file))) {
+      proven.push_back(file);
+    } else if (kind.list == &Cluster::configs || can_read_secret(*file)) {
+      doubtful.push_back(file);
+    }
+  }
+  const Result<Files> differing = differing_files(migration, kind, doubtful);
+  if (!differing) say(joined({"Cannot compare the ", kind.noun, "s: ", differing.error().message}));
+  for (const Value* file : doubtful) {
+    if (differing && std::ranges::count(*differing, file) == 0) proven.push_back(file);
+  }
+  return proven;
+}
+
+// Returns the IDs of the objects that Shoal has. Swarm refuses to remove one that is in use.
+std::set<std::string> remove_copied_objects(Migration& migration) {
+  std::set<std::string> copied;
+  const auto remove = [&](const char* noun, const std::string& name, const std::string& id) {
+    copied.insert(id);
+    if (!migration.swarm().remove(joined({"/", noun, "s/", id}))) return;
+    say(joined({"Removed ", noun, " ", name, " from Swarm"}));
+  };
   for (const FileKind& kind : {kConfigKind, kSecretKind}) {
-    for (const Value* file : migration.scope().files(migration.situation().swarm, kind)) {
-      const std::string name = text_at(*file, "Spec.Name");
-      const Value* const own = find_item(migration.target().*kind.list, "Spec.Name", name);
-      remove_copied(migration, kind.noun + (" " + name), kind.route, text_at(*file, "ID"),
-                    at(*file, "Spec.Labels"), own == nullptr ? nullptr : &at(*own, "Spec.Labels"),
-                    left);
+    for (const Value* file : dispensable_files(migration, kind)) {
+      remove(kind.noun, text_at(*file, "Spec.Name"), text_at(*file, "ID"));
     }
   }
   for (const Value* network : migration.scope().networks) {
-    const std::string name = text_at(*network, "Name");
+    const std::string name = text_at(*network, "Name"), id = text_at(*network, "Id");
     const Value* const own = migration.target().network_named(name);
-    remove_copied(migration, "network " + name, "/networks", text_at(*network, "Id"),
-                  at(*network, "Labels"), own == nullptr ? nullptr : &at(*own, "Labels"), left);
+    if (own != nullptr && is_copy_of(id, at(*network, "Labels"), at(*own, "Labels"))) {
+      remove("network", name, id);
+    }
   }
+  return copied;
+}
+
+std::vector<std::string> objects_left(const Migration& migration,
+                                      const std::set<std::string>& copied) {
+  constexpr char kNotCopied[] = ": `shoal migrate run` copies it if it can.";
+  std::vector<std::string> left;
+  for (const FileKind& kind : {kConfigKind, kSecretKind}) {
+    for (const Value* file : migration.scope().files(migration.situation().swarm, kind)) {
+      if (copied.contains(text_at(*file, "ID"))) continue;
+      const std::string other = ": Shoal has another of that name. `--use-shoal " +
+                                choice_name(kind, *file) + "` deletes Swarm's.";
+      left.push_back(joined({kind.noun, " ", text_at(*file, "Spec.Name")}) +
+                     (migration.target().namesake(kind, *file) == nullptr ? kNotCopied : other));
+    }
+  }
+  for (const Value* network : migration.scope().networks) {
+    if (copied.contains(text_at(*network, "Id"))) continue;
+    const std::string name = text_at(*network, "Name");
+    const bool missing = migration.target().network_named(name) == nullptr;
+    left.push_back("network " + name +
+                   (missing ? kNotCopied : ": Shoal has another of that name."));
+  }
+  return left;
 }
 
 std::string warning_before_finish(const Situation& situation, const Scope& scope,
@@ -127,36 +144,59 @@ std::string warning_before_finish(const Situation& situation, const Scope& scope
   Group gone = scope.services;
   std::erase_if(gone, [&](const Service* each) { return situation.shoal->service(each->name); });
   if (!gone.empty()) text += "\nShoal no longer has these either: " + listed(names_of(gone)) + ".";
-  if (!copies.empty()) text += "\nThese unused volumes are copied first: " + listed(copies) + ".";
+  if (!copies.empty()) text += "\nThese volumes are copied first: " + listed(copies) + ".";
+  for (const Host& host : situation.hosts) {
+    const Value::Array& images = items_at(host.facts, "Images");
+    if (images.empty()) continue;
+    uint64_t bytes = 0;
+    for (const Value& image : images) bytes += number_at(image, "Size");
+    text += joined({"\nImages to copy on ", host.name, ": ", std::to_string(images.size()), " (",
+                    rough_size(bytes), ")."});
+  }
   return text;
+}
+
+void advise(const Migration& migration, const std::set<std::string>& copied) {
+  const Situation& situation = migration.situation();
+  const FinishPlan plan = plan_finish(situation, migration.scope());
+  std::vector<std::string> left = objects_left(migration, copied);
+  for (const Service& service : situation.swarm.services) left.push_back("service " + service.name);
+  append(left, plan.only_in_docker);
+  print_now("\n" + section("Only Docker has", left) + section("Not seen", situation.unseen));
+  if (!left.empty() || !plan.refusals.empty()) {
+    say("Keep Docker for now. Move what you need, delete the rest, and run this command again.");
+  } else if (situation.unseen.empty()) {
+    say("Shoal has everything. Now you can end the Swarm with `docker swarm leave --force` on each "
+        "node, and remove Docker.");
+  } else {
+    say("Keep Docker's files on the nodes that were not seen. On the others, you can end the Swarm "
+        "with `docker swarm leave --force`, and remove Docker.");
+  }
 }
 
 }  // namespace
 
 Status finish_migration(Migration& migration) {
-  const Situation& situation = migration.situation();
-  const Scope& scope = migration.scope();
-  SHOAL_TRY(check_all_moved(situation, scope));
-  Leftovers left;
-  VolumeCopies volumes(migration, false);
-  const VolumesByHost idle = scope.whole ? idle_volumes(situation, left) : VolumesByHost();
-  SHOAL_TRY(volumes.prepare(idle));
-  SHOAL_TRY(migration.confirm(warning_before_finish(situation, scope, volumes.described(idle))));
-  SHOAL_TRY(volumes.copy(idle));
-  if (scope.whole) SHOAL_TRY(copy_remaining_images(migration, left));
+  const FinishPlan plan = SHOAL_TRY(checked_finish(migration));
+  const std::vector<std::string> copies =
+      describe_copies(migration.situation(), plan.volumes, false);
+  SHOAL_TRY(
+      migration.confirm(warning_before_finish(migration.situation(), migration.scope(), copies)));
+  // The volumes come first, because the images take the space that is left.
+  SHOAL_TRY(copy_remaining_volumes(migration));
   SHOAL_TRY(remove_temporary_service(migration.swarm(), kReaderService));
-  for (const Service* service : scope.services) {
+  for (const Service* service : migration.scope().services) {
     SHOAL_TRY(migration.swarm().remove("/services/" + service->id));
     say("Removed service " + service->name + " from Swarm");
   }
-  remove_copied_objects(migration, left);
-  if (!scope.whole) return ok_status();
-
-  note_containers(situation, left);
-  print_now("\n" + section("Only Docker has", left) + section("Not seen", situation.unseen));
-  say(std::string(left.empty() && situation.unseen.empty() ? "Shoal has everything. Now"
-                                                           : "If you need none of that,") +
-      " you can end the Swarm with `docker swarm leave --force` on each node, and remove Docker.");
+  const std::set<std::string> copied = remove_copied_objects(migration);
+  if (!migration.scope().whole) {
+    print_now(section("Only Docker has", objects_left(migration, copied)));
+    return ok_status();
+  }
+  SHOAL_TRY(copy_remaining_images(migration));
+  SHOAL_TRY(migration.look({}));
+  advise(migration, copied);
   return ok_status();
 }
 

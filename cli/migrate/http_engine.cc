@@ -1,6 +1,5 @@
 // Speaks HTTP to a daemon's Unix socket, or to `docker system dial-stdio`.
 #include <poll.h>
-#include <spawn.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -16,6 +15,7 @@
 #include <sstream>
 
 #include "base/runtime/files.h"
+#include "base/runtime/spawn.h"
 #include "base/runtime/unique_fd.h"
 #include "cli/migrate/engine.h"
 
@@ -26,6 +26,10 @@ using ResponseParser = boost::beast::http::response_parser<boost::beast::http::s
 
 // dockerd is silent while it prepares the archive of an image.
 constexpr int kSilenceMs = 30 * 60 * 1000;
+constexpr int kQuerySilenceMs = 60 * 1000;
+constexpr size_t kMaxAnswerBytes = size_t{256} << 20;
+// shoald passes this path to a step if it finds no dockerd.
+constexpr char kNoSocket[] = "none";
 constexpr size_t kReadBytes = 256U << 10;
 
 std::string last_system_error() { return std::strerror(errno); }
@@ -43,6 +47,7 @@ class Connection {
   }
 
   Status open_socket(const std::string& path) {
+    if (path == kNoSocket) return unavailable("it is not running");
     sockaddr_un address{};
     address.sun_family = AF_UNIX;
     if (path.size() >= sizeof address.sun_path) return unavailable("the path is too long");
@@ -63,15 +68,9 @@ class Connection {
     socket_ = UniqueFd(ends[0]);
     const UniqueFd other(ends[1]);
     complaints_ = UniqueFd(memfd_create("stderr", MFD_CLOEXEC));
-    posix_spawn_file_actions_t actions;
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, other.get(), STDIN_FILENO);
-    posix_spawn_file_actions_adddup2(&actions, other.get(), STDOUT_FILENO);
-    posix_spawn_file_actions_adddup2(&actions, complaints_.get(), STDERR_FILENO);
-    std::array<std::string, 3> words = {"docker", "system", "dial-stdio"};
-    std::array<char*, 4> argv = {words[0].data(), words[1].data(), words[2].data(), nullptr};
-    const int error = posix_spawnp(&child_, argv[0], &actions, nullptr, argv.data(), environ);
-    posix_spawn_file_actions_destroy(&actions);
+    const int error = spawn_process(
+        {{"docker", "system", "dial-stdio"}, {other.get(), other.get(), complaints_.get()}},
+        child_);
     if (error == 0) return ok_status();
     child_ = 0;
     const std::string message = std::string("cannot run docker: ") + std::strerror(error);
@@ -92,8 +91,8 @@ class Connection {
   }
 
   // Appends to `input`, and returns false at the end.
-  Result<bool> read(std::string& input) {
-    if (!wait_for(POLLIN, kSilenceMs)) return deadline_exceeded("it does not answer");
+  Result<bool> read(std::string& input, int silence_ms) {
+    if (!wait_for(POLLIN, silence_ms)) return deadline_exceeded("it does not answer");
     const ssize_t size = recv(socket_.get(), buffer_.data(), buffer_.size(), 0);
     if (size < 0) return broken();
     input.append(buffer_.data(), static_cast<size_t>(size));
@@ -141,13 +140,16 @@ Status write_request(Connection& connection, const Engine::Request& request) {
 
 bool has_succeeded(const ResponseParser& parser) { return parser.get().result_int() / 100 == 2; }
 
-Status read_response(Connection& connection, const Engine::Sink& download, ResponseParser& parser) {
+Status read_response(Connection& connection, const Engine::Request& request,
+                     ResponseParser& parser) {
+  const Engine::Sink& download = request.download;
+  const int silence_ms = request.method == "GET" && !download ? kQuerySilenceMs : kSilenceMs;
   parser.eager(true);
   parser.body_limit(std::numeric_limits<uint64_t>::max());
   std::string input;
   while (!parser.is_done()) {
     boost::beast::error_code error;
-    if (SHOAL_TRY(connection.read(input))) {
+    if (SHOAL_TRY(connection.read(input, silence_ms))) {
       input.erase(0, parser.put(boost::asio::buffer(input), error));
     } else if (parser.is_header_done() && parser.need_eof()) {
       parser.put_eof(error);
@@ -160,6 +162,9 @@ Status read_response(Connection& connection, const Engine::Sink& download, Respo
     if (download && parser.is_header_done() && has_succeeded(parser)) {
       SHOAL_TRY(download(parser.get().body()));
       parser.get().body().clear();
+    }
+    if (input.size() + parser.get().body().size() > kMaxAnswerBytes) {
+      return resource_exhausted("its answer is larger than 256 MiB");
     }
   }
   return ok_status();
@@ -190,7 +195,7 @@ class HttpEngine final : public Engine {
       SHOAL_TRY(open_(*connection_));
     }
     SHOAL_TRY(write_request(*connection_, request));
-    return read_response(*connection_, request.download, parser);
+    return read_response(*connection_, request, parser);
   }
 
   const std::function<Status(Connection&)> open_;

@@ -2,35 +2,29 @@
 // hosts.
 #pragma once
 
-#include <functional>
 #include <map>
-#include <memory>
 #include <string>
 #include <vector>
 
-#include "cli/client/client.h"
 #include "cli/commands/migrate_parse.h"
-#include "cli/migrate/engine.h"
-#include "cli/migrate/plan/situation.h"
+#include "cli/migrate/fleet.h"
 
 namespace shoal::cli::migrate {
 
-// The input of one step for each host (node/step.h).
-using Steps = std::map<const Host*, Value>;
 using Outputs = std::map<const Host*, Value>;
-
-Value step_named(const char* name, Value::Object members = {});
 
 class Migration {
  public:
-  Migration(Client& client, const MigrateCommand& command);
+  Migration(Fleet& fleet, const MigrateCommand& command) : fleet_(fleet), command_(command) {}
 
-  // Reads both clusters and surveys the hosts. Only `check` can do without Shoal.
+  // Looks at the stacks that the command names, and checks its flags.
   Status open();
+  // Replaces the situation and the scope, so earlier pointers into them become invalid. A prompt or
+  // a copy can take hours, so each command looks again just before it stops or removes anything.
+  Status look(const std::vector<std::string>& names);
   Status reread_shoal();
 
-  // The steps run side by side. This waits for all of them, and gives each one's result.
-  std::map<const Host*, Result<Value>> try_steps(const Steps& steps);
+  // Prints the steps' notes, and fails if any step has failed.
   Result<Outputs> run_steps(const Steps& steps);
   Result<Value> run_step_on(const Host& host, const Value& step);
   Steps on_every_host(const Value& step) const;
@@ -43,31 +37,21 @@ class Migration {
   // Returns kInternal, so that the exit code is 1, unless the user agrees or has passed --yes.
   Status confirm(const std::string& warning) const;
 
-  Client& client() { return client_; }
+  Fleet& fleet() { return fleet_; }
   const MigrateCommand& command() const { return command_; }
-  Engine& swarm() { return *swarm_; }
-  Engine& shoal() { return *shoal_; }
+  Engine& swarm() { return fleet_.swarm(); }
+  Engine& shoal() { return fleet_.shoal(); }
   const Situation& situation() const { return situation_; }
   const Scope& scope() const { return scope_; }
   // Not for `check`.
   const Cluster& target() const { return *situation_.shoal; }
 
  private:
-  Status check_is_swarm_manager();
-  Status survey_hosts();
-  Status survey_this_host();
-  void note_unseen_nodes();
-
-  Client& client_;
+  Fleet& fleet_;
   const MigrateCommand& command_;
-  std::unique_ptr<Engine> swarm_;
-  std::unique_ptr<Engine> shoal_;
   Situation situation_;
   Scope scope_;
 };
-
-// Prints text with several lines at once.
-void print_now(const std::string& text);
 
 // In run.cc, rollback.cc and finish.cc.
 Status run_migration(Migration& migration);

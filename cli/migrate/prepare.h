@@ -14,6 +14,7 @@ Status copy_cluster_objects(Migration& migration);
 
 // Brings the services' images to their nodes, and has Shoal's managers try each spec. Returns how
 // to start each service, by its name.
-Result<std::map<std::string, Start>> prepare_services(Migration& migration, const Group& services);
+Result<std::map<std::string, Start>> prepare_services(Migration& migration, const Group& services,
+                                                      bool quiet);
 
 }  // namespace shoal::cli::migrate

@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "cli/migrate/node/secret_reader.h"
+#include "cli/migrate/file_contents.h"
 #include "cli/migrate/plan/review.h"
 #include "cli/migrate/prepare.h"
 #include "cli/migrate/report.h"
@@ -58,8 +58,7 @@ Status copy_networks(Migration& migration) {
 std::vector<const Value*> missing_files(Migration& migration, const FileKind& kind) {
   std::vector<const Value*> files = migration.scope().files(migration.situation().swarm, kind);
   std::erase_if(files, [&](const Value* file) {
-    const std::string name = text_at(*file, "Spec.Name");
-    return find_item(migration.target().*kind.list, "Spec.Name", name) != nullptr;
+    return migration.target().namesake(kind, *file) != nullptr;
   });
   return files;
 }
@@ -71,50 +70,14 @@ Status create_file(Migration& migration, const FileKind& kind, const Value& spec
   return created ? ok_status() : created.error().wrap("cannot copy " + what);
 }
 
-Status read_and_create_secrets(Migration& migration, const Host& host,
-                               const std::vector<const Value*>& secrets) {
-  const Value imported = SHOAL_TRY(migration.run_step_on(host, step_named("import-reader")));
-  SHOAL_TRY(migration.swarm().post(
-      "/services/create", reader_spec(text_at(imported, "Image"), host.swarm_node, secrets)));
-  for (const Value* secret : secrets) {
-    const Value read = SHOAL_TRY(
-        migration.run_step_on(host, step_named("read-secret", {{"ID", text_at(*secret, "ID")}})));
-    Value spec = translate_file(*secret);
-    put(spec, "Data", text_at(read, "Data"));
-    SHOAL_TRY(create_file(migration, kSecretKind, spec));
-  }
-  return ok_status();
-}
-
-// A manager has the secrets anyway, so it is the best place for the task that mounts them.
-const Host* host_for_secrets(const Situation& situation) {
-  const Host* chosen = nullptr;
-  for (const Host& host : situation.hosts) {
-    const Value& node = *situation.swarm.node(host.swarm_node);
-    if (!takes_tasks(node)) continue;
-    if (text_at(node, "Spec.Role") == "manager") return &host;
-    if (chosen == nullptr) chosen = &host;
-  }
-  return chosen;
-}
-
 Status copy_secrets(Migration& migration) {
   std::vector<const Value*> secrets = missing_files(migration, kSecretKind);
   std::erase_if(secrets, [](const Value* secret) { return !can_read_secret(*secret); });
-  const Host* const host = host_for_secrets(migration.situation());
-  const auto clean_up = [&]() -> Status {
-    SHOAL_TRY(remove_temporary_service(migration.swarm(), kReaderService));
-    if (host != nullptr) SHOAL_TRY(migration.run_step_on(*host, step_named("remove-reader")));
-    return ok_status();
-  };
-  SHOAL_TRY(clean_up());
-  if (secrets.empty()) return ok_status();
-  if (host == nullptr) {
-    return conflict("cannot read the secrets: no node of both clusters is active in the Swarm");
-  }
-  const Status copied = read_and_create_secrets(migration, *host, secrets);
-  const Status cleaned = clean_up();
-  return copied ? cleaned : copied;
+  return read_secrets(migration, secrets, [&](const Value& secret, const std::string& data) {
+    Value spec = translate_file(secret);
+    put(spec, "Data", data);
+    return create_file(migration, kSecretKind, spec);
+  });
 }
 
 }  // namespace

@@ -1,8 +1,7 @@
 #include <algorithm>
 
-#include "base/codec/text.h"
-#include "cli/client/registry_commands.h"
 #include "cli/migrate/node/secret_reader.h"
+#include "cli/migrate/plan/data_nodes.h"
 #include "cli/migrate/plan/translation.h"
 #include "cli/migrate/prepare.h"
 #include "cli/migrate/report.h"
@@ -19,17 +18,6 @@ struct Image {
   std::string registry_auth;
 };
 
-Result<std::string> registry_auth_for(Migration& migration, const std::string& image) {
-  if (!migration.command().with_registry_auth) return std::string();
-  const auto login = SHOAL_TRY(login_for_service(migration.client(), image));
-  if (!login) return std::string();
-  const Value auth = Value::object({{"serveraddress", login->registry()},
-                                    {"username", login->username()},
-                                    {"password", login->password()},
-                                    {"identitytoken", login->identity_token()}});
-  return to_base64(as_bytes(auth.json()));
-}
-
 Status pull_on(Migration& migration, const std::string& name, const Image& image,
                const std::set<const Host*>& hosts) {
   Steps steps;
@@ -43,8 +31,8 @@ Status pull_on(Migration& migration, const std::string& name, const Image& image
 
 // A pinned image is pulled if possible, because only then does it keep its digest. Any other is
 // copied, because the registry may have another image under that name.
-Status bring_image(Migration& migration, const std::string& name, Image& image) {
-  say("Copying image " + name);
+Status bring_image(Migration& migration, const std::string& name, Image& image, bool quiet) {
+  if (!quiet) say("Copying image " + name);
   image.name = name;
   Status pulled;
   if (name.find('@') != std::string::npos) {
@@ -64,6 +52,7 @@ Status bring_image(Migration& migration, const std::string& name, Image& image) 
                      " lacks it" + (pulled ? "" : ", and so does " + pulled.error().message));
   }
   image.name = unpinned_image(name).name;
+  if (quiet) return ok_status();
   if (!pulled) say("  The pull failed on " + pulled.error().message);
   say("  Docker's image was copied as " + image.name + ". Only the nodes that had it can run it.");
   if (!pulled && !migration.command().with_registry_auth) {
@@ -86,20 +75,24 @@ Status try_spec(Engine& shoal, const Value& spec) {
 
 }  // namespace
 
-Result<std::map<std::string, Start>> prepare_services(Migration& migration, const Group& services) {
+Result<std::map<std::string, Start>> prepare_services(Migration& migration, const Group& services,
+                                                      bool quiet) {
   const Situation& situation = migration.situation();
   std::map<std::string, Image> images;
   for (const Service* service : services) {
     Image& image = images[text_at(service->spec, kImagePath)];
-    for (const std::string& node : service->nodes)
+    for (const std::string& node : starting_nodes(*service, situation, service->nodes.size())) {
       image.hosts.insert(situation.host_in_swarm(node));
+    }
   }
   std::map<std::string, std::string> logins;  // by registry
   for (auto& [name, image] : images) {
     const auto [login, is_new] = logins.try_emplace(manager::image_registry(name));
-    if (is_new) login->second = SHOAL_TRY(registry_auth_for(migration, name));
+    if (is_new && migration.command().with_registry_auth) {
+      login->second = SHOAL_TRY(migration.fleet().registry_auth(name));
+    }
     image.registry_auth = login->second;
-    SHOAL_TRY(bring_image(migration, name, image));
+    SHOAL_TRY(bring_image(migration, name, image, quiet));
   }
   SHOAL_TRY(remove_temporary_service(migration.shoal(), kTrialService));
   std::map<std::string, Start> starts;
@@ -109,7 +102,6 @@ Result<std::map<std::string, Start>> prepare_services(Migration& migration, cons
     Start& start = starts[service->name];
     start.spec = translate_service(*service, situation, remarks);
     put(start.spec, kImagePath, image.name);
-    start.placing_spec = start.spec;
     start.registry_auth = image.registry_auth;
     if (migration.target().service(service->name) == nullptr) {
       SHOAL_TRY(try_spec(migration.shoal(), start.spec));

@@ -12,6 +12,24 @@ void say(const std::string& line) {
   std::fflush(stdout);
 }
 
+void print_now(const std::string& text) {
+  std::fputs(escape_text(text).c_str(), stdout);
+  std::fflush(stdout);
+}
+
+Status refuse(const std::string& heading, std::vector<std::string> refusals,
+              const std::vector<std::string>& lacking_space) {
+  const auto code = refusals.empty() ? ErrorClass::kResourceExhausted : ErrorClass::kInternal;
+  append(refusals, lacking_space);
+  if (refusals.empty()) return ok_status();
+  print_now(section(heading, refusals));
+  return refusal_error(heading, code);
+}
+
+Error refusal_error(const std::string& heading, ErrorClass code) {
+  return {code, "these services were left as they are: see \"" + heading + "\" above"};
+}
+
 Value review_document(const Review& review) {
   Value::Array objects;
   for (const Verdict& each : review.objects) {
@@ -48,7 +66,10 @@ std::string review_remarks(const Review& review) {
 std::string section(const std::string& heading, const std::vector<std::string>& lines) {
   if (lines.empty()) return "";
   std::string text = heading + ":\n";
-  for (const std::string& line : lines) text += "  " + escape_line(line) + "\n";
+  std::set<std::string> seen;
+  for (const std::string& line : lines) {
+    if (seen.insert(line).second) text += "  " + escape_line(line) + "\n";
+  }
   return text + "\n";
 }
 

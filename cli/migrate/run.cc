@@ -1,81 +1,122 @@
 // `shoal migrate run`.
 #include <algorithm>
-#include <thread>
 
+#include "cli/migrate/file_contents.h"
+#include "cli/migrate/plan/data_nodes.h"
 #include "cli/migrate/plan/placement.h"
 #include "cli/migrate/prepare.h"
 #include "cli/migrate/report.h"
 #include "cli/migrate/volume_copies.h"
+#include "model/settings/service_labels.h"
 
 namespace shoal::cli::migrate {
 namespace {
-
-// A node looks for new warnings every two seconds.
-constexpr std::chrono::seconds kWarningDelay(3);
 
 bool runs_in_swarm(const Service& service) {
   return !service.finished &&
          (service.phase == Phase::kUntouched || service.phase == Phase::kReturning);
 }
 
-Group not_yet_moved(const Situation& situation, Group services) {
-  std::erase_if(services, [&](const Service* each) { return situation.has_moved(*each); });
-  return services;
+// Copying the images may have taken long, so the tasks are read once more.
+Status stop_in_swarm(Migration& migration, const Service& before, const Service& stopped) {
+  return change_service(migration.swarm(), before.id, [&](const Value& document) -> Result<Value> {
+    const Value::Array tasks = SHOAL_TRY(tasks_of(migration.swarm(), before.id));
+    const Service now = SHOAL_TRY(read_service(document, tasks));
+    const bool has_stayed = !keeps_local_data(now.spec) || now.nodes == before.nodes;
+    if (has_stayed && now.spec.json() == before.spec.json()) return stopped_spec(stopped);
+    return conflict("service " + before.name + " has changed since it was checked");
+  });
 }
 
-// The user may have answered long after the review, so the tasks are read again.
-Status stop_in_swarm(Migration& migration, Service& service) {
-  Service stopped;
-  const auto stop = [&](const Value& document) -> Result<Value> {
-    const Value::Array tasks = SHOAL_TRY(tasks_of(migration.swarm(), service.id));
-    stopped = SHOAL_TRY(read_service(document, tasks));
-    const bool known = std::ranges::all_of(stopped.nodes, [&](const std::string& node) {
-      return migration.situation().host_in_swarm(node) != nullptr;
-    });
-    if (!known || stopped.spec.json() != service.spec.json()) {
-      return conflict("service " + service.name + " has changed since it was checked");
-    }
-    stopped.phase = Phase::kStopped;
-    stopped.target = migration.target().id();
-    return stopped_spec(stopped);
+// Replicas that run are placed with constraints. For the others, Shoal records the data's node.
+void place_on_data(const Situation& situation, const Service& service, Start& start) {
+  for (const std::string& node : starting_nodes(service, situation, service.nodes.size())) {
+    start.nodes.push_back(situation.host_in_swarm(node)->shoal_node);
+  }
+  start.running = std::min<uint64_t>(service.running, start.nodes.size());
+  const std::vector<std::string> located = locate_data(service, situation);
+  std::string idle;
+  // A stable slot would otherwise wait for its node of an earlier trial.
+  const bool stable = !entry_at(service.spec, "Labels", manager::kStableLabel).empty();
+  const size_t first = stable ? 0 : service.nodes.size();
+  for (size_t slot = first; slot < std::min(located.size(), first + kMaxDeclaredSlots); ++slot) {
+    if (located[slot].empty() || !is_replicated(service.spec)) continue;
+    idle += joined({idle.empty() ? "" : ",", std::to_string(slot + 1), "=",
+                    situation.host_in_swarm(located[slot])->shoal_node});
+  }
+  if (!idle.empty()) put_entry(start.spec, "Labels", manager::kDataNodesLabel, idle);
+  start.placing_spec = start.spec;
+}
+
+Status move_group(Migration& migration, Group group, const std::map<std::string, Start>& prepared) {
+  const Situation& situation = migration.situation();
+  const auto in_phase = [&](const Service& service, Phase phase) {
+    Service next = service;
+    next.nodes = starting_nodes(service, situation, service.nodes.size());
+    next.phase = phase;
+    next.target = migration.target().id();
+    return next;
   };
-  SHOAL_TRY(change_service(migration.swarm(), service.id, stop));
-  service = std::move(stopped);
-  return ok_status();
-}
-
-Status move_group(Migration& migration, const Group& group, VolumeCopies& volumes,
-                  const std::map<std::string, Start>& prepared) {
-  std::vector<Service> services;
-  for (const Service* service : group) services.push_back(*service);
-  for (Service& service : services) {
-    if (!runs_in_swarm(service)) continue;
-    say("Stopping " + service.name + " in Swarm");
-    SHOAL_TRY(stop_in_swarm(migration, service));
+  for (const Service* service : group) {
+    if (!runs_in_swarm(*service)) continue;
+    say("Stopping " + service->name + " in Swarm");
+    SHOAL_TRY(stop_in_swarm(migration, *service, in_phase(*service, Phase::kStopped)));
   }
   SHOAL_TRY(migration.wait_until_stopped(group, false));
-  SHOAL_TRY(volumes.copy(volumes_of(migration.situation(), group)));
+  SHOAL_TRY(copy_volumes(migration, volumes_of(situation, group), false));
   // The others usually depend on those with data.
-  std::ranges::stable_partition(services,
-                                [](const Service& each) { return keeps_local_data(each.spec); });
+  std::ranges::stable_partition(group, [](auto* each) { return keeps_local_data(each->spec); });
   std::vector<Start> starts;
-  for (const Service& service : services) {
-    say("Starting " + service.name + " in Shoal");
-    Start& start = starts.emplace_back(prepared.at(service.name));
-    start.running = service.running;
-    for (const std::string& node : service.nodes) {
-      start.nodes.push_back(migration.situation().host_in_swarm(node)->shoal_node);
-    }
+  for (const Service* service : group) {
+    say("Starting " + service->name + " in Shoal");
+    place_on_data(situation, *service, starts.emplace_back(prepared.at(service->name)));
   }
   SHOAL_TRY(start_services(migration.shoal(), migration.target(), starts));
-  for (Service& service : services) {
-    if (service.finished) continue;
-    service.phase = Phase::kMoved;
-    SHOAL_TRY(change_service(migration.swarm(), service.id,
-                             [&service](const Value&) { return Result(stopped_spec(service)); }));
+  for (const Service* service : group) {
+    if (service->finished) continue;
+    const Value spec = stopped_spec(in_phase(*service, Phase::kMoved));
+    SHOAL_TRY(change_service(migration.swarm(), service->id,
+                             [&spec](const Value&) { return Result(spec); }));
   }
   say("Moved " + listed(units_of(group)));
   return ok_status();
+}
+
+// Checks and copies all that does not need the services to stop.
+Result<std::map<std::string, Start>> prepare_move(Migration& migration, bool again) {
+  const Situation& situation = migration.situation();
+  const Review review = review_move(situation, migration.scope());
+  if (!again || review.has_refusals()) print_now(review_remarks(review));
+  if (review.has_refusals()) {
+    return refusal_error("Cannot move", review.lacks_only_space ? ErrorClass::kResourceExhausted
+                                                                : ErrorClass::kInternal);
+  }
+  SHOAL_TRY(copy_cluster_objects(migration));
+  const Group services = situation.not_yet_moved(migration.scope().services);
+  Group unstarted = services;
+  std::erase_if(unstarted, [&](auto* each) { return migration.target().service(each->name); });
+  const auto refusals = SHOAL_TRY(check_file_contents(migration, unstarted, false));
+  SHOAL_TRY(refuse("Cannot move", refusals));
+  SHOAL_TRY(declare_volumes(migration, volumes_of(situation, services), false));
+  return prepare_services(migration, services, again);
+}
+
+Status check_again_and_move(Migration& first, const Group& confirmed) {
+  const std::set<std::string> units = units_of(confirmed);
+  Migration migration(first.fleet(), first.command());
+  SHOAL_TRY(migration.look({units.begin(), units.end()}));
+  if (names_of(migration.scope().services) != names_of(confirmed)) {
+    return conflict("the services of " + listed(units) + " have changed: run this command again");
+  }
+  const auto prepared = SHOAL_TRY(prepare_move(migration, true));
+  const Group group = migration.situation().not_yet_moved(migration.scope().services);
+  const Status moved = move_group(migration, group, prepared);
+  if (moved) return ok_status();
+  std::string names;
+  for (const std::string& unit : units) names += " " + unit;
+  return Error(moved.error().code,
+               moved.error().message + ". Services may be stopped: run this command again to " +
+                   "continue, or `shoal migrate rollback" + names + "` to return to Swarm");
 }
 
 std::string warning_before_move(const Group& services, const std::vector<std::string>& volumes) {
@@ -90,37 +131,22 @@ std::string warning_before_move(const Group& services, const std::vector<std::st
 }  // namespace
 
 Status run_migration(Migration& migration) {
+  SHOAL_TRY(prepare_move(migration, false));
   const Situation& situation = migration.situation();
-  const Review review = review_move(situation, migration.scope());
-  print_now(review_remarks(review));
-  if (review.has_refusals())
-    return internal_error("nothing was changed: see \"Cannot move\" above");
-
-  SHOAL_TRY(copy_cluster_objects(migration));
-  const Group services = not_yet_moved(situation, migration.scope().services);
-  const auto prepared = SHOAL_TRY(prepare_services(migration, services));
-  VolumeCopies volumes(migration, false);
-  const VolumesByHost all_volumes = volumes_of(situation, services);
-  SHOAL_TRY(volumes.prepare(all_volumes));
-  const std::string warning = warning_before_move(services, volumes.described(all_volumes));
+  const Group services = situation.not_yet_moved(migration.scope().services);
+  const std::string warning = warning_before_move(
+      services, describe_copies(situation, volumes_of(situation, services), false));
   if (!warning.empty()) SHOAL_TRY(migration.confirm(warning));
 
-  for (const Group& whole : migration.scope().groups) {
-    const Group group = not_yet_moved(situation, whole);
-    if (group.empty()) continue;
+  for (const Group& group : migration.scope().groups) {
+    if (situation.not_yet_moved(group).empty()) continue;
     SHOAL_TRY(migration.check_health());
-    const Status moved = move_group(migration, group, volumes, prepared);
-    if (moved) continue;
-    std::string units;
-    for (const std::string& unit : units_of(group)) units += " " + unit;
-    return Error(moved.error().code,
-                 moved.error().message + ". Services may be stopped: run this command again to " +
-                     "continue, or `shoal migrate rollback" + units + "` to return to Swarm");
+    SHOAL_TRY(check_again_and_move(migration, group));
   }
   if (services.empty()) {
     say("No service is left to move.");
   } else {
-    std::this_thread::sleep_for(kWarningDelay);
+    migration.fleet().wait_for_warnings();
     SHOAL_TRY(migration.check_health());
   }
   say("Run `shoal migrate rollback` to return to Swarm, or `shoal migrate finish` to stay.");

@@ -1,37 +1,13 @@
-// Has the hosts copy named volumes in one direction, after making sure that they have the space.
+// Has the hosts copy named volumes as plan/copies.h decides. `back` means from Shoal to Docker.
 #pragma once
 
-#include <map>
-#include <set>
-#include <string>
-#include <vector>
-
 #include "cli/migrate/migration.h"
+#include "cli/migrate/plan/copies.h"
 
 namespace shoal::cli::migrate {
 
-using VolumesByHost = std::map<const Host*, std::set<std::string>>;
-
-// Includes the volumes that a host lacks now, because a task may create them there.
-VolumesByHost volumes_of(const Situation& situation, const Group& services);
-
-class VolumeCopies {
- public:
-  // `back` means from Shoal to Docker.
-  VolumeCopies(Migration& migration, bool back) : migration_(migration), back_(back) {}
-
-  // Returns kResourceExhausted if a host lacks the space. The services may still run.
-  Status prepare(const VolumesByHost& volumes);
-  // Returns phrases such as "shop_data on h3 (42MB)" for what prepare() has found to copy.
-  std::vector<std::string> described(const VolumesByHost& volumes) const;
-  Status copy(const VolumesByHost& volumes);
-
- private:
-  Steps steps_for(const char* name, const VolumesByHost& volumes) const;
-
-  Migration& migration_;
-  const bool back_;
-  Outputs measured_;
-};
+// Creates the volumes whose data is on a device or in a plugin. The services may still run.
+Status declare_volumes(Migration& migration, const VolumesByHost& volumes, bool back);
+Status copy_volumes(Migration& migration, const VolumesByHost& volumes, bool back);
 
 }  // namespace shoal::cli::migrate

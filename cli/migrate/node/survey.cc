@@ -1,18 +1,12 @@
 #include "cli/migrate/node/survey.h"
 
 #include <algorithm>
-#include <thread>
 
 namespace shoal::cli::migrate {
 namespace {
 
 constexpr char kServiceLabel[] = "com.docker.swarm.service.name";
 constexpr char kAllContainers[] = "/containers/json?all=1";
-
-bool is_anonymous_volume(const std::string& name) {
-  constexpr size_t kDigits = 64;
-  return name.size() == kDigits && name.find_first_not_of("0123456789abcdef") == std::string::npos;
-}
 
 bool has_stopped(const Value& container) {
   const std::string state = text_at(container, "State");
@@ -26,8 +20,9 @@ std::string container_name(const Value& container) {
 }
 
 Value container_summary(const Value& container) {
-  Value::Array volumes, anonymous, networks;
+  Value::Array volumes, anonymous, binds, networks;
   for (const Value& mount : items_at(container, "Mounts")) {
+    if (text_at(mount, "Type") == "bind") binds.emplace_back(text_at(mount, "Source"));
     if (text_at(mount, "Type") != "volume") continue;
     if (is_anonymous_volume(text_at(mount, "Name"))) {
       anonymous.emplace_back(text_at(mount, "Destination"));
@@ -43,6 +38,7 @@ Value container_summary(const Value& container) {
                         {"Running", !has_stopped(container)},
                         {"Networks", std::move(networks)},
                         {"Volumes", std::move(volumes)},
+                        {"Binds", std::move(binds)},
                         {"AnonymousMounts", std::move(anonymous)}});
 }
 
@@ -55,6 +51,11 @@ Value::Array special_registries(const Value& info) {
 }
 
 }  // namespace
+
+bool is_anonymous_volume(const std::string& name) {
+  constexpr size_t kDigits = 64;
+  return name.size() == kDigits && name.find_first_not_of("0123456789abcdef") == std::string::npos;
+}
 
 Result<Value> survey_engine(Engine& engine) {
   const Value info = SHOAL_TRY(engine.get("/info"));
@@ -102,7 +103,6 @@ Status check_volume_unused(Engine& engine, const std::string& volume) {
 
 Status wait_for_containers(Engine& engine, const std::vector<std::string>& services, bool removed,
                            std::chrono::seconds limit) {
-  constexpr std::chrono::milliseconds kPause(100);
   const auto deadline = std::chrono::steady_clock::now() + limit;
   while (true) {
     const Value list = SHOAL_TRY(engine.get(kAllContainers));
@@ -112,11 +112,10 @@ Status wait_for_containers(Engine& engine, const std::vector<std::string>& servi
              std::ranges::count(services, entry_at(container, "Labels", kServiceLabel)) != 0;
     });
     if (left == containers.end()) return ok_status();
-    if (std::chrono::steady_clock::now() > deadline) {
+    if (!engine.pause_before(deadline)) {
       return deadline_exceeded("container " + container_name(*left) + " has not ended after " +
                                std::to_string(limit.count()) + " seconds");
     }
-    std::this_thread::sleep_for(kPause);
   }
 }
 

@@ -15,9 +15,11 @@ namespace shoal::cli::migrate {
 //     Registries          mirrors and insecure registries
 //     Volumes             the named ones, with Name, Driver, Options and Mountpoint
 //     AnonymousVolumes    how many there are
-//     Containers          Name, Service, Running, Networks, Volumes and AnonymousMounts (their
-//                         targets), except for tasks that have ended
+//     Containers          Name, Service, Running, Networks, Volumes, Binds and AnonymousMounts
+//                         (their targets), except for tasks that have ended
 Result<Value> survey_engine(Engine& engine);
+
+bool is_anonymous_volume(const std::string& name);
 
 // Returns kConflict if a container that has not stopped mounts the volume.
 Status check_volume_unused(Engine& engine, const std::string& volume);

@@ -1,11 +1,11 @@
 #include "cli/migrate/node/volume_mover.h"
 
 #include <fcntl.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 
 #include <cstring>
 #include <filesystem>
-#include <set>
 
 #include "base/runtime/files.h"
 #include "base/runtime/program.h"
@@ -19,22 +19,11 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr char kCopying[] = "copying";
-constexpr char kCopied[] = "copied";
-constexpr char kMovedState[] = "moved";
-constexpr char kReturned[] = "returned";
-constexpr char kStateSuffix[] = ".state";
 constexpr std::chrono::hours kCopyTime(24 * 7);
-constexpr uint64_t kBlockBytes = 512;
+constexpr int kMaxKeptCopies = 100;
 
 std::string files_of(const Value& volume) { return text_at(volume, "Mountpoint"); }
 std::string incoming_of(const Value& volume) { return files_of(volume) + ".shoal-migration"; }
-
-// What cannot be examined may exist.
-bool may_exist(const std::string& path) {
-  struct stat found {};
-  return lstat(path.c_str(), &found) == 0 || errno != ENOENT;
-}
 
 Status rename_durably(const std::string& from, const std::string& to) {
   if (rename(from.c_str(), to.c_str()) == 0) return sync_directory_of(to);
@@ -54,6 +43,7 @@ Result<Value> create_like(Engine& engine, const Value& volume) {
 Status check_replaceable(const std::string& path) {
   struct statx found {};
   if (statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, STATX_TYPE, &found) != 0) {
+    if (errno == ENOENT) return ok_status();
     const std::string reason = std::strerror(errno);
     return internal_error("cannot read " + path + ": " + reason);
   }
@@ -64,209 +54,229 @@ Status check_replaceable(const std::string& path) {
                           "that data in place of the volume");
 }
 
-// The service still runs, so files may vanish meanwhile.
-uint64_t disk_usage(const std::string& directory) {
-  uint64_t bytes = 0;
-  std::vector<fs::path> pending = {directory};
-  while (!pending.empty()) {
-    std::error_code error;
-    fs::directory_iterator entry(pending.back(), error);
-    pending.pop_back();
-    for (; !error && entry != fs::directory_iterator(); entry.increment(error)) {
-      struct stat found {};
-      if (lstat(entry->path().c_str(), &found) != 0) continue;
-      const bool is_directory = S_ISDIR(found.st_mode);
-      const uint64_t names = is_directory ? 1 : std::max<uint64_t>(found.st_nlink, 1);
-      bytes += static_cast<uint64_t>(found.st_blocks) * kBlockBytes / names;
-      if (is_directory) pending.push_back(entry->path());
-    }
-  }
-  return bytes;
+// A step may have been killed between two renames.
+Status ensure_directory(const std::string& path) {
+  if (mkdir(path.c_str(), 0755) == 0 || errno == EEXIST) return ok_status();
+  const std::string reason = std::strerror(errno);
+  return internal_error("cannot create " + path + ": " + reason);
 }
 
-// Compares the times of the last inode changes, which no program can set. Errors count as changes.
-bool changed_after(const std::string& directory, const std::string& reference) {
-  const auto change_time = [](const fs::path& path) -> std::optional<std::pair<time_t, int64_t>> {
-    struct stat found {};
-    if (lstat(path.c_str(), &found) != 0) return {};
-    return std::pair(found.st_ctim.tv_sec, found.st_ctim.tv_nsec);
-  };
-  const auto limit = change_time(reference);
-  const auto changed = [&](const fs::path& path) {
-    const auto time = change_time(path);
-    return !time || !limit || *time > *limit;
-  };
-  std::error_code error;
-  for (fs::recursive_directory_iterator entry(directory, error), end; !error && entry != end;
-       entry.increment(error)) {
-    if (changed(entry->path())) return true;
-  }
-  return error || changed(directory);
+Status check_unchanged(const Value& volume, const FileTree& before) {
+  const FileTree now = SHOAL_TRY(scan_tree(files_of(volume)));
+  if (now.inodes == before.inodes && now.fingerprint == before.fingerprint) return ok_status();
+  return conflict("another process has changed " + files_of(volume) + " meanwhile");
 }
 
-Result<uint64_t> space_for_volumes(Engine& engine) {
-  const Value info = SHOAL_TRY(engine.get("/info"));
-  fs::path path = fs::path(text_at(info, "DockerRootDir")) / "volumes";
-  while (!may_exist(path) && path.has_relative_path()) path = path.parent_path();
-  std::error_code error;
-  const fs::space_info space = fs::space(path, error);
-  if (error) return internal_error("cannot read the free space of " + path.string());
-  return uint64_t{space.available};
+Error both_have_changed(const std::string& name) {
+  return conflict("Docker's copy and Shoal's copy of volume " + name + " have both changed");
 }
 
 }  // namespace
 
-bool VolumeMover::Sides::is_plain() const {
-  return (!docker || is_plain_volume(*docker)) && (!shoal || is_plain_volume(*shoal));
-}
-
-bool VolumeMover::Sides::needs_take() const {
-  return is_plain() && docker && !(shoal && state == kMovedState);
-}
-
-// A task may have created the volume on a node that the migration did not know.
-bool VolumeMover::Sides::needs_return() const {
-  return is_plain() && shoal && (state == kMovedState || (state.empty() && !docker));
+Status VolumeMover::lock() {
+  const std::string& directory = records_.directory();
+  SHOAL_TRY(make_directories(directory));
+  SHOAL_TRY(sync_directory_of(directory));
+  lock_ = UniqueFd(open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (flock(lock_.get(), LOCK_EX) == 0) return ok_status();
+  return internal_error("cannot lock " + directory);
 }
 
 Result<Value> VolumeMover::states() {
   Value states = Value::Object();
-  std::error_code error;
-  for (fs::directory_iterator entry(directory_, error), end; !error && entry != end;
-       entry.increment(error)) {
-    if (entry->path().extension() != kStateSuffix) continue;
-    const std::string name = entry->path().stem();
-    const Result<std::string> state = read_file(entry->path());
-    if (!state) continue;
-    put_entry(states, "", name, *state == kCopied ? SHOAL_TRY(inspect(name)).state : *state);
+  for (const std::string& name : records_.names()) {
+    const Result<std::string> read = records_.state(name);
+    const std::string state = read ? *read : "damaged";
+    put_entry(states, "", name, state == kCopiedState ? SHOAL_TRY(find(name)).state : state);
   }
   return states;
 }
 
-Result<Value> VolumeMover::measure(const std::vector<std::string>& names, bool back) {
-  Value result = Value::object({{"Sizes", Value::Object()}});
-  for (const std::string& name : names) {
-    const Sides sides = SHOAL_TRY(inspect(name));
-    const std::optional<Value>& source = back ? sides.shoal : sides.docker;
-    if (!source || !(back ? sides.needs_return() : sides.needs_take())) continue;
-    SHOAL_TRY(check_replaceable(files_of(*source)));
-    put_entry(result, "Sizes", name, disk_usage(files_of(*source)));
+Result<Value> VolumeMover::compare(const std::string& name) {
+  const Sides sides = SHOAL_TRY(inspect(name));
+  if (sides.newest.empty()) return Value();
+  Value facts = Value::object({{"State", sides.state}, {"Newest", sides.newest}});
+  for (const Side* side : {&sides.docker, &sides.shoal}) {
+    if (!side->exists()) continue;
+    const Status unused = check_volume_unused(*side->engine, name);
+    if (!unused && unused.error().code != ErrorClass::kConflict) return unused.error();
+    const Status replaceable = check_replaceable(files_of(side->volume));
+    const FileTree partial = SHOAL_TRY(scan_tree(incoming_of(side->volume)));
+    put(facts, side->name,
+        Value::object({{"Path", files_of(side->volume)},
+                       {"Bytes", side->tree.bytes},
+                       {"Inodes", side->tree.inodes},
+                       {"Modified", side->tree.modified},
+                       {"Changed", side->condition >= CopyCondition::kChanged},
+                       {"InUse", !unused.ok()},
+                       {"Problem", replaceable ? "" : replaceable.error().message},
+                       {"PartialBytes", partial.bytes},
+                       {"PartialInodes", partial.inodes}}));
   }
-  put(result, "Free", SHOAL_TRY(space_for_volumes(back ? docker_ : shoal_)));
-  return result;
+  return facts;
 }
 
-Status VolumeMover::declare(const std::string& name) {
-  const Sides sides = SHOAL_TRY(inspect(name));
-  if (sides.docker && !sides.shoal && !sides.is_plain()) {
-    SHOAL_TRY(create_like(shoal_, *sides.docker));
+Status VolumeMover::declare(const std::string& name, bool back) {
+  const Sides sides = SHOAL_TRY(find(name));
+  const Side& from = back ? sides.shoal : sides.docker;
+  const Side& to = back ? sides.docker : sides.shoal;
+  if (from.exists() && !to.exists() && !is_plain_volume(from.volume)) {
+    SHOAL_TRY(create_like(*to.engine, from.volume));
   }
   return ok_status();
 }
 
-Status VolumeMover::take(const std::string& name) {
+Result<std::string> VolumeMover::take(const std::string& name, const std::string& chosen) {
   const Sides sides = SHOAL_TRY(inspect(name));
-  if (!sides.is_plain()) return ok_status();
-  if (sides.shoal && sides.state != kMovedState && sides.state != kCopying) {
+  if (sides.newest.empty()) return std::string();
+  if (chosen.empty() && sides.shoal.exists() && sides.state.empty()) {
     return already_exists("Shoal already has a volume " + name);
   }
-  if (!sides.needs_take()) return set_state(name, kMovedState);
-  SHOAL_TRY(set_state(name, kCopying));
-  const Value to = SHOAL_TRY(create_like(shoal_, *sides.docker));
-  const std::string copy = SHOAL_TRY(copy_beside(*sides.docker, to));
-  SHOAL_TRY(set_state(name, kCopied));
-  // This replaces an empty directory, and fails for any other.
-  SHOAL_TRY(rename_durably(copy, files_of(to)));
-  return set_state(name, kMovedState);
-}
-
-Result<std::string> VolumeMover::give_back(const std::string& name) {
-  const Sides sides = SHOAL_TRY(inspect(name));
-  if (!sides.is_plain()) return std::string();
+  const std::string winner = chosen.empty() ? sides.newest : chosen;
+  if (winner == kBothSides) return both_have_changed(name);
   std::string note;
-  if (sides.needs_return()) {
-    note = SHOAL_TRY(copy_back(name, *sides.shoal));
-  } else if (sides.shoal && sides.state == kReturned) {
-    if (changed_after(files_of(*sides.shoal), state_path(name))) {
-      SHOAL_TRY(set_state(name, ""));
-      return "Shoal's volume " + name + " changed after it was copied back, so it stays in Shoal.";
-    }
-  } else if (sides.shoal) {
-    std::error_code error;
-    if (sides.state != kCopying || !fs::is_empty(files_of(*sides.shoal), error)) {
-      return "Shoal's volume " + name + " is no copy of Docker's, so it stays in Shoal.";
-    }
+  if (sides.docker.exists() && needs_copy(winner, sides.state, false)) {
+    if (!sides.shoal.exists()) SHOAL_TRY(records_.set_state(name, kCopyingState));
+    const Copy copy = SHOAL_TRY(copy_beside(sides.docker, sides.shoal));
+    note = SHOAL_TRY(set_aside(sides.shoal));
+    SHOAL_TRY(records_.record_equal(name, sides.docker.tree, copy.tree));
+    SHOAL_TRY(records_.set_state(name, kCopiedState));
+    // This replaces an empty directory, and fails for any other.
+    SHOAL_TRY(rename_durably(incoming_of(copy.to), files_of(copy.to)));
+  } else if (!chosen.empty() || sides.state.empty() || sides.state == kCopyingState) {
+    note = SHOAL_TRY(set_aside(winner == kDockerSide ? sides.shoal : sides.docker));
+    SHOAL_TRY(records_.record_equal(name, {}, {}));
   }
-  // The services must start in Swarm even if, say, a stopped container still holds the volume.
-  // It can then get new data, so the migration gives up its claim to it.
-  const Status removed = sides.shoal ? shoal_.remove("/volumes/" + name) : ok_status();
-  SHOAL_TRY(set_state(name, ""));
-  if (removed) return note;
-  return note + " An outdated copy stays in Shoal (" + removed.error().message + ").";
+  SHOAL_TRY(records_.set_state(name, kMovedState));
+  return note;
 }
 
-Result<VolumeMover::Sides> VolumeMover::inspect(const std::string& name) {
-  SHOAL_TRY(check_volume_name(name));
-  Sides sides;
-  sides.docker = SHOAL_TRY(docker_.find("/volumes/" + name));
-  sides.shoal = SHOAL_TRY(shoal_.find("/volumes/" + name));
-  const Result<std::string> state = read_file(state_path(name));
-  if (!state && state.error().code != ErrorClass::kNotFound) return state.error();
-  if (state) sides.state = *state;
-  if (!std::set<std::string>{"", kCopying, kCopied, kMovedState, kReturned}.contains(sides.state)) {
-    return data_loss("the state of volume " + name + " in " + directory_ +
-                     " is damaged, or a newer version of Shoal wrote it");
+Result<std::string> VolumeMover::give_back(const std::string& name, const std::string& chosen) {
+  const Sides sides = SHOAL_TRY(inspect(name));
+  if (sides.newest.empty()) return std::string();
+  const std::string winner = chosen.empty() ? sides.newest : chosen;
+  const bool was_copied = sides.state == kMovedState || sides.state == kReturnedState;
+  if (winner == kBothSides && was_copied) return both_have_changed(name);
+  std::string note;
+  if (sides.shoal.exists()) {
+    FileTree disposable = sides.shoal.tree;
+    if (needs_copy(winner, sides.state, true)) {
+      note = SHOAL_TRY(copy_back(name, sides, !chosen.empty()));
+    } else if (winner == kBothSides || (sides.state.empty() && chosen.empty())) {
+      return "Shoal's volume " + name + " is no copy of Docker's, so it stays in Shoal.";
+    } else if (winner == kDockerSide) {
+      note = SHOAL_TRY(set_aside(sides.shoal));
+      disposable = {};
+    }
+    SHOAL_TRY(check_unchanged(sides.shoal.volume, disposable));
+    // The services must start in Swarm even if, say, a stopped container still holds the volume.
+    // It can then get new data, so the migration gives up its claim to it.
+    const Status removed = shoal_.remove("/volumes/" + name);
+    if (!removed && removed.error().code == ErrorClass::kUnavailable) return removed.error();
+    if (!removed) note += " An outdated copy stays in Shoal (" + removed.error().message + ").";
   }
-  if (sides.state == kCopied) {
-    sides.state = sides.shoal && !may_exist(incoming_of(*sides.shoal)) ? kMovedState : kCopying;
+  SHOAL_TRY(records_.set_state(name, ""));
+  return note;
+}
+
+Result<VolumeMover::Sides> VolumeMover::find(const std::string& name) {
+  SHOAL_TRY(check_volume_name(name));
+  Sides sides{{&docker_, kDockerSide}, {&shoal_, kShoalSide}};
+  for (Side* side : {&sides.docker, &sides.shoal}) {
+    side->volume = SHOAL_TRY(side->engine->find("/volumes/" + name)).value_or(Value());
+  }
+  sides.state = SHOAL_TRY(records_.state(name));
+  if (sides.state == kCopiedState) {
+    const bool renamed = sides.shoal.exists() && !may_exist(incoming_of(sides.shoal.volume));
+    sides.state = renamed ? kMovedState : kCopyingState;
   }
   return sides;
 }
 
-std::string VolumeMover::state_path(const std::string& name) const {
-  return directory_ + "/" + name + kStateSuffix;
+Result<VolumeMover::Sides> VolumeMover::inspect(const std::string& name) {
+  Sides sides = SHOAL_TRY(find(name));
+  if (sides.docker.exists() && sides.shoal.exists() &&
+      !same_definition(sides.docker.volume, sides.shoal.volume)) {
+    return already_exists("Shoal's volume " + name + " has another driver or other options");
+  }
+  for (Side* side : {&sides.docker, &sides.shoal}) {
+    if (!side->exists()) continue;
+    if (!is_plain_volume(side->volume)) return sides;
+    if (!files_of(side->volume).starts_with('/')) {
+      return internal_error("volume " + name + " has no directory on this host");
+    }
+    side->tree = SHOAL_TRY(scan_tree(files_of(side->volume)));
+    side->condition = SHOAL_TRY(records_.condition(name, sides.state, side->name, side->tree));
+  }
+  sides.newest = newest_side(sides.docker.condition, sides.shoal.condition);
+  return sides;
 }
 
-Status VolumeMover::set_state(const std::string& name, std::string_view state) {
-  const std::string path = state_path(name);
-  if (!state.empty()) return write_file_atomic(path, state);
-  SHOAL_TRY(remove_file(path));
-  return sync_directory_of(path);
+Status VolumeMover::check_unused(const std::string& name) {
+  SHOAL_TRY(check_volume_unused(docker_, name));
+  return check_volume_unused(shoal_, name);
 }
 
-Result<std::string> VolumeMover::copy_beside(const Value& from, const Value& to) {
-  const std::string name = text_at(from, "Name");
-  if (!files_of(from).starts_with('/') || !files_of(to).starts_with('/') || !is_plain_volume(to)) {
+Result<VolumeMover::Copy> VolumeMover::copy_beside(const Side& from, const Side& to) {
+  const std::string name = text_at(from.volume, "Name");
+  const Value volume = to.exists() ? to.volume : SHOAL_TRY(create_like(*to.engine, from.volume));
+  if (!files_of(volume).starts_with('/') || !is_plain_volume(volume)) {
     return internal_error("volume " + name + " has no directory on this host");
   }
-  const std::string copy = incoming_of(to);
+  const std::string source = files_of(from.volume);
+  const std::string copy = incoming_of(volume);
   std::error_code error;
-  const auto copy_files = [&]() -> Status {
-    for (Engine* engine : {&docker_, &shoal_}) SHOAL_TRY(check_volume_unused(*engine, name));
+  const auto copy_files = [&]() -> Result<FileTree> {
+    SHOAL_TRY(check_unused(name));
+    SHOAL_TRY(check_replaceable(source));
+    SHOAL_TRY(ensure_directory(source));
     fs::remove_all(copy, error);  // what an interrupted copy has left
     if (error) return internal_error("cannot remove " + copy + ": " + error.message());
-    SHOAL_TRY(run_program({"cp", "-a", "--reflink=auto", "-T", "--", files_of(from), copy},
-                          kCopyTime, {}));
+    wait_for_next_tick(from.tree);
+    SHOAL_TRY(run_program({"cp", "-a", "--reflink=auto", "-T", "--", source, copy}, kCopyTime, {},
+                          {.inherited = {lock_.get()}}));
     const UniqueFd made(open(copy.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     if (syncfs(made.get()) != 0) return internal_error("cannot write " + copy + " to the disk");
-    // A container that started meanwhile may have changed what was copied.
-    for (Engine* engine : {&docker_, &shoal_}) SHOAL_TRY(check_volume_unused(*engine, name));
-    return ok_status();
+    SHOAL_TRY(check_unused(name));
+    SHOAL_TRY(check_unchanged(from.volume, from.tree));
+    SHOAL_TRY(check_unchanged(volume, to.tree));
+    return scan_tree(copy);
   };
-  const Status copied = copy_files();
-  if (copied) return copy;
-  fs::remove_all(copy, error);
-  return copied.error().wrap("cannot copy volume " + name);
+  const Result<FileTree> copied = copy_files();
+  if (!copied) {
+    fs::remove_all(copy, error);
+    return copied.error().wrap("cannot copy volume " + name);
+  }
+  wait_for_next_tick(*copied);
+  return Copy{volume, *copied};
 }
 
-Result<std::string> VolumeMover::copy_back(const std::string& name, const Value& from) {
-  SHOAL_TRY(set_state(name, kMovedState));
-  const Value to = SHOAL_TRY(create_like(docker_, from));
-  const std::string copy = SHOAL_TRY(copy_beside(from, to));
-  const std::string files = files_of(to);
+Result<std::string> VolumeMover::set_aside(const Side& side) {
+  if (side.tree.inodes == 0) return std::string();
+  const std::string name = text_at(side.volume, "Name");
+  const std::string stem = name + (side.engine == &docker_ ? ".from-docker" : ".from-shoal");
+  for (int number = 1; number <= kMaxKeptCopies; ++number) {
+    const std::string kept = number == 1 ? stem : joined({stem, "-", std::to_string(number)});
+    const Sides taken = SHOAL_TRY(find(kept));
+    if (taken.docker.exists() || taken.shoal.exists() || !taken.state.empty()) continue;
+    SHOAL_TRY(check_volume_unused(*side.engine, name));
+    const Value request = Value::object({{"Name", kept}, {"Driver", "local"}});
+    const Value volume = SHOAL_TRY(side.engine->post("/volumes/create", request));
+    SHOAL_TRY(rename_durably(files_of(side.volume), files_of(volume)));
+    SHOAL_TRY(ensure_directory(files_of(side.volume)));
+    return joined({side.name, "'s copy of ", name, " is kept in its volume ", kept, "."});
+  }
+  return resource_exhausted("too many volumes are named " + stem + "-NUMBER");
+}
+
+Result<std::string> VolumeMover::copy_back(const std::string& name, const Sides& sides,
+                                           bool disputed) {
+  const Copy copy = SHOAL_TRY(copy_beside(sides.shoal, sides.docker));
+  const std::string files = files_of(copy.to);
   std::string note;
-  std::error_code error;
-  if (may_exist(files) && !fs::is_empty(files, error)) {
+  if (disputed) {
+    note = SHOAL_TRY(set_aside(sides.docker));
+  } else if (sides.docker.tree.inodes != 0) {
     std::string kept = files + ".before-rollback";
     for (int number = 2; may_exist(kept); ++number) {
       kept = files + ".before-rollback-" + std::to_string(number);
@@ -274,8 +284,9 @@ Result<std::string> VolumeMover::copy_back(const std::string& name, const Value&
     SHOAL_TRY(rename_durably(files, kept));
     note = "Docker's older files are in " + kept + ".";
   }
-  SHOAL_TRY(rename_durably(copy, files));
-  SHOAL_TRY(set_state(name, kReturned));
+  SHOAL_TRY(records_.record_equal(name, copy.tree, sides.shoal.tree));
+  SHOAL_TRY(rename_durably(incoming_of(copy.to), files));
+  SHOAL_TRY(records_.set_state(name, kReturnedState));
   return note;
 }
 

@@ -1,65 +1,75 @@
 // Copies named volumes between dockerd and shoald on one host.
 //
-// A copy is made beside its destination, synced, and then renamed into place. Nothing is written
-// into a volume that has files, and Docker's files are never deleted. One small file for each
-// volume says which side has the newest data, so an interrupted copy can be repeated or undone:
-//
-//     (no file)   Docker has the data, and a volume of that name in Shoal is unrelated.
-//     copying     Docker has the data. Shoal's volume is empty.
-//     copied      The copy is complete. It counts as `moved` once it has been renamed.
-//     moved       Shoal has the data.
-//     returned    Docker has the data again, and Shoal's volume is to be removed if unchanged.
-//
-// Only one process may use a directory at a time.
+// Each operation first compares both copies with their record (volume_records.h). A copy is made
+// beside its destination, synced, and then renamed into place. Nothing is written into a volume
+// that has files. The only files that are ever deleted are Shoal's, after they were copied back.
 #pragma once
 
 #include <string>
-#include <vector>
 
+#include "base/runtime/unique_fd.h"
 #include "cli/migrate/engine.h"
+#include "cli/migrate/node/volume_records.h"
 
 namespace shoal::cli::migrate {
 
 class VolumeMover {
  public:
   VolumeMover(Engine& docker, Engine& shoal, std::string directory)
-      : docker_(docker), shoal_(shoal), directory_(std::move(directory)) {}
+      : docker_(docker), shoal_(shoal), records_(std::move(directory)) {}
+
+  // Waits until no other mover uses the directory. A step goes on when the manager's command is
+  // killed, and `cp` goes on when the step is killed, so `cp` holds this lock too.
+  Status lock();
 
   // Returns the state of each volume that has one, by name. It is never `copied`.
   Result<Value> states();
+  // Returns a volume's entry in the report of examine.h, or null if there is nothing to compare.
+  Result<Value> compare(const std::string& name);
 
-  // Returns {Sizes: {NAME: BYTES}, Free: BYTES} for the volumes that take() would copy, or with
-  // `back`, give_back(). Fails if one of them could not be copied.
-  Result<Value> measure(const std::vector<std::string>& names, bool back);
+  // Gives Shoal, or with `back` Docker, the definition of a volume whose data is on a device or in
+  // a plugin.
+  Status declare(const std::string& name, bool back);
 
-  // Gives Shoal the definition of a volume whose data is on a device or in a plugin.
-  Status declare(const std::string& name);
-  // Both do nothing for such a volume, and nothing if they have succeeded before.
-  Status take(const std::string& name);
-  // Returns a sentence for the user, or an empty string.
-  Result<std::string> give_back(const std::string& name);
+  // Both do nothing for such a volume, and nothing if they have succeeded before. If both copies
+  // have changed, they fail unless `chosen` names a side. They return sentences for the user.
+  Result<std::string> take(const std::string& name, const std::string& chosen = "");
+  Result<std::string> give_back(const std::string& name, const std::string& chosen = "");
 
  private:
-  struct Sides {
-    std::optional<Value> docker;
-    std::optional<Value> shoal;
-    std::string state;
+  struct Side {
+    Engine* engine;
+    const char* name;
+    Value volume{};  // null if it does not exist
+    FileTree tree{};
+    CopyCondition condition = CopyCondition::kAbsent;
 
-    bool is_plain() const;
-    bool needs_take() const;
-    bool needs_return() const;
+    bool exists() const { return !volume.is_null(); }
+  };
+  struct Sides {
+    Side docker;
+    Side shoal;
+    std::string state{};
+    std::string newest{};  // empty unless both volumes are plain
+  };
+  // A finished copy, beside the files of the volume `to`.
+  struct Copy {
+    Value to;
+    FileTree tree;
   };
 
+  Result<Sides> find(const std::string& name);
   Result<Sides> inspect(const std::string& name);
-  std::string state_path(const std::string& name) const;
-  Status set_state(const std::string& name, std::string_view state);
-  // Returns the path of the copy, which is beside the files of the volume `to`.
-  Result<std::string> copy_beside(const Value& from, const Value& to);
-  Result<std::string> copy_back(const std::string& name, const Value& from);
+  Status check_unused(const std::string& name);
+  Result<Copy> copy_beside(const Side& from, const Side& to);
+  // Moves a volume's files into a new volume of the same daemon.
+  Result<std::string> set_aside(const Side& side);
+  Result<std::string> copy_back(const std::string& name, const Sides& sides, bool disputed);
 
   Engine& docker_;
   Engine& shoal_;
-  const std::string directory_;
+  VolumeRecords records_;
+  UniqueFd lock_;
 };
 
 }  // namespace shoal::cli::migrate

@@ -143,7 +143,7 @@ TEST_F(MigrationVolumes, ACopyThatOutlivesItsRollbackIsNotRemovedLater) {
   EXPECT_EQ(shoal_.rows(), "written after the rollback");
 }
 
-TEST_F(MigrationVolumes, AKilledRollbackRemovesTheCopyOnlyIfItIsUnchanged) {
+TEST_F(MigrationVolumes, AKilledRollbackCopiesAgainWhatHasChangedSince) {
   const fs::path record = root_ / "data.state";
   docker_.write("returned");
   shoal_.write("returned");
@@ -161,11 +161,42 @@ TEST_F(MigrationVolumes, AKilledRollbackRemovesTheCopyOnlyIfItIsUnchanged) {
   const auto first = write();
   while (write() <= first) {
   }
-  EXPECT_EQ(mover_.give_back("data").value(),
-            "Shoal's volume data changed after it was copied back, so it stays in Shoal.");
-  EXPECT_EQ(shoal_.rows(), "written after the kill");
-  EXPECT_EQ(docker_.rows(), "returned");
+  ASSERT_TRUE(mover_.give_back("data"));
+  EXPECT_EQ(docker_.rows(), "written after the kill");
   EXPECT_EQ(state(), "");
+}
+
+TEST_F(MigrationVolumes, ARecordWithoutFingerprintsIsComparedByItsTime) {
+  docker_.write("old");
+  shoal_.write("old");
+  ASSERT_TRUE(write_file_atomic(root_ / "data.state", "moved"));
+  EXPECT_EQ(text_at(mover_.compare("data").value(), "Newest"), kShoalSide);
+  wait_for_next_tick(scan_tree(root_).value());
+  docker_.write("late");
+  EXPECT_EQ(text_at(mover_.compare("data").value(), "Newest"), kBothSides);
+  EXPECT_EQ(mover_.give_back("data").error().code, ErrorClass::kConflict);
+}
+
+TEST_F(MigrationVolumes, AWriteIsNoticedAlthoughItKeepsTheSizeAndTheTime) {
+  docker_.write("old");
+  ASSERT_TRUE(mover_.take("data"));
+  EXPECT_EQ(text_at(mover_.compare("data").value(), "Newest"), kNeitherSide);
+  const auto time = fs::last_write_time(docker_.files() / "rows");
+  docker_.write("new");
+  fs::last_write_time(docker_.files() / "rows", time);
+  EXPECT_EQ(text_at(mover_.compare("data").value(), "Newest"), kDockerSide);
+}
+
+TEST_F(MigrationVolumes, TheCopyingProgramHoldsTheLock) {
+  docker_.write("old");
+  const std::string script = "#!/bin/sh\nreadlink /proc/$$/fd/3 >&2; exit 1\n";
+  ASSERT_TRUE(write_file_atomic(root_ / "cp", script, 0700));
+  ASSERT_TRUE(mover_.lock());
+  const std::string path = getenv("PATH");
+  setenv("PATH", (root_.string() + ":" + path).c_str(), 1);
+  const Result<std::string> taken = mover_.take("data");
+  setenv("PATH", path.c_str(), 1);
+  EXPECT_NE(taken.error().message.find(root_.filename()), std::string::npos);
 }
 
 TEST_F(MigrationVolumes, NothingIsCopiedWhileAContainerHasTheVolume) {

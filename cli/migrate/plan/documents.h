@@ -34,6 +34,9 @@ void put(Value& document, std::string_view path, Value value);
 void put_entry(Value& document, std::string_view path, std::string_view key, Value value);
 void drop_entry(Value& document, std::string_view path, std::string_view key);
 
+std::string joined(std::initializer_list<std::string_view> parts);
+void append(std::vector<std::string>& to, const std::vector<std::string>& more);
+
 template <typename Texts>
 Value array_of(const Texts& texts) {
   return Value::Array(texts.begin(), texts.end());

@@ -2,24 +2,44 @@
 
 #include <algorithm>
 
+#include "cli/migrate/plan/copies.h"
+#include "cli/migrate/plan/data_nodes.h"
 #include "cli/migrate/plan/placement.h"
+#include "cli/migrate/plan/review.h"
+#include "cli/migrate/plan/safeguards.h"
 
 namespace shoal::cli::migrate {
 namespace {
 
 // A task may have gone to another node since the move, and then that node has the newest data.
-void follow_tasks(const Service& own, const Situation& situation, Service& service,
-                  Remarks& remarks) {
-  for (size_t slot = 0; slot < own.nodes.size(); ++slot) {
-    const Host* const host = situation.host_in_shoal(own.nodes[slot]);
-    if (host == nullptr) {
-      remarks.refusals.push_back(service.name + " runs on " +
-                                 hostname_of(*situation.shoal, own.nodes[slot]) +
-                                 ", which is not in the Swarm or does not answer.");
-    } else if (slot < service.nodes.size()) {
-      service.nodes[slot] = host->swarm_node;
+void follow_data(const Service* own, const Situation& situation, Service& service,
+                 Remarks& remarks) {
+  const std::vector<std::string> running = own == nullptr ? std::vector<std::string>() : own->nodes;
+  for (const std::string& node : running) {
+    if (situation.host_in_shoal(node) != nullptr || situation.is_given_up(node)) continue;
+    remarks.refusals.push_back(service.name + " runs on " + hostname_of(*situation.shoal, node) +
+                               ", which is not in the Swarm or does not answer.");
+  }
+  const uint64_t replicas = number_at(service.spec, kReplicasPath);
+  const uint64_t placed = std::max(service.nodes.size(), std::min(running.size(), replicas));
+  if (is_replicated(service.spec) && replicas == 0 && keeps_local_data(service.spec)) {
+    for (const std::string& node : starting_nodes(service, situation, 1)) {
+      remarks.differences.push_back(service.name + " has no replicas in Swarm, which does not " +
+                                    "know that its newest data is on " +
+                                    hostname_of(situation.swarm, node) + ".");
     }
   }
+  service.nodes = starting_nodes(service, situation, placed == 0 ? replicas : placed);
+}
+
+// A bind has data only where the service has run, whereas any node may have its volumes.
+bool needs_silent_nodes(const Situation& situation, const Group& group) {
+  for (const Service* service : group) {
+    for (const std::string& node : service->nodes) {
+      if (keeps_local_data(service->spec) && situation.host_in_swarm(node) == nullptr) return true;
+    }
+  }
+  return may_have_volumes(situation, group);
 }
 
 void check_nodes(const Situation& situation, Service& service, Remarks& remarks) {
@@ -31,14 +51,11 @@ void check_nodes(const Situation& situation, Service& service, Remarks& remarks)
     service.running = std::min<uint64_t>(service.running, service.nodes.size());
     return;
   }
-  // A node that was removed from the Swarm is lost for good, with its data.
-  std::erase_if(service.nodes, [&situation](const std::string& id) {
-    return situation.swarm.node(id) == nullptr;
-  });
+  service.running = std::min<uint64_t>(service.running, service.nodes.size());
   for (const std::string& id : std::set(service.nodes.begin(), service.nodes.end())) {
     if (!is_unusable(id)) continue;
     remarks.refusals.push_back(service.name + " has data on " + hostname_of(situation.swarm, id) +
-                               ", which does not answer or is not active in the Swarm.");
+                               ", which is not active in the Swarm.");
   }
   std::set<std::string> all;
   for (const Value& node : situation.swarm.nodes) all.insert(text_at(node, "ID"));
@@ -74,7 +91,36 @@ void check_volumes(const Situation& situation, const Group& group, Return& plan)
       const std::string state = entry_at(host.volume_states, "", name);
       plan.needed = plan.needed || !state.empty();
       const Value* const own = find_item(items_at(host.shoal, "Volumes"), "Name", name);
-      if (own != nullptr && state == "moved") check_volume_users(host, name, plan, plan.remarks);
+      const VolumePlan step = plan_volume(situation, host, name, true);
+      const std::string what = "volume " + name + " on " + host.name + ": ";
+      if (!step.refusal.empty()) plan.remarks.refusals.push_back(what + step.refusal);
+      if (own != nullptr && (state == "moved" || step.copies || !step.chosen.empty())) {
+        check_volume_users(host, name, plan, plan.remarks);
+      }
+      if (state == "moved" && text_at(host.volume(name), "Newest") == kDockerSide &&
+          step.chosen.empty() && step.refusal.empty()) {
+        plan.remarks.differences.push_back(
+            what + "Shoal's copy is gone or older, so Swarm starts with Docker's.");
+      }
+    }
+  }
+}
+
+// Such a service would find its volume gone, even if it has no task now.
+void check_other_users(const Situation& situation, const Group& group, Return& plan) {
+  std::set<std::string> volumes;
+  for (const auto& [host, names] : volumes_of(situation, group)) {
+    for (const std::string& name : names) {
+      if (!at(host->volume(name), kShoalSide).is_null()) volumes.insert(name);
+    }
+  }
+  if (!situation.shoal) return;
+  for (const Service& other : situation.shoal->services) {
+    if (std::ranges::count(plan.to_remove, &other) != 0) continue;
+    for (const std::string& name : situation.volumes_anywhere(other)) {
+      if (!volumes.contains(name)) continue;
+      plan.remarks.refusals.push_back("Shoal's service " + other.name + " mounts the volume " +
+                                      name + ", and would stay in Shoal without it.");
     }
   }
 }
@@ -119,6 +165,7 @@ Return plan_return(const Situation& situation, const Scope& scope, const Group& 
     if (!is_copy) continue;
     plan.leaving.push_back(service);
     if (own != nullptr) plan.to_remove.push_back(own);
+    append(plan.remarks.refusals, check_anonymous_data(situation, service->name, kShoalSide));
     if (service->finished) continue;
     if (service->target != situation.shoal->id()) {
       plan.remarks.refusals.push_back(service->name + " has moved to another Shoal cluster, " +
@@ -126,11 +173,17 @@ Return plan_return(const Situation& situation, const Scope& scope, const Group& 
     }
     Service& returning = plan.to_start.emplace_back(*service);
     returning.phase = Phase::kReturning;
-    if (own != nullptr) follow_tasks(*own, situation, returning, plan.remarks);
+    follow_data(own, situation, returning, plan.remarks);
+    review_ports(returning, situation.swarm, "Swarm", plan.remarks);
     check_nodes(situation, returning, plan.remarks);
   }
   plan.needed = has_begun || !plan.to_remove.empty();
+  if (needs_silent_nodes(situation, group)) {
+    append(plan.remarks.refusals, check_silent_nodes(situation));
+  }
+  append(plan.remarks.refusals, check_outsiders(situation, group));
   check_volumes(situation, group, plan);
+  check_other_users(situation, group, plan);
   check_neighbors(situation, scope, group, plan.remarks);
   return plan;
 }

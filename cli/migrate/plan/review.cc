@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cli/migrate/plan/copies.h"
+#include "cli/migrate/plan/safeguards.h"
 #include "model/rules/rules.h"
 
 namespace shoal::cli::migrate {
@@ -53,7 +55,7 @@ Remarks review_node(const Value& node, const Situation& situation) {
   return remarks;
 }
 
-void review_settings(const Situation& situation, Review& review) {
+void review_settings(const Situation& situation, const Group& moving, Review& review) {
   constexpr char kAutolock[] = "Spec.EncryptionConfig.AutoLockManagers";
   const Value& swarm = situation.swarm.swarm;
   Remarks remarks;
@@ -69,6 +71,9 @@ void review_settings(const Situation& situation, Review& review) {
   if (!at(swarm, "Spec.TaskDefaults.LogDriver").is_null()) {
     remarks.differences.emplace_back(
         "It has a default log driver. Set log-driver in shoald's configuration on each node.");
+  }
+  if (situation.shoal && may_have_volumes(situation, moving)) {
+    remarks.refusals = check_silent_nodes(situation);
   }
   review.add("swarm", situation.swarm.id(), std::move(remarks));
 }
@@ -121,6 +126,9 @@ void add_object(const char* kind, const std::string& name, Remarks remarks, bool
 }
 
 void review_networks(const Situation& situation, const Scope& scope, Review& review) {
+  const auto encrypts = [](const Value& network) {
+    return at(network, "Options").find("encrypted") != nullptr;
+  };
   for (const Value* network : scope.networks) {
     const std::string name = text_at(*network, "Name");
     const std::string id = text_at(*network, "Id");
@@ -128,6 +136,10 @@ void review_networks(const Situation& situation, const Scope& scope, Review& rev
     Remarks remarks;
     const bool copied = review_namesake(own, "Labels", id, remarks);
     if (own == nullptr) translate_network(*network, situation, remarks);
+    if (own != nullptr && encrypts(*network) && !encrypts(*own)) {
+      remarks.refusals.push_back("It is encrypted, but Shoal's is not. Run `shoal network rm " +
+                                 name + "`, so that it is copied.");
+    }
     if (const Status valid = manager::check_name("network", name); !valid) {
       remarks.refusals.push_back("Shoal refuses it: " + valid.error().message + ".");
     }
@@ -139,9 +151,6 @@ void review_networks(const Situation& situation, const Scope& scope, Review& rev
   }
   const Value* const ingress = situation.swarm.ingress();
   if (ingress == nullptr) return;
-  const auto encrypts = [](const Value& network) {
-    return at(network, "Options").find("encrypted") != nullptr;
-  };
   const Value* const own = situation.shoal ? situation.shoal->ingress() : nullptr;
   Remarks remarks;
   if (own != nullptr && encrypts(*ingress) && !encrypts(*own)) {
@@ -155,10 +164,16 @@ void review_files(const FileKind& kind, const Situation& situation, const Scope&
   for (const Value* file : scope.files(situation.swarm, kind)) {
     const std::string name = text_at(*file, "Spec.Name");
     const std::string id = text_at(*file, "ID");
-    const Value* const own =
-        situation.shoal ? find_item((*situation.shoal).*kind.list, "Spec.Name", name) : nullptr;
+    const Value* const own = situation.shoal ? situation.shoal->namesake(kind, *file) : nullptr;
     Remarks remarks;
     const bool copied = review_namesake(own, "Spec.Labels", id, remarks);
+    if (own != nullptr && situation.choices.use_shoal.contains(choice_name(kind, *file))) {
+      remarks = {.differences = {"Shoal's is used instead, as you have chosen."}};
+    } else if (!remarks.refusals.empty()) {
+      remarks.refusals.back() += " Otherwise, pass `--use-shoal " + choice_name(kind, *file) + "`.";
+    } else if (!remarks.differences.empty() && can_read_secret(*file)) {
+      remarks.differences.back() += " `run` first compares their contents.";
+    }
     if (own == nullptr && kind.list == &Cluster::secrets && !can_read_secret(*file)) {
       remarks.refusals.emplace_back(
           "Swarm does not return the content of a secret with a template or a driver. Create a "
@@ -180,6 +195,16 @@ void review_containers(const Situation& situation, Review& review) {
   }
 }
 
+void review_space(const Situation& situation, const Group& moving, Review& review) {
+  const bool refused = review.has_refusals();
+  for (const auto& [host, names] : volumes_of(situation, moving)) {
+    Remarks remarks{.refusals = check_space(situation, {{host, names}}, false)};
+    if (remarks.refusals.empty()) continue;
+    review.lacks_only_space = !refused;
+    review.add("disk", host->name, std::move(remarks));
+  }
+}
+
 }  // namespace
 
 bool Review::has_refusals() const {
@@ -196,7 +221,8 @@ void Review::add(std::string kind, std::string name, Remarks remarks, const char
 Review review_move(const Situation& situation, const Scope& scope) {
   Review review;
   review.unseen = situation.unseen;
-  review_settings(situation, review);
+  const Group moving = situation.not_yet_moved(scope.services);
+  review_settings(situation, moving, review);
   for (const Value& node : situation.swarm.nodes) {
     review.add("node", text_at(node, "Description.Hostname"), review_node(node, situation));
   }
@@ -209,6 +235,7 @@ Review review_move(const Situation& situation, const Scope& scope) {
                situation.has_moved(*service) ? "moved" : nullptr);
   }
   if (scope.whole) review_containers(situation, review);
+  review_space(situation, moving, review);
   return review;
 }
 

@@ -19,6 +19,7 @@ struct Verdict {
 struct Review {
   std::vector<Verdict> objects;
   std::vector<std::string> unseen;
+  bool lacks_only_space = false;
 
   bool has_refusals() const;
   // Derives the result from the remarks, unless it is given.
@@ -30,6 +31,10 @@ Review review_move(const Situation& situation, const Scope& scope);
 // The parts of review_move().
 Remarks review_service(const Service& service, const Situation& situation, const Scope& scope);
 void review_volumes(const Situation& situation, const Scope& scope, Review& review);
+
+// Refuses the ports that another service of `cluster` publishes. `owner` names the cluster.
+void review_ports(const Service& service, const Cluster& cluster, const char* owner,
+                  Remarks& remarks);
 
 // Swarm returns a templated secret only expanded, and does not store a plugin's.
 bool can_read_secret(const Value& secret);

@@ -1,8 +1,11 @@
 // The part of the review that judges one service.
 #include <algorithm>
 
+#include "cli/migrate/plan/copies.h"
+#include "cli/migrate/plan/data_nodes.h"
 #include "cli/migrate/plan/placement.h"
 #include "cli/migrate/plan/review.h"
+#include "cli/migrate/plan/safeguards.h"
 #include "model/rules/service_rules.h"
 #include "model/settings/service_spec.h"
 #include "model/settings/spec_schema.h"
@@ -66,10 +69,12 @@ void review_binds(const Service& service, const Value& node, const Situation& si
     return remarks.refusals.push_back("Shoal cannot follow it: " + binds.error().message + ".");
   }
   for (const std::string& path : *binds) {
-    if (path.starts_with(root + "/volumes/") && path.size() > root.size() + sizeof "/volumes") {
+    std::string part = host == nullptr ? "" : entry_at(host->facts, "Paths", path);
+    if (part.empty() && path.starts_with(root + "/")) part = path.substr(root.size() + 1);
+    if (part.starts_with("volumes/") && part != "volumes/") {
       remarks.refusals.push_back("It binds " + path +
                                  ", which would go with Docker. Mount the volume by its name.");
-    } else if (path == root || path.starts_with(root + "/")) {
+    } else if (path == root || !part.empty()) {
       remarks.differences.push_back("It binds " + path +
                                     ", which has Docker's files for as long as they exist.");
     }
@@ -88,7 +93,7 @@ void review_task_node(const Service& service, const std::string& id, const Situa
   }
   Remarks ignored;
   if (text_at(translate_node(*node, *own, situation, ignored), "Availability") != "active") {
-    remarks.refusals.push_back("It runs on " + name +
+    remarks.refusals.push_back("It runs or has data on " + name +
                                ", which takes no new tasks. Make that node " +
                                "active in both clusters.");
   }
@@ -114,33 +119,27 @@ void review_placement(const Service& service, const Situation& situation, Remark
     remarks.refusals.emplace_back(
         "Its slots have gaps, so its replicas would get other numbers and other data.");
   }
-  if (!situation.shoal) return;
-  for (const std::string& node : std::set(service.nodes.begin(), service.nodes.end())) {
-    review_task_node(service, node, situation, remarks);
+  if (service.slots > service.nodes.size() + kMaxDeclaredSlots) {
+    remarks.refusals.emplace_back("Over 120 of its slots have a volume but no task. Scale it up.");
   }
-}
-
-void review_ports(const Service& service, const Cluster& shoal, Remarks& remarks) {
-  const auto mesh_ports = [](const Service& each) {
-    std::set<std::string> ports;
-    for (const Value& port : items_at(each.spec, "EndpointSpec.Ports")) {
-      if (text_at(port, "PublishMode") == "host") continue;
-      ports.insert(at(port, "PublishedPort").text() + "/" + text_at(port, "Protocol"));
-    }
-    return ports;
-  };
-  const std::set<std::string> wanted = mesh_ports(service);
-  for (const Service& other : shoal.services) {
-    for (const std::string& port : mesh_ports(other)) {
-      if (other.name == service.name || !wanted.contains(port)) continue;
-      remarks.refusals.push_back("Shoal's service " + other.name + " already publishes " + port +
-                                 ".");
-    }
+  if (!situation.shoal) return;
+  std::vector<std::string> nodes = service.nodes;
+  const size_t count = nodes.empty() ? number_at(service.spec, kReplicasPath) : nodes.size();
+  if (!service.finished) append(nodes, starting_nodes(service, situation, count));
+  if (service.phase != Phase::kUntouched) {
+    std::erase_if(nodes, [&situation](const std::string& node) {
+      return situation.is_given_up(node) || situation.swarm.node(node) == nullptr;
+    });
+  }
+  for (const std::string& node : std::set(nodes.begin(), nodes.end())) {
+    review_task_node(service, node, situation, remarks);
   }
 }
 
 void review_anonymous_volumes(const Service& service, const Situation& situation,
                               Remarks& remarks) {
+  const auto refusals = check_anonymous_data(situation, service.name, kDockerSide);
+  if (!refusals.empty()) return append(remarks.refusals, refusals);
   for (const Host& host : situation.hosts) {
     for (const Value& container : items_at(host.docker, "Containers")) {
       if (text_at(container, "Service") != service.name) continue;
@@ -174,6 +173,27 @@ void remove_repeats(std::vector<std::string>& sentences) {
 
 }  // namespace
 
+void review_ports(const Service& service, const Cluster& cluster, const char* owner,
+                  Remarks& remarks) {
+  const auto mesh_ports = [](const Service& each) {
+    std::set<std::string> ports;
+    for (const Value& port : items_at(each.spec, "EndpointSpec.Ports")) {
+      if (text_at(port, "PublishMode") == "host") continue;
+      ports.insert(at(port, "PublishedPort").text() + "/" + text_at(port, "Protocol"));
+    }
+    return ports;
+  };
+  const std::set<std::string> wanted = mesh_ports(service);
+  for (const Service& other : cluster.services) {
+    for (const std::string& port : mesh_ports(other)) {
+      if (other.name == service.name || other.phase != Phase::kUntouched || !wanted.contains(port))
+        continue;
+      remarks.refusals.push_back(owner + ("'s service " + other.name) + " already publishes " +
+                                 port + ".");
+    }
+  }
+}
+
 Remarks review_service(const Service& service, const Situation& situation, const Scope& scope) {
   Remarks remarks;
   review_progress(service, situation, remarks);
@@ -191,7 +211,7 @@ Remarks review_service(const Service& service, const Situation& situation, const
   }
   for (const Value& node : situation.swarm.nodes) review_binds(service, node, situation, remarks);
   review_placement(service, situation, remarks);
-  if (situation.shoal) review_ports(service, *situation.shoal, remarks);
+  if (situation.shoal) review_ports(service, *situation.shoal, "Shoal", remarks);
   if (!service.finished) review_anonymous_volumes(service, situation, remarks);
   review_shared_volumes(service, situation, scope, remarks);
   remove_repeats(remarks.differences);

@@ -123,16 +123,20 @@ TEST_F(MigrationReview, NothingOfShoalsIsTakenForACopy) {
   add_volume(host.docker, "data");
   add_volume(host.shoal, "data");
   shoal_->services.push_back(db);
+  put(host.facts, "Volumes.data",
+      document_of(R"({"Newest": "Shoal", "Docker": {"InUse": true}, "Shoal": {}})"));
   EXPECT_THAT(verdict("db"), has_result("cannot move", "another service of this name"));
   EXPECT_THAT(verdict("data on h1"), has_result("cannot move", "already has a volume"));
   EXPECT_FALSE(plan_return(situation_, scope(), scope().services).needed);
 
   put(host.volume_states, "data", "moved");
+  put(host.facts, "Volumes.data.State", "moved");
   EXPECT_THAT(verdict("data on h1"), has_result("cannot move", "both may have new data"));
   EXPECT_TRUE(plan_return(situation_, scope(), scope().services).to_remove.empty());
 
   db.phase = Phase::kStopped;
   db.target = "shoal";
+  put(host.facts, "Volumes.data.Docker.InUse", false);
   EXPECT_EQ(verdict("db"), "moves: ");
   EXPECT_EQ(verdict("data on h1"), "moved: ");
   db.target = "other";
@@ -151,6 +155,15 @@ TEST_F(MigrationReview, ASecretThatWasReplacedOrCannotBeReadIsRefused) {
   EXPECT_THAT(verdict("key"), has_result("differs", "used instead"));
   put_entry(shoal_->secrets[0], "Spec.Labels", kOriginLabel, id_of("earlier"));
   EXPECT_THAT(verdict("key"), has_result("cannot move", "earlier one"));
+}
+
+TEST_F(MigrationReview, DataInAnAnonymousVolumeIsRefusedUnlessItIsACache) {
+  add_service(service_document("web", ""));
+  add_service(service_document("db", ""));
+  put(situation_.hosts[0].facts, "Anonymous.Docker", document_of(R"([
+      {"Service": "web", "Target": "/var/cache/nginx"}, {"Service": "db", "Target": "/runs"}])"));
+  EXPECT_EQ(verdict("web"), "moves: ");
+  EXPECT_THAT(verdict("db"), has_result("cannot move", "`--discard-anonymous db`"));
 }
 
 TEST_F(MigrationReview, AServiceNeedsItsNodesAndPorts) {

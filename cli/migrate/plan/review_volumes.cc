@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <map>
 
+#include "cli/migrate/plan/copies.h"
 #include "cli/migrate/plan/review.h"
 #include "model/spec/mount_rules.h"
 
@@ -20,35 +21,17 @@ void review_definition(const Value& volume, const Value* own, const Host& host, 
   } else if (driver.find(':') != std::string::npos) {
     remarks.refusals.push_back("Its driver " + driver + " is a managed plugin, which Shoal lacks.");
   }
-  if (options["device"].starts_with(text_at(host.docker, "RootDir") + "/")) {
+  if (options["device"].starts_with(text_at(host.docker, "RootDir") + "/") ||
+      !entry_at(host.facts, "Paths", options["device"]).empty()) {
     remarks.refusals.push_back("Its device " + options["device"] + " would go with Docker.");
   }
-  if (own == nullptr) return;
-  const bool same = text_at(*own, "Driver") == driver &&
-                    (driver != "local" || text_at(*own, "Options.device") == options["device"]);
-  if (!same) remarks.refusals.emplace_back("Shoal already has another volume of this name.");
+  if (own != nullptr && !same_definition(volume, *own)) {
+    remarks.refusals.emplace_back("Shoal already has another volume of this name.");
+  }
 }
 
-// Returns true if Shoal has the volume's data.
-bool review_ownership(const std::string& name, const Host& host, const Group& users,
-                      Remarks& remarks) {
-  const Value* const own = find_item(items_at(host.shoal, "Volumes"), "Name", name);
-  const std::string state = entry_at(host.volume_states, "", name);
-  if (own == nullptr || state == "copying") return false;
-  const bool used_in_swarm = std::ranges::any_of(users, [](const Service* service) {
-    return service->phase == Phase::kUntouched && !service->finished;
-  });
-  if (state == "moved" && !used_in_swarm) return true;
-  remarks.refusals.push_back(
-      std::string(state == "moved" ? "It was moved before, and Swarm uses it again, so both may "
-                                     "have new data."
-                                   : "Shoal already has a volume of this name.") +
-      " If you do not need the files in " + text_at(*own, "Mountpoint") +
-      ", run `shoal volume rm " + name + "` on " + host.name + ".");
-  return false;
-}
-
-void review_volume(const std::string& name, const Host& host, const Group& users, Review& review) {
+void review_volume(const Situation& situation, const std::string& name, const Host& host,
+                   const Group& users, Review& review) {
   const Value* const volume = find_item(items_at(host.docker, "Volumes"), "Name", name);
   const Value* const own = find_item(items_at(host.shoal, "Volumes"), "Name", name);
   if (volume == nullptr && (own == nullptr || !is_plain_volume(*own))) return;
@@ -57,7 +40,9 @@ void review_volume(const std::string& name, const Host& host, const Group& users
   if (volume != nullptr && !is_plain_volume(*volume)) {
     review_definition(*volume, own, host, remarks);
   } else {
-    moved = review_ownership(name, host, users, remarks);
+    const VolumePlan plan = plan_volume(situation, host, name, false);
+    if (!plan.refusal.empty()) remarks.refusals.push_back(plan.refusal);
+    moved = own != nullptr && !plan.copies && plan.refusal.empty();
     for (const Value& container : items_at(host.docker, "Containers")) {
       if (!moved && text_at(container, "Service").empty() && flag_at(container, "Running") &&
           find_item(items_at(container, "Volumes"), "", name) != nullptr) {
@@ -65,6 +50,10 @@ void review_volume(const std::string& name, const Host& host, const Group& users
                                    " uses it, and is no service. Stop that container first.");
       }
     }
+  }
+  // `run` does not touch the volumes of services that have moved, so they hold up no others.
+  if (!moved && situation.not_yet_moved(users).empty() && !host.volume(name).is_null()) {
+    remarks = {.differences = {"Docker has data that Shoal lacks. `finish` copies it or asks."}};
   }
   review.add("volume", name + " on " + host.name, std::move(remarks), moved ? "moved" : nullptr);
 }
@@ -94,13 +83,14 @@ void review_volumes(const Situation& situation, const Scope& scope, Review& revi
         users[name].push_back(service);
       }
     }
-    for (const auto& [name, group] : users) review_volume(name, host, group, review);
+    for (const auto& [name, group] : users) review_volume(situation, name, host, group, review);
     if (!scope.whole) continue;
     for (const Value& volume : items_at(host.docker, "Volumes")) {
       const std::string name = text_at(volume, "Name");
       if (users.contains(name)) continue;
       Remarks remarks;
-      if (entry_at(host.volume_states, "", name) == "moved") {
+      if (entry_at(host.volume_states, "", name) == "moved" &&
+          find_item(items_at(host.shoal, "Volumes"), "Name", name) != nullptr) {
         review.add("volume", name + " on " + host.name, {}, "moved");
         continue;
       }

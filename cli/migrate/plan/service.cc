@@ -180,10 +180,12 @@ std::vector<std::string> networks_of(const Service& service) {
 }
 
 Result<std::set<std::string>> mount_sources(const Service& service, const Value& node,
-                                            std::string_view type) {
+                                            std::string_view type, uint64_t only_slot) {
   const bool global =
       !at(service.spec, "Mode.Global").is_null() || !at(service.spec, "Mode.GlobalJob").is_null();
-  const uint64_t slots = global ? 0 : std::max<uint64_t>(1, number_at(service.spec, kReplicasPath));
+  const uint64_t slots = std::max(service.slots, number_at(service.spec, kReplicasPath));
+  const uint64_t first = global ? 0 : std::max<uint64_t>(only_slot, 1);
+  const uint64_t last = global || only_slot != 0 ? first : std::max(slots, first);
   std::set<std::string> sources;
   for (const Value& mount : items_at(service.spec, kMountsPath)) {
     const std::string source = text_at(mount, "Source");
@@ -192,7 +194,10 @@ Result<std::set<std::string>> mount_sources(const Service& service, const Value&
       sources.insert(source);
       continue;
     }
-    for (uint64_t slot = global ? 0 : 1; slot <= slots; ++slot) {
+    if (last > kMaxSlots) {
+      return invalid_argument("the mount " + source + " has more than 10,000 slots");
+    }
+    for (uint64_t slot = first; slot <= last; ++slot) {
       const std::string expanded = SHOAL_TRY(expand_source(source, service, node, slot, "a"));
       if (expanded != SHOAL_TRY(expand_source(source, service, node, slot, "b"))) {
         return invalid_argument("the source of mount " + source +

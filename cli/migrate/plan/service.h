@@ -27,6 +27,9 @@ inline constexpr char kImagePath[] = "TaskTemplate.ContainerSpec.Image";
 inline constexpr char kMountsPath[] = "TaskTemplate.ContainerSpec.Mounts";
 inline constexpr char kNetworksPath[] = "TaskTemplate.Networks";
 
+// A mount's template is expanded for at most this many slots.
+inline constexpr uint64_t kMaxSlots = 10'000;
+
 enum class Phase {
   kUntouched,
   kStopped,    // It is stopped in Swarm, and may have started in Shoal.
@@ -45,6 +48,7 @@ struct Service {
   // stopped, these are from the last time that it ran.
   std::vector<std::string> nodes;
   uint64_t running = 0;
+  uint64_t slots = 0;  // the highest slot that has a volume of its own, even without a replica
 
   bool has_slot_gaps = false;
   // A job, or a service whose tasks have completed for good. Any update would run it again, so the
@@ -75,6 +79,6 @@ std::vector<std::string> networks_of(const Service& service);
 // Returns the sources of the service's mounts of one type on a node, with their templates expanded.
 // Returns kInvalidArgument if they depend on an ID, because IDs differ in Shoal.
 Result<std::set<std::string>> mount_sources(const Service& service, const Value& node,
-                                            std::string_view type);
+                                            std::string_view type, uint64_t only_slot = 0);
 
 }  // namespace shoal::cli::migrate

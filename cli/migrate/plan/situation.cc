@@ -77,6 +77,27 @@ const Value* Cluster::ingress() const {
   return found == networks.end() ? nullptr : &*found;
 }
 
+const Value* Cluster::namesake(const FileKind& kind, const Value& file) const {
+  return find_item(this->*kind.list, "Spec.Name", text_at(file, "Spec.Name"));
+}
+
+bool Host::has_volume(std::string_view volume) const {
+  return find_item(items_at(docker, "Volumes"), "Name", volume) != nullptr ||
+         find_item(items_at(shoal, "Volumes"), "Name", volume) != nullptr;
+}
+
+const Value& Host::volume(std::string_view volume) const {
+  static const Value kNoFacts;
+  const Value* const found = at(facts, "Volumes").find(volume);
+  return found == nullptr ? kNoFacts : *found;
+}
+
+bool Situation::is_given_up(const std::string& node) const {
+  if (host_in_swarm(node) != nullptr || host_in_shoal(node) != nullptr) return false;
+  return choices.given_up.contains(node) || choices.given_up.contains(hostname_of(swarm, node)) ||
+         (shoal && choices.given_up.contains(hostname_of(*shoal, node)));
+}
+
 const Host* Situation::host_in_swarm(std::string_view node) const {
   const auto found = std::ranges::find(hosts, node, &Host::swarm_node);
   return found == hosts.end() ? nullptr : &*found;
@@ -106,6 +127,11 @@ std::set<std::string> Situation::volumes_anywhere(const Service& service) const 
 bool Situation::has_moved(const Service& service) const {
   if (!service.finished) return service.phase == Phase::kMoved;
   return shoal && shoal->service(service.name) != nullptr;
+}
+
+Group Situation::not_yet_moved(Group services) const {
+  std::erase_if(services, [this](const Service* each) { return has_moved(*each); });
+  return services;
 }
 
 std::string hostname_of(const Cluster& cluster, std::string_view node) {

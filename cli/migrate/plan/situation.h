@@ -10,6 +10,8 @@
 
 namespace shoal::cli::migrate {
 
+struct FileKind;
+
 // Both clusters are read through the Docker API, so they have the same form.
 struct Cluster {
   Value swarm;  // the answer to GET /swarm
@@ -27,6 +29,8 @@ struct Cluster {
   // Returns a network that spans the cluster.
   const Value* network_named(std::string_view name) const;
   const Value* ingress() const;
+  // Returns the secret or config that has the name of the other cluster's `file`.
+  const Value* namesake(const FileKind& kind, const Value& file) const;
 };
 
 // Secrets and configs differ only in their names.
@@ -52,9 +56,23 @@ struct Host {
   std::string shoal_node;  // empty without a Shoal cluster
   Value docker;
   Value shoal;
-  Value volume_states;                // by name; see node/volume_mover.h
+  Value volume_states;                // by name; see node/volume_records.h
   std::string shoal_socket;           // of the Docker API
   std::vector<std::string> problems;  // that would keep Shoal's tasks from working there
+  Value facts;                        // see node/examine.h
+
+  // Returns whether either daemon has the volume.
+  bool has_volume(std::string_view volume) const;
+  // Returns the volume's facts, or null.
+  const Value& volume(std::string_view volume) const;
+};
+
+// The operator's decisions, from the command's flags.
+struct Choices {
+  std::set<std::string> given_up;    // hostnames or IDs
+  std::set<std::string> use_docker;  // VOLUME@HOST, secret:NAME or config:NAME
+  std::set<std::string> use_shoal;
+  std::set<std::string> discard_anonymous;  // services
 };
 
 struct Situation {
@@ -62,7 +80,12 @@ struct Situation {
   std::optional<Cluster> shoal;
   std::vector<Host> hosts;
   std::vector<std::string> unseen;  // whole sentences
+  // Shoal's other nodes, which are silent or not in the Swarm. `shoal` is null for a silent one.
+  std::vector<Host> outsiders;
+  Choices choices;
 
+  // `node` is an ID in either cluster.
+  bool is_given_up(const std::string& node) const;
   const Host* host_in_swarm(std::string_view node) const;
   const Host* host_in_shoal(std::string_view node) const;
   // Returns the named volumes that a service can have on a node of the Swarm.
@@ -70,6 +93,7 @@ struct Situation {
   std::set<std::string> volumes_anywhere(const Service& service) const;
   // Returns whether `shoal migrate run` has nothing left to do for the service.
   bool has_moved(const Service& service) const;
+  std::vector<const Service*> not_yet_moved(std::vector<const Service*> services) const;
 };
 
 std::string hostname_of(const Cluster& cluster, std::string_view node);

@@ -23,8 +23,8 @@ Value parked_spec(Value spec);
 Value translate_network(const Value& network, const Situation& situation, Remarks& remarks);
 // The result for a secret lacks its data.
 Value translate_file(const Value& file);
-// Returns whether an object of Shoal stands for the one of the same name in Swarm. A deployment
-// replaces the labels of a stack's secrets and configs, but then the stack file has their content.
+// Returns whether a network of Shoal stands for the one of the same name in Swarm. A stack that was
+// removed and deployed again has new networks.
 bool is_copy_of(const std::string& id, const Value& labels, const Value& own_labels);
 // Returns the spec for the Shoal node on the same host.
 Value translate_node(const Value& node, const Value& own, const Situation& situation,

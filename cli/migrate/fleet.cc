@@ -1,0 +1,122 @@
+#include "cli/migrate/fleet.h"
+
+#include <filesystem>
+#include <thread>
+
+#include "base/codec/text.h"
+#include "cli/client/client.h"
+#include "cli/client/filters.h"
+#include "cli/client/registry_commands.h"
+#include "proto/agent_migration.pb.h"
+
+namespace shoal::cli::migrate {
+namespace {
+
+constexpr uint32_t kCallSeconds = 15;  // more than a relayed call may take
+// A node looks for new warnings every two seconds.
+constexpr std::chrono::seconds kWarningDelay(3);
+
+// With one of these, a service that has moved would not start or not be reachable.
+std::vector<std::string> problems_of(const common::Node& node) {
+  static const std::set<std::string> kCodes = {"containerd-unreachable", "disk-full",
+                                               "firewall-drops-traffic", "forwarding-disabled",
+                                               "overlay-network"};
+  std::vector<std::string> problems;
+  for (const common::HealthWarning& warning : node.health()) {
+    if (!kCodes.contains(warning.code())) continue;
+    problems.push_back("Shoal reports " + warning.code() + ". Run `shoal status` on " +
+                       node.description().hostname() + " for the remedy.");
+  }
+  return problems;
+}
+
+Result<agent::RunMigrationStepResponse> call_for_step(Client& client, const Host& host,
+                                                      const agent::RunMigrationStepRequest& step) {
+  control::CallNodeRequest request;
+  request.set_node_id(host.shoal_node);
+  request.set_method(kRunMigrationStep.name);
+  request.set_request(step.SerializeAsString());
+  const auto answer = SHOAL_TRY(client.call(kCallNode, request, kCallSeconds));
+  agent::RunMigrationStepResponse response;
+  if (!response.ParseFromString(answer.response())) return data_loss("its answer is malformed");
+  return response;
+}
+
+Result<Value> wait_for_step(Client& client, const Host& host, const std::string& id) {
+  agent::RunMigrationStepRequest request;
+  request.set_id(id);
+  agent::RunMigrationStepResponse response;
+  while (!response.done()) response = SHOAL_TRY(call_for_step(client, host, request));
+  Value output = SHOAL_TRY(parse_document(response.output()));
+  if (const std::string error = text_at(output, "Error"); !error.empty()) {
+    return internal_error(error);
+  }
+  return output;
+}
+
+class LiveFleet final : public Fleet {
+ public:
+  explicit LiveFleet(Client& client)
+      : client_(client),
+        swarm_(engine_of_docker_client()),
+        shoal_(engine_at(std::filesystem::path(client.socket()).parent_path() / "docker.sock",
+                         "shoald")) {}
+
+  Engine& swarm() override { return *swarm_; }
+  Engine& shoal() override { return *shoal_; }
+  void wait_for_warnings() override { std::this_thread::sleep_for(kWarningDelay); }
+  bool ask(const std::string& warning) override { return confirmed(warning.c_str()); }
+
+  Result<std::vector<Host>> nodes() override {
+    const auto list = SHOAL_TRY(client_.call(kListNodes, control::ListNodesRequest()));
+    std::vector<Host> hosts;
+    for (const common::Node& node : list.nodes()) {
+      Host& host = hosts.emplace_back();
+      host.name = node.description().hostname();
+      host.shoal_node = node.id();
+      host.problems = problems_of(node);
+    }
+    return hosts;
+  }
+
+  StepResults try_steps(const Steps& steps) override {
+    std::map<const Host*, Result<agent::RunMigrationStepResponse>> begun;
+    for (const auto& [host, step] : steps) {
+      agent::RunMigrationStepRequest request;
+      request.set_step(step.json());
+      begun.emplace(host, call_for_step(client_, *host, request));
+    }
+    StepResults results;
+    for (const auto& [host, call] : begun) {
+      Result<Value> output = call ? wait_for_step(client_, *host, call->id()) : call.error();
+      results.emplace(host, output ? std::move(output) : output.error().wrap(host->name));
+    }
+    return results;
+  }
+
+  Result<std::string> registry_auth(const std::string& image) override {
+    const auto login = SHOAL_TRY(login_for_service(client_, image));
+    if (!login) return std::string();
+    const Value auth = Value::object({{"serveraddress", login->registry()},
+                                      {"username", login->username()},
+                                      {"password", login->password()},
+                                      {"identitytoken", login->identity_token()}});
+    return to_base64(as_bytes(auth.json()));
+  }
+
+ private:
+  Client& client_;
+  const std::unique_ptr<Engine> swarm_;
+  const std::unique_ptr<Engine> shoal_;
+};
+
+}  // namespace
+
+Value step_named(const char* name, Value::Object members) {
+  members.emplace_back("Step", name);
+  return members;
+}
+
+std::unique_ptr<Fleet> live_fleet(Client& client) { return std::make_unique<LiveFleet>(client); }
+
+}  // namespace shoal::cli::migrate

@@ -1,0 +1,40 @@
+// Reads the facts about a directory tree that a migration decides on. No file's content is read.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "base/types/result.h"
+
+namespace shoal::cli::migrate {
+
+// Times are in nanoseconds since 1970.
+struct FileTree {
+  // This survives a rename, and differs for a directory that was removed and created again.
+  std::string identity;
+  // This changes with any write, because it covers each file's ctime, which no program can set.
+  uint64_t fingerprint = 0;
+  uint64_t bytes = 0;
+  uint64_t inodes = 0;       // 0 if the directory is empty
+  bool has_content = false;  // A regular file is not empty.
+  int64_t created = 0;       // 0 if the file system does not record it
+  int64_t changed = 0;       // the latest ctime
+  int64_t modified = 0;      // the latest mtime that is not in the future; a copy keeps it
+};
+
+// A missing directory counts as empty, and files may vanish during the scan.
+Result<FileTree> scan_tree(const std::string& path);
+// File times are coarse. This waits a few milliseconds, until a write would get a later ctime.
+void wait_for_next_tick(const FileTree& tree);
+
+struct FreeSpace {
+  uint64_t bytes = 0;
+  uint64_t inodes = 0;
+};
+// The path need not exist yet.
+Result<FreeSpace> free_space(const std::string& path);
+
+// A path that cannot be examined may exist.
+bool may_exist(const std::string& path);
+
+}  // namespace shoal::cli::migrate
