@@ -1,0 +1,142 @@
+// Single situations that migration_property_test.cc does not generate.
+#include <gmock/gmock.h>
+
+#include <fstream>
+
+#include "cli/migrate/fakes/fake_fleet.h"
+
+namespace shoal::cli::migrate {
+namespace {
+
+namespace fs = std::filesystem;
+using testing::HasSubstr;
+using testing::Not;
+using Verb = MigrateCommand::Action;
+
+// The service db runs on h2, and has a file in the volume `data`.
+class MigrationCommands : public testing::Test {
+ protected:
+  MigrationCommands() {
+    const std::string on_h2 = Value::array({"node.id==" + docker_.node}).json();
+    deploy("db", {{kMountsPath, volume_mount("data")}, {kConstraintsPath, on_h2}});
+    std::ofstream(docker_.files("data") / "rows") << "1";
+  }
+
+  void deploy(const char* name, const std::map<std::string, std::string>& changes) {
+    fleet_.old_cluster.create("services", at(service_document(name, "", changes), "Spec"));
+    fleet_.old_cluster.let_time_pass();
+  }
+  // Returns a path that leads into Docker's directory through a link.
+  std::string deploy_bind(const char* below_root) {
+    fs::create_directories(docker_.root / below_root);
+    fs::create_directory_symlink(docker_.root, fleet_.root / "link");
+    std::string path = fleet_.root / "link" / below_root;
+    const Value mount = Value::object({{"Type", "bind"}, {"Source", path}, {"Target", "/v"}});
+    deploy("reader", {{kMountsPath, Value::array({mount}).json()}, {kReplicasPath, "0"}});
+    return path;
+  }
+  std::string outcome(const MigrateCommand& command) {
+    const Status done = fleet_.execute(command);
+    return std::string(done ? "ok" : to_string(done.error().code));
+  }
+  static bool runs_on(const FakeDaemon& daemon) {
+    return daemon.containers.size() == 1 && !daemon.containers[0].stopping;
+  }
+
+  std::mt19937 random_{1};
+  FakeFleet fleet_{random_};
+  FakeDaemon& docker_ = fleet_.old_cluster.daemons[1];
+  FakeDaemon& shoal_ = fleet_.new_cluster.daemons[1];
+};
+
+TEST_F(MigrationCommands, ALackOfBytesOrInodesIsFoundBeforeAServiceStops) {
+  const FreeSpace plenty = fleet_.space;
+  for (const Verb verb : {Verb::kRun, Verb::kRollback}) {
+    for (const FreeSpace small : {FreeSpace{4096, plenty.inodes}, FreeSpace{plenty.bytes, 10}}) {
+      fleet_.space = small;
+      EXPECT_EQ(outcome({verb}), "resource_exhausted");
+      EXPECT_THAT(fleet_.printed, HasSubstr("The volumes on h2 need"));
+      EXPECT_TRUE(runs_on(verb == Verb::kRun ? docker_ : shoal_));
+    }
+    fleet_.space = plenty;
+    ASSERT_EQ(outcome({verb}), "ok") << fleet_.printed;
+  }
+}
+
+TEST_F(MigrationCommands, ABindOfAVolumesFilesIsRefusedThroughALink) {
+  deploy_bind("volumes/data/_data");
+  EXPECT_EQ(outcome({Verb::kRun}), "internal");
+  EXPECT_THAT(fleet_.printed, HasSubstr("would go with Docker"));
+}
+
+TEST_F(MigrationCommands, FinishNamesADirectoryOfDockersThatAServiceStillBinds) {
+  const std::string path = deploy_bind("appdata");
+  ASSERT_EQ(outcome({Verb::kRun}), "ok") << fleet_.printed;
+  EXPECT_EQ(outcome({Verb::kFinish}), "ok");
+  EXPECT_THAT(fleet_.printed, HasSubstr(path + " on h2"));
+  EXPECT_THAT(fleet_.printed, Not(HasSubstr("remove Docker")));
+}
+
+TEST_F(MigrationCommands, ARollbackNeedsTheImageBeforeItRemovesTheService) {
+  ASSERT_EQ(outcome({Verb::kRun}), "ok");
+  docker_.images.clear();
+  const auto images = std::exchange(shoal_.images, {});
+  EXPECT_EQ(outcome({Verb::kRollback}), "internal");
+  EXPECT_THAT(fleet_.printed, HasSubstr("`docker pull web:1` on h2"));
+  EXPECT_TRUE(runs_on(shoal_));
+  shoal_.images = images;
+  EXPECT_EQ(outcome({Verb::kRollback}), "ok");
+  EXPECT_TRUE(runs_on(docker_));
+}
+
+TEST_F(MigrationCommands, AnImageOfShoalsWithTheSameNameIsKept) {
+  shoal_.images["web:1"] = "sha256:abc";
+  ASSERT_EQ(outcome({Verb::kRun}), "ok");
+  EXPECT_EQ(shoal_.images["web:1"], "sha256:0");
+  EXPECT_EQ(shoal_.images["web:migrated-abc"], "sha256:abc");
+}
+
+TEST_F(MigrationCommands, ASilentNodeBlocksEachCommandUntilItIsGivenUp) {
+  fleet_.silent = {"h3"};
+  for (const Verb verb : {Verb::kRun, Verb::kRollback, Verb::kRun, Verb::kFinish}) {
+    EXPECT_EQ(outcome({verb}), "internal");
+    EXPECT_THAT(fleet_.printed, HasSubstr("`--give-up h3`"));
+    ASSERT_EQ(outcome({.action = verb, .give_up = {"h3"}}), "ok") << fleet_.printed;
+  }
+  EXPECT_THAT(fleet_.printed, Not(HasSubstr("Shoal has everything")));
+}
+
+TEST_F(MigrationCommands, ARollbackNoticesDataOnANodeThatOnlyShoalHas) {
+  fleet_.old_cluster.daemons[2].node = "";
+  auto& nodes = fleet_.old_cluster.objects["nodes"];
+  nodes.erase(std::prev(nodes.end()));
+  ASSERT_EQ(outcome({Verb::kRun}), "ok") << fleet_.printed;
+  fs::create_directories(fleet_.new_cluster.daemons[2].files("data"));
+  EXPECT_EQ(outcome({Verb::kRollback}), "internal");
+  EXPECT_THAT(fleet_.printed, HasSubstr("h3 has a volume of these services"));
+}
+
+TEST_F(MigrationCommands, ARollbackTakesNoVolumeFromAnIdleServiceOfShoals) {
+  ASSERT_EQ(outcome({Verb::kRun}), "ok");
+  const Value dump =
+      service_document("dump", "", {{kMountsPath, volume_mount("data")}, {kReplicasPath, "0"}});
+  fleet_.new_cluster.create("services", at(dump, "Spec"));
+  EXPECT_EQ(outcome({Verb::kRollback}), "internal");
+  EXPECT_THAT(fleet_.printed, HasSubstr("Shoal's service dump mounts the volume data"));
+}
+
+TEST_F(MigrationCommands, AFlagThatNamesNothingIsRefused) {
+  for (MigrateCommand command :
+       std::vector<MigrateCommand>{{.give_up = {"h2"}},
+                                   {.use_docker = {"data"}},
+                                   {.use_shoal = {"data@h1"}},
+                                   {.use_docker = {"data@h2"}, .use_shoal = {"data@h2"}},
+                                   {.discard_anonymous = {"bd"}}}) {
+    command.action = Verb::kRun;
+    EXPECT_EQ(outcome(command), "invalid_argument");
+  }
+  EXPECT_TRUE(runs_on(docker_));
+}
+
+}  // namespace
+}  // namespace shoal::cli::migrate
