@@ -86,6 +86,9 @@ foreach(suite IN ITEMS fast_path floating libnetwork multicast own_settings runt
   set_tests_properties(lan_${suite} PROPERTIES LABELS lan TIMEOUT 2400 SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
+add_test(NAME data_migration_28 COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/migration_long_test.py -v)
+set_tests_properties(data_migration_28 PROPERTIES LABELS data TIMEOUT 2400 SKIP_RETURN_CODE 77
+  ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin;SHOAL_SWARM_DOCKER=28")
 # Users' data through failures, recoveries and the remedies that Shoal prints.
 foreach(suite IN ITEMS postgres false_alarms migration recovery remedies rollback shutdown slots state_files)
   add_test(NAME data_${suite} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_long_test.py -v)

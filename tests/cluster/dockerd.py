@@ -69,10 +69,11 @@ class LabDockerd:
     """dockerd and its containerd on a lab host, with the image `box`. Call it like `docker`.
 
     They share the host's mount namespace with shoald, and use their default paths in the host's
-    own /run. `settings` are added to daemon.json; they apply from the next start().
+    own /run. `settings` are added to daemon.json; they apply from the next start(). `programs` is a
+    directory with a newer dockerd than Debian's.
     """
 
-    def __init__(self, lab, host, live_restore=False, settings=None):
+    def __init__(self, lab, host, live_restore=False, settings=None, programs=None):
         self.lab, self.host = lab, host
         self.directory = Path(lab.env(host)["LOG"]).parent / "docker"
         self.cgroup = f"shoal-{lab.name}-{host}-docker"
@@ -87,6 +88,9 @@ class LabDockerd:
         (self.directory / "bin").mkdir(parents=True)
         (self.directory / "bin/modprobe").symlink_to(shutil.which("true"))
         self.path = f"{self.directory}/bin:{PACKAGE}/sbin:{PACKAGE}/bin"
+        if programs:
+            self.path = f"{programs}:{self.path}"
+            del self.settings["deprecated-key-path"]
         (self.directory / "containerd.toml").write_text(
             f"version = 2\ndisabled_plugins = {json.dumps(containers.UNUSED_PLUGINS)}\n")
         containers.root_file_system(self.directory / "box.tar")

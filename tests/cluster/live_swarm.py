@@ -5,6 +5,8 @@ To try `shoal migrate` by hand, run this file as root. It deploys the stack `sho
 enter a host, and removes everything on SIGINT or SIGTERM. With --join, it also creates the Shoal
 cluster. Swarm's virtual IPs and routing mesh need IPVS, which not every kernel has, so the services
 use the endpoint mode dnsrr and publish their ports in host mode.
+
+With SHOAL_SWARM_DOCKER=28, the hosts run that version of dockerd, and all three are managers.
 """
 import json
 import os
@@ -12,17 +14,30 @@ import shlex
 import signal
 import sys
 import tempfile
+import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import dockerd
 from containers import ContainerdTest
 from docker_api import Api
-from lab import run, wait_until
+from lab import SKIPPED, run, wait_until
 from registry import PASSWORD, USER, Registry
 from swarm_shop import START_SECONDS, Shop
 
 INSECURE = {"insecure-registries": ["192.168.0.0/16"]}  # The lab's subnet depends on its name.
+NEWER_DOCKER = os.environ.get("SHOAL_SWARM_DOCKER")
+
+
+def newer_programs():
+    if not NEWER_DOCKER:
+        return None
+    fetched = run(Path(__file__).resolve().parents[2] / "deploy/fetch-newer", "docker",
+                  NEWER_DOCKER, "sid", "forky", check=False, timeout=600)
+    if fetched.returncode == SKIPPED:
+        raise unittest.SkipTest(fetched.stderr)
+    assert fetched.returncode == 0, fetched.stderr
+    return fetched.stdout.splitlines()[-1]
 
 
 class Cluster:
@@ -94,12 +109,13 @@ class Cluster:
 
 
 class LiveSwarm(ContainerdTest):
-    """h1 is the Swarm's manager and runs a private registry. Every dockerd has the image `box`."""
+    """h1 is a Swarm manager and runs a private registry. Every dockerd has the image `box`."""
     HOSTS = 3
     JOIN = False
 
     @classmethod
     def setUpClass(cls):
+        cls.programs = newer_programs()
         config = tempfile.NamedTemporaryFile("w", suffix=".json")
         cls.addClassCleanup(config.close)
         json.dump(INSECURE, config)
@@ -130,7 +146,8 @@ class LiveSwarm(ContainerdTest):
     @classmethod
     def start_swarm(cls):
         def start(host):
-            cls.dockerds[host] = dockerd.LabDockerd(cls.lab, host, settings=INSECURE)
+            cls.dockerds[host] = dockerd.LabDockerd(cls.lab, host, settings=INSECURE,
+                                                    programs=cls.programs)
             # dockerd sets this policy on a real host, where it is the first to enable forwarding.
             cls.lab.on(host, "iptables", "-P", "FORWARD", "DROP")
 
@@ -141,7 +158,9 @@ class LiveSwarm(ContainerdTest):
             host: Api(f"/proc/{daemon.process.pid}/root/run/docker.sock", version="1.41")
             for host, daemon in cls.dockerds.items()})
         cls.swarm.docker("swarm", "init", "--advertise-addr", cls.addresses["h1"])
-        token = cls.swarm.docker("swarm", "join-token", "-q", "worker").stdout.strip()
+        assert cls.swarm.api("GET", "/version")["Version"].startswith(NEWER_DOCKER or "")
+        role = "manager" if NEWER_DOCKER else "worker"
+        token = cls.swarm.docker("swarm", "join-token", "-q", role).stdout.strip()
         for host in cls.hosts[1:]:
             cls.swarm.docker("swarm", "join", "--token", token, f"{cls.addresses['h1']}:2377",
                              host=host)
@@ -167,6 +186,8 @@ class LiveSwarm(ContainerdTest):
             cls.lab.on(host, *shlex.split(join))
         wait_until(lambda: [node["Status"]["State"] for node in cls.shoal.api("GET", "/nodes")]
                    == ["ready"] * cls.HOSTS, "all nodes are ready")
+        if NEWER_DOCKER:
+            cls.lab.shoal("h1", "node", "promote", *cls.hosts[1:])
         cls.joined = True
 
 

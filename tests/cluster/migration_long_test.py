@@ -280,6 +280,67 @@ class Migration(LiveSwarm):
             after, = self.starts(self.swarm, "undone").values()
             self.assertGreaterEqual(len(after), len(before))
 
+    def follow_refusal(self, pattern, *words):
+        """Repeats a refused command with the printed flag that matches `pattern`."""
+        flag = re.search(f"`({pattern})`", self.assert_stops_nothing(*words, "--yes"))[1]
+        return self.migrate(*words, "--yes", *flag.split())
+
+    def test_8a_both_copies_of_a_volume_are_kept_and_a_silent_node_blocks(self):
+        self.prepare_short_case()
+        self.remove_later("volumes", "split_data", "split_data.from-docker")
+        self.deploy("split", box("data", placement=ON_H2), volumes={"data": {}})
+        self.lab("stop", "h3")
+        try:
+            self.follow_refusal("--give-up h3", "run", "split")
+        finally:
+            self.lab("start", "h3")
+        wait_until(lambda: "Not seen" not in self.lab.on(
+            "h1", "shoal", "migrate", "check", "split", check=False).stdout, "h3 answers")
+        self.starts(self.shoal, "split")
+        (self.swarm.volume("h2", "split_data") / "late").write_text("a nightly job")
+
+        self.assertIn("split_data", self.assert_stops_nothing("finish", "split", "--yes"))
+        self.follow_refusal("--use-shoal split_data@h2", "rollback", "split")
+        self.assertEqual(self.starts(self.swarm, "split"), {1: ["1"] * 3})
+        self.assertEqual((self.swarm.volume("h2", "split_data.from-docker") / "late").read_text(),
+                         "a nightly job")
+
+    def test_8b_an_anonymous_volume_and_a_changed_secret_need_a_decision(self):
+        self.prepare_short_case()
+        self.remove_later("secrets", "token")
+        self.swarm.docker("secret", "create", "token", "-", stdin="Swarm's")
+        self.shoal.docker("secret", "create", "token", "-", stdin="outdated")
+        self.deploy("slip", {**box(), "volumes": ["/data"], "secrets": ["token"]},
+                    secrets={"token": {"external": True}})
+        self.assertIn("`--discard-anonymous slip_app`", self.assert_stops_nothing("check", "slip"))
+        words = ("slip", "--discard-anonymous", "slip_app")
+        refusal = self.assert_stops_nothing("run", *words, "--yes")
+        self.lab.on("h1", *re.search("`(shoal secret rm .*?)`", refusal)[1].split())
+        self.migrate("run", *words, "--yes")
+        self.assertEqual(self.shoal.execute("slip_app", "cat", "/run/secrets/token"),
+                         {1: "Swarm's"})
+
+        (self.files / "token").write_text("rotated")
+        self.lab.shoal("h1", "secret", "update", "token", self.files / "token")
+        self.starts(self.shoal, "slip")
+        self.assertIn("--discard-anonymous", self.assert_stops_nothing("rollback", "slip", "--yes"))
+        self.follow_refusal("--use-docker secret:token", "rollback", *words)
+
+    def test_8c_an_encrypted_network_does_not_become_cleartext(self):
+        self.prepare_short_case()
+        self.remove_later("networks", "vault")
+        self.addCleanup(self.remove, "sealed")
+        self.swarm.docker("network", "create", "-d", "overlay", "-o", "encrypted", "vault")
+        self.shoal.docker("network", "create", "-d", "overlay", "vault")
+        # Swarm's encryption needs ESP, so no task runs.
+        self.swarm.docker("service", "create", "-d", "--no-resolve-image", "--replicas", "0",
+                          "--label", "com.docker.stack.namespace=sealed", "--name", "sealed_app",
+                          "--network", "vault", "box")
+        refusal = self.assert_stops_nothing("run", "sealed", "--yes")
+        self.lab.on("h1", *re.search("`(shoal network rm .*?)`", refusal)[1].split())
+        self.migrate("run", "sealed", "--yes")
+        self.assertIn("encrypted", self.shoal.api("GET", "/networks/vault")["Options"])
+
     def assert_shop_runs_in(self, cluster):
         """Call this when a command has returned: it has waited for the tasks."""
         self.assertEqual(set(cluster.tasks()), PLACES)
