@@ -9,7 +9,6 @@ add_custom_target(version_source BYPRODUCTS ${version_source} COMMENT "Reading t
 # The part of the runtime that the command line needs.
 shoal_library(base_process SHELL
   SOURCES runtime/duration.cc runtime/files.cc runtime/program.cc runtime/prompt.cc runtime/spawn.cc
-         
           runtime/standard_streams.cc runtime/until.cc
   ALONE ${version_source}
   DEPS base_types)
@@ -17,9 +16,11 @@ add_dependencies(base_process version_source)
 
 shoal_library(base_tar SHELL FOLDERS tar ALONE tar/decompress.cc DEPS base_types shoal_libarchive)
 shoal_library(base_runtime SHELL HOT FOLDERS . EXCEPT rpc
-  DEPS base_crypto base_process base_template Boost::headers shoal_spdlog Threads::Threads)
+  DEPS base_crypto base_process base_template Boost::headers Threads::Threads)
+# Only the log compiles fmt's implementation. Its callers need just the declarations.
+target_link_libraries(base_runtime PRIVATE shoal_spdlog)
 shoal_library(base_rpc SHELL FOLDERS rpc DEPS base_runtime shoal_grpc)
 
 shoal_test(base_test FOLDERS .
   EMULATED "types/|codec/|crypto/|runtime/"
-  DEPS base_rpc base_tar)
+  DEPS base_rpc base_tar shoal_spdlog)

@@ -32,6 +32,12 @@ if(compilers LESS 1)
 endif()
 set_property(GLOBAL APPEND PROPERTY JOB_POOLS compilers=${compilers})
 set(CMAKE_JOB_POOL_COMPILE compilers)
+# GCC spends a tenth of its time collecting garbage. With enough memory, it starts that at 1.5 GB.
+cmake_host_system_information(RESULT cpus QUERY NUMBER_OF_LOGICAL_CORES)
+math(EXPR megabytes_per_job "${megabytes} / (${cpus} + 2)")
+if(megabytes_per_job GREATER 3500)
+  add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1500000>)
+endif()
 
 add_compile_options(-Wall -Wextra -Wno-maybe-uninitialized -Wno-missing-field-initializers)
 if(SHOAL_WERROR)

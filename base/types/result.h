@@ -8,7 +8,9 @@
 //   function
 #pragma once
 
+#include <new>
 #include <optional>
+#include <type_traits>
 #include <utility>
 #include <variant>
 
@@ -20,23 +22,38 @@ namespace shoal {
 template <typename T>
 class [[nodiscard]] Result {
  public:
-  Result(T value) : state_(std::in_place_index<0>, std::move(value)) {}      // NOLINT: implicit
-  Result(Error error) : state_(std::in_place_index<1>, std::move(error)) {}  // NOLINT: implicit
+  Result(T value) : value_(std::move(value)), ok_(true) {}       // NOLINT: implicit
+  Result(Error error) : error_(std::move(error)), ok_(false) {}  // NOLINT: implicit
+  Result(const Result& other) requires std::is_copy_constructible_v<T> : ok_(other.ok_) {
+    if (ok_) {
+      new (&value_) T(other.value_);
+    } else {
+      new (&error_) Error(other.error_);
+    }
+  }
+  Result(Result&& other) noexcept { take(other); }
+  // The parameter is a copy, so it may come from the value that it replaces.
+  Result& operator=(Result other) noexcept {
+    destroy();
+    take(other);
+    return *this;
+  }
+  ~Result() { destroy(); }
 
-  bool ok() const { return state_.index() == 0; }
+  bool ok() const { return ok_; }
   explicit operator bool() const { return ok(); }
 
   T& value() & {
     SHOAL_CHECK(ok(), "value() of a failed Result");
-    return std::get<0>(state_);
+    return value_;
   }
   const T& value() const& {
     SHOAL_CHECK(ok(), "value() of a failed Result");
-    return std::get<0>(state_);
+    return value_;
   }
   T&& value() && {
     SHOAL_CHECK(ok(), "value() of a failed Result");
-    return std::get<0>(std::move(state_));
+    return std::move(value_);
   }
   T& operator*() & { return value(); }
   const T& operator*() const& { return value(); }
@@ -46,11 +63,32 @@ class [[nodiscard]] Result {
 
   const Error& error() const {
     SHOAL_CHECK(!ok(), "error() of a successful Result");
-    return std::get<1>(state_);
+    return error_;
   }
 
  private:
-  std::variant<T, Error> state_;
+  void take(Result& other) {
+    ok_ = other.ok_;
+    if (ok_) {
+      new (&value_) T(std::move(other.value_));
+    } else {
+      new (&error_) Error(std::move(other.error_));
+    }
+  }
+  void destroy() {
+    if (ok_) {
+      value_.~T();
+    } else {
+      error_.~Error();
+    }
+  }
+
+  // A std::variant instantiates dozens of templates for each T, which slows down the build.
+  union {
+    T value_;
+    Error error_;
+  };
+  bool ok_;
 };
 
 template <>

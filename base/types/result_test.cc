@@ -30,6 +30,22 @@ TEST(Result, HoldsMoveOnlyValues) {
   EXPECT_EQ(*taken, 7);
 }
 
+TEST(Result, CopiesAndAssignmentsOwnEachValueOnce) {
+  static_assert(!std::is_copy_constructible_v<Result<std::unique_ptr<int>>>);
+  const auto value = std::make_shared<int>();
+  Result<std::shared_ptr<int>> one = value;
+  auto other = one;
+  EXPECT_EQ(value.use_count(), 3);
+  one = not_found("gone");
+  one = one.error();
+  EXPECT_EQ(value.use_count(), 2);
+  std::swap(one, other);
+  EXPECT_EQ(*one, value);
+  one = other;
+  EXPECT_EQ(one.error().message, "gone");
+  EXPECT_EQ(value.use_count(), 1);
+}
+
 TEST(Result, ErrorValueOfSuccessIsABug) {
   EXPECT_DEATH((void)half(2).error(), "error\\(\\) of a successful Result");
 }

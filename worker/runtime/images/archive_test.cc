@@ -1,11 +1,12 @@
 // Tests archive_files and archive_images. tests/cluster/load_images_test.py covers compression.
-#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <filesystem>
 #include <fstream>
+#include <iomanip>
 #include <numeric>
+#include <sstream>
 
 #include "worker/runtime/images/archive_images.h"
 
@@ -31,14 +32,18 @@ std::string tar_member(const Member& member) {
   const auto put = [&](size_t at, const std::string& text) {
     header.replace(at, text.size(), text);
   };
+  const auto octal = [](int width, auto number) {
+    return (std::ostringstream() << std::oct << std::setfill('0') << std::setw(width) << number)
+        .str();
+  };
   put(0, member.name);
-  put(124, fmt::format("{:011o}", data.size()));
+  put(124, octal(11, data.size()));
   put(148, std::string(8, ' '));
   header[156] = member.kind;
   if (member.kind != Member::kFile) put(157, member.content);
   put(257, "ustar");
   put(263, "00");
-  put(148, fmt::format("{:07o}", std::accumulate(header.begin(), header.end(), 0)));
+  put(148, octal(7, std::accumulate(header.begin(), header.end(), 0)));
   data.resize((data.size() + kTarBlock - 1) / kTarBlock * kTarBlock);
   return header + data;
 }
