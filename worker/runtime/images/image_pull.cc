@@ -30,6 +30,10 @@ constexpr std::chrono::minutes kStallTime{2};
 constexpr std::chrono::hours kMaxDownloadTime{12};
 // A pull starts over if its tag is pushed again meanwhile.
 constexpr int kMaxPullRounds = 3;
+// skopeo compares a layer with its size only at the end, so an endless one would fill the disk. It
+// also stores the documents, and under a trust policy it may find another image with the name.
+constexpr uint64_t kSpareBytes = uint64_t{16} << 20;
+constexpr uint64_t kSpareBytesWithPolicy = uint64_t{16} << 30;
 
 Error no_matching_manifest(const std::vector<IndexEntry>& entries, const ImagePlatform& wanted) {
   std::string offered;
@@ -185,15 +189,20 @@ class ImagePull {
     std::error_code ignored;
     std::filesystem::remove_all(directory_ + "/layout", ignored);
     std::vector<Blob> layers;
+    uint64_t max_bytes = reader.needs_policy_check() ? kSpareBytesWithPolicy : kSpareBytes;
     for (const Blob& layer : image.manifest.layers) {
+      max_bytes += static_cast<uint64_t>(layer.size);
       const bool listed = std::ranges::find(layers, layer.digest, &Blob::digest) != layers.end();
       if (missing_.contains(layer.digest) && !listed) layers.push_back(layer);
     }
     last_change_ = std::chrono::steady_clock::now();
-    auto downloaded = reader.download(image.manifest_text, layers, directory_, [this] {
+    bool exceeded = false;
+    auto downloaded = reader.download(image.manifest_text, layers, directory_, [&] {
       report_download();
-      return std::chrono::steady_clock::now() - last_change_ < kStallTime;
+      exceeded = exceeded || last_bytes_ > max_bytes;
+      return !exceeded && std::chrono::steady_clock::now() - last_change_ < kStallTime;
     });
+    if (exceeded) return data_loss("the registry sent more data than the image's manifest lists");
     if (downloaded) report_download();
     return downloaded;
   }
