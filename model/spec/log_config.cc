@@ -184,7 +184,7 @@ Status check_log_driver(const std::string& name) {
     return ok_status();
   }
   // Clients compare this whole message.
-  return invalid_argument("logger: no log driver named '" + name + "' is registered");
+  return invalid_argument("logger: no log driver named '" + excerpt(name) + "' is registered");
 }
 
 Result<bool> set_typed_log_option(const std::string& key, const std::string& text,
