@@ -16,7 +16,7 @@ class Ipv6Sysctl(DockerTest):
         super().setUpClass()
         for number, driver in enumerate(("bridge", "overlay")):
             cls.lab.shoal("h1", "network", "create", "-d", driver, "--ipv6", "--subnet",
-                          f"fd00:77:{number}::/64", f"on-{driver}")
+                          f"fd00:77:{number}::/64", "--attachable", f"on-{driver}")
 
     def serve(self, name, network, *flags):
         self.docker("run", "-d", "--name", name, "--network", network, *flags, *SERVER)

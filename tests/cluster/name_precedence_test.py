@@ -11,7 +11,8 @@ class NamePrecedence(DockerTest):
     HOSTS = 2
 
     def create(self, driver, name):
-        created = self.lab.shoal("h1", "network", "create", "-d", driver, name).stdout.strip()
+        created = self.lab.shoal("h1", "network", "create", "-d", driver, "--attachable",
+                                 name).stdout.strip()
         self.addCleanup(self.lab.shoal, "h1", "network", "rm", created)
         return created
 

@@ -94,5 +94,37 @@ class OlderLeader(ReleasedLab, DockerTest):
                       PolicyUpgrade.run_container(self, "h2").stderr)
 
 
+class StoredMistakes(ReleasedLab, DockerTest):
+    RELEASE = RELEASES[2]
+    HOSTS = 1
+    RULES = "shoal.allow.in=api:80,443"
+
+    def deploy(self, container):
+        stack = self.files / "stack.yml"
+        stack.write_text(f"""
+            version: "3.8"
+            services: {{db: {{image: busybox, deploy: {{replicas: 0, labels: ["{self.RULES}"]}}}}}}
+            networks: {{default: {{attachable: true, driver_opts: {{encrypt: "true"}}}}}}""")
+        self.docker("stack", "deploy", "--resolve-image=never", "-c", stack, "shop")
+        self.docker("create", "--name", container, "--network=shop_default", "-l", self.RULES,
+                    "-l", "com.docker.compose.service=tool", *SLEEP)
+
+    def test_mistakes_that_0_3_0_stored_warn_and_can_be_repeated(self):
+        self.deploy("old")
+        bridge = ("network", "create", "-d", "bridge", "-o", "icc=false", "near")
+        self.docker(*bridge)
+        self.replace_daemon("h1", BIN)
+        for words in ('option "encrypt"', 'option "icc"', '"shop_db": rule "443" of label',
+                      'container "old"'):
+            wait_until(lambda words=words: words in PolicyUpgrade.warnings(self, "h1"), words)
+        self.deploy("new")
+        self.assertIn("already exists", self.docker(*bridge, check=False).stderr)
+        self.assertIn("not a port",
+                      self.docker("create", "-l", self.RULES, *SLEEP, check=False).stderr)
+        self.docker("network", "rm", "near")
+        self.docker(*bridge[:-2], "com.docker.network.bridge.enable_icc=false", "near")
+        self.assertNotIn('network "near"', PolicyUpgrade.warnings(self, "h1"))
+
+
 if __name__ == "__main__":
     main()

@@ -43,6 +43,14 @@ TEST_F(MigrationReview, WhatTheManagersWouldRefuseIsRefusedBeforehand) {
   EXPECT_THAT(verdict("weave"), has_result("cannot move", "driver"));
 }
 
+TEST_F(MigrationReview, AMisspelledOptionIsReportedAndLeftOut) {
+  add_network("back", R"({"Options": {"encrypt": "true", "color": "red"}})");
+  Remarks remarks;
+  const Value request = translate_network(situation_.swarm.networks[0], situation_, remarks);
+  EXPECT_EQ(at(request, "Options").json(), R"({"color":"red"})");
+  EXPECT_THAT(verdict("back"), has_result("differs", "not encrypted"));
+}
+
 TEST_F(MigrationReview, WhatShoalWouldMisreadIsTranslated) {
   add_network("back", R"({"IPAM": {"Config": [{"Subnet": "10.0.1.0/24"}]}, "Options":
       {"encrypted": "false", "com.docker.network.driver.overlay.vxlanid_list": "4097"}})");
