@@ -61,10 +61,12 @@ def networks_and_volumes(send):
     send("DELETE", "/volumes/ID", at="none", force=1)
 
 
-def archive():
+def archive(name="file", content=b""):
+    entry = tarfile.TarInfo(name)
+    entry.size = len(content)
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w") as tar:
-        tar.addfile(tarfile.TarInfo("file"))
+        tar.addfile(entry, io.BytesIO(content))
     return out.getvalue()
 
 
@@ -134,6 +136,16 @@ def containers(send):
     send("GET", "/events", since=begun, until=int(time.time()) + 1)
     for kind in ("containers", "networks", "volumes"):
         send("POST", f"/{kind}/prune")
+
+
+def builds(send):
+    send.api("POST", "/containers/create", {"Image": "busybox"}, name="draft")
+    for name in ("draft", "none"):
+        send("POST", "/commit", {}, container=name, repo="committed")
+    send.api("DELETE", "/containers/draft")
+    context = archive("Dockerfile", b"FROM scratch\nCOPY Dockerfile /\n")
+    send("POST", "/build", context, headers=TAR, t="built")
+    send("POST", "/build/prune")
 
 
 def version_of(send, route):
@@ -218,5 +230,5 @@ def services(send):
 
 
 def send_all(send):
-    for part in (system, images, networks_and_volumes, containers, swarm, services):
+    for part in (system, images, networks_and_volumes, containers, builds, swarm, services):
         part(send)

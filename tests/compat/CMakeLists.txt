@@ -7,11 +7,17 @@ function(shoal_compat_test name label timeout)
 endfunction()
 shoal_compat_test(surface unit 300)
 shoal_compat_test(fixture cluster 900)
+set_property(TEST compat_fixture APPEND PROPERTY ENVIRONMENT SHOAL_QUICK=1)
+add_test(NAME compat_fixture_slow
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/fixture_test.py -v -k LargeStoredData)
+set_tests_properties(compat_fixture_slow PROPERTIES LABELS upgrade TIMEOUT 1800 SKIP_RETURN_CODE 77
+  ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 shoal_compat_test(responses upgrade 600)
 # The first run also builds the releases, with up to two hours for each.
-shoal_compat_test(upgrade upgrade 16200)
+shoal_compat_test(upgrade upgrade 24300)
+shoal_compat_test(side_fixtures upgrade 8100)
 shoal_compat_test(pinning_upgrade upgrade 8100)
-shoal_compat_test(upgrade_streams upgrade 16200)
+shoal_compat_test(upgrade_streams upgrade 24300)
 shoal_compat_test(exec_upgrade upgrade 16200)
 shoal_compat_test(docker_upgrade upgrade 8100)
 shoal_compat_test(file_upgrade upgrade 8100)
@@ -23,4 +29,5 @@ shoal_compat_test(policy_upgrade upgrade 8100)
 shoal_compat_test(task_features_upgrade upgrade 8100)
 set_tests_properties(compat_upgrade compat_docker_upgrade compat_pinning_upgrade compat_upgrade_streams
   compat_log_upgrade compat_exec_upgrade compat_file_upgrade compat_rebalance_upgrade compat_handover_upgrade
-  compat_network_upgrade compat_policy_upgrade compat_task_features_upgrade PROPERTIES RESOURCE_LOCK released_build)
+  compat_network_upgrade compat_policy_upgrade compat_task_features_upgrade compat_side_fixtures
+  compat_fixture_slow PROPERTIES RESOURCE_LOCK released_build)

@@ -54,7 +54,7 @@ class DockerUpgrade(ReleasedLab, ClusterTest):
 
 @for_each_release
 class ReasonsOfErrors(ReleasedLab, ClusterTest):
-    """The releases send their errors without a reason."""
+    """Releases before 0.3.0 send their errors without a reason."""
     HOSTS = 3
     MANAGERS = 3
 

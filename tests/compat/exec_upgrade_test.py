@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """`shoal service exec` names the daemon that is too old, until the cluster is upgraded."""
-from releases import BIN, for_each_release
+from releases import BIN, for_releases
 from containers import ContainerdTest, root_file_system
 from lab import Refused, main, wait_until
 from upgrade_test import ReleasedLab
 
 
-@for_each_release
+@for_releases(until=(0, 2, 0))
 class ExecUpgrade(ReleasedLab, ContainerdTest):
     """h1 is the first leader, and the task runs on the worker h4."""
     HOSTS = 4

@@ -30,6 +30,7 @@ CERT_EXPIRY = f"{10 * 365 * 24}h"
 # containerd stores the container records, the image and the containers' file systems here.
 CONTAINERD_DIRECTORIES = ("io.containerd.metadata.v1.bolt", "io.containerd.content.v1.content",
                           "io.containerd.snapshotter.v1.overlayfs")
+HOST_DIRECTORIES = ("state", "containers", "run/floating", "plugin-store")
 IDENTITY = struct.Struct(">QQ")  # An endpoint record names its namespace by device and inode.
 
 
@@ -73,27 +74,43 @@ def this_machine():
 class FixtureLab(contextlib.ExitStack):
     """Two hosts that are in no cluster, with their own containerd. Concurrent runs take turns."""
     hosts = ["h1", "h2"]
+    CONFIG = None  # the daemons' daemon.json
     addCleanup = contextlib.ExitStack.callback
 
-    def start(self, version):
+    def start(self, version, programs=BIN):
         lock = self.enter_context(open(f"/run/lock/shoal-{LAB_NAME}", "w"))
         fcntl.flock(lock, fcntl.LOCK_EX)
         self.lab = Lab(LAB_NAME)
         self.lab.down()  # A killed run may have left the lab behind.
         self.containerd = Containerd()
         self.callback(self.containerd.stop)
-        self.lab.environment.update(SHOAL_BIN_DIR=str(BIN),
+        self.lab.environment.update(SHOAL_BIN_DIR=str(programs),
                                     SHOAL_LAB_CONTAINERD=str(self.containerd.socket))
+        if self.CONFIG:
+            config = Path(self.enter_context(tempfile.TemporaryDirectory()), "daemon.json")
+            config.write_text(json.dumps(self.CONFIG))
+            self.lab.environment["SHOAL_LAB_CONFIG"] = str(config)
         self.callback(self.lab.down)
         self.lab.up(len(self.hosts), join=False)
         self.root = Path(self.lab.env("h1")["STATE_DIR"]).parents[1]
+        self.prepare(version)
+
+    def prepare(self, version):
         self.scenario = Scenario(self, version)
+
+    def init(self):
+        self.scenario.shoal("h1", f"init --cert-expiry {CERT_EXPIRY} --advertise-addr",
+                            self.scenario.addresses["h1"])
+
+    def join(self):
+        printed = self.scenario.shoal("h1", "join-token worker")
+        self.scenario.shoal("h2", re.search(r"shoal (join .*)", printed)[1])
 
     def _directories(self):
         """Returns {name in the archive: path}."""
         found = {name: self.containerd.directory / "root" / name for name in CONTAINERD_DIRECTORIES}
         return found | {f"{host}/{part}": self.root / host / part
-                        for host in self.hosts for part in ("state", "containers", "run/floating")}
+                        for host in self.hosts for part in HOST_DIRECTORIES}
 
     def _identities(self):
         return {each.name: IDENTITY.pack(*map(int, self.lab.on(
@@ -111,9 +128,8 @@ class FixtureLab(contextlib.ExitStack):
 
     def save(self, release):
         scenario, shoal = self.scenario, self.scenario.shoal
-        shoal("h1", f"init --advertise-addr {scenario.addresses['h1']} --cert-expiry {CERT_EXPIRY}")
-        token = shoal("h1", "join-token worker -q")
-        shoal("h2", f"join --token {token} {scenario.addresses['h1']}:2377")
+        self.init()
+        self.join()
         scenario.fill()
         scenario.check_traffic()
         scenario.check_endpoint_options()
@@ -123,6 +139,9 @@ class FixtureLab(contextlib.ExitStack):
         scenario.attach(scenario.local, "dual")
         self.lab("stop", "h1")
         shoal("h2", "detach --force dual local")
+        self.save_files(release, answers)
+
+    def save_files(self, release, answers):
         with self._stopped(), tarfile.open(release / "state.tar.xz", "w:xz") as tar:
             for host in self.hosts:
                 replace_host_record(self.root / host / "state", machine="none", boot="earlier")
@@ -153,18 +172,22 @@ class FixtureLab(contextlib.ExitStack):
         self.scenario.loaded = True
         saved = json.loads((release / "namespaces.json").read_text())
         identities = {bytes.fromhex(saved[name]): new for name, new in self._identities().items()}
-        for pattern in ("attachments", "*endpoints/*"):
+        for pattern in ("attachments*", "*endpoints*/*"):
             for file in self.root.glob(f"h*/state/{pattern}"):
                 relocate(file, identities)
+
+
+def record(kind, target):
+    target = target.resolve()
+    if (target / "state.tar.xz").exists():
+        sys.exit(f"{target} already has a fixture; a release's fixture must never be regenerated")
+    target.mkdir(parents=True, exist_ok=True)
+    with kind() as fixture:
+        fixture.start(version_of(BIN))
+        fixture.save(target)
 
 
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    target = Path(sys.argv[1]).resolve()
-    if (target / "state.tar.xz").exists():
-        sys.exit(f"{target} already has a fixture; a release's fixture must never be regenerated")
-    target.mkdir(exist_ok=True)
-    with FixtureLab() as fixture:
-        fixture.start(version_of(BIN))
-        fixture.save(target)
+    record(FixtureLab, Path(sys.argv[1]))

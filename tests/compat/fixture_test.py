@@ -5,15 +5,14 @@ import shutil
 import sys
 import unittest
 
-from releases import BIN, for_each_release
+from releases import BIN, for_releases
 from fixture import FixtureLab
-from lab import main, run
+from lab import main, run, slow
 from part import wait_for
 from scenario import SECRET, SERVICE_PORT, address
 
 
-@for_each_release
-class StoredData(unittest.TestCase):
+class FixtureChecks:
     def in_a_new_lab(self, check):
         data = self.RELEASE.data
         with FixtureLab() as fixture:
@@ -25,13 +24,7 @@ class StoredData(unittest.TestCase):
                     print(f"--- {host}\n{fixture.lab.log(host)}", file=sys.stderr)
                 raise
 
-    def test_the_state_directories_open_whole(self):
-        self.in_a_new_lab(self.check_state)
-
-    def test_the_backup_restores_whole(self):
-        self.in_a_new_lab(self.check_backup)
-
-    def check_state(self, fixture, release, answers):
+    def check_first_start(self, fixture, release, answers):
         lab, scenario = fixture.lab, fixture.scenario
         fixture.load(release)
         run(BIN / "shoal-state", "check", fixture.root / "h1/state")
@@ -44,6 +37,10 @@ class StoredData(unittest.TestCase):
         scenario.check_traffic()
         wait_for(lambda: "local" in lab.endpoint_names("h1", "dual"), False,
                  "the worker releases the lease that was pending")
+
+    def check_state(self, fixture, release, answers):
+        lab, scenario = fixture.lab, fixture.scenario
+        self.check_first_start(fixture, release, answers)
         # The second start reads whatever the first start migrated.
         lab("kill", "all")
         lab("start", "all")
@@ -75,6 +72,29 @@ class StoredData(unittest.TestCase):
         self.assertEqual(lease["Addresses"], [address("plain", "h2") + "/24"])
         wait_for(lambda: scenario.fetch("h1", SERVICE_PORT, "word"), SECRET,
                  "the restored service runs with its secret")
+
+
+@for_releases(until=(0, 2, 0))
+class StoredData(FixtureChecks, unittest.TestCase):
+    def test_the_state_directories_open_whole(self):
+        self.in_a_new_lab(self.check_state)
+
+    def test_the_backup_restores_whole(self):
+        self.in_a_new_lab(self.check_backup)
+
+
+@for_releases(since=(0, 3, 0))
+class LargeStoredData(FixtureChecks, unittest.TestCase):
+    def test_the_state_directories_open_whole(self):
+        self.in_a_new_lab(self.check_first_start)
+
+    @slow
+    def test_the_state_survives_restarts_and_changes(self):
+        self.in_a_new_lab(self.check_state)
+
+    @slow
+    def test_the_backup_restores_whole(self):
+        self.in_a_new_lab(self.check_backup)
 
 
 if __name__ == "__main__":

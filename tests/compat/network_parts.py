@@ -83,13 +83,8 @@ class NetworkPlugin(Part):
         super().__init__(scenario)
         self.calls = scenario.directory / "calls"
         self._allocate("10.88.0.9/24")
-        plugin = self.lab.start(self.worker, "python3", "-B",
-                                SOURCE / "tests/cluster/scripted_plugin.py",
-                                "/run/docker/plugins/scripted.sock", scenario.directory)
-        scenario.test.addCleanup(plugin.communicate)
-        scenario.test.addCleanup(plugin.kill)
-        if plugin.stdout.readline() != "ready\n":
-            raise Refused(f"the plugin did not start: {plugin.stderr.read()}")
+        self.start_plugin(SOURCE / "tests/cluster/scripted_plugin.py", "scripted",
+                          scenario.directory)
 
     def _allocate(self, address):
         """Fixes the plugin's answers, because its own pools do not outlive its process."""

@@ -51,10 +51,20 @@ class Part:
     one.
     """
     SINCE = None  # the version of the first release that has this data
+    UNTIL = None  # the version of the last release that can create it, if later ones refuse to
 
     def __init__(self, scenario):
         self.scenario, self.lab, self.shoal = scenario, scenario.lab, scenario.shoal
         self.manager, self.worker = scenario.manager, scenario.worker
+
+    def start_plugin(self, program, name, directory):
+        """Runs a plugin on the worker until the test ends."""
+        plugin = self.lab.start(self.worker, "python3", "-B", program,
+                                f"/run/docker/plugins/{name}.sock", directory)
+        self.scenario.test.addCleanup(plugin.communicate)
+        self.scenario.test.addCleanup(plugin.kill)
+        if plugin.stdout.readline() != "ready\n":
+            raise Refused(f"the plugin did not start: {plugin.stderr.read()}")
 
     def create(self):
         raise NotImplementedError

@@ -2,13 +2,13 @@
 """A drain can be waited for during an upgrade, and a rebalance needs only upgraded managers."""
 import json
 
-from releases import BIN, for_each_release
+from releases import BIN, for_releases
 from containers import ContainerdTest, root_file_system
 from lab import main, wait_until
 from upgrade_test import ReleasedLab
 
 
-@for_each_release
+@for_releases(until=(0, 2, 0))
 class RebalanceUpgrade(ReleasedLab, ContainerdTest):
     """h1 is the first leader, and the worker h4 stays old."""
     HOSTS = 4

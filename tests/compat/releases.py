@@ -53,15 +53,22 @@ class Release:
 
 
 # The releases, oldest first.
-RELEASES = [Release((0, 1, 0), "f928c5a"), Release((0, 2, 0), "f571269")]
+RELEASES = [Release((0, 1, 0), "f928c5a"), Release((0, 2, 0), "f571269"),
+            Release((0, 3, 0), "e4e11fe")]
 
 
-def for_each_release(template):
+def for_each_release(template, releases=RELEASES):
     """Replaces a test class by one subclass for each release, such as Upgrade_0_2_0.
 
     Each subclass has the attribute RELEASE.
     """
-    for release in RELEASES:
+    for release in releases:
         name = f"{template.__name__}_{str(release).replace('.', '_')}"
         members = {"RELEASE": release, "__module__": template.__module__}
         setattr(sys.modules[template.__module__], name, type(name, (template,), members))
+
+
+def for_releases(since=RELEASES[0].version, until=RELEASES[-1].version):
+    """Returns for_each_release() for a range of versions, which includes both ends."""
+    chosen = [release for release in RELEASES if since <= release.version <= until]
+    return lambda template: for_each_release(template, chosen)

@@ -9,8 +9,10 @@ import tempfile
 from pathlib import Path
 
 import cluster_parts
+import container_parts
 import docker_parts
 import network_parts
+import service_parts
 from part import ECHO_PORT, HTTPD, WITH_BUSYBOX, wait_for, write_image
 from docker_api import Api
 from lab import Refused, wait_until
@@ -19,19 +21,24 @@ from workload import Workload
 PARTS = (cluster_parts.RotatedCa, cluster_parts.ClusterSettings, cluster_parts.PinnedImage,
          cluster_parts.ReusedAddress, cluster_parts.RetiredNetwork, docker_parts.Stack,
          docker_parts.DockerContainers, network_parts.CniEndpoint, network_parts.DockerPlugin,
-         network_parts.NetworkPlugin, network_parts.FloatingAddress)
+         network_parts.NetworkPlugin, network_parts.FloatingAddress, service_parts.Policy,
+         service_parts.Mistakes, service_parts.FloatingIp, service_parts.StableSlot,
+         service_parts.FileVersions, service_parts.UpdateHistory, container_parts.LogDrivers,
+         container_parts.CommittedImage, container_parts.VolumePlugin)
 SECRET, CONFIG, VOLUME_FILE = "open sesame\n", "colour = teal\n", "kept\n"
 SERVICE_PORT, CONTAINER_PORT, BRIDGE_PORT, OVERLAY_PORT = 8080, 8081, 8082, 8083
 OVERLAYS = {"plain": "10.20.0", "encrypted": "10.21.0", "dual": "10.22.0"}
 # These fields describe the program, the machine or the moment, and not what was stored.
 VOLATILE = {"Version", "UpdatedAt", "Engine", "EngineVersion", "Kernel", "Features", "Platform",
             "Leader", "Notes", "Usage", "Containers", "ServiceStatus", "Health", "Peers",
-            "AppArmorProfile", "MaskedPaths"}
+            "AppArmorProfile", "MaskedPaths", "Tunnel"}
+MACHINE_SIZE = {"NanoCPUs", "MemoryBytes"}  # Only a node has these directly in Resources.
 
 
-def steady(value):
+def steady(value, parent=""):
     if isinstance(value, dict):
-        return {key: steady(item) for key, item in value.items() if key not in VOLATILE}
+        dropped = VOLATILE | MACHINE_SIZE if parent == "Resources" else VOLATILE
+        return {key: steady(item, key) for key, item in value.items() if key not in dropped}
     return [steady(item) for item in value] if isinstance(value, list) else value
 
 
@@ -54,7 +61,8 @@ class Scenario:
         self.namespaces = []
         self.ends = {host: self.add_namespace(host, f"end-{host}") for host in self.hosts}
         self.local = self.add_namespace(self.worker, "local")
-        self.parts = [part(self) for part in PARTS if part.SINCE <= version]
+        self.parts = [part(self) for part in PARTS
+                      if part.SINCE <= version <= (part.UNTIL or version)]
 
     def add_namespace(self, host, name):
         namespace = Workload(self.test, host, name)

@@ -109,15 +109,25 @@ def other_spellings():
                      "SecretName": "key"}],
         "Configs": [{"Runtime": {}, "ConfigID": "CONFIG", "ConfigName": "motto"}]}
     generic = [{"DiscreteResourceSpec": {"Kind": "gpu", "Value": 1}},
-               {"NamedResourceSpec": {"Kind": "ssd", "Value": "a"}}]
+               {"DiscreteResourceSpec": {"Kind": "ssd", "Value": 0}}]
     task = {"Resources": {"Limits": {"NanoCPUs": 4_000_000, "Pids": -1},
                           "Reservations": {"GenericResources": generic}},
             "RestartPolicy": {"Condition": "NONE", "Window": 0},
             "Placement": {"Preferences": [{"Spread": {"SpreadDescriptor": "other"}}]},
             "Networks": [{"Target": "host", "Aliases": ["web"]}],
-            "LogDriver": {"Name": "syslog", "Options": {"a": "b", "max-size": "1024k"}}}
+            "LogDriver": {"Name": "syslog", "Options": {"labels": "b", "max-size": "1024k"}}}
     return spec(container, task, UpdateConfig={}, RollbackConfig={"Parallelism": 2**40},
                 EndpointSpec={"Mode": "dnsrr"})
+
+
+def settings_since_0_3():
+    mounts = [{"Type": "volume", "Source": "data", "Target": "/data", "VolumeOptions": {
+        "Subpath": "sub", "DriverConfig": {"Name": "store", "Options": {"size": "1"}}}}]
+    task = {"Networks": [{"Target": "NETWORK"}],
+            "Placement": {"Constraints": ["engine.labels.disk==ssd"]},
+            "LogDriver": {"Name": "gelf", "Options": {"gelf-address": "udp://127.0.0.1:12201"}}}
+    return spec({"Mounts": mounts, "Hosts": ["host-gateway host"]}, task,
+                Labels={"shoal.stable": "true", "shoal.allow.in": "self:80"})
 
 
 def services():
@@ -131,7 +141,7 @@ def services():
                  spec(task=placed, Mode={}), spec(task=placed, Mode={"Global": {}}),
                  spec(task=placed, Mode={"GlobalJob": {}}, EndpointSpec={"Mode": "dnsrr"}),
                  spec(task=placed, Mode={"ReplicatedJob": {"MaxConcurrent": 2}}),
-                 spec(Networks=[{"Target": "NETWORK"}])):
+                 spec(Networks=[{"Target": "NETWORK"}]), settings_since_0_3()):
         yield {"sent": sent}
     for sent in (spec(), every_field(), other_spellings()):
         ingress = sent.get("EndpointSpec") != {"Mode": "dnsrr"}
@@ -142,7 +152,10 @@ def services():
                   [nowhere, "--mode=replicated-job", "--replicas=5"],
                   [nowhere, "--mode=replicated-job", "--replicas=5", "--max-concurrent=2"],
                   [nowhere, "--mode=global-job", "--network=host", "--entrypoint", "",
-                   "--no-healthcheck"]):
+                   "--no-healthcheck"],
+                  ["--replicas=0", "--generic-resource=gpu=2", "--oom-score-adj=100",
+                   "--log-driver=fluentd", "--log-opt=fluentd-async=true",
+                   "--mount=source=data,target=/data,volume-subpath=sub,volume-driver=store"]):
         yield {"create": flags}
 
 
