@@ -126,8 +126,10 @@ class StableSlot(ServicePart):
             raise Refused(f"the slot has lost its volume or its address: {addresses}")
 
     def check_changes(self):
+        """The slot's node outlasts the service, although 0.3.0 knew it only from the tasks."""
         before = self._addresses()
-        self.update(f"-d --constraint-add {ON_MANAGER}")
+        self.shoal(self.manager, "service rm", self.NAME)
+        self._create(f"-d --constraint {ON_MANAGER}")
         wait_until(lambda: f"waits for node {self.worker}" in
                    self.shoal(self.manager, "service ps --no-trunc", self.NAME), "the slot waits")
         self.update(f"-d --constraint-rm {ON_MANAGER}")
