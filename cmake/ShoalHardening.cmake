@@ -1,7 +1,8 @@
 # The programs parse packets as root, so they get the flags of Debian's `hardening=+all`. The
 # compilers of all supported distributions build position-independent programs by default, and the
 # static programs are linked with -static-pie. tests/package/hardening_test.py checks the result.
-add_compile_options(-fstack-protector-strong -Werror=format-security)
+# Only the presets make warnings errors, so that a newer compiler cannot break a plain build.
+add_compile_options(-fstack-protector-strong -Wformat-security)
 add_link_options(LINKER:-z,relro,-z,now)
 
 # These assertions check indexes and empty optionals.
