@@ -135,6 +135,12 @@ class BuildInputs(BuildTest):
         add("e", "e")
 
     @slow
+    def test_a_relative_target_has_its_own_cache(self):
+        self.make("FROM busybox", "WORKDIR /app", "RUN --mount=type=cache,target=r touch r/a",
+                  "RUN --mount=type=cache,target=/r --mount=type=cache,target=./r/ "
+                  "test -e r/a -a ! -e /r/a")
+
+    @slow
     def test_a_cache_mount_starts_with_a_copy_of_its_source(self):
         step = "RUN --mount=type=cache,from=first,source=/s,target=/c "
         self.make("FROM scratch AS first", "COPY a /s/", "FROM busybox", step + "mv /c/a /c/b",

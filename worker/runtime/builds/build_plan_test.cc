@@ -93,6 +93,13 @@ TEST_F(BuildPlanning, MountOptionsMeanWhatTheyDoInDocker) {
   EXPECT_THAT(plan->warnings, HasSubstr("no secrets"));
 }
 
+TEST_F(BuildPlanning, TheDefaultIdOfACacheIsItsCleanTarget) {
+  for (const auto& [target, id] : BuildVariables{
+           {"r", "r"}, {"./a/..//r/", "r"}, {"../r", "../r"}, {"/r", "/r"}, {"/../r/.", "/r"}}) {
+    EXPECT_EQ(parse_run_mount("type=cache,target=" + target)->id, id);
+  }
+}
+
 TEST_F(BuildPlanning, OtherMountsAreRefusedIfTheirStageIsNeeded) {
   for (const auto& [options, error] : BuildVariables{{"type=volume,target=/a", "mount type"},
                                                      {"target=/a,U", "invalid field"},

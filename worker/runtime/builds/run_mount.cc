@@ -1,6 +1,7 @@
 #include "worker/runtime/builds/run_mount.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <map>
 #include <utility>
 #include <vector>
@@ -61,6 +62,14 @@ Status set_mount_option(RunMount& mount, const std::string& key, const std::stri
                           ": expected shared, private or locked");
 }
 
+// As in BuildKit, a relative target stays relative, whatever the working directory is.
+std::string default_cache_id(const std::string& target) {
+  if (target.starts_with('/')) return tar::CopyPath::parse(target).clean;
+  std::string id = std::filesystem::path(target).lexically_normal();
+  if (id.ends_with('/')) id.pop_back();
+  return id;
+}
+
 }  // namespace
 
 std::string build_key_of(std::string_view text) {
@@ -107,7 +116,7 @@ Result<RunMount> parse_run_mount(std::string_view options, const ExpandValue& ex
     return invalid_argument(
         "a cache mount with a source needs from=STAGE: add that, or remove the source");
   }
-  if (mount.id.empty()) mount.id = tar::CopyPath::parse(mount.target).clean;
+  if (mount.id.empty()) mount.id = default_cache_id(mount.target);
   return mount;
 }
 
