@@ -27,6 +27,11 @@ class BuildInputs(BuildTest):
     def inside(self, script):
         return self.output_of("app", "sh", "-c", script).split()
 
+    def cache_with(self, name):
+        """Returns the directory of the cache mount that holds the file `name`, or None."""
+        files = self.root.glob(f"buildah/store/shoal/*/data*/{name}")
+        return next((each.parent for each in files), None)
+
     @slow
     def test_arguments_defaults_and_labels(self):
         stamps = set()
@@ -126,13 +131,46 @@ class BuildInputs(BuildTest):
 
         add("a", "a")
         add("b", "a b")
-        with self.api.open("POST", "/build", context_of([step + SLEEP])):
-            wait_until(is_sleeping, "the step runs")
-            add("c", "c")
-        self.assert_nothing_is_left()
+        add("c", "a b c")
         add("d", "d", nocache=1)
         self.api("POST", "/build/prune")
         add("e", "e")
+
+    @slow
+    def test_a_locked_cache_waits_for_a_step_and_a_private_one_does_not(self):
+        def step(sharing, name, expected):
+            return (f"RUN --mount=type=cache,target=/c,id=busy,sharing={sharing} "
+                    f'cd /c; touch {name}; test "$(echo *)" = "{expected}"')
+
+        def start(*lines):
+            return self.enterContext(self.api.open(
+                "POST", "/build", context_of(["FROM busybox", *lines]), networkmode="none"))
+
+        def start_waiting():
+            response = start(step("locked", "b", "a b"))
+            wait_until(lambda: len(list(self.root.glob("incoming/*/step"))) == 2, "the step waits")
+            return response
+
+        self.api("POST", "/build/prune")
+        # The holder's step ends when the test creates a file in its cache.
+        holder = start(step("locked", "a", "a") + "; until rm go; do sleep 0.2; done 2>/dev/null",
+                       "RUN " + SLEEP)
+        wait_until(lambda: self.cache_with("a"), "the step runs")
+        start_waiting().close()
+        wait_until(lambda: len(list(self.root.glob("incoming/*"))) == 1, "the wait is cancelled")
+        waiter = start_waiting()
+        self.assertIsNone(self.cache_with("b"))
+        (self.cache_with("a") / "go").touch()
+        self.assertIn(b"Successfully built", waiter.read())
+        wait_until(is_sleeping, "the holder's build goes on")
+        holder.close()
+        wait_until(lambda: not is_sleeping(), "the holder ends")
+
+        with start(step("private", "c", "a b c") + " && " + SLEEP):
+            wait_until(is_sleeping, "the step runs")
+            self.make("FROM busybox", step("private", "d", "d"))
+            self.make("FROM busybox", step("private", "e", "d e"))
+        self.assert_nothing_is_left()
 
     @slow
     def test_a_relative_target_has_its_own_cache(self):

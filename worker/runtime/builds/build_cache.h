@@ -1,10 +1,11 @@
 // BuildCacheUse is one build's access to the part of the build cache that buildah does not manage.
 //
 //     DIRECTORY/KEY.generation   changes with each --no-cache build that concerns KEY
-//     DIRECTORY/KEY/data/        the files of a cache mount
+//     DIRECTORY/KEY/data-N/      one instance of a cache mount's files
+//     DIRECTORY/KEY/claims/      a link for each step that uses an instance
 //
-// A build locks its cache mounts until it ends. It never waits for a lock, and uses an empty cache
-// of its own instead.
+// As in BuildKit, a step claims an instance only while it runs. No process of the runtime lasts as
+// long as the step, so a claim is a link to a file in the step's directory, and ends with that.
 //
 // Thread rule: one thread that may block, inside Buildah::with_store().
 #pragma once
@@ -13,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/runtime/unique_fd.h"
+#include "base/types/time.h"
 #include "worker/runtime/builds/build_plan.h"
 
 namespace shoal::worker {
@@ -31,11 +32,16 @@ class BuildCacheUse {
                         const std::string& work);
 
  private:
-  Result<bool> try_lock(const std::string& cache, bool exclusive);
-
   const std::string directory_;
   const std::string new_generation_;
-  std::vector<UniqueFd> locks_;
 };
+
+// Returns the path of an instance of `cache`, which the caller creates if it is missing. The claim
+// lasts until the directory `step` is removed. A step claims each cache once, in sorted order.
+//
+// Shared mounts join the instance that other shared mounts use. Otherwise, a mount takes an idle
+// instance. If all are in use, a locked mount waits for at most `timeout`, and others add one.
+Result<std::string> claim_cache_mount(const std::string& cache, CacheSharing sharing,
+                                      const std::string& step, Duration timeout);
 
 }  // namespace shoal::worker

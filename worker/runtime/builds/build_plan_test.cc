@@ -86,7 +86,7 @@ TEST_F(BuildPlanning, MountOptionsMeanWhatTheyDoInDocker) {
   ASSERT_EQ(plan->mounts.size(), 3U);
   const RunMount& cache = plan->mounts[0];
   EXPECT_EQ(cache.id, "/home/me/c");
-  EXPECT_TRUE(cache.uid == 7 && cache.exclusive && !cache.read_only);
+  EXPECT_TRUE(cache.uid == 7 && cache.sharing == CacheSharing::kPrivate && !cache.read_only);
   EXPECT_TRUE(plan->mounts[1].type == "bind" && plan->mounts[1].read_only);
   EXPECT_EQ(parse_run_mount(plan->mounts[1].text)->target, "/a, b e");
   EXPECT_EQ(plan->mounts[2].size, 1 << 20);

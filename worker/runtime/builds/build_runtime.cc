@@ -17,13 +17,14 @@
 #include "base/runtime/files.h"
 #include "base/runtime/program.h"
 #include "base/tar/confined.h"
-#include "worker/runtime/builds/run_mount.h"
+#include "worker/runtime/builds/build_cache.h"
 
 namespace shoal::worker {
 namespace {
 
 // It lists the root file system and then the new mount points, separated by null bytes.
 constexpr char kMountPointsFile[] = "/step/mount-points";
+constexpr std::chrono::hours kLockedCacheTimeout{1};
 
 std::string spec_text(const boost::json::value& spec, std::string_view pointer) {
   boost::json::error_code error;
@@ -59,8 +60,49 @@ class StepMounts {
 
   // `tree` is where buildah has mounted the stage or the image, if the mount names one.
   Status add(const std::string& name, const std::string& tree) {
-    const RunMount mount =
-        SHOAL_TRY(parse_run_mount(SHOAL_TRY(read_file(work_ + "/mounts/" + name))));
+    const std::string file = work_ + "/mounts/" + name;
+    Request request{SHOAL_TRY(parse_run_mount(SHOAL_TRY(read_file(file)))), name, tree, ""};
+    if (request.mount.type == "cache") {
+      std::error_code error;
+      request.cache = std::filesystem::read_symlink(file + ".cache", error);
+      if (error) return internal_error("cannot read " + file + ".cache: " + error.message());
+      CacheUse& use = caches_[request.cache];
+      use.sharing = std::max(use.sharing, request.mount.sharing);
+      use.target = request.mount.target;
+    }
+    requests_.push_back(std::move(request));
+    return ok_status();
+  }
+
+  Status finish(boost::json::array& all) {
+    for (auto& [cache, use] : caches_) {
+      const auto claimed =
+          claim_cache_mount(cache, use.sharing, work_ + "/step", kLockedCacheTimeout);
+      if (!claimed) return claimed.error().wrap("cannot mount " + tar::quote_path(use.target));
+      use.instance = *claimed;
+    }
+    for (const Request& request : requests_) SHOAL_TRY(prepare(request));
+    for (const auto& [target, mount] : mounts_) all.emplace_back(mount);
+    std::string list = root_path_;
+    for (const std::string& path : new_points_) list.append(1, '\0').append(path);
+    return write_file_atomic(work_ + kMountPointsFile, list, 0600, Outlives::kProcess);
+  }
+
+ private:
+  struct Request {
+    RunMount mount;
+    std::string name;
+    std::string tree;
+    std::string cache;  // a key of caches_
+  };
+  struct CacheUse {
+    CacheSharing sharing = CacheSharing::kShared;
+    std::string target;
+    std::string instance;
+  };
+
+  Status prepare(const Request& request) {
+    const RunMount& mount = request.mount;
     const std::string target =
         tar::CopyPath::parse((mount.target.starts_with('/') ? "" : directory_ + "/") + mount.target)
             .clean;
@@ -70,7 +112,7 @@ class StepMounts {
     const bool is_tmpfs = mount.type == "tmpfs";
     boost::json::array options = {is_tmpfs ? "nosuid" : "rbind", mount.read_only ? "ro" : "rw"};
     if (mount.size > 0) options.emplace_back("size=" + std::to_string(mount.size));
-    const std::string source = is_tmpfs ? "tmpfs" : SHOAL_TRY(prepare_source(mount, name, tree));
+    const std::string source = is_tmpfs ? "tmpfs" : SHOAL_TRY(prepare_source(request));
     mounts_[target] = {{"destination", target},
                        {"type", is_tmpfs ? "tmpfs" : "bind"},
                        {"source", source},
@@ -83,16 +125,8 @@ class StepMounts {
     return ok_status();
   }
 
-  Status finish(boost::json::array& all) const {
-    for (const auto& [target, mount] : mounts_) all.emplace_back(mount);
-    std::string list = root_path_;
-    for (const std::string& path : new_points_) list.append(1, '\0').append(path);
-    return write_file_atomic(work_ + kMountPointsFile, list, 0600, Outlives::kProcess);
-  }
-
- private:
-  Result<std::string> prepare_source(const RunMount& mount, const std::string& name,
-                                     const std::string& tree) const {
+  Result<std::string> prepare_source(const Request& request) const {
+    const auto& [mount, name, tree, cache_key] = request;
     const std::string source =
         SHOAL_TRY(find_mount_source(mount.from.empty() ? work_ + "/context" : tree, mount.source));
     const std::string copy = work_ + "/step/" + name;
@@ -100,7 +134,7 @@ class StepMounts {
       if (!mount.read_only) SHOAL_TRY(copy_mount_source(source, copy));
       return mount.read_only ? source : copy;
     }
-    const std::string cache = work_ + "/mounts/" + name + ".cache/data";
+    const std::string cache = caches_.at(cache_key).instance;
     if (access(cache.c_str(), F_OK) == 0) return cache;
     // Another build may create the cache too, and must never see it half done.
     const std::string draft = cache + "-" + build_key_of(work_);
@@ -121,6 +155,8 @@ class StepMounts {
   const std::string root_path_;
   const std::string directory_;
   const UniqueFd root_ = open_root_of(root_path_);
+  std::vector<Request> requests_;
+  std::map<std::string, CacheUse> caches_;             // The order keeps two steps from a deadlock.
   std::map<std::string, boost::json::object> mounts_;  // by target, so a parent comes first
   std::set<std::string, std::greater<>> new_points_;   // A parent comes last.
 };

@@ -9,8 +9,8 @@
 //     WORK/shoal-build-runtime   a link to shoald
 //     WORK/context/
 //     WORK/mounts/NAME           RunMount::text
-//     WORK/mounts/NAME.cache     a link to the directory in which data/ is the cache
-//     WORK/step/                 the current step's writable copies and new mount points
+//     WORK/mounts/NAME.cache     a link to the cache's directory (build_cache.h)
+//     WORK/step/                 the current step's writable copies, claims and new mount points
 #pragma once
 
 #include <string>
@@ -22,6 +22,7 @@ namespace shoal::worker {
 inline constexpr char kBuildRuntimeProgram[] = "shoal-build-runtime";
 
 // Returns the OCI runtime configuration `spec` with the real mounts, whose sources it prepares.
+// It waits for locked caches. A cancelled build kills this process, which ends the wait.
 Result<std::string> prepare_step_mounts(const std::string& work, const std::string& spec);
 // Removes the copies, and the empty mount points that the image did not have before the step.
 Status clean_up_step_mounts(const std::string& work);

@@ -56,8 +56,10 @@ Status set_mount_option(RunMount& mount, const std::string& key, const std::stri
   }
   if (key != "sharing") return ok_status();
   const std::string sharing = to_lowercase(value);
-  mount.exclusive = sharing == "locked" || sharing == "private";
-  if (mount.exclusive || sharing == "shared") return ok_status();
+  mount.sharing = sharing == "locked"    ? CacheSharing::kLocked
+                  : sharing == "private" ? CacheSharing::kPrivate
+                                         : CacheSharing::kShared;
+  if (mount.sharing != CacheSharing::kShared || sharing == "shared") return ok_status();
   return invalid_argument("unsupported sharing " + quoted_for_error(value) +
                           ": expected shared, private or locked");
 }

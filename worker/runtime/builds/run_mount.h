@@ -14,6 +14,8 @@ namespace shoal::worker {
 // build_runtime.h replaces it.
 inline constexpr char kMountPlaceholder[] = "/dev/.shoal-mount-";
 
+enum class CacheSharing { kShared, kPrivate, kLocked };  // The strictest comes last.
+
 struct RunMount {
   std::string type = "bind";  // or cache, tmpfs, secret, ssh
   std::string from;           // a stage or an image; empty: the context, or an empty cache
@@ -24,7 +26,7 @@ struct RunMount {
 
   // For a cache:
   std::string id;
-  bool exclusive = false;
+  CacheSharing sharing = CacheSharing::kShared;
   uint32_t mode = 0755;
   uint32_t uid = 0;
   uint32_t gid = 0;
