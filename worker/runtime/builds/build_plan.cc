@@ -269,15 +269,21 @@ class BuildPlanner {
     return flag + ",type=bind,from=" + SHOAL_TRY(source_name(mount.from));
   }
 
+  void warn(const std::string& text) {
+    const std::string line = "[Warning] " + text + "\n";
+    if (plan_.warnings.find(line) == std::string::npos) plan_.warnings += line;
+  }
+
   Status write_steps(const PlannedStage& stage) {
     SHOAL_TRY(stage.mounts_are_valid);
     for (const RunMount& mount : stage.mounts) {
-      if (mount.type != "secret" && mount.type != "ssh") {
-        plan_.mounts.push_back(mount);
-      } else {
-        plan_.warnings =
-            "[Warning] This build gets no secrets and no SSH agent, so their optional "
-            "mounts are absent.\n";
+      if (mount.type == "secret" || mount.type == "ssh") {
+        warn("This build gets no secrets and no SSH agent, so their optional mounts are absent.");
+        continue;
+      }
+      plan_.mounts.push_back(mount);
+      if (mount.type == "cache" && !mount.from.empty() && !inputs_.images.contains(mount.from)) {
+        warn("A cache mount that starts with the files of a stage lasts only for this build.");
       }
     }
     if (stage.steps.empty()) return ok_status();

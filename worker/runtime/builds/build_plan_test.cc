@@ -91,6 +91,9 @@ TEST_F(BuildPlanning, MountOptionsMeanWhatTheyDoInDocker) {
   EXPECT_EQ(parse_run_mount(plan->mounts[1].text)->target, "/a, b e");
   EXPECT_EQ(plan->mounts[2].size, 1 << 20);
   EXPECT_THAT(plan->warnings, HasSubstr("no secrets"));
+  EXPECT_THAT(
+      plan_build("FROM base\nFROM base\nRUN --mount=type=cache,from=0,dst=/c a", inputs)->warnings,
+      HasSubstr("only for this build"));
 }
 
 TEST_F(BuildPlanning, TheDefaultIdOfACacheIsItsCleanTarget) {
@@ -101,16 +104,18 @@ TEST_F(BuildPlanning, TheDefaultIdOfACacheIsItsCleanTarget) {
 }
 
 TEST_F(BuildPlanning, OtherMountsAreRefusedIfTheirStageIsNeeded) {
-  for (const auto& [options, error] : BuildVariables{{"type=volume,target=/a", "mount type"},
-                                                     {"target=/a,U", "invalid field"},
-                                                     {"target=/a,uid=1", "no option \"uid\""},
-                                                     {"source=a", "no target"},
-                                                     {"from=$NONE,target=/a", "is empty"},
-                                                     {"from=9,target=/a", "cannot find the stage"},
-                                                     {"target=$ODD", "cannot expand"},
-                                                     {"type=cache,dst=/a,src=b", "needs from"},
-                                                     {"type=cache,dst=/a,sharing=x", "sharing \""},
-                                                     {"type=ssh,required", "needs BuildKit"}}) {
+  for (const auto& [options, error] :
+       BuildVariables{{"type=volume,target=/a", "mount type"},
+                      {"target=/a,U", "invalid field"},
+                      {"target=/a,uid=1", "no option \"uid\""},
+                      {"source=a", "no target"},
+                      {"from=$NONE,target=/a", "is empty"},
+                      {"from=9,target=/a", "cannot find the stage"},
+                      {"target=$ODD", "cannot expand"},
+                      {"type=cache,dst=/a,src=b", "needs from"},
+                      {"type=cache,dst=/a,sharing=x", "sharing \""},
+                      {"type=cache,dst=/a,from=base,uid=1", "source="},
+                      {"type=ssh,required", "needs BuildKit"}}) {
     const std::string stages =
         "FROM base\nENV ODD=${HOME%e}\nRUN --mount=" + options + " a\nFROM base\n";
     EXPECT_THAT(planned(stages + "COPY --from=0 a b"), HasSubstr(error));

@@ -118,6 +118,15 @@ Result<RunMount> parse_run_mount(std::string_view options, const ExpandValue& ex
     return invalid_argument(
         "a cache mount with a source needs from=STAGE: add that, or remove the source");
   }
+  // BuildKit then mounts an empty directory instead of the files.
+  const bool sets_owner = std::ranges::any_of(fields, [](const auto& field) {
+    return field.first == "mode" || field.first == "uid" || field.first == "gid";
+  });
+  if (sets_owner && !mount.from.empty() && tar::split_path(mount.source).empty()) {
+    return invalid_argument(
+        "a cache mount with mode, uid or gid cannot start with a whole stage or image: add "
+        "source=PATH, or remove from");
+  }
   if (mount.id.empty()) mount.id = default_cache_id(mount.target);
   return mount;
 }
