@@ -84,6 +84,18 @@ class BuildInputs(BuildTest):
         self.assertIn("does not use busybox", self.attempt(*lines, cachefrom='["busybox"]'))
 
     @slow
+    def test_a_cache_image_continues_another(self):
+        self.api("POST", "/build/prune")
+        lines = ["FROM busybox AS first", f"RUN {STAMP}", "FROM first", f"RUN {STAMP}2"]
+        self.make(*lines, target="first", t="first", labels='{"stage":"test"}')
+        self.make(*lines)
+        stamps = self.inside("cat /stamp /stamp2")
+        self.api("POST", "/build/prune")
+        self.make(*lines, cachefrom='["app", "first"]')
+        self.assertEqual(self.inside("cat /stamp /stamp2"), stamps)
+        self.assertNotIn("stage", self.inspect("app")["Config"]["Labels"])
+
+    @slow
     def test_mounted_files_are_an_input(self):
         stamps = []
         for word, other in (("one", b"1"), ("two", b"1"), ("two", b"2")):

@@ -31,7 +31,8 @@ struct PlannedStep {
 struct PlannedStage {
   BuildScope scope;
   std::string name;
-  std::string from;      // the instruction
+  std::string origin;    // the instruction FROM, without the stage's name
+  std::string from;      // the whole instruction
   std::string base_key;  // covers the base image and the platform
   // Covers the base and the text up to the first RUN. Builds that share a RUN's result share it.
   std::string identity;
@@ -40,7 +41,8 @@ struct PlannedStage {
   std::vector<RunMount> mounts;
   std::set<size_t> needs;
   Status mounts_are_valid;
-  bool has_cached_step = false;
+  size_t cached_steps = 0;      // So many steps may come from the images of --cache-from.
+  bool has_only_layers = true;  // Each step is a RUN, COPY or ADD without a key.
   bool has_run = false;
   bool is_mounted = false;
 };
@@ -74,9 +76,9 @@ std::string take_step_flag(std::string_view& text) {
 
 class BuildPlanner {
  public:
-  BuildPlanner(const BuildInputs& inputs, const std::set<std::string>& cached_bases)
+  BuildPlanner(const BuildInputs& inputs, const CachedSteps& cached_steps)
       : inputs_(inputs),
-        cached_bases_(cached_bases),
+        cached_steps_(cached_steps),
         global_(inputs.arguments, inputs.predefined) {}
 
   Result<BuildPlan> plan(std::string_view dockerfile) {
@@ -148,6 +150,20 @@ class BuildPlanner {
     return nullptr;
   }
 
+  // The key at the end of `parent` would hide the next cache image, so `stage` repeats its steps.
+  Status continue_cached_steps(const PlannedStage& parent, PlannedStage& stage) {
+    if (parent.steps.size() >= parent.cached_steps || !parent.has_only_layers ||
+        !SHOAL_TRY(inputs_.generation(parent.identity)).empty()) {
+      return ok_status();
+    }
+    for (const PlannedStep& step : parent.steps) SHOAL_TRY(charge(sizeof step + step.text.size()));
+    stage.origin = parent.origin;
+    stage.steps = parent.steps;
+    stage.needs = parent.needs;
+    stage.cached_steps = parent.cached_steps;
+    return ok_status();
+  }
+
   Status begin_stage(const DockerfileInstruction& instruction) {
     std::string_view rest = instruction.rest;
     std::string head = "FROM ";
@@ -156,7 +172,9 @@ class BuildPlanner {
     stages_.push_back({.scope = BuildScope(inputs_.arguments, {})});
     PlannedStage& stage = stages_.back();
     const PlannedStage* const parent = use_stage(base);
-    stage.from = head + (parent != nullptr ? parent->name : base) + std::string(rest) + "\n";
+    stage.origin = head + (parent != nullptr ? parent->name : base);
+    if (parent != nullptr) SHOAL_TRY(continue_cached_steps(*parent, stage));
+    stage.from = stage.origin + std::string(rest) + "\n";
     for (const auto& [name, value] : inputs_.predefined) head.append(value).append(" ");
     stage.base_key = build_key_of(head + (parent != nullptr ? parent->base_key : base));
     stage.identity = parent != nullptr ? parent->identity : stage.base_key;
@@ -170,7 +188,7 @@ class BuildPlanner {
     } else if (const auto image = inputs_.images.find(base); image != inputs_.images.end()) {
       for (const std::string& each : image->second.env) SHOAL_TRY(stage.scope.inherit_env(each));
       triggers = image->second.triggers;
-      stage.has_cached_step = cached_bases_.contains(base);
+      if (cached_steps_.contains(base)) stage.cached_steps = cached_steps_.at(base);
     }
     SHOAL_TRY(charge(stage.scope.bytes() + stage.from.size()));
     for (const std::string& trigger : triggers) {
@@ -197,10 +215,12 @@ class BuildPlanner {
       stage.has_run = true;
       step.key = stage.scope.take_declared();
     }
-    if (keyword == "run" || keyword == "copy" || keyword == "add") {
-      SHOAL_TRY(rewrite_flags(stage, instruction, step));
-    }
+    const bool is_layer = keyword == "run" || keyword == "copy" || keyword == "add";
+    if (is_layer) SHOAL_TRY(rewrite_flags(stage, instruction, step));
     if (keyword != "run") step.key += instruction.documents;
+    if (!is_layer || !step.key.empty() || !stage.mounts.empty() || !stage.mounts_are_valid) {
+      stage.has_only_layers = false;
+    }
     SHOAL_TRY(charge(step.key.size()));
     stage.steps.push_back(std::move(step));
     return ok_status();
@@ -289,21 +309,22 @@ class BuildPlanner {
     if (stage.steps.empty()) return ok_status();
     std::string key = SHOAL_TRY(inputs_.generation(stage.identity));
     std::string base_key = stage.base_key;
-    for (const PlannedStep& step : stage.steps) {
+    for (size_t i = 0; i < stage.steps.size(); ++i) {
+      const PlannedStep& step = stage.steps[i];
       key += step.key;
       for (const std::string& path : step.paths) key += SHOAL_TRY(inputs_.context_digest(path));
-      if (!key.empty() || !stage.has_cached_step) key += std::exchange(base_key, {});
+      if (!key.empty() || i >= stage.cached_steps) key += std::exchange(base_key, {});
       if (!key.empty()) plan_.dockerfile += key_step(key);
       plan_.dockerfile += step.text;
-      key = std::exchange(base_key, {});
+      key.clear();
     }
     // buildah mounts a stage without its last step if that step came from the cache.
-    if (stage.is_mounted || !key.empty()) plan_.dockerfile += key_step(key);
+    if (stage.is_mounted || !base_key.empty()) plan_.dockerfile += key_step(base_key);
     return ok_status();
   }
 
   const BuildInputs& inputs_;
-  const std::set<std::string>& cached_bases_;
+  const CachedSteps& cached_steps_;
   BuildScope global_;
   std::vector<PlannedStage> stages_;
   BuildPlan plan_;
@@ -345,8 +366,8 @@ Result<BuildPlan> plan_build(std::string_view dockerfile, const BuildInputs& inp
 }
 
 Result<BuildPlan> plan_build(std::string_view dockerfile, const BuildInputs& inputs,
-                             const std::set<std::string>& cached_bases) {
-  return BuildPlanner(inputs, cached_bases).plan(dockerfile);
+                             const CachedSteps& cached_steps) {
+  return BuildPlanner(inputs, cached_steps).plan(dockerfile);
 }
 
 Result<std::string> finish_config(const std::string& config, const BuildVariables& labels) {

@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <random>
 
+#include "worker/runtime/builds/cache_from.h"
+
 namespace shoal::worker {
 namespace {
 
@@ -73,6 +75,19 @@ TEST_F(BuildPlanning, OtherInputsCountToo) {
       "RUN --mount=target=/m two\nRUN --mount=from=A,target=/m three";
   EXPECT_THAT(first_miss(mounts, files), HasSubstr(" two"));
   EXPECT_THAT(first_miss(mounts, inputs.nonce), HasSubstr("from=a three"));
+}
+
+TEST_F(BuildPlanning, CacheImagesSupplyStepsUpToTheFirstKey) {
+  const auto with_two_images = [this](const std::string& dockerfile) {
+    return plan_build(dockerfile, inputs, {{"base", 2}})->dockerfile;
+  };
+  const std::string stages = "FROM base AS a\nRUN a\nFROM a\nRUN b\n";
+  EXPECT_THAT(with_two_images(stages), HasSubstr("AS a\nFROM base\nRUN a\nRUN b\nLABEL"));
+  EXPECT_THAT(with_two_images("FROM base\nRUN a\nRUN b\nRUN c"), HasSubstr("a\nRUN b\nLABEL"));
+  EXPECT_THAT(with_two_images("FROM base\nRUN a\nCOPY --chown=1 b /"), HasSubstr("RUN a\nLABEL"));
+  EXPECT_THAT(with_two_images("FROM base AS a\nARG V\nFROM a\nRUN b"), HasSubstr("FROM a\nLABEL"));
+  generation = "after --no-cache";
+  EXPECT_EQ(with_two_images(stages), planned(stages));
 }
 
 TEST_F(BuildPlanning, MountOptionsMeanWhatTheyDoInDocker) {

@@ -9,6 +9,7 @@
 #include <boost/json/serialize.hpp>
 #include <filesystem>
 #include <fstream>
+#include <set>
 #include <thread>
 
 #include "base/codec/json.h"
@@ -182,26 +183,50 @@ class ImageBuild {
     const std::string pinned =
         SHOAL_TRY(pin_base_images(*text, predefined, inputs_.arguments, request_.target(),
                                   std::bind_front(&ImageBuild::pin, this)));
-    for (const std::string& each : request_.cache_from()) SHOAL_TRY(add_cache_image(each));
+    if (!request_.no_cache()) SHOAL_TRY(add_cache_images());
     return write_plan(pinned);
   }
 
-  // buildah needs an image for each cached step, so only a stage's first step can come from one.
-  Status add_cache_image(const std::string& name) {
-    // As in Docker, a cache image is not pulled, and a missing one is no error.
-    const auto found = store_.find(name);
-    if (!found) return ok_status();
-    const ImageManifest manifest = SHOAL_TRY(store_.hold_layers(found->image.id(), writer_));
-    const std::string config = SHOAL_TRY(store_.containerd().read_blob(manifest.config));
-    const auto [first, last] = base_states_.equal_range(SHOAL_TRY(image_state(config, 1)));
-    if (first == last) {
-      output_("[Warning] The cache does not use " + name +
-              ", because it is not a base image of this build plus one RUN, COPY or ADD.\n");
-      return ok_status();
+  // Copies the images that continue a base image step by step, as cache_from.h describes.
+  Status add_cache_images() {
+    struct CacheImage {
+      std::string name;
+      std::string id;
+      std::string parent_state;
+      std::string state;
+    };
+    std::multimap<size_t, CacheImage> by_layers;
+    for (const std::string& name : request_.cache_from()) {
+      // As in Docker, a cache image is not pulled, and a missing one is no error.
+      const auto found = store_.find(name);
+      if (!found) continue;
+      const ImageManifest manifest = SHOAL_TRY(store_.hold_layers(found->image.id(), writer_));
+      const std::string config = SHOAL_TRY(store_.containerd().read_blob(manifest.config));
+      const std::string parent = SHOAL_TRY(image_state(config, 1));
+      const std::string state = SHOAL_TRY(image_state(config, 0));
+      by_layers.emplace(manifest.layers.size(), CacheImage{name, found->image.id(), parent, state});
     }
-    for (auto it = first; it != last; ++it) cached_bases_.insert(it->second);
-    BuildBase unused;
-    SHOAL_TRY(copy_in(found->image.id(), unused, nullptr));
+    std::map<std::string, size_t> steps_after;  // by state
+    for (auto it = by_layers.rbegin(); it != by_layers.rend(); ++it) {
+      size_t& steps = steps_after[it->second.parent_state];
+      steps = std::max(steps, steps_after[it->second.state] + 1);
+    }
+    std::set<std::string> reached;
+    for (const auto& [state, digits] : base_states_) {
+      reached.insert(state);
+      cached_steps_[digits] = steps_after[state];
+    }
+    for (const auto& [layers, image] : by_layers) {
+      if (!reached.contains(image.parent_state)) {
+        output_("[Warning] The cache does not use " + image.name +
+                ", because it is not a base image or another cache image plus one RUN, COPY or "
+                "ADD.\n");
+        continue;
+      }
+      reached.insert(image.state);
+      BuildBase unused;
+      SHOAL_TRY(copy_in(image.id, unused, nullptr));
+    }
     return ok_status();
   }
 
@@ -214,7 +239,7 @@ class ImageBuild {
       }
       return known;
     };
-    const BuildPlan plan = SHOAL_TRY(plan_build(dockerfile, inputs_, cached_bases_));
+    const BuildPlan plan = SHOAL_TRY(plan_build(dockerfile, inputs_, cached_steps_));
     if (!plan.warnings.empty()) output_(plan.warnings);
     if (!plan.mounts.empty()) {
       SHOAL_TRY(cache_.provide_mounts(plan.mounts, inputs_, call_.work));
@@ -370,7 +395,7 @@ class ImageBuild {
   BuildCacheUse cache_{buildah_.cache_directory(), request_.no_cache() ? inputs_.nonce : ""};
   std::string runtime_ = "runc";
   size_t base_bytes_ = 0;
-  std::set<std::string> cached_bases_;
+  CachedSteps cached_steps_;
   std::multimap<std::string, std::string> base_states_;  // IDs in buildah's store, by image_state()
   std::map<std::string, std::string> context_digests_;   // by path
   std::map<std::string, std::string> pinned_;            // by name and platform
