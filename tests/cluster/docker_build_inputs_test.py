@@ -7,7 +7,7 @@ from pathlib import Path
 from containers import main
 from docker_builds_test import MIB, SLEEP, BuildTest, is_sleeping
 from lab import slow, wait_until
-from registry import tar_of
+from registry import docker_archive, tar_of
 
 STAMP = "cat /proc/sys/kernel/random/uuid >/stamp"
 
@@ -197,12 +197,31 @@ class BuildInputs(BuildTest):
                   step + "cp /c/b /b", "COPY --from=first /s/a /a", files=[("a", b"x")])
         self.assertEqual(self.inside("cat /a /b"), ["xx"])
 
-    def test_oversized_input_is_refused_under_a_memory_cap(self):
+    def cap_memory(self):
         pid = int(self.lab.env("h1")["PID"])
         used = int(Path(f"/proc/{pid}/status").read_text().split("VmData:")[1].split()[0]) << 10
         before = resource.prlimit(pid, resource.RLIMIT_DATA, (used + 256 * MIB, -1))
         self.addCleanup(resource.prlimit, pid, resource.RLIMIT_DATA, before)
+
+    @slow
+    def test_base_images_are_limited_under_a_memory_cap(self):
+        archive = docker_archive(self.files / "large.tar", "large:0", [tar_of([("a", b"")])],
+                                 OnBuild=["LABEL a=" + "x" * 3 * MIB])
+        self.docker("load", "-i", archive)
+        for image, count in (("large:0", 6), ("busybox", 257)):
+            for number in range(1, count + 1):
+                self.api("POST", f"/images/{image}/tag", repo=image.split(":")[0], tag=number)
+        self.cap_memory()
+        self.assertIn("exceed 16 MiB", self.attempt(*[f"FROM large:{i + 1}" for i in range(6)]))
+        output = self.attempt(*[f"FROM busybox:{i + 1}" for i in range(257)])
+        self.assertIn("more than 256 images", output)
+        self.assertNotIn("Using busybox", output)
+
+    def test_oversized_input_is_refused_under_a_memory_cap(self):
+        self.cap_memory()
         head = ["FROM scratch", "ENV A=x"]
+        many = [f"a{i}" for i in range(4097)]
+        pairs = json.dumps(dict.fromkeys(many, ""))
         for error, lines, options in (
                 ("65535 bytes", [*head, "LABEL a=" + "x" * 70000, "USER 7"], {}),
                 ("128 KiB", ["ARG A=x", *["ARG A=$A$A"] * 40, *head], {}),
@@ -210,6 +229,12 @@ class BuildInputs(BuildTest):
                 ("4096 instructions", head * 40000, {}),
                 ("4096 global", [f"ARG A{i}=x" for i in range(5000)], {}),
                 ("10000 lines", head, {"files": [(".dockerignore", b"*a\n" * 300000)]}),
+                ("at most 1 MiB", head, {"files": [(".dockerignore", b"a" * (MIB + 1))]}),
+                ("120 KiB", head, {"labels": json.dumps({"a": "x" * (120 << 10)})}),
+                *[("4096 each", head, {name: value}) for name, value in (
+                    ("buildargs", pairs), ("labels", pairs), ("t", many), ("extrahosts", many),
+                    ("cachefrom", json.dumps(many)),
+                    ("ulimits", json.dumps([{"Name": "nofile"}] * len(many))))],
                 ("null byte", head, {"buildargs": json.dumps({"A": "a\0b"})})):
             self.assertIn(error, self.attempt(*lines, **options))
         self.assert_nothing_is_left()

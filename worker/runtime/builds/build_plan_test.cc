@@ -140,6 +140,7 @@ TEST_F(BuildPlanning, OtherMountsAreRefusedIfTheirStageIsNeeded) {
 
 TEST_F(BuildPlanning, InputIsBounded) {
   const std::string large = "FROM base\nENV A=x\n" + repeated("ENV A=$A$A\n", 16);
+  inputs.images["parent"].triggers.assign(4096, "USER a");
   std::string names = "ARG";
   for (int i = 0; i < 5000; ++i) names.append(" A").append(std::to_string(i));
   for (const auto& [dockerfile, error] :
@@ -154,6 +155,10 @@ TEST_F(BuildPlanning, InputIsBounded) {
                       {large + "RUN --mount=dst=/$A b", "16 KiB"},
                       {large + "RUN " + repeated("<<A ", 257), "256 here-documents"},
                       {large + "RUN " + std::string(65532, 'x'), "65535 bytes"},
+                      {"FROM parent", "4096 instructions"},
+                      {large + "RUN --mount=dst=/a " + repeated("b \\\n", 40000), "65535 bytes"},
+                      {large + "RUN --mount=dst=/" + repeated("${B:-", 17) + repeated("}", 17),
+                       "bad substitution"},
                       {names, "4096 variables"}}) {
     EXPECT_THAT(planned(dockerfile).substr(0, 1000), HasSubstr(error));
   }

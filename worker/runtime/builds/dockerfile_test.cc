@@ -76,6 +76,17 @@ TEST(Dockerfile, ExpansionIsBounded) {
               ::testing::HasSubstr("bad substitution"));
 }
 
+TEST(Dockerfile, NestingAndGlobalNamesHaveExactLimits) {
+  std::string name = "a";
+  for (int i = 0; i < 16; ++i) name.insert(0, "${A:-").append("}");
+  EXPECT_EQ(with_marked_images("FROM " + name), "FROM <a>");
+  EXPECT_THAT(with_marked_images("FROM ${A:-" + name + "}"),
+              ::testing::HasSubstr("bad substitution"));
+  const std::string longest = "ARG " + std::string(512, 'A');
+  EXPECT_EQ(with_marked_images(longest), longest);
+  EXPECT_THAT(with_marked_images(longest + "A"), ::testing::HasSubstr("512 bytes"));
+}
+
 TEST(Dockerfile, RandomTextWithoutImagesStaysAsItIs) {
   const std::vector<std::string> parts = {"RUN ", "COPY ", "ADD ", "\n", "\\", "#", "<<", "E",
                                           " ",    "\r",    "\t",   "--", "\"", "$", "`"};

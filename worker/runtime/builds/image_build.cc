@@ -33,31 +33,6 @@ constexpr size_t kMaxBaseSettingsBytes = 16U << 20;
 // buildah compiles a regular expression for each one.
 constexpr ptrdiff_t kMaxIgnoreLines = 10'000;
 
-// Most of the request becomes buildah's command line.
-Status check_build_request(const images::BuildImageRequest& request) {
-  constexpr size_t kMaxRequestBytes = 1U << 20;
-  constexpr size_t kMaxArgumentBytes = 120U << 10;
-  constexpr int kMaxEntries = 4096;
-  if (request.ByteSizeLong() > kMaxRequestBytes ||
-      std::max({request.arguments_size(), request.labels_size(), request.names_size(),
-                request.extra_hosts_size(), request.ulimits_size(), request.cache_from_size()}) >
-          kMaxEntries) {
-    return invalid_argument(
-        "the build's options exceed a limit: expected at most 1 MiB, and at "
-        "most 4096 each of arguments, labels, tags, hosts, ulimits and cache images");
-  }
-  size_t bytes = 0;
-  for (const auto& [name, value] : request.arguments()) {
-    bytes += name.size() + value.size();
-    if (name.find('=') == name.npos && (name + value).find('\0') == name.npos) continue;
-    return invalid_argument("invalid build argument " + quoted_for_error(name) +
-                            ": it has a null byte, or \"=\" in its name");
-  }
-  if (bytes > kMaxArgumentBytes) return invalid_argument("the build arguments exceed 120 KiB");
-  for (const std::string& name : request.names()) SHOAL_TRY(new_tag_name(name));
-  return ok_status();
-}
-
 // Moves the ONBUILD triggers of an image's configuration to `triggers`.
 Result<std::string> without_triggers(const std::string& config,
                                      std::vector<std::string>& triggers) {
@@ -180,11 +155,27 @@ class ImageBuild {
     add_platform_arguments("TARGET",
                            platform.empty() ? host_platform() : SHOAL_TRY(parse_platform(platform)),
                            predefined);
+    SHOAL_TRY(count_images(*text));
     const std::string pinned =
         SHOAL_TRY(pin_base_images(*text, predefined, inputs_.arguments, request_.target(),
                                   std::bind_front(&ImageBuild::pin, this)));
     if (!request_.no_cache()) SHOAL_TRY(add_cache_images());
     return write_plan(pinned);
+  }
+
+  // This runs before any image is pulled.
+  Status count_images(const std::string& dockerfile) const {
+    std::set<std::string> seen;
+    const auto count = [&](const std::string& name,
+                           const std::string& platform) -> Result<std::string> {
+      const std::string& wanted = platform.empty() ? request_.platform() : platform;
+      seen.insert(build_key_of(name + " " + wanted));
+      if (seen.size() <= kMaxBaseImages) return std::string();
+      return invalid_argument("the Dockerfile uses more than 256 images");
+    };
+    SHOAL_TRY(pin_base_images(dockerfile, inputs_.predefined, inputs_.arguments, request_.target(),
+                              count));
+    return ok_status();
   }
 
   // Copies the images that continue a base image step by step, as cache_from.h describes.
@@ -256,9 +247,6 @@ class ImageBuild {
     const std::string& platform = stage_platform.empty() ? request_.platform() : stage_platform;
     std::string& digits = pinned_[name + " " + platform];
     if (!digits.empty()) return digits;
-    if (pinned_.size() > kMaxBaseImages) {
-      return invalid_argument("the Dockerfile uses more than 256 images");
-    }
     const auto local = store_.find(name);
     if (!local && local.error().code != ErrorClass::kNotFound) return local.error();
     const bool suits =
@@ -403,6 +391,31 @@ class ImageBuild {
 };
 
 }  // namespace
+
+// Most of the request becomes buildah's command line.
+Status check_build_request(const images::BuildImageRequest& request) {
+  constexpr size_t kMaxRequestBytes = 1U << 20;
+  constexpr size_t kMaxArgumentBytes = 120U << 10;
+  constexpr int kMaxEntries = 4096;
+  if (request.ByteSizeLong() > kMaxRequestBytes ||
+      std::max({request.arguments_size(), request.labels_size(), request.names_size(),
+                request.extra_hosts_size(), request.ulimits_size(), request.cache_from_size()}) >
+          kMaxEntries) {
+    return invalid_argument(
+        "the build's options exceed a limit: expected at most 1 MiB, and at "
+        "most 4096 each of arguments, labels, tags, hosts, ulimits and cache images");
+  }
+  size_t bytes = 0;
+  for (const auto& [name, value] : request.arguments()) {
+    bytes += name.size() + value.size();
+    if (name.find('=') == name.npos && (name + value).find('\0') == name.npos) continue;
+    return invalid_argument("invalid build argument " + quoted_for_error(name) +
+                            ": it has a null byte, or \"=\" in its name");
+  }
+  if (bytes > kMaxArgumentBytes) return invalid_argument("the build arguments exceed 120 KiB");
+  for (const std::string& name : request.names()) SHOAL_TRY(new_tag_name(name));
+  return ok_status();
+}
 
 Result<std::string> build_image(Images& store, Buildah& buildah, const NetworkCalls& networks,
                                 const images::BuildImageRequest& request, const BuildOutput& output,

@@ -19,6 +19,9 @@
 
 namespace shoal::worker {
 
+// Fails with kInvalidArgument if the options exceed a limit. build_image() calls this first.
+Status check_build_request(const images::BuildImageRequest& request);
+
 // Returns the image's ID. `output` is not called before the context has been read.
 Result<std::string> build_image(Images& store, Buildah& buildah, const NetworkCalls& networks,
                                 const images::BuildImageRequest& request, const BuildOutput& output,
