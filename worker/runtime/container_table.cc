@@ -8,6 +8,7 @@
 #include "base/types/error_reason.h"
 #include "worker/runtime/container.h"
 #include "worker/runtime/container_names.h"
+#include "worker/runtime/containerd/container_record.h"
 #include "worker/runtime/containerd/host_files.h"
 
 namespace shoal::worker {
@@ -15,6 +16,13 @@ namespace {
 
 bool may_be_id(std::string_view text) {
   return !text.empty() && text.find_first_not_of("0123456789abcdef") == text.npos;
+}
+
+Result<ContainerPtr> unless_placeholder(const ContainerPtr& of) {
+  if (!is_placeholder(of->record)) return of;
+  return data_loss("cannot use container " + of->spec().name() + " (" +
+                   of->record.status().error() + "): `shoal rm " +
+                   of->id().substr(0, kShortContainerId) + "` removes it and keeps its volumes");
 }
 
 }  // namespace
@@ -71,16 +79,16 @@ Result<ContainerPtr> ContainerTable::find(const std::string& reference) const {
   SHOAL_TRY(ready());
   const std::lock_guard lock(mutex_);
   const auto exact = containers_.find(reference);
-  if (exact != containers_.end()) return exact->second;
+  if (exact != containers_.end()) return unless_placeholder(exact->second);
   for (const auto& [id, of] : containers_) {
-    if (of->spec().name() == reference) return of;
+    if (of->spec().name() == reference) return unless_placeholder(of);
   }
   if (may_be_id(reference)) {
     const auto first = containers_.lower_bound(reference);
     if (first != containers_.end() && first->first.starts_with(reference)) {
       const auto second = std::next(first);
       if (second == containers_.end() || !second->first.starts_with(reference)) {
-        return first->second;
+        return unless_placeholder(first->second);
       }
       return invalid_argument("multiple IDs found with provided prefix: " + reference +
                               ": use a longer prefix");

@@ -1,7 +1,9 @@
 #include "worker/runtime/containers.h"
 
 #include <algorithm>
+#include <csignal>
 #include <filesystem>
+#include <thread>
 
 #include "base/runtime/log.h"
 #include "worker/runtime/apply_defaults.h"
@@ -10,6 +12,7 @@
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/host_files.h"
 #include "worker/runtime/containerd/resource_update.h"
+#include "worker/runtime/containerd/task_calls.h"
 #include "worker/runtime/emit_event.h"
 #include "worker/runtime/logs/log_settings.h"
 
@@ -19,6 +22,43 @@ namespace {
 constexpr char kLog[] = "containers";
 constexpr std::string_view kByEndpoint = "endpoint:";  // control::AttachRequest::netns
 constexpr size_t kShortestId = 12;  // or a name such as "db" would be taken for one
+constexpr std::chrono::seconds kPlaceholderKillTime{10};
+constexpr std::chrono::milliseconds kPlaceholderPollTime{50};
+
+// Returns the placeholder that ContainerTable::find() has refused, or null.
+ContainerPtr find_placeholder(const ContainerTable& table, const std::string& reference) {
+  const std::lock_guard lock(table.mutex());
+  ContainerPtr by_prefix;
+  for (const auto& [id, of] : table.all()) {
+    if (!is_placeholder(of->record)) continue;
+    if (id == reference || of->spec().name() == reference) return of;
+    if (id.starts_with(reference)) by_prefix = of;
+  }
+  return by_prefix;
+}
+
+// Kills the process of a placeholder, and deletes its task. Its endpoints go with the process.
+Status end_placeholder_task(Containerd& client, TaskSteps& tasks, const ContainerPtr& of,
+                            bool force) {
+  const auto deadline = std::chrono::steady_clock::now() + kPlaceholderKillTime;
+  while (true) {
+    using enum lifecycle::Task::Status;
+    const lifecycle::Task task = SHOAL_TRY(tasks.inspect(of));
+    if (!task.is_live() && task.status != kUnknown) return tasks.remove(of);
+    if (!force) {
+      return conflict("cannot remove container " + of->spec().name() +
+                      ": it is running; use --force to kill it");
+    }
+    if (std::chrono::steady_clock::now() >= deadline) {
+      return deadline_exceeded("cannot remove container " + of->spec().name() +
+                               ": its process did not exit after SIGKILL");
+    }
+    // These calls fail if the process has just exited.
+    (void)signal_process(client, of->id(), "", SIGKILL, true);
+    if (task.status == kPaused) (void)tasks.freeze(of, false);
+    std::this_thread::sleep_for(kPlaceholderPollTime);
+  }
+}
 
 }  // namespace
 
@@ -135,9 +175,22 @@ Result<containers::UnpauseResponse> Containers::unpause(const containers::Unpaus
 }
 
 Result<containers::RemoveResponse> Containers::remove(const containers::RemoveRequest& request) {
-  const ContainerPtr of = SHOAL_TRY(table_.find(request.container()));
-  const lifecycle::Remove command{request.force(), request.volumes()};
-  SHOAL_TRY(driver_.call(of, command));
+  const Result<ContainerPtr> found = table_.find(request.container());
+  if (found) {
+    SHOAL_TRY(driver_.call(*found, lifecycle::Remove{request.force(), request.volumes()}));
+    return containers::RemoveResponse();
+  }
+  const bool unreadable = found.error().code == ErrorClass::kDataLoss;
+  const ContainerPtr of = unreadable ? find_placeholder(table_, request.container()) : nullptr;
+  if (of == nullptr) return found.error();
+  // These steps delete only what is named after the ID. No record proves that a volume is its own.
+  const std::lock_guard turn(of->turn);
+  SHOAL_TRY(end_placeholder_task(containerd_, tasks_, of, request.force()));
+  SHOAL_TRY(storage_.remove_snapshot(of, std::nullopt));
+  SHOAL_TRY(storage_.delete_record(of));
+  storage_.forget(of);
+  log::info(kLog, "removed a container whose record is unreadable id={} name={}", of->id(),
+            of->spec().name());
   return containers::RemoveResponse();
 }
 
@@ -247,7 +300,8 @@ ContainerPtr Containers::connectable(const std::string& reference) {
     const bool is_task =
         std::any_of(of->spec().labels().begin(), of->spec().labels().end(),
                     [](const auto& label) { return label.first.starts_with(kTaskLabels); });
-    return is_task || !of->spec().network_mode().empty() ? nullptr : of;
+    const bool has_own = !is_task && of->spec().network_mode().empty();
+    return has_own && !is_placeholder(of->record) ? of : nullptr;
   }
   return nullptr;
 }

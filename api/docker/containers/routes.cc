@@ -215,20 +215,23 @@ Status delete_container(Exchange& exchange) {
   if (exchange.query_bool("link")) {
     return unimplemented("removing a link is not supported: create the container again without it");
   }
-  const containers::Container container = SHOAL_TRY(find_container(exchange));
+  const Result<containers::Container> found = find_container(exchange);
+  // A container whose record is unreadable cannot be inspected, but it can be removed.
+  if (!found && found.error().code != ErrorClass::kDataLoss) return found.error();
   containers::RemoveRequest request;
-  request.set_container(container.id());
+  const std::string reference(exchange.id());
+  request.set_container(found ? found->id() : reference.substr(reference.starts_with('/') ? 1 : 0));
   request.set_force(exchange.query_bool("force"));
   request.set_volumes(exchange.query_bool("v"));
   const auto removed = exchange.call(rpc::kRemoveContainer, std::move(request), rpc::kNoDeadline);
   if (removed) return exchange.respond(204);
-  if (removed.error().code != ErrorClass::kConflict || !is_active(container) ||
+  if (removed.error().code != ErrorClass::kConflict || !found || !is_active(*found) ||
       exchange.query_bool("force")) {
     return container_error(removed.error(), exchange.id());
   }
-  const std::string state = cli::state_text(container);
-  return conflict("You cannot remove container \"/" + container.spec().name() +
-                  "\": container is " + state +
+  const std::string state = cli::state_text(*found);
+  return conflict("You cannot remove container \"/" + found->spec().name() + "\": container is " +
+                  state +
                   (state == "paused" ? " and must be unpaused first"
                                      : ": stop the container before removing or force remove"));
 }

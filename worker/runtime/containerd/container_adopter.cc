@@ -21,6 +21,30 @@ constexpr char kLog[] = "containers";
 constexpr std::chrono::seconds kLookAgain{5};
 constexpr std::chrono::minutes kListTime{5};  // for the records of kMostContainers on a slow disk
 
+// The name comes from a label, which may be outdated. If another container has that name, only the
+// ID refers to this one.
+void add_placeholders(ContainerTable& table, const std::vector<containerd::Container>& records) {
+  const auto name_of = [](const containerd::Container& stored) {
+    const auto label = stored.labels().find("shoal.name");
+    return label == stored.labels().end() ? stored.id() : label->second;
+  };
+  const std::lock_guard lock(table.mutex());
+  std::multiset<std::string> names;
+  for (const containerd::Container& stored : records) {
+    const ContainerPtr readable = table.get(stored.id());
+    names.insert(readable == nullptr ? name_of(stored) : readable->spec().name());
+  }
+  for (const containerd::Container& stored : records) {
+    if (table.get(stored.id()) != nullptr || !is_container_id(stored.id())) continue;
+    const auto record = unpack_record(stored);
+    if (record || record.error().code == ErrorClass::kNotFound) continue;
+    const std::string name = names.count(name_of(stored)) == 1 ? name_of(stored) : stored.id();
+    const auto of = std::make_shared<Container>();
+    of->record = placeholder_record(stored.id(), name, record.error());
+    table.add(of);
+  }
+}
+
 }  // namespace
 
 void ContainerAdopter::start() {
@@ -69,6 +93,7 @@ Status ContainerAdopter::adopt() {
     ids.insert(stored.id());
     adopt_one(stored, tasks ? listed[stored.id()] : &unknown);
   }
+  add_placeholders(table_, records);
   for (const std::string& id : remove_leftovers(containerd_, places_.directory, ids)) {
     // Not on this thread: a step of that container may be waiting for the adoption.
     crew_.post([this, id] { finish_removal(id); });
@@ -113,7 +138,7 @@ void ContainerAdopter::adopt_one(const containerd::Container& stored,
 void ContainerAdopter::finish_removal(const std::string& id) {
   std::unique_lock lock(table_.mutex());
   const ContainerPtr of = table_.get(id);
-  if (of == nullptr) return;
+  if (of == nullptr || is_placeholder(of->record)) return;
   const std::string name = of->spec().name();
   lock.unlock();
   driver_.request(of, lifecycle::FinishRemoval{}, {[id, name](const Result<int32_t>& removed) {

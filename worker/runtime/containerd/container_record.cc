@@ -7,6 +7,11 @@
 #include "worker/runtime/container_table.h"
 
 namespace shoal::worker {
+namespace {
+
+constexpr uint32_t kPlaceholderVersion = UINT32_MAX;  // unpack_record() never returns it.
+
+}  // namespace
 
 // Of a containerd that serves several daemons each has its own part.
 std::string containerd_namespace_of(const std::string& directory) {
@@ -33,6 +38,20 @@ Result<containers::Container> unpack_record(const containerd::Container& from) {
   }
   if (!parsed || record.id() != from.id()) return data_loss("its record is damaged");
   return record;
+}
+
+containers::Container placeholder_record(const std::string& id, const std::string& name,
+                                         const Error& error) {
+  containers::Container record;
+  record.set_version(kPlaceholderVersion);
+  record.set_id(id);
+  record.mutable_spec()->set_name(name);
+  record.mutable_status()->set_error(error.message);
+  return record;
+}
+
+bool is_placeholder(const containers::Container& record) {
+  return record.version() == kPlaceholderVersion;
 }
 
 Status store_record(Containerd& client, containers::Container record) {

@@ -29,6 +29,13 @@ void pack_record(containers::Container record, containerd::Container& to);
 // damaged, and kUnimplemented when it has a later version.
 Result<containers::Container> unpack_record(const containerd::Container& from);
 
+// A placeholder stands for a record that unpack_record() refuses with `error`. It keeps the ID and
+// the name in the table, so that a user can remove the container. It is never listed or stored, and
+// its lifecycle core gets no input.
+containers::Container placeholder_record(const std::string& id, const std::string& name,
+                                         const Error& error);
+bool is_placeholder(const containers::Container& record);
+
 // Replaces the record of a container that containerd knows. It blocks.
 Status store_record(Containerd& client, containers::Container record);
 

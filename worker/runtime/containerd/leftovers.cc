@@ -16,11 +16,6 @@ namespace {
 constexpr char kLog[] = "containers";
 constexpr std::chrono::minutes kWalkTime{5};  // for the snapshots of kMostContainers on a slow disk
 
-bool is_container_id(std::string_view name) {
-  constexpr size_t kIdDigits = 64;
-  return name.size() == kIdDigits && name.find_first_not_of("0123456789abcdef") == name.npos;
-}
-
 std::vector<std::string> file_names_in(const std::string& directory) {
   std::vector<std::string> names;
   std::error_code error;
@@ -84,6 +79,11 @@ void remove_leftover(Containerd& client, const std::string& root, const std::str
 }
 
 }  // namespace
+
+bool is_container_id(std::string_view name) {
+  constexpr size_t kIdDigits = 64;
+  return name.size() == kIdDigits && name.find_first_not_of("0123456789abcdef") == name.npos;
+}
 
 std::vector<std::string> remove_leftovers(Containerd& client, const std::string& root,
                                           const std::set<std::string>& stored) {

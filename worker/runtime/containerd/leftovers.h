@@ -9,11 +9,15 @@
 
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "worker/runtime/containerd/containerd.h"
 
 namespace shoal::worker {
+
+// Only such a name can be that of a container's directory.
+bool is_container_id(std::string_view name);
 
 // Creates the marker in a container's directory.
 void mark_removed(const std::string& directory);

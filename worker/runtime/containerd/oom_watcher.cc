@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "worker/runtime/containerd/container_record.h"
 #include "worker/runtime/containerd/task_calls.h"
 #include "worker/runtime/containerd/timestamps.h"
 
@@ -27,7 +28,7 @@ void OomWatcher::on_oom(const containerd::Envelope& envelope) {
   const int64_t at = nanoseconds_of(envelope.timestamp());
   const std::lock_guard lock(table_.mutex());
   const auto found = table_.all().find(event.container_id());
-  if (found == table_.all().end()) return;
+  if (found == table_.all().end() || is_placeholder(found->second->record)) return;
   const ContainerPtr& of = found->second;
   if (at < of->record.status().started_at()) return;  // it is about an earlier run
   crew_.post([this, of, run = of->run] { driver_.post(of, lifecycle::OutOfMemory{run}); });

@@ -14,6 +14,7 @@
 #include "worker/runtime/volumes/service_marker.h"
 #include "worker/runtime/volumes/volume_drivers.h"
 #include "worker/runtime/volumes/volume_files.h"
+#include "worker/runtime/volumes/volume_record.h"
 #include "worker/runtime/volumes/volume_size.h"
 
 namespace shoal::worker {
@@ -40,6 +41,16 @@ std::string requested_driver(const containers::ContainerSpec& spec,
 Error mount_error(Error error) {
   if (error.code == ErrorClass::kNotFound) error.code = ErrorClass::kInvalidArgument;
   return error;
+}
+
+// Returns the names that follow `directory`, which ends with a slash.
+std::set<std::string> volumes_in_text(const std::string& text, const std::string& directory) {
+  std::set<std::string> names;
+  for (size_t at = 0; (at = text.find(directory, at)) != text.npos;) {
+    at += directory.size();
+    names.insert(text.substr(at, text.find_first_of("/\"", at) - at));
+  }
+  return names;
 }
 
 }  // namespace
@@ -215,6 +226,14 @@ void ContainerVolumes::set_disposable(const ContainerPtr& of, bool disposable) {
 
 void ContainerVolumes::dispose(const ContainerPtr& of) {
   release(of);
+  std::unique_lock table_lock(table_.mutex());
+  const bool was_unreadable = unreadable_.erase(of->id()) != 0;
+  table_lock.unlock();
+  if (was_unreadable) {
+    for (const containers::Volume& volume : volumes_.list()) {
+      warn_of_volume(volumes_.release(volume.name(), of->id()), volume.name(), of->id());
+    }
+  }
   for (const containers::Mount& mount : of->spec().mounts()) {
     if (!mount.anonymous()) continue;
     const std::string& name = mount.source();
@@ -252,6 +271,11 @@ void ContainerVolumes::recover() {
         if (!mount.substitute_source().empty()) substituted.push_back(mount);
         if (is_active) starting.insert(mount.mount_id());
       }
+    }
+    // Such a container may be running, so its devices and its plugins' volumes stay mounted.
+    for (const auto& [id, oci_spec] : unreadable_) {
+      active.insert(id);
+      referenced.merge(volumes_in_text(oci_spec, table_.directory() + "/volumes/"));
     }
   }
   std::error_code error;
@@ -381,9 +405,14 @@ Result<containers::RemoveVolumeResponse> ContainerVolumes::remove(
   }
   const std::lock_guard lock(volumes_turn_);
   const Result<containers::Volume> found = find_local(name);
-  if (!found && found.error().code != ErrorClass::kDataLoss) return found.error();
+  // No list shows an unreadable volume, so only a user who names it gets here.
+  const bool unreadable = !found && found.error().code != ErrorClass::kDataLoss;
+  if (unreadable && (found.error().code == ErrorClass::kNotFound || request.measure())) {
+    return found.error();
+  }
   SHOAL_TRY(check_unused(name));
-  SHOAL_TRY(volumes_.remove(name));
+  const std::filesystem::path files = volumes_.path_of(name);
+  SHOAL_TRY(unreadable ? remove_unreadable_volume(files.parent_path()) : volumes_.remove(name));
   return response;
 }
 

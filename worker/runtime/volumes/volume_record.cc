@@ -2,9 +2,11 @@
 
 #include <filesystem>
 
+#include "base/runtime/events.h"
 #include "base/runtime/log.h"
 #include "base/runtime/mirrored_file.h"
 #include "worker/runtime/containerd/host_files.h"
+#include "worker/runtime/files/mount_namespace.h"
 
 namespace shoal::worker {
 namespace {
@@ -95,6 +97,18 @@ Result<containers::Volume> load_volume_record(const std::string& directory, cons
   if (!has_data) return record.error();
   if (damaged) SHOAL_TRY(set_aside(path, "the volume keeps its files and loses its labels"));
   return adopt_volume(directory, name, labels);
+}
+
+// The record goes last, so the rest of an interrupted removal is never adopted.
+Status remove_unreadable_volume(const std::string& directory) {
+  SHOAL_TRY(check_nothing_mounted(directory));
+  const std::filesystem::path path = directory;
+  std::error_code error;
+  if (!std::filesystem::is_symlink(path, error)) std::filesystem::remove_all(path / "_data", error);
+  if (!error) std::filesystem::remove_all(path, error);
+  if (error) return internal_error("cannot remove " + directory + ": " + error.message());
+  events::emit("volume", "destroy", path.filename(), {{"driver", driver_name("")}});
+  return ok_status();
 }
 
 }  // namespace shoal::worker

@@ -36,4 +36,8 @@ Status write_volume_record(const std::string& directory, containers::Volume volu
 Result<containers::Volume> load_volume_record(const std::string& directory, const std::string& name,
                                               const std::map<std::string, std::string>& labels);
 
+// Deletes a volume whose record has a later version or cannot be read. Fails with kConflict while
+// another file system is mounted in `directory`.
+Status remove_unreadable_volume(const std::string& directory);
+
 }  // namespace shoal::worker
