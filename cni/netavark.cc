@@ -11,6 +11,8 @@ namespace json = boost::json;
 constexpr int64_t kHighestPort = 65535;
 // An endpoint can have this many.
 constexpr size_t kMaxPortMappings = 32768;
+// Each port of a range gets a copy of the address and the protocol. No valid one is longer.
+constexpr size_t kMaxMappingText = 64;
 
 // These fields of Podman's network, and the flags that set them, describe what Shoal's decides.
 constexpr std::array<std::pair<const char*, const char*>, 6> kDecidedByShoal = {
@@ -74,8 +76,14 @@ Status expand_mapping(const json::object& mapping, json::array& out) {
   const int64_t container = SHOAL_TRY(port_number(mapping, "container_port"));
   const int64_t count = std::max<int64_t>(SHOAL_TRY(port_number(mapping, "range")), 1);
   const std::string protocols = SHOAL_TRY(string_field(mapping, "protocol"));
+  const std::string host_ip = SHOAL_TRY(string_field(mapping, "host_ip"));
+  for (const std::string* text : {&host_ip, &protocols}) {
+    if (text->size() <= kMaxMappingText) continue;
+    return invalid_argument("invalid address or protocol " + quote(*text) +
+                            " in port_mappings: the limit is 64 bytes");
+  }
   json::object single;
-  single["hostIP"] = SHOAL_TRY(string_field(mapping, "host_ip"));
+  single["hostIP"] = host_ip;
   for (size_t start = 0; start <= protocols.size();) {
     const size_t end = std::min(protocols.find(',', start), protocols.size());
     single["protocol"] = protocols.substr(start, end - start);
