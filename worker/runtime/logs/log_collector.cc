@@ -182,8 +182,9 @@ Status LogCollector::connect_tls() {
     if (pipe2(errors.data(), O_CLOEXEC) != 0) return socket_error();
     tls_errors_ = UniqueFd(errors[0]);
     const UniqueFd their_errors(errors[1]);
-    const int error =
-        spawn_process({tls_command(config_), {data[1], data[1], errors[1]}}, tls_client_);
+    // Replies are discarded. If they piled up unread, the client would stop sending.
+    const int error = spawn_process(
+        {tls_command(config_), {data[1], SpawnOptions::kDevNull, errors[1]}}, tls_client_);
     if (error != 0) {
       return unavailable(std::string("TLS needs the program openssl: ") + std::strerror(error));
     }
@@ -231,8 +232,11 @@ Status LogCollector::write_gelf_datagrams(const std::string& message, const std:
 Status LogCollector::await_text(int file, std::string_view text, int64_t timeout_ms) const {
   std::string reply;
   std::array<char, 512> chunk{};
+  const auto start = std::chrono::steady_clock::now();
   while (reply.find(text) == reply.npos) {
-    if (!wait_for(file, POLLIN, timeout_ms)) return socket_error(ETIMEDOUT);
+    const int64_t left_ms =
+        timeout_ms - (std::chrono::steady_clock::now() - start) / std::chrono::milliseconds(1);
+    if (!wait_for(file, POLLIN, std::max<int64_t>(left_ms, 0))) return socket_error(ETIMEDOUT);
     const ssize_t size = read(file, chunk.data(), chunk.size());
     if (size <= 0 || reply.size() > kMaxReplyBytes) {
       if (file == socket_.get()) return unavailable("the collector sent no acknowledgement");
