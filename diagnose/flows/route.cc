@@ -11,6 +11,8 @@ namespace shoal::api {
 namespace {
 
 constexpr Duration kFlowsTimeout = std::chrono::seconds(3);
+// So many flows fit into kMaxRelayedResponse, even with long names.
+constexpr uint32_t kMaxRelayedFlows = 2000;
 
 // A container that has no policy and no flows is known only to its node and the managers.
 bool is_container_name(Caller& caller, std::string name) {
@@ -76,12 +78,26 @@ std::vector<flows::NodeFlows> gather_flows(Caller caller, const control::StatusR
     if (node.status().state() != common::NODE_STATE_DOWN) asked.emplace_back(out.size(), node.id());
     out.push_back({node.description().hostname(), unavailable("the node is down")});
   }
-  doctor::call_each(
-      asked.size(),
-      [&](size_t i) { return caller.start_on(asked[i].second, rpc::kListFlows, request, timeout); },
-      [&](size_t i, Result<agent::ListFlowsResponse> answer) {
-        out[asked[i].first].answer = std::move(answer);
-      });
+  const auto ask = [&] {
+    doctor::call_each(
+        asked.size(),
+        [&](size_t i) {
+          return caller.start_on(asked[i].second, rpc::kListFlows, request, timeout);
+        },
+        [&](size_t i, Result<agent::ListFlowsResponse> answer) {
+          out[asked[i].first].answer = std::move(answer);
+        });
+  };
+  ask();
+  // All flows of a busy node exceed one answer, so it is asked again for the most relevant ones.
+  std::erase_if(asked, [&](const auto& each) {
+    const auto& answer = out[each.first].answer;
+    return answer || answer.error().code != ErrorClass::kResourceExhausted;
+  });
+  if (request.limit() == 0 && !asked.empty()) {
+    request.set_limit(kMaxRelayedFlows);
+    ask();
+  }
   out.front().answer = own.get();
   if (out.front().answer) out.front().hostname = out.front().answer->hostname();
   return out;

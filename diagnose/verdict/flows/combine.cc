@@ -33,6 +33,10 @@ class Combiner {
       out_.add_warnings("The latest flows of " + node.hostname +
                         " are missing: " + node.answer->read_error() + ".");
     }
+    if (request_.suggest() && node.answer->truncated()) {
+      out_.add_warnings(node.hostname +
+                        " has too many flows to send them all, so the older ones are missing.");
+    }
     truncated_ = truncated_ || node.answer->truncated();
     for (const Flow& flow : node.answer->flows()) {
       const auto [found, is_new] = flows_.try_emplace(cli::flow_identity(flow), flow);
