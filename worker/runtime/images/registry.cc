@@ -26,7 +26,7 @@ namespace {
 // A request for this repository shows whether a registry answers. It need not exist.
 constexpr char kProbeRepository[] = "/shoal/login-check";
 
-constexpr std::chrono::seconds kMaxPingTime{10};
+constexpr std::chrono::seconds kMaxPingTime{15};  // as in Docker
 // Go's runtime prints this prefix when an allocation fails.
 constexpr std::string_view kGoCrash = "fatal error: ";
 
@@ -63,16 +63,25 @@ std::string memory_limit_flag() {
 }
 
 // skopeo follows a redirect of /v2/, and sends the login wherever the last host's challenge says.
+// Fails with kPermissionDenied if that is another host, and with kUnavailable if it is unknown.
 Status check_login_stays(const RegistrySettings& settings, const std::string& host,
-                         const RegistryAccess& access) {
+                         RegistryAccess access) {
   const bool has_login = has_credentials(credentials_for(host, access)) || host_has_login(host);
   // A host that uses mirrors or blocks the registry may be unable or forbidden to reach it.
-  if (!has_login || host == kDockerHub || host_configures_registry(host)) return ok_status();
+  if (!has_login || host == kDockerHub || host_reroutes_registry(host)) return ok_status();
+  // registries.conf may declare the registry insecure, and this request has no credentials.
+  access.insecure = access.insecure || host_configures_registry(host);
   RegistryHttp http(settings, SHOAL_TRY(parse_image_reference(host + kProbeRepository)), access);
-  const std::string other =
+  const Result<std::string> other =
       http.foreign_challenger(std::min<Duration>(access.timeout, kMaxPingTime), access.stop);
-  if (other.empty()) return ok_status();
-  return permission_denied("registry " + host + " redirects to " + quote_input(other) +
+  if (!other) {
+    return unavailable("the login was not sent to registry " + host +
+                       ", because the check for a redirect to another host failed (" +
+                       other.error().message + "): try again")
+        .because(ErrorReason::kRegistryConnectionBroken);
+  }
+  if (other->empty()) return ok_status();
+  return permission_denied("registry " + host + " redirects to " + quote_input(*other) +
                            ", which asks for a login, but a login is sent only to its own "
                            "registry: if you trust that host, use its name instead");
 }
@@ -92,7 +101,12 @@ Result<std::string> Registries::skopeo(const std::string& host, std::vector<std:
                                        const RegistryAccess& access,
                                        const std::function<bool()>& keep_going) const {
   const auto start = std::chrono::steady_clock::now();
-  SHOAL_TRY(check_login_stays(settings_, host, access));
+  // If the check cannot be made, skopeo runs without a login. It then gets a public image, or finds
+  // out why the registry is unreachable.
+  const Status checked = check_login_stays(settings_, host, access);
+  if (!checked && (checked.error().code != ErrorClass::kUnavailable || arguments[0] == "login")) {
+    return checked.error();
+  }
   ProgramOptions options{.inputs = {}, .keep_going = keep_going};
   // setpriv makes the kernel end skopeo if the daemon is killed.
   std::vector<std::string> command = {"setpriv", "--pdeathsig",       "KILL",
@@ -120,12 +134,14 @@ Result<std::string> Registries::skopeo(const std::string& host, std::vector<std:
   }
   command.push_back(arguments.front());
   const containers::RegistryAuth auth = credentials_for(host, access);
-  if (has_credentials(auth)) {
+  const std::string side = push ? "--dest-" : copy ? "--src-" : "--";
+  if (!checked) {
+    command.push_back(side + "no-creds");
+  } else if (has_credentials(auth)) {
     command.push_back("--authfile=" + options.add_input(auth_file(host, auth)));
   }
   if (access.insecure || is_insecure_registry(settings_, host)) {
-    const char* const side = push ? "--dest-" : copy ? "--src-" : "--";
-    command.push_back(std::string(side) + "tls-verify=false");
+    command.push_back(side + "tls-verify=false");
   }
   command.insert(command.end(), arguments.begin() + 1, arguments.end());
   auto output = run_program(command, remaining_access(access, start).timeout, access.stop, options);
@@ -143,7 +159,11 @@ Result<std::string> Registries::skopeo(const std::string& host, std::vector<std:
     return unimplemented("skopeo is not installed: `apt-get install skopeo`");
   }
   // The message starts with the program's name.
-  return registry_error(error.message.substr(error.message.find(' ') + 1), host, auth);
+  Error cause = registry_error(error.message.substr(error.message.find(' ') + 1), host, auth);
+  const bool may_need_login =
+      cause.code == ErrorClass::kUnauthenticated || cause.code == ErrorClass::kNotFound;
+  if (!checked && may_need_login) return checked.error();
+  return cause;
 }
 
 Status Registries::check_login(const std::string& server, const RegistryAccess& access) const {

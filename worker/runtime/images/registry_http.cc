@@ -180,7 +180,11 @@ class RegistryHttp::Call {
       if (!is_own) answer.other_host = url_host(url);
       if (answer.status / 100 != 3 || redirects == kMaxRegistryRedirects) return answer;
       const std::string& location = answer.headers["location"];
-      url = location.starts_with('/') ? url_origin(url).append(location) : location;
+      if (location.starts_with("//")) {
+        url = url.substr(0, url.find("//")).append(location);
+      } else {
+        url = location.starts_with('/') ? url_origin(url).append(location) : location;
+      }
     }
   }
 
@@ -260,13 +264,18 @@ RegistryHttp::RegistryHttp(const RegistrySettings& settings, const ImageReferenc
   }
 }
 
-std::string RegistryHttp::foreign_challenger(Duration timeout, const std::stop_token& stop) {
+Result<std::string> RegistryHttp::foreign_challenger(Duration timeout,
+                                                     const std::stop_token& stop) {
   Endpoint endpoint = endpoints_.back();
   endpoint.authorization.clear();
   const auto answer = Call(endpoint, std::chrono::steady_clock::now() + timeout, stop).send({});
-  if (!answer || !answer->headers.contains("www-authenticate")) return "";
+  if (!answer) return answer.error();
+  if (answer->status != kHttpOk && answer->status != kHttpUnauthorized) {
+    return unavailable("the answer has status " + std::to_string(answer->status));
+  }
+  if (!answer->headers.contains("www-authenticate")) return std::string();
   const std::string domain = "." + url_host(endpoint.scheme + endpoint.host);
-  return ("." + answer->other_host).ends_with(domain) ? "" : answer->other_host;
+  return ("." + answer->other_host).ends_with(domain) ? std::string() : answer->other_host;
 }
 
 Result<RegistryAnswer> RegistryHttp::fetch(const RegistryRequest& request, Duration timeout,

@@ -52,8 +52,8 @@ class RegistryHttp {
                                const std::stop_token& stop);
 
   // Requests /v2/ without credentials. Returns the HOST[:PORT] outside the registry's domain that
-  // asks for them after a redirect, or else an empty string.
-  std::string foreign_challenger(Duration timeout, const std::stop_token& stop);
+  // asks for them after a redirect, or else an empty string. Fails if the answer shows neither.
+  Result<std::string> foreign_challenger(Duration timeout, const std::stop_token& stop);
 
  private:
   struct Endpoint {

@@ -43,6 +43,18 @@ std::vector<std::string> files_ending_in(const std::string& directory, const cha
   return paths;
 }
 
+std::vector<std::string> registries_conf_paths() {
+  std::vector<std::string> paths = {first_variable({"CONTAINERS_REGISTRIES_CONF"}),
+                                    first_variable({"REGISTRIES_CONFIG_PATH"})};
+  for (const std::string& base : {users_containers_directory(), std::string("/etc/containers")}) {
+    paths.push_back(base + "/registries.conf");
+    for (const auto& path : files_ending_in(base + "/registries.conf.d", ".conf")) {
+      paths.push_back(path);
+    }
+  }
+  return paths;
+}
+
 const boost::json::value* rule_member(const boost::json::value* object, std::string_view name) {
   if (object == nullptr || !object->is_object()) return nullptr;
   return find_json(object->get_object(), name);
@@ -125,16 +137,32 @@ bool may_configure_registry(std::string_view conf, const std::string& host) {
 }
 
 bool host_configures_registry(const std::string& host) {
-  std::vector<std::string> paths = {first_variable({"CONTAINERS_REGISTRIES_CONF"}),
-                                    first_variable({"REGISTRIES_CONFIG_PATH"})};
-  for (const std::string& base : {users_containers_directory(), std::string("/etc/containers")}) {
-    paths.push_back(base + "/registries.conf");
-    for (const auto& path : files_ending_in(base + "/registries.conf.d", ".conf")) {
-      paths.push_back(path);
-    }
-  }
-  return std::ranges::any_of(paths, [&host](const std::string& path) {
+  return std::ranges::any_of(registries_conf_paths(), [&host](const std::string& path) {
     return may_configure_registry(text_or_nothing(path), host);
+  });
+}
+
+// Each table is judged by itself, together with the tables of its mirrors.
+bool may_reroute_registry(std::string_view conf, const std::string& host) {
+  std::istringstream lines{std::string(conf)};
+  std::string table;
+  const auto reroutes = [&] {
+    const auto has = [&](const char* word) { return table.find(word) != table.npos; };
+    return (has("block") || has("mirror") || has("prefix")) && may_configure_registry(table, host);
+  };
+  for (std::string line; std::getline(lines >> std::ws, line);) {
+    if (line.starts_with('[') && line.find("mirror") == line.npos) {
+      if (reroutes()) return true;
+      table.clear();
+    }
+    if (!line.starts_with('#')) table += line + "\n";
+  }
+  return reroutes();
+}
+
+bool host_reroutes_registry(const std::string& host) {
+  return std::ranges::any_of(registries_conf_paths(), [&host](const std::string& path) {
+    return may_reroute_registry(text_or_nothing(path), host);
   });
 }
 

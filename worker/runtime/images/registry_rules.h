@@ -18,6 +18,9 @@ bool accepts_unsigned(std::string_view policy, const ImageReference& image);
 // Returns whether a containers-registries.conf(5) may block, redirect or mirror the registry.
 bool may_configure_registry(std::string_view conf, const std::string& host);
 bool host_configures_registry(const std::string& host);
+// Returns whether such a file may also keep skopeo from contacting the registry itself.
+bool may_reroute_registry(std::string_view conf, const std::string& host);
+bool host_reroutes_registry(const std::string& host);
 
 // Returns whether root may have stored a login for the registry (containers-auth.json(5)).
 bool host_has_login(const std::string& host);

@@ -152,6 +152,18 @@ TEST(RegistryRules, OnlyARuleForTheRegistryLeavesItToSkopeo) {
   }
 }
 
+TEST(RegistryRules, OnlyABlockAMirrorOrAPrefixReroutesARegistry) {
+  const std::string own = "[[registry]]\nlocation = 'r.example'\n";
+  for (const char* rest : {"insecure = true\n# blocked = true",
+                           "[[registry]]\nlocation = 'quay.io'\nblocked = true"}) {
+    EXPECT_FALSE(may_reroute_registry(own + rest, "r.example")) << rest;
+  }
+  for (const char* rest : {"blocked = true", "prefix = 'other.example'",
+                           "[[registry.mirror]]\nlocation = 'cache.test'\n[aliases]"}) {
+    EXPECT_TRUE(may_reroute_registry(own + rest, "r.example")) << rest;
+  }
+}
+
 TEST(RegistryRules, NoProxyIsReadAsInGo) {
   const char* list = "Example.com, .sub.test ,192.0.2.0/24,port.test:5000,fd00::1";
   for (const char* direct :
