@@ -3,8 +3,9 @@
 
 usage: faulty_registry.py LOG
 
-REGISTRY wants a token, and redirects blobs to STORE. ALIAS redirects every request there. LOG gets
-the line [address, path, credentials] for each request.
+REGISTRY wants a token, and redirects blobs to STORE. ALIAS redirects every request there, and
+RELATIVE does so without a scheme. FLAKY is like ALIAS, but fails all requests of curl. LOG gets the
+line [address, path, credentials] for each request.
 """
 import contextlib
 import itertools
@@ -18,6 +19,7 @@ from socketserver import ThreadingTCPServer, ThreadingUnixStreamServer
 from registry import digest_of, tar_of
 
 REGISTRY, STORE, ALIAS = "127.0.0.1:5000", "127.0.0.2:5000", "127.0.0.3:5000"
+RELATIVE, FLAKY = "127.0.0.4:5000", "127.0.0.5:5000"
 PLUGIN = Path("/run/docker/plugins/endless.sock")  # Each host of the lab has its own /run.
 OCI = "application/vnd.oci.image."
 BLOBS = {}
@@ -73,7 +75,11 @@ class Handler(BaseHTTPRequestHandler):
         elif self.path.startswith("/token"):
             token = "t" * (70_000 if "long-token" in self.path else 8)
             self.reply(200, json.dumps({"token": token, "access_token": token}).encode())
-        elif host == ALIAS or (host == REGISTRY and login and "/blobs/" in self.path):
+        elif host == FLAKY and self.headers["User-Agent"].startswith("curl"):
+            self.reply(503)
+        elif host == RELATIVE and not self.path.startswith("//"):
+            self.reply(307, headers={"Location": f"//{STORE}{self.path}"})
+        elif host in (ALIAS, FLAKY) or (host == REGISTRY and login and "/blobs/" in self.path):
             self.reply(307, headers={"Location": f"http://{STORE}{self.path}"})
         elif not login and (host == REGISTRY or "/blobs/" not in self.path):
             self.challenge(host)
@@ -100,7 +106,7 @@ class Handler(BaseHTTPRequestHandler):
 
 
 if __name__ == "__main__":
-    for address in (REGISTRY, STORE, ALIAS):
+    for address in (REGISTRY, STORE, ALIAS, RELATIVE, FLAKY):
         ip, port = address.split(":")
         threading.Thread(target=ThreadingTCPServer((ip, int(port)), Handler).serve_forever).start()
     PLUGIN.parent.mkdir(parents=True, exist_ok=True)
