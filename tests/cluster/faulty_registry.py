@@ -77,7 +77,7 @@ class Handler(BaseHTTPRequestHandler):
             self.reply(200, json.dumps({"token": token, "access_token": token}).encode())
         elif host == FLAKY and self.headers["User-Agent"].startswith("curl"):
             self.reply(503)
-        elif host == RELATIVE and not self.path.startswith("//"):
+        elif host == RELATIVE:
             self.reply(307, headers={"Location": f"//{STORE}{self.path}"})
         elif host in (ALIAS, FLAKY) or (host == REGISTRY and login and "/blobs/" in self.path):
             self.reply(307, headers={"Location": f"http://{STORE}{self.path}"})

@@ -423,7 +423,6 @@ class BusyNodes(ClusterTest):
         self.network("secret", "--opt", "encrypted")
         wait_until(lambda: self.lab.on("h1", "ss", "-Hlun", "sport = 7947").stdout, "h1 relays")
         relay = self.lab.env("h1")
-        cap_memory(relay["DATA_PLANE"], 64 * MIB)
         before = memory_of(relay["DATA_PLANE"], "VmHWM")
         self.lab.on("h2", "python3", "-c", JUNK, relay["ADDRESS"])
         self.assertLess(memory_of(relay["DATA_PLANE"], "VmHWM") - before, 16 * MIB)
