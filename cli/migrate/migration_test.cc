@@ -63,6 +63,23 @@ TEST_F(MigrationCommands, ALackOfBytesOrInodesIsFoundBeforeAServiceStops) {
   }
 }
 
+TEST_F(MigrationCommands, OnlySmallPidAndLockFilesOfAnAnonymousVolumeGoWithoutAFlag) {
+  for (const Verb verb : {Verb::kRun, Verb::kRollback}) {
+    FakeDaemon& daemon = verb == Verb::kRun ? docker_ : shoal_;
+    const fs::path files = daemon.files(daemon.containers.at(0).anonymous_volume.assign(64, 'a'));
+    fs::create_directories(files);
+    std::ofstream(files / "nginx.pid") << "1\n";
+    std::ofstream(files / ".s.PGSQL.5432.lock") << std::string(256, '1');
+    for (const auto& [name, size] : {std::pair{"0.log", 1U}, std::pair{"yarn.lock", 257U}}) {
+      std::ofstream(files / name) << std::string(size, '1');
+      ASSERT_EQ(outcome({verb}), "internal") << name;
+      EXPECT_THAT(fleet_.printed, HasSubstr("`--discard-anonymous db`"));
+      fs::remove(files / name);
+    }
+    ASSERT_EQ(outcome({verb}), "ok") << fleet_.printed;
+  }
+}
+
 TEST_F(MigrationCommands, ABindOfAVolumesFilesIsRefusedThroughALink) {
   deploy_bind("volumes/data/_data");
   EXPECT_EQ(outcome({Verb::kRun}), "internal");

@@ -91,7 +91,9 @@ class FakeDaemon final : public Engine {
       if (!filter.empty() && !filter.ends_with(each.service)) continue;
       Value mounts = Value::array();
       for (const std::string& name : {each.volume, each.anonymous_volume}) {
-        if (!name.empty()) mounts.push(Value::object({{"Type", "volume"}, {"Name", name}}));
+        if (name.empty()) continue;
+        const char* const target = name == each.volume ? "/data" : "/tmp/kafka-logs";
+        mounts.push(Value::object({{"Type", "volume"}, {"Name", name}, {"Destination", target}}));
       }
       Value item = Value::object({{"Id", each.service}, {"State", "running"}, {"Mounts", mounts}});
       put_entry(item, "Labels", "com.docker.swarm.service.name", each.service);

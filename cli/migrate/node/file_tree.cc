@@ -36,6 +36,13 @@ Error unreadable(const std::string& path, int number) {
   return internal_error("cannot read " + path + ": " + std::strerror(number));
 }
 
+// nginx and PostgreSQL keep such small files while they run, and write them again at each start.
+bool is_content(const std::string& path, const struct stat& file) {
+  constexpr off_t kMaxPidFileBytes = 256;
+  const bool names_process = path.ends_with(".pid") || path.ends_with(".lock");
+  return S_ISREG(file.st_mode) && file.st_size > (names_process ? kMaxPidFileBytes : 0);
+}
+
 // A directory's times are left out, so that a temporary file leaves no trace.
 uint64_t hash_of_entry(std::string text, const struct stat& file) {
   const bool is_directory = S_ISDIR(file.st_mode);
@@ -84,7 +91,7 @@ Result<FileTree> scan_tree(const std::string& path) {
       tree.bytes += static_cast<uint64_t>(file.st_blocks) * kBlockBytes / links;
       // A sum does not depend on the order of the entries.
       tree.fingerprint += hash_of_entry(name.substr(path.size()), file);
-      tree.has_content = tree.has_content || (S_ISREG(file.st_mode) && file.st_size > 0);
+      tree.has_content = tree.has_content || is_content(name, file);
       tree.changed = std::max(tree.changed, in_nanoseconds(file.st_ctim));
       const int64_t modified = in_nanoseconds(file.st_mtim);
       if (modified > tree.modified && modified <= time_of(CLOCK_REALTIME)) tree.modified = modified;

@@ -16,7 +16,7 @@ struct FileTree {
   uint64_t fingerprint = 0;
   uint64_t bytes = 0;
   uint64_t inodes = 0;       // 0 if the directory is empty
-  bool has_content = false;  // A regular file is not empty.
+  bool has_content = false;  // A regular file is not empty, and is no PID file or lock file.
   int64_t created = 0;       // 0 if the file system does not record it
   int64_t changed = 0;       // the latest ctime
   int64_t modified = 0;      // the latest mtime that is not in the future; a copy keeps it

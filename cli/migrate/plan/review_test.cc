@@ -165,12 +165,12 @@ TEST_F(MigrationReview, ASecretThatWasReplacedOrCannotBeReadIsRefused) {
   EXPECT_THAT(verdict("key"), has_result("cannot move", "earlier one"));
 }
 
-TEST_F(MigrationReview, DataInAnAnonymousVolumeIsRefusedUnlessItIsACache) {
+TEST_F(MigrationReview, DataInAnAnonymousVolumeIsRefusedEvenBelowVarCache) {
   add_service(service_document("web", ""));
   add_service(service_document("db", ""));
   put(situation_.hosts[0].facts, "Anonymous.Docker", document_of(R"([
-      {"Service": "web", "Target": "/var/cache/nginx"}, {"Service": "db", "Target": "/runs"}])"));
-  EXPECT_EQ(verdict("web"), "moves: ");
+      {"Service": "web", "Target": "/var/cache/bind"}, {"Service": "db", "Target": "/runs"}])"));
+  EXPECT_THAT(verdict("web"), has_result("cannot move", "`--discard-anonymous web`"));
   EXPECT_THAT(verdict("db"), has_result("cannot move", "`--discard-anonymous db`"));
 }
 

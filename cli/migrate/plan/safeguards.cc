@@ -30,14 +30,6 @@ bool names_data(const Situation& situation, const std::string& item) {
   return false;
 }
 
-// The Filesystem Hierarchy Standard requires programs to do without the earlier files there.
-bool is_transient(const std::string& target) {
-  for (const char* directory : {"/run/", "/tmp/", "/var/cache/", "/var/run/"}) {
-    if ((target + "/").starts_with(directory)) return true;
-  }
-  return false;
-}
-
 std::string or_give_up(const std::string& node) {
   return ", or pass `--give-up " + node + "` to go on without its data.";
 }
@@ -118,8 +110,7 @@ std::vector<std::string> check_anonymous_data(const Situation& situation,
   if (situation.choices.discard_anonymous.contains(service)) return refusals;
   for (const Host& host : situation.hosts) {
     for (const Value& volume : items_at(at(host.facts, "Anonymous"), side)) {
-      if (text_at(volume, "Service") != service || is_transient(text_at(volume, "Target")))
-        continue;
+      if (text_at(volume, "Service") != service) continue;
       refusals.push_back(
           joined({"The files of ", service, " in ", text_at(volume, "Target"),
                   " are in an anonymous volume, which any update deletes. If you need them, copy ",
