@@ -94,6 +94,32 @@ TEST_F(MigrationCommands, FinishNamesADirectoryOfDockersThatAServiceStillBinds) 
   EXPECT_THAT(fleet_.printed, Not(HasSubstr("remove Docker")));
 }
 
+class MigrationOfABind : public MigrationCommands,
+                         public testing::WithParamInterface<const char*> {};
+
+TEST_P(MigrationOfABind, FinishNamesADirectoryOfDockersLayoutUntilTheServiceBindsShoals) {
+  const std::string path = deploy_bind(GetParam());
+  ASSERT_EQ(outcome({Verb::kRun}), "ok") << fleet_.printed;
+  EXPECT_EQ(outcome({Verb::kFinish}), "ok");
+  EXPECT_THAT(fleet_.printed, HasSubstr(path + " on h2"));
+  EXPECT_THAT(fleet_.printed, Not(HasSubstr("remove Docker")));
+  const std::string advised =
+      text_between(text_between(fleet_.printed, " on h2", "\n"), "bind ", " ");
+  if (GetParam() == std::string("containers/app")) {
+    EXPECT_EQ(advised, "");
+    return;
+  }
+  EXPECT_EQ((fs::path(advised) / "").lexically_normal(),
+            (shoal_.root / GetParam() / "").lexically_normal());
+  const Value mount = Value::object({{"Type", "bind"}, {"Source", advised}, {"Target", "/v"}});
+  put(*fleet_.new_cluster.find("services", "reader"), std::string("Spec.") + kMountsPath,
+      Value::array({mount}));
+  EXPECT_EQ(outcome({Verb::kFinish}), "ok");
+  EXPECT_THAT(fleet_.printed, HasSubstr("Shoal has everything"));
+}
+INSTANTIATE_TEST_SUITE_P(Paths, MigrationOfABind,
+                         testing::Values("", "volumes", "containers", "containers/app"));
+
 TEST_F(MigrationCommands, ARollbackNeedsTheImageBeforeItRemovesTheService) {
   ASSERT_EQ(outcome({Verb::kRun}), "ok");
   docker_.images.clear();

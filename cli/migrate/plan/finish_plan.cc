@@ -27,9 +27,12 @@ void plan_last_copy(const Situation& situation, const Host& host, const Value& v
   }
 }
 
-// Monitoring agents bind these directories, and get Shoal's equivalents once Docker is gone.
-bool is_for_agents(const std::string& part) {
-  return part == "." || part == "volumes" || (part + "/").starts_with("containers/");
+// Monitoring agents and backup jobs bind these directories, which Shoal has too.
+std::string advice_for_agents(const Host& host, std::string part) {
+  if (part.ends_with('/')) part.pop_back();
+  if (part != "." && part != "volumes" && part != "containers" && part != "image") return "";
+  return joined({" To see Shoal's files, bind ", text_at(host.shoal, "RootDir"),
+                 part == "." ? "" : "/" + part, " instead."});
 }
 
 void list_rest(const Situation& situation, const Host& host, std::vector<std::string>& left) {
@@ -46,9 +49,9 @@ void list_rest(const Situation& situation, const Host& host, std::vector<std::st
   }
   for (const auto& [path, user] : paths_used_by_shoal(situation, host)) {
     const std::string part = entry_at(host.facts, "Paths", path);
-    if (part.empty() || is_for_agents(part)) continue;
-    left.push_back(
-        joined({path, on_host, ": It is in Docker's directory, and Shoal's ", user, " uses it."}));
+    if (part.empty()) continue;
+    left.push_back(joined({path, on_host, ": It is in Docker's directory, and Shoal's ", user,
+                           " uses it.", advice_for_agents(host, part)}));
   }
 }
 
