@@ -1,5 +1,7 @@
 #include "cli/migrate/plan/finish_plan.h"
 
+#include <algorithm>
+
 #include "cli/migrate/plan/safeguards.h"
 
 namespace shoal::cli::migrate {
@@ -59,7 +61,9 @@ void list_rest(const Situation& situation, const Host& host, std::vector<std::st
 
 FinishPlan plan_finish(const Situation& situation, const Scope& scope) {
   FinishPlan plan;
-  if (scope.whole || may_have_volumes(situation, scope.services)) {
+  // The tasks of a job stay in Swarm until now, and their anonymous volumes go with them.
+  const bool has_jobs = std::ranges::any_of(scope.services, &Service::finished);
+  if (scope.whole || has_jobs || may_have_volumes(situation, scope.services)) {
     plan.refusals = check_silent_nodes(situation);
   }
   for (const Service* service : scope.services) {

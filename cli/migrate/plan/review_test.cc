@@ -1,5 +1,6 @@
 #include <gmock/gmock.h>
 
+#include "cli/migrate/plan/finish_plan.h"
 #include "cli/migrate/plan/return_plan.h"
 #include "cli/migrate/plan/test_swarm.h"
 
@@ -172,6 +173,15 @@ TEST_F(MigrationReview, DataInAnAnonymousVolumeIsRefusedEvenBelowVarCache) {
       {"Service": "web", "Target": "/var/cache/bind"}, {"Service": "db", "Target": "/runs"}])"));
   EXPECT_THAT(verdict("web"), has_result("cannot move", "`--discard-anonymous web`"));
   EXPECT_THAT(verdict("db"), has_result("cannot move", "`--discard-anonymous db`"));
+}
+
+TEST_F(MigrationReview, ASilentNodeMayHaveTheAnonymousVolumeOfAJob) {
+  Service& job = add_service(service_document("dump", ""));
+  situation_.hosts.pop_back();
+  const Scope named = select_scope(situation_, {"dump"}).value();
+  EXPECT_THAT(plan_finish(situation_, named).refusals, testing::IsEmpty());
+  job.finished = true;
+  EXPECT_THAT(plan_finish(situation_, named).refusals, testing::Contains(HasSubstr("--give-up")));
 }
 
 TEST_F(MigrationReview, AServiceNeedsItsNodesAndPorts) {
