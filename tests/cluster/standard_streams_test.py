@@ -58,6 +58,12 @@ class StandardStreamsTest(DockerTest):
                       self.shell("shoal create --env-file - --label-file - busybox", 2))
         self.assertIn("too large", self.shell("shoal create --env-file - busybox </dev/zero", 2))
 
+    def test_a_step_of_a_migration(self):
+        step = "shoal migrate step none /run/shoal/docker.sock records -"
+        self.assertIn('"RootDir"', self.shell(
+            f"""echo '{{"Step": "survey", "Partial": true}}' | {step}"""))
+        self.assertIn("too large", self.shell(f"{step} </dev/zero", 2))
+
     def test_the_configuration_file(self):
         check = "shoald --check-config --config-file -"
         for text in ('log-level = "debug"', '{"log-level": "debug"}'):

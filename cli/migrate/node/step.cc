@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "base/runtime/files.h"
+#include "base/runtime/standard_streams.h"
 #include "cli/migrate/node/examine.h"
 #include "cli/migrate/node/images.h"
 #include "cli/migrate/node/secret_reader.h"
@@ -15,6 +16,7 @@ namespace {
 
 // The task of secret_reader.h ends by itself if the command that started it was killed.
 constexpr std::chrono::minutes kReaderLife(10);
+constexpr size_t kMaxInputBytes = size_t{16} << 20;
 
 class Step {
  public:
@@ -174,7 +176,9 @@ Result<Value> perform_step(const MigrateCommand& command, Engine& docker, Engine
 }
 
 Result<std::string> run_step(const MigrateCommand& command) {
-  const std::string input = SHOAL_TRY(read_file(command.input));
+  const std::string input =
+      SHOAL_TRY(command.input == "-" ? read_standard_input(kMaxInputBytes)
+                                     : read_file(command.input, kMaxInputBytes));
   if (input.empty()) {
     std::this_thread::sleep_for(kReaderLife);
     return std::string();
