@@ -7,6 +7,7 @@
 
 // Beast 1.81 asserts on a valid last chunk that arrives in several parts.
 #define BOOST_DISABLE_ASSERTS
+#include <algorithm>
 #include <array>
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
@@ -22,12 +23,23 @@
 namespace shoal::cli::migrate {
 namespace {
 
-using ResponseParser = boost::beast::http::response_parser<boost::beast::http::string_body>;
+// Beast would reserve all the memory that Content-Length announces.
+struct GrowingBody : boost::beast::http::string_body {
+  struct reader : boost::beast::http::string_body::reader {  // NOLINT: Beast requires this name.
+    using boost::beast::http::string_body::reader::reader;
+    static void init(const boost::optional<uint64_t>& /*length*/, boost::beast::error_code& error) {
+      error = {};
+    }
+  };
+};
+using ResponseParser = boost::beast::http::response_parser<GrowingBody>;
 
 // dockerd is silent while it prepares the archive of an image.
 constexpr int kSilenceMs = 30 * 60 * 1000;
 constexpr int kQuerySilenceMs = 60 * 1000;
 constexpr size_t kMaxAnswerBytes = size_t{256} << 20;
+constexpr size_t kMaxErrorBytes = 64U << 10;
+constexpr size_t kMaxMessageBytes = 4096;
 // shoald passes this path to a step if it finds no dockerd.
 constexpr char kNoSocket[] = "none";
 constexpr size_t kReadBytes = 256U << 10;
@@ -183,8 +195,10 @@ class HttpEngine final : public Engine {
       return unavailable("cannot talk to " + name_ + ": " + exchanged.error().message);
     std::string body = std::move(parser.get().body());
     if (has_succeeded(parser)) return body;
+    body.resize(std::min(body.size(), kMaxErrorBytes));
     const Result<Value> answer = parse_document(body);
-    const std::string message = name_ + ": " + (answer ? text_at(*answer, "message") : body);
+    const std::string message =
+        name_ + ": " + (answer ? text_at(*answer, "message") : body).substr(0, kMaxMessageBytes);
     return parser.get().result_int() == 404 ? not_found(message) : internal_error(message);
   }
 

@@ -28,7 +28,7 @@ set(suites control_socket demotion dns_upstreams
     host_access mtu no_ipv6 old_kernel newer_nft compose stacks updates
     bugreport diagnosis doctor doctor_host flows metrics paths trace ui unhealthy why
     cni edge_policy external fast_path floating floating_ip libnetwork multicast own_settings shared_resolver spoofing
-    volume_plugins file_updates task_features log_drivers labels beside_swarm
+    volume_plugins file_updates task_features log_drivers labels beside_swarm migration_limits
     ipv6_sysctl name_precedence policy_churn policy_guide policy_pairs
     sites docker_agents maintenance node_removal partition rounds gossip quickstart)
 set(docker_suites archives builds cluster containers events http images networks runtime services shop socket streams tools versions)

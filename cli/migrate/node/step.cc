@@ -17,6 +17,8 @@ namespace {
 // The task of secret_reader.h ends by itself if the command that started it was killed.
 constexpr std::chrono::minutes kReaderLife(10);
 constexpr size_t kMaxInputBytes = size_t{16} << 20;
+// shoald cuts a longer output off, and the message that relays it needs some room too.
+constexpr size_t kMaxReportBytes = 4'000'000;
 
 class Step {
  public:
@@ -186,7 +188,13 @@ Result<std::string> run_step(const MigrateCommand& command) {
   const Value step = SHOAL_TRY(parse_document(input));
   const Result<Value> output = perform_step(command, *engine_at(command.dockerd_socket, "dockerd"),
                                             *engine_at(command.shoal_socket, "shoald"), step);
-  return (output ? *output : Value::object({{"Error", output.error().message}})).json();
+  std::string report =
+      (output ? *output : Value::object({{"Error", output.error().message}})).json();
+  if (report.size() <= kMaxReportBytes) return report;
+  return Value::object({{"Error",
+                         "its report is larger than 4 MB, because it has too many volumes, "
+                         "containers or images"}})
+      .json();
 }
 
 }  // namespace shoal::cli::migrate

@@ -1,10 +1,38 @@
 #include "cli/migrate/plan/documents.h"
 
-#include "model/settings/json_input.h"
+#include <algorithm>
+
+#include "base/codec/json.h"
 #include "model/settings/spec_schema.h"
 
 namespace shoal::cli::migrate {
 namespace {
+
+// A task has about 100 values, and dockerd lists all tasks of the Swarm in one answer. The limit of
+// JsonInput is meant for requests, and is too low for that.
+constexpr std::ptrdiff_t kMaxValues = 2'000'000;
+
+Value value_of(const boost::json::value& json) {
+  if (const auto* object = json.if_object()) {
+    Value::Object members;
+    members.reserve(object->size());
+    for (const auto& each : *object)
+      members.emplace_back(std::string(each.key()), value_of(each.value()));
+    return members;
+  }
+  if (const auto* array = json.if_array()) {
+    Value::Array items;
+    items.reserve(array->size());
+    for (const auto& each : *array) items.push_back(value_of(each));
+    return items;
+  }
+  if (const auto* text = json.if_string()) return std::string(text->data(), text->size());
+  if (const auto* flag = json.if_bool()) return *flag;
+  if (const auto* number = json.if_int64()) return *number;
+  if (const auto* number = json.if_uint64()) return *number;
+  if (const auto* number = json.if_double()) return *number;
+  return {};
+}
 
 std::string_view take_key(std::string_view& path) {
   const std::string_view key = path.substr(0, path.find('.'));
@@ -27,7 +55,13 @@ Value& place_to_edit(Value& document, std::string_view path) {
 }  // namespace
 
 Result<Value> parse_document(std::string_view text) {
-  return SHOAL_TRY(JsonInput::parse(text)).value();
+  if (text.find_first_not_of(" \t\r\n") == std::string_view::npos) return Value();
+  // Every value but the outermost follows one of these characters.
+  const auto precedes_value = [](char c) { return c == ',' || c == '[' || c == '{'; };
+  if (std::ranges::count_if(text, precedes_value) > kMaxValues) {
+    return resource_exhausted("a daemon's answer has more than 2,000,000 JSON values");
+  }
+  return value_of(SHOAL_TRY(parse_json(text)));
 }
 
 const Value& at(const Value& document, std::string_view path) {
