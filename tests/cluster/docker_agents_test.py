@@ -2,6 +2,7 @@
 """What monitoring agents and sidecars need of their host: Docker's directory, IPC and hosts."""
 import json
 import os
+import re
 import shutil
 from pathlib import Path
 
@@ -84,6 +85,27 @@ class Agents(DockerTest):
         self.assertEqual(self.output(*bind, "busybox", "ls", "/v"), "app.conf\nrows\n")
         self.docker("rm", "-f", "writer")
         self.docker("volume", "rm", "bound")
+
+    def test_no_bind_switches_directories_silently(self):
+        def read(source, file):
+            done = self.docker("run", "--rm", "--network", "none", "-v", f"{source}:/v:ro",
+                               "busybox", "cat", f"/v/{file}")
+            return done.stdout, done.stderr
+
+        for source, file in ((f"{ROOT}/volumes", "notes/_data/file"),
+                             (f"{ROOT}/volumes/notes/_data", "file")):
+            read(source, file)
+            self.assertEqual(read(source, file), ("shoal\n", ""))
+            self.write_dockers_volume()
+            text, warning = read(source, file)
+            self.assertEqual(text, "docker\n")
+            self.assertIn("shows Docker's files", warning)
+            advised = re.search(r"bind (\S+) instead", warning)[1]
+            self.assertEqual(read(advised, file), ("shoal\n", ""))
+            shutil.rmtree(self.dockers)
+            text, warning = read(source, file)
+            self.assertEqual(text, "shoal\n")
+            self.assertIn("an earlier container saw Docker's", warning)
 
     def test_a_task_finds_the_volumes_and_nothing_is_created_for_docker(self):
         task = self.task("portainer", "--mount", f"type=bind,src={ROOT}/volumes,dst=/volumes",

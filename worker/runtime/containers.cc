@@ -8,6 +8,7 @@
 #include "base/runtime/log.h"
 #include "worker/runtime/apply_defaults.h"
 #include "worker/runtime/container_policy.h"
+#include "worker/runtime/containerd/bind_source.h"
 #include "worker/runtime/containerd/container_record.h"
 #include "worker/runtime/containerd/container_spec.h"
 #include "worker/runtime/containerd/host_files.h"
@@ -112,6 +113,13 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
   }
   if (request.spec().resources().memory_swap() > 0 && !counts_swap()) {
     response.add_warnings("the swap limit is ignored, because this kernel does not count swap");
+  }
+  for (const containers::Mount& mount : of->spec().mounts()) {
+    const std::string warning = record_bind({places_.directory}, mount);
+    if (warning.empty()) continue;
+    log::warn(kLog, "a bind may show other files than expected id={} name={} detail={}", of->id(),
+              of->spec().name(), warning);
+    response.add_warnings(warning);
   }
   if (of->spec().interactive()) {
     const containers::AttachResponse pipes = SHOAL_TRY(streams_.add_client(of));

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
+#include <mutex>
 
 #include "base/runtime/files.h"
 #include "model/spec/mount_rules.h"
@@ -106,6 +107,29 @@ Status choose_substitute(const BindRoots& roots, containers::Mount& mount) {
   return ok_status();
 }
 
+// Returns the file that records whose files the source has shown, or "". Any other source is
+// refused if it would hide files.
+std::string history_of(const std::string& source, const BindRoots& roots) {
+  constexpr std::string_view kVolumes = "/volumes/";
+  const std::string history = roots.own + "/bind-history";
+  const std::string rest = source.substr(roots.docker.size());
+  if (rest.starts_with(kVolumes)) return history + rest.substr(0, rest.find('/', kVolumes.size()));
+  if (rest.empty()) return history + "/directories/root";
+  if (rest == "/volumes" || rest == "/containers") return history + "/directories" + rest;
+  return is_path_within(rest, "/image") ? history + "/directories/image" : "";
+}
+
+// Returns the earlier content. A failure costs only a warning, so it stops no container.
+std::string replace_history(const std::string& path, const std::string& daemon) {
+  static std::mutex mutex;
+  const std::lock_guard lock(mutex);
+  const Result<std::string> earlier = read_file(path);
+  if ((!earlier || *earlier != daemon) && make_directories(path.substr(0, path.rfind('/')))) {
+    (void)write_file_atomic(path, daemon);
+  }
+  return earlier ? *earlier : "";
+}
+
 }  // namespace
 
 bool is_path_within(const std::string& path, const std::string& directory) {
@@ -166,6 +190,26 @@ Status mark_bound_volume(const BindRoots& roots, const containers::Mount& mount)
   if (mknod(marker.c_str(), S_IFREG | 0600, 0) == 0) return sync_directory_of(marker);
   if (errno == EEXIST) return ok_status();
   return internal_error("cannot create " + marker + ": " + std::strerror(errno));
+}
+
+std::string record_bind(const BindRoots& roots, const containers::Mount& mount) {
+  if (mount.inherited() || !binds_docker_directory(mount, roots.docker)) return "";
+  const std::string source = clean_path(mount.source());
+  const std::string history = history_of(source, roots);
+  if (history.empty()) return "";
+  const std::string own = equivalent_of(source, roots);
+  const bool in_docker = mount.substitute_source().empty();
+  const std::string earlier = replace_history(history, in_docker ? "docker" : "shoal");
+  const std::string shows = "the bind of " + source + " shows ";
+  if (!in_docker) {
+    if (earlier != "docker") return "";
+    return shows + "Shoal's files in " + own + ", but an earlier container saw Docker's";
+  }
+  const std::string remedy = ": to see Shoal's, bind " + own + " instead";
+  if (earlier == "shoal")
+    return shows + "Docker's files, but an earlier container saw Shoal's" + remedy;
+  if (volume_at(source, roots).empty()) return "";
+  return shows + "Docker's copy of a volume that Shoal has too" + remedy;
 }
 
 Status check_bind_source(const std::string& source) {

@@ -9,6 +9,9 @@
 // source. After a migration, both directories have a volume of the same name, so a marker beside
 // the _data of Shoal's volume records which of the two the binds have used.
 //
+// Agents and backup jobs must keep starting when Docker is installed or removed. Their binds, of a
+// whole directory of Docker's layout or of a volume for reading, get a warning instead.
+//
 // Thread rule: any thread. The calls block, and look at the calling thread's mount namespace.
 #pragma once
 
@@ -47,6 +50,11 @@ Status check_bind_source(const std::string& source);
 
 // Writes the marker if the mount's source lies in a volume under Docker's directory.
 Status mark_bound_volume(const BindRoots& roots, const containers::Mount& mount);
+
+// Call this once for each resolved mount of a new container. It records under ROOT/bind-history
+// whose files the mount shows. Returns a warning if an earlier container saw the other daemon's, or
+// if the mount shows Docker's copy of a volume that Shoal has too. Otherwise it returns "".
+std::string record_bind(const BindRoots& roots, const containers::Mount& mount);
 
 // A container that binds a path at the same path expects the paths from the Docker API, such as
 // LogPath, to be valid for it. So this also mounts each such substitute at its own path.

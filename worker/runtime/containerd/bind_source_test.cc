@@ -125,6 +125,36 @@ TEST_F(BindSourceTest, AWriterOfDockersVolumeNeverGetsShoalsOlderCopy) {
   EXPECT_EQ(source_for(path), own_ + path);
 }
 
+TEST_F(BindSourceTest, AnAgentIsWarnedOnceOfEachSwitchBetweenTheDaemons) {
+  for (const std::string path : {"", "/volumes", "/containers", "/image"}) {
+    const auto warning = [&] {
+      return record_bind(roots_, resolved(bind_of(docker_ + path, true)));
+    };
+    EXPECT_EQ(warning(), "") << path;
+    put(docker_ + path + "/file");
+    EXPECT_TRUE(
+        warning().ends_with("saw Shoal's: to see Shoal's, bind " + own_ + path + " instead"));
+    EXPECT_EQ(warning(), "") << path;
+    std::filesystem::remove_all(docker_);
+    EXPECT_TRUE(warning().ends_with(own_ + path + ", but an earlier container saw Docker's"));
+    EXPECT_EQ(warning(), "") << path;
+  }
+}
+
+TEST_F(BindSourceTest, AReaderOfAMigratedVolumeIsToldWhichCopyItSees) {
+  const std::string path = "/volumes/db/_data";
+  containers::Mount reader = bind_of(docker_ + path);
+  reader.set_read_only(true);
+  const auto warning = [&] { return record_bind(roots_, resolved(reader)); };
+  put(docker_ + path + "/rows");
+  EXPECT_EQ(warning(), "");
+  put(own_ + path + "/rows");
+  EXPECT_TRUE(warning().ends_with("has too: to see Shoal's, bind " + own_ + path + " instead"));
+  std::filesystem::remove_all(docker_);
+  EXPECT_TRUE(warning().ends_with("an earlier container saw Docker's"));
+  EXPECT_EQ(warning(), "");
+}
+
 TEST_F(BindSourceTest, AnEmptyDirectoryWithoutEquivalentStaysAndIsNeverCreatedAgain) {
   std::filesystem::create_directories(docker_ + "/mine");
   const containers::Mount mount = resolved(bind_of(docker_ + "/mine", true));
