@@ -71,8 +71,8 @@ class MigrationLimits(ContainerdTest):
         server.daemon_threads = True
         threading.Thread(target=server.serve_forever, daemon=True).start()
         cls.addClassCleanup(server.shutdown)
-        (directory / "config.json").write_text(json.dumps({"dockerd-socket": cls.socket}))
-        os.environ["SHOAL_LAB_CONFIG"] = str(directory / "config.json")
+        (directory / "shoald.toml").write_text(f'dockerd-socket = "{cls.socket}"\n')
+        os.environ["SHOAL_LAB_CONFIG"] = str(directory / "shoald.toml")
         super().setUpClass()
         # The steps inherit the daemon's cap.
         pid = int(cls.lab.env("h1")["PID"])
