@@ -144,7 +144,8 @@ Result<Situation> inspect_fleet(Fleet& fleet, const MigrateCommand& command,
     situation.shoal = std::move(*shoal);
     SHOAL_TRY(survey_hosts(fleet, situation));
   }
-  if (situation.hosts.empty() && only_checks) {
+  // If hosts of both clusters are silent, `check` must report that, as `run` would.
+  if (situation.hosts.empty() && situation.unseen.empty() && only_checks) {
     SHOAL_TRY(survey_this_host(fleet.swarm(), situation));
   } else {
     for (Service& each : situation.swarm.services) each.slots = count_slots(each, situation);
