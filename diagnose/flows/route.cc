@@ -12,7 +12,7 @@ namespace {
 
 constexpr Duration kFlowsTimeout = std::chrono::seconds(3);
 // So many flows fit into kMaxRelayedResponse, even with long names.
-constexpr uint32_t kMaxRelayedFlows = 2000;
+constexpr uint32_t kMaxRelayedFlows = 1000;
 
 // A container that has no policy and no flows is known only to its node and the managers.
 bool is_container_name(Caller& caller, std::string name) {
