@@ -319,13 +319,12 @@ class LimitsTest(DockerTest):
         for host in (ALIAS, RELATIVE, FLAKY):
             with self.subTest(host):
                 self.requests.write_text("")
-                checked = self.api.request("POST", "/auth", {**login, "serveraddress": host})
-                pull = self.api.request("POST", "/images/create", None, header,
-                                        fromImage=f"{host}/good:1")
+                reason = "login was not sent" if host == FLAKY else "its own registry"
+                self.refused(reason, "POST", "/auth", {**login, "serveraddress": host})
+                self.docker("tag", "busybox", f"{host}/box:1")
+                self.refused(reason, "POST", f"/images/{host}/box/push", headers=header, tag=1)
                 self.assertNotIn(base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode(),
                                  self.requests.read_text())
-                self.assertGreaterEqual(checked.status, 400)
-                self.assertIn(b"Status: " if host == FLAKY else b"its own registry", pull.body)
 
 
 class UnreadableRecords(DockerTest):
