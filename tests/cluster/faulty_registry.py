@@ -86,7 +86,7 @@ class Handler(BaseHTTPRequestHandler):
         else:
             self.serve(host, *self.path.split("/")[2:])
 
-    do_HEAD = do_POST = do_GET
+    do_HEAD = do_POST = do_PUT = do_GET
 
     def serve(self, host, fault, _kind="", wanted=""):
         digest = wanted if wanted in BLOBS else image(fault)
