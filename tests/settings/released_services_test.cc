@@ -78,7 +78,9 @@ void find_changes(const Value& released, const Value* shown, const std::string& 
 
 TEST(ReleasedServices, DockerGetsTheSameDocument) {
   for (const ReleasedService& service : released_services()) {
-    Value document = cli::docker_service(service.stored.service().service(), service.stored.vips());
+    const control::ServiceState& state = service.stored.service();
+    Value document =
+        cli::docker_service(state.service(), cli::docker_vips(state, service.stored.vips()));
     EXPECT_EQ(document.json(), service["docker"].json());
     insert_spec_defaults(*member_of(&document, "Spec"));
     EXPECT_EQ(document.find("Spec")->json(), service["with_defaults"].json());
