@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <optional>
 
+#include "model/container/ipv6_option.h"
+#include "model/ipam/ipam_driver.h"
 #include "model/lan_options.h"
 #include "model/near_miss.h"
 #include "model/policy/label_text.h"
@@ -103,7 +105,44 @@ std::optional<MissedProtection> missed_option(const NetworkSpec& spec, const std
                           encrypts};
 }
 
+// `place` names the list of options in which the key stands, and which does not apply it.
+std::optional<MissedProtection> misplaced_option(const std::string& place, const std::string& key) {
+  const std::string name = bare_option_name(key);
+  const std::string cause = place + " " + quote_input(key) + " has no effect";
+  if (name == "internal") {
+    return MissedProtection{key, cause, "create the network with --internal instead"};
+  }
+  const ProtectiveOption* const meant = option_meant_by(key, name);
+  // A plugin may read an endpoint option with a name such as "multicast".
+  if (meant == nullptr || (key != meant->key && meant->stem != "encrypt")) return std::nullopt;
+  return MissedProtection{
+      key, cause, "create the network with the option \"" + std::string(meant->key) + "\" instead"};
+}
+
+bool means_endpoint_sysctls(const std::string& key) {
+  std::string name = bare_option_name(key);
+  if (name.starts_with("endpoint")) name.erase(0, std::string_view("endpoint").size());
+  return is_typo_of(name, "sysctls") || is_typo_of(key, kEndpointSysctlsOption) ||
+         name.starts_with("netipv4") || name.starts_with("netipv6") ||
+         key.ends_with("disable_ipv6");
+}
+
 }  // namespace
+
+std::vector<MissedProtection> find_missed_endpoint_protections(const Labels& options) {
+  std::vector<MissedProtection> out;
+  for (const auto& [key, value] : options) {
+    if (key == kEndpointSysctlsOption) continue;
+    if (means_endpoint_sysctls(key)) {
+      out.push_back({key, "endpoint option " + quote_input(key) + " has no effect",
+                     "write \"" + std::string(kEndpointSysctlsOption) +
+                         "=net.FAMILY.conf.IFNAME.NAME=VALUE\", or remove the option"});
+    } else if (auto missed = misplaced_option("endpoint option", key)) {
+      out.push_back(*std::move(missed));
+    }
+  }
+  return out;
+}
 
 std::vector<MissedProtection> find_missed_protections(const NetworkSpec& spec) {
   constexpr std::string_view kBuiltIn[] = {"bridge", "ipvlan", "macvlan", "overlay"};
@@ -116,6 +155,10 @@ std::vector<MissedProtection> find_missed_protections(const NetworkSpec& spec) {
     }
   }
   if (!spec.config_only && std::ranges::count(kBuiltIn, spec.driver) == 0) return out;
+  for (const auto& [key, value] : spec.ipam_options) {
+    if (has_ipam_plugin(spec)) break;
+    if (auto missed = misplaced_option("IPAM option", key)) out.push_back(*std::move(missed));
+  }
   for (const auto& [key, value] : spec.options) {
     // Every health report checks every network, and most have one of these.
     if (key.ends_with(".mtu") || key.ends_with(".vxlanid_list")) continue;

@@ -1,6 +1,6 @@
-// Finds the options and labels that make a network look protected although they have no effect.
-// Docker's client hides the warnings of a new network, so a near miss is refused. A stored network
-// keeps its meaning, and raises a health warning. Pure.
+// Finds the options and labels that make a network or an endpoint look protected although they have
+// no effect. Docker's client hides the warnings of a new network, so a near miss is refused. A
+// stored object keeps its meaning, and raises a health warning. Pure.
 #pragma once
 
 #include <span>
@@ -22,6 +22,9 @@ struct MissedProtection {
 
 // The options of a plugin's network are the plugin's, and are not checked.
 std::vector<MissedProtection> find_missed_protections(const NetworkSpec& spec);
+
+// Takes the driver options of one attachment to a network, whatever the network's driver.
+std::vector<MissedProtection> find_missed_endpoint_protections(const Labels& options);
 
 // Returns kInvalidArgument for a new network. Neither raft's apply nor a restore may call it.
 Status check_protections(const NetworkSpec& spec);

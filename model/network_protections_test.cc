@@ -49,6 +49,37 @@ TEST(NetworkProtections, ValidAndUnrelatedOptionsAreAccepted) {
       check_protections({.driver = "overlay", .options = {{"encrypted", ""}, {"secure", ""}}}));
 }
 
+TEST(NetworkProtections, ProtectiveOptionsAmongTheIpamOptionsAreRefused) {
+  NetworkSpec spec{.driver = "overlay", .ipam_options = {{"encrypted", ""}}};
+  const Status status = check_protections(spec);
+  ASSERT_FALSE(status);
+  EXPECT_THAT(status.error().message, HasSubstr("IPAM option \"encrypted\" has no effect"));
+  spec.ipam_driver = "plugin";
+  EXPECT_TRUE(check_protections(spec));
+  EXPECT_TRUE(check_protections(
+      {.driver = "bridge", .ipam_options = {{"com.docker.network.ipam.serial", "true"}}}));
+}
+
+TEST(NetworkProtections, NearMissesAmongEndpointOptionsAreFound) {
+  const auto remedy = [](const std::string& key) {
+    const auto missed = find_missed_endpoint_protections({{key, "1"}});
+    return missed.empty() ? "" : missed.front().remedy;
+  };
+  for (const char* key : {"com.docker.network.endpoint.sysctl", "com.docker.network.sysctls",
+                          "com.docker.network.endpiont.sysctls", "sysctls", "endpoint.sysctls",
+                          "net.ipv6.conf.IFNAME.disable_ipv6", "disable_ipv6"}) {
+    EXPECT_THAT(remedy(key), HasSubstr("write \"com.docker.network.endpoint.sysctls=")) << key;
+  }
+  EXPECT_THAT(remedy("encrypted"), HasSubstr("create the network with the option \"encrypted\""));
+  EXPECT_THAT(remedy("internal"), HasSubstr("--internal"));
+  for (const char* key :
+       {"com.docker.network.endpoint.sysctls", "com.docker.network.endpoint.ifname", "", "ipv6",
+        "multicast", "com.docker.network.endpoint.macaddress", "com.example.sysctls",
+        "com.example.encrypted"}) {
+    EXPECT_EQ(remedy(key), "") << key;
+  }
+}
+
 TEST(NetworkProtections, StoredNetworksRaiseABoundedNumberOfWarnings) {
   const Network typo{.spec = {.name = "typo", .driver = "overlay", .options = {{"encrypt", ""}}}};
   const Network open{.spec = {.driver = "overlay",

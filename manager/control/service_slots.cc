@@ -7,6 +7,7 @@
 #include "manager/orchestrator/network_labels.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_homes.h"
+#include "model/network_protections.h"
 #include "model/policy/label_text.h"
 #include "model/policy/networks.h"
 #include "model/settings/service_labels.h"
@@ -62,6 +63,20 @@ Status check_managers_parse(const Store& store, const ServiceSpec& spec, const S
   return ok_status();
 }
 
+// A redeployment may repeat an option that the service already has.
+Status check_endpoint_options(const ServiceSpec& spec, const Service* before) {
+  for (const NetworkUse& use : spec.task.networks) {
+    for (const MissedProtection& missed : find_missed_endpoint_protections(use.driver_options)) {
+      const auto has_it = [&](const NetworkUse& old) {
+        return old.network == use.network && old.driver_options.contains(missed.key);
+      };
+      if (before != nullptr && std::ranges::any_of(before->spec.task.networks, has_it)) continue;
+      return invalid_argument(missed.cause + ": " + missed.remedy);
+    }
+  }
+  return ok_status();
+}
+
 }  // namespace
 
 Status check_network_labels(const Store& store, const ServiceSpec& spec, const Service* before,
@@ -96,6 +111,7 @@ Status check_service_labels(const Store& store, const ServiceSpec& spec, const S
     if (!problem.refused || std::ranges::count(known, problem) != 0) continue;
     return invalid_argument(problem.cause + ": " + problem.remedy);
   }
+  SHOAL_TRY(check_endpoint_options(spec, before));
   SHOAL_TRY(check_managers_parse(store, spec, before));
   SHOAL_TRY(check_network_labels(store, spec, before, summarize));
   const ServiceLabels labels = parse_slot_labels(spec);

@@ -3,6 +3,7 @@
 
 #include "manager/control/service_slots.h"
 #include "manager/orchestrator/handover_fixture.h"
+#include "manager/orchestrator/service_warnings.h"
 #include "manager/wire/store_wire.h"
 #include "model/lan_options.h"
 
@@ -106,6 +107,20 @@ TEST_F(NetworkLabelsTest, NearMissesOfProtectiveKeysAreRefused) {
        {"shop.policy", "shoal.stage", "shoal.publisher", "traefik.shoal.policy"}) {
     EXPECT_EQ(check(key, "true"), "") << key;
   }
+}
+
+TEST_F(NetworkLabelsTest, ANearMissOfAnEndpointOptionIsRefusedUnlessItIsStored) {
+  Service stored{.spec = web_};
+  stored.spec.task.networks = {add_network("back", "overlay")};
+  stored.spec.task.networks[0].driver_options = {{"encrypted", ""}};
+  EXPECT_THAT(check(stored.spec), HasSubstr("endpoint option \"encrypted\" has no effect"));
+  EXPECT_EQ(check(stored.spec, &stored), "");
+  const SlotHomes homes(store_, stored, [this](const auto&) { return container_; });
+  EXPECT_THAT(service_warnings(store_, stored, homes, container_),
+              ElementsAre(testing::Field(&HealthWarning::code, "setting-ignored")));
+  ServiceSpec more = stored.spec;
+  more.task.networks[0].driver_options["sysctls"] = "net.ipv6.conf.IFNAME.disable_ipv6=1";
+  EXPECT_THAT(check(more, &stored), HasSubstr("endpoint option \"sysctls\""));
 }
 
 TEST_F(NetworkLabelsTest, MalformedValuesAndTyposAreRefused) {

@@ -5,6 +5,7 @@
 
 #include "manager/orchestrator/network_labels.h"
 #include "model/generic_resources.h"
+#include "model/network_protections.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager {
@@ -126,6 +127,12 @@ std::vector<HealthWarning> service_warnings(const Store& store, const Service& s
   }
   for (HealthWarning& warning : network_label_warnings(store, service, container)) {
     out.push_back(std::move(warning));
+  }
+  for (const NetworkUse& use : service.spec.task.networks) {
+    const auto missed = find_missed_endpoint_protections(use.driver_options);
+    if (missed.empty()) continue;
+    out.push_back({"setting-ignored", subject + missed.front().cause, missed.front().remedy});
+    break;
   }
   for (const std::string& setting : container.ignored) {
     out.push_back({"setting-ignored", (subject + "Shoal does not apply ").append(setting),

@@ -43,6 +43,20 @@ class Ipv6Sysctl(DockerTest):
         self.assertNotIn("fd00:77", self.docker("exec", "off", "cat", "/etc/hosts").stdout)
         self.docker("exec", "off", "ping", "-4", "-c1", "peer")
 
+    def test_a_mistyped_endpoint_option_is_refused(self):
+        option = "com.docker.network.endpoint.sysctl=net.ipv6.conf.IFNAME.disable_ipv6=1"
+        network = f"name=on-overlay,driver-opt={option}"
+        self.serve("plain", "on-bridge")
+        for words in (("create", "--network", network, "busybox"),
+                      ("network", "connect", "--driver-opt", option, "on-overlay", "plain"),
+                      ("attach", "--driver-opt", option, "--name", "other", "--netns",
+                       "endpoint:plain", "on-overlay"),
+                      ("service", "create", "-d", "--no-resolve-image", "--replicas", "0",
+                       "--network", network, "busybox")):
+            with self.subTest(words[0]):
+                self.assertIn('write "com.docker.network.endpoint.sysctls=',
+                              self.lab.shoal("h1", *words, check=False).stderr)
+
     @slow
     def test_other_forms_of_the_sysctl_also_outlast_a_restart(self):
         self.serve("loopback", "on-bridge", "--sysctl", "net.ipv6.conf.lo.disable_ipv6=1")

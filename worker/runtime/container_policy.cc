@@ -1,5 +1,6 @@
 #include "worker/runtime/container_policy.h"
 
+#include "model/network_protections.h"
 #include "model/policy/networks.h"
 #include "model/policy/rules.h"
 #include "model/settings/service_labels.h"
@@ -15,20 +16,35 @@ manager::Labels standalone_labels(const containers::ContainerSpec& spec) {
   return {spec.labels().begin(), spec.labels().end()};
 }
 
-// Only the containers of 0.3.0 and later had their labels checked.
-bool is_stored_problem(const manager::LabelProblem& problem, const containers::ContainerSpec& spec,
-                       const ContainerTable& table) {
-  const auto workload = [](manager::Labels labels) {
+// Returns whether `matches` accepts the record of a container of the same Compose service.
+template <typename Predicate>
+bool any_predecessor(const containers::ContainerSpec& spec, const ContainerTable& table,
+                     Predicate matches) {
+  const auto workload = [](const containers::ContainerSpec& of) {
+    manager::Labels labels = standalone_labels(of);
     return std::pair(labels["com.docker.compose.project"], labels["com.docker.compose.service"]);
   };
-  const auto own = workload(standalone_labels(spec));
+  const auto own = workload(spec);
   if (own.second.empty()) return false;
   const std::lock_guard lock(table.mutex());
   return std::ranges::any_of(table.all(), [&](const auto& each) {
-    const manager::Labels labels = standalone_labels(each.second->spec());
-    return each.second->record.has_log_drivers() && workload(labels) == own &&
+    return workload(each.second->spec()) == own && matches(each.second->record);
+  });
+}
+
+// Only the containers of 0.3.0 and later had their labels checked.
+bool is_stored_problem(const manager::LabelProblem& problem, const containers::ContainerSpec& spec,
+                       const ContainerTable& table) {
+  return any_predecessor(spec, table, [&](const containers::Container& record) {
+    const manager::Labels labels = standalone_labels(record.spec());
+    return record.has_log_drivers() &&
            std::ranges::count(manager::find_container_label_problems(labels), problem) != 0;
   });
+}
+
+std::vector<manager::MissedProtection> missed_protections(const common::EndpointSpec& endpoint) {
+  const auto& options = endpoint.driver_options();
+  return manager::find_missed_endpoint_protections({options.begin(), options.end()});
 }
 
 }  // namespace
@@ -48,6 +64,10 @@ Result<std::vector<std::string>> check_container_labels(const containers::Contai
       SHOAL_TRY(policy::refuse(problem));
     }
     warnings.push_back(problem.cause + ": " + problem.remedy);
+  }
+  for (const containers::Attachment& each : spec.networks()) {
+    // The managers have checked a task's options.
+    if (!is_task_spec(spec)) SHOAL_TRY(check_endpoint_options(each.spec(), spec, table));
   }
   const manager::PolicyText text = manager::parse_container_policy(labels);
   if (text.empty()) return warnings;
@@ -78,6 +98,20 @@ Status check_network_enforces(const common::PolicyText& policy, const FoundNetwo
       text, {.name = network.name, .driver = network.driver, .options = network.options}));
 }
 
+Status check_endpoint_options(const common::EndpointSpec& endpoint,
+                              const containers::ContainerSpec& owner, const ContainerTable& table) {
+  for (const manager::MissedProtection& missed : missed_protections(endpoint)) {
+    const auto has_it = [&](const containers::Container& record) {
+      return std::ranges::any_of(record.spec().networks(), [&](const containers::Attachment& each) {
+        return each.spec().driver_options().contains(missed.key);
+      });
+    };
+    if (any_predecessor(owner, table, has_it)) continue;
+    return invalid_argument(missed.cause + ": " + missed.remedy);
+  }
+  return ok_status();
+}
+
 std::string ignored_policy_label(const containers::Container& record) {
   if (is_task_spec(record.spec())) return {};
   const auto& labels = record.spec().labels();
@@ -88,11 +122,16 @@ std::string ignored_policy_label(const containers::Container& record) {
   return published ? policy::kPublishedLabel : "";
 }
 
-std::string stored_label_mistake(const containers::ContainerSpec& spec) {
+std::string stored_mistake(const containers::ContainerSpec& spec) {
   for (const manager::LabelProblem& problem :
        manager::find_container_label_problems(standalone_labels(spec))) {
     if (problem.refused)
       return "a label as written (" + problem.cause + ": " + problem.remedy + ")";
+  }
+  for (const containers::Attachment& each : spec.networks()) {
+    const auto missed = missed_protections(each.spec());
+    if (missed.empty() || is_task_spec(spec)) continue;
+    return "an option as written (" + missed.front().cause + ": " + missed.front().remedy + ")";
   }
   return {};
 }

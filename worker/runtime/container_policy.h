@@ -26,11 +26,16 @@ Result<std::vector<std::string>> check_container_labels(const containers::Contai
                                                         const ContainerTable& table);
 Status check_network_enforces(const common::PolicyText& policy, const FoundNetwork& network);
 
+// Refuses a near miss among the driver options of a new endpoint, unless a predecessor of the
+// container `owner` has it too. The spec `owner` is empty for a workload that is no container.
+Status check_endpoint_options(const common::EndpointSpec& endpoint,
+                              const containers::ContainerSpec& owner, const ContainerTable& table);
+
 // Returns the key of a policy label that the container shows and does not have, or "". Such a label
 // comes from the image, or an older release stored it.
 std::string ignored_policy_label(const containers::Container& record);
 
-// Returns a phrase for the first mistyped policy key or misread rule of a container, or "".
-std::string stored_label_mistake(const containers::ContainerSpec& spec);
+// Returns a phrase for a container's first near miss or misread rule, or "".
+std::string stored_mistake(const containers::ContainerSpec& spec);
 
 }  // namespace shoal::worker

@@ -339,11 +339,16 @@ void Containers::connect(control::AttachRequest request,
                          std::chrono::system_clock::time_point deadline,
                          Done<control::AttachResponse> done) {
   const bool by_name = request.netns().starts_with(kByEndpoint) && request.spec().name().empty();
-  if (!by_name) return networks_.async().attach(std::move(request), deadline, std::move(done));
+  const auto attach_other_workload = [=, this] {
+    const Status valid = check_endpoint_options(request.spec(), {}, table_);
+    if (!valid) return done(valid.error());
+    networks_.async().attach(request, deadline, done);
+  };
+  if (!by_name) return attach_other_workload();
   change_networks(
       request.netns().substr(kByEndpoint.size()),
       [=, this](const ContainerPtr& of) { return endpoints_.connect(of, request, deadline); },
-      [=, this] { networks_.async().attach(request, deadline, done); }, done);
+      attach_other_workload, done);
 }
 
 void Containers::disconnect(const control::DetachRequest& request,

@@ -27,7 +27,7 @@ void IgnoredSettingWarnings::add(const containers::Container& container) {
   if (const std::string label = ignored_policy_label(container);
       !label.empty() && !container.has_log_drivers()) {
     list += (list.empty() ? "label " : ", label ") + label + " (created by 0.2.0)";
-  } else if (const std::string mistake = stored_label_mistake(spec); !mistake.empty()) {
+  } else if (const std::string mistake = stored_mistake(spec); !mistake.empty()) {
     list += (list.empty() ? "" : ", ") + mistake;
   }
   // The leader warns of the other settings of a task.

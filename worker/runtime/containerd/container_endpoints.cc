@@ -237,6 +237,7 @@ Result<control::AttachResponse> ContainerEndpoints::connect(
   const Error already = already_exists("container " + before.spec().name() +
                                        " is already connected to that network: see `shoal inspect`")
                             .because(ErrorReason::kAlreadyConnected);
+  SHOAL_TRY(check_endpoint_options(request.spec(), before.spec(), table_));
   Attachments all = attachments_of(before.spec());
   if (before.status().pid() == 0) {
     const FoundNetwork network = SHOAL_TRY(networks_.find_network(request.network()));
