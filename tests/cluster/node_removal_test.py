@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """A removed node stops its tasks and keeps their volumes. A node that is only unknown does not."""
+from clocks import DAY, Clocks
 from containers import main
 from lab import slow, wait_until
 from slots import SlotsTest
@@ -60,6 +61,41 @@ class DaemonDown(RemovalTest):
         self.remove_node()
         self.lab("start", "h2")
         self.assert_task_stops()
+
+
+@slow
+class SeveralManagers(RemovalTest):
+    HOSTS = 3
+    MANAGERS = 3
+
+    def test_a_later_leader_stops_the_tasks_of_a_former_manager(self):
+        self.availability("h3", "pause")
+        self.start_database()
+        self.shoal("node", "demote", "h2")
+        wait_until(lambda: self.lab.json("h1", "raft", "status", "--json")["Voters"] == 2,
+                   "h2 is a worker")
+        self.lab("kill", "--daemon-only", "h2")
+        self.remove_node()
+        self.lab("restart", "h1")
+        self.lab("restart", "h3")
+        self.lab("start", "h2")
+        self.assert_task_stops()
+
+
+@slow
+class ExpiredCertificate(RemovalTest):
+    def test_a_rejected_certificate_stops_nothing(self):
+        clocks = Clocks(self.lab, self.hosts)
+        self.addClassCleanup(clocks.close)
+        self.start_database()
+        self.lab("kill", "--daemon-only", "h2")
+        self.lab("restart", "h1")
+        clocks.set(500 * DAY)  # A certificate lasts 90 days, and can be recovered for 365 more.
+        self.lab("start", "h2")
+        wait_until(lambda: "grace period" in self.on_h2("status"), "h2 is rejected", 60)
+        self.on_h2("exec", self.on_h2("ps", "-q").strip(), "true")
+        self.assertNotIn("h2-closes", self.journal())
+        self.on_h2("leave", "--force")
 
 
 @slow
