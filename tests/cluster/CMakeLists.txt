@@ -62,6 +62,11 @@ endforeach()
 foreach(suite IN LISTS suites_slow)
   shoal_cluster_suite(slow ${suite})
 endforeach()
+# The part `smoke` runs one short suite for each main feature.
+foreach(suite IN ITEMS readme connectivity encryption managers backup services updates secrets compose
+    docker_builds policy_guide floating_ip sites doctor)
+  set_property(TEST cluster_${suite} APPEND PROPERTY LABELS smoke)
+endforeach()
 # The longest suites begin first, so that they do not end last.
 foreach(suite IN ITEMS quorum teardown local libnetwork systemd docker_runtime docker_services docker_shop damage tasks)
   set_tests_properties(cluster_${suite} PROPERTIES COST 100)

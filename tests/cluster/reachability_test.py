@@ -2,7 +2,7 @@
 """Every kind of client reaches every kind of published port, on every kind of host.
 
 The matrix is CLIENTS by WAYS by h1's addresses, over TCP and UDP and in both families. It runs for
-each combination of FEATURES on h1. The default tier runs one combination.
+each combination of FEATURES on h1. CI runs one combination.
 """
 import itertools
 import json

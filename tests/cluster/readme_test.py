@@ -20,7 +20,7 @@ RUN_ELSEWHERE = {
 def is_run_elsewhere(command):
     """Whether another test or CI runs this command of an sh block."""
     if command == "sudo ./tests/run":
-        return "exec ./tests/run " in (SOURCE / ".ci/run").read_text(encoding="utf-8")
+        return "exec ./tests/run default " in (SOURCE / ".ci/run").read_text(encoding="utf-8")
     return any(f'readme_command("{program}")' in (SOURCE / test).read_text(encoding="utf-8")
                and command == "sudo " + transcripts.readme_command(program)
                for program, test in RUN_ELSEWHERE.items())

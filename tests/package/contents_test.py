@@ -393,6 +393,18 @@ class Source(Case):
         self.assertIn("build bin/shoald:", rules)
         self.assertEqual(set(re.findall(r"-Werror|gtest|gmock|ldns", rules)), set())
 
+    def test_the_tests_reuse_the_objects_of_the_quickstart(self):
+        def compilations(tests):
+            run("cmake", "-S", ROOT, "--preset", "release", "-B", self.scratch,
+                f"-DSHOAL_TESTS={tests}")
+            commands = run("ninja", "-C", self.scratch, "-t", "commands", "programs").splitlines()
+            units = (self.scratch / "units.tsv").read_text().splitlines()
+            return {*(command for command in commands if " -c " in command), *units}
+
+        quickstart = compilations("OFF")
+        self.assertGreater(len(quickstart), 100)
+        self.assertEqual(quickstart - compilations("ON"), set())
+
     def test_the_command_reference_is_current(self):
         run(ROOT / "deploy/packaging/manual.py", BIN, "--reference", self.scratch)
         remedy = f"run deploy/packaging/manual.py {BIN} --reference docs/reference"

@@ -9,7 +9,8 @@ import unittest
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
-DEFAULT = {"style", "unit", "netns", "package", "cluster", "vm-short", "lint"}
+DEFAULT = {"style", "unit", "netns", "smoke"}
+EXTENDED = {"headers", "package", "cluster", "vm-short", "lint"}
 LONG = {"slow", "mutants", "containerd", "vm", "upgrade", "systemd", "debian13", "install-packages",
         "clients", "lan", "data", "density", "arm64", "faults", "calm", "churn", "soak", "chaos",
         "load", "swarm", "tsan-daemon"}
@@ -68,7 +69,7 @@ class Run(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         for name in ("tests/run", "tests/sanitize", "tests/tsan.supp", "tests/runner/report.py",
-                     "CMakePresets.json"):
+                     ".ci/run", "CMakePresets.json"):
             (self.root / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(SOURCE / name, self.root / name)
         (self.root / "deploy").mkdir()
@@ -78,15 +79,16 @@ class Run(unittest.TestCase):
         cross_build.write_text("#!/bin/sh\ncmake --preset release -B build/arm64\n")
         cross_build.chmod(0o755)
         (self.root / "CMakeLists.txt").write_text(PROJECT)
-        for label in sorted(DEFAULT | LONG):
+        for label in sorted(DEFAULT | EXTENDED | LONG):
             self.add(f"sample({label} {label} true)")
+        self.add("set_property(TEST smoke APPEND PROPERTY LABELS cluster)")
 
     def add(self, line):
         with (self.root / "CMakeLists.txt").open("a") as file:
             print(line, file=file)
 
-    def run_script(self, code, *arguments):
-        done = subprocess.run([self.root / "tests/run", *arguments], stdout=subprocess.PIPE,
+    def run_script(self, code, *arguments, script="tests/run"):
+        done = subprocess.run([self.root / script, *arguments], stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, text=True, check=False,
                               env={**os.environ, "XDG_CACHE_HOME": str(self.root / "cache")})
         self.assertEqual(done.returncode, code, done.stdout)
@@ -107,14 +109,19 @@ class Run(unittest.TestCase):
         self.run_script(0)
         self.assertEqual(self.ran(), DEFAULT)
         self.assertEqual(self.built(), {"release/programs"})
-        self.assertEqual(self.last_line, "7 passed, 0 failed")
+        self.assertEqual(self.last_line, "4 passed, 0 failed")
+
+    def test_ci_runs_each_test_of_the_default_and_extended_tiers_once(self):
+        self.run_script(0, script=".ci/run")
+        self.assertEqual(self.ran(), DEFAULT | EXTENDED)
+        self.assertEqual(self.last_line, "9 passed, 0 failed")
 
     def test_the_long_tier(self):
         output = self.run_script(0, "long")
-        self.assertEqual(self.ran(), (DEFAULT | LONG) - {"vm-short"})
+        self.assertEqual(self.ran(), (DEFAULT | EXTENDED | LONG) - {"vm-short"})
         self.assertEqual(self.built(), {"release/programs", "release/mutants", "release/benchmarks",
                                         "asan/programs", "tsan/programs", "tsan/shoald"})
-        self.assertEqual(self.last_line, "31 passed, 0 failed")  # unit and netns run three times
+        self.assertEqual(self.last_line, "33 passed, 0 failed")  # unit and netns run three times
         slowest = output.split("Slowest tests")[1].split("\n\n")[0].splitlines()[1:]
         self.assertEqual([line.split()[2] for line in slowest], [r[3] for r in self.times()[:10]])
 
@@ -171,7 +178,7 @@ class Run(unittest.TestCase):
         self.add("sample(broken unit false)")
         self.add("sample(missing unit ./absent)")
         self.run_script(1)
-        self.assertEqual(self.last_line, "7 passed, 2 failed")
+        self.assertEqual(self.last_line, "4 passed, 2 failed")
 
     def test_a_failed_build_fails(self):
         self.add("add_custom_target(broken ALL COMMAND false)")

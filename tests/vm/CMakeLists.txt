@@ -1,5 +1,5 @@
 # Clusters of virtual machines in deploy/vm. They need root, and they run alone because emulation uses every CPU.
-# The long tier runs most cases as one test, so that they share the machines. The default tier runs one case.
+# The long tier runs most cases as one test, so that they share the machines. CI runs one case.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME vm COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/all.py)
 set_tests_properties(vm PROPERTIES LABELS vm TIMEOUT 2400)
