@@ -28,10 +28,29 @@ constexpr int kRefillMs = 250;
 // Accepting and sorting a connection takes microseconds. This bounds what a flood of them costs.
 constexpr double kSortedPerSecond = 4000;
 constexpr size_t kFewSilent = 64;
+// An evicted connection keeps its descriptor for at most this many further accepts.
+constexpr int kAcceptsPerSweep = 16;
 
 bool peer_has_closed(const UniqueFd& connection) {
   pollfd state{connection.get(), POLLRDHUP, 0};
   return poll(&state, 1, 0) > 0;
+}
+
+bool has_waiting_connection(const UniqueFd& socket) {
+  pollfd state{socket.get(), POLLIN, 0};
+  return poll(&state, 1, 0) > 0;
+}
+
+// Closes the connections that are shut down in both directions, as the budget's evicted ones are.
+void close_hung_up(std::deque<UniqueFd>& connections) {
+  std::vector<pollfd> states;
+  states.reserve(connections.size());
+  for (const UniqueFd& connection : connections) states.push_back({connection.get(), 0, 0});
+  if (poll(states.data(), states.size(), 0) <= 0) return;
+  for (size_t i = 0; i < states.size(); ++i) {
+    if (states[i].revents != 0) connections[i] = UniqueFd();
+  }
+  std::erase_if(connections, [](const UniqueFd& connection) { return !connection.valid(); });
 }
 
 Instant now() {
@@ -180,11 +199,22 @@ bool Listener::wait(bool for_connections) {
 
 void Listener::run() {
   bool for_connections = true;
+  int deferrals = 0;
   while (wait(for_connections)) {
     const bool waiting = poll_[1].revents != 0;
     look_at_silent();
     for_connections = !waiting || accept_waiting();
-    serve_queue();
+    // gRPC takes far longer to set up a connection than to accept it. On the local socket it gets
+    // none until the kernel's queue is empty, so that an operator does not wait for the set-up of
+    // a flood, most of which the budget evicts anyway.
+    const bool defers = budget_.is_local() && for_connections && !queue_.empty() &&
+                        deferrals < kBacklog && has_waiting_connection(socket_);
+    deferrals = defers ? deferrals + 1 : 0;
+    if (!defers) {
+      serve_queue();
+    } else if (deferrals % kAcceptsPerSweep == 0) {
+      close_hung_up(queue_);
+    }
   }
 }
 

@@ -4,6 +4,8 @@
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
 
 #include <condition_variable>
 #include <fstream>
@@ -103,6 +105,28 @@ TEST_F(ReconnectStormTest, AbandonedConnectionsDoNotDelayTheirRetries) {
   ASSERT_EQ(send(served_[0].get(), &kTlsByte, 1, MSG_NOSIGNAL), 1);
   pollfd reply{clients_[0].get(), POLLIN, 0};
   EXPECT_EQ(poll(&reply, 1, 60'000), 1) << "the served connection must be the open one";
+}
+
+TEST_F(ReconnectStormTest, ALocalFloodIsEvictedBeforeGrpcSetsItUp) {
+  constexpr size_t kMaxConnections = 64;
+  const std::string path = testing::TempDir() + "shoal-listener-" + std::to_string(getpid());
+  auto opened = Listener::open_unix(path, kMaxConnections);
+  ASSERT_TRUE(opened.ok());
+  listener_ = std::move(*opened);
+  sockaddr_un address{.sun_family = AF_UNIX};
+  path.copy(address.sun_path, sizeof address.sun_path - 1);
+  for (size_t i = 0; i <= kNodes; ++i) {
+    const int fd = clients_.emplace_back(socket(AF_UNIX, SOCK_STREAM, 0)).get();
+    EXPECT_EQ(connect(fd, reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
+    EXPECT_EQ(send(fd, i < kNodes ? &kTlsByte : &kRaftByte, 1, 0), 1);
+  }
+  unlink(path.c_str());
+  start();
+  ASSERT_TRUE(
+      wait_until([&] { return served_before_raft_ && served_.size() >= kMaxConnections - 1; }));
+  listener_->stop();
+  EXPECT_EQ(served_before_raft_, 0U);
+  EXPECT_LT(served_.size(), 2 * kMaxConnections);
 }
 
 }  // namespace
