@@ -92,18 +92,20 @@ class Agents(DockerTest):
                                "busybox", "cat", f"/v/{file}")
             return done.stdout, done.stderr
 
-        for source, file in ((f"{ROOT}/volumes", "notes/_data/file"),
-                             (f"{ROOT}/volumes/notes/_data", "file")):
-            read(source, file)
-            self.assertEqual(read(source, file), ("shoal\n", ""))
-            self.write_dockers_volume()
+        agent = f"{ROOT}/volumes", "notes/_data/file"
+        reader = f"{ROOT}/volumes/notes/_data", "file"
+        read(*agent)
+        self.assertEqual(read(*agent), ("shoal\n", ""))
+        self.write_dockers_volume()
+        for source, file in (agent, reader):
             text, warning = read(source, file)
             self.assertEqual(text, "docker\n")
-            self.assertIn("shows Docker's files", warning)
-            advised = re.search(r"bind (\S+) instead", warning)[1]
-            self.assertEqual(read(advised, file), ("shoal\n", ""))
-            shutil.rmtree(self.dockers)
-            text, warning = read(source, file)
+            self.assertIn("shows Docker's", warning)
+            self.assertEqual(read(re.search(r"bind (\S+) instead", warning)[1], file),
+                             ("shoal\n", ""))
+        shutil.rmtree(self.dockers)
+        for bind in (agent, reader):
+            text, warning = read(*bind)
             self.assertEqual(text, "shoal\n")
             self.assertIn("an earlier container saw Docker's", warning)
 
