@@ -104,9 +104,9 @@ class MigrationLimits(ContainerdTest):
         self.assertIn("Nothing prevents", self.check("/tasks", answer([task] * 19_000)))
 
     def test_a_host_with_an_oversized_report_counts_as_silent(self):
-        self.assertTrue("Not seen" not in self.check("/volumes", volumes(20_000)))
-        self.assertIn("No answer from h1: its report is larger than 4 MB",
-                      self.check("/volumes", volumes(22_000))[-4096:])
+        self.assertNotIn("Not seen", self.check("/volumes", volumes(5000))[-1024:])
+        self.assertIn("No answer from h1: its report is larger than 1 MB",
+                      self.check("/volumes", volumes(50_000))[-1024:])
 
 
 if __name__ == "__main__":

@@ -17,8 +17,8 @@ namespace {
 // The task of secret_reader.h ends by itself if the command that started it was killed.
 constexpr std::chrono::minutes kReaderLife(10);
 constexpr size_t kMaxInputBytes = size_t{16} << 20;
-// shoald cuts a longer output off, and the message that relays it needs some room too.
-constexpr size_t kMaxReportBytes = 4'000'000;
+// The managers relay at most 1 MiB, which includes the message around the report.
+constexpr size_t kMaxReportBytes = 1'000'000;
 
 class Step {
  public:
@@ -192,7 +192,7 @@ Result<std::string> run_step(const MigrateCommand& command) {
       (output ? *output : Value::object({{"Error", output.error().message}})).json();
   if (report.size() <= kMaxReportBytes) return report;
   return Value::object({{"Error",
-                         "its report is larger than 4 MB, because it has too many volumes, "
+                         "its report is larger than 1 MB, because it has too many volumes, "
                          "containers or images"}})
       .json();
 }
