@@ -232,9 +232,9 @@ class BuildInputs(BuildTest):
                 ("at most 1 MiB", head, {"files": [(".dockerignore", b"a" * (MIB + 1))]}),
                 ("120 KiB", head, {"labels": json.dumps({"a": "x" * (120 << 10)})}),
                 *[("4096 each", head, {name: value}) for name, value in (
-                    ("buildargs", pairs), ("labels", pairs), ("t", many), ("extrahosts", many),
-                    ("cachefrom", json.dumps(many)),
+                    ("buildargs", pairs), ("labels", pairs), ("cachefrom", json.dumps(many)),
                     ("ulimits", json.dumps([{"Name": "nofile"}] * len(many))))],
+                *[("4096 parameters", head, {name: many}) for name in ("t", "extrahosts")],
                 ("null byte", head, {"buildargs": json.dumps({"A": "a\0b"})})):
             self.assertIn(error, self.attempt(*lines, **options))
         self.assert_nothing_is_left()
