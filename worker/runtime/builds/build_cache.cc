@@ -68,7 +68,7 @@ Result<std::string> claim_cache_mount(const std::string& cache, CacheSharing sha
   const auto deadline = std::chrono::steady_clock::now() + timeout;
   while (true) {
     const std::string instance = SHOAL_TRY(try_cache_claim(cache, sharing, step));
-    if (!instance.empty()) return cache + "/" + instance;
+    if (!instance.empty()) return (cache + "/").append(instance);
     if (std::chrono::steady_clock::now() >= deadline) break;
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
