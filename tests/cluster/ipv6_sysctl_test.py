@@ -47,7 +47,7 @@ class Ipv6Sysctl(DockerTest):
         option = "com.docker.network.endpoint.sysctl=net.ipv6.conf.IFNAME.disable_ipv6=1"
         network = f"name=on-overlay,driver-opt={option}"
         self.serve("plain", "on-bridge")
-        for words in (("create", "--network", network, "busybox"),
+        for words in (("create", "--network", "on-overlay", "--driver-opt", option, "busybox"),
                       ("network", "connect", "--driver-opt", option, "on-overlay", "plain"),
                       ("attach", "--driver-opt", option, "--name", "other", "--netns",
                        "endpoint:plain", "on-overlay"),
