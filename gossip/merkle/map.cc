@@ -30,8 +30,9 @@ unsigned whole_digits(unsigned bits) { return bits - bits % kDigitBits; }
 Children children_of(const Node& node) {
   Children children;
   size_t next = 0;
+  const std::span<const Ref<Node>> present = node.children();
   for (unsigned digit = 0; digit < kDigits; ++digit) {
-    if ((node.present() >> digit & 1) != 0) children[digit] = node.children()[next++];
+    if ((node.present() >> digit & 1) != 0) children[digit] = present[next++];
   }
   return children;
 }
@@ -87,11 +88,11 @@ Ref<Node> insert_in_leaf(Pool& pool, const Node& leaf, const Item& item) {
   const size_t place = place_of(items, item.path, item.id());
   const bool replaces = is_at(items, place, item.path, item.id());
   if (replaces && items[place] == item) return Ref<Node>(&leaf);
-  Items all;
-  all.reserve(items.size() + 1);
-  for (size_t i = 0; i < place; ++i) all.push_back(&items[i]);
-  all.push_back(&item);
-  for (size_t i = place + (replaces ? 1 : 0); i < items.size(); ++i) all.push_back(&items[i]);
+  const size_t added = replaces ? 0 : 1;
+  Items all(items.size() + added);
+  for (size_t i = 0; i < place; ++i) all[i] = &items[i];
+  all[place] = &item;
+  for (size_t i = place + 1; i < all.size(); ++i) all[i] = &items[i - added];
   return build(pool, all);
 }
 

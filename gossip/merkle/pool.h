@@ -146,7 +146,8 @@ class Node {
   const Node* child(unsigned digit) const {
     const uint16_t bit = static_cast<uint16_t>(1U << digit);
     if ((present_ & bit) == 0) return nullptr;
-    return children()[static_cast<size_t>(std::popcount<uint16_t>(present_ & (bit - 1)))].get();
+    // The index is in range, and checking it would count the bits a second time.
+    return (children().data() + std::popcount<uint16_t>(present_ & (bit - 1)))->get();
   }
 
   uint32_t& refs() const { return refs_; }
