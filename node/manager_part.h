@@ -11,7 +11,7 @@
 
 #include "base/rpc/listener.h"
 #include "manager/manager.h"
-#include "node/identity.h"
+#include "node/identity/identity.h"
 #include "node/paths.h"
 
 namespace shoal::node {

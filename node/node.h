@@ -30,12 +30,12 @@
 #include "base/runtime/system_ports.h"
 #include "base/types/backoff.h"
 #include "base/types/health_warning.h"
-#include "node/client_group.h"
 #include "node/host_part.h"
 #include "node/interruption.h"
 #include "node/life_signs.h"
 #include "node/manager_move.h"
 #include "node/manager_part.h"
+#include "node/process/client_group.h"
 #include "node/worker_part.h"
 #include "proto/control.pb.h"
 

@@ -3,7 +3,7 @@
 
 #include "base/runtime/log.h"
 #include "diagnose/observe/host.h"
-#include "node/host_watch.h"
+#include "node/address/host_watch.h"
 #include "node/node.h"
 
 namespace shoal::node {

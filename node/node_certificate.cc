@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <future>
 
-#include "node/certificate_keeper.h"
+#include "node/identity/certificate_keeper.h"
 #include "node/node.h"
 
 namespace shoal::node {

@@ -2,7 +2,7 @@
 // worker/session/identity_guard.h.
 #include "base/runtime/log.h"
 #include "manager/security/data_key.h"
-#include "node/host_record.h"
+#include "node/identity/host_record.h"
 #include "node/node.h"
 
 namespace shoal::node {

@@ -11,8 +11,8 @@
 #include "model/rules/rules.h"
 #include "model/security/x509.h"
 #include "model/wire/common_wire.h"
-#include "node/addresses.h"
-#include "node/host_watch.h"
+#include "node/address/addresses.h"
+#include "node/address/host_watch.h"
 #include "node/node.h"
 #include "worker/overlay/attach/data_path_port.h"
 

@@ -7,7 +7,7 @@
 #include "diagnose/observe/live_swarm.h"
 #include "manager/security/token.h"
 #include "model/wire/common_wire.h"
-#include "node/certificates.h"
+#include "node/identity/certificates.h"
 #include "node/node.h"
 
 namespace shoal::node {

@@ -13,8 +13,8 @@
 #include "model/security/x509.h"
 #include "model/swarm_vnis.h"
 #include "model/wire/common_wire.h"
-#include "node/addresses.h"
-#include "node/host_watch.h"
+#include "node/address/addresses.h"
+#include "node/address/host_watch.h"
 #include "node/node.h"
 
 namespace shoal::node {

@@ -1,7 +1,7 @@
 // Promotion and demotion; see node.h.
 #include "base/runtime/log.h"
 #include "manager/security/data_key.h"
-#include "node/certificate_keeper.h"
+#include "node/identity/certificate_keeper.h"
 #include "node/node.h"
 
 namespace shoal::node {

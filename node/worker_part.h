@@ -13,12 +13,12 @@
 #include <string>
 #include <vector>
 
+#include "node/host/shutdown_watch.h"
 #include "node/host_part.h"
-#include "node/identity.h"
+#include "node/identity/identity.h"
 #include "node/ingress_part.h"
 #include "node/paths.h"
 #include "node/runtime_watch.h"
-#include "node/shutdown_watch.h"
 #include "worker/dataplane/client/beacon_exchange.h"
 #include "worker/dataplane/client/floating_ip_client.h"
 #include "worker/overlay/adapters.h"

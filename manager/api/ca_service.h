@@ -27,7 +27,7 @@ namespace shoal::manager {
 inline constexpr size_t kMaxCsrBytes = 16U << 10;  // an RSA 8192 request has 3 KiB
 inline constexpr size_t kMaxTokenBytes = 256;      // a token has 85
 // With a good token: a thousand hosts that join concurrently are served before their retries end
-// (kCertificateDeadline in node/certificates.h).
+// (kCertificateDeadline in node/identity/certificates.h).
 inline constexpr double kIssuesPerSecond = 100;
 inline constexpr double kIssueBurst = 200;
 // With another token, which costs the leader a read: people mistype now and then, and guessing 128

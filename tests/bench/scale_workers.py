@@ -2,10 +2,11 @@
 
     scale_workers.py COUNT TOKEN ROOT_CERTIFICATE MANAGER...
 
-They do not gossip and run nothing. They retry as node/certificates.cc and worker/session/session.cc
-do, but ignore a follower's hint at the leader. The program prints the seconds until all had a
-certificate. When standard input ends, it prints as JSON how often an established session ended, by
-reason. It speaks HTTP/2 itself, because Python's gRPC cannot keep up with thousands of channels.
+They do not gossip and run nothing. They retry as node/identity/certificates.cc and
+worker/session/session.cc do, but ignore a follower's hint at the leader. The program prints the
+seconds until all had a certificate. When standard input ends, it prints as JSON how often an
+established session ended, by reason. It speaks HTTP/2 itself, because Python's gRPC cannot keep up
+with thousands of channels.
 """
 
 import asyncio

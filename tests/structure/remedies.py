@@ -12,7 +12,8 @@ from tree import Violation
 PAGE = "tests/remedies.md"
 # These describe commands, tests, internals or Shoal's own actions, and give no advice.
 NOT_ADVICE = re.compile("|".join([
-    r"tests/", r".*_(test\.cc|fakes\.h|fixture\.h)$", r"cli/commands/", r"node/(inspect|options)\.",
+    r"tests/", r".*_(test\.cc|fakes\.h|fixture\.h)$", r"cli/commands/",
+    r"node/(state_tool/inspect|process/options)\.",
     r"docs/(adr/|internals/|protocol/|reference/|TESTING|ARCHITECTURE)",
     r"model/settings/\w+_table\.cc",
     r"vxlan/(netlink/xfrm|plan/explain|filter/elements)",

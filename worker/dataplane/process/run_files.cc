@@ -13,7 +13,7 @@
 namespace shoal::worker::dataplane {
 namespace {
 
-// A daemon that knows this process takes this second lock first (node/daemon_locks.h).
+// A daemon that knows this process takes this second lock first (node/process/daemon_locks.h).
 bool has_current_daemon(int directory) {
   struct flock lock {};
   lock.l_type = F_WRLCK;

@@ -1,0 +1,180 @@
+#include "node/identity/identity.h"
+
+#include <filesystem>
+
+#include "base/codec/shell_word.h"
+#include "base/runtime/files.h"
+#include "base/runtime/log.h"
+#include "base/runtime/mirrored_file.h"
+#include "node/identity/host_record.h"
+#include "node/identity/tunnel_key.h"
+
+namespace shoal::node {
+namespace {
+
+constexpr size_t kMaxPem = 64U << 10;
+constexpr size_t kMaxManagers = 64;
+constexpr size_t kMaxName = 64;  // of an interface or an address
+constexpr size_t kMaxFile = 1U << 20;
+
+std::string state_file(const std::string& state_dir) { return state_dir + "/node.state"; }
+
+void put(ByteWriter& out, const HostPort& address) {
+  out.ip(address.ip);
+  out.u16(address.port);
+}
+
+HostPort get_host_port(ByteReader& in) {
+  HostPort out;
+  out.ip = in.ip();
+  out.port = in.u16();
+  return out;
+}
+
+void put(ByteWriter& out, const AddressOrigin& origin) {
+  for (const bool flag : {origin.known, origin.automatic, origin.fallback}) out.u8(flag ? 1 : 0);
+  out.text(origin.interface);
+  out.u8(origin.prefix_length);
+  out.ip(origin.first);
+  out.text(origin.setting);
+}
+
+AddressOrigin get_origin(ByteReader& in) {
+  AddressOrigin out;
+  for (bool* flag : {&out.known, &out.automatic, &out.fallback}) *flag = in.u8() != 0;
+  out.interface = in.text(kMaxName);
+  out.prefix_length = in.u8();
+  out.first = in.ip();
+  out.setting = in.text(kMaxName);
+  return out;
+}
+
+// shoald removes the cluster's files when it starts without an identity, so they move too.
+std::string lost_identity_remedy(const Paths& paths) {
+  const std::string aside = as_shell_word(aside_path(paths.state_dir + "/node"));
+  std::string files;
+  for (const std::string& file :
+       {state_file(paths.state_dir), paths.state_dir + "/attachments", paths.manager_dir()}) {
+    std::error_code error;
+    if (std::filesystem::exists(file, error)) files += as_shell_word(file) + " ";
+  }
+  return "restore it from a backup, or run `mkdir " + aside + "` and `mv " + files + aside +
+         "`, start shoald, and join the cluster again (on the only manager, restore a backup of "
+         "the cluster); volumes and standalone containers are kept";
+}
+
+}  // namespace
+
+Bytes encode_identity(const Identity& identity) {
+  ByteWriter out;
+  out.text(identity.node.str());
+  out.text(identity.cluster.str());
+  out.u8(identity.role == manager::Role::kManager ? 2 : 1);
+  put(out, identity.advertise);
+  put(out, identity.listen);
+  out.ip(identity.data_path);
+  out.u16(identity.data_path_port);
+  out.u16(identity.gossip_port);
+  out.text(identity.certificate);
+  out.text(identity.private_key);
+  out.text(identity.root_certificate);
+  const size_t managers = std::min(identity.managers.size(), kMaxManagers);
+  out.varint(managers);
+  for (size_t i = 0; i < managers; ++i) put(out, identity.managers[i]);
+  put(out, identity.advertise_origin);
+  put(out, identity.listen_origin);
+  put(out, identity.data_path_origin);
+  return worker::encode_frame(kIdentityKind, out.view());
+}
+
+Result<Identity> decode_identity(ByteView file, const std::string& path) {
+  const Bytes payload = SHOAL_TRY(worker::decode_frame(kIdentityKind, file, path));
+  ByteReader in(payload);
+  Identity out;
+  const std::string node = in.text(kIdLength);
+  const std::string cluster = in.text(kIdLength);
+  if (!is_id(node) || !is_id(cluster)) in.fail();
+  out.node = NodeId(node);
+  out.cluster = ClusterId(cluster);
+  const uint8_t role = in.u8();
+  if (role != 1 && role != 2) in.fail();
+  out.role = role == 2 ? manager::Role::kManager : manager::Role::kWorker;
+  out.advertise = get_host_port(in);
+  out.listen = get_host_port(in);
+  out.data_path = in.ip();
+  out.data_path_port = in.u16();
+  out.gossip_port = in.u16();
+  out.certificate = in.text(kMaxPem);
+  out.private_key = in.text(kMaxPem);
+  out.root_certificate = in.text(kMaxPem);
+  const uint64_t managers = in.varint();
+  if (managers > kMaxManagers) in.fail();
+  for (uint64_t i = 0; i < managers && in.ok(); ++i) out.managers.push_back(get_host_port(in));
+  if (in.remaining() > 0) {
+    out.advertise_origin = get_origin(in);
+    out.listen_origin = get_origin(in);
+    out.data_path_origin = get_origin(in);
+  }
+  if (!in.done()) return data_loss(path + " has a valid checksum but invalid content");
+  return out;
+}
+
+manager::IdentityFiles identity_files(const std::string& state_dir) {
+  return {state_dir + "/node.crt", state_dir + "/node.key", state_dir + "/root.crt"};
+}
+
+Status repair_identity(const Paths& paths) {
+  const auto is_present = [](const std::string& file) {
+    std::error_code error;
+    return std::filesystem::exists(file, error);
+  };
+  const std::string path = state_file(paths.state_dir);
+  // Without an identity, the other files are the rest of an unfinished init, join or leave. If
+  // nothing is unfinished, the identity was lost.
+  const bool in_cluster =
+      !is_present(paths.unfinished()) && (is_present(paths.state_dir + "/attachments") ||
+                                          is_present(paths.manager_dir() + "/raft_member"));
+  if (!is_present(path) && !in_cluster) return ok_status();
+  const Result<std::string> repaired = MirroredFile(path).repair([&](const std::string& content) {
+    return status_of(decode_identity(as_bytes(content), path));
+  });
+  if (repaired) return ok_status();
+  const Error& error = repaired.error();
+  const bool missing = error.code == ErrorClass::kNotFound;
+  if (!missing && error.code != ErrorClass::kDataLoss) return error;
+  return data_loss((missing ? path + " (the identity of this node) is missing" : error.message) +
+                   ", and has no usable copy: " + lost_identity_remedy(paths));
+}
+
+Result<Identity> load_identity(const std::string& state_dir) {
+  const std::string path = state_file(state_dir);
+  const std::string file = SHOAL_TRY(read_file(path, kMaxFile));
+  return decode_identity(as_bytes(file), path);
+}
+
+Status write_identity_files(const std::string& state_dir, const Identity& identity) {
+  const manager::IdentityFiles files = identity_files(state_dir);
+  SHOAL_TRY(write_file_atomic(files.root_certificate, identity.root_certificate, 0644));
+  SHOAL_TRY(write_file_atomic(files.private_key, identity.private_key, 0600));
+  return write_file_atomic(files.certificate, identity.certificate, 0644);
+}
+
+Status save_identity(const std::string& state_dir, const Identity& identity) {
+  SHOAL_TRY(MirroredFile(state_file(state_dir)).write(as_text(encode_identity(identity))));
+  return write_identity_files(state_dir, identity);
+}
+
+void remove_identity(const std::string& state_dir) {
+  const manager::IdentityFiles files = identity_files(state_dir);
+  // node.state first, after its copy: without it the rest is only rubbish.
+  for (const std::string& file :
+       {MirroredFile::copy_of(state_file(state_dir)), state_file(state_dir),
+        tunnel_key_file(state_dir), host_record_file(state_dir), files.private_key,
+        files.certificate, files.root_certificate}) {
+    const Status removed = remove_file(file);
+    if (!removed)
+      log::error("node", "cannot remove this node's identity error={}", removed.error().message);
+  }
+}
+
+}  // namespace shoal::node
