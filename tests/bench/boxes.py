@@ -11,6 +11,7 @@ import tempfile
 from measure import LAB, REPO, run
 
 sys.path.append(str(REPO / "tests" / "cluster"))
+import search_path  # noqa: E402, F401
 from containers import Containerd, root_file_system  # noqa: E402
 
 

@@ -17,6 +17,7 @@ import time
 from measure import REPO, Series, ratio, resident_mb, say
 
 sys.path.append(str(REPO / "tests/cluster"))
+import search_path  # noqa: E402, F401
 from dense_host import DenseHost  # noqa: E402
 from lab import Lab  # noqa: E402
 

@@ -35,6 +35,7 @@ from scale_lab import Failure, Meter, ScaleLab, converge, converge_each, each
 from scale_overlay import Endpoint, Overlay, resolve, wait_for_name
 
 sys.path.append(str(REPO / "tests/cluster"))
+import search_path  # noqa: E402, F401
 import containers  # noqa: E402
 
 SCENARIOS = ("names", "service", "encrypted", "leader", "loss", "single", "storm")

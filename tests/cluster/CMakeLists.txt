@@ -2,20 +2,29 @@
 add_subdirectory(load)
 add_subdirectory(web)
 # A daemon of the next version: it knows one command more.
-shoal_executable(shoald_next ALONE next_version.cc ${CMAKE_SOURCE_DIR}/node/main.cc DEPS node)
+shoal_executable(shoald_next ALONE programs/next_version.cc ${CMAKE_SOURCE_DIR}/node/main.cc DEPS node)
 set_target_properties(shoald_next PROPERTIES OUTPUT_NAME shoald RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin/next)
 shoal_executable(dataplane_next
-  ALONE next_tunnel_version.cc ${CMAKE_SOURCE_DIR}/worker/dataplane/process/main.cc DEPS worker_dataplane_process)
+  ALONE programs/next_tunnel_version.cc ${CMAKE_SOURCE_DIR}/worker/dataplane/process/main.cc DEPS worker_dataplane_process)
 set_target_properties(dataplane_next PROPERTIES
   OUTPUT_NAME shoal-dataplane RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin/next)
 add_dependencies(shoald_next dataplane_next)
-# Shifts the wall clock of a daemon (clocks.py).
-add_library(clock_shim MODULE clock_shim.cc)
+# Shifts the wall clock of a daemon (fixtures/clocks.py).
+add_library(clock_shim MODULE programs/clock_shim.cc)
 target_compile_options(clock_shim PRIVATE -fno-sanitize=all)
 target_link_options(clock_shim PRIVATE -fno-sanitize=all)
 set_target_properties(clock_shim PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-add_test(NAME lab COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/lab_test.py -v)
+# file_of_NAME is the path of NAME_test.py, whichever folder holds it.
+file(GLOB files CONFIGURE_DEPENDS */*_test.py)
+foreach(file IN LISTS files)
+  string(REGEX REPLACE "^.*/|_test\\.py$" "" suite ${file})
+  if(DEFINED file_of_${suite})
+    message(FATAL_ERROR "two cluster suites have the same name: ${file} and ${file_of_${suite}}")
+  endif()
+  set(file_of_${suite} ${file})
+endforeach()
+add_test(NAME lab COMMAND ${Python3_EXECUTABLE} -B ${file_of_lab} -v)
 set_tests_properties(lab PROPERTIES LABELS netns TIMEOUT 300 COST 1000 SKIP_RETURN_CODE 77)
 # Labs live side by side, and a suite mostly waits: several run at once.
 set(suites control_socket demotion dns_upstreams
@@ -41,7 +50,7 @@ set(suites_slow certificates chaos dead_node distance failover gossip_keys join_
 set(suites_alone transfer partition failover scale rounds gossip quickstart soak load source)
 
 function(shoal_cluster_suite label suite)
-  add_test(NAME ${label}_${suite} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py -v)
+  add_test(NAME ${label}_${suite} COMMAND ${Python3_EXECUTABLE} -B ${file_of_${suite}} -v)
   set(environment SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin ${ARGN})
   set_tests_properties(${label}_${suite} PROPERTIES LABELS ${label} TIMEOUT 900 SKIP_RETURN_CODE 77
     ENVIRONMENT "${environment}")
@@ -51,7 +60,7 @@ function(shoal_cluster_suite label suite)
 endfunction()
 # A suite leaves out its @slow cases only if the part `slow` runs the whole suite, so no case is in no tier.
 foreach(suite IN LISTS suites)
-  file(STRINGS ${suite}_test.py markers REGEX "^ *@slow$")
+  file(STRINGS ${file_of_${suite}} markers REGEX "^ *@slow$")
   if(markers)
     shoal_cluster_suite(cluster ${suite} SHOAL_QUICK=1)
     shoal_cluster_suite(slow ${suite})
@@ -73,31 +82,31 @@ foreach(suite IN ITEMS quorum teardown local libnetwork systemd docker_runtime d
 endforeach()
 # The full-length runs of the long tier. Each has its own label.
 foreach(part IN ITEMS calm churn soak chaos load)
-  add_test(NAME long_${part} COMMAND ${Python3_EXECUTABLE} -B -u ${CMAKE_CURRENT_SOURCE_DIR}/${part}.py)
+  add_test(NAME long_${part} COMMAND ${Python3_EXECUTABLE} -B -u ${CMAKE_CURRENT_SOURCE_DIR}/stress/${part}.py)
   set_tests_properties(long_${part} PROPERTIES LABELS ${part} TIMEOUT 2400 RUN_SERIAL TRUE SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
 set_tests_properties(long_churn PROPERTIES TIMEOUT 4500)
-add_test(NAME churn_verdict COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/growth_test.py)
+add_test(NAME churn_verdict COMMAND ${Python3_EXECUTABLE} -B ${file_of_growth})
 set_tests_properties(churn_verdict PROPERTIES LABELS unit TIMEOUT 60)
-add_test(NAME long_density COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/density_test.py -v)
+add_test(NAME long_density COMMAND ${Python3_EXECUTABLE} -B ${file_of_density} -v)
 set_tests_properties(long_density PROPERTIES LABELS density TIMEOUT 2400 RUN_SERIAL TRUE SKIP_RETURN_CODE 77
   ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
-add_test(NAME faults_causes COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/causes_long_test.py -v)
+add_test(NAME faults_causes COMMAND ${Python3_EXECUTABLE} -B ${file_of_causes_long} -v)
 set_tests_properties(faults_causes PROPERTIES LABELS faults TIMEOUT 2400 RUN_SERIAL TRUE SKIP_RETURN_CODE 77
   ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 # The slow cases of other runtimes and of the LAN features.
 foreach(suite IN ITEMS fast_path floating libnetwork multicast own_settings runtimes spoofing)
-  add_test(NAME lan_${suite} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_long_test.py -v)
+  add_test(NAME lan_${suite} COMMAND ${Python3_EXECUTABLE} -B ${file_of_${suite}_long} -v)
   set_tests_properties(lan_${suite} PROPERTIES LABELS lan TIMEOUT 2400 SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
-add_test(NAME data_migration_28 COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/migration_long_test.py -v)
+add_test(NAME data_migration_28 COMMAND ${Python3_EXECUTABLE} -B ${file_of_migration_long} -v)
 set_tests_properties(data_migration_28 PROPERTIES LABELS data TIMEOUT 2400 SKIP_RETURN_CODE 77
   ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin;SHOAL_SWARM_DOCKER=28")
 # Users' data through failures, recoveries and the remedies that Shoal prints.
 foreach(suite IN ITEMS postgres false_alarms migration recovery remedies rollback shutdown slots state_files)
-  add_test(NAME data_${suite} COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_long_test.py -v)
+  add_test(NAME data_${suite} COMMAND ${Python3_EXECUTABLE} -B ${file_of_${suite}_long} -v)
   set_tests_properties(data_${suite} PROPERTIES LABELS data TIMEOUT 2400 SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
@@ -106,7 +115,7 @@ foreach(version IN ITEMS 1.7 2)
   foreach(suite IN ITEMS containers health adoption volumes tasks logs runtime completion links load_images pull_images)
     add_test(NAME containerd_${version}_${suite}
       COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/with-containerd ${version}
-              ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py -v)
+              ${Python3_EXECUTABLE} -B ${file_of_${suite}} -v)
     set_tests_properties(containerd_${version}_${suite} PROPERTIES LABELS containerd TIMEOUT 900 SKIP_RETURN_CODE 77
       ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
   endforeach()
@@ -115,7 +124,7 @@ endforeach()
 foreach(suite IN ITEMS containers health adoption runtime tasks logs volumes links docker_containers docker_runtime docker_streams)
   add_test(NAME tsan_daemon_${suite}
     COMMAND ${CMAKE_SOURCE_DIR}/tests/sanitize --with-tsan-daemon
-            ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py -v)
+            ${Python3_EXECUTABLE} -B ${file_of_${suite}} -v)
   set_tests_properties(tsan_daemon_${suite} PROPERTIES LABELS tsan-daemon TIMEOUT 1800 SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
@@ -123,7 +132,7 @@ endforeach()
 foreach(suite IN LISTS docker_suites ITEMS docker_compose stacks updates)
   add_test(NAME clients_${suite}
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/with-new-clients
-            ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py -v)
+            ${Python3_EXECUTABLE} -B ${file_of_${suite}} -v)
   set_tests_properties(clients_${suite} PROPERTIES LABELS clients TIMEOUT 900 SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin;SHOAL_STREAM_BYTES=1073741824")
 endforeach()
@@ -133,12 +142,12 @@ foreach(pair IN ITEMS netavark:with-new-podman docker_ssh:with-new-clients pull_
   string(REPLACE ":" ";" pair ${pair})
   list(POP_FRONT pair suite script)
   add_test(NAME clients_${suite} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script}
-    ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py -v)
+    ${Python3_EXECUTABLE} -B ${file_of_${suite}} -v)
   set_tests_properties(clients_${suite} PROPERTIES LABELS clients TIMEOUT 900 SKIP_RETURN_CODE 77
     ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")
 endforeach()
 shoal_cluster_suite(clients name_files_differential)
 add_test(NAME clients_differential
-  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/docker_differential_test.py -v)
+  COMMAND ${Python3_EXECUTABLE} -B ${file_of_docker_differential} -v)
 set_tests_properties(clients_differential PROPERTIES LABELS clients TIMEOUT 900 SKIP_RETURN_CODE 77
   ENVIRONMENT "SHOAL_BIN_DIR=${CMAKE_BINARY_DIR}/bin")

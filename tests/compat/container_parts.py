@@ -58,7 +58,7 @@ class VolumePlugin(Part):
     def __init__(self, scenario):
         super().__init__(scenario)
         self.store = Path(scenario.settings[self.worker]["LOG"]).with_name("plugin-store")
-        self.start_plugin(SOURCE / "tests/cluster/volume_plugin.py", "store", self.store)
+        self.start_plugin(SOURCE / "tests/cluster/programs/volume_plugin.py", "store", self.store)
 
     def create(self):
         self.shoal(self.worker, "volume create -d store --label keep=1 remote")

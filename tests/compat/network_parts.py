@@ -83,7 +83,7 @@ class NetworkPlugin(Part):
         super().__init__(scenario)
         self.calls = scenario.directory / "calls"
         self._allocate("10.88.0.9/24")
-        self.start_plugin(SOURCE / "tests/cluster/scripted_plugin.py", "scripted",
+        self.start_plugin(SOURCE / "tests/cluster/programs/scripted_plugin.py", "scripted",
                           scenario.directory)
 
     def _allocate(self, address):

@@ -13,6 +13,7 @@ DATA = SOURCE / "tests/compat/data"
 BUILD_SECONDS = 2 * 3600  # A release's build takes about 45 CPU-minutes without a compiler cache.
 
 sys.path.append(str(SOURCE / "tests/cluster"))
+import search_path  # noqa: E402, F401
 
 
 def version_of(bin_dir):

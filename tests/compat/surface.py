@@ -157,7 +157,7 @@ def docker_api(source_dir):
 
 
 def metrics(source_dir):
-    """tests/cluster/metrics_test.py checks that the reference lists exactly what is exported."""
+    """The cluster suite `metrics` checks that the reference lists exactly what is exported."""
     text = sources(source_dir / "diagnose/observe/metrics")
     kinds = {name: kind for kind, name in re.findall(
         r'\b(gauge|counter|histogram)\(\s*"(\w+)"', text)}

@@ -13,6 +13,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
 
+import search_path  # noqa: E402, F401
 from lab import SKIPPED, SOURCE, run  # noqa: E402
 
 CACHE = SOURCE / "build/systems"

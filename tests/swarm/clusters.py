@@ -18,6 +18,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent / "cluster"))
+import search_path  # noqa: E402, F401
 import containers  # noqa: E402
 from docker_api import Api  # noqa: E402
 from lab import SKIPPED, SOURCE, Lab, run, wait_until  # noqa: E402, F401

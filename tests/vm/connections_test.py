@@ -48,7 +48,7 @@ class Connections(MachineTest):
             streams = {network: client.stream(web.ip4(network), 7) for network in NETWORKS}
             for stream in streams.values():
                 self.assertEqual(stream.stdout.readline(), "ready\n")
-            subprocess.run(self.lab.in_fabric(SOURCE / "tests/cluster/inject.py", "keys",
+            subprocess.run(self.lab.in_fabric(SOURCE / "tests/cluster/programs/inject.py", "keys",
                                               REKEYS + 1), check=True, timeout=COMMAND_SECONDS)
             self.go_on(client, streams)
             self.lab("restart", "h2")

@@ -10,7 +10,7 @@ from pathlib import Path
 from machines import COMMAND_SECONDS, MachineTest, main
 from lab import wait_until
 
-CLUSTER_TESTS = Path(__file__).resolve().parents[1] / "cluster"
+CLUSTER_TESTS = Path(__file__).resolve().parents[1] / "cluster/fixtures"
 START_CONTAINERD = f"""
 mountpoint -q /sys/kernel/security || mount -t securityfs securityfs /sys/kernel/security
 printf 'version = 2\\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]\\n' >/tmp/containerd.toml

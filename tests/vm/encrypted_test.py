@@ -11,7 +11,7 @@ from lab import SOURCE
 from workload import Workload, finish
 
 TUNNEL, ESP = "safe", "sealed"
-INJECT = SOURCE / "tests/cluster/inject.py"
+INJECT = SOURCE / "tests/cluster/programs/inject.py"
 ESP_CASES = SOURCE / "tests/netns/esp_test.cc"
 FORGED = 2000  # of each of five kinds
 OPTIONS = {TUNNEL: (), ESP: ("-o", "encryption=esp")}

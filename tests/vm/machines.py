@@ -18,6 +18,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
 
+import search_path  # noqa: E402, F401
 from lab import SKIPPED, SOURCE, ClusterTest, Lab, wait_until  # noqa: E402
 
 HOSTS = 2

@@ -22,7 +22,7 @@ printf 'version = 2\\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]\\n' >/tmp
 setsid containerd --config /tmp/containerd.toml >/var/log/containerd.log 2>&1 </dev/null &
 GOGC=400 setsid dockerd --containerd /run/containerd/containerd.sock \\
   >/var/log/dockerd.log 2>&1 </dev/null &
-cd {Path(__file__).resolve().parents[1] / "cluster"}
+cd {Path(__file__).resolve().parents[1] / "cluster/fixtures"}
 python3 -B -c 'import containers; containers.root_file_system("/tmp/root.tar")'
 """
 # Until this namespace exists, a task with a port may fail to start.

@@ -1,4 +1,5 @@
-// Tests archive_files and archive_images. tests/cluster/load_images_test.py covers compression.
+// Tests archive_files and archive_images.
+// tests/cluster/runtime/load_images_test.py covers compression.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

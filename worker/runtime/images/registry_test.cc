@@ -1,4 +1,4 @@
-// Tests the rules around registries. tests/cluster/pull_images_test.py uses real ones.
+// Tests the rules around registries. tests/cluster/runtime/pull_images_test.py uses real ones.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
