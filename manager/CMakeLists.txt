@@ -1,16 +1,18 @@
 shoal_library(manager_store PURE HOT FOLDERS allocator store DEPS model)
+shoal_library(manager_liveness PURE FOLDERS liveness DEPS manager_store)
 shoal_library(manager_core PURE
   SOURCES quorum.cc recovery/baseline.cc recovery/verdict.cc security/token.cc voter_health.cc
   FOLDERS backup control dispatcher orchestrator scheduler
   EXCEPT dispatcher/log_broker.cc dispatcher/server.cc dispatcher/server_diagnostics.cc
          dispatcher/server_rename.cc dispatcher/server_volumes.cc dispatcher/session_stream.cc
          dispatcher/wire.cc
-  DEPS manager_store raft_core)
+  DEPS manager_liveness manager_store raft_core)
 shoal_library(manager_tables SHELL HOT FOLDERS tables wire ALONE wire/object_wire.cc
   DEPS manager_store model_wire proto_store raft_storage)
 shoal_library(manager_server SHELL FOLDERS .
   DEPS manager_core manager_tables model_security model_spec proto_rpc raft_transport)
 
 if(SHOAL_TESTS)
+  shoal_test(manager_liveness_test FOLDERS liveness DEPS manager_liveness)
   shoal_test(manager_test FOLDERS . DEPS manager_server proto_control_stubs)
 endif()

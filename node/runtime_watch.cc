@@ -7,12 +7,9 @@
 #include <cerrno>
 
 #include "base/runtime/unique_fd.h"
-#include "model/node_conditions.h"
 
 namespace shoal::node {
 namespace {
-
-constexpr Duration kRuntimeCheckInterval = std::chrono::seconds(2);
 
 // It never blocks. A listener whose backlog is full counts as listening.
 bool has_no_listener(const std::string& path) {
@@ -29,20 +26,22 @@ bool has_no_listener(const std::string& path) {
 
 }  // namespace
 
+RuntimeWatch::RuntimeWatch(const std::string& socket, Strand& strand, Clock& clock)
+    : check_(socket, [socket] { return !has_no_listener(socket); }),
+      clock_(clock),
+      timer_(strand.make_timer()) {}
+
 void RuntimeWatch::on_reports(const std::vector<manager::TaskReport>& reports) {
-  const auto failed = [](const manager::TaskReport& report) {
-    return report.status.state == manager::TaskState::kRejected ||
-           report.status.state == manager::TaskState::kFailed;
-  };
-  if (std::ranges::any_of(reports, failed)) check();
+  if (check_.on_reports(reports, clock_.now())) publish();
 }
 
-void RuntimeWatch::check() {
-  if (!has_no_listener(socket_)) return health_.clear();
-  health_.raise({manager::kNoRuntimeCode,
-                 "containerd does not listen on " + socket_ + ", so tasks cannot start here",
-                 "start containerd, or drain the node if it is not meant to run tasks"});
-  timer_->wake_at(clock_.now() + kRuntimeCheckInterval, [this] { check(); });
+void RuntimeWatch::publish() {
+  health_.set(check_.warnings());
+  if (check_.next_deadline() == Instant::max()) return;
+  timer_->wake_at(check_.next_deadline(), [this] {
+    check_.tick(clock_.now());
+    publish();
+  });
 }
 
 }  // namespace shoal::node

@@ -1,6 +1,4 @@
-// RuntimeWatch raises a warning while containerd is unreachable on a node that was given tasks. The
-// scheduler then prefers other nodes. It looks only after a task has failed, because a host that
-// only attaches network namespaces needs no containerd.
+// RuntimeWatch runs manager::RuntimeCheck against containerd's socket, and publishes its warning.
 //
 // Thread rule: the strand owns it.
 #pragma once
@@ -11,14 +9,13 @@
 
 #include "base/runtime/health.h"
 #include "base/runtime/strand.h"
-#include "model/command.h"
+#include "manager/liveness/runtime_check.h"
 
 namespace shoal::node {
 
 class RuntimeWatch {
  public:
-  RuntimeWatch(std::string socket, Strand& strand, Clock& clock)
-      : socket_(std::move(socket)), clock_(clock), timer_(strand.make_timer()) {}
+  RuntimeWatch(const std::string& socket, Strand& strand, Clock& clock);
   ~RuntimeWatch() { timer_->cancel(); }
   RuntimeWatch(const RuntimeWatch&) = delete;
   RuntimeWatch& operator=(const RuntimeWatch&) = delete;
@@ -26,9 +23,9 @@ class RuntimeWatch {
   void on_reports(const std::vector<manager::TaskReport>& reports);
 
  private:
-  void check();
+  void publish();
 
-  const std::string socket_;
+  manager::RuntimeCheck check_;
   Clock& clock_;
   std::unique_ptr<Timer> timer_;
   health::Source health_;

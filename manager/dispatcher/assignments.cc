@@ -102,7 +102,7 @@ void Dispatcher::note_change(const Change& change, Instant now) {
     note_node(*node, change.removed, now);
   } else if (std::holds_alternative<Cluster>(change.object)) {
     common_stale_ = true;
-    change_pace(now);
+    liveness_.settings_changed(now);
   } else if (const auto* network = std::get_if<Network>(&change.object)) {
     changed_.networks.insert(network->id);
   } else if (const auto* endpoint = std::get_if<Endpoint>(&change.object)) {
@@ -131,10 +131,8 @@ void Dispatcher::note_node(const Node& node, bool removed, Instant now) {
       if (sessions_.at(stream).node != node.id) continue;
       close(stream, error);
     }
-    if (const auto it = health_.find(node.id); it != health_.end()) {
-      if (!it->second.expired) deadlines_.erase({it->second.deadline, node.id});
-      health_.erase(it);
-    }
+    liveness_.forget(node.id);
+    registrations_.erase(node.id);
     wishes_.erase(node.id);
     gate_.give_up(node.id);
     if (const auto session = by_node_.find(node.id); session != by_node_.end()) {
@@ -143,7 +141,8 @@ void Dispatcher::note_node(const Node& node, bool removed, Instant now) {
     if (known == public_.end()) return;
     public_.erase(known);
   } else {
-    watch(node, now);
+    registrations_.try_emplace(node.id);
+    liveness_.watch(node, now);
     wishes_.insert(node.id);  // the answer to a proposal, or a wish of someone else
     if (const auto session = by_node_.find(node.id); session != by_node_.end()) {
       sessions_.at(session->second).cluster_dirty = true;
@@ -234,7 +233,7 @@ std::vector<Told> Dispatcher::batch(Session& session, Instant now) {
     out.push_back({HeartbeatAck{}, nullptr});
     return out;
   }
-  if (!session.tasks.empty() && !session.awaited_since) session.awaited_since = now;
+  if (!session.tasks.empty()) liveness_.expect_answer(session.node, now);
   if (session.greet && session.sequence == 0) {
     std::array<uint8_t, 16> random;
     rng_.fill(random);

@@ -27,8 +27,7 @@ void Dispatcher::registered(StreamId stream, NodeDescription description, NodeAd
   if (it == sessions_.end()) return;
   Session& session = it->second;
   const NodeId node = session.node;
-  const auto health = health_.find(node);
-  if (health == health_.end()) {
+  if (!registrations_.contains(node)) {
     close(stream, permission_denied("node " + node.str() +
                                     " is not part of the cluster: it was removed; run `shoal leave "
                                     "--force` on it, and join it again"));
@@ -53,8 +52,8 @@ void Dispatcher::registered(StreamId stream, NodeDescription description, NodeAd
   }
   Duration wait = kChallengeTime;
   // The original's daemon may be restarting. That cannot be the case for the leader's own node.
-  if (host.unconfirmed && node != self_ && !health->second.expired) {
-    wait = std::clamp(health->second.deadline - now, kChallengeTime, kMaxWaitForOriginal);
+  if (host.unconfirmed && node != self_ && !liveness_.is_down(node)) {
+    wait = std::clamp(liveness_.deadline(node) - now, kChallengeTime, kMaxWaitForOriginal);
   }
   unregistered_.erase({session.register_by, stream});
   claims_[stream] = {
@@ -65,40 +64,43 @@ void Dispatcher::registered(StreamId stream, NodeDescription description, NodeAd
 Dispatcher::Verdict Dispatcher::verdict_on(StreamId stream, Instant now) const {
   const Claim& claim = claims_.at(stream);
   const HostClaim& host = claim.host;
-  const Health& health = health_.at(sessions_.at(stream).node);
+  const NodeId& node = sessions_.at(stream).node;
+  const Registration& known = registrations_.at(node);
+  const std::optional<StreamId> held = stream_of(node);
   if (host.clone) return Verdict::kRefuse;
-  if (health.stream) {
-    const Session& holder = sessions_.at(*health.stream);
+  if (held) {
+    const Session& holder = sessions_.at(*held);
     // 0.1.0 sends no host ID, and its clones keep the original's address, so the hostname decides.
     const bool same_name =
-        health.description && health.description->hostname == claim.description.hostname;
+        known.description && known.description->hostname == claim.description.hostname;
     const bool same_host = holder.host_id.empty() || host.host_id.empty()
                                ? same_name && !host.unconfirmed
                                : holder.host_id == host.host_id;
-    const bool same_address =
-        health.addresses && health.addresses->gossip == claim.addresses.gossip;
+    const bool same_address = known.addresses && known.addresses->gossip == claim.addresses.gossip;
     // The older stream is one whose end has not been noticed yet.
-    if (*health.stream == stream || (same_address && same_host)) {
+    if (*held == stream || (same_address && same_host)) {
       return Verdict::kAdmit;
     }
     if (host.is_original() && !same_host && now < holder.probation_until) return Verdict::kDisplace;
-    if (holder.spoke > claim.since) return Verdict::kRefuse;
+    if (liveness_.last_message(node) > claim.since) return Verdict::kRefuse;
   }
-  if (host.refused && !health.expired) return Verdict::kRefuse;
-  if (host.is_silent() && health.gossiped > claim.since + kGossipInFlight) return Verdict::kRefuse;
-  const bool contested = health.stream || host.is_silent();
+  if (host.refused && !liveness_.is_down(node)) return Verdict::kRefuse;
+  if (host.is_silent() && liveness_.last_gossip(node) > claim.since + kGossipInFlight) {
+    return Verdict::kRefuse;
+  }
+  const bool contested = held || host.is_silent();
   return contested && now < claim.until ? Verdict::kWait : Verdict::kAdmit;
 }
 
 void Dispatcher::judge_claim(StreamId stream, Instant now) {
   const NodeId node = sessions_.at(stream).node;
-  const Health& health = health_.at(node);
+  const Registration& known = registrations_.at(node);
   switch (verdict_on(stream, now)) {
     case Verdict::kWait:
       // The holder has to answer, and the claimant learns that it must keep waiting.
-      if (health.stream) send_ack(*health.stream);
+      if (const auto held = stream_of(node)) send_ack(*held);
       send_ack(stream);
-      to_ask_.push_back(node);
+      liveness_.ping(node);
       return;
     case Verdict::kRefuse: {
       const Claim& claim = claims_.at(stream);
@@ -111,8 +113,8 @@ void Dispatcher::judge_claim(StreamId stream, Instant now) {
     case Verdict::kDisplace: {
       const Claim& claim = claims_.at(stream);
       refuse_clone(by_node_.at(node),
-                   host_text(health.description.value_or(NodeDescription()),
-                             health.addresses.value_or(NodeAddresses())),
+                   host_text(known.description.value_or(NodeDescription()),
+                             known.addresses.value_or(NodeAddresses())),
                    host_text(claim.description, claim.addresses), now);
       break;
     }
@@ -145,30 +147,24 @@ void Dispatcher::admit(StreamId stream, Instant now) {
   if (const auto old = by_node_.find(node); old != by_node_.end() && old->second != stream) {
     close(old->second, conflict("node " + node.str() + " opened a newer session"));
   }
-  if (by_node_.empty()) next_round_ = now + period();
   by_node_[node] = stream;
   gate_.joined(node, now);
   start_gate_.joined(node, now);
   session.registered = true;
   session.greet = true;
   session.ack_due = false;
-  session.spoke = now;
   session.host_id = std::move(claim.host.host_id);
   session.probation_until =
       now +
       (claim.host.unconfirmed ? kCopyProbation : std::min(claim.host.probation, kCopyProbation));
   if (!session.writing) dirty_.insert(stream);
-  Health& health = health_.at(node);
-  health.stream = stream;
-  health.heard = true;
-  health.cut_off = false;
+  liveness_.session_opened(node, now);
   nat_.registered(node, claim.description, claim.addresses, claim.origin, now);
-  health.description = std::move(claim.description);
-  health.addresses = std::move(claim.addresses);
-  health.proposed = false;
+  Registration& known = registrations_.at(node);
+  known.description = std::move(claim.description);
+  known.addresses = std::move(claim.addresses);
   board_.report(node, {});
-  refresh_deadline(node, health, now + period() * kMissedHeartbeats);
-  wishes_.insert(node);
+  reconsider(node);
 }
 
 }  // namespace shoal::manager

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "model/nat.h"
-#include "model/node_conditions.h"
 
 namespace shoal::manager {
 Duration Dispatcher::period() const {
@@ -33,13 +32,12 @@ void Dispatcher::step_down(const Error& reason) {
   for (const auto& [stream, session] : sessions_) closes_.push_back({stream, reason, false});
   sessions_.clear();
   by_node_.clear();
-  health_.clear();
-  deadlines_.clear();
+  liveness_.clear();
+  registrations_.clear();
   wishes_.clear();
   dirty_.clear();
   writing_.clear();
   unregistered_.clear();
-  to_ask_.clear();
   public_.clear();
   changed_ = {};
   held_nodes_.clear();
@@ -61,17 +59,18 @@ void Dispatcher::step_down(const Error& reason) {
 
 void Dispatcher::store_replaced(Instant now) {
   if (!leading_) return;
-  for (auto it = health_.begin(); it != health_.end();) {
+  for (auto it = registrations_.begin(); it != registrations_.end();) {
     const NodeId id = it->first;
     ++it;
     if (store_.node(id) == nullptr) note_node(Node{.id = id}, true, now);
   }
   everything_.clear();
   public_.clear();
-  pace_ = period();
+  liveness_.settings_loaded();
   for (const Node* node : store_.nodes()) {
     public_[node->id] = public_part(*node);
-    watch(*node, now);
+    registrations_.try_emplace(node->id);
+    liveness_.watch(*node, now);
     nat_.node_changed(node->id);
     wishes_.insert(node->id);
   }
@@ -83,37 +82,6 @@ void Dispatcher::store_replaced(Instant now) {
     session.greet = true;
     if (!session.writing) dirty_.insert(stream);
   }
-}
-
-void Dispatcher::watch(const Node& node, Instant now) {
-  const auto [it, added] = health_.try_emplace(node.id);
-  if (!added) return;
-  Health& health = it->second;
-  if (node.status.state == NodeState::kDown) {
-    health.expired = true;
-    health.cut_off = is_cut_off(node);
-    health.cut_off_message = node.status.message;
-    health.cut_off_until = now + period() * kMissedHeartbeats * kNewLeaderFactor;
-  } else {
-    refresh_deadline(node.id, health, now + period() * kMissedHeartbeats * kNewLeaderFactor);
-  }
-}
-
-// As after a change of leader: each has the time for a sign of life at the new pace.
-void Dispatcher::change_pace(Instant now) {
-  if (std::exchange(pace_, period()) == period()) return;
-  for (auto& [id, health] : health_) {
-    if (health.expired) continue;
-    refresh_deadline(id, health, now + period() * kMissedHeartbeats * kNewLeaderFactor);
-  }
-  next_round_ = std::min(next_round_, now + period());
-}
-
-void Dispatcher::refresh_deadline(const NodeId& id, Health& health, Instant deadline) {
-  if (!health.expired) deadlines_.erase({health.deadline, id});
-  health.expired = false;
-  health.deadline = deadline;
-  deadlines_.insert({deadline, id});
 }
 
 void Dispatcher::opened(StreamId stream, const NodeId& node, Instant now) {
@@ -152,10 +120,8 @@ void Dispatcher::described(StreamId stream, NodeDescription description, Instant
   if (const Status own = check_tunnel_key(session->node, description.tunnel_key); !own) {
     return close(stream, own.error());
   }
-  Health& health = health_.at(session->node);
-  health.description = std::move(description);
-  health.proposed = false;
-  wishes_.insert(session->node);
+  registrations_.at(session->node).description = std::move(description);
+  reconsider(session->node);
 }
 
 // A node that gave out another's key as its own could not read what is sealed for it, but have the
@@ -177,8 +143,8 @@ Status Dispatcher::check_tunnel_key(const NodeId& node, const std::string& key) 
 }
 
 const NodeDescription* Dispatcher::description_of(const NodeId& id) const {
-  const auto health = health_.find(id);
-  if (health != health_.end() && health->second.description) return &*health->second.description;
+  const auto it = registrations_.find(id);
+  if (it != registrations_.end() && it->second.description) return &*it->second.description;
   const Node* node = store_.node(id);
   return node != nullptr ? &node->description : nullptr;
 }
@@ -187,12 +153,6 @@ void Dispatcher::heartbeat(StreamId stream, Instant now) {
   if (registered_session(stream) == nullptr) return;
   heard(stream, now);
   send_ack(stream);
-}
-
-void Dispatcher::extend_deadline(const NodeId& node, Instant heard_at) {
-  Health& health = health_.at(node);
-  const Instant deadline = heard_at + period() * kMissedHeartbeats;
-  if (deadline > health.deadline) refresh_deadline(node, health, deadline);
 }
 
 const NodeId* Dispatcher::node_of(StreamId stream) const {
@@ -205,15 +165,6 @@ std::optional<StreamId> Dispatcher::stream_of(const NodeId& node) const {
   return it == by_node_.end() ? std::nullopt : std::optional(it->second);
 }
 
-std::vector<NodeId> Dispatcher::take_asked(Instant now) {
-  if (to_ask_.empty() || now < next_ask_) return {};
-  next_ask_ = now + kAskSpacing;
-  const size_t rest = to_ask_.size() - std::min(to_ask_.size(), kAskedAtOnce);
-  std::vector<NodeId> asked(to_ask_.begin() + static_cast<std::ptrdiff_t>(rest), to_ask_.end());
-  to_ask_.resize(rest);
-  return asked;
-}
-
 void Dispatcher::written(StreamId stream, Instant now) {
   (void)now;
   const auto it = sessions_.find(stream);
@@ -223,11 +174,14 @@ void Dispatcher::written(StreamId stream, Instant now) {
   if (it->second.due()) dirty_.insert(stream);
 }
 
-// The node stays ready until its deadline: a daemon that restarts is back before it.
-void Dispatcher::closed(StreamId stream, Instant now) {
-  (void)now;
+void Dispatcher::closed(StreamId stream, Instant /*now*/, std::optional<Instant> last_arrival,
+                        const LifeSigns* signs) {
   const NodeId* node = node_of(stream);
   const std::optional<NodeId> lost = node == nullptr ? std::nullopt : std::optional(*node);
+  if (last_arrival) heard(stream, *last_arrival);
+  if (lost && signs != nullptr) {
+    if (const auto when = signs->heard(*lost)) gossiped(*lost, *when);
+  }
   forget_stream(stream);
   if (lost) gate_.await(*lost);
 }
@@ -246,10 +200,8 @@ void Dispatcher::forget_stream(StreamId stream) {
     start_gate_.left(owner->first);
     identities_.session_ended(owner->first);
     nat_.session_ended(owner->first);
+    liveness_.session_closed(owner->first);
     by_node_.erase(owner);
-    if (const auto health = health_.find(it->second.node); health != health_.end()) {
-      health->second.stream.reset();
-    }
   }
   unregistered_.erase({it->second.register_by, stream});
   writing_.erase({it->second.write_started, stream});
@@ -261,10 +213,7 @@ void Dispatcher::forget_stream(StreamId stream) {
 void Dispatcher::tick(Instant now) {
   if (!leading_) return;
   if (now >= everything_until_) everything_.clear();
-  begin_asking(now);
-  while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
-    expire(NodeId(deadlines_.begin()->second), now);
-  }
+  check_liveness(now);
   judge_claims(now);
   board_.tick(now);
   for (AddressCheck& check : nat_.tick(now)) address_checks_.push_back(std::move(check));
@@ -279,23 +228,21 @@ void Dispatcher::tick(Instant now) {
 }
 
 Instant Dispatcher::next_liveness_check() const {
-  Instant next = deadlines_.empty() ? Instant::max() : deadlines_.begin()->first;
-  if (!by_node_.empty()) next = std::min(next, next_round_);
+  const Instant next = liveness_.next_check();
   return claims_.empty() ? next : std::min(next, next_judgement_);
 }
 
 Instant Dispatcher::next_deadline() const {
   if (!leading_) return Instant::max();
-  Instant next = next_liveness_check();
-  if (!to_ask_.empty()) next = std::min(next, next_ask_);
+  Instant next = std::min(next_liveness_check(), liveness_.next_deadline());
   if (!unregistered_.empty()) next = std::min(next, unregistered_.begin()->first);
   if (!writing_.empty()) {
     next = std::min(next, writing_.begin()->first + period() * kSlowStreamPeriods);
   }
   if (!held_nodes_.empty()) next = std::min(next, broadcasts_.next());
   for (const NodeId& id : wishes_) {
-    const Health& health = health_.at(id);
-    next = std::min(next, health.proposed ? health.propose_after : Instant{});
+    const Registration& registration = registrations_.at(id);
+    next = std::min(next, registration.proposed ? registration.propose_after : Instant{});
   }
   if (board_.changed()) next = std::min(next, next_share_);
   next =
@@ -305,30 +252,30 @@ Instant Dispatcher::next_deadline() const {
 }
 
 NodeState Dispatcher::state_of(const Node& node) const {
-  if (!leading_ || node.status.state != NodeState::kReady) return node.status.state;
-  const auto health = health_.find(node.id);
-  return health != health_.end() && health->second.heard ? NodeState::kReady : NodeState::kUnknown;
+  return leading_ ? liveness_.state_of(node) : node.status.state;
 }
 
 // What the store should say of a node and does not.
-std::optional<Operation> Dispatcher::wish(const Node& node, const Health& health) const {
+std::optional<Operation> Dispatcher::wish(const Node& node,
+                                          const Registration& registration) const {
   const bool never_joined = node.raft_id == 0 && (node.status.state == NodeState::kUnknown ||
                                                   nat_.refused_manager(node.id));
   const bool last_manager = node.spec.role == Role::kManager && store_.manager_count() == 1;
-  if (health.expired && never_joined && !last_manager) {
+  if (liveness_.is_down(node.id) && never_joined && !last_manager) {
     if (node.spec.role == Role::kWorker) return RemoveNode{node.id, true};
     UpdateNode demotion{.id = node.id, .spec = node.spec};
     demotion.spec->role = Role::kWorker;
     return demotion;
   }
   UpdateNode update{.id = node.id};
-  update.status = changed_status(node, health);
+  update.status = liveness_.status_update(node);
   bool differs = update.status.has_value();
-  if (health.description && *health.description != node.description) {
-    update.description = health.description;
+  if (registration.description && *registration.description != node.description) {
+    update.description = registration.description;
     differs = true;
   }
-  NodeAddresses addresses = nat_.addresses_of(node, health.addresses.value_or(node.addresses));
+  NodeAddresses addresses =
+      nat_.addresses_of(node, registration.addresses.value_or(node.addresses));
   if (addresses != node.addresses) {
     update.addresses = std::move(addresses);
     differs = true;
@@ -337,13 +284,16 @@ std::optional<Operation> Dispatcher::wish(const Node& node, const Health& health
   return update;
 }
 
+void Dispatcher::reconsider(const NodeId& node) {
+  registrations_.at(node).proposed = false;
+  wishes_.insert(node);
+}
+
 void Dispatcher::follow_nat() {
   for (const NodeId& id : nat_.take_changed()) {
-    const auto health = health_.find(id);
-    if (health == health_.end()) continue;
-    health->second.proposed = false;
-    wishes_.insert(id);
-    const std::optional<StreamId> stream = health->second.stream;
+    if (!registrations_.contains(id)) continue;
+    reconsider(id);
+    const std::optional<StreamId> stream = stream_of(id);
     if (!stream) continue;
     sessions_.at(*stream).cluster_dirty = true;
     if (!sessions_.at(*stream).writing) dirty_.insert(*stream);
@@ -355,17 +305,17 @@ Dispatcher::Effects Dispatcher::take_effects(Instant now) {
   if (leading_) {
     follow_nat();
     for (auto it = wishes_.begin(); it != wishes_.end();) {
-      Health& health = health_.at(*it);
+      Registration& registration = registrations_.at(*it);
       const Node* node = store_.node(*it);
-      auto update = node != nullptr ? wish(*node, health) : std::nullopt;
+      auto update = node != nullptr ? wish(*node, registration) : std::nullopt;
       if (!update) {
-        health.proposed = false;
+        registration.proposed = false;
         it = wishes_.erase(it);
         continue;
       }
-      if (!health.proposed || health.propose_after <= now) {
-        health.proposed = true;
-        health.propose_after = now + kProposeAgain;
+      if (!registration.proposed || registration.propose_after <= now) {
+        registration.proposed = true;
+        registration.propose_after = now + kProposeAgain;
         effects.commands.push_back(std::move(*update));
       }
       ++it;
@@ -390,7 +340,7 @@ Dispatcher::Effects Dispatcher::take_effects(Instant now) {
   }
   effects.close = std::exchange(closes_, {});
   effects.clones = std::exchange(new_clones_, {});
-  effects.ask = take_asked(now);
+  effects.ask = liveness_.take_pings(now);
   effects.checks = std::exchange(address_checks_, {});
   effects.released = std::exchange(released_, {});
   return effects;

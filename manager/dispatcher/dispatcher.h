@@ -6,20 +6,9 @@
 // time. So memory per session is bounded by the number of objects, and a worker that comes back
 // into the flow gets one batch.
 //
-// A node is ready from its registration on and down three heartbeat periods after it was last
-// heard. After a change of leader nodes said to be ready are unknown for twice that time: they have
-// to find the new leader first. "Unknown" is this dispatcher's view and is not stored: a change of
-// leader writes nothing.
-//
-// Who has a session is asked for a sign of life once a period, all in one round and not by the
-// session (life_signs.h); while that works, workers send hardly any heartbeats
-// (worker/session/session.h). Who does not answer is asked by the session itself in the next round,
-// by a HeartbeatAck that answers nothing.
-//
-// Gossip proves that a host lives, but not that its stream works. A stream that was sent a task, or
-// that has been quiet for long, must answer too, or the node is down. A down node that still
-// gossips is marked as cut off (model/node_conditions.h), which lets its running tasks stay. So
-// is a node whose daemon is down while its data plane sends beacons.
+// The dispatcher passes all evidence about the nodes to its Liveness (manager/liveness/liveness.h),
+// and proposes the status that results. It probes a stream with a HeartbeatAck that answers
+// nothing, and the server sends the gossip pings (life_signs.h).
 //
 // A registration is a claim until it is clear that no other host runs the same node (claims.cc).
 // The leader then decides whether the node is behind NAT (nat_watch.h).
@@ -48,6 +37,7 @@
 // when its first deadline is over, which is later than any joiner waits.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -57,11 +47,13 @@
 #include "base/types/result.h"
 #include "manager/dispatcher/broadcast_pace.h"
 #include "manager/dispatcher/health_board.h"
+#include "manager/dispatcher/life_signs.h"
 #include "manager/dispatcher/nat_watch.h"
 #include "manager/dispatcher/service_views.h"
 #include "manager/dispatcher/start_gate.h"
 #include "manager/dispatcher/stop_gate.h"
 #include "manager/dispatcher/task_reports.h"
+#include "manager/liveness/liveness.h"
 #include "manager/store/store.h"
 #include "model/command.h"
 #include "model/host_claim.h"
@@ -69,14 +61,6 @@
 
 namespace shoal::manager {
 
-// A node is down after so many heartbeat periods without one.
-inline constexpr int kMissedHeartbeats = 3;
-// After a change of leader the grace is longer by this factor.
-inline constexpr int kNewLeaderFactor = 2;
-// A worker sends a heartbeat on a stream that was idle for six periods (Session::kStreamPeriods).
-inline constexpr int kQuietStreamPeriods = 6;
-// A stream always has this long to answer, however short the heartbeat period is.
-inline constexpr Duration kMinAnswerTime = std::chrono::seconds(3);
 // The holder of a session has this long to answer when another host claims its node, and is asked
 // at this interval. That is two round trips on the slowest supported link.
 inline constexpr Duration kChallengeTime = std::chrono::seconds(2);
@@ -85,9 +69,6 @@ inline constexpr Duration kChallengeInterval = std::chrono::milliseconds(250);
 inline constexpr Duration kMaxWaitForOriginal = std::chrono::seconds(6);
 // Changes of other nodes' health reach the managers' `status` at most this often.
 inline constexpr Duration kShareHealthInterval = std::chrono::seconds(1);
-// Of one round, at a time, and how soon the next: what comes back has to fit a socket's buffer.
-inline constexpr size_t kAskedAtOnce = 500;
-inline constexpr Duration kAskSpacing = std::chrono::milliseconds(20);
 // A batch that a stream does not take in so many periods: the worker is stuck and shall reconnect.
 inline constexpr int kSlowStreamPeriods = 4;
 // A command whose effect did not show is proposed again after this.
@@ -143,6 +124,7 @@ class Dispatcher {
       : store_(store),
         rng_(rng),
         self_(std::move(self)),
+        liveness_(store, self_),
         views_(store, disables_ipv6),
         identities_(store, views_),
         start_gate_(identities_),
@@ -168,6 +150,10 @@ class Dispatcher {
   void gossiped(const NodeId& node, Instant when);
   // The node's data plane is sending beacons, and holds its tables until `until`.
   void kept(const NodeId& node, WallTime until, Instant now);
+  // Call it before every tick(), with the same time. It polls the sources only if a check is due.
+  // `last_arrival` returns when a stream last received a message, which may still be queued.
+  void collect_evidence(const std::function<std::optional<Instant>(StreamId)>& last_arrival,
+                        const LifeSigns* signs, Instant now);
   // Before tick(), the server answers each of nat().due() with nat().observe().
   NatWatch& nat() { return nat_; }
   // Replaces the warnings that the node reported.
@@ -191,7 +177,9 @@ class Dispatcher {
   // Returns the stream of the node's session, if it has one.
   std::optional<StreamId> stream_of(const NodeId& node) const;
   void written(StreamId stream, Instant now);
-  void closed(StreamId stream, Instant now);
+  // The last two arguments are evidence that may not have been collected yet.
+  void closed(StreamId stream, Instant now, std::optional<Instant> last_arrival = {},
+              const LifeSigns* signs = nullptr);
 
   // After the store applied them.
   void applied(const std::vector<Change>& changes, Instant now);
@@ -231,10 +219,8 @@ class Dispatcher {
     bool registered = false;
     Instant register_by;
     std::string host_id;
-    Instant probation_until;               // The original host may take the session until then.
-    Instant spoke;                         // The last message on the stream arrived then.
-    std::optional<Instant> awaited_since;  // The stream has owed an answer since then.
-    std::vector<HealthWarning> warnings;   // These were sent in the last ClusterInfo.
+    Instant probation_until;              // The original host may take the session until then.
+    std::vector<HealthWarning> warnings;  // These were sent in the last ClusterInfo.
     bool writing = false;
     Instant write_started;
     bool greet = false;  // Registered and a complete Assignments are due
@@ -257,20 +243,8 @@ class Dispatcher {
              !tasks.empty() || !reads.empty() || identities_due;
     }
   };
-  // What this leader knows of one node of the store.
-  struct Health {
-    std::optional<StreamId> stream;
-    bool heard = false;  // by this leader
-    Instant deadline;    // down when reached
-    bool expired = false;
-    Instant gossiped{INT64_MIN / 2};  // The node's last gossip packet arrived then.
-    bool cut_off = false;             // The node has expired, but it still gossips.
-    Instant cut_off_until;
-    std::string cut_off_message;     // The status message while the node is cut off.
-    Instant beacons{INT64_MIN / 2};  // The node's data plane was last known to send beacons then.
-    WallTime kept_until;
-    // The status message while the node is ready. It is absent until the node reports its health.
-    std::optional<std::string> condition;
+  // What a node has told this leader about itself, and whether that is on its way into the store.
+  struct Registration {
     std::optional<NodeDescription> description;  // as registered
     std::optional<NodeAddresses> addresses;
     Instant propose_after;  // not before, for a wish that was proposed already
@@ -299,11 +273,6 @@ class Dispatcher {
   };
 
   Duration period() const;
-  void refresh_deadline(const NodeId& id, Health& health, Instant deadline);
-  void extend_deadline(const NodeId& node, Instant heard_at);
-  void change_pace(Instant now);
-  std::vector<NodeId> take_asked(Instant now);
-  void watch(const Node& node, Instant now);
   void note_change(const Change& change, Instant now);
   void note_node(const Node& node, bool removed, Instant now);
   void refresh_common();
@@ -313,8 +282,9 @@ class Dispatcher {
   Session* registered_session(StreamId stream);
   void close(StreamId stream, Error reason, bool stuck = false);
   void forget_stream(StreamId stream);
-  std::optional<Operation> wish(const Node& node, const Health& health) const;
-  void propose_wishes(Instant now);
+  std::optional<Operation> wish(const Node& node, const Registration& registration) const;
+  // Compares the node with the store again, and proposes a difference without delay.
+  void reconsider(const NodeId& node);
   void begin_round(Instant now);
   std::vector<Told> batch(Session& session, Instant now);
   std::vector<Told> assignments_for(Session& session, Instant now);
@@ -336,11 +306,7 @@ class Dispatcher {
 
   // liveness.cc
   void send_ack(StreamId stream);
-  void begin_asking(Instant now);
-  void check_session(const NodeId& node, StreamId stream, bool overslept, Instant now);
-  void expire(const NodeId& node, Instant now);
-  void check_cut_off(const NodeId& node, Health& health, Instant now);
-  static std::optional<NodeStatus> changed_status(const Node& node, const Health& health);
+  void check_liveness(Instant now);
   void share_health(Instant now);
 
   // identities.cc
@@ -362,12 +328,8 @@ class Dispatcher {
   bool leading_ = false;
   std::unordered_map<StreamId, Session> sessions_;
   std::unordered_map<NodeId, StreamId> by_node_;  // registered
-  std::map<NodeId, Health> health_;
-  std::set<std::pair<Instant, NodeId>> deadlines_;  // of nodes not expired
-  Duration pace_{};                                 // the period that deadlines_ are made of
-  Instant next_round_;                              // of asking; while there are sessions
-  std::vector<NodeId> to_ask_;                      // in this round
-  Instant next_ask_;
+  Liveness liveness_;
+  std::map<NodeId, Registration> registrations_;    // It has every node of the store.
   std::set<NodeId> wishes_;                         // nodes to compare with the store
   std::set<StreamId> dirty_;                        // sessions with something due and not writing
   std::set<std::pair<Instant, StreamId>> writing_;  // by when the write started

@@ -66,10 +66,7 @@ void Dispatcher::renew_identities(const std::set<ServiceId>& policies, Instant n
       released_.push_back(id);
     }
   }
-  const auto is_down = [this](const NodeId& node) {
-    const auto health = health_.find(node);
-    return health == health_.end() || health->second.expired;
-  };
+  const auto is_down = [this](const NodeId& node) { return liveness_.is_down(node); };
   for (const auto& [endpoint, task_id] : start_gate_.take_released(is_down, now)) {
     if (task_id.empty()) {
       released_.push_back(endpoint);

@@ -121,6 +121,50 @@ TEST_F(LivenessTest, ADaemonThatReturnsEndsTheKeeping) {
   EXPECT_EQ(a().status, (NodeStatus{NodeState::kReady, ""}));
 }
 
+// Node a answers pings, and counts how often the dispatcher asks about it.
+struct FakeLifeSigns final : LifeSigns {
+  std::optional<Instant> heard(const NodeId& node) const override {
+    if (node != node_id('a')) return std::nullopt;
+    ++polls;
+    return heard_at;
+  }
+  void ask(const std::vector<NodeId>&) override {}
+  void check_address(const NodeId&, const HostPort&) override {}
+  std::optional<Instant> answered_at(const NodeId&, const HostPort&) const override { return {}; }
+
+  Instant heard_at;
+  mutable int polls = 0;
+};
+
+TEST_F(LivenessTest, EvidenceIsCollectedOnlyWhenACheckIsDue) {
+  FakeLifeSigns signs;
+  const auto last_arrival = [this](StreamId stream) {
+    return stream == 'b' ? std::optional(now_) : std::nullopt;
+  };
+  for (int i = 0; i < 25; ++i) {
+    now_ = signs.heard_at = now_ + seconds(1);
+    dispatcher_.collect_evidence(last_arrival, &signs, now_);
+    pump();
+  }
+  EXPECT_EQ(signs.polls, 5);
+  EXPECT_EQ(state('a'), NodeState::kReady);
+  EXPECT_EQ(state('b'), NodeState::kReady);
+}
+
+TEST_F(LivenessTest, AClosedStreamCountsFromItsLastUncollectedEvidence) {
+  advance(seconds(4));
+  FakeLifeSigns signs;
+  signs.heard_at = now_;
+  dispatcher_.closed('a', now_, std::nullopt, &signs);
+  dispatcher_.closed('b', now_, now_, &signs);
+  advance(seconds(14));
+  EXPECT_EQ(state('a'), NodeState::kReady);
+  EXPECT_EQ(state('b'), NodeState::kReady);
+  advance(seconds(1));
+  EXPECT_EQ(state('a'), NodeState::kDown);
+  EXPECT_EQ(state('b'), NodeState::kDown);
+}
+
 // The dispatcher runs on node m.
 class OwnLivenessTest : public DispatcherTest {
  protected:

@@ -1,0 +1,250 @@
+#include "manager/liveness/liveness.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "model/node_conditions.h"
+
+namespace shoal::manager {
+
+Duration Liveness::period() const {
+  const Cluster* cluster = store_.cluster();
+  return cluster != nullptr ? cluster->heartbeat_period : Cluster().heartbeat_period;
+}
+
+Liveness::Record* Liveness::find(const NodeId& node) {
+  const auto it = nodes_.find(node);
+  return it == nodes_.end() ? nullptr : &it->second;
+}
+
+void Liveness::watch(const Node& node, Instant now) {
+  const auto [it, added] = nodes_.try_emplace(node.id);
+  if (!added) return;
+  Record& record = it->second;
+  if (node.status.state != NodeState::kDown) {
+    return set_deadline(node.id, record, now + new_leader_grace());
+  }
+  record.down = true;
+  record.cut_off = is_cut_off(node);
+  record.cut_off_message = node.status.message;
+  record.cut_off_until = now + new_leader_grace();
+}
+
+void Liveness::forget(const NodeId& node) {
+  session_closed(node);
+  if (const auto entry = nodes_.extract(node)) deadlines_.erase({entry.mapped().deadline, node});
+}
+
+void Liveness::clear() {
+  nodes_.clear();
+  deadlines_.clear();
+  sessions_ = 0;
+  to_ping_.clear();
+}
+
+// The nodes need time to learn of a new period, as they do to find a new leader.
+void Liveness::settings_changed(Instant now) {
+  if (std::exchange(known_period_, period()) == period()) return;
+  for (auto& [node, record] : nodes_) {
+    if (!record.down) set_deadline(node, record, now + new_leader_grace());
+  }
+  next_round_ = std::min(next_round_, now + period());
+}
+
+void Liveness::set_deadline(const NodeId& node, Record& record, Instant deadline) {
+  deadlines_.erase({record.deadline, node});
+  record.deadline = deadline;
+  deadlines_.insert({deadline, node});
+}
+
+void Liveness::extend_deadline(const NodeId& node, Record& record, Instant sign_of_life) {
+  const Instant deadline = sign_of_life + period() * kMissedHeartbeats;
+  if (deadline > record.deadline) set_deadline(node, record, deadline);
+}
+
+void Liveness::session_opened(const NodeId& node, Instant now) {
+  Record* record = find(node);
+  if (record == nullptr) return;
+  if (sessions_ == 0) next_round_ = now + period();
+  if (!std::exchange(record->has_session, true)) ++sessions_;
+  record->had_session = true;
+  record->last_message = now;
+  record->down = false;
+  record->cut_off = false;
+  set_deadline(node, *record, now + period() * kMissedHeartbeats);
+}
+
+// The node stays ready until its deadline, so a daemon that restarts is back in time.
+void Liveness::session_closed(const NodeId& node) {
+  Record* record = find(node);
+  if (record == nullptr || !std::exchange(record->has_session, false)) return;
+  --sessions_;
+  record->answer_owed_since.reset();
+}
+
+void Liveness::message_received(const NodeId& node, Instant when) {
+  Record* record = find(node);
+  if (record == nullptr || !record->has_session) return;
+  record->last_message = std::max(record->last_message, when);
+  if (record->answer_owed_since <= when) record->answer_owed_since.reset();
+  extend_deadline(node, *record, when);
+}
+
+void Liveness::expect_answer(const NodeId& node, Instant now) {
+  Record* record = find(node);
+  if (record == nullptr || !record->has_session || record->answer_owed_since) return;
+  record->answer_owed_since = now;
+}
+
+void Liveness::gossip_received(const NodeId& node, Instant when) {
+  Record* record = find(node);
+  if (record == nullptr) return;
+  if (node != self_) record->last_gossip = std::max(record->last_gossip, when);
+  if (record->has_session) extend_deadline(node, *record, when);
+}
+
+void Liveness::beacon_received(const NodeId& node, WallTime kept_until, Instant now) {
+  Record* record = find(node);
+  if (record == nullptr) return;
+  record->last_beacon = now;
+  record->kept_until = kept_until;
+}
+
+bool Liveness::health_reported(const NodeId& node, const std::vector<HealthWarning>& warnings) {
+  Record* record = find(node);
+  if (record == nullptr) return false;
+  const auto has = [&warnings](const char* code) {
+    return std::ranges::any_of(warnings, [code](const auto& each) { return each.code == code; });
+  };
+  std::string condition;
+  for (const Impairment& impairment : kImpairments) {
+    if (condition.empty() && has(impairment.code)) condition = impairment.message;
+  }
+  if (has(kShuttingDownCode)) condition = kShuttingDownMessage;
+  return std::exchange(record->condition, condition) != condition;
+}
+
+Liveness::Effects Liveness::tick(Instant now) {
+  Effects effects;
+  if (sessions_ > 0 && now >= next_round_) run_round(now, effects);
+  while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
+    auto& [node, record] = *nodes_.find(deadlines_.begin()->second);
+    mark_down(node, record, now, effects);
+  }
+  return effects;
+}
+
+void Liveness::run_round(Instant now, Effects& effects) {
+  const bool overslept = now - next_round_ >= period();
+  next_round_ = now + period();
+  next_ping_ = now;
+  to_ping_.clear();
+  for (auto& [node, record] : nodes_) {
+    to_ping_.push_back(node);
+    if (overslept) forgive_silence(node, record);
+    if (record.has_session) {
+      check_stream(node, record, now, effects);
+    } else if (record.down && update_cut_off(node, record, now)) {
+      effects.changed.push_back(node);
+    }
+  }
+}
+
+// A leader that did not run did not listen either, so the node's answers may still be unread.
+void Liveness::forgive_silence(const NodeId& node, Record& record) {
+  const Instant grace = next_round_ + period();
+  if (record.has_session && record.deadline < grace) set_deadline(node, record, grace);
+  if (record.down && record.cut_off) record.cut_off_until = grace;
+  record.answer_owed_since.reset();
+}
+
+void Liveness::check_stream(const NodeId& node, Record& record, Instant now, Effects& effects) {
+  std::optional<Instant>& owed = record.answer_owed_since;
+  const Duration timeout = std::max(period() * kMissedHeartbeats, kMinAnswerTime);
+  if (owed && now - *owed >= timeout) return mark_down(node, record, now, effects);
+  if (!owed && now - record.last_message > period() * kQuietStreamPeriods) owed = now;
+  // If the node answered the previous round's ping, its deadline is about two periods away.
+  if (owed || record.deadline - now <= period() * 3 / 2) effects.probe.push_back(node);
+}
+
+// Every node that this leader gives up passes through here.
+void Liveness::mark_down(const NodeId& node, Record& record, Instant now, Effects& effects) {
+  deadlines_.erase({record.deadline, node});
+  session_closed(node);
+  record.down = true;
+  update_cut_off(node, record, now);
+  effects.down.push_back(node);
+  effects.changed.push_back(node);
+}
+
+// Weighs the witnesses for a down node, and returns true if the verdict has changed.
+bool Liveness::update_cut_off(const NodeId& node, Record& record, Instant now) const {
+  // A dead host was last heard kMissedHeartbeats periods before its deadline, so it never counts.
+  // The leader's own host is alive, however late its worker opens or answers a session.
+  const bool gossips =
+      node == self_ || record.last_gossip > now - period() * (kMissedHeartbeats - 1);
+  // One round without beacons is tolerated. The tasks of a host that dies now therefore move no
+  // later than those of any other.
+  const bool beacons = record.last_beacon > now - period() * 3 / 2;
+  std::string message = record.cut_off_message;
+  if (gossips) {
+    record.cut_off_until = record.last_gossip + period() * kMissedHeartbeats;
+    message = kCutOffMessage;
+  } else if (beacons) {
+    record.cut_off_until = now;
+  }
+  if (beacons && (!gossips || record.last_beacon > record.last_gossip)) {
+    message = daemon_down_message(record.kept_until);
+  }
+  const bool cut_off = gossips || beacons || (record.cut_off && now < record.cut_off_until);
+  if (record.cut_off == cut_off && record.cut_off_message == message) return false;
+  record.cut_off = cut_off;
+  record.cut_off_message = std::move(message);
+  return true;
+}
+
+std::vector<NodeId> Liveness::take_pings(Instant now) {
+  if (to_ping_.empty() || now < next_ping_) return {};
+  next_ping_ = now + kPingBatchInterval;
+  const auto first = to_ping_.end() - std::min<std::ptrdiff_t>(std::ssize(to_ping_), kMaxPingBatch);
+  std::vector<NodeId> batch(first, to_ping_.end());
+  to_ping_.erase(first, to_ping_.end());
+  return batch;
+}
+
+Instant Liveness::next_check() const {
+  const Instant next = deadlines_.empty() ? Instant::max() : deadlines_.begin()->first;
+  return sessions_ == 0 ? next : std::min(next, next_round_);
+}
+
+Instant Liveness::next_deadline() const {
+  return to_ping_.empty() ? next_check() : std::min(next_check(), next_ping_);
+}
+
+NodeState Liveness::state_of(const Node& node) const {
+  if (node.status.state != NodeState::kReady) return node.status.state;
+  const auto it = nodes_.find(node.id);
+  return it != nodes_.end() && it->second.had_session ? NodeState::kReady : NodeState::kUnknown;
+}
+
+bool Liveness::is_down(const NodeId& node) const {
+  const auto it = nodes_.find(node);
+  return it == nodes_.end() || it->second.down;
+}
+
+std::optional<NodeStatus> Liveness::status_update(const Node& node) const {
+  const Record& record = nodes_.at(node.id);
+  if (record.down) {
+    const bool stored =
+        record.cut_off ? node.status.message == record.cut_off_message : !is_cut_off(node);
+    if (node.status.state == NodeState::kDown && stored) return std::nullopt;
+    return NodeStatus{NodeState::kDown, record.cut_off ? record.cut_off_message : "no heartbeat"};
+  }
+  if (!record.had_session) return std::nullopt;
+  const std::string stored = is_impaired(node) || is_shutting_down(node) ? node.status.message : "";
+  const std::string condition = record.condition.value_or(stored);
+  if (node.status.state == NodeState::kReady && condition == stored) return std::nullopt;
+  return NodeStatus{NodeState::kReady, condition};
+}
+
+}  // namespace shoal::manager

@@ -1,0 +1,140 @@
+// Liveness is the leader's failure detector. It turns all evidence about the nodes into each node's
+// state, and into the status that the store should have. docs/protocol/sessions.md has the rules.
+//
+// A node is ready once it has opened a session with this leader, and down when its deadline passes.
+// A message on the session moves the deadline, and so does a gossip packet while the session
+// lasts. Once a heartbeat period, a round pings every node by gossip. It probes a session's stream
+// only if the node did not answer the previous ping.
+//
+// Gossip proves that a host is alive, but not that its stream works. A stream that was sent a task,
+// or that has been quiet for long, must therefore answer too. A down node that still gossips, or
+// whose data plane sends beacons, is marked as cut off (model/node_conditions.h), and keeps its
+// running tasks.
+//
+// A new leader writes nothing. It reports the ready nodes as unknown, and gives them a longer
+// deadline, because they have to find it first.
+//
+// This is a pure core with one owner. It reads only the cluster's settings from `store`. Evidence
+// about a node that is not watched is ignored.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/types/health_warning.h"
+#include "manager/store/store.h"
+
+namespace shoal::manager {
+
+// A node is down after this many heartbeat periods without a sign of life.
+inline constexpr int kMissedHeartbeats = 3;
+// After a change of leader, the deadline is longer by this factor.
+inline constexpr int kNewLeaderFactor = 2;
+// A worker sends a heartbeat on a stream that was idle for six periods (Session::kStreamPeriods).
+inline constexpr int kQuietStreamPeriods = 6;
+// A stream always has this long to answer, however short the heartbeat period is.
+inline constexpr Duration kMinAnswerTime = std::chrono::seconds(3);
+// Pings are sent in batches, because the answers to one batch have to fit into a socket's buffer.
+inline constexpr size_t kMaxPingBatch = 500;
+inline constexpr Duration kPingBatchInterval = std::chrono::milliseconds(20);
+
+class Liveness {
+ public:
+  struct Effects {
+    std::vector<NodeId> probe;    // Send these nodes a message that their session must answer.
+    std::vector<NodeId> down;     // These nodes are now down. Close their sessions.
+    std::vector<NodeId> changed;  // Call status_update() for these nodes again.
+  };
+
+  // `self` is the node that the leader runs on.
+  Liveness(const Store& store, NodeId self) : store_(store), self_(std::move(self)) {}
+
+  // Starts from the node's stored status. It does nothing if the node is already watched.
+  void watch(const Node& node, Instant now);
+  void forget(const NodeId& node);
+  void clear();
+  // Call these after the store was loaded, and after the cluster's settings have changed.
+  void settings_loaded() { known_period_ = period(); }
+  void settings_changed(Instant now);
+
+  // Evidence. Pass in all of it before a tick() at or after next_check(). `when` may be in the
+  // past.
+  void session_opened(const NodeId& node, Instant now);
+  void session_closed(const NodeId& node);
+  void message_received(const NodeId& node, Instant when);
+  // The node's session was sent a message that it must answer.
+  void expect_answer(const NodeId& node, Instant now);
+  void gossip_received(const NodeId& node, Instant when);
+  // The node's data plane is sending beacons, and holds its tables until `kept_until`.
+  void beacon_received(const NodeId& node, WallTime kept_until, Instant now);
+  // Replaces the node's warnings. Returns true if its status may have changed.
+  bool health_reported(const NodeId& node, const std::vector<HealthWarning>& warnings);
+
+  Effects tick(Instant now);
+  // Adds a node to the next batch of gossip pings.
+  void ping(const NodeId& node) { to_ping_.push_back(node); }
+  std::vector<NodeId> take_pings(Instant now);
+  // Returns when tick() next judges the evidence.
+  Instant next_check() const;
+  Instant next_deadline() const;
+
+  // Returns the stored state, or kUnknown for a ready node that has not found this leader yet.
+  NodeState state_of(const Node& node) const;
+  // A node that is not watched counts as down.
+  bool is_down(const NodeId& node) const;
+  // The next four require a watched node. This one returns the status that the store should have,
+  // if that differs from the stored one.
+  std::optional<NodeStatus> status_update(const Node& node) const;
+  Instant deadline(const NodeId& node) const { return nodes_.at(node).deadline; }
+  Instant last_message(const NodeId& node) const { return nodes_.at(node).last_message; }
+  Instant last_gossip(const NodeId& node) const { return nodes_.at(node).last_gossip; }
+
+ private:
+  static constexpr Instant kNever{INT64_MIN / 2};
+
+  struct Record {
+    // The evidence.
+    bool has_session = false;
+    bool had_session = false;  // It has had one with this leader.
+    Instant last_message = kNever;
+    std::optional<Instant> answer_owed_since;
+    Instant last_gossip = kNever;
+    Instant last_beacon = kNever;
+    WallTime kept_until;
+    // The status message while the node is ready. It is absent until the node reports its health.
+    std::optional<std::string> condition;
+
+    // The verdict.
+    Instant deadline;
+    bool down = false;
+    bool cut_off = false;  // The node is down, but its host is known to be alive.
+    Instant cut_off_until;
+    std::string cut_off_message;
+  };
+
+  Duration period() const;
+  Duration new_leader_grace() const { return period() * kMissedHeartbeats * kNewLeaderFactor; }
+  Record* find(const NodeId& node);
+  void set_deadline(const NodeId& node, Record& record, Instant deadline);
+  void extend_deadline(const NodeId& node, Record& record, Instant sign_of_life);
+  void run_round(Instant now, Effects& effects);
+  void forgive_silence(const NodeId& node, Record& record);
+  void check_stream(const NodeId& node, Record& record, Instant now, Effects& effects);
+  void mark_down(const NodeId& node, Record& record, Instant now, Effects& effects);
+  bool update_cut_off(const NodeId& node, Record& record, Instant now) const;
+
+  const Store& store_;
+  const NodeId self_;
+  std::map<NodeId, Record> nodes_;
+  std::set<std::pair<Instant, NodeId>> deadlines_;  // It holds the nodes that are not down.
+  size_t sessions_ = 0;
+  Duration known_period_{};  // The deadlines were computed from this period.
+  Instant next_round_;       // Rounds run only while there is a session.
+  std::vector<NodeId> to_ping_;
+  Instant next_ping_;
+};
+
+}  // namespace shoal::manager
