@@ -47,6 +47,7 @@ class Package(Case):
         output = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         printed = run(ROOT / "deploy/package", "--build-dir", BUILD, "--output", output)
         cls.deb, cls.tarball = map(Path, printed.splitlines()[-2:])
+        cls.dbgsym = Path(printed.splitlines()[0])
         cls.root = output / "root"
         run("dpkg-deb", "--raw-extract", cls.deb, cls.root)
         cls.unit = cls.root / "usr/lib/systemd/system/shoald.service"
@@ -74,6 +75,17 @@ class Package(Case):
             self.assertNotRegex(sections, r"\.symtab|\.debug_", name)
         self.assertEqual(run(self.root / "usr/bin/shoald", "--version"),
                          run(BIN / "shoald", "--version"))
+
+    def test_every_program_finds_its_symbols_by_build_id(self):
+        run("dpkg-deb", "--extract", self.dbgsym, self.scratch)
+        for program in (*(f"bin/{name}" for name in PROGRAMS), CNI_PLUGIN):
+            notes = run("readelf", "--notes", self.root / "usr" / program)
+            head, rest = re.search(r"Build ID: (\w\w)(\w+)", notes).groups()
+            symbols = self.scratch / f"usr/lib/debug/.build-id/{head}/{rest}.debug"
+            self.assertRegex(run("nm", "--no-sort", symbols), r"(?m) [Tt] main$", program)
+        version = run("dpkg-deb", "--field", self.deb, "Version").strip()
+        self.assertEqual(run("dpkg-deb", "--field", self.dbgsym, "Depends"),
+                         f"shoal (= {version})\n")
 
     def test_the_cni_plugin_is_small_static_and_supports_its_example(self):
         plugin = self.root / "usr" / CNI_PLUGIN
@@ -338,12 +350,38 @@ class DockerPackage(FakeBuild):
         self.assertTrue(self.link.is_socket())
 
 
+class DebugPackage(FakeBuild):
+    def test_it_keeps_the_line_numbers(self):
+        (self.scratch / "program.cc").write_text("\n\nint main() {}\n")
+        program = self.scratch / "program"
+        run("g++", "-g1", "-o", program, "program.cc", cwd=self.scratch)
+        for path in (self.build / "bin").iterdir():
+            shutil.copy(program, path)
+        address = re.search(r"(?m)^(\w+) T main$", run("nm", program))[1]
+        done = self.package()
+        self.assertEqual(done.returncode, 0, done.stdout)
+        [deb] = self.scratch.glob("build/package/shoal-dbgsym_*.deb")
+        run("lintian", "--allow-root", "--fail-on", "error", deb)
+        run("dpkg-deb", "--extract", deb, self.scratch / "root")
+        head, rest = re.search(r"Build ID: (\w\w)(\w+)", run("readelf", "-n", program)).groups()
+        symbols = self.scratch / f"root/usr/lib/debug/.build-id/{head}/{rest}.debug"
+        self.assertRegex(run("addr2line", "-e", symbols, address), r"/program\.cc:3$")
+
+    def test_only_the_build_for_packages_has_debug_information(self):
+        for preset, expected in ("dist", True), ("release", False):
+            build = self.scratch / preset
+            run("cmake", "-S", ROOT, "--preset", preset, "-B", build, "-DSHOAL_TESTS=OFF")
+            commands = json.loads((build / "compile_commands.json").read_text())
+            self.assertEqual({" -g1 " in each["command"] for each in commands
+                              if not each["file"].endswith(".c")}, {expected}, preset)
+
+
 class Script(FakeBuild):
     def version(self):
         done = self.package()
         self.assertEqual(done.returncode, 0, done.stdout)
         [deb] = self.scratch.glob("build/package/shoal_*.deb")
-        self.assertEqual(len(list(self.scratch.glob("build/package/*.deb"))), 2)
+        self.assertEqual(len(list(self.scratch.glob("build/package/*.deb"))), 3)
         return run("dpkg-deb", "--field", deb, "Version").strip()
 
     def test_versions_sort_in_commit_order_and_below_the_release(self):
