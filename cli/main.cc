@@ -8,7 +8,7 @@
 
 #include "base/codec/unicode.h"
 #include "cli/client/execute.h"
-#include "cli/client/terminal.h"
+#include "cli/client/terminal/terminal.h"
 #include "cli/render/render.h"
 
 namespace {

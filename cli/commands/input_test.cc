@@ -5,8 +5,8 @@
 #include <fstream>
 #include <iostream>
 
-#include "cli/client/container_spec.h"
-#include "cli/client/terminal.h"
+#include "cli/client/containers/container_spec.h"
+#include "cli/client/terminal/terminal.h"
 #include "cli/commands/test_flags.h"
 #include "cli/render/render.h"
 #include "model/settings/option_values.h"

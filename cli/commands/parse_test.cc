@@ -1,8 +1,8 @@
 #include <gtest/gtest.h>
 
-#include "cli/client/endpoint_spec.h"
 #include "cli/client/execute.h"
-#include "cli/client/network_spec.h"
+#include "cli/client/networks/endpoint_spec.h"
+#include "cli/client/networks/network_spec.h"
 #include "cli/commands/invocation.h"
 
 namespace shoal::cli {

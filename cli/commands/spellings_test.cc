@@ -2,7 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "cli/client/container_spec.h"
+#include "cli/client/containers/container_spec.h"
 #include "cli/commands/invocation.h"
 #include "model/settings/option_values.h"
 

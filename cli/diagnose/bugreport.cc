@@ -10,7 +10,7 @@
 #include <iostream>
 #include <memory>
 
-#include "cli/client/backup_file.h"
+#include "cli/client/cluster/backup_file.h"
 #include "cli/diagnose/commands.h"
 #include "diagnose/bugreport/host_state.h"
 #include "diagnose/bugreport/report.h"

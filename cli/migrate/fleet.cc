@@ -6,7 +6,7 @@
 #include "base/codec/text.h"
 #include "cli/client/client.h"
 #include "cli/client/filters.h"
-#include "cli/client/registry_commands.h"
+#include "cli/client/registries/registry_commands.h"
 #include "proto/agent_migration.pb.h"
 
 namespace shoal::cli::migrate {

@@ -10,7 +10,7 @@
 
 #include "api/view/container_documents.h"
 #include "api/view/released_container.h"
-#include "cli/client/container_spec.h"
+#include "cli/client/containers/container_spec.h"
 #include "cli/commands/test_flags.h"
 #include "model/settings/container_json.h"
 #include "model/spec/container_rules.h"

@@ -14,7 +14,7 @@
 #include "api/view/service_documents.h"
 #include "api/view/spec_form.h"
 #include "base/codec/text.h"
-#include "cli/client/service_spec.h"
+#include "cli/client/services/service_spec.h"
 #include "cli/commands/test_flags.h"
 #include "model/generic_resources.h"
 #include "model/settings/generic_resource_codec.h"

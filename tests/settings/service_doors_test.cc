@@ -6,7 +6,7 @@
 #include "api/view/service_documents.h"
 #include "api/view/spec_form.h"
 #include "base/codec/option_text.h"
-#include "cli/client/service_spec.h"
+#include "cli/client/services/service_spec.h"
 #include "cli/commands/test_flags.h"
 #include "model/settings/container_codecs.h"
 #include "model/settings/container_table.h"
