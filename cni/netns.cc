@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
-#include <sched.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 
@@ -13,6 +12,7 @@
 #include <map>
 
 #include "base/codec/bytes.h"
+#include "base/runtime/namespaces.h"
 #include "cni/protocol.h"
 
 namespace shoal::cni {
@@ -123,14 +123,16 @@ Result<Netns> Netns::open(const std::string& path) {
   if (theirs.st_dev == ours.st_dev && theirs.st_ino == ours.st_ino) {
     return invalid_argument(what + " is the host's network namespace, not a container's");
   }
-  if (setns(target.get(), CLONE_NEWNET) != 0) {
+  if (!enter_namespace(target.get(), NamespaceType::kNetwork)) {
     if (errno == EINVAL) return invalid_argument(what + " is not a network namespace");
     return netns_error("cannot enter " + what, errno);
   }
   // The socket stays in the namespace in which it was created.
   UniqueFd netlink(socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE));
   const int error = errno;
-  if (setns(home.get(), CLONE_NEWNET) != 0) return netns_error("cannot leave " + what, errno);
+  if (!enter_namespace(home.get(), NamespaceType::kNetwork)) {
+    return netns_error("cannot leave " + what, errno);
+  }
   if (!netlink.valid()) return netns_error("cannot open a netlink socket", error);
   return Netns(std::move(netlink));
 }

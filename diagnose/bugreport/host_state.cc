@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <net/if.h>
-#include <sched.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -13,8 +12,8 @@
 #include <fstream>
 #include <set>
 #include <sstream>
-#include <thread>
 
+#include "base/runtime/namespaces.h"
 #include "base/runtime/program.h"
 #include "base/runtime/unique_fd.h"
 
@@ -120,15 +119,14 @@ void read_overlay(const std::filesystem::path& path, TimeLimit limit, Redactor& 
   if (std::chrono::steady_clock::now() > limit) {
     return out.push_back({directory, deadline_exceeded("the time limit was reached")});
   }
-  // The thread ends inside the namespace, so no other work can run there by mistake.
-  std::thread([&] {
-    const UniqueFd netns(open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
-    if (netns.valid() && setns(netns.get(), CLONE_NEWNET) == 0) {
-      return read_namespace(directory, false, limit, redactor, out);
-    }
+  const auto report_failure = [&] {
     out.push_back({directory, internal_error(std::string("cannot enter the namespace: ") +
                                              std::strerror(errno))});
-  }).join();
+  };
+  const UniqueFd netns(open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  if (!netns.valid()) return report_failure();
+  const auto read_state = [&] { read_namespace(directory, false, limit, redactor, out); };
+  call_in_namespace(netns.get(), NamespaceType::kNetwork, read_state, report_failure);
 }
 
 // A link's alias is free text, unless it is Shoal's mark. The lines of algorithms could show a key

@@ -17,6 +17,7 @@ import layering
 import links
 import named_tests
 import remedies
+import single_copy
 import text_rules
 import tree as source_tree
 
@@ -27,7 +28,8 @@ def violations(root, cache=None):
     ratchet = json.loads(ratchet_file.read_text()) if ratchet_file.exists() else {}
     return [*layering.check(tree), *text_rules.check(tree, ratchet, cache),
             *named_tests.check(tree), *links.check(tree), *health_codes.check(tree),
-            *remedies.check(tree), *error_text.check(tree), *child_processes.check(tree)]
+            *remedies.check(tree), *error_text.check(tree), *child_processes.check(tree),
+            *single_copy.check(tree)]
 
 
 def main():

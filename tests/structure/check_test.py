@@ -78,6 +78,15 @@ class Planted(unittest.TestCase):
             self.plant("raft/storage/store.cc", f"int start() {{ return {call}; }}\n")
             self.expect("raft/storage/store.cc", "inherits descriptors")
 
+    def expect_duplicate(self, helper, *statements):
+        for statement in statements:
+            self.plant("raft/storage/store.cc", statement + "\n")
+            self.expect("raft/storage/store.cc", f"duplicates {helper}")
+
+    def test_a_second_namespace_helper(self):
+        self.expect_duplicate("base/runtime/namespaces.h", "int a = setns(fd, 0);",
+                              "int a = ::unshare(CLONE_NEWNS);", "int a = syscall(SYS_setns);")
+
     def test_a_finding_without_an_entry(self):
         self.plant("docs/troubleshooting.md", "# Troubleshooting\n")
         self.plant("gossip/wire.h", '#pragma once\n\nauto found = note_finding("no-space", {});\n')

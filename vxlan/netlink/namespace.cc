@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <thread>
 
+#include "base/runtime/namespaces.h"
 #include "vxlan/netlink/errno_error.h"
 
 namespace shoal::vxlan {
@@ -24,24 +24,16 @@ NamespaceIdentity identity_of(const struct stat& info) {
   return {static_cast<uint64_t>(info.st_dev), static_cast<uint64_t>(info.st_ino)};
 }
 
+// The calling thread stays in the new namespace.
 Result<UniqueFd> new_namespace_fd() {
-  Result<UniqueFd> result = internal_error("the thread did not run");
-  std::thread thread([&] {
-    if (unshare(CLONE_NEWNET) != 0) {
-      const int error = errno;
-      result = errno_error(error, "create a network namespace",
-                           error == ENOSPC ? "raise the sysctl user.max_net_namespaces" : "");
-      return;
-    }
-    UniqueFd fd(::open(kThreadNamespace, O_RDONLY | O_CLOEXEC));
-    if (!fd.valid()) {
-      result = errno_error(errno, std::string("open ") + kThreadNamespace);
-      return;
-    }
-    result = std::move(fd);
-  });
-  thread.join();
-  return result;
+  if (!enter_new_namespace(NamespaceType::kNetwork)) {
+    const int error = errno;
+    return errno_error(error, "create a network namespace",
+                       error == ENOSPC ? "raise the sysctl user.max_net_namespaces" : "");
+  }
+  UniqueFd fd(::open(kThreadNamespace, O_RDONLY | O_CLOEXEC));
+  if (!fd.valid()) return errno_error(errno, std::string("open ") + kThreadNamespace);
+  return fd;
 }
 
 }  // namespace
@@ -90,7 +82,7 @@ Result<NamespaceIdentity> identify(const std::string& path) {
 }
 
 Result<NamespaceFd> create_anonymous_namespace() {
-  return NamespaceFd::adopt(SHOAL_TRY(new_namespace_fd()), "the new namespace");
+  return NamespaceFd::adopt(SHOAL_TRY(on_disposable_thread(new_namespace_fd)), "the new namespace");
 }
 
 Result<NamespaceFd> create_namespace(const std::string& path) {
@@ -131,16 +123,8 @@ Status run_in_namespace(const NamespaceFd& space, const std::function<Status()>&
 }
 
 Status run_in_namespace(int space_fd, const std::function<Status()>& work) {
-  Status result;
-  std::thread thread([&] {
-    if (setns(space_fd, CLONE_NEWNET) != 0) {
-      result = errno_error(errno, "enter a network namespace");
-      return;
-    }
-    result = work();
-  });
-  thread.join();
-  return result;
+  const auto failure = [] { return errno_error(errno, "enter a network namespace"); };
+  return call_in_namespace(space_fd, NamespaceType::kNetwork, work, failure);
 }
 
 Status write_sysctl(const std::string& key, const std::string& value, bool optional) {

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <pthread.h>
-#include <sched.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -11,6 +10,7 @@
 
 #include "base/runtime/health.h"
 #include "base/runtime/log.h"
+#include "base/runtime/namespaces.h"
 #include "base/types/backoff.h"
 #include "vxlan/filter/foreign_check.h"
 #include "vxlan/filter/ingress_table.h"
@@ -116,7 +116,7 @@ void FirewallWatch::run(UniqueFd fd) {
   health::Source warning;
   const Result<vxlan::NamespaceFd> host = vxlan::NamespaceFd::adopt(std::move(fd), "the host");
   if (!host) return warning.raise(check_failed(host.error()));
-  if (setns(host->get(), CLONE_NEWNET) != 0) {
+  if (!enter_namespace(host->get(), NamespaceType::kNetwork)) {
     return warning.raise(check_failed(vxlan::errno_error(errno, "enter the host's namespace")));
   }
   Result<vxlan::NetlinkMonitor> rules = vxlan::NetlinkMonitor::open_rules_here();

@@ -1,15 +1,14 @@
 #include "diagnose/observe/metrics/procfs.h"
 
 #include <dirent.h>
-#include <sched.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <ctime>
-#include <thread>
 
 #include "base/runtime/files.h"
+#include "base/runtime/namespaces.h"
 #include "worker/host/local/book.h"
 #include "worker/kernel/namespace_check.h"
 #include "worker/runtime/containerd/kernel_text.h"
@@ -26,7 +25,7 @@ constexpr char kGatewayInterface[] = "gw0";
 containers::ContainerStats read_interfaces(const worker::NamespaceRef& netns) {
   containers::ContainerStats out;
   const Result<worker::OpenedNamespace> opened = worker::open_namespace(netns);
-  if (!opened || setns(opened->fd.get(), CLONE_NEWNET) != 0) return out;
+  if (!opened || !enter_namespace(opened->fd.get(), NamespaceType::kNetwork)) return out;
   const Result<std::string> text = read_file("/proc/thread-self/net/dev");
   if (text) worker::read_interface_usage(*text, out);
   return out;
@@ -70,9 +69,9 @@ std::vector<InterfaceSample> sample_interfaces(const NodeFacts& facts, WallTime 
   std::vector<InterfaceSample> out;
   if (facts.sandboxes.empty()) return out;
   // One thread visits all namespaces and then ends, so no other work ever runs inside one.
-  std::thread([&] {
+  on_disposable_thread([&] {
     for (const auto& [key, sandbox] : facts.sandboxes) sample_sandbox(key, sandbox, started, out);
-  }).join();
+  });
   return out;
 }
 

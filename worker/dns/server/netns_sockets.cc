@@ -4,7 +4,6 @@
 #include <linux/sockios.h>
 #include <net/if.h>
 #include <netinet/in.h>
-#include <sched.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -13,7 +12,8 @@
 #include <cerrno>
 #include <cstring>
 #include <string>
-#include <thread>
+
+#include "base/runtime/namespaces.h"
 
 namespace shoal::worker::dns {
 namespace {
@@ -105,16 +105,9 @@ Fd::~Fd() {
 }
 
 Result<ResolverSockets> open_resolver_sockets(int netns_fd, bool transparent) {
-  Result<ResolverSockets> result = internal_error("DNS resolver sockets: not opened");
-  std::thread helper([&] {
-    if (setns(netns_fd, CLONE_NEWNET) != 0) {
-      result = system_error("enter the network namespace");
-    } else {
-      result = open_here(transparent);
-    }
-  });
-  helper.join();
-  return result;
+  return call_in_namespace(
+      netns_fd, NamespaceType::kNetwork, [&] { return open_here(transparent); },
+      [] { return system_error("enter the network namespace"); });
 }
 
 Fd namespace_of(int socket_fd) { return Fd(ioctl(socket_fd, SIOCGSKNS)); }
@@ -136,15 +129,14 @@ bool bind_source(int socket_fd, const Ip& source) {
 
 std::vector<Fd> open_plain_sockets(int netns_fd, int family, int type, size_t count) {
   std::vector<Fd> sockets;
-  std::thread helper([&] {
-    if (setns(netns_fd, CLONE_NEWNET) != 0) return;
+  on_disposable_thread([&] {
+    if (!enter_namespace(netns_fd, NamespaceType::kNetwork)) return;
     while (sockets.size() < count) {
       Fd opened(socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
       if (!opened.valid()) return;
       sockets.push_back(std::move(opened));
     }
   });
-  helper.join();
   return sockets;
 }
 

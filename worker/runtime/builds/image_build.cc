@@ -1,7 +1,6 @@
 #include "worker/runtime/builds/image_build.h"
 
 #include <fcntl.h>
-#include <sched.h>
 
 #include <algorithm>
 #include <boost/json/array.hpp>
@@ -10,13 +9,13 @@
 #include <filesystem>
 #include <fstream>
 #include <set>
-#include <thread>
 
 #include "base/codec/json.h"
 #include "base/runtime/files.h"
 #include "base/runtime/unique_fd.h"
 #include "base/types/error_reason.h"
 #include "model/container/image_name.h"
+#include "vxlan/netlink/namespace.h"
 #include "worker/runtime/builds/build_cache.h"
 #include "worker/runtime/builds/build_context.h"
 #include "worker/runtime/builds/build_runtime.h"
@@ -320,14 +319,12 @@ class ImageBuild {
     Buildah::Call call = call_;
     call.output = output_;
     const std::string network = request_.network().empty() ? "bridge" : request_.network();
-    UniqueFd netns;
+    vxlan::NamespaceFd netns;
     control::DetachRequest detach;
     if (network != "host" && network != "none") {
-      std::thread([&netns] {
-        if (unshare(CLONE_NEWNET) != 0) return;
-        netns = UniqueFd(open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC));
-      }).join();
-      if (!netns.valid()) return internal_error("cannot create a network namespace for the build");
+      Result<vxlan::NamespaceFd> created = vxlan::create_anonymous_namespace();
+      if (!created) return internal_error("cannot create a network namespace for the build");
+      netns = *std::move(created);
       call.netns = "/proc/" + std::to_string(getpid()) + "/fd/" + std::to_string(netns.get());
       control::AttachRequest attach;
       attach.set_network(network);

@@ -1,7 +1,6 @@
 #include "worker/runtime/containerd/docker_socket.h"
 
 #include <fcntl.h>
-#include <sched.h>
 #include <sys/mount.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -11,10 +10,10 @@
 
 #include <cerrno>
 #include <cstring>
-#include <future>
 
 #include "base/runtime/files.h"
 #include "base/runtime/log.h"
+#include "base/runtime/namespaces.h"
 #include "model/spec/mount_rules.h"
 #include "worker/runtime/containerd/host_files.h"
 
@@ -76,7 +75,7 @@ Result<UniqueFd> clone_socket_mount(const std::string& socket, bool read_only) {
 Status replace_socket_mount(const UniqueFd& container, const UniqueFd& tree,
                             const std::string& target) {
   const UniqueFd descriptors(open("/proc/thread-self/fd", O_PATH | O_DIRECTORY | O_CLOEXEC));
-  if (unshare(CLONE_FS) != 0 || setns(container.get(), CLONE_NEWNS) != 0) {
+  if (!enter_namespace(container.get(), NamespaceType::kMount)) {
     return socket_mount_failure("entering the container's mount namespace");
   }
   const UniqueFd root(open("/", O_PATH | O_DIRECTORY | O_CLOEXEC));
@@ -109,10 +108,8 @@ Status mount_socket(const std::string& socket, uint32_t pid, const containers::M
   const UniqueFd container(open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!container.valid()) return not_found("the container has exited");
   const UniqueFd tree = SHOAL_TRY(clone_socket_mount(socket, mount.read_only()));
-  const auto on_new_thread = [&] {
-    return replace_socket_mount(container, tree, clean_path(mount.target()));
-  };
-  return std::async(std::launch::async, on_new_thread).get();
+  return on_disposable_thread(
+      [&] { return replace_socket_mount(container, tree, clean_path(mount.target())); });
 }
 
 }  // namespace

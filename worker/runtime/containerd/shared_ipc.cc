@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <linux/openat2.h>
-#include <sched.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -11,9 +10,9 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
-#include <future>
 #include <string_view>
 
+#include "base/runtime/namespaces.h"
 #include "model/spec/mount_rules.h"
 #include "worker/runtime/containerd/host_files.h"
 
@@ -46,7 +45,7 @@ Result<ProcessNamespaces> open_process_namespaces(uint32_t pid) {
 // The calling thread stays in the mount namespace. The container controls its links, so none is
 // followed.
 Result<UniqueFd> enter_and_open_shm(const ProcessNamespaces& process) {
-  if (unshare(CLONE_FS) != 0 || setns(process.mount.get(), CLONE_NEWNS) != 0) {
+  if (!enter_namespace(process.mount.get(), NamespaceType::kMount)) {
     return shm_failure("entering a container's mount namespace");
   }
   const UniqueFd root(open("/", O_PATH | O_DIRECTORY | O_CLOEXEC));
@@ -92,7 +91,7 @@ Status share_shm(uint32_t owner, const containers::ContainerSpec& spec, uint32_t
   if (from.ipc != to.ipc) {
     return conflict("cannot share /dev/shm: the other container has restarted: try again");
   }
-  return std::async(std::launch::async, [&] { return copy_shm_mount(from, to); }).get();
+  return on_disposable_thread([&] { return copy_shm_mount(from, to); });
 }
 
 }  // namespace shoal::worker

@@ -1,16 +1,15 @@
 #include "worker/runtime/files/container_mounts.h"
 
 #include <fcntl.h>
-#include <sched.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 
 #include <algorithm>
 #include <cerrno>
-#include <future>
 
 #include "base/runtime/files.h"
+#include "base/runtime/namespaces.h"
 #include "base/tar/confined.h"
 #include "worker/runtime/files/mount_namespace.h"
 #include "worker/runtime/images/image_root.h"
@@ -125,14 +124,12 @@ Result<ContainerMounts> mounts_of_process(uint32_t pid, const std::string& id) {
     return not_found("the container's process has exited");
   }
   // The root of the namespace is used, because the process may have called chroot().
-  const auto on_new_thread = [&]() -> Result<ContainerMounts> {
-    if (unshare(CLONE_FS) != 0 || setns(space.get(), CLONE_NEWNS) != 0) {
-      return tar::file_error("enter the mount namespace of", path);
-    }
+  const auto copy_root = [] {
     const UniqueFd root(open("/", O_PATH | O_DIRECTORY | O_CLOEXEC));
     return copies_of_root(root.get());
   };
-  return std::async(std::launch::async, on_new_thread).get();
+  const auto failure = [&] { return tar::file_error("enter the mount namespace of", path); };
+  return call_in_namespace(space.get(), NamespaceType::kMount, copy_root, failure);
 }
 
 Result<ContainerMounts> mounts_of_spec(const std::vector<containerd::Mount>& rootfs,

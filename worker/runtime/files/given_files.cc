@@ -1,7 +1,6 @@
 #include "worker/runtime/files/given_files.h"
 
 #include <fcntl.h>
-#include <sched.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -9,8 +8,8 @@
 
 #include <cerrno>
 #include <cstring>
-#include <thread>
 
+#include "base/runtime/namespaces.h"
 #include "base/runtime/unique_fd.h"
 
 namespace shoal::worker {
@@ -52,7 +51,7 @@ bool attach_mount(const UniqueFd& tree, const std::string& target) {
 
 // On a thread that ends after it: its mounts are its own, and then the container's.
 Status give(int container, const std::vector<GivenFile>& files) {
-  if (unshare(CLONE_NEWNS) != 0) return failed("creating a mount namespace");
+  if (!enter_new_namespace(NamespaceType::kMount)) return failed("creating a mount namespace");
   if (mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0) {
     return failed("making mounts private");
   }
@@ -71,7 +70,9 @@ Status give(int container, const std::vector<GivenFile>& files) {
     mounts.push_back(clone_mount(path_of(i)));
     if (!mounts.back().valid()) return failed("creating a bind mount");
   }
-  if (setns(container, CLONE_NEWNS) != 0) return failed("entering its mount namespace");
+  if (!enter_namespace(container, NamespaceType::kMount)) {
+    return failed("entering its mount namespace");
+  }
   for (size_t i = 0; i < files.size(); ++i) {
     const std::string& target = files[i].target;
     if (!attach_mount(mounts[i], target)) return failed(target);
@@ -86,9 +87,7 @@ Status give_files(uint32_t pid, const std::vector<GivenFile>& files) {
   const UniqueFd container(
       open(("/proc/" + std::to_string(pid) + "/ns/mnt").c_str(), O_RDONLY | O_CLOEXEC));
   if (!container.valid()) return conflict("the container exited during startup");
-  Status given = ok_status();
-  std::thread([&] { given = give(container.get(), files); }).join();
-  return given;
+  return on_disposable_thread([&] { return give(container.get(), files); });
 }
 
 }  // namespace shoal::worker

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <linux/openat2.h>
-#include <sched.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -11,11 +10,11 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
-#include <future>
 #include <sstream>
 
 #include "base/codec/shell_word.h"
 #include "base/runtime/files.h"
+#include "base/runtime/namespaces.h"
 #include "base/runtime/unique_fd.h"
 #include "worker/runtime/containerd/host_files.h"
 
@@ -90,11 +89,7 @@ Status in_mount_namespace_of(const std::string& socket, const std::function<Stat
   const UniqueFd target(open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!target.valid()) return failure();
   if (is_own_mount_namespace(target)) return job();
-  const auto on_new_thread = [&]() -> Status {
-    if (unshare(CLONE_FS) != 0 || setns(target.get(), CLONE_NEWNS) != 0) return failure();
-    return job();
-  };
-  return std::async(std::launch::async, on_new_thread).get();
+  return call_in_namespace(target.get(), NamespaceType::kMount, job, failure);
 }
 
 bool is_mount_point(const std::string& path) {

@@ -2,15 +2,14 @@
 
 #include <fcntl.h>
 #include <linux/openat2.h>
-#include <sched.h>
 #include <sys/mount.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstring>
-#include <future>
 #include <sstream>
 
+#include "base/runtime/namespaces.h"
 #include "worker/runtime/containerd/host_files.h"
 
 namespace shoal::worker {
@@ -74,8 +73,9 @@ Status mount_here(const containerd::Mount& each) {
 Result<UniqueFd> open_image_root(const std::vector<containerd::Mount>& rootfs,
                                  const std::function<Status(const UniqueFd&)>& while_attached) {
   if (rootfs.empty()) return internal_error("containerd returned no mounts for the image");
-  const auto on_a_thread_of_its_own = [&]() -> Result<UniqueFd> {
-    if (unshare(CLONE_NEWNS) != 0 || mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr)) {
+  return on_disposable_thread([&]() -> Result<UniqueFd> {
+    if (!enter_new_namespace(NamespaceType::kMount) ||
+        mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr)) {
       return not_mounted();
     }
     for (const containerd::Mount& each : rootfs) SHOAL_TRY(mount_here(each));
@@ -86,8 +86,7 @@ Result<UniqueFd> open_image_root(const std::vector<containerd::Mount>& rootfs,
     umount2(kMountPoint, MNT_DETACH);
     SHOAL_TRY(prepared);
     return root;
-  };
-  return std::async(std::launch::async, on_a_thread_of_its_own).get();
+  });
 }
 
 Result<std::string> read_in_image(const std::vector<containerd::Mount>& rootfs,

@@ -1,7 +1,6 @@
 #include "worker/runtime/logs/log_forwarder.h"
 
 #include <fcntl.h>
-#include <sched.h>
 #include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -15,6 +14,7 @@
 #include <ctime>
 #include <thread>
 
+#include "base/runtime/namespaces.h"
 #include "worker/runtime/logs/log_collector.h"
 #include "worker/runtime/logs/log_messages.h"
 
@@ -174,8 +174,9 @@ void LogForwarder::start() {
   if (fork() != 0) return;
 
   // From another namespace, the lines could reach a server that the user did not mean.
-  const bool joined = std::ranges::all_of(
-      namespaces_, [](const UniqueFd& each) { return setns(each.get(), 0) == 0; });
+  const bool joined = std::ranges::all_of(namespaces_, [](const UniqueFd& each) {
+    return enter_namespace(each.get(), NamespaceType::kAny);
+  });
   // Others learn from the container's pipes and the control pipe that shoal-log has exited.
   const int last_kept = std::max(backlog_.get(), woken.get());
   closefrom(last_kept + 1);

@@ -1,0 +1,26 @@
+"""Checks that product code uses the shared helpers, and does not grow second copies of them."""
+import re
+
+from error_text import COMMENT, NOT_PRODUCT
+from tree import Violation
+
+# (what the code may not contain, the files that may, the helper to use)
+RULES = [
+    (r"(?<![\w.>])(setns|unshare)\(|\bSYS_(setns|unshare)\b",
+     {"base/runtime/namespaces.h", "worker/dns/server/test_net.cc"},  # Only tests link the latter.
+     "base/runtime/namespaces.h"),
+]
+
+
+def check(tree):
+    for path in tree.cpp():
+        if NOT_PRODUCT.match(path):
+            continue
+        for pattern, allowed, helper in RULES:
+            if path in allowed or not re.search(pattern, tree.text(path)):
+                continue
+            code = COMMENT.sub("", tree.text(path))
+            for found in re.finditer(pattern, code):
+                yield Violation(path, code.count("\n", 0, found.start()) + 1,
+                                f"duplicates {helper}",
+                                "a fix would reach only one of the copies: use that helper")
