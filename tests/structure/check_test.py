@@ -78,6 +78,12 @@ class Planted(unittest.TestCase):
             self.plant("raft/storage/store.cc", f"int start() {{ return {call}; }}\n")
             self.expect("raft/storage/store.cc", "inherits descriptors")
 
+    def test_a_fork_needs_a_recorded_reason_and_closes_descriptors(self):
+        self.plant("raft/storage/store.cc", "void start() { fork(), closefrom(3); }\n")
+        self.expect("raft/storage/store.cc", "inherits descriptors")
+        self.plant("vxlan/filter/foreign_check.cc", "void start() { fork(); }\n")
+        self.expect("vxlan/filter/foreign_check.cc", "inherits descriptors")
+
     def expect_duplicate(self, helper, *statements):
         for statement in statements:
             self.plant("raft/storage/store.cc", statement + "\n")

@@ -1,6 +1,7 @@
 """Checks that product code starts children with spawn_process(), which closes other descriptors.
 
-A child that runs no other program may come from fork(), and must then close them itself.
+A child that runs no other program may come from fork(), if FORKS gives the reason. It must then
+close the descriptors itself.
 """
 import re
 
@@ -12,6 +13,10 @@ EXEMPT = {
     "worker/dns/server/test_net.cc": "only tests link it",
     "worker/runtime/logs/log_main.cc": "the parent exits, and the child takes its place",
 }
+FORKS = {
+    "vxlan/filter/foreign_check.cc": "a crash in a library that parses rules must spare the daemon",
+    "worker/runtime/logs/log_forwarder.cc": "the child shares counters in memory with shoal-log",
+}
 START = re.compile(r"(?<![\w.>])(posix_spawnp?|popen|system|v?fork|forkpty)\(")
 CLOSE = re.compile(r"\b(?:closefrom|close_range)\(")
 
@@ -22,7 +27,7 @@ def check(tree):
             continue
         code = COMMENT.sub("", tree.text(path))
         for call in START.finditer(code):
-            if call[1] != "fork" or not CLOSE.search(code):
+            if call[1] != "fork" or path not in FORKS or not CLOSE.search(code):
                 yield Violation(path, code.count("\n", 0, call.start()) + 1,
                                 "starts a child that inherits descriptors",
                                 "the child keeps ports bound: use base/runtime/spawn.h")
