@@ -14,6 +14,7 @@ shoal_library(base_process SHELL
   DEPS base_types)
 add_dependencies(base_process version_source)
 
+shoal_library(base_http SHELL FOLDERS http DEPS base_types Boost::headers)
 shoal_library(base_tar SHELL FOLDERS tar ALONE tar/decompress.cc DEPS base_types shoal_libarchive)
 shoal_library(base_runtime SHELL HOT FOLDERS . EXCEPT rpc
   DEPS base_crypto base_process base_template Boost::headers Threads::Threads)
@@ -23,4 +24,4 @@ shoal_library(base_rpc SHELL FOLDERS rpc DEPS base_runtime shoal_grpc)
 
 shoal_test(base_test FOLDERS .
   EMULATED "types/|codec/|crypto/|runtime/"
-  DEPS base_rpc base_tar shoal_spdlog)
+  DEPS base_http base_rpc base_tar shoal_spdlog)

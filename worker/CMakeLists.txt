@@ -30,7 +30,7 @@ if(NOT SHOAL_SANITIZE)  # The process then maps fewer pages.
 endif()
 
 shoal_library(worker_network SHELL FOLDERS . EXCEPT dataplane/process dns runtime tasks
-  DEPS gossip_driver model_security model_wire proto_rpc proto_stubs vxlan_fastpath vxlan_tunnel
+  DEPS base_http gossip_driver model_security model_wire proto_rpc proto_stubs vxlan_fastpath vxlan_tunnel
        worker_dataplane_wire worker_dns_server worker_network_core)
 # At -O1, GCC 12 wrongly reports the allocation of Asio's coroutine frames.
 target_compile_options(worker_network PRIVATE -Wno-mismatched-new-delete)

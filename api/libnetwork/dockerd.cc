@@ -172,11 +172,15 @@ int milliseconds_until(Instant deadline) {
   return static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(left).count());
 }
 
+DockerRequest::DockerRequest(UniqueFd socket)
+    : socket_(std::move(socket)), response_({.max_header_bytes = kMaxResponseBytes}) {}
+
 Result<DockerRequest> DockerRequest::send(const Dockerd& dockerd, const std::string& target) {
   UniqueFd fd = SHOAL_TRY(connect_to(dockerd));
   // With HTTP/1.0 a response is not chunked, and it ends with the connection. Without a version in
   // the path, every release of Docker answers in its own newest format.
-  const std::string request = "GET " + target + " HTTP/1.0\r\nHost: docker\r\n\r\n";
+  const std::string request = encode_request(
+      {.method = "GET", .target = target, .headers = {{"Host", "docker"}}, .http_1_0 = true});
   if (::send(fd.get(), request.data(), request.size(), MSG_NOSIGNAL) !=
       static_cast<ssize_t>(request.size())) {
     return unreachable(dockerd);
@@ -189,34 +193,33 @@ Result<bool> DockerRequest::receive() {
   const ssize_t size = read(socket_.get(), buffer.data(), buffer.size());
   if (size < 0 && (errno == EAGAIN || errno == EINTR)) return false;
   if (size < 0) return unavailable("dockerd closed the connection");
-  input_.append(buffer.data(), static_cast<size_t>(size));
-  if (input_.size() > kMaxResponseBytes) return data_loss("dockerd's response is too large");
-  const size_t end = status_ == 0 ? input_.find("\r\n\r\n") : std::string::npos;
-  if (end != std::string::npos) {
-    constexpr size_t kStatusAt = sizeof "HTTP/1.0";
-    if (end > kStatusAt) std::from_chars(input_.data() + kStatusAt, input_.data() + end, status_);
-    if (status_ == 0) return data_loss("dockerd's response is not HTTP");
-    input_.erase(0, end + 4);
+  const Status parsed = response_.receive({buffer.data(), static_cast<size_t>(size)});
+  if (!parsed && parsed.error().code == ErrorClass::kDataLoss) {
+    return data_loss("dockerd's response is not HTTP");
+  }
+  if (!parsed || response_.buffered_bytes() > kMaxResponseBytes) {
+    return data_loss("dockerd's response is too large");
   }
   return size == 0;
 }
 
 std::optional<std::string> DockerRequest::take_line() {
-  const size_t end = input_.find('\n');
-  if (status_ == 0 || end == std::string::npos) return std::nullopt;
-  std::string line = input_.substr(0, end);
-  input_.erase(0, end + 1);
+  std::string& body = response_.body();
+  const size_t end = body.find('\n');
+  if (end == std::string::npos) return std::nullopt;
+  std::string line = body.substr(0, end);
+  body.erase(0, end + 1);
   return line;
 }
 
 Result<docker::JsonInput> DockerRequest::json() const {
-  if (status_ == 0 || input_.empty()) return unavailable("dockerd closed the connection");
-  Result<docker::JsonInput> body = docker::JsonInput::parse(input_);
-  if (status_ == 200) return body;
+  if (response_.body().empty()) return unavailable("dockerd closed the connection");
+  Result<docker::JsonInput> body = docker::JsonInput::parse(response_.body());
+  if (status() == 200) return body;
   const std::string message = body ? (*body)["message"].string() : "";
   // Another program's 404 must not pass for the news that a network is gone.
-  if (status_ == 404 && !message.empty() && message != "page not found") return not_found(message);
-  return unavailable("dockerd answered with status " + std::to_string(status_) + ": " + message);
+  if (status() == 404 && !message.empty() && message != "page not found") return not_found(message);
+  return unavailable("dockerd answered with status " + std::to_string(status()) + ": " + message);
 }
 
 Result<docker::JsonInput> DockerRequest::wait(Duration timeout, int stop) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "api/docker/json_input.h"
+#include "base/http/client.h"
 #include "base/runtime/unique_fd.h"
 #include "base/types/time.h"
 
@@ -45,7 +46,7 @@ class DockerRequest {
   // Reads what has arrived, and returns true at the end of the response.
   Result<bool> receive();
   // Returns the status once the headers have arrived, and 0 before.
-  int status() const { return status_; }
+  int status() const { return response_.status(); }
   // Removes the next complete line from the body of a stream.
   std::optional<std::string> take_line();
   // Parses the complete body. The status 404 gives kNotFound.
@@ -54,11 +55,10 @@ class DockerRequest {
   Result<docker::JsonInput> wait(Duration timeout, int stop);
 
  private:
-  explicit DockerRequest(UniqueFd socket) : socket_(std::move(socket)) {}
+  explicit DockerRequest(UniqueFd socket);
 
   UniqueFd socket_;
-  std::string input_;  // only the body, once `status_` is set
-  int status_ = 0;
+  HttpResponse response_;
 };
 
 // Returns the timeout argument of poll().

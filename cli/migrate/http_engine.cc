@@ -5,16 +5,12 @@
 #include <sys/un.h>
 #include <sys/wait.h>
 
-// Beast 1.81 asserts on a valid last chunk that arrives in several parts.
-#define BOOST_DISABLE_ASSERTS
 #include <algorithm>
 #include <array>
-#include <boost/beast/http/parser.hpp>
-#include <boost/beast/http/string_body.hpp>
 #include <csignal>
 #include <cstring>
-#include <sstream>
 
+#include "base/http/client.h"
 #include "base/runtime/files.h"
 #include "base/runtime/spawn.h"
 #include "base/runtime/unique_fd.h"
@@ -22,17 +18,6 @@
 
 namespace shoal::cli::migrate {
 namespace {
-
-// Beast would reserve all the memory that Content-Length announces.
-struct GrowingBody : boost::beast::http::string_body {
-  struct reader : boost::beast::http::string_body::reader {  // NOLINT: Beast requires this name.
-    using boost::beast::http::string_body::reader::reader;
-    static void init(const boost::optional<uint64_t>& /*length*/, boost::beast::error_code& error) {
-      error = {};
-    }
-  };
-};
-using ResponseParser = boost::beast::http::response_parser<GrowingBody>;
 
 // dockerd is silent while it prepares the archive of an image.
 constexpr int kSilenceMs = 30 * 60 * 1000;
@@ -102,13 +87,12 @@ class Connection {
     return ok_status();
   }
 
-  // Appends to `input`, and returns false at the end.
-  Result<bool> read(std::string& input, int silence_ms) {
+  // Returns an empty view at the end. The view is valid until the next read.
+  Result<std::string_view> read(int silence_ms) {
     if (!wait_for(POLLIN, silence_ms)) return deadline_exceeded("it does not answer");
     const ssize_t size = recv(socket_.get(), buffer_.data(), buffer_.size(), 0);
     if (size < 0) return broken();
-    input.append(buffer_.data(), static_cast<size_t>(size));
-    return size > 0;
+    return std::string_view(buffer_.data(), static_cast<size_t>(size));
   }
 
   Error broken() const {
@@ -132,50 +116,37 @@ class Connection {
 };
 
 Status write_request(Connection& connection, const Engine::Request& request) {
-  std::string head = request.method + " " + request.path + " HTTP/1.1\r\nHost: docker\r\n";
-  if (!request.registry_auth.empty()) head += "X-Registry-Auth: " + request.registry_auth + "\r\n";
-  if (!request.upload) {
-    return connection.write(head + "Content-Type: application/json\r\nContent-Length: " +
-                            std::to_string(request.json.size()) + "\r\n\r\n" + request.json);
+  HttpRequest head{request.method, request.path, {{"Host", "docker"}}};
+  if (!request.registry_auth.empty()) {
+    head.headers.emplace_back("X-Registry-Auth", request.registry_auth);
   }
-  SHOAL_TRY(connection.write(
-      head + "Content-Type: application/x-tar\r\nTransfer-Encoding: chunked\r\n\r\n"));
-  const auto write_chunk = [&connection](std::string_view data) {
-    std::ostringstream chunk;
-    chunk << std::hex << data.size() << "\r\n" << data << "\r\n";
-    return connection.write(chunk.view());
-  };
-  SHOAL_TRY(request.upload(
-      [&](std::string_view data) { return data.empty() ? ok_status() : write_chunk(data); }));
-  return write_chunk("");
+  head.headers.emplace_back("Content-Type",
+                            request.upload ? "application/x-tar" : "application/json");
+  if (!request.upload) return connection.write(encode_request(head, request.json));
+  SHOAL_TRY(connection.write(encode_chunked_request(head)));
+  SHOAL_TRY(request.upload([&](std::string_view data) {
+    return data.empty() ? ok_status() : connection.write(encode_chunk(data));
+  }));
+  return connection.write(encode_chunk(""));
 }
 
-bool has_succeeded(const ResponseParser& parser) { return parser.get().result_int() / 100 == 2; }
+bool has_succeeded(const HttpResponse& response) { return response.status() / 100 == 2; }
 
 Status read_response(Connection& connection, const Engine::Request& request,
-                     ResponseParser& parser) {
+                     HttpResponse& response) {
   const Engine::Sink& download = request.download;
   const int silence_ms = request.method == "GET" && !download ? kQuerySilenceMs : kSilenceMs;
-  parser.eager(true);
-  parser.body_limit(std::numeric_limits<uint64_t>::max());
-  std::string input;
-  while (!parser.is_done()) {
-    boost::beast::error_code error;
-    if (SHOAL_TRY(connection.read(input, silence_ms))) {
-      input.erase(0, parser.put(boost::asio::buffer(input), error));
-    } else if (parser.is_header_done() && parser.need_eof()) {
-      parser.put_eof(error);
-    } else {
-      return connection.broken();
+  while (!response.is_complete()) {
+    const std::string_view bytes = SHOAL_TRY(connection.read(silence_ms));
+    if (bytes.empty() && !response.receive_eof()) return connection.broken();
+    if (const Status parsed = response.receive(bytes); !parsed) {
+      return data_loss("its answer is malformed: " + parsed.error().message);
     }
-    if (error && error != boost::beast::http::error::need_more) {
-      return data_loss("its answer is malformed: " + error.message());
+    if (download && has_succeeded(response)) {
+      SHOAL_TRY(download(response.body()));
+      response.body().clear();
     }
-    if (download && parser.is_header_done() && has_succeeded(parser)) {
-      SHOAL_TRY(download(parser.get().body()));
-      parser.get().body().clear();
-    }
-    if (input.size() + parser.get().body().size() > kMaxAnswerBytes) {
+    if (response.buffered_bytes() > kMaxAnswerBytes) {
       return resource_exhausted("its answer is larger than 256 MiB");
     }
   }
@@ -188,28 +159,28 @@ class HttpEngine final : public Engine {
       : open_(std::move(open)), name_(std::move(name)) {}
 
   Result<std::string> send(const Request& request) override {
-    ResponseParser parser;
-    const Status exchanged = exchange(request, parser);
-    if (!exchanged || !parser.keep_alive()) connection_.reset();
+    HttpResponse response;
+    const Status exchanged = exchange(request, response);
+    if (!exchanged || !response.keep_alive()) connection_.reset();
     if (!exchanged)
       return unavailable("cannot talk to " + name_ + ": " + exchanged.error().message);
-    std::string body = std::move(parser.get().body());
-    if (has_succeeded(parser)) return body;
+    std::string body = std::move(response.body());
+    if (has_succeeded(response)) return body;
     body.resize(std::min(body.size(), kMaxErrorBytes));
     const Result<Value> answer = parse_document(body);
     const std::string message =
         name_ + ": " + (answer ? text_at(*answer, "message") : body).substr(0, kMaxMessageBytes);
-    return parser.get().result_int() == 404 ? not_found(message) : internal_error(message);
+    return response.status() == 404 ? not_found(message) : internal_error(message);
   }
 
  private:
-  Status exchange(const Request& request, ResponseParser& parser) {
+  Status exchange(const Request& request, HttpResponse& response) {
     if (!connection_ || connection_->is_closed()) {
       connection_.emplace();
       SHOAL_TRY(open_(*connection_));
     }
     SHOAL_TRY(write_request(*connection_, request));
-    return read_response(*connection_, request, parser);
+    return read_response(*connection_, request, response);
   }
 
   const std::function<Status(Connection&)> open_;

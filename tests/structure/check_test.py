@@ -93,6 +93,10 @@ class Planted(unittest.TestCase):
         self.expect_duplicate("base/runtime/namespaces.h", "int a = setns(fd, 0);",
                               "int a = ::unshare(CLONE_NEWNS);", "int a = syscall(SYS_setns);")
 
+    def test_a_second_http_client(self):
+        self.expect_duplicate("base/http/client.h", "#include <boost/beast/http.hpp>",
+                              r'auto request = "GET / HTTP/1.0\r\n\r\n";')
+
     def test_a_finding_without_an_entry(self):
         self.plant("docs/troubleshooting.md", "# Troubleshooting\n")
         self.plant("gossip/wire.h", '#pragma once\n\nauto found = note_finding("no-space", {});\n')

@@ -9,6 +9,9 @@ RULES = [
     (r"(?<![\w.>])(setns|unshare)\(|\bSYS_(setns|unshare)\b",
      {"base/runtime/namespaces.h", "worker/dns/server/test_net.cc"},  # Only tests link the latter.
      "base/runtime/namespaces.h"),
+    # The second file is the server's parser. Registries need TLS and proxies, and get curl.
+    (r" HTTP/1\.[01]\\r\\n|<boost/beast(/http|\.hpp)",
+     {"base/http/client.cc", "api/http/request_parser.cc"}, "base/http/client.h"),
 ]
 
 
@@ -19,7 +22,7 @@ def check(tree):
         for pattern, allowed, helper in RULES:
             if path in allowed or not re.search(pattern, tree.text(path)):
                 continue
-            code = COMMENT.sub("", tree.text(path))
+            code = COMMENT.sub(lambda found: found[1] or "", tree.text(path))
             for found in re.finditer(pattern, code):
                 yield Violation(path, code.count("\n", 0, found.start()) + 1,
                                 f"duplicates {helper}",

@@ -1,5 +1,6 @@
 #include "worker/host/plugins/client.h"
 
+#include <array>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/generic/stream_protocol.hpp>
@@ -8,12 +9,12 @@
 #include <boost/asio/local/stream_protocol.hpp>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/use_awaitable.hpp>
+#include <boost/asio/write.hpp>
 #include <boost/beast/core/basic_stream.hpp>
-#include <boost/beast/core/flat_buffer.hpp>
-#include <boost/beast/http.hpp>
 #include <set>
 #include <thread>
 
+#include "base/http/client.h"
 #include "worker/host/plugins/answer.h"
 
 namespace shoal::worker::plugin {
@@ -21,13 +22,11 @@ namespace {
 
 namespace asio = boost::asio;
 namespace beast = boost::beast;
-namespace http = boost::beast::http;
 using boost::system::error_code;
 
 // Docker's, version 1.2; plugins compare it.
 constexpr char kMediaType[] = "application/vnd.docker.plugins.v1.2+json";
-constexpr size_t kMaxHeader = 16U << 10;
-// The parser's limits cover neither the line that starts a chunk nor the trailer.
+constexpr uint32_t kMaxHeader = 16U << 10;
 constexpr size_t kMaxUnparsed = 64U << 10;
 
 using Stream = beast::basic_stream<asio::generic::stream_protocol>;
@@ -35,32 +34,34 @@ using Instant = std::chrono::steady_clock::time_point;
 
 auto into(error_code& error) { return asio::redirect_error(asio::use_awaitable, error); }
 
+Error not_reachable(const std::string& what, const std::string& reason) {
+  return unavailable("not reachable (" + what + "): " + reason);
+}
+
 Error failed(const error_code& error, const std::string& what) {
   if (error == beast::error::timeout) {
     return deadline_exceeded("request timed out (" + what + ")");
   }
-  if (error == http::error::body_limit || error == http::error::header_limit ||
-      error == http::error::buffer_overflow) {
-    return data_loss("response is too large");
-  }
-  const bool ended = error == http::error::end_of_stream || error == http::error::partial_message;
-  if (!ended && error.category() == http::make_error_code(http::error::bad_version).category()) {
-    return data_loss("response is not valid HTTP: " + error.message());
-  }
-  return unavailable("not reachable (" + what + "): " + error.message());
+  return not_reachable(what, error.message());
+}
+
+Error bad_response(const Error& error, const std::string& method) {
+  if (error.code == ErrorClass::kResourceExhausted) return data_loss("response is too large");
+  if (error.code == ErrorClass::kUnavailable) return not_reachable(method, error.message);
+  return data_loss("response is not valid HTTP: " + error.message);
 }
 
 // What stands in an answer that is no success: Docker's plugins say why in "Err", old ones plainly.
-Error refusal(const http::response<http::string_body>& response, const std::string& method) {
-  if (response.result() == http::status::not_found) {
+Error refusal(const HttpResponse& response, const std::string& method) {
+  if (response.status() == 404) {
     return unimplemented("does not implement " + method);
   }
   if (const Status done = parse_done(response.body());
       !done && done.error().code == ErrorClass::kConflict) {
     return done.error();
   }
-  return conflict("request failed with HTTP status " + std::to_string(response.result_int()) +
-                  ": " + told(response.body()));
+  return conflict("request failed with HTTP status " + std::to_string(response.status()) + ": " +
+                  told(response.body()));
 }
 
 // Keeps a response to the handshake from being taken for the response to the call.
@@ -81,6 +82,16 @@ Result<Stream::endpoint_type> endpoint_of(const Address& address) {
   return Stream::endpoint_type(asio::local::stream_protocol::endpoint(address.path));
 }
 
+std::string encode_call(const Call& call, const std::string& host) {
+  return encode_request({"POST",
+                         "/" + call.method,
+                         {{"Host", host},
+                          {"Accept", kMediaType},
+                          {"Content-Type", kMediaType},
+                          {"Connection", "close"}}},
+                        call.body);
+}
+
 asio::awaitable<Result<std::string>> post(const Address& address, const Call& call, Instant end,
                                           size_t max_bytes) {
   const Result<Stream::endpoint_type> endpoint = endpoint_of(address);
@@ -91,25 +102,19 @@ asio::awaitable<Result<std::string>> post(const Address& address, const Call& ca
   co_await stream.async_connect(*endpoint, into(error));
   const std::string where = address.path.empty() ? address.tcp.str() : address.path;
   if (error) co_return failed(error, where);
-  http::request<http::string_body> request(http::verb::post, "/" + call.method, 11);
-  request.set(http::field::host, address.path.empty() ? where : "localhost");
-  request.set(http::field::accept, kMediaType);
-  request.set(http::field::content_type, kMediaType);
-  request.keep_alive(false);
-  request.body() = call.body;
-  request.prepare_payload();
-  co_await http::async_write(stream, request, into(error));
+  const std::string request = encode_call(call, address.path.empty() ? where : "localhost");
+  co_await asio::async_write(stream, asio::buffer(request), into(error));
   if (error) co_return failed(error, call.method);
-  beast::flat_buffer buffer(kMaxUnparsed);
-  http::response_parser<http::string_body> parser;
-  parser.header_limit(kMaxHeader);
-  parser.body_limit(max_bytes);
-  // Boost 1.74 forgets that Content-Length is too large if it reads on into the body.
-  co_await http::async_read_header(stream, buffer, parser, into(error));
-  if (!error) co_await http::async_read(stream, buffer, parser, into(error));
-  if (error) co_return failed(error, call.method);
-  if (parser.get().result() != http::status::ok) co_return refusal(parser.get(), call.method);
-  co_return std::move(parser.get().body());
+  HttpResponse response({kMaxHeader, max_bytes, kMaxUnparsed});
+  std::array<char, 16384> buffer{};
+  while (!response.is_complete()) {
+    const size_t size = co_await stream.async_read_some(asio::buffer(buffer), into(error));
+    if (error && error != asio::error::eof) co_return failed(error, call.method);
+    const Status parsed = error ? response.receive_eof() : response.receive({buffer.data(), size});
+    if (!parsed) co_return bad_response(parsed.error(), call.method);
+  }
+  if (response.status() != 200) co_return refusal(response, call.method);
+  co_return std::move(response.body());
 }
 
 }  // namespace
