@@ -60,11 +60,7 @@ Sandboxes::~Sandboxes() {
   for (const Slot& each : slots_) SHOAL_CHECK(each.driver == nullptr, "drivers are removed first");
 }
 
-void Sandboxes::post(std::function<void()> work) {
-  ports_.post([alive = std::weak_ptr(alive_), work = std::move(work)] {
-    if (!alive.expired()) work();
-  });
-}
+void Sandboxes::post(std::function<void()> work) { ports_.post(lifetime_.guard(std::move(work))); }
 
 SandboxEndpoint* Sandboxes::find_attached(const EndpointId& id) {
   SandboxEndpoint* const endpoint = table_.find(id);

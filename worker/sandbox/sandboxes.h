@@ -28,6 +28,7 @@
 
 #include "base/ports/ports.h"
 #include "base/runtime/serial.h"
+#include "base/types/lifetime.h"
 #include "worker/sandbox/endpoint_store.h"
 #include "worker/sandbox/endpoint_table.h"
 #include "worker/sandbox/network_driver.h"
@@ -186,7 +187,7 @@ class Sandboxes {
 
   Ports ports_;
   Observer observer_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  Lifetime lifetime_;
   std::array<Slot, kScopes> slots_;
   EndpointTable table_;
   SandboxResolvers resolvers_;

@@ -27,10 +27,8 @@ BeaconExchange::BeaconExchange(Options options, const std::map<NodeId, manager::
       clock_(clock),
       kept_(options_.timeout),
       timer_(strand.make_timer()) {
-  const auto on_lost = [this, &strand, alive = std::weak_ptr(alive_)] {
-    strand.post([this, alive] {
-      if (!alive.expired()) review(false);
-    });
+  const auto on_lost = [&strand, work = lifetime_.guard([this] { review(false); })] {
+    strand.post(work);
   };
   part_ = supervisor.connect(PartId::kPresence, {on_lost});
 }

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "model/objects.h"
 #include "worker/dataplane/client/kept_nodes.h"
 #include "worker/dataplane/client/supervisor.h"
@@ -60,7 +61,7 @@ class BeaconExchange {
   Options options_;
   const std::map<NodeId, manager::Node>& nodes_;
   const Clock& clock_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  Lifetime lifetime_;
   std::unique_ptr<PartClient> part_;
   std::map<NodeId, PairKeys> keys_;
   bool wanted_ = false;

@@ -39,16 +39,14 @@ FloatingIpClient::FloatingIpClient(Options options, const Catalogue& catalogue,
       strand_(strand),
       clock_(clock),
       timer_(strand.make_timer()) {
-  const auto on_lost = [this, &strand, alive = std::weak_ptr(alive_)] {
-    strand.post([this, alive] {
-      if (!alive.expired()) review();
-    });
+  const auto on_lost = [&strand, work = lifetime_.guard([this] { review(); })] {
+    strand.post(work);
   };
-  const auto on_event = [this, &strand, alive = std::weak_ptr(alive_)](const Payload& event) {
+  const auto on_event = [this, &strand, owner = lifetime_.watch()](const Payload& event) {
     auto statuses = decode<std::vector<FloatingIpStatus>>(event.bytes);
     if (!statuses) return;
-    strand.post([this, alive, statuses = *std::move(statuses)] {
-      if (alive.expired()) return;
+    strand.post([this, owner, statuses = *std::move(statuses)] {
+      if (owner.ended()) return;
       statuses_ = statuses;
       update_warnings();
     });
@@ -81,13 +79,13 @@ void FloatingIpClient::review() {
 void FloatingIpClient::request_net_admin() {
   if (waiter_) return;
   waiter_.emplace("shoal-floating");
-  waiter_->post([this, alive = std::weak_ptr(alive_)] {
+  const auto on_granted = lifetime_.guard([this] {
+    has_net_admin_ = true;
+    review();
+  });
+  waiter_->post([this, on_granted] {
     part_->need_net_admin();
-    strand_.post([this, alive] {
-      if (alive.expired()) return;
-      has_net_admin_ = true;
-      review();
-    });
+    strand_.post(on_granted);
   });
 }
 

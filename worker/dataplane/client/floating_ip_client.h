@@ -13,6 +13,7 @@
 
 #include "base/runtime/health.h"
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "worker/dataplane/client/supervisor.h"
 #include "worker/service/floating_ip/candidacy.h"
 #include "worker/service/floating_ip/status.h"
@@ -50,7 +51,7 @@ class FloatingIpClient {
   const std::set<NodeId>& missing_;
   Strand& strand_;
   const Clock& clock_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  Lifetime lifetime_;
   std::unique_ptr<PartClient> part_;
   std::map<Ip, FloatingIpWish> wishes_;
   std::map<Ip, FloatingIpCandidacy> sent_;  // The process has these, and their sockets.

@@ -49,9 +49,9 @@ struct ResolverClient::Counters {
 
 template <typename Work>
 auto ResolverClient::on_strand(Work work) {
-  return [&strand = strand_, alive = std::weak_ptr(alive_), work](auto... values) {
-    strand.post([alive, work, values...] {
-      if (!alive.expired()) work(values...);
+  return [&strand = strand_, owner = lifetime_.watch(), work](auto... values) {
+    strand.post([owner, work, values...] {
+      if (!owner.ended()) work(values...);
     });
   };
 }

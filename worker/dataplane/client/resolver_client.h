@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "worker/dataplane/client/supervisor.h"
 #include "worker/dataplane/wire/resolver_messages.h"
 #include "worker/dns/names/inherited_names.h"
@@ -88,7 +89,7 @@ class ResolverClient {
 
   Strand& strand_;
   const Clock& clock_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  Lifetime lifetime_;
   std::shared_ptr<Counters> counters_;
   std::unique_ptr<PartClient> part_;
 

@@ -107,7 +107,7 @@ PiledFile::PiledFile(std::string path, Outlives outlives, const char* thread, St
     : path_(std::move(path)), outlives_(outlives), strand_(strand), thread_(thread) {}
 
 PiledFile::~PiledFile() {
-  alive_.reset();
+  lifetime_.end();
   if (!waiting_) return;
   thread_.post([path = path_, outlives = outlives_, encode = std::move(waiting_)] {
     const Status written = MirroredFile(path).write(as_text(encode()), outlives);
@@ -127,17 +127,16 @@ void PiledFile::write_next() {
   writing_ = true;
   auto dones =
       std::make_shared<std::vector<std::function<void(Status)>>>(std::exchange(dones_, {}));
-  thread_.post(
-      [this, dones, encode = std::exchange(waiting_, nullptr), alive = std::weak_ptr<int>(alive_)] {
-        const Bytes file = encode();
-        const Status written = MirroredFile(path_).write(as_text(file), outlives_);
-        strand_.post([this, dones, alive, written] {
-          if (alive.expired()) return;
-          writing_ = false;
-          write_next();
-          for (const auto& done : *dones) done(written);
-        });
-      });
+  thread_.post([this, dones, encode = std::exchange(waiting_, nullptr), owner = lifetime_.watch()] {
+    const Bytes file = encode();
+    const Status written = MirroredFile(path_).write(as_text(file), outlives_);
+    strand_.post([this, dones, owner, written] {
+      if (owner.ended()) return;
+      writing_ = false;
+      write_next();
+      for (const auto& done : *dones) done(written);
+    });
+  });
 }
 
 LocalDirectory::LocalDirectory(const std::string& directory, Strand& strand)

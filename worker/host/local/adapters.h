@@ -10,6 +10,7 @@
 
 #include "base/runtime/files.h"
 #include "base/runtime/strand.h"
+#include "base/types/lifetime.h"
 #include "worker/host/hostnet/host_plane.h"
 #include "worker/host/hostnet/loopback_relay.h"
 #include "worker/host/hostnet/reserve.h"
@@ -75,7 +76,7 @@ class PiledFile {
   const std::string path_;
   const Outlives outlives_;
   Strand& strand_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  Lifetime lifetime_;
   bool writing_ = false;
   std::function<Bytes()> waiting_;
   std::vector<std::function<void(Status)>> dones_;

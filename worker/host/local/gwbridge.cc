@@ -295,8 +295,8 @@ void Gwbridge::pass_soon(const std::string& key) {
   ++spaces_[key].passes;
   next_.keys.push_back(key);
   if (next_.keys.size() > 1) return;
-  ports_.post(guarded([this] {
-    home_.refresh_kernel(guarded(
+  ports_.post(lifetime_.guard([this] {
+    home_.refresh_kernel(lifetime_.guard(
         [this, turn = std::exchange(next_, {})](const HostPass& pass) { passed(turn, pass); }));
   }));
 }
@@ -345,7 +345,7 @@ void Gwbridge::make_network() {
   if (changing_) return;
   changing_ = true;
   timer_->cancel();
-  ports_.kernel.host_routes(guarded([this](const Result<std::vector<Prefix>>& routes) {
+  ports_.kernel.host_routes(lifetime_.guard([this](const Result<std::vector<Prefix>>& routes) {
     const Result<NetworkId> made =
         routes ? create_network(*routes) : Result<NetworkId>(routes.error());
     changing_ = false;
@@ -384,7 +384,7 @@ Result<NetworkId> Gwbridge::create_network(const std::vector<Prefix>& routes) {
 }
 
 void Gwbridge::record() {
-  home_.networks_changed(guarded([this, network = network_](const Status& saved) {
+  home_.networks_changed(lifetime_.guard([this, network = network_](const Status& saved) {
     tell_disk(saved);
     if (!saved || network != network_) return;
     recorded_ = true;
@@ -404,7 +404,7 @@ void Gwbridge::remove_network() {
   recorded_ = false;
   changing_ = true;
   home_.networks_changed(tell_disk);
-  home_.refresh_kernel(guarded([this](const HostPass&) {
+  home_.refresh_kernel(lifetime_.guard([this](const HostPass&) {
     changing_ = false;
     moving_ = false;
     review_all();
@@ -451,9 +451,9 @@ void Gwbridge::rest() {
     return is_due(item.first, item.second);
   });
   if (due) return;
-  timer_->wake_at(ports_.clock.now() + kLinger, guarded([this] {
-                    if (is_idle() && !network_.empty()) remove_network();
-                  }));
+  timer_->wake_at(ports_.clock.now() + kLinger, lifetime_.guard([this] {
+    if (is_idle() && !network_.empty()) remove_network();
+  }));
 }
 
 bool Gwbridge::is_idle() const {
@@ -469,7 +469,7 @@ void Gwbridge::fail(const Error& error) {
       std::string(kGwbridgeName) + ": " + error.message;
   if (problem != problem_) log::warn(kLog, "{}", problem);
   problem_ = problem;
-  timer_->wake_at(ports_.clock.now() + kRetry, guarded([this] { review_all(); }));
+  timer_->wake_at(ports_.clock.now() + kRetry, lifetime_.guard([this] { review_all(); }));
 }
 
 }  // namespace shoal::worker

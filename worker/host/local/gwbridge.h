@@ -21,6 +21,7 @@
 #include <string>
 #include <vector>
 
+#include "base/types/lifetime.h"
 #include "worker/host/local/book.h"
 #include "worker/host/local/ports.h"
 #include "worker/host/local/workload_policies.h"
@@ -173,17 +174,10 @@ class Gwbridge final : public WaysOut {
   bool is_idle() const;
   void fail(const Error& error);
 
-  template <typename F>
-  auto guarded(F callback) {
-    return [alive = std::weak_ptr<int>(alive_), callback = std::move(callback)](auto&&... args) {
-      if (!alive.expired()) callback(std::forward<decltype(args)>(args)...);
-    };
-  }
-
   LocalPorts& ports_;
   const Home home_;
   Settings settings_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  Lifetime lifetime_;
   NetworkId network_;      // empty: there is none
   bool recorded_ = false;  // it is on disk, and so are its legs
   bool changing_ = false;  // it is being made or removed

@@ -43,8 +43,9 @@ Gwbridge::Publication& Gwbridge::add_publication(const EndpointId& id, Publicati
 void Gwbridge::publish(const EndpointId& id, const NamespaceRef& space, std::string owner,
                        std::vector<std::string> ports,
                        std::function<void(Result<std::vector<std::string>>)> done) {
-  when_led(space, guarded([this, id, space, owner = std::move(owner), ports = std::move(ports),
-                           done = std::move(done)](const Status& led) {
+  when_led(space,
+           lifetime_.guard([this, id, space, owner = std::move(owner), ports = std::move(ports),
+                            done = std::move(done)](const Status& led) {
              if (!led) return done(led.error().wrap("cannot publish the endpoint's ports"));
              take_ports(id, space, owner, ports, done);
            }));
@@ -67,8 +68,8 @@ void Gwbridge::take_ports(const EndpointId& id, const NamespaceRef& space, const
   if (is_external(id)) ports_.host_ports.leave_unbound(id);
   ports_.host_ports.take(
       id, owner, *requests, relayed_to(*out),
-      guarded([this, id, space, to = relayed_to(*out),
-               done = std::move(done)](const Result<std::vector<PortBinding>>& taken) {
+      lifetime_.guard([this, id, space, to = relayed_to(*out),
+                       done = std::move(done)](const Result<std::vector<PortBinding>>& taken) {
         if (!taken) return done(taken.error());
         Publication& publication = add_publication(id, {space, {}, to, id});
         for (const PortBinding& binding : *taken) publication.bindings.push_back(binding.str());

@@ -92,8 +92,8 @@ void LocalNetworks::allocate(AllocateRequest request, Done<manager::Endpoint> do
     plugins_->leave(id, [done, error = endpoint.error()](const Status&) { done(error); });
   };
   const Mac mac = request.spec.mac.value_or(Mac::from_random(ports_.rng.next()));
-  const auto lease = guarded([this, request, network, mac, finish, done = std::move(done)](
-                                 const Result<std::vector<Prefix>>& addresses) {
+  const auto lease = lifetime_.guard([this, request, network, mac, finish, done = std::move(done)](
+                                         const Result<std::vector<Prefix>>& addresses) {
     if (!addresses) return done(addresses.error());
     manager::EndpointSpec spec = request.spec;
     if (!addresses->empty()) spec.addresses.clear();
@@ -130,15 +130,15 @@ void LocalNetworks::reserve_ports(manager::Endpoint endpoint, const Done<manager
   if (intent != nullptr && !intent->record.owner.empty()) {
     ports_.host_ports.leave_unbound(endpoint.id);
   }
-  ports_.host_ports.take(endpoint.id, owner_text(endpoint.spec.name, network.spec.name), *requests,
-                         relayed_to(endpoint),
-                         guarded([endpoint, done](const Result<std::vector<PortBinding>>& taken) {
-                           if (!taken) return done(taken.error());
-                           manager::Endpoint published = endpoint;
-                           for (const PortBinding& binding : *taken)
-                             published.ports.push_back(binding.str());
-                           done(std::move(published));
-                         }));
+  ports_.host_ports.take(
+      endpoint.id, owner_text(endpoint.spec.name, network.spec.name), *requests,
+      relayed_to(endpoint),
+      lifetime_.guard([endpoint, done](const Result<std::vector<PortBinding>>& taken) {
+        if (!taken) return done(taken.error());
+        manager::Endpoint published = endpoint;
+        for (const PortBinding& binding : *taken) published.ports.push_back(binding.str());
+        done(std::move(published));
+      }));
 }
 
 void LocalNetworks::free_lease(const EndpointId& id) {

@@ -41,7 +41,7 @@ LocalNetworks::~LocalNetworks() { stop(); }
 void LocalNetworks::stop() {
   if (stopping_) return;
   stopping_ = true;
-  alive_.reset();
+  lifetime_.end();
   ports_.sandboxes.remove_driver(Scope::kLocal);
   unanswered_.answer_all(left_open());
 }
@@ -135,7 +135,7 @@ manager::LocalRanges LocalNetworks::ranges() const {
 
 void LocalNetworks::take_ports_again(std::function<void()> done) {
   const auto left = std::make_shared<size_t>(1);
-  const auto one_less = guarded([left, done = std::move(done)] {
+  const std::function<void()> one_less = lifetime_.guard([left, done = std::move(done)] {
     if (--*left == 0) done();
   });
   for (const auto& [id, local] : locals()) {
@@ -143,14 +143,14 @@ void LocalNetworks::take_ports_again(std::function<void()> done) {
     if (endpoint.ports.empty() || is_of_plugin(endpoint)) continue;
     ++*left;
     if (!local.record.owner.empty()) ports_.host_ports.leave_unbound(id);
-    ports_.host_ports.take_again(id, owner_text(local.record), bindings_of(endpoint),
-                                 relayed_to(endpoint), guarded([one_less](const Status& taken) {
-                                   if (!taken)
-                                     log::warn(kLog,
-                                               "cannot reserve a published port again error={}",
-                                               taken.error().message);
-                                   one_less();
-                                 }));
+    ports_.host_ports.take_again(
+        id, owner_text(local.record), bindings_of(endpoint), relayed_to(endpoint),
+        lifetime_.guard([one_less](const Status& taken) {
+          if (!taken)
+            log::warn(kLog, "cannot reserve a published port again error={}",
+                      taken.error().message);
+          one_less();
+        }));
   }
   one_less();
 }
@@ -184,11 +184,12 @@ void LocalNetworks::create_as(const NetworkId& id, manager::NetworkSpec spec,
 
 void LocalNetworks::create_whole(const NetworkId& id, manager::NetworkSpec spec,
                                  std::function<void(Result<manager::Network>)> done) {
-  ports_.kernel.host_routes(guarded([this, id, spec = std::move(spec), done = std::move(done)](
-                                        const Result<std::vector<Prefix>>& routes) {
-    if (!routes) return done(routes.error());
-    create_at(id, spec, *routes, done);
-  }));
+  ports_.kernel.host_routes(
+      lifetime_.guard([this, id, spec = std::move(spec),
+                       done = std::move(done)](const Result<std::vector<Prefix>>& routes) {
+        if (!routes) return done(routes.error());
+        create_at(id, spec, *routes, done);
+      }));
 }
 
 void LocalNetworks::create_at(const NetworkId& id, const manager::NetworkSpec& spec,
@@ -208,21 +209,21 @@ void LocalNetworks::create_at(const NetworkId& id, const manager::NetworkSpec& s
     return done(network.error().wrap("with the configuration of \"" + spec.config_from + "\""));
   }
   if (!network) return done(network.error());
-  save_networks(guarded([this, network = *network, done = std::move(done)](const Status& saved) {
-    if (!saved) {
-      tell(book_->remove(network.id));
-      return done(saved.error().wrap("cannot persist the network"));
-    }
-    plugins_->make(network, guarded([this, network, done](const Status& made) {
-                     HostPass failed;
-                     if (!made) failed.network_errors.emplace(network.id, made.error());
-                     if (!made) return create_made(network, failed, done);
-                     note_networks();
-                     refresh_kernel([this, network, done](const HostPass& pass) {
-                       create_made(network, pass, done);
-                     });
-                   }));
-  }));
+  save_networks(
+      lifetime_.guard([this, network = *network, done = std::move(done)](const Status& saved) {
+        if (!saved) {
+          tell(book_->remove(network.id));
+          return done(saved.error().wrap("cannot persist the network"));
+        }
+        plugins_->make(network, lifetime_.guard([this, network, done](const Status& made) {
+          HostPass failed;
+          if (!made) failed.network_errors.emplace(network.id, made.error());
+          if (!made) return create_made(network, failed, done);
+          note_networks();
+          refresh_kernel(
+              [this, network, done](const HostPass& pass) { create_made(network, pass, done); });
+        }));
+      }));
 }
 
 void LocalNetworks::create_made(const manager::Network& network, const HostPass& pass,
@@ -236,7 +237,7 @@ void LocalNetworks::create_made(const manager::Network& network, const HostPass&
   const Error error = failed->second;
   // Somebody was quick to attach to it: then it stays, and is told as a problem.
   if (const Status removed = book_->remove(network.id); !removed) return done(error);
-  save_networks(guarded([this, error, done = std::move(done)](const Status& saved) {
+  save_networks(lifetime_.guard([this, error, done = std::move(done)](const Status& saved) {
     tell(saved);
     note_networks();
     refresh_kernel([error, done](const HostPass&) { done(error); });
@@ -258,7 +259,7 @@ void LocalNetworks::remove(const std::string& network,
   const Status removed = book_->remove(gone.id);
   if (!removed) return done(removed.error());
   done = unanswered_.keep(std::move(done));
-  save_networks(guarded([this, gone, done = std::move(done)](const Status& saved) {
+  save_networks(lifetime_.guard([this, gone, done = std::move(done)](const Status& saved) {
     if (!saved) {
       tell(book_->restore(gone));
       return done(saved.error().wrap("cannot persist the removal of the network"));
@@ -267,7 +268,7 @@ void LocalNetworks::remove(const std::string& network,
     note_networks();
     refresh_kernel([this, gone, done](const HostPass&) {
       if (!bridge_problem_.empty()) review_default_bridge([] {});
-      plugins_->end(gone.id, guarded([gone, done](const Status&) { done(gone.id); }));
+      plugins_->end(gone.id, lifetime_.guard([gone, done](const Status&) { done(gone.id); }));
     });
   }));
 }
@@ -302,7 +303,8 @@ void LocalNetworks::note_networks() {
 }
 
 void LocalNetworks::refresh_kernel(std::function<void(const HostPass&)> done) {
-  ports_.kernel.set_state(desired(), guarded([this, done = std::move(done)](const HostPass& pass) {
+  ports_.kernel.set_state(desired(),
+                          lifetime_.guard([this, done = std::move(done)](const HostPass& pass) {
                             problems_.clear();
                             for (const Error& problem : pass.problems)
                               problems_.push_back(problem.message);

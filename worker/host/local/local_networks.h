@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "base/runtime/unanswered.h"
+#include "base/types/lifetime.h"
 #include "worker/host/local/book.h"
 #include "worker/host/local/gwbridge.h"
 #include "worker/host/local/ports.h"
@@ -219,18 +220,10 @@ class LocalNetworks final : private NetworkDriver {
     return Id::from_random(random);
   }
 
-  // A callback that does nothing once this is gone.
-  template <typename F>
-  auto guarded(F callback) {
-    return [alive = std::weak_ptr<int>(alive_), callback = std::move(callback)](auto&&... args) {
-      if (!alive.expired()) callback(std::forward<decltype(args)>(args)...);
-    };
-  }
-
   LocalPorts ports_;
   LocalSettings settings_;
   bool direct_routing_ = false;
-  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  Lifetime lifetime_;
   bool stopping_ = false;
   std::unique_ptr<Book> book_;
   Prefix pool_v6_;

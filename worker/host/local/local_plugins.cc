@@ -77,20 +77,22 @@ void LocalNetworks::restore_plugin_egress(const EndpointRecords& attachments) {
 
 void LocalNetworks::create_with_plugins(const NetworkId& id, const manager::NetworkSpec& spec,
                                         const std::function<void(Result<manager::Network>)>& done) {
-  const auto made = guarded([this, id, done](const Result<manager::Network>& network) {
+  const auto made = lifetime_.guard([this, id, done](const Result<manager::Network>& network) {
     if (network) return done(network);
-    plugins_->end(id, guarded([done, error = network.error()](const Status&) { done(error); }));
+    plugins_->end(id,
+                  lifetime_.guard([done, error = network.error()](const Status&) { done(error); }));
   });
-  plugins_->prepare(
-      id, spec,
-      guarded([this, id, driver = spec.driver, made, done](Result<manager::NetworkSpec> whole) {
-        if (!whole) {
-          const bool none = whole.error().code == ErrorClass::kNotFound;
-          return done(none && plugins_->is_silent(driver) ? no_driver(driver, whole.error())
-                                                          : whole.error());
-        }
-        create_whole(id, std::move(*whole), made);
-      }));
+  plugins_->prepare(id, spec,
+                    lifetime_.guard([this, id, driver = spec.driver, made,
+                                     done](Result<manager::NetworkSpec> whole) {
+                      if (!whole) {
+                        const bool none = whole.error().code == ErrorClass::kNotFound;
+                        return done(none && plugins_->is_silent(driver)
+                                        ? no_driver(driver, whole.error())
+                                        : whole.error());
+                      }
+                      create_whole(id, std::move(*whole), made);
+                    }));
 }
 
 Status LocalNetworks::read_request(const manager::Network& network, AttachRequest& request) {

@@ -68,7 +68,7 @@ Status LocalNetworks::predefine(const LocalRecords& records, const EndpointRecor
     log::warn(kLog, "{}", bridge_problem_);
   }
   if ((!used && renew_default_bridge(routes)) || changed) {
-    save_networks(guarded([](const Status& saved) {
+    save_networks(lifetime_.guard([](const Status& saved) {
       if (!saved)
         log::error(kLog, "cannot persist the predefined networks error={}", saved.error().message);
     }));
@@ -113,12 +113,12 @@ void LocalNetworks::prepare_network(const NetworkId& network, std::function<void
 
 void LocalNetworks::review_default_bridge(std::function<void()> done) {
   if (book_->in_use(default_bridge_)) return done();
-  ports_.kernel.host_routes(guarded([this, done = std::move(done)](
-                                        const Result<std::vector<Prefix>>& routes) {
+  ports_.kernel.host_routes(lifetime_.guard([this, done = std::move(done)](
+                                                const Result<std::vector<Prefix>>& routes) {
     std::vector<Prefix> avoid = ports_.cluster_subnets();
     if (routes) avoid.insert(avoid.end(), routes->begin(), routes->end());
     if (!renew_default_bridge(avoid)) return done();
-    save_networks(guarded([done](const Status& saved) {
+    save_networks(lifetime_.guard([done](const Status& saved) {
       if (!saved)
         log::error(kLog, "cannot persist the predefined networks error={}", saved.error().message);
       done();

@@ -8,9 +8,9 @@ void LocalNetworks::rename_endpoint(const EndpointId& id, const std::string& nam
                                     const std::function<void(Status)>& done) {
   const SandboxEndpoint* const before = ports_.sandboxes.table().find(id);
   const std::string old_name = before == nullptr ? name : before->record.endpoint.spec.name;
-  ports_.sandboxes.rename(id, name, [=, this, alive = std::weak_ptr(alive_)](const Status& status) {
+  ports_.sandboxes.rename(id, name, [=, this, owner = lifetime_.watch()](const Status& status) {
     const SandboxEndpoint* const after =
-        alive.expired() ? nullptr : ports_.sandboxes.table().find(id);
+        owner.ended() ? nullptr : ports_.sandboxes.table().find(id);
     if (after != nullptr && after->record.endpoint.spec.name != old_name) {
       ports_.host_ports.rename(id, owner_text(after->record));
       // As in Docker, a link on the default bridge refers to a container, and elsewhere to a name.

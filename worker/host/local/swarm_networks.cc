@@ -9,9 +9,7 @@ namespace shoal::worker {
 
 SwarmNetworks::SwarmNetworks(LocalPorts& ports, Home home)
     : ports_(ports), home_(std::move(home)), changes_([this](std::function<void()> work) {
-        ports_.post([alive = std::weak_ptr<int>(alive_), work = std::move(work)] {
-          if (!alive.expired()) work();
-        });
+        ports_.post(lifetime_.guard(std::move(work)));
       }) {}
 
 std::optional<manager::Network> SwarmNetworks::find(const std::string& reference) const {
@@ -58,9 +56,7 @@ void SwarmNetworks::remove_unused() {
   for (const manager::Network* network : home_.book().networks()) {
     if (network->spec.swarm_scope && !home_.book().in_use(network->id)) {
       // The removal may begin during this loop, which holds pointers to the networks.
-      ports_.post([this, alive = std::weak_ptr<int>(alive_), id = network->id] {
-        if (!alive.expired()) remove_if_unused(id);
-      });
+      ports_.post(lifetime_.guard([this, id = network->id] { remove_if_unused(id); }));
     }
   }
 }

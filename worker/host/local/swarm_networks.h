@@ -16,6 +16,7 @@
 
 #include "base/runtime/serial.h"
 #include "base/runtime/unanswered.h"
+#include "base/types/lifetime.h"
 #include "worker/host/local/book.h"
 #include "worker/host/local/ports.h"
 #include "worker/sandbox/attach_request.h"
@@ -65,7 +66,7 @@ class SwarmNetworks {
 
   LocalPorts& ports_;
   const Home home_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  Lifetime lifetime_;
   Serial changes_;
   Unanswered unanswered_;
   std::map<NetworkId, size_t> attaching_;  // counts the attaches that are under way

@@ -37,7 +37,8 @@ Status done_by(const std::string& plugin, const Result<std::string>& answer) {
 Plugins::Plugins(Ports ports, Ledger ledger)
     : ports_(std::move(ports)),
       ledger_(std::move(ledger)),
-      serial_([this](std::function<void()> work) { ports_.post(guarded(std::move(work))); }) {}
+      serial_(
+          [this](std::function<void()> work) { ports_.post(lifetime_.guard(std::move(work))); }) {}
 
 bool Plugins::concerned(const manager::NetworkSpec& spec) {
   return is_plugin(spec.driver) || manager::has_ipam_plugin(spec);
@@ -64,8 +65,8 @@ void Plugins::settle() {
 
 void Plugins::ask(const Call& call, Duration patience, Answered done) {
   ports_.call(call, patience,
-              guarded([this, plugin = call.plugin,
-                       done = std::move(done)](const Result<std::string>& answer) {
+              lifetime_.guard([this, plugin = call.plugin,
+                               done = std::move(done)](const Result<std::string>& answer) {
                 silent_.erase(plugin);
                 if (answer) return done(answer);
                 const Error error = answer.error().wrap(named(plugin));
@@ -120,7 +121,7 @@ void Plugins::create(const std::string& key, const Call& undo, Step step, Done d
   });
 }
 
-void Plugins::save(Done done) { ports_.save(ledger_, guarded(std::move(done))); }
+void Plugins::save(Done done) { ports_.save(ledger_, lifetime_.guard(std::move(done))); }
 
 void Plugins::prepare(const NetworkId& id, manager::NetworkSpec spec,
                       std::function<void(Result<manager::NetworkSpec>)> done) {

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "base/runtime/serial.h"
+#include "base/types/lifetime.h"
 #include "base/types/time.h"
 #include "worker/host/plugins/ledger.h"
 
@@ -148,15 +149,8 @@ class Plugins {
   // What that plugin is owed, or (empty) any.
   void pay(const std::string& plugin);
 
-  template <typename F>
-  auto guarded(F callback) {
-    return [alive = std::weak_ptr<int>(alive_), callback = std::move(callback)](auto&&... args) {
-      if (!alive.expired()) callback(std::forward<decltype(args)>(args)...);
-    };
-  }
-
   Ports ports_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>(0);
+  Lifetime lifetime_;
   Ledger ledger_;
   std::set<std::string> owed_;                 // of ledger_: whose plugin did not answer
   std::map<std::string, std::string> silent_;  // plugins that did not answer last, and why
